@@ -9,7 +9,7 @@ add_custom_command(
   COMMAND ${CMAKE_SOURCE_DIR}/scripts/manual.sh
     $<TARGET_FILE:phalanx-server> $<TARGET_FILE:phalanx> ${manual}
   DEPENDS phalanx-server phalanx
-    ${CMAKE_SOURCE_DIR}/scripts/manual.sh ${CMAKE_SOURCE_DIR}/src/exit_status.h
+    ${CMAKE_SOURCE_DIR}/scripts/manual.sh ${CMAKE_SOURCE_DIR}/src/os/exit_status.h
     ${CMAKE_SOURCE_DIR}/cmd/phalanx-etcd ${CMAKE_SOURCE_DIR}/docs/from-etcd.md
   COMMENT "Writing the manual pages"
   VERBATIM)

@@ -103,7 +103,7 @@ describe_settings() {
 }
 
 describe_exits() {
-    sed -nE 's|^ *SERVER_EXIT_[A-Z_]+ = ([0-9]+), */\* (.*) \*/$|\1 \2|p' "$here/../src/exit_status.h" |
+    sed -nE 's|^ *SERVER_EXIT_[A-Z_]+ = ([0-9]+), */\* (.*) \*/$|\1 \2|p' "$here/../src/os/exit_status.h" |
         sed "$escape" | while read -r status meaning; do
         printf '.TP\n.B %s\n%s\n' "$status" "$meaning"
     done

@@ -1,5 +1,5 @@
-# The ground floor, then the rooms.
-phalanx_room(ground PRIVATE sodium)
+# The folders that every module may use are one library.
+phalanx_room(ground FOLDERS base node os PRIVATE sodium)
 
 add_subdirectory(raft)
 add_subdirectory(kv)

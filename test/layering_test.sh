@@ -5,9 +5,11 @@
 # A pattern ending in /** takes in folders below; otherwise * stops at a slash.
 set -euo pipefail
 
+common='src/base/*.h src/node/*.h src/os/*.h'
+
 rpc='src/rpc/rpc.h src/rpc/server.h src/rpc/client.h src/rpc/nodes.h'
 
-doors="src/*.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/replica.h
+doors="$common src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/replica.h
     src/watch/watch.h src/store/store.h src/store/restart.h
     src/bootstrap/bootstrap.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
     src/gossip/udp.h src/auth/auth.h $rpc src/rpc/json_client.h
@@ -29,27 +31,29 @@ libc="$pure arpa/** ctype.h dirent.h dlfcn.h endian.h errno.h fcntl.h float.h ge
 # only    HEADERS the files that may include them
 # never   FILES   headers they must not include though a row above lets them
 rules=$(cat <<EOT
-own    | src/*                | src/*.h                               | the ground floor knows no room
-own    | src/raft/**          | src/*.h src/raft/**                   | raft knows the ground floor and itself
-own    | src/kv/**            | src/*.h src/raft/raft.h src/kv/**     | the data model knows raft's types
-own    | src/replica/**       | src/*.h src/raft/raft.h src/kv/kv.h src/replica/** | a replica knows raft and the data model
-own    | src/watch/**         | src/*.h src/kv/kv.h src/watch/**      | watches know the ground floor and the data model
-own    | src/store/**         | src/*.h src/raft/raft.h src/kv/kv.h src/kv/record.h src/kv/memtable.h src/store/** | the stores know what they write
-own    | src/bootstrap/**     | src/*.h src/raft/raft.h src/bootstrap/** | bootstrap knows the ground floor and the raft door
-own    | src/gossip/**        | src/*.h src/gossip/**                 | gossip knows the ground floor and itself
-own    | src/auth/**          | src/*.h src/kv/kv.h src/auth/**       | who calls is found out without the others
-own    | src/rpc/**           | src/*.h src/raft/raft.h src/kv/kv.h src/watch/watch.h src/auth/auth.h src/rpc/** | rpc knows the ground floor and the doors of what it serves
-own    | src/gateway/**       | src/*.h $rpc src/rpc/json_client.h src/gateway/** | the gateway speaks to rpc alone
-own    | src/runtime/**       | src/*.h src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/write_*.h src/watch/watch.h src/store/store.h src/runtime/** | the threads serve the replica and the stores
-own    | src/peers/**         | src/*.h src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/handshake.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/** | peers are reached through rpc and gossip
-own    | src/members/autopilot.* | src/*.h src/raft/raft.h src/members/autopilot.h src/members/invitation.h | the autopilot decides by what it is shown
-own    | src/members/placement.* src/members/placement_cost.* src/members/distance.* | src/*.h src/raft/raft.h src/members/autopilot.h src/members/distance.h src/members/placement*.h | likewise where the leader should be
-own    | src/members/**       | src/*.h src/raft/raft.h src/kv/kv.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/members/** | the members are changed through the replica
-own    | src/snapshots/**     | src/*.h src/raft/raft.h src/kv/kv.h src/kv/etcd_record.h src/bolt/writer.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/snapshots/** | snapshots go from the stores to rpc
-own    | src/findings/**      | src/*.h src/findings/**               | findings are judged by the node's report
-own    | src/series/**        | src/*.h src/series/**                 | time series know the ground floor and themselves
-own    | src/debug/**         | src/*.h src/series/series.h src/debug/** | debug knows what it shows
-own    | src/bolt/**          | src/*.h src/bolt/**                   | who reads and writes etcd's files knows the ground floor
+own    | src/base/**          | src/base/*.h                          | base depends on nothing
+own    | src/os/**            | src/base/*.h src/os/*.h               | os depends on base alone
+own    | src/node/**          | src/base/*.h src/node/*.h             | node depends on base alone
+own    | src/raft/**          | $common src/raft/**                   | raft knows the ground floor and itself
+own    | src/kv/**            | $common src/raft/raft.h src/kv/**     | the data model knows raft's types
+own    | src/replica/**       | $common src/raft/raft.h src/kv/kv.h src/replica/** | a replica knows raft and the data model
+own    | src/watch/**         | $common src/kv/kv.h src/watch/**      | watches know the ground floor and the data model
+own    | src/store/**         | $common src/raft/raft.h src/kv/kv.h src/kv/record.h src/kv/memtable.h src/store/** | the stores know what they write
+own    | src/bootstrap/**     | $common src/raft/raft.h src/bootstrap/** | bootstrap knows the ground floor and the raft door
+own    | src/gossip/**        | $common src/gossip/**                 | gossip knows the ground floor and itself
+own    | src/auth/**          | $common src/kv/kv.h src/auth/**       | who calls is found out without the others
+own    | src/rpc/**           | $common src/raft/raft.h src/kv/kv.h src/watch/watch.h src/auth/auth.h src/rpc/** | rpc knows the ground floor and the doors of what it serves
+own    | src/gateway/**       | $common $rpc src/rpc/json_client.h src/gateway/** | the gateway speaks to rpc alone
+own    | src/runtime/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/write_*.h src/watch/watch.h src/store/store.h src/runtime/** | the threads serve the replica and the stores
+own    | src/peers/**         | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/handshake.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/** | peers are reached through rpc and gossip
+own    | src/members/autopilot.* | $common src/raft/raft.h src/members/autopilot.h src/members/invitation.h | the autopilot decides by what it is shown
+own    | src/members/placement.* src/members/placement_cost.* src/members/distance.* | $common src/raft/raft.h src/members/autopilot.h src/members/distance.h src/members/placement*.h | likewise where the leader should be
+own    | src/members/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/members/** | the members are changed through the replica
+own    | src/snapshots/**     | $common src/raft/raft.h src/kv/kv.h src/kv/etcd_record.h src/bolt/writer.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/snapshots/** | snapshots go from the stores to rpc
+own    | src/findings/**      | $common src/findings/**               | findings are judged by the node's report
+own    | src/series/**        | $common src/series/**                 | time series know the ground floor and themselves
+own    | src/debug/**         | $common src/series/series.h src/debug/** | debug knows what it shows
+own    | src/bolt/**          | $common src/bolt/**                   | who reads and writes etcd's files knows the ground floor
 own    | cmd/server/**        | $doors cmd/server/**                  | a program enters rooms by their doors
 own    | cmd/phalanx/**       | $doors cmd/phalanx/**                 | a program enters rooms by their doors
 own    | test/unit/**         | **                                    |
@@ -58,13 +62,13 @@ own    | test/sim/**          | src/** test/**                        | the simu
 own    | test/bootstrap/duel.c | $doors src/bootstrap/internal.h test/** | an adversary tells messages apart
 own    | test/**              | $doors cmd/** test/**                 | of tests, only some see private headers
 
-never  | src/raft/**          | src/logger.h                          | raft does not log; its caller decides
-never  | src/replica/**       | src/logger.h src/clock.h src/process.h src/worker.h | a replica has no log, clock or process
-never  | src/kv/**            | src/logger.h src/clock.h src/process.h src/worker.h | nor has the data model
-never  | src/watch/**         | src/logger.h src/clock.h src/process.h src/worker.h | nor have watches
-never  | src/series/**        | src/logger.h src/clock.h src/process.h src/worker.h | nor have time series
-never  | src/findings/**      | src/logger.h src/clock.h src/process.h src/worker.h | nor has the judgement
-never  | src/bootstrap/**     | src/logger.h                          | bootstrap does not log; its caller decides
+never  | src/raft/**          | src/os/**                             | raft does not log; its caller decides
+never  | src/replica/**       | src/os/**                             | a replica has no log, clock or process
+never  | src/kv/**            | src/os/**                             | nor has the data model
+never  | src/watch/**         | src/os/**                             | nor have watches
+never  | src/series/**        | src/os/**                             | nor have time series
+never  | src/findings/**      | src/os/**                             | nor has the judgement
+never  | src/bootstrap/**     | src/os/**                             | bootstrap does not log; its caller decides
 never  | cmd/phalanx/**       | src/rpc/server.h src/rpc/nodes.h      | the command line is a client
 
 system | src/raft/**          | $pure                                 | raft is pure: no clock, I/O, thread or socket
@@ -90,7 +94,7 @@ only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC 
 only   | openssl/**           | src/rpc/credentials.c src/auth/jwt.c test/unit/jwt_test.c | certificates and web tokens are looked at in one file each
 only   | json-c/**            | src/auth/claims.c                     | claims are read in one file
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
-only   | sodium.h             | src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/jwt_test.c src/node_key.c src/sha256.c | sealing, signing and hashing are done in one file each
+only   | sodium.h             | src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
 only   | ares.h               | src/gossip/dns.c                      | name servers are asked in one file
 only   | microhttpd.h         | src/gateway/http*.c                   | libmicrohttpd stays in its files
 only   | gnutls/**            | src/gateway/http_tls.c                | GnuTLS serves HTTP alone
@@ -172,10 +176,10 @@ self_test() {
     # shellcheck disable=SC2064
     trap "rm -rf '$tree'" EXIT
     cd "$tree"
-    plant src/status.h '<stdbool.h>'
-    plant src/logger.h '<stdio.h>'
-    plant src/raft/raft.h '"status.h"'
-    plant src/raft/log.h '"status.h"'
+    plant src/base/status.h '<stdbool.h>'
+    plant src/os/logger.h '<stdio.h>'
+    plant src/raft/raft.h '"base/status.h"'
+    plant src/raft/log.h '"base/status.h"'
     plant src/kv/kv.h '"raft/raft.h"'
     plant src/kv/checksum.c '<isa-l/crc.h>'
     plant src/replica/replica.h '"kv/kv.h"'
@@ -190,10 +194,10 @@ self_test() {
     found=$(check_tree)
     [ -z "$found" ] || { echo "self test: complains about a good tree:"; echo "$found"; return 1; }
 
-    plant src/bad.c '"raft/raft.h"'
-    plant src/bad_hash.c '<nmmintrin.h>'
+    plant src/base/bad.c '"raft/raft.h"'
+    plant src/base/bad_hash.c '<nmmintrin.h>'
     plant src/raft/bad_clock.c '<time.h>'
-    plant src/raft/bad_log.c '"../logger.h"'
+    plant src/raft/bad_log.c '"../os/logger.h"'
     plant src/raft/bad_up.c '"kv/kv.h"'
     plant src/kv/bad_private.c '"raft/log.h"'
     plant src/kv/bad_disk.c '"store/store.h"'

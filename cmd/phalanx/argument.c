@@ -1,6 +1,6 @@
 #include "phalanx/argument.h"
 
-#include "bounds.h"
+#include "base/bounds.h"
 #include "phalanx/output.h"
 
 #include <errno.h>

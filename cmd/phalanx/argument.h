@@ -2,8 +2,8 @@
 #ifndef PHALANX_CLI_ARGUMENT_H
 #define PHALANX_CLI_ARGUMENT_H
 
-#include "bytes.h"
-#include "check.h"
+#include "base/bytes.h"
+#include "base/check.h"
 #include "phalanx/commands.h"
 
 #include <stdbool.h>

@@ -1,6 +1,6 @@
 #include "phalanx/caller.h"
 
-#include "clock.h"
+#include "os/clock.h"
 #include "phalanx/login.h"
 #include "phalanx/output.h"
 #include "phalanx/retry.h"

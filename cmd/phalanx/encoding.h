@@ -2,8 +2,8 @@
 #ifndef PHALANX_CLI_ENCODING_H
 #define PHALANX_CLI_ENCODING_H
 
-#include "bytes.h"
-#include "check.h"
+#include "base/bytes.h"
+#include "base/check.h"
 
 #include <stdbool.h>
 #include <stddef.h>

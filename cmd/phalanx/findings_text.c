@@ -1,6 +1,6 @@
 #include "phalanx/findings_text.h"
 
-#include "text.h"
+#include "base/text.h"
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
 #ifndef PHALANX_CLI_FINDINGS_TEXT_H
 #define PHALANX_CLI_FINDINGS_TEXT_H
 
-#include "json.h"
-#include "node_report.h"
+#include "base/json.h"
+#include "node/node_report.h"
 
 /* One line on stdout. */
 void cli_finding_print(const struct node_finding *finding);

@@ -2,7 +2,7 @@
 #ifndef PHALANX_CLI_FLAGS_H
 #define PHALANX_CLI_FLAGS_H
 
-#include "check.h"
+#include "base/check.h"
 #include "phalanx/encoding.h"
 
 #include <stdbool.h>

@@ -1,9 +1,9 @@
 #include "phalanx/keeper.h"
 
-#include "clock.h"
+#include "os/clock.h"
+#include "os/thread.h"
 #include "phalanx/lease.h"
 #include "phalanx/output.h"
-#include "thread.h"
 
 #include <errno.h>
 #include <pthread.h>

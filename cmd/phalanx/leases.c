@@ -1,6 +1,6 @@
 #include "phalanx/leases.h"
 
-#include "clock.h"
+#include "os/clock.h"
 #include "phalanx/lease.h"
 
 #include <stdlib.h>

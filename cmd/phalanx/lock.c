@@ -1,7 +1,7 @@
 /* lock, elect: a queue of keys, NAME/ and a lease in hexadecimal digits. The client whose key was
  * created first has the lock or leads, until that key is gone. etcd's clients queue in the same
  * way, and so with ours. */
-#include "clock.h"
+#include "os/clock.h"
 #include "phalanx/caller.h"
 #include "phalanx/commands.h"
 #include "phalanx/hook.h"

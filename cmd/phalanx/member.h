@@ -2,7 +2,7 @@
 #ifndef PHALANX_CLI_MEMBER_H
 #define PHALANX_CLI_MEMBER_H
 
-#include "check.h"
+#include "base/check.h"
 #include "rpc/rpc.h"
 
 /* A word that names a node: NODE_ID, or its identity as id:HEX, up to 16 digits. No NODE_ID has a

@@ -2,7 +2,7 @@
 #ifndef PHALANX_CLI_MESH_TABLE_H
 #define PHALANX_CLI_MESH_TABLE_H
 
-#include "node_report.h"
+#include "node/node_report.h"
 
 /* The worst that is wrong, two lines about the cluster, one for each node with `!` behind what is
  * out of its range, and the rest that is wrong; on stdout. */

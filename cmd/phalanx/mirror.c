@@ -8,7 +8,7 @@
  * So does a copy that takes longer than the source keeps the revision that is read. */
 #include "phalanx/mirror.h"
 
-#include "clock.h"
+#include "os/clock.h"
 #include "phalanx/copy.h"
 #include "phalanx/output.h"
 #include "phalanx/pager.h"

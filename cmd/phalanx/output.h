@@ -2,8 +2,8 @@
 #ifndef PHALANX_CLI_OUTPUT_H
 #define PHALANX_CLI_OUTPUT_H
 
-#include "bytes.h"
-#include "json.h"
+#include "base/bytes.h"
+#include "base/json.h"
 #include "kv/kv.h"
 #include "phalanx/encoding.h"
 

@@ -2,7 +2,7 @@
 #ifndef PHALANX_CLI_PASSWORD_H
 #define PHALANX_CLI_PASSWORD_H
 
-#include "check.h"
+#include "base/check.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -2,7 +2,7 @@
 #ifndef PHALANX_CLI_PLACES_H
 #define PHALANX_CLI_PLACES_H
 
-#include "node_report.h"
+#include "node/node_report.h"
 #include "phalanx/exit.h"
 
 /* Whether each of them is a member's, since one that is misspelt would mean nobody in silence.

@@ -1,6 +1,6 @@
 #include "phalanx/progress.h"
 
-#include "clock.h"
+#include "os/clock.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* A blank node's way into a cluster: connects bootstrap to the peers and to the log's store.
  * Bootstrap goes on once there is a replica, since other nodes may still ask how it ended. */
-#include "logger.h"
+#include "os/logger.h"
 #include "server/internal.h"
 
 #include <signal.h>

@@ -1,9 +1,9 @@
 #include "server/caretaker.h"
 
-#include "clock.h"
-#include "logger.h"
+#include "os/clock.h"
+#include "os/logger.h"
+#include "os/worker.h"
 #include "series/disk_trend.h"
-#include "worker.h"
 
 #include <signal.h>
 #include <stdatomic.h>

@@ -9,7 +9,7 @@
 #ifndef PHALANX_SERVER_CARETAKER_H
 #define PHALANX_SERVER_CARETAKER_H
 
-#include "node_report.h"
+#include "node/node_report.h"
 #include "rpc/rpc.h"
 #include "server/settings/settings.h"
 #include "store/store.h"

@@ -1,7 +1,7 @@
 /* Tells the log and the timeline what happens to this node. On the thread that runs the replica. */
-#include "logger.h"
+#include "base/text.h"
+#include "os/logger.h"
 #include "server/internal.h"
-#include "text.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

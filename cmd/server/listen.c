@@ -1,8 +1,8 @@
 /* Opens this node's ports, and finds the addresses at which others reach them. */
-#include "address.h"
-#include "logger.h"
+#include "base/address.h"
+#include "base/text.h"
+#include "os/logger.h"
 #include "server/internal.h"
-#include "text.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -1,4 +1,4 @@
-#include "process.h"
+#include "os/process.h"
 #include "server/server.h"
 #include "server/settings/settings.h"
 

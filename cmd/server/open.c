@@ -1,9 +1,9 @@
 /* Opens the data directory, checks what it holds, and makes a replica of it. */
-#include "logger.h"
-#include "process.h"
+#include "base/wire.h"
+#include "os/logger.h"
+#include "os/process.h"
 #include "server/internal.h"
 #include "store/restart.h"
-#include "wire.h"
 
 #include <errno.h>
 #include <stdio.h>

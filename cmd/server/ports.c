@@ -1,9 +1,9 @@
 /* What the replica, the peers and gossip ask of the server, or report to it. On the loop, or on the
  * thread that runs the replica in its place. */
-#include "logger.h"
+#include "base/wire.h"
+#include "os/logger.h"
 #include "runtime/damage.h"
 #include "server/internal.h"
-#include "wire.h"
 
 #include <inttypes.h>
 #include <signal.h>

@@ -2,8 +2,8 @@
  * the first entry. Until the new state is there, this node runs no replica: it serves no request,
  * does not vote and does not lead. The damaged state stays in place until the log's store names the
  * new one. Then the program starts again, as after a kill. */
-#include "logger.h"
-#include "process.h"
+#include "os/logger.h"
+#include "os/process.h"
 #include "server/internal.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "server/report.h"
 
-#include "process.h"
+#include "os/process.h"
 #include "raft/tolerance.h"
 #include "server/internal.h"
 #include "version.h"

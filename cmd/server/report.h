@@ -4,7 +4,7 @@
 #define PHALANX_SERVER_REPORT_H
 
 #include "findings/findings.h"
-#include "node_report.h"
+#include "node/node_report.h"
 #include "rpc/server.h"
 #include "series/call_rates.h"
 

@@ -1,8 +1,8 @@
 #include "server/server.h"
 
-#include "deadline.h"
-#include "logger.h"
-#include "process.h"
+#include "base/deadline.h"
+#include "os/logger.h"
+#include "os/process.h"
 #include "runtime/damage.h"
 #include "server/internal.h"
 #include "server/settings/seeds.h"

@@ -12,10 +12,10 @@
 #ifndef PHALANX_AUTH_H
 #define PHALANX_AUTH_H
 
-#include "bytes.h"
-#include "check.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
 #include "kv/kv.h"
-#include "status.h"
 
 #include <sys/queue.h>
 

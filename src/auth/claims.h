@@ -2,8 +2,8 @@
 #ifndef PHALANX_AUTH_CLAIMS_H
 #define PHALANX_AUTH_CLAIMS_H
 
-#include "bytes.h"
-#include "check.h"
+#include "base/bytes.h"
+#include "base/check.h"
 
 /* Whether it is an object at all. The others are for those only. */
 bool auth__claims_are_valid(struct bytes json);

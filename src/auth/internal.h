@@ -3,7 +3,7 @@
 #define PHALANX_AUTH_INTERNAL_H
 
 #include "auth/auth.h"
-#include "worker.h"
+#include "os/worker.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -1,7 +1,7 @@
 #include "auth/jwt.h"
 
 #include "auth/claims.h"
-#include "json.h"
+#include "base/json.h"
 
 #include <openssl/ec.h>
 #include <openssl/evp.h>

@@ -13,8 +13,8 @@
 #include "auth/internal.h"
 
 #include "auth/jwt.h"
-#include "clock.h"
-#include "wire.h"
+#include "base/wire.h"
+#include "os/clock.h"
 
 #include <sodium.h>
 #include <stdlib.h>

@@ -10,9 +10,9 @@
 #ifndef PHALANX_BOLT_H
 #define PHALANX_BOLT_H
 
-#include "bytes.h"
-#include "check.h"
-#include "status.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
 
 #include <stdbool.h>
 #include <stdint.h>

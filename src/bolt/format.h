@@ -12,7 +12,7 @@
 #ifndef PHALANX_BOLT_FORMAT_H
 #define PHALANX_BOLT_FORMAT_H
 
-#include "mix.h"
+#include "base/mix.h"
 
 #define BOLT_PAGE_HEADER_BYTES ((size_t)16)
 #define BOLT_ELEMENT_BYTES ((size_t)16)

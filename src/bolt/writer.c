@@ -1,7 +1,7 @@
 #include "bolt/writer.h"
 
+#include "base/wire.h"
 #include "bolt/format.h"
-#include "wire.h"
 
 #include <stdlib.h>
 

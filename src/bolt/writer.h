@@ -7,9 +7,9 @@
 #ifndef PHALANX_BOLT_WRITER_H
 #define PHALANX_BOLT_WRITER_H
 
-#include "bytes.h"
-#include "check.h"
-#include "status.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
 
 #include <stdint.h>
 

@@ -35,11 +35,11 @@
 #ifndef PHALANX_BOOTSTRAP_BOOTSTRAP_H
 #define PHALANX_BOOTSTRAP_BOOTSTRAP_H
 
-#include "bounds.h"
-#include "bytes.h"
-#include "check.h"
+#include "base/bounds.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
 #include "raft/raft.h"
-#include "status.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -24,9 +24,9 @@
 #ifndef PHALANX_BOOTSTRAP_INTERNAL_H
 #define PHALANX_BOOTSTRAP_INTERNAL_H
 
+#include "base/plant.h"
+#include "base/wire.h"
 #include "bootstrap/bootstrap.h"
-#include "plant.h"
-#include "wire.h"
 
 /* In multiples of retry_ms; bootstrap.h explains them. */
 #define SETTLE_RETRIES 2

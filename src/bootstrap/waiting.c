@@ -1,7 +1,7 @@
 /* What this node waits for: one line for the log and /health. */
 #include "bootstrap/internal.h"
 
-#include "text.h"
+#include "base/text.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
 #ifndef PHALANX_DEBUG_ASSETS_H
 #define PHALANX_DEBUG_ASSETS_H
 
-#include "bytes.h"
+#include "base/bytes.h"
 
 struct debug_asset {
     const char *path; /* as requested: "/dashboard.js"; that of index.html is "/" */

@@ -125,10 +125,10 @@
 #ifndef PHALANX_DEBUG_H
 #define PHALANX_DEBUG_H
 
-#include "bytes.h"
-#include "check.h"
-#include "node_report.h"
-#include "status.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
+#include "node/node_report.h"
 
 struct debug_server;
 

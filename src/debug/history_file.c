@@ -1,6 +1,6 @@
 #include "debug/history_file.h"
 
-#include "logger.h"
+#include "os/logger.h"
 
 #include <errno.h>
 #include <fcntl.h>

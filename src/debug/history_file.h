@@ -7,9 +7,9 @@
 #ifndef PHALANX_DEBUG_HISTORY_FILE_H
 #define PHALANX_DEBUG_HISTORY_FILE_H
 
-#include "check.h"
+#include "base/check.h"
+#include "base/status.h"
 #include "series/series.h"
-#include "status.h"
 
 #include <limits.h>
 

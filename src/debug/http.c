@@ -5,7 +5,6 @@
  * which are fewer than the workers: connections are not kept alive, requests must arrive within
  * REQUEST_TIMEOUT_MS, bodies are not read, and a client that does not take its answer for so long
  * is given up. */
-#include "clock.h"
 #include "debug/debug.h"
 #include "debug/http_answer.h"
 #include "debug/http_history.h"
@@ -14,8 +13,9 @@
 #include "debug/hub.h"
 #include "debug/origin.h"
 #include "debug/pages.h"
+#include "os/clock.h"
 
-#include "logger.h"
+#include "os/logger.h"
 #include "version.h"
 
 #include <civetweb.h>

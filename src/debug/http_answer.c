@@ -1,7 +1,7 @@
 #include "debug/http_answer.h"
 
-#include "check.h"
-#include "text.h"
+#include "base/check.h"
+#include "base/text.h"
 
 #include <civetweb.h>
 

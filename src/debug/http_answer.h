@@ -2,7 +2,7 @@
 #ifndef PHALANX_DEBUG_HTTP_ANSWER_H
 #define PHALANX_DEBUG_HTTP_ANSWER_H
 
-#include "bytes.h"
+#include "base/bytes.h"
 #include "debug/assets.h"
 
 struct mg_connection;

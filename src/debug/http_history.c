@@ -1,9 +1,9 @@
 #include "debug/http_history.h"
 
-#include "clock.h"
 #include "debug/gzip.h"
 #include "debug/http_answer.h"
 #include "debug/pages.h"
+#include "os/clock.h"
 
 #include <civetweb.h>
 

@@ -1,6 +1,6 @@
 #include "debug/hub.h"
 
-#include "clock.h"
+#include "os/clock.h"
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>

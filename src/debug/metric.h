@@ -2,8 +2,8 @@
 #ifndef PHALANX_DEBUG_METRIC_H
 #define PHALANX_DEBUG_METRIC_H
 
-#include "durations.h"
-#include "text.h"
+#include "base/durations.h"
+#include "base/text.h"
 
 struct debug_label {
     const char *name;

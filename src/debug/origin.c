@@ -1,6 +1,6 @@
 #include "debug/origin.h"
 
-#include "bounds.h"
+#include "base/bounds.h"
 
 #include <arpa/inet.h>
 #include <stddef.h>

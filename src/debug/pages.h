@@ -2,13 +2,13 @@
 #ifndef PHALANX_DEBUG_PAGES_H
 #define PHALANX_DEBUG_PAGES_H
 
+#include "base/json.h"
+#include "base/text.h"
 #include "debug/timeline.h"
-#include "json.h"
-#include "log_tail.h"
-#include "node_report.h"
-#include "process.h"
+#include "node/node_report.h"
+#include "os/log_tail.h"
+#include "os/process.h"
 #include "series/series.h"
-#include "text.h"
 
 /* The largest page: mostly names of members in rows and columns, each byte of them escaped. What a
  * cluster of five needs is a fiftieth. */

@@ -1,10 +1,10 @@
 #include "debug/recorder.h"
 
-#include "clock.h"
+#include "base/wire.h"
 #include "debug/history_file.h"
-#include "logger.h"
-#include "wire.h"
-#include "worker.h"
+#include "os/clock.h"
+#include "os/logger.h"
+#include "os/worker.h"
 
 #include <stdlib.h>
 

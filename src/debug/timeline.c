@@ -1,7 +1,7 @@
 #include "debug/timeline.h"
 
-#include "check.h"
-#include "wire.h"
+#include "base/check.h"
+#include "base/wire.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,9 +2,9 @@
 #ifndef PHALANX_DEBUG_TIMELINE_H
 #define PHALANX_DEBUG_TIMELINE_H
 
+#include "base/json.h"
+#include "base/text.h"
 #include "debug/debug.h"
-#include "json.h"
-#include "text.h"
 
 /* A restless day's worth; older ones are in the log. */
 #define TIMELINE_EVENTS ((uint64_t)256)

@@ -1,7 +1,7 @@
 /* What is judged of the cluster and its members by who leads it. */
+#include "base/text.h"
 #include "findings/internal.h"
 #include "findings/limits.h"
-#include "text.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -9,7 +9,7 @@
 #ifndef PHALANX_FINDINGS_H
 #define PHALANX_FINDINGS_H
 
-#include "node_report.h"
+#include "node/node_report.h"
 
 /* What is looked at. All borrowed for the call. */
 struct findings_view {

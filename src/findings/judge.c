@@ -1,7 +1,7 @@
 /* From look to look: what is out of its range becomes a case, and a case that lasts a finding. */
 #include "findings/internal.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* What a node judges of itself. */
+#include "base/text.h"
 #include "findings/internal.h"
 #include "findings/limits.h"
-#include "text.h"
 
 #include <inttypes.h>
 #include <stdio.h>

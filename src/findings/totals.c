@@ -1,7 +1,7 @@
 /* What totals grew by within minutes. */
 #include "findings/internal.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #define MINUTE_MS 60000
 

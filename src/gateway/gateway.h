@@ -16,7 +16,7 @@
 #ifndef PHALANX_GATEWAY_H
 #define PHALANX_GATEWAY_H
 
-#include "node_status.h"
+#include "node/node_status.h"
 #include "rpc/rpc.h"
 
 struct gateway;

@@ -1,7 +1,7 @@
 /* How this node is, as etcd's probes ask for it. What the published status cannot tell, a read
  * does. */
+#include "base/text.h"
 #include "gateway/internal.h"
-#include "text.h"
 
 #include <stdio.h>
 #include <stdlib.h>

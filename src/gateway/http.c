@@ -7,8 +7,8 @@
  * hangs up meanwhile: the loop's epoll tells. */
 #include "gateway/internal.h"
 
-#include "clock.h"
 #include "gateway/routes.h"
+#include "os/clock.h"
 
 #include <microhttpd.h>
 

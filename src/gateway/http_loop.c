@@ -2,9 +2,9 @@
  * that have brought something, and clients that hang up. */
 #include "gateway/internal.h"
 
-#include "clock.h"
+#include "os/clock.h"
+#include "os/thread.h"
 #include "rpc/server.h"
-#include "thread.h"
 
 #include <microhttpd.h>
 

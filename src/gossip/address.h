@@ -2,8 +2,8 @@
 #ifndef PHALANX_GOSSIP_ADDRESS_H
 #define PHALANX_GOSSIP_ADDRESS_H
 
-#include "bytes.h"
-#include "check.h"
+#include "base/bytes.h"
+#include "base/check.h"
 
 /* An address as text, with its final zero: [v6]:port. */
 #define GOSSIP_ADDRESS_TEXT_BYTES_MAX ((size_t)56)

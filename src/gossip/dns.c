@@ -1,8 +1,8 @@
 #include "gossip/dns.h"
 
-#include "clock.h"
-#include "logger.h"
-#include "thread.h"
+#include "os/clock.h"
+#include "os/logger.h"
+#include "os/thread.h"
 
 #include <ares.h>
 #include <errno.h>

@@ -9,9 +9,9 @@
 #ifndef PHALANX_GOSSIP_DNS_H
 #define PHALANX_GOSSIP_DNS_H
 
-#include "bounds.h"
+#include "base/bounds.h"
+#include "base/status.h"
 #include "gossip/address.h"
-#include "status.h"
 
 /* The most names, and the most addresses, for each name and in total. */
 #define DNS_NAMES_MAX ((size_t)17)

@@ -1,7 +1,7 @@
 #include "gossip/internal.h"
 
-#include "deadline.h"
-#include "mix.h"
+#include "base/deadline.h"
+#include "base/mix.h"
 
 #include <stdlib.h>
 

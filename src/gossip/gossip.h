@@ -33,11 +33,11 @@
 #ifndef PHALANX_GOSSIP_H
 #define PHALANX_GOSSIP_H
 
-#include "bounds.h"
-#include "bytes.h"
-#include "check.h"
+#include "base/bounds.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
 #include "gossip/address.h"
-#include "status.h"
 
 #include <stdbool.h>
 #include <stdint.h>

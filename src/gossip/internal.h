@@ -20,9 +20,9 @@
 #ifndef PHALANX_GOSSIP_INTERNAL_H
 #define PHALANX_GOSSIP_INTERNAL_H
 
+#include "base/plant.h"
+#include "base/wire.h"
 #include "gossip/gossip.h"
-#include "plant.h"
-#include "wire.h"
 
 /* The highest incarnation, and how far a new one may be above the known one. So a forged
  * incarnation cannot use up the numbers that the member needs to refute it. */

@@ -1,6 +1,6 @@
 #include "gossip/internal.h"
 
-#include "mix.h"
+#include "base/mix.h"
 
 /* ---- Random numbers -------------------------------------------------------------------------- */
 

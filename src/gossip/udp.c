@@ -1,6 +1,6 @@
 #include "gossip/udp.h"
 
-#include "thread.h"
+#include "os/thread.h"
 
 #include <errno.h>
 #include <netinet/in.h>

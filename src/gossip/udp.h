@@ -4,9 +4,9 @@
 #ifndef PHALANX_GOSSIP_UDP_H
 #define PHALANX_GOSSIP_UDP_H
 
-#include "bytes.h"
+#include "base/bytes.h"
+#include "base/status.h"
 #include "gossip/address.h"
-#include "status.h"
 
 /* The largest datagram, in either direction. It fits every IPv6 path, tunnels included. */
 #define UDP_BYTES_MAX ((size_t)1200)

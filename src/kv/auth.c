@@ -1,6 +1,6 @@
 #include "kv/auth.h"
 
-#include "plant.h"
+#include "base/plant.h"
 
 #include <stdlib.h>
 

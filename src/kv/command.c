@@ -1,6 +1,6 @@
 #include "kv/command.h"
 
-#include "wire.h"
+#include "base/wire.h"
 
 /* Format 1 was that of version 1.0, whose directories are not read. */
 #define FORMAT_VERSION_MIN 2

@@ -1,8 +1,8 @@
 #include "kv/compaction.h"
 
+#include "base/plant.h"
 #include "kv/key_index.h"
 #include "kv/times.h"
-#include "plant.h"
 
 enum status kv__compact(struct kv_machine *m, const struct kv_request *request,
                         struct kv_response *response) {

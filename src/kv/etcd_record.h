@@ -4,7 +4,7 @@
 #ifndef PHALANX_KV_ETCD_RECORD_H
 #define PHALANX_KV_ETCD_RECORD_H
 
-#include "arena.h"
+#include "base/arena.h"
 #include "kv/kv.h"
 
 /* Receives a record of etcd's, borrowed for the call. */

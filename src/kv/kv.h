@@ -6,13 +6,13 @@
 #ifndef PHALANX_KV_H
 #define PHALANX_KV_H
 
-#include "bounds.h"
-#include "bytes.h"
-#include "check.h"
-#include "node_key.h"
+#include "base/bounds.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
+#include "node/node_key.h"
+#include "node/read_rules.h"
 #include "raft/raft.h"
-#include "read_rules.h"
-#include "status.h"
 
 #include <stdbool.h>
 #include <stddef.h>

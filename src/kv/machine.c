@@ -1,5 +1,7 @@
 #include "kv/machine.h"
 
+#include "base/mix.h"
+#include "base/plant.h"
 #include "kv/alarm.h"
 #include "kv/auth.h"
 #include "kv/compaction.h"
@@ -10,8 +12,6 @@
 #include "kv/setting.h"
 #include "kv/times.h"
 #include "kv/txn.h"
-#include "mix.h"
-#include "plant.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 #ifndef PHALANX_KV_MACHINE_H
 #define PHALANX_KV_MACHINE_H
 
-#include "arena.h"
+#include "base/arena.h"
 #include "kv/command.h"
 #include "kv/record.h"
 #include "kv/view.h"

@@ -1,7 +1,7 @@
 #include "kv/memtable_index.h"
 
+#include "base/mix.h"
 #include "kv/memtable.h"
-#include "mix.h"
 
 #include <sys/mman.h>
 

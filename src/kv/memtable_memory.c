@@ -1,6 +1,6 @@
 #include "kv/memtable_memory.h"
 
-#include "bounds.h"
+#include "base/bounds.h"
 
 #include <stdint.h>
 #include <sys/mman.h>

@@ -6,10 +6,10 @@
 #ifndef PHALANX_KV_MEMTABLE_ORDER_H
 #define PHALANX_KV_MEMTABLE_ORDER_H
 
-#include "bytes.h"
-#include "check.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
 #include "kv/memtable_memory.h"
-#include "status.h"
 
 struct kv_memtable_node;
 struct kv_memtable_page;

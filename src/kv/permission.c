@@ -1,11 +1,11 @@
 #include "kv/permission.h"
 
+#include "base/mix.h"
+#include "base/plant.h"
 #include "kv/auth.h"
 #include "kv/lease.h"
 #include "kv/range.h"
 #include "kv/txn.h"
-#include "mix.h"
-#include "plant.h"
 
 /* What the caller may do: collected once for a request, in the scratch memory. */
 struct rights {

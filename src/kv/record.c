@@ -1,8 +1,8 @@
 #include "kv/record.h"
 
+#include "base/mix.h"
 #include "kv/alarm.h"
 #include "kv/machine.h"
-#include "mix.h"
 
 /* Of the meta record's body. */
 #define META_VERSION 2

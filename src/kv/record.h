@@ -5,8 +5,8 @@
 #ifndef PHALANX_KV_RECORD_H
 #define PHALANX_KV_RECORD_H
 
+#include "base/wire.h"
 #include "kv/kv.h"
-#include "wire.h"
 
 /* The tables, in key order. */
 enum kv_table {

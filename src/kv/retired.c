@@ -1,6 +1,6 @@
 #include "kv/retired.h"
 
-#include "mix.h"
+#include "base/mix.h"
 
 #define FORMAT_VERSION 1
 

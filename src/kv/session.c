@@ -1,7 +1,7 @@
 #include "kv/session.h"
 
+#include "base/wire.h"
 #include "kv/retired.h"
-#include "wire.h"
 
 #define FORMAT_VERSION 1
 #define FORMAT_FORGOTTEN 2 /* a header that also has `forgotten` */

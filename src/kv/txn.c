@@ -1,9 +1,9 @@
 #include "kv/txn.h"
 
+#include "base/plant.h"
 #include "kv/change.h"
 #include "kv/lease.h"
 #include "kv/range.h"
-#include "plant.h"
 
 /* The transaction at hand. All compares, and all checks that depend on the state, see the state
  * before it; only then do the operations begin. */

@@ -2,7 +2,7 @@
  * lists, each with its count. All numbers are varints. */
 #include "kv/txn.h"
 
-#include "wire.h"
+#include "base/wire.h"
 
 /* Flags of a range, a put and a delete. */
 #define RANGE_KEYS_ONLY 1

@@ -1,6 +1,6 @@
 #include "kv/version.h"
 
-#include "plant.h"
+#include "base/plant.h"
 
 #define FLAG_TOMBSTONE 1
 #define FLAG_PREVIOUS 2

@@ -1,6 +1,6 @@
 #include "members/autopilot.h"
 
-#include "check.h"
+#include "base/check.h"
 #include "members/invitation.h"
 
 #include <string.h>

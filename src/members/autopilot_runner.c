@@ -1,10 +1,10 @@
 /* Runs the autopilot while this node leads, and passes its decisions to the replica. The members
  * that were removed are kept in the log's store. */
-#include "clock.h"
-#include "logger.h"
+#include "base/wire.h"
 #include "members/internal.h"
 #include "members/invitation.h"
-#include "wire.h"
+#include "os/clock.h"
+#include "os/logger.h"
 
 #include <stdio.h>
 #include <string.h>

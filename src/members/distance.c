@@ -1,6 +1,6 @@
 #include "members/distance.h"
 
-#include "check.h"
+#include "base/check.h"
 #include "members/placement_cost.h"
 
 static const struct distance *find(const struct distances *distances, raft_id one, raft_id other) {

@@ -6,7 +6,7 @@
 #ifndef PHALANX_MEMBERS_DISTANCE_H
 #define PHALANX_MEMBERS_DISTANCE_H
 
-#include "node_report.h"
+#include "node/node_report.h"
 #include "raft/raft.h"
 
 #define FAR_US 10000

@@ -1,7 +1,7 @@
 #include "members/invitation.h"
 
-#include "address.h"
-#include "sha256.h"
+#include "base/address.h"
+#include "base/sha256.h"
 
 #include <stdio.h>
 #include <string.h>

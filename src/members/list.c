@@ -1,7 +1,7 @@
 /* The members as operators see them. */
-#include "clock.h"
 #include "members/internal.h"
 #include "members/invitation.h"
+#include "os/clock.h"
 #include "version.h"
 
 #include <stdio.h>

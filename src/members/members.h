@@ -15,6 +15,7 @@
 #ifndef PHALANX_MEMBERS_MEMBERS_H
 #define PHALANX_MEMBERS_MEMBERS_H
 
+#include "base/text.h"
 #include "members/autopilot.h"
 #include "members/placement.h"
 #include "peers/discovery.h"
@@ -25,7 +26,6 @@
 #include "runtime/event_queue.h"
 #include "runtime/log_writer.h"
 #include "store/store.h"
-#include "text.h"
 
 struct members;
 

@@ -1,6 +1,6 @@
 #include "members/placement.h"
 
-#include "check.h"
+#include "base/check.h"
 #include "members/autopilot.h"
 #include "members/placement_cost.h"
 

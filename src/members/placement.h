@@ -33,7 +33,7 @@
 #define PHALANX_MEMBERS_PLACEMENT_H
 
 #include "members/distance.h"
-#include "node_report.h"
+#include "node/node_report.h"
 #include "raft/raft.h"
 
 struct placement_config {

@@ -1,10 +1,10 @@
 /* Runs the placement on what this node reports of the members, and transfers leadership if it
  * leads. */
-#include "clock.h"
-#include "logger.h"
+#include "base/wire.h"
 #include "members/internal.h"
 #include "members/readers.h"
-#include "wire.h"
+#include "os/clock.h"
+#include "os/logger.h"
 
 #include <stdio.h>
 #include <string.h>

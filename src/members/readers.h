@@ -12,7 +12,7 @@
 #define PHALANX_MEMBERS_READERS_H
 
 #include "members/placement.h"
-#include "read_rules.h"
+#include "node/read_rules.h"
 
 /* `placement` has just looked at the same view. `reads` keeps what the last look has found: it
  * takes less to stay near than to become so. */

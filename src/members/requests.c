@@ -1,8 +1,8 @@
 /* The operator's calls: list the members, change them, transfer leadership. The leader answers; any
  * other node forwards the call to it. */
-#include "clock.h"
 #include "members/internal.h"
 #include "members/invitation.h"
+#include "os/clock.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "peers/internal.h"
 
-#include "logger.h"
-#include "wire.h"
+#include "base/wire.h"
+#include "os/logger.h"
 
 #include <stdio.h>
 #include <stdlib.h>

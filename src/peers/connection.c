@@ -1,10 +1,10 @@
 /* One connection: gRPC's threads queue what arrives, and the loop handles it. */
 #include "peers/internal.h"
 
-#include "clock.h"
-#include "logger.h"
+#include "base/wire.h"
+#include "os/clock.h"
+#include "os/logger.h"
 #include "version.h"
-#include "wire.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "peers/digest.h"
 
-#include "check.h"
-#include "wire.h"
+#include "base/check.h"
+#include "base/wire.h"
 
 /* The numbers, in the order of the wire. */
 #define NUMBERS 16

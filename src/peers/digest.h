@@ -2,10 +2,10 @@
 #ifndef PHALANX_PEERS_DIGEST_H
 #define PHALANX_PEERS_DIGEST_H
 
-#include "bytes.h"
-#include "check.h"
-#include "node_report.h"
-#include "status.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
+#include "node/node_report.h"
 
 /* Little-endian, in the order of digest.c; each text is a u8 length and its bytes. A later version
  * only appends fields. A reader takes the fields it knows, and those that an older version did not

@@ -2,7 +2,7 @@
  * knows them. */
 #include "peers/internal.h"
 
-#include "logger.h"
+#include "os/logger.h"
 
 #include <stdio.h>
 

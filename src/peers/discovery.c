@@ -1,10 +1,10 @@
 #include "peers/discovery.h"
 
-#include "clock.h"
-#include "container.h"
+#include "base/container.h"
 #include "gossip/dns.h"
 #include "gossip/udp.h"
-#include "logger.h"
+#include "os/clock.h"
+#include "os/logger.h"
 #include "peers/packet_queue.h"
 #include "runtime/callback.h"
 

@@ -10,7 +10,7 @@
 #include "gossip/dns.h"
 #include "gossip/gossip.h"
 #include "kv/kv.h"
-#include "node_report.h"
+#include "node/node_report.h"
 #include "peers/peers.h"
 #include "runtime/event_queue.h"
 

@@ -1,9 +1,9 @@
 #include "peers/forwarder.h"
 
-#include "logger.h"
+#include "os/logger.h"
+#include "os/thread.h"
 #include "rpc/client.h"
 #include "rpc/server.h"
-#include "thread.h"
 
 #include <stdatomic.h>
 #include <stdio.h>

@@ -11,10 +11,10 @@
 #ifndef PHALANX_PEERS_INTERNAL_H
 #define PHALANX_PEERS_INTERNAL_H
 
+#include "base/wire.h"
 #include "peers/peers.h"
 #include "peers/proof.h"
 #include "runtime/callback.h"
-#include "wire.h"
 
 #include <stdatomic.h>
 

@@ -1,9 +1,9 @@
 #include "peers/peers.h"
 
-#include "clock.h"
-#include "logger.h"
+#include "base/plant.h"
+#include "os/clock.h"
+#include "os/logger.h"
 #include "peers/internal.h"
-#include "plant.h"
 
 #include <stdio.h>
 #include <stdlib.h>

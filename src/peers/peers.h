@@ -9,7 +9,7 @@
 #ifndef PHALANX_PEERS_PEERS_H
 #define PHALANX_PEERS_PEERS_H
 
-#include "node_report.h"
+#include "node/node_report.h"
 #include "peers/proof.h"
 #include "replica/handshake.h"
 #include "rpc/nodes.h"

@@ -3,9 +3,9 @@
  * know. */
 #include "peers/internal.h"
 
-#include "clock.h"
+#include "base/wire.h"
+#include "os/clock.h"
 #include "peers/digest.h"
-#include "wire.h"
 
 void peers__link_heard(struct peers_link *link) {
     if (link->peer)

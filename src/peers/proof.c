@@ -1,6 +1,6 @@
 #include "peers/proof.h"
 
-#include "wire.h"
+#include "base/wire.h"
 
 #include <sys/random.h>
 

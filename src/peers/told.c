@@ -1,7 +1,7 @@
 /* What nodes judge to be wrong, in notes of their own, once a second. */
 #include "peers/internal.h"
 
-#include "clock.h"
+#include "os/clock.h"
 
 /* A note: a u8 count, and the findings, each with its severity, whether it is an effect, how long
  * it has lasted, how long ago it ended, and its texts. Then comes the sender's wall clock. A later

@@ -7,8 +7,8 @@
  * yet accepts everybody of the cluster that it joined. */
 #include "peers/internal.h"
 
-#include "logger.h"
-#include "wire.h"
+#include "base/wire.h"
+#include "os/logger.h"
 
 /* How often the log says that a non-member is ignored. */
 #define STRANGER_LOG_MS 10000

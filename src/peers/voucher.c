@@ -3,7 +3,7 @@
  * Say b is away while c is replaced by d, and then a is lost. b and d are a majority, but b has
  * never heard of d, and nobody is left to introduce it. So d kept what a had signed, and shows
  * it. */
-#include "container.h"
+#include "base/container.h"
 #include "peers/internal.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 #include "raft/raft.h"
 
-#include "wire.h"
+#include "base/wire.h"
 
 #define FORMAT_VERSION 1
 

@@ -11,7 +11,7 @@
  * leader         heard a quorum within the last election timeout */
 #include "raft/internal.h"
 
-#include "mix.h"
+#include "base/mix.h"
 
 /* When its connection to the leader breaks, a follower waits a little longer than its own promise
  * to stay silent lasts, because other voters may have heard the leader a little later:

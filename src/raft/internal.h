@@ -18,7 +18,7 @@
 #ifndef PHALANX_RAFT_INTERNAL_H
 #define PHALANX_RAFT_INTERNAL_H
 
-#include "plant.h"
+#include "base/plant.h"
 #include "raft/log.h"
 #include "raft/progress.h"
 #include "raft/quorum.h"

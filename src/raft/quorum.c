@@ -1,6 +1,6 @@
 #include "raft/quorum.h"
 
-#include "plant.h"
+#include "base/plant.h"
 
 bool raft__is_voter(const struct raft_configuration *configuration, raft_id id) {
     const struct raft_member *member = raft_configuration_find(configuration, id);

@@ -1,6 +1,6 @@
 #include "raft/raft.h"
 
-#include "deadline.h"
+#include "base/deadline.h"
 #include "raft/internal.h"
 
 #include <stdlib.h>

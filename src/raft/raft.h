@@ -17,10 +17,10 @@
 #ifndef PHALANX_RAFT_H
 #define PHALANX_RAFT_H
 
-#include "bounds.h"
-#include "bytes.h"
-#include "check.h"
-#include "status.h"
+#include "base/bounds.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -3,7 +3,7 @@
 #ifndef PHALANX_REPLICA_COMMIT_LATENCY_H
 #define PHALANX_REPLICA_COMMIT_LATENCY_H
 
-#include "durations.h"
+#include "base/durations.h"
 #include "raft/raft.h"
 
 /* Steps whose entries are not yet committed. Entries of further steps are not measured. */

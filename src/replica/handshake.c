@@ -1,6 +1,6 @@
 #include "replica/handshake.h"
 
-#include "plant.h"
+#include "base/plant.h"
 
 const char *handshake_state_text(enum handshake_state state) {
     switch (state) {

@@ -2,7 +2,7 @@
 #ifndef PHALANX_REPLICA_INTERNAL_H
 #define PHALANX_REPLICA_INTERNAL_H
 
-#include "plant.h"
+#include "base/plant.h"
 #include "replica/commit_latency.h"
 #include "replica/leases.h"
 #include "replica/local_reads.h"

@@ -1,6 +1,6 @@
 #include "replica/leases.h"
 
-#include "plant.h"
+#include "base/plant.h"
 
 #include <stdlib.h>
 

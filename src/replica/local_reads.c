@@ -1,7 +1,7 @@
 #include "replica/local_reads.h"
 
-#include "mix.h"
-#include "plant.h"
+#include "base/mix.h"
+#include "base/plant.h"
 
 static size_t slot_of(struct bytes key) {
     return mix_bits(mix_fnv(MIX_FNV_BASIS, key)) % LOCAL_READS_SLOTS;

@@ -7,7 +7,7 @@
 #define PHALANX_REPLICA_LOCAL_READS_H
 
 #include "kv/kv.h"
-#include "read_rules.h"
+#include "node/read_rules.h"
 
 #define LOCAL_READS_SLOTS ((size_t)4096)
 

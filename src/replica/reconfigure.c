@@ -1,6 +1,6 @@
 /* Membership changes and leadership transfers that an operator or the autopilot asks for. */
+#include "base/wire.h"
 #include "replica/internal.h"
-#include "wire.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 #include "replica/replica.h"
 
-#include "deadline.h"
+#include "base/deadline.h"
 #include "replica/internal.h"
 
 #include <stdio.h>

@@ -16,9 +16,9 @@
 #ifndef PHALANX_REPLICA_REPLICA_H
 #define PHALANX_REPLICA_REPLICA_H
 
-#include "durations.h"
+#include "base/durations.h"
 #include "kv/kv.h"
-#include "node_status.h"
+#include "node/node_status.h"
 #include "raft/raft.h"
 
 #include <bsd/sys/queue.h>

@@ -1,6 +1,6 @@
 #include "rpc/blocking.h"
 
-#include "clock.h"
+#include "os/clock.h"
 
 #include <errno.h>
 

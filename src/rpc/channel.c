@@ -1,8 +1,8 @@
 #include "rpc/channel.h"
 
-#include "address.h"
-#include "bounds.h"
-#include "check.h"
+#include "base/address.h"
+#include "base/bounds.h"
+#include "base/check.h"
 #include "rpc/credentials.h"
 
 #include <stdio.h>

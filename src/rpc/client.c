@@ -1,5 +1,5 @@
 /* Channels and queues: calls that start, and completions that come back. */
-#include "container.h"
+#include "base/container.h"
 #include "rpc/channel.h"
 #include "rpc/client_internal.h"
 #include "rpc/credentials.h"

@@ -2,12 +2,12 @@
 #ifndef PHALANX_RPC_CLIENT_H
 #define PHALANX_RPC_CLIENT_H
 
-#include "bytes.h"
-#include "check.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
 #include "kv/kv.h"
-#include "node_report.h"
+#include "node/node_report.h"
 #include "rpc/rpc.h"
-#include "status.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /* Asynchronous requests over one stream: KVService.Pipeline. */
-#include "container.h"
+#include "base/container.h"
 #include "rpc/client_internal.h"
 #include "rpc/codec_pipeline.h"
 #include "rpc/stream.h"

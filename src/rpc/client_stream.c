@@ -1,6 +1,6 @@
 /* Calls that are answered by a stream of messages: SaveSnapshot and Watch. Messages are taken one
  * by one, so that a slow sink slows the server. */
-#include "container.h"
+#include "base/container.h"
 #include "rpc/client_internal.h"
 
 #include <grpc/byte_buffer.h>

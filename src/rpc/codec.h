@@ -2,9 +2,9 @@
 #ifndef PHALANX_RPC_CODEC_H
 #define PHALANX_RPC_CODEC_H
 
-#include "bytes.h"
+#include "base/bytes.h"
 #include "kv/kv.h"
-#include "node_status.h"
+#include "node/node_status.h"
 
 #include <grpc/slice.h>
 

@@ -4,8 +4,8 @@
 #ifndef PHALANX_RPC_CODEC_CLUSTER_H
 #define PHALANX_RPC_CODEC_CLUSTER_H
 
-#include "bytes.h"
-#include "node_report.h"
+#include "base/bytes.h"
+#include "node/node_report.h"
 #include "rpc/rpc.h"
 
 #include <grpc/slice.h>

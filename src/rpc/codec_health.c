@@ -1,6 +1,6 @@
 #include "rpc/codec_health.h"
 
-#include "check.h"
+#include "base/check.h"
 #include "rpc/codec.h"
 #include "rpc/codec_upb.h"
 

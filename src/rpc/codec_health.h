@@ -2,7 +2,7 @@
 #ifndef PHALANX_RPC_CODEC_HEALTH_H
 #define PHALANX_RPC_CODEC_HEALTH_H
 
-#include "bytes.h"
+#include "base/bytes.h"
 
 /* HealthCheckResponse.ServingStatus; values are the protocol's. */
 enum rpc__health_status {

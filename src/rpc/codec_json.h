@@ -6,9 +6,9 @@
 #ifndef PHALANX_RPC_CODEC_JSON_H
 #define PHALANX_RPC_CODEC_JSON_H
 
-#include "bytes.h"
-#include "check.h"
-#include "status.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
 
 #include <grpc/slice.h>
 

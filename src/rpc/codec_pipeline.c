@@ -1,6 +1,6 @@
 #include "rpc/codec_pipeline.h"
 
-#include "check.h"
+#include "base/check.h"
 #include "rpc/codec_upb.h"
 
 #include "phalanx/v1/kv.upb.h"

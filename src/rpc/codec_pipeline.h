@@ -2,7 +2,7 @@
 #ifndef PHALANX_RPC_CODEC_PIPELINE_H
 #define PHALANX_RPC_CODEC_PIPELINE_H
 
-#include "bytes.h"
+#include "base/bytes.h"
 
 #include <grpc/slice.h>
 #include <stdbool.h>

@@ -1,6 +1,6 @@
 #include "rpc/codec_upb.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <stdlib.h>
 

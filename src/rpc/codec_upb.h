@@ -3,7 +3,7 @@
 #ifndef PHALANX_RPC_CODEC_UPB_H
 #define PHALANX_RPC_CODEC_UPB_H
 
-#include "bytes.h"
+#include "base/bytes.h"
 
 #include "upb/upb.h"
 

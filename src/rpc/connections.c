@@ -6,7 +6,7 @@
  * below a bound, and what is left above it belongs to the log, the state and the other nodes. */
 #include "rpc/internal.h"
 
-#include "logger.h"
+#include "os/logger.h"
 
 #include <fcntl.h>
 #include <grpc/support/alloc.h>

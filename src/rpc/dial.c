@@ -1,5 +1,5 @@
 /* Links that we dial: one at a time, opened again and again. */
-#include "logger.h"
+#include "os/logger.h"
 #include "rpc/channel.h"
 #include "rpc/credentials.h"
 #include "rpc/link.h"

@@ -7,7 +7,7 @@
  * explains, the connection that received the most is closed.
  *
  * Afterwards, malloc keeps what was freed in pieces; it is told to give it back. */
-#include "clock.h"
+#include "os/clock.h"
 #include "rpc/internal.h"
 
 #include <fcntl.h>

@@ -34,11 +34,11 @@
 #ifndef PHALANX_RPC_INTERNAL_H
 #define PHALANX_RPC_INTERNAL_H
 
-#include "container.h"
-#include "heavy_hitters.h"
+#include "base/container.h"
+#include "base/heavy_hitters.h"
+#include "os/worker.h"
 #include "rpc/burst.h"
 #include "rpc/server.h"
-#include "worker.h"
 
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>

@@ -1,10 +1,10 @@
 #include "rpc/json_client.h"
 
+#include "os/thread.h"
 #include "rpc/codec_json.h"
 #include "rpc/credentials.h"
 #include "rpc/internal.h"
 #include "rpc/stream.h"
-#include "thread.h"
 
 #include <grpc/byte_buffer.h>
 #include <grpc/grpc_posix.h>

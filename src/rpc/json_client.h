@@ -9,8 +9,8 @@
 #ifndef PHALANX_RPC_JSON_CLIENT_H
 #define PHALANX_RPC_JSON_CLIENT_H
 
-#include "bytes.h"
-#include "check.h"
+#include "base/bytes.h"
+#include "base/check.h"
 #include "rpc/rpc.h"
 
 struct rpc_json_client;

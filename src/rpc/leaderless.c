@@ -2,7 +2,7 @@
  * and their streams end after a while: they look for a node that has one. */
 #include "rpc/stream.h"
 
-#include "clock.h"
+#include "os/clock.h"
 
 #define NO_LEADER "etcdserver: no leader"
 

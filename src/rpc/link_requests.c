@@ -8,7 +8,7 @@
 #include "rpc/codec.h"
 #include "rpc/link.h"
 
-#include "clock.h"
+#include "os/clock.h"
 #include "rpc/client.h"
 #include "rpc/stream.h"
 

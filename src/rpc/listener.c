@@ -1,10 +1,10 @@
 #include "rpc/listener.h"
 
-#include "address.h"
-#include "clock.h"
-#include "logger.h"
+#include "base/address.h"
+#include "os/clock.h"
+#include "os/logger.h"
+#include "os/thread.h"
 #include "rpc/internal.h"
-#include "thread.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -7,9 +7,9 @@
 #ifndef PHALANX_RPC_LISTENER_H
 #define PHALANX_RPC_LISTENER_H
 
-#include "check.h"
+#include "base/check.h"
+#include "base/status.h"
 #include "rpc/protocol.h"
-#include "status.h"
 
 #define LISTENER_SILENCE_MS 10000
 

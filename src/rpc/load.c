@@ -2,8 +2,8 @@
 #include "rpc/internal.h"
 #include "rpc/prefixes.h"
 
-#include "clock.h"
-#include "mix.h"
+#include "base/mix.h"
+#include "os/clock.h"
 
 /* Each queue looks at a call every few milliseconds. While fewer come, it looks at all. */
 #define SAMPLE_MS_MIN 4

@@ -2,12 +2,12 @@
 #ifndef PHALANX_RPC_NODES_H
 #define PHALANX_RPC_NODES_H
 
-#include "bounds.h"
-#include "bytes.h"
-#include "check.h"
+#include "base/bounds.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
 #include "raft/raft.h"
 #include "rpc/rpc.h"
-#include "status.h"
 
 #include <stdbool.h>
 #include <stddef.h>

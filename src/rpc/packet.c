@@ -2,7 +2,7 @@
  * until the last of them is given back. */
 #include "rpc/link.h"
 
-#include "logger.h"
+#include "os/logger.h"
 #include "version.h"
 
 #include <grpc/byte_buffer.h>

@@ -7,8 +7,8 @@
 #ifndef PHALANX_RPC_PREFIXES_H
 #define PHALANX_RPC_PREFIXES_H
 
-#include "heavy_hitters.h"
-#include "node_report.h"
+#include "base/heavy_hitters.h"
+#include "node/node_report.h"
 
 /* A request for the key has come, and stands for `count` of them. */
 void rpc__prefixes_add(struct heavy_hitters *prefixes, struct bytes key, uint64_t count,

@@ -2,7 +2,7 @@
 #ifndef PHALANX_RPC_PROTOCOL_H
 #define PHALANX_RPC_PROTOCOL_H
 
-#include "bytes.h"
+#include "base/bytes.h"
 
 enum rpc__protocol {
     RPC__PROTOCOL_OPEN, /* more bytes are needed to tell */

@@ -1,6 +1,6 @@
+#include "os/thread.h"
 #include "rpc/caller.h"
 #include "rpc/stream.h"
-#include "thread.h"
 
 #include <grpc/support/time.h>
 #include <sched.h>

@@ -2,7 +2,7 @@
 #include "rpc/reflection_answer.h"
 #include "rpc/codec_upb.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include "grpc/reflection/v1/reflection.upb.h"
 

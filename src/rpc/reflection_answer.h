@@ -2,8 +2,8 @@
 #ifndef PHALANX_RPC_REFLECTION_ANSWER_H
 #define PHALANX_RPC_REFLECTION_ANSWER_H
 
-#include "bytes.h"
-#include "check.h"
+#include "base/bytes.h"
+#include "base/check.h"
 #include "rpc/reflection_index.h"
 
 #include <grpc/slice.h>

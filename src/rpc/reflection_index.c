@@ -1,7 +1,7 @@
 #include "rpc/reflection_index.h"
 #include "rpc/codec_upb.h"
 
-#include "check.h"
+#include "base/check.h"
 #include "phalanx_descriptor_set.h"
 
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #ifndef PHALANX_RPC_REFLECTION_INDEX_H
 #define PHALANX_RPC_REFLECTION_INDEX_H
 
-#include "bytes.h"
+#include "base/bytes.h"
 
 struct rpc__index;
 

@@ -9,11 +9,11 @@
 #ifndef PHALANX_RPC_H
 #define PHALANX_RPC_H
 
-#include "bounds.h"
-#include "check.h"
-#include "node_status.h"
+#include "base/bounds.h"
+#include "base/check.h"
+#include "base/status.h"
+#include "node/node_status.h"
 #include "raft/raft.h"
-#include "status.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,9 +1,9 @@
 #include "rpc/save_snapshot.h"
 
+#include "base/sha256.h"
 #include "rpc/blocking.h"
 #include "rpc/codec.h"
 #include "rpc/etcd/codec.h"
-#include "sha256.h"
 
 /* A caller that takes nothing for this long is given up: what it holds open, such as a read
  * transaction, costs others. */

@@ -3,14 +3,14 @@
 #ifndef PHALANX_RPC_SERVER_H
 #define PHALANX_RPC_SERVER_H
 
-#include "bytes.h"
-#include "check.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
 #include "kv/kv.h"
-#include "node_report.h"
+#include "node/node_report.h"
 #include "raft/raft.h"
 #include "rpc/nodes.h"
 #include "rpc/rpc.h"
-#include "status.h"
 #include "watch/watch.h"
 
 #include <stdbool.h>

@@ -3,7 +3,7 @@
 #ifndef PHALANX_RUNTIME_CALLBACK_H
 #define PHALANX_RUNTIME_CALLBACK_H
 
-#include "container.h"
+#include "base/container.h"
 #include "replica/replica.h"
 
 struct callback {

@@ -1,7 +1,7 @@
 #include "runtime/damage.h"
 
-#include "logger.h"
-#include "process.h"
+#include "os/logger.h"
+#include "os/process.h"
 #include "store/store.h"
 
 #include <signal.h>

@@ -11,7 +11,7 @@
 #ifndef PHALANX_RUNTIME_EVENT_QUEUE_H
 #define PHALANX_RUNTIME_EVENT_QUEUE_H
 
-#include "clock.h"
+#include "os/clock.h"
 #include "replica/replica.h"
 
 #include <pthread.h>

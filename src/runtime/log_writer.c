@@ -1,10 +1,10 @@
 #include "runtime/log_writer.h"
 
-#include "exit_status.h"
-#include "logger.h"
+#include "os/exit_status.h"
+#include "os/logger.h"
+#include "os/worker.h"
 #include "replica/write_group.h"
 #include "runtime/damage.h"
-#include "worker.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #ifndef PHALANX_RUNTIME_LOG_WRITER_H
 #define PHALANX_RUNTIME_LOG_WRITER_H
 
-#include "durations.h"
+#include "base/durations.h"
 #include "replica/replica.h"
 #include "runtime/event_queue.h"
 #include "store/store.h"

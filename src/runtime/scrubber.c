@@ -1,8 +1,8 @@
 #include "runtime/scrubber.h"
 
-#include "logger.h"
+#include "os/logger.h"
+#include "os/worker.h"
 #include "runtime/damage.h"
-#include "worker.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>

@@ -1,10 +1,10 @@
 #include "runtime/state_writer.h"
 
-#include "clock.h"
-#include "exit_status.h"
-#include "logger.h"
+#include "os/clock.h"
+#include "os/exit_status.h"
+#include "os/logger.h"
+#include "os/worker.h"
 #include "runtime/damage.h"
-#include "worker.h"
 
 #include <stdlib.h>
 #include <sys/resource.h>

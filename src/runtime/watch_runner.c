@@ -1,7 +1,7 @@
 #include "runtime/watch_runner.h"
 
-#include "container.h"
-#include "worker.h"
+#include "base/container.h"
+#include "os/worker.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 #ifndef PHALANX_SERIES_CALL_RATES_H
 #define PHALANX_SERIES_CALL_RATES_H
 
-#include "node_report.h"
+#include "node/node_report.h"
 
 /* Time between two looks: long enough that rare calls are seen. */
 #define CALL_RATES_MS 5000

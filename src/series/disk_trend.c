@@ -1,6 +1,6 @@
 #include "series/disk_trend.h"
 
-#include "node_report.h"
+#include "node/node_report.h"
 
 /* `age` 0 is the last sample. */
 static const struct disk_sample *sample_at(const struct disk_trend *trend, size_t age) {

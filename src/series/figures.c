@@ -3,7 +3,7 @@
  * this version skips those it does not know. */
 #include "series/series.h"
 
-#include "check.h"
+#include "base/check.h"
 
 /* What is older was said by a member that is out of reach by now. Members report once a second. */
 #define HEARD_MS_MAX 5000

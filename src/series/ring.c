@@ -1,8 +1,8 @@
 #include "series/ring.h"
 
-#include "check.h"
-#include "mix.h"
-#include "wire.h"
+#include "base/check.h"
+#include "base/mix.h"
+#include "base/wire.h"
 
 #define LENGTH_BITS 16
 

@@ -9,8 +9,8 @@
 #ifndef PHALANX_SERIES_RING_H
 #define PHALANX_SERIES_RING_H
 
-#include "bounds.h"
-#include "bytes.h"
+#include "base/bounds.h"
+#include "base/bytes.h"
 
 #define RING_BLOCK_BYTES (16 * KIB)
 #define RING_RECORD_BYTES_MAX (RING_BLOCK_BYTES - 16)

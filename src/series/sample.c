@@ -1,6 +1,6 @@
 #include "series/sample.h"
 
-#include "check.h"
+#include "base/check.h"
 
 /* Changed numbers are marked in a varint. */
 #define NUMBERS_MAX 64

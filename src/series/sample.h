@@ -2,8 +2,8 @@
 #ifndef PHALANX_SERIES_SAMPLE_H
 #define PHALANX_SERIES_SAMPLE_H
 
+#include "base/wire.h"
 #include "series/series.h"
-#include "wire.h"
 
 /* A number is a varint, after a bit that says that it has changed. */
 #define SAMPLE_NUMBERS_BYTES_MAX(count) (((count) + 1) * WIRE_VARINT_BYTES_MAX)

@@ -1,6 +1,6 @@
 #include "series/series.h"
 
-#include "check.h"
+#include "base/check.h"
 #include "series/ring.h"
 #include "series/sample.h"
 

@@ -12,7 +12,7 @@
 #ifndef PHALANX_SERIES_H
 #define PHALANX_SERIES_H
 
-#include "node_report.h"
+#include "node/node_report.h"
 
 /* How often a sample is to be added, in milliseconds. */
 #define SERIES_SAMPLE_MS 2000

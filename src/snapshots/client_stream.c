@@ -1,6 +1,6 @@
 /* Snapshots that clients read as a stream. A slow reader keeps old pages in the state's file, so a
  * stream is given up when the file has grown too much since it began. */
-#include "logger.h"
+#include "os/logger.h"
 #include "snapshots/internal.h"
 
 #include <stdlib.h>

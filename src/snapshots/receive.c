@@ -1,6 +1,6 @@
 /* Snapshots received from other nodes: built beside the current state, then put into its place. */
-#include "container.h"
-#include "logger.h"
+#include "base/container.h"
+#include "os/logger.h"
 #include "snapshots/internal.h"
 
 #include <stdlib.h>

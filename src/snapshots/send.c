@@ -1,6 +1,6 @@
 /* Snapshots sent to other nodes. */
-#include "container.h"
-#include "logger.h"
+#include "base/container.h"
+#include "os/logger.h"
 #include "snapshots/internal.h"
 
 #include <stdatomic.h>

@@ -1,6 +1,6 @@
 #include "snapshots/internal.h"
 
-#include "thread.h"
+#include "os/thread.h"
 
 #include <stdlib.h>
 

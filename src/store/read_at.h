@@ -2,8 +2,8 @@
 #ifndef PHALANX_STORE_READ_AT_H
 #define PHALANX_STORE_READ_AT_H
 
-#include "check.h"
-#include "status.h"
+#include "base/check.h"
+#include "base/status.h"
 
 #include <stddef.h>
 #include <stdint.h>

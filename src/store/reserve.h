@@ -7,8 +7,8 @@
 #ifndef PHALANX_STORE_RESERVE_H
 #define PHALANX_STORE_RESERVE_H
 
-#include "check.h"
-#include "status.h"
+#include "base/check.h"
+#include "base/status.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>

@@ -1,6 +1,6 @@
 #include "store/restart.h"
 
-#include "wire.h"
+#include "base/wire.h"
 
 /* A note: the largest election timeout announced, u64 milliseconds. */
 #define DECLARED_KEY "declared_timeout"

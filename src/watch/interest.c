@@ -1,7 +1,7 @@
 #include "watch/interest.h"
 
-#include "check.h"
-#include "mix.h"
+#include "base/check.h"
+#include "base/mix.h"
 
 #include <stdlib.h>
 

@@ -8,8 +8,8 @@
 #ifndef PHALANX_WATCH_INTERNAL_H
 #define PHALANX_WATCH_INTERNAL_H
 
-#include "arena.h"
-#include "check.h"
+#include "base/arena.h"
+#include "base/check.h"
 #include "watch/interest.h"
 #include "watch/watch.h"
 

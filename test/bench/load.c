@@ -8,9 +8,9 @@
  * so that a server which stalls is seen to delay all who come meanwhile. Answers are not decoded,
  * as only their status counts. etcd's PutRequest{key=1,value=2} and RangeRequest{key=1} have the
  * same bytes as ours, so with -target etcd only the methods' names differ. */
+#include "base/mix.h"
 #include "histogram.h"
 #include "load_options.h"
-#include "mix.h"
 #include "rpc/client.h"
 #include "schedule.h"
 

@@ -1,6 +1,6 @@
 #include "load_options.h"
 
-#include "bounds.h"
+#include "base/bounds.h"
 
 #include <errno.h>
 #include <getopt.h>

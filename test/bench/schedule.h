@@ -4,7 +4,7 @@
 #ifndef PHALANX_BENCH_SCHEDULE_H
 #define PHALANX_BENCH_SCHEDULE_H
 
-#include "mix.h"
+#include "base/mix.h"
 
 #include <math.h>
 #include <stdint.h>

@@ -2,7 +2,7 @@
  * same. */
 #include "series/sample.h"
 
-#include "check.h"
+#include "base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 #include "gossip/world.h"
 
-#include "wire.h"
+#include "base/wire.h"
 
 /* As src/gossip/datagram.c has it, without keys. */
 enum { NEWS = 7, SUSPECT = 2, DEAD = 3, LEFT = 4 };

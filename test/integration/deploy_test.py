@@ -276,7 +276,7 @@ def stay(story, script, **environment):
 
 @test
 def a_final_end_is_waited_out_where_every_end_is_restarted(story):
-    told = dict(re.findall(r"SERVER_EXIT_(\w+) = (\d+)", text("src/exit_status.h")))
+    told = dict(re.findall(r"SERVER_EXIT_(\w+) = (\d+)", text("src/os/exit_status.h")))
     for name, status in told.items():
         process = stay(story, f"exit {status}\n")
         if name in ("STOPPED", "PASSING", "REMOVED"):
@@ -321,7 +321,7 @@ def the_unit_restarts_what_may_pass_and_nothing_else(story):
     expect(unit["Unit"]["StartLimitIntervalSec"] == "0", "it never gives up on a passing cause")
     expect(unit["Service"]["Restart"] == "always")
     prevented = set(unit["Service"]["RestartPreventExitStatus"].split())
-    told = dict(re.findall(r"SERVER_EXIT_(\w+) = (\d+)", text("src/exit_status.h")))
+    told = dict(re.findall(r"SERVER_EXIT_(\w+) = (\d+)", text("src/os/exit_status.h")))
     expect(prevented == set(told.values()) - {told["STOPPED"], told["PASSING"]}, prevented, told)
     documented = re.findall(r"(?m)^\| (\d+) \|", text("docs/configuration.md").partition("\n## Exit statuses")[2])
     expect(sorted(documented) == sorted(told.values()), documented)

@@ -9,8 +9,8 @@
 #ifndef PHALANX_MESH_COMMAND_H
 #define PHALANX_MESH_COMMAND_H
 
+#include "base/text.h"
 #include "mesh/network.h"
-#include "text.h"
 
 #define MESH_LINE_BYTES ((size_t)512)
 #define MESH_ANSWER_BYTES ((size_t)64 * 1024)

@@ -2,8 +2,8 @@
 #ifndef PHALANX_MESH_DELAYS_H
 #define PHALANX_MESH_DELAYS_H
 
-#include "bytes.h"
-#include "check.h"
+#include "base/bytes.h"
+#include "base/check.h"
 
 /* What an interface of 1420 bytes sends at most, with room to spare. */
 #define MESH_PACKET_BYTES_MAX ((size_t)2048)

@@ -1,6 +1,6 @@
 #include "mesh/device.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <errno.h>
 #include <fcntl.h>

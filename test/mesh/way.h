@@ -2,7 +2,7 @@
 #ifndef PHALANX_MESH_WAY_H
 #define PHALANX_MESH_WAY_H
 
-#include "check.h"
+#include "base/check.h"
 #include "sim/random.h"
 
 #include <stdbool.h>

@@ -1,5 +1,5 @@
 /* Which planted bug is switched on in a directed test's second build: PHALANX_PLANT names it. */
-#include "plant.h"
+#include "base/plant.h"
 
 #include <stdlib.h>
 #include <string.h>

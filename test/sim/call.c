@@ -1,6 +1,6 @@
 #include "sim/call.h"
 
-#include "container.h"
+#include "base/container.h"
 #include "sim/sim.h"
 
 #include <endian.h>

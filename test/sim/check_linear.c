@@ -2,7 +2,7 @@
 #include "sim/checks.h"
 #include "sim/linear_search.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <stdio.h>
 #include <stdlib.h>

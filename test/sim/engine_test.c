@@ -6,7 +6,7 @@
  *     build/test/sim/engine_test 1 100000   seeds from .. to */
 #include "support/net.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <signal.h>
 #include <stdlib.h>

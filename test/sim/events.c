@@ -1,6 +1,6 @@
 #include "sim/events.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <stdlib.h>
 

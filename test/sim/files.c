@@ -1,6 +1,6 @@
 #include "sim/files.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <errno.h>
 #include <fcntl.h>

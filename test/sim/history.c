@@ -1,6 +1,6 @@
 #include "sim/history.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "sim/linear_search.h"
 
-#include "check.h"
+#include "base/check.h"
 #include "sim/random.h"
 #include "sim/table.h"
 

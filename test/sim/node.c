@@ -1,6 +1,6 @@
 #include "sim/node.h"
 
-#include "plant.h"
+#include "base/plant.h"
 #include "sim/checks.h"
 #include "sim/image.h"
 #include "sim/sim.h"

@@ -1,6 +1,6 @@
 #include "sim/plant_table.h"
 
-#include "plant.h"
+#include "base/plant.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Which planted bug of a simulation's list is switched on; see src/plant.h. */
+/* Which planted bug of a simulation's list is switched on; see src/base/plant.h. */
 #ifndef PHALANX_SIM_PLANT_TABLE_H
 #define PHALANX_SIM_PLANT_TABLE_H
 

@@ -1,4 +1,4 @@
-/* Which planted bug is switched on; see src/plant.h. */
+/* Which planted bug is switched on; see src/base/plant.h. */
 #ifndef PHALANX_SIM_PLANTS_H
 #define PHALANX_SIM_PLANTS_H
 

@@ -1,6 +1,6 @@
 #include "sim/random.h"
 
-#include "mix.h"
+#include "base/mix.h"
 
 uint64_t sim_mix(uint64_t digest, uint64_t value) {
     return mix_bits(digest * MIX_STEP + value + 0x632be59bd9b4e019);

@@ -1,6 +1,6 @@
 #include "sim/rules.h"
 
-#include "read_rules.h"
+#include "node/read_rules.h"
 #include "sim/sim.h"
 
 static void ignore_answer(void *context, uint64_t tag, const struct sim_answer *answer) {

@@ -1,6 +1,6 @@
 #include "sim/table.h"
 
-#include "check.h"
+#include "base/check.h"
 #include "sim/random.h"
 
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 #include "sim/transfer.h"
 
-#include "plant.h"
+#include "base/plant.h"
+#include "base/wire.h"
 #include "sim/sim.h"
-#include "wire.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

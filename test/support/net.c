@@ -1,6 +1,6 @@
 #include "support/net.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <stdarg.h>
 #include <stdlib.h>

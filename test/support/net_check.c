@@ -1,7 +1,7 @@
 /* What must hold whatever happens (thesis figure 3.2), and the order of effects. */
 #include "support/net.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <stdlib.h>
 

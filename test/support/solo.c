@@ -1,6 +1,6 @@
 #include "support/solo.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <stdio.h>
 

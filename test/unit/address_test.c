@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "address.h"
+#include "base/address.h"
 
 static void assert_split(const char *text, const char *host, uint16_t port) {
     struct address address;

@@ -1,7 +1,7 @@
 /* Commands as bytes, and the limits of requests. */
+#include "base/wire.h"
 #include "kv/command.h"
 #include "support/death.h"
-#include "wire.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

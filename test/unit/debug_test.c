@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
+#include "base/json.h"
 #include "debug/pages.h"
-#include "json.h"
 
 #include <stdio.h>
 

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "clock.h"
-#include "logger.h"
+#include "os/clock.h"
+#include "os/logger.h"
 #include "runtime/callback.h"
 
 #include <unistd.h>

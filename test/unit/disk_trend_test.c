@@ -1,7 +1,7 @@
 /* When a disk will be full. */
 #include "series/disk_trend.h"
 
-#include "node_report.h"
+#include "node/node_report.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

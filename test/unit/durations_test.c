@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "durations.h"
+#include "base/durations.h"
 
 static void puts_each_duration_below_its_bound(void **state) {
     (void)state;

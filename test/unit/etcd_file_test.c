@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
+#include "base/sha256.h"
+#include "base/wire.h"
 #include "phalanx/etcd_file.h"
-#include "sha256.h"
-#include "wire.h"
 
 #include <stdlib.h>
 

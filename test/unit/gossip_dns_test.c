@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "logger.h"
+#include "os/logger.h"
 #include "support/name_server.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* The most frequent keys of a stream. */
-#include "heavy_hitters.h"
+#include "base/heavy_hitters.h"
 
-#include "mix.h"
+#include "base/mix.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "bounds.h"
+#include "base/bounds.h"
 #include "replica/log_retention.h"
 
 static struct log_retention log_retention;

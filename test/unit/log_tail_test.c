@@ -1,7 +1,7 @@
 /* The last lines of the log. */
-#include "log_tail.h"
+#include "os/log_tail.h"
 
-#include "clock.h"
+#include "os/clock.h"
 
 #include <pthread.h>
 #include <setjmp.h>

@@ -1,7 +1,7 @@
 /* The log writer with a real store: everything comes back, in order, and is in the log by then. */
 #include "runtime/log_writer.h"
 
-#include "container.h"
+#include "base/container.h"
 #include "support/log_fixture.h"
 
 #include <semaphore.h>

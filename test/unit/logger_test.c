@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "logger.h"
+#include "os/logger.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 /* The state machine: revisions, compare-and-set, reads, the hash, flushes. */
 #include "kv/machine.h"
-#include "read_rules.h"
+#include "node/read_rules.h"
 #include "support/death.h"
 #include "support/operations.h"
 

@@ -1,6 +1,6 @@
-#include "memory.h"
+#include "os/memory.h"
 
-#include "bounds.h"
+#include "base/bounds.h"
 #include "support/temporary.h"
 
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* A node's key: only its holder can sign as that identity. */
-#include "node_key.h"
+#include "node/node_key.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

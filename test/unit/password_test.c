@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "container.h"
+#include "base/container.h"
 
 #include <semaphore.h>
 #include <string.h>

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/wire.h"
 #include "peers/digest.h"
 #include "peers/internal.h"
 #include "peers/peers.h"
@@ -14,7 +15,6 @@
 #include "runtime/callback.h"
 #include "support/log_fixture.h"
 #include "support/peer.h"
-#include "wire.h"
 
 #include <stdio.h>
 #include <string.h>

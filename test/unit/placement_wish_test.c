@@ -1,5 +1,5 @@
 /* Where operators want the leader, as text and back. */
-#include "placement_wish.h"
+#include "node/placement_wish.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

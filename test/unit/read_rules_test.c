@@ -1,5 +1,5 @@
 /* Rules for reads: which keys belong to which, and what the setting holds. */
-#include "read_rules.h"
+#include "node/read_rules.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

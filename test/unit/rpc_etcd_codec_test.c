@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "arena.h"
+#include "base/arena.h"
 #include "etcd/auth.upb.h"
 #include "etcd/header.upb.h"
 #include "etcd/kv.upb.h"

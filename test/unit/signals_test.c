@@ -1,6 +1,6 @@
 /* Signals are the process's, so each test has a process of its own: a child, which tells over a
  * pipe what it was told. */
-#include "signals.h"
+#include "os/signals.h"
 
 #include <setjmp.h>
 #include <signal.h>

@@ -1,5 +1,5 @@
 /* Large reads: done in slices, they give what they would have given at once. */
-#include "arena.h"
+#include "base/arena.h"
 #include "support/chance.h"
 #include "support/operations.h"
 

@@ -1,7 +1,7 @@
 /* Random transactions, ranges at any revision, leases and compactions, on two replicas and a dumb
  * model that keeps the whole store for each revision. One replica flushes and restarts at
  * random. */
-#include "arena.h"
+#include "base/arena.h"
 #include "support/audit.h"
 #include "support/chance.h"
 #include "support/operations.h"

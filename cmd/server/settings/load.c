@@ -1,10 +1,10 @@
 /* Settings of this process: reads its environment, prints the help, writes the log line. */
-#include "exit_status.h"
+#include "os/exit_status.h"
 #include "server/settings/files.h"
 #include "server/settings/settings.h"
 #include "server/settings/table.h"
 
-#include "memory.h"
+#include "os/memory.h"
 #include "version.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "server/settings/peer_list.h"
 
-#include "mix.h"
-#include "text.h"
+#include "base/mix.h"
+#include "base/text.h"
 
 #include <stdlib.h>
 #include <string.h>

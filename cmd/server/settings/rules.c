@@ -1,7 +1,7 @@
 #include "server/settings/rules.h"
 
-#include "address.h"
-#include "bounds.h"
+#include "base/address.h"
+#include "base/bounds.h"
 #include "gossip/gossip.h"
 
 #include <arpa/inet.h>

@@ -1,6 +1,6 @@
 #include "server/settings/settings.h"
 
-#include "address.h"
+#include "base/address.h"
 #include "server/settings/peer_list.h"
 #include "server/settings/rules.h"
 #include "server/settings/table.h"

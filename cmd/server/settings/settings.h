@@ -5,10 +5,10 @@
 #ifndef PHALANX_SERVER_SETTINGS_H
 #define PHALANX_SERVER_SETTINGS_H
 
-#include "bounds.h"
-#include "check.h"
-#include "logger.h"
-#include "status.h"
+#include "base/bounds.h"
+#include "base/check.h"
+#include "base/status.h"
+#include "os/logger.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -2,8 +2,8 @@
 #ifndef PHALANX_SERVER_SETTINGS_TABLE_H
 #define PHALANX_SERVER_SETTINGS_TABLE_H
 
+#include "base/text.h"
 #include "server/settings/settings.h"
-#include "text.h"
 
 /* In the order of the help. */
 enum setting_id {

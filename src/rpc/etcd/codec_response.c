@@ -3,12 +3,12 @@
 #include "rpc/codec_upb.h"
 #include "rpc/etcd/codec_parts.h"
 
+#include "base/wire.h"
 #include "etcd/header.upb.h"
 #include "etcd/kv.upb.h"
 #include "etcd/lease.upb.h"
 #include "etcd/maintenance.upb.h"
 #include "etcd/mvccpb.upb.h"
-#include "wire.h"
 
 /* Nested transactions take two levels each. */
 #define ENCODE_OPTIONS UPB_ENCODE_MAXDEPTH(512)

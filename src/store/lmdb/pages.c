@@ -1,6 +1,6 @@
 #include "store/lmdb/pages.h"
 
-#include "wire.h"
+#include "base/wire.h"
 
 #define MAGIC 0xBEEFC0DEU
 #define VERSION 1U

@@ -15,9 +15,9 @@
 #ifndef PHALANX_STORE_LMDB_PAGES_H
 #define PHALANX_STORE_LMDB_PAGES_H
 
-#include "bytes.h"
-#include "check.h"
-#include "status.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
 
 /* The depth that LMDB's own cursors allow. */
 #define STORE_PAGES_DEPTH_MAX 32

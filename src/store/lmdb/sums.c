@@ -1,8 +1,8 @@
 #include "store/lmdb/sums.h"
 
+#include "base/wire.h"
 #include "kv/record.h"
 #include "store/read_at.h"
-#include "wire.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -17,8 +17,8 @@
 #ifndef PHALANX_STORE_LMDB_SUMS_H
 #define PHALANX_STORE_LMDB_SUMS_H
 
-#include "check.h"
-#include "status.h"
+#include "base/check.h"
+#include "base/status.h"
 
 #include <stdbool.h>
 #include <stddef.h>

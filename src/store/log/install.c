@@ -3,7 +3,7 @@
  * log. */
 #include "store/internal.h"
 
-#include "plant.h"
+#include "base/plant.h"
 
 /* Whether the log has the snapshot's last entry, with the same term. The cut point counts as an
  * entry. */

@@ -2,7 +2,7 @@
  * the meta records name. */
 #include "store/internal.h"
 
-#include "plant.h"
+#include "base/plant.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "store/log/segment.h"
 
-#include "plant.h"
+#include "base/plant.h"
 #include "store/log/zero_sectors.h"
 #include "store/read_at.h"
 

@@ -2,7 +2,7 @@
 #ifndef PHALANX_STORE_LOG_ZERO_SECTORS_H
 #define PHALANX_STORE_LOG_ZERO_SECTORS_H
 
-#include "bytes.h"
+#include "base/bytes.h"
 
 bool store__is_zero(struct bytes bytes);
 

@@ -18,10 +18,10 @@
  *
  * On a full disk the flush begins again, with all records in the journal and in key order. So the
  * old versions of keys that are deleted make space for the new ones. */
-#include "clock.h"
+#include "os/clock.h"
 #include "store/internal.h"
 
-#include "plant.h"
+#include "base/plant.h"
 
 #include <errno.h>
 #include <stdlib.h>

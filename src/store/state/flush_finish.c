@@ -1,7 +1,7 @@
 /* What a start does with a flush that a crash has interrupted. */
 #include "store/internal.h"
 
-#include "plant.h"
+#include "base/plant.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
 #ifndef PHALANX_TEST_CITIES_H
 #define PHALANX_TEST_CITIES_H
 
-#include "node_report.h"
+#include "node/node_report.h"
 
 enum city { JNB, LHR, ORD, SIN, FRA, CITIES };
 

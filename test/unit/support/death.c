@@ -1,6 +1,6 @@
 #include "support/death.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <signal.h>
 #include <sys/wait.h>

@@ -1,6 +1,6 @@
 #include "support/listener.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <netinet/in.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "support/name_server.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <arpa/inet.h>
 #include <poll.h>

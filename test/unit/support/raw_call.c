@@ -1,6 +1,6 @@
 #include "support/raw_call.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <grpc/byte_buffer_reader.h>
 #include <grpc/grpc.h>

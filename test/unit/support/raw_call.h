@@ -2,7 +2,7 @@
 #ifndef PHALANX_TEST_RAW_CALL_H
 #define PHALANX_TEST_RAW_CALL_H
 
-#include "bytes.h"
+#include "base/bytes.h"
 
 #include <stdbool.h>
 #include <stdint.h>

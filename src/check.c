@@ -1,9 +1,0 @@
-#include "check.h"
-
-#include <stdio.h>
-#include <stdlib.h>
-
-void check_failed(const char *condition, const char *file, int line) {
-    fprintf(stderr, "%s:%d: CHECK failed: %s\n", file, line, condition);
-    abort();
-}

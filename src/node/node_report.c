@@ -1,0 +1,29 @@
+#include "node/node_report.h"
+
+#include <string.h>
+
+const char *node_severity_name(enum node_severity severity) {
+    switch (severity) {
+    case NODE_WARNING: return "warning";
+    case NODE_CRITICAL: return "critical";
+    }
+    return "unknown";
+}
+
+uint64_t node_reads_write_us(const struct node_reads *reads) {
+    uint64_t longest_us = NODE_UNKNOWN;
+    for (size_t i = 0; i < reads->count; i++) {
+        uint64_t us = reads->rules[i].write_us;
+        if (us != NODE_UNKNOWN && (longest_us == NODE_UNKNOWN || us > longest_us))
+            longest_us = us;
+    }
+    return longest_us;
+}
+
+bool node_findings_have(const struct node_findings *findings, const struct node_finding *finding) {
+    for (size_t i = 0; i < findings->count; i++)
+        if (strcmp(findings->list[i].name, finding->name) == 0 &&
+            strcmp(findings->list[i].about, finding->about) == 0)
+            return true;
+    return false;
+}

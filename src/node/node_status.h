@@ -1,0 +1,76 @@
+/* A node's own status. The loop publishes a plain copy, at most once per step of the replica. The
+ * gRPC and debug rooms read that copy without asking the loop. */
+#ifndef PHALANX_NODE_STATUS_H
+#define PHALANX_NODE_STATUS_H
+
+#include "base/bounds.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The state of a node in gossip. Raft does not depend on it. */
+enum node_gossip_state { NODE_ALIVE, NODE_SUSPECT, NODE_DEAD, NODE_LEFT };
+const char *node_gossip_name(enum node_gossip_state state);
+
+enum node_role { NODE_FOLLOWER, NODE_CANDIDATE, NODE_LEADER, NODE_LEARNER };
+const char *node_role_name(enum node_role role);
+
+/* Who watches for changes on this node. */
+struct node_watches {
+    uint64_t streams;
+    uint64_t watchers;
+    uint64_t behind;       /* of the watchers: not yet sent everything */
+    uint64_t events_total; /* sent since the start */
+};
+
+struct node_status {
+    char name[NAME_BYTES_MAX]; /* NODE_ID */
+    uint64_t identity;
+    uint64_t cluster_id;
+    enum node_role role;
+    uint64_t term;
+    uint64_t leader;                  /* its identity; 0: none known */
+    char leader_name[NAME_BYTES_MAX]; /* empty: none known */
+    char leader_address[ADDRESS_BYTES_MAX];
+    uint32_t voter_count; /* in the newest configuration of its log; both 0: none yet */
+    uint32_t learner_count;
+    uint64_t first_index; /* first entry kept in the log */
+    uint64_t last_index;
+    uint64_t commit_index;
+    uint64_t applied_index;
+    uint64_t flushed_index; /* the state on the disk contains all entries up to here */
+    uint64_t setting_index; /* the last change of the cluster's settings; 0: not in this run */
+    int64_t revision;
+    int64_t compact_revision; /* older revisions can no longer be read; 0: all can */
+    uint64_t version_count;   /* of keys, old ones and tombstones included */
+    uint64_t lease_count;
+    uint64_t key_count;
+    uint64_t key_value_bytes;
+    uint64_t state_hash;
+    uint64_t session_count;
+    uint64_t sessions_retired_total; /* evicted since the start, because there were too many */
+    struct node_watches watches;
+    uint64_t log_file_bytes;
+    uint64_t state_file_bytes;
+    uint64_t state_bytes_max; /* with more in the state, puts are refused */
+    char waiting[512];        /* what a node without a cluster waits for; empty: it has one */
+    bool is_ready;            /* a leader is known and the state has caught up */
+    bool disk_is_full;        /* writes are refused because the disk is full */
+    bool has_space_alarm;     /* clients raised the alarm NOSPACE, and none has lifted it */
+    bool has_corrupt_alarm;   /* the same for CORRUPT */
+    uint64_t damaged_records;
+    uint64_t uptime_ms;
+    /* Totals since the start. */
+    uint64_t proposals_total;
+    uint64_t proposals_failed_total; /* writes that were refused, or whose outcome is unknown */
+    uint64_t reads_total;
+    uint64_t reads_local_total; /* of them linearizable and answered under a read lease */
+    uint64_t elections_total;
+    uint64_t messages_sent_total;
+    uint64_t snapshots_sent_total;      /* started, to peers */
+    uint64_t snapshots_installed_total; /* from peers */
+    uint64_t refused_messages_total;    /* of other nodes: misdirected, malformed, or not allowed */
+    uint64_t refused_nodes_total;       /* refused because the node already knows too many others */
+};
+
+#endif
