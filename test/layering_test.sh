@@ -16,7 +16,7 @@ doors="$common src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/repl
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
     src/peers/forwarder.h src/peers/proof.h src/members/members.h
     src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
-    src/debug/debug.h src/bolt/bolt.h"
+    src/debug/debug.h src/etcd_data/bolt/bolt.h src/etcd_data/etcd_file.h"
 
 pure='assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h stdlib.h
     string.h bsd/sys/** sys/queue.h'
@@ -49,11 +49,12 @@ own    | src/peers/**         | $common src/raft/raft.h src/kv/kv.h src/replica/
 own    | src/members/autopilot.* | $common src/raft/raft.h src/members/autopilot.h src/members/invitation.h | the autopilot decides by what it is shown
 own    | src/members/placement.* src/members/placement_cost.* src/members/distance.* | $common src/raft/raft.h src/members/autopilot.h src/members/distance.h src/members/placement*.h | likewise where the leader should be
 own    | src/members/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/members/** | the members are changed through the replica
-own    | src/snapshots/**     | $common src/raft/raft.h src/kv/kv.h src/kv/etcd_record.h src/bolt/writer.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/snapshots/** | snapshots go from the stores to rpc
+own    | src/snapshots/**     | $common src/raft/raft.h src/kv/kv.h src/etcd_data/etcd_record.h src/etcd_data/bolt/writer.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/snapshots/** | snapshots go from the stores to rpc
 own    | src/findings/**      | $common src/findings/**               | findings are judged by the node's report
 own    | src/series/**        | $common src/series/**                 | time series know the ground floor and themselves
 own    | src/debug/**         | $common src/series/series.h src/debug/** | debug knows what it shows
-own    | src/bolt/**          | $common src/bolt/**                   | who reads and writes etcd's files knows the ground floor
+own    | src/etcd_data/bolt/**          | $common src/etcd_data/bolt/**                   | who reads and writes etcd's files knows the ground floor
+own    | src/etcd_data/**     | $common src/kv/kv.h src/kv/auth.h src/kv/lease.h src/kv/version.h src/etcd_data/** | etcd's records map to those of the data model
 own    | cmd/server/**        | $doors cmd/server/**                  | a program enters rooms by their doors
 own    | cmd/phalanx/**       | $doors cmd/phalanx/**                 | a program enters rooms by their doors
 own    | test/unit/**         | **                                    |
@@ -79,7 +80,7 @@ system | src/bootstrap/**     | $pure                                 | bootstra
 system | src/members/autopilot.* src/members/placement.* src/members/placement_cost.* src/members/distance.* | $pure      | the autopilot and the placement are pure
 system | src/findings/**      | $pure stdio.h inttypes.h              | findings are judged without a clock or a disk
 system | src/series/**        | $pure                                 | series are pure: no clock, I/O, thread or socket
-system | src/bolt/**          | $pure                                 | files are mapped by the caller
+system | src/etcd_data/bolt/**          | $pure                                 | files are mapped by the caller
 system | src/gossip/udp.c src/gossip/dns.c src/gossip/address.c | $libc | of others, gossip knows libc only
 system | src/gossip/**        | $pure                                 | gossip is pure but for its shell
 system | src/**               | $libc                                 | others' headers need a row of their own

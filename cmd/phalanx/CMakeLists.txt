@@ -1,1 +1,1 @@
-phalanx_program(phalanx cli ROOMS rpc bolt store kv raft ground)
+phalanx_program(phalanx cli ROOMS rpc etcd_data store kv raft ground)

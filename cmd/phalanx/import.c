@@ -1,7 +1,7 @@
 #include "phalanx/import.h"
 
+#include "etcd_data/etcd_file.h"
 #include "phalanx/copy.h"
-#include "phalanx/etcd_file.h"
 #include "phalanx/output.h"
 
 #include <errno.h>

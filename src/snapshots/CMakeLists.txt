@@ -1,1 +1,1 @@
-phalanx_room(snapshots ROOMS peers runtime rpc gossip replica store bolt kv raft ground)
+phalanx_room(snapshots ROOMS peers runtime rpc gossip replica store etcd_data kv raft ground)

@@ -1,6 +1,6 @@
 /* Sends a snapshot as etcd's own clients expect it: a file of bbolt, which etcdutl restores. */
-#include "bolt/writer.h"
-#include "kv/etcd_record.h"
+#include "etcd_data/bolt/writer.h"
+#include "etcd_data/etcd_record.h"
 #include "snapshots/internal.h"
 
 #include <stdlib.h>

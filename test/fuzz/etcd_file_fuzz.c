@@ -1,6 +1,6 @@
 /* Any bytes as a database file of etcd: what is read of it lies inside of them, and reading
  * ends. */
-#include "phalanx/etcd_file.h"
+#include "etcd_data/etcd_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 

@@ -1,8 +1,8 @@
-#include "bolt/writer.h"
+#include "etcd_data/bolt/writer.h"
 
 #include "base/bounds.h"
 #include "base/wire.h"
-#include "bolt/bolt.h"
+#include "etcd_data/bolt/bolt.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -10,7 +10,7 @@
 
 #include "base/sha256.h"
 #include "base/wire.h"
-#include "phalanx/etcd_file.h"
+#include "etcd_data/etcd_file.h"
 
 #include <stdlib.h>
 

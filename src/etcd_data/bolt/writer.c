@@ -1,7 +1,7 @@
-#include "bolt/writer.h"
+#include "etcd_data/bolt/writer.h"
 
 #include "base/wire.h"
-#include "bolt/format.h"
+#include "etcd_data/bolt/format.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
-#include "bolt/bolt.h"
+#include "etcd_data/bolt/bolt.h"
 
 #include "base/wire.h"
-#include "bolt/format.h"
+#include "etcd_data/bolt/format.h"
 
 #define PAGE_BYTES_MIN ((size_t)1024)
 #define PAGE_BYTES_MAX ((size_t)1 << 16)

@@ -1,8 +1,8 @@
-#include "phalanx/etcd_file.h"
+#include "etcd_data/etcd_file.h"
 
 #include "base/sha256.h"
 #include "base/wire.h"
-#include "bolt/bolt.h"
+#include "etcd_data/bolt/bolt.h"
 
 #include <endian.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "kv/etcd_record.h"
+#include "etcd_data/etcd_record.h"
 
 #include "kv/auth.h"
 #include "kv/lease.h"

@@ -1,0 +1,1 @@
+phalanx_room(etcd_data FOLDERS bolt ROOMS kv raft ground)
