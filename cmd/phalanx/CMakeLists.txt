@@ -1,1 +1,2 @@
-phalanx_program(phalanx cli ROOMS rpc etcd_data store kv raft ground)
+phalanx_program(phalanx cli FOLDERS admin client import keys output
+  ROOMS rpc etcd_data store kv raft ground)

@@ -1,7 +1,7 @@
 #include "phalanx/argument.h"
 
 #include "base/bounds.h"
-#include "phalanx/output.h"
+#include "phalanx/output/output.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "phalanx/commands.h"
 
-#include "phalanx/login.h"
-#include "phalanx/output.h"
+#include "phalanx/client/login.h"
+#include "phalanx/output/output.h"
 #include "phalanx/suggest.h"
 
 #include <stdlib.h>

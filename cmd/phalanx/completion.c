@@ -1,6 +1,6 @@
 /* completion: a script for each shell, made from the tables of commands and flags. */
 #include "phalanx/commands.h"
-#include "phalanx/output.h"
+#include "phalanx/output/output.h"
 
 #include <stdio.h>
 #include <string.h>

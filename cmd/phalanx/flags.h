@@ -3,7 +3,7 @@
 #define PHALANX_CLI_FLAGS_H
 
 #include "base/check.h"
-#include "phalanx/encoding.h"
+#include "phalanx/output/encoding.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,6 +1,6 @@
 #include "phalanx/commands.h"
 
-#include "phalanx/output.h"
+#include "phalanx/output/output.h"
 #include "phalanx/suggest.h"
 #include "version.h"
 

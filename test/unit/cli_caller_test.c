@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "phalanx/caller.h"
+#include "phalanx/client/caller.h"
 #include "rpc/server.h"
 #include "support/listener.h"
 

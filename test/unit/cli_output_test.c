@@ -10,8 +10,8 @@
 #include <cmocka.h>
 
 #include "kv/kv.h"
-#include "phalanx/encoding.h"
-#include "phalanx/output.h"
+#include "phalanx/output/encoding.h"
+#include "phalanx/output/output.h"
 
 /* What a test prints, as a text. */
 struct page {

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "phalanx/retry.h"
+#include "phalanx/client/retry.h"
 
 #define HERE "here:9000"
 

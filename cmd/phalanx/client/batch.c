@@ -1,0 +1,165 @@
+#include "phalanx/client/batch.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The servers take so many operations in one list. In lists of lists it is half of that in each. */
+#define LIST_MAX ((size_t)128)
+#define NESTED_MAX (LIST_MAX / 2)
+_Static_assert(CLI_BATCH_OPS_MAX == NESTED_MAX * NESTED_MAX, "two levels are enough");
+
+/* Of keys and values in a transaction, unless what belongs together has more. */
+#define BYTES_USUAL (256 * KIB)
+
+/* What a request needs for an operation besides its strings, at most. */
+#define OP_BYTES ((size_t)64)
+
+struct cli_batch *cli_batch_new(struct cli_caller *caller, const char *command,
+                                struct cli_progress *progress) {
+    struct cli_batch *batch = calloc(1, sizeof *batch);
+    CHECK(batch != NULL);
+    batch->caller = caller;
+    batch->command = command;
+    batch->progress = progress;
+    return batch;
+}
+
+static struct bytes key_of(const struct kv_op *op) {
+    CHECK(op->kind == KV_OP_PUT || op->kind == KV_OP_DELETE);
+    return op->kind == KV_OP_PUT ? op->put.key : op->delete.span.key;
+}
+
+static struct bytes value_of(const struct kv_op *op) {
+    return op->kind == KV_OP_PUT ? op->put.value : bytes_of(NULL, 0);
+}
+
+static size_t bytes_in(const struct kv_op *ops, size_t count) {
+    size_t bytes = 0;
+    for (size_t i = 0; i < count; i++)
+        bytes += key_of(&ops[i]).len + value_of(&ops[i]).len;
+    return bytes;
+}
+
+static void forget(struct cli_batch *batch) {
+    for (size_t i = 0; i < batch->op_count; i++)
+        free((void *)key_of(&batch->ops[i]).data);
+    batch->op_count = 0;
+    batch->bytes = 0;
+    batch->has_queued = false;
+}
+
+void cli_batch_free(struct cli_batch *batch) {
+    if (batch == NULL)
+        return;
+    forget(batch);
+    free(batch);
+}
+
+bool cli_is_queued(struct bytes key, int64_t lease) {
+    char number[17];
+    size_t len = (size_t)snprintf(number, sizeof number, "%" PRIx64, (uint64_t)lease);
+    return lease != 0 && key.len > len && memcmp(key.data + key.len - len, number, len) == 0;
+}
+
+/* ---- Sending --------------------------------------------------------------------------------- */
+
+/* Lists of lists, of which `ret_nested` has space for as many as there can be. */
+static struct kv_txn make_txn(const struct cli_batch *batch, struct kv_op *ret_nested) {
+    if (batch->op_count <= LIST_MAX)
+        return (struct kv_txn){.success = batch->ops, .success_count = batch->op_count};
+    size_t count = 0;
+    for (size_t first = 0; first < batch->op_count; first += NESTED_MAX) {
+        size_t left = batch->op_count - first;
+        ret_nested[count++] = (struct kv_op){
+            .kind = KV_OP_TXN,
+            .txn = {.success = &batch->ops[first],
+                    .success_count = left < NESTED_MAX ? left : NESTED_MAX},
+        };
+    }
+    return (struct kv_txn){.success = ret_nested, .success_count = count};
+}
+
+enum cli_exit cli_batch_send(struct cli_batch *batch) {
+    if (batch->op_count == 0)
+        return CLI_EXIT_OK;
+    char command[96];
+    (void)snprintf(command, sizeof command, "%s: after %" PRIu64 " keys", batch->command,
+                   batch->sent);
+    struct kv_op nested[NESTED_MAX];
+    const struct kv_txn txn = make_txn(batch, nested);
+    const struct kv_request request = {.operation = KV_TXN};
+    struct kv_response response;
+    enum cli_exit end = cli_caller_etcd(batch->caller, command, &request, &txn, true, &response);
+    if (end == CLI_EXIT_OK) {
+        batch->sent += batch->op_count;
+        cli_progress_add(batch->progress, batch->op_count, batch->bytes);
+    }
+    forget(batch);
+    return end;
+}
+
+/* ---- Adding ---------------------------------------------------------------------------------- */
+
+static bool has_key(const struct cli_batch *batch, struct bytes key) {
+    for (size_t i = 0; i < batch->op_count; i++)
+        if (bytes_equal(key_of(&batch->ops[i]), key))
+            return true;
+    return false;
+}
+
+static bool has_queued(const struct kv_op *ops, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (ops[i].kind == KV_OP_PUT && cli_is_queued(ops[i].put.key, ops[i].put.lease))
+            return true;
+    return false;
+}
+
+/* Whether they may share the transaction of what was added before. A transaction changes a key
+ * once; and all that it creates has one revision, which two places in a queue must not have. */
+static bool fits(const struct cli_batch *batch, const struct kv_op *ops, size_t count) {
+    if (batch->op_count == 0)
+        return true;
+    if (batch->op_count + count > LIST_MAX || batch->bytes + bytes_in(ops, count) > BYTES_USUAL ||
+        (batch->has_queued && has_queued(ops, count)))
+        return false;
+    for (size_t i = 0; i < count; i++)
+        if (has_key(batch, key_of(&ops[i])))
+            return false;
+    return true;
+}
+
+static void append(struct cli_batch *batch, const struct kv_op *op) {
+    struct bytes key = key_of(op), value = value_of(op);
+    uint8_t *memory = malloc(key.len + value.len + 1);
+    CHECK(memory != NULL && batch->op_count < CLI_BATCH_OPS_MAX);
+    memcpy(memory, key.data, key.len);
+    if (value.len > 0)
+        memcpy(memory + key.len, value.data, value.len);
+    struct kv_op *copy = &batch->ops[batch->op_count++];
+    *copy = *op;
+    if (op->kind == KV_OP_PUT) {
+        copy->put.key = bytes_of(memory, key.len);
+        copy->put.value = bytes_of(memory + key.len, value.len);
+    } else {
+        copy->delete.span.key = bytes_of(memory, key.len);
+    }
+    batch->bytes += key.len + value.len;
+}
+
+static bool fits_request(const struct kv_op *ops, size_t count) {
+    return count == 1 || (count <= CLI_BATCH_OPS_MAX &&
+                          bytes_in(ops, count) + count * OP_BYTES <= REQUEST_BYTES_MAX);
+}
+
+enum cli_exit cli_batch_add(struct cli_batch *batch, const struct kv_op *ops, size_t count) {
+    if (count > 1 && !fits_request(ops, count)) {
+        enum cli_exit end = cli_batch_add(batch, ops, count / 2);
+        return end == CLI_EXIT_OK ? cli_batch_add(batch, ops + count / 2, count - count / 2) : end;
+    }
+    enum cli_exit end = fits(batch, ops, count) ? CLI_EXIT_OK : cli_batch_send(batch);
+    for (size_t i = 0; end == CLI_EXIT_OK && i < count; i++)
+        append(batch, &ops[i]);
+    batch->has_queued |= end == CLI_EXIT_OK && has_queued(ops, count);
+    return end;
+}

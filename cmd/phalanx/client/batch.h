@@ -1,0 +1,39 @@
+/* Sends many changes of keys with few transactions. */
+#ifndef PHALANX_CLI_BATCH_H
+#define PHALANX_CLI_BATCH_H
+
+#include "phalanx/client/caller.h"
+#include "phalanx/output/progress.h"
+
+/* What one transaction may change: more needs nested ones, and servers refuse still more. */
+#define CLI_BATCH_OPS_MAX ((size_t)4096)
+
+struct cli_batch {
+    struct cli_caller *caller;
+    const char *command;
+    struct cli_progress *progress;
+    uint64_t sent; /* changes that were carried out */
+    size_t op_count;
+    size_t bytes; /* of their keys and values */
+    bool has_queued;
+    struct kv_op
+        ops[CLI_BATCH_OPS_MAX]; /* their strings are malloc()ed, a key and its value as one */
+};
+
+/* Large; on the heap. Borrows all that it is given. */
+struct cli_batch *cli_batch_new(struct cli_caller *caller, const char *command,
+                                struct cli_progress *progress);
+void cli_batch_free(struct cli_batch *batch); /* what was not sent is forgotten */
+
+/* Add changes that take effect together: puts, and deletes of single keys. Copies them. What was
+ * added before is sent first, if a transaction has no space for all. Only more than
+ * CLI_BATCH_OPS_MAX of them, or more bytes than a request may have, are divided. As
+ * cli_caller_etcd(). */
+enum cli_exit cli_batch_add(struct cli_batch *batch, const struct kv_op *ops, size_t count);
+enum cli_exit cli_batch_send(struct cli_batch *batch);
+
+/* Whether a key stands in a queue for a lock or an election: it ends with its lease's number. Those
+ * are served in the order of the revisions that created them. */
+bool cli_is_queued(struct bytes key, int64_t lease);
+
+#endif

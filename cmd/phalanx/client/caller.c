@@ -1,0 +1,469 @@
+#include "phalanx/client/caller.h"
+
+#include "os/clock.h"
+#include "phalanx/client/login.h"
+#include "phalanx/client/retry.h"
+#include "phalanx/output/output.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+/* Addresses on a command line; more are an error. */
+#define SERVERS_MAX ((size_t)32)
+
+/* Pause after a round through all servers; doubled each time. */
+#define PAUSE_MS_MIN 50
+#define PAUSE_MS_MAX 800
+
+/* The least time for an attempt while other servers could still be asked. */
+#define ATTEMPT_MS_MIN 500
+
+struct server {
+    char address[ADDRESS_BYTES_MAX];
+    struct rpc_client *client;
+    bool was_in_vain; /* it was asked and could not help: a later hint at it is ignored */
+};
+
+struct cli_caller {
+    uint64_t timeout_ms;
+    struct cli_login login;
+    size_t count;
+    size_t current;         /* where the next request starts: where the last one ended */
+    enum rpc_code code;     /* of the newest attempt */
+    enum rpc_code expected; /* of the next request; RPC_OK: nothing special */
+    /* The last one is the leader that an answer named, if its address was not given. */
+    struct server servers[SERVERS_MAX + 1];
+};
+
+static void pause_ms(uint64_t ms) {
+    struct timespec time = {(time_t)(ms / 1000), (long)(ms % 1000) * 1000000};
+    nanosleep(&time, NULL);
+}
+
+/* ---- Servers ------------------------------------------------------------------------------- */
+
+static bool server_open(struct server *server, const char *address, size_t len) {
+    if (len >= sizeof server->address)
+        return false;
+    memcpy(server->address, address, len);
+    server->address[len] = '\0';
+    server->was_in_vain = false;
+    return rpc_client_new(server->address, &server->client) == STATUS_OK;
+}
+
+static void server_close(struct server *server) {
+    rpc_client_free(server->client);
+    server->client = NULL;
+    server->address[0] = '\0';
+}
+
+/* What stands before an address of etcd. -tls-cert and so on decide about TLS. */
+static size_t scheme_len(const char *address) {
+    size_t secure = strlen("https://"), clear = strlen("http://");
+    return strncmp(address, "https://", secure) == 0 ? secure
+           : strncmp(address, "http://", clear) == 0 ? clear
+                                                     : 0;
+}
+
+static bool add_server(struct cli_caller *caller, const char *address, size_t len) {
+    if (caller->count == SERVERS_MAX) {
+        cli_error("-addr: at most %zu addresses", SERVERS_MAX);
+        return false;
+    }
+    if (server_open(&caller->servers[caller->count], address, len)) {
+        caller->count++;
+        return true;
+    }
+    cli_error("-addr: %.*s: must be host:port or [IPv6]:port", (int)len, address);
+    return false;
+}
+
+/* TLS is wanted, and something of it is missing. */
+static bool refuse_half_tls(const char *missing, const char *variable) {
+    cli_error("-tls-%s (or PHALANX_TLS_%s) is missing: TLS needs -tls-ca, and mostly -tls-cert and "
+              "-tls-key",
+              missing, variable);
+    return false;
+}
+
+/* False: a line on stderr says why not. */
+static bool use_tls(const struct cli_flags *flags) {
+    const struct rpc_tls tls = {
+        .certificate_path = flags->tls_cert,
+        .key_path = flags->tls_key,
+        .ca_path = flags->tls_ca,
+        .server_name = flags->tls_name,
+    };
+    bool has_cert = flags->tls_cert[0] != '\0', has_key = flags->tls_key[0] != '\0';
+    bool has_ca = flags->tls_ca[0] != '\0', has_name = flags->tls_name[0] != '\0';
+    if (!has_cert && !has_key && !has_ca && !has_name)
+        return true;
+    if (!has_ca)
+        return refuse_half_tls("ca", "CA");
+    if (has_cert != has_key)
+        return has_cert ? refuse_half_tls("key", "KEY") : refuse_half_tls("cert", "CERT");
+    char problem[RPC_PROBLEM_BYTES_MAX];
+    bool is_used = rpc_use_tls(&tls, problem) == STATUS_OK;
+    if (!is_used)
+        cli_error("TLS: %s", problem);
+    return is_used;
+}
+
+struct cli_caller *cli_caller_new(const struct cli_flags *flags) {
+    return use_tls(flags) ? cli_caller_new_beside(flags) : NULL;
+}
+
+struct cli_caller *cli_caller_new_beside(const struct cli_flags *flags) {
+    struct cli_caller *caller = calloc(1, sizeof *caller);
+    CHECK(caller != NULL);
+    caller->timeout_ms = flags->timeout_ms;
+    caller->login = cli_login_of(flags);
+    for (const char *address = flags->addresses;; address++) {
+        address += scheme_len(address);
+        size_t len = strcspn(address, ",");
+        if (!add_server(caller, address, len)) {
+            cli_caller_free(caller);
+            return NULL;
+        }
+        address += len;
+        if (*address == '\0')
+            return caller;
+    }
+}
+
+void cli_caller_expect(struct cli_caller *caller, enum rpc_code code) {
+    caller->expected = code;
+}
+
+void cli_caller_free(struct cli_caller *caller) {
+    if (caller == NULL)
+        return;
+    for (size_t i = 0; i <= SERVERS_MAX; i++)
+        rpc_client_free(caller->servers[i].client);
+    free(caller);
+}
+
+enum cli_exit cli_caller_run(const struct cli_flags *flags, cli_body *body, void *context) {
+    rpc_init();
+    struct cli_caller *caller = cli_caller_new(flags);
+    enum cli_exit end = caller != NULL ? body(context, caller) : CLI_EXIT_USAGE;
+    cli_caller_free(caller);
+    rpc_shutdown();
+    return end;
+}
+
+size_t cli_caller_count(const struct cli_caller *caller) {
+    return caller->count;
+}
+
+const char *cli_caller_address(const struct cli_caller *caller, size_t index) {
+    return caller->servers[index].address;
+}
+
+enum rpc_code cli_caller_code(const struct cli_caller *caller) {
+    return caller->code;
+}
+
+/* One attempt, and another one if the login had ended. */
+static void ask(struct cli_caller *caller, struct server *server, cli_attempt *attempt,
+                void *context, uint64_t timeout_ms, struct rpc_outcome *ret_outcome) {
+    uint64_t deadline_ms = clock_ms() + timeout_ms;
+    for (int attempts = 0; attempts < 2; attempts++) {
+        uint64_t now = clock_ms();
+        uint64_t left_ms = now < deadline_ms ? deadline_ms - now : 1;
+        if (!cli_login_use(&caller->login, server->client, left_ms, ret_outcome))
+            return;
+        now = clock_ms();
+        attempt(context, server->client, now < deadline_ms ? deadline_ms - now : 1, ret_outcome);
+        if (!cli_login_has_ended(&caller->login, ret_outcome))
+            return;
+    }
+}
+
+void cli_caller_ask(struct cli_caller *caller, size_t index, cli_attempt *attempt, void *context,
+                    struct rpc_outcome *ret_outcome) {
+    ask(caller, &caller->servers[index], attempt, context, caller->timeout_ms, ret_outcome);
+}
+
+/* The server at the leader's address that an answer named; opened if the address was not given.
+ * SERVERS_MAX + 1: there is no use in asking it. */
+static size_t find_leader(struct cli_caller *caller, const char *address) {
+    for (size_t i = 0; i < caller->count; i++)
+        if (strcmp(caller->servers[i].address, address) == 0)
+            return caller->servers[i].was_in_vain ? SERVERS_MAX + 1 : i;
+    struct server *guest = &caller->servers[SERVERS_MAX];
+    if (guest->client != NULL && strcmp(guest->address, address) == 0)
+        return guest->was_in_vain ? SERVERS_MAX + 1 : SERVERS_MAX;
+    server_close(guest);
+    return server_open(guest, address, strlen(address)) ? SERVERS_MAX : SERVERS_MAX + 1;
+}
+
+/* ---- Attempts ------------------------------------------------------------------------------ */
+
+struct pursuit {
+    struct cli_caller *caller;
+    struct cli_retry retry;
+    struct rpc_outcome outcome; /* of the newest attempt */
+    size_t asked;               /* the server of that attempt */
+    uint64_t deadline_ms;
+    uint64_t pause_ms;
+    size_t attempts; /* in this round: since the last pause */
+    size_t hurries;  /* pauses that a connection cut short */
+};
+
+/* How long an attempt may take: all the time left for an only server, otherwise half of it, so that
+ * a server that hangs leaves time for the others. */
+static uint64_t attempt_timeout(const struct pursuit *p, uint64_t left_ms) {
+    if (p->caller->count == 1 && p->asked == 0)
+        return left_ms;
+    uint64_t half_ms = left_ms / 2;
+    if (half_ms >= ATTEMPT_MS_MIN)
+        return half_ms;
+    return left_ms < ATTEMPT_MS_MIN ? left_ms : ATTEMPT_MS_MIN;
+}
+
+static void move_on(struct pursuit *p, enum cli_next next) {
+    struct cli_caller *caller = p->caller;
+    caller->servers[p->asked].was_in_vain = true;
+    size_t leader =
+        next == CLI_NEXT_LEADER ? find_leader(caller, p->outcome.leader) : SERVERS_MAX + 1;
+    if (leader <= SERVERS_MAX)
+        caller->current = leader;
+    else
+        caller->current = caller->current + 1 < caller->count ? caller->current + 1 : 0;
+}
+
+/* Sleep, but return early when a connection is established: gRPC connects only while a caller
+ * waits. Once for each server, as one may connect and hang up again and again. */
+static void pause_for_connections(struct pursuit *p) {
+    struct cli_caller *caller = p->caller;
+    uint64_t end_ms = clock_ms() + p->pause_ms;
+    for (size_t i = 0; i < caller->count; i++)
+        if (rpc_client_connects(caller->servers[i].client, p->pause_ms / caller->count) &&
+            p->hurries++ < caller->count)
+            return;
+    uint64_t now = clock_ms();
+    if (now < end_ms)
+        pause_ms(end_ms - now);
+}
+
+/* Pauses after each round, but never past the deadline. Returns the time left; 0: give up. */
+static uint64_t breathe(struct pursuit *p) {
+    uint64_t now = clock_ms();
+    if (++p->attempts > p->caller->count) {
+        if (now + p->pause_ms >= p->deadline_ms)
+            return 0;
+        pause_for_connections(p);
+        p->attempts = 0;
+        p->pause_ms = p->pause_ms * 2 < PAUSE_MS_MAX ? p->pause_ms * 2 : PAUSE_MS_MAX;
+        now = clock_ms();
+    }
+    return now < p->deadline_ms ? p->deadline_ms - now : 0;
+}
+
+static void pursue(struct pursuit *p, bool may_repeat, cli_attempt *attempt, void *context) {
+    struct cli_caller *caller = p->caller;
+    p->deadline_ms = clock_ms() + caller->timeout_ms;
+    p->pause_ms = PAUSE_MS_MIN;
+    uint64_t left_ms = caller->timeout_ms;
+    while (left_ms > 0) {
+        p->asked = caller->current;
+        struct server *server = &caller->servers[p->asked];
+        ask(caller, server, attempt, context, attempt_timeout(p, left_ms), &p->outcome);
+        caller->code = p->outcome.code;
+        enum cli_next next = cli_retry_next(&p->retry, &p->outcome, server->address);
+        if (next == CLI_NEXT_STOP || !(may_repeat || p->outcome.is_not_applied))
+            return;
+        left_ms = breathe(p);
+        move_on(p, next);
+    }
+}
+
+/* ---- Lines --------------------------------------------------------------------------------- */
+
+/* What to do about a failure, by what was asked. */
+struct advice {
+    const char *unavailable;
+    const char *precondition;
+    const char *unknown;
+};
+
+static const struct advice read_advice = {"; try again, or name other servers with -addr", "", ""};
+static const struct advice write_advice = {
+    "; nothing was applied: try again, or name other servers with -addr",
+    "; nothing was applied: get the key for its revision",
+    "; it may have been applied",
+};
+static const struct advice order_advice = {
+    "; nothing was changed: try again, or name other servers with -addr",
+    "; nothing was changed",
+    "; it may have been done: `phalanx members` shows it",
+};
+
+static const struct advice users_advice = {
+    "; nothing was changed: try again, or name other servers with -addr",
+    "",
+    "; it may have been done: look before you try again",
+};
+
+static const char *advice_on(const struct advice *advice, enum cli_exit end) {
+    switch (end) {
+    case CLI_EXIT_UNAVAILABLE: return advice->unavailable;
+    case CLI_EXIT_PRECONDITION: return advice->precondition;
+    case CLI_EXIT_UNKNOWN: return advice->unknown;
+    case CLI_EXIT_OK:
+    case CLI_EXIT_ERROR:
+    case CLI_EXIT_USAGE:
+    case CLI_EXIT_NOT_FOUND: return "";
+    }
+    return "";
+}
+
+/* By words of the libraries, which know nothing of our flags, and of etcd. */
+const char *cli_caller_hint(const struct rpc_outcome *outcome) {
+    static const char login_hint[] = " (-user is missing, or a `phalanx login`)";
+    static const struct {
+        enum rpc_code code;
+        const char *words;
+        const char *hint;
+    } hints[] = {
+        {RPC_UNAVAILABLE, "cannot connect: Socket closed",
+         " (if it speaks TLS: -tls-ca is missing, or -tls-cert and -tls-key)"},
+        {RPC_UNAVAILABLE, "Hostname Verification",
+         " (-tls-name is missing: a name in the server's certificate)"},
+        {RPC_UNAVAILABLE, "wrong version number",
+         " (it speaks no TLS: leave out -tls-cert, -tls-key and -tls-ca)"},
+        {RPC_UNAVAILABLE, "http1.x server", " (this is its port for HTTP: clients call GRPC_ADDR)"},
+        {RPC_INVALID_ARGUMENT, "etcdserver: user name is empty", login_hint},
+        {RPC_UNAUTHENTICATED, "log in first", login_hint},
+    };
+    for (size_t i = 0; i < sizeof hints / sizeof hints[0]; i++)
+        if (outcome->code == hints[i].code && strstr(outcome->detail, hints[i].words) != NULL)
+            return hints[i].hint;
+    return "";
+}
+
+/* `more` follows on the same line. */
+static enum cli_exit conclude(const struct pursuit *p, const char *command,
+                              const struct advice *advice, const char *more) {
+    enum cli_exit end = cli_retry_exit(&p->retry);
+    bool is_expected = p->outcome.code == p->caller->expected;
+    p->caller->expected = RPC_OK;
+    if (end != CLI_EXIT_OK && !is_expected)
+        cli_error("%s: %s: %s: %s%s%s%s", command, p->caller->servers[p->asked].address,
+                  rpc_code_name(p->outcome.code), p->outcome.detail, cli_caller_hint(&p->outcome),
+                  advice_on(advice, end), more);
+    return end;
+}
+
+/* ---- Requests ------------------------------------------------------------------------------ */
+
+struct kv_attempt {
+    struct kv_request request;
+    struct kv_response *response;
+    const struct cli_retry *retry; /* says whether the request id is still on */
+};
+
+static void attempt_kv(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                       struct rpc_outcome *ret_outcome) {
+    struct kv_attempt *attempt = context;
+    attempt->request.has_request_id = attempt->retry->has_request_id;
+    rpc_client_kv(client, &attempt->request, timeout_ms, attempt->response, ret_outcome);
+}
+
+enum cli_exit cli_caller_kv(struct cli_caller *caller, const char *command,
+                            const struct kv_request *request, bool id_is_ours,
+                            struct kv_response *ret_response) {
+    const char *wrong = kv_request_check(request);
+    if (wrong != NULL) {
+        cli_error("%s: %s", command, wrong);
+        return CLI_EXIT_USAGE;
+    }
+    struct pursuit p = {
+        .caller = caller,
+        .retry = {.is_write = kv_request_is_write(request),
+                  .has_request_id = request->has_request_id,
+                  .id_is_ours = id_is_ours},
+    };
+    struct kv_attempt attempt = {*request, ret_response, &p.retry};
+    pursue(&p, true, attempt_kv, &attempt);
+    char more[96] = "";
+    if (p.retry.has_request_id && p.retry.is_open)
+        snprintf(more, sizeof more,
+                 ": repeat it within the hour with -request-id %" PRIu64 ":%" PRIu64,
+                 request->client_id, request->sequence);
+    return conclude(&p, command, p.retry.is_write ? &write_advice : &read_advice, more);
+}
+
+struct etcd_attempt {
+    const struct kv_request *request;
+    const struct kv_txn *txn;
+    struct kv_response *response;
+    const struct cli_retry *retry;
+};
+
+/* An earlier attempt may have revoked the lease, and nobody wants it back; or have granted the one
+ * of that number. */
+static bool is_done_already(const struct etcd_attempt *attempt, const struct rpc_outcome *outcome) {
+    const struct kv_request *request = attempt->request;
+    return attempt->retry->is_open &&
+           ((request->operation == KV_LEASE_REVOKE && outcome->code == RPC_NOT_FOUND) ||
+            (request->operation == KV_LEASE_GRANT && outcome->code == RPC_FAILED_PRECONDITION));
+}
+
+static void attempt_etcd(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                         struct rpc_outcome *ret_outcome) {
+    struct etcd_attempt *attempt = context;
+    rpc_client_etcd(client, attempt->request, attempt->txn, timeout_ms, attempt->response,
+                    ret_outcome);
+    if (is_done_already(attempt, ret_outcome))
+        ret_outcome->code = RPC_OK;
+}
+
+enum cli_exit cli_caller_etcd(struct cli_caller *caller, const char *command,
+                              const struct kv_request *request, const struct kv_txn *txn,
+                              bool may_repeat, struct kv_response *ret_response) {
+    bool is_write = txn != NULL ? kv_txn_has_writes(txn) : kv_request_is_write(request);
+    struct pursuit p = {
+        .caller = caller,
+        .retry = {.is_write = is_write, .has_request_id = may_repeat},
+    };
+    struct etcd_attempt attempt = {request, txn, ret_response, &p.retry};
+    pursue(&p, true, attempt_etcd, &attempt);
+    return conclude(&p, command, is_write ? &write_advice : &read_advice, "");
+}
+
+struct auth_attempt {
+    const struct kv_request *request;
+    struct kv_response *response;
+};
+
+static void attempt_auth(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                         struct rpc_outcome *ret_outcome) {
+    struct auth_attempt *attempt = context;
+    rpc_client_auth(client, attempt->request, timeout_ms, attempt->response, ret_outcome);
+}
+
+enum cli_exit cli_caller_auth(struct cli_caller *caller, const char *command,
+                              const struct kv_request *request, struct kv_response *ret_response) {
+    struct pursuit p = {.caller = caller, .retry.is_write = kv_request_is_write(request)};
+    struct auth_attempt attempt = {request, ret_response};
+    pursue(&p, true, attempt_auth, &attempt);
+    return conclude(&p, command, &users_advice, "");
+}
+
+enum cli_exit cli_caller_read(struct cli_caller *caller, const char *command, bool may_repeat,
+                              cli_attempt *attempt, void *context) {
+    struct pursuit p = {.caller = caller};
+    pursue(&p, may_repeat, attempt, context);
+    return conclude(&p, command, &read_advice, "");
+}
+
+enum cli_exit cli_caller_change(struct cli_caller *caller, const char *command,
+                                cli_attempt *attempt, void *context) {
+    struct pursuit p = {.caller = caller, .retry = {.is_write = true}};
+    pursue(&p, true, attempt, context);
+    return conclude(&p, command, &order_advice, "");
+}

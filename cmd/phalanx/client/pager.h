@@ -1,0 +1,29 @@
+/* Reads many keys in order, all as they were at one revision, in pages. */
+#ifndef PHALANX_CLI_PAGER_H
+#define PHALANX_CLI_PAGER_H
+
+#include "phalanx/client/caller.h"
+
+struct cli_pager {
+    struct cli_caller *caller;
+    const char *command;
+    struct kv_request request; /* for the next page */
+    uint8_t *start;            /* of the next page, if it is not the first */
+    struct kv_response page;   /* the newest */
+    size_t taken;              /* items of it that cli_pager_next() has returned */
+    bool is_at_end;
+};
+
+/* `revision` 0: the newest; then request.range.revision is the one that is read, after the first
+ * page. Borrows the span, and the caller: its next answer replaces the page. */
+void cli_pager_init(struct cli_pager *pager, struct cli_caller *caller, const char *command,
+                    const struct kv_span *span, int64_t revision);
+void cli_pager_close(struct cli_pager *pager);
+
+/* Read the next page; there is one unless the pager is at its end. As cli_caller_etcd(). */
+enum cli_exit cli_pager_read(struct cli_pager *pager);
+
+/* The next item, borrowed until the next call; NULL: there is none. */
+enum cli_exit cli_pager_next(struct cli_pager *pager, const struct kv_item **ret_item);
+
+#endif

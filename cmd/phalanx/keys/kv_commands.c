@@ -1,0 +1,404 @@
+/* put, get, delete: mostly one request each. */
+#include "phalanx/argument.h"
+#include "phalanx/client/caller.h"
+#include "phalanx/commands.h"
+#include "phalanx/keys/lease.h"
+#include "phalanx/output/output.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+/* ---- What they share ----------------------------------------------------------------------- */
+
+static bool id_is_given(const struct cli_flags *flags) {
+    return (flags->given & CLI_FLAG_BIT(CLI_FLAG_REQUEST_ID)) != 0;
+}
+
+/* A name for this write: the user's, or one that nobody else makes, unless the user wants none.
+ * With it every attempt but the first that is applied has no effect, so all of them may be
+ * repeated. */
+static void set_request_id(const struct cli_flags *flags, struct kv_request *request) {
+    request->has_request_id = !id_is_given(flags) || flags->client_id != 0;
+    request->client_id = flags->client_id;
+    request->sequence = flags->sequence;
+    if (id_is_given(flags))
+        return;
+    CHECK(getrandom(&request->client_id, sizeof request->client_id, 0) ==
+          (ssize_t)sizeof request->client_id);
+    request->client_id |= 1; /* 0 is no client */
+    request->sequence = 1;
+}
+
+static struct kv_request write_request(const struct cli_flags *flags, enum kv_operation operation,
+                                       struct bytes key, struct bytes value) {
+    struct kv_request request = {
+        .operation = operation,
+        .key = key,
+        .value = value,
+        .has_prev_revision = (flags->given & CLI_FLAG_BIT(CLI_FLAG_PREV_REVISION)) != 0,
+        .prev_revision = flags->prev_revision,
+    };
+    set_request_id(flags, &request);
+    return request;
+}
+
+typedef enum cli_exit printer(const struct cli_invocation *invocation,
+                              const struct kv_request *request, const struct kv_response *response);
+
+/* Ask, and print the answer while it is there. */
+static enum cli_exit ask(const struct cli_invocation *invocation, const struct kv_request *request,
+                         printer *print) {
+    rpc_init();
+    enum cli_exit end = CLI_EXIT_USAGE;
+    struct cli_caller *caller = cli_caller_new(invocation->flags);
+    if (caller != NULL) {
+        struct kv_response response;
+        end = cli_caller_kv(caller, invocation->command->name, request,
+                            !id_is_given(invocation->flags), &response);
+        if (end == CLI_EXIT_OK)
+            end = print(invocation, request, &response);
+    }
+    cli_caller_free(caller);
+    rpc_shutdown();
+    return end;
+}
+
+/* What the user wants of the key besides, -prev-revision, as a transaction has it. */
+static struct kv_compare compare_of(const struct cli_flags *flags, struct bytes key) {
+    return (struct kv_compare){.span.key = key,
+                               .target = KV_COMPARE_MOD,
+                               .number = flags->prev_revision};
+}
+
+/* Such writes go through etcd's API, which knows no request ids. */
+static bool has_useless_id(const struct cli_invocation *invocation, const char *with) {
+    const struct cli_flags *flags = invocation->flags;
+    bool is_useless = id_is_given(flags) && flags->client_id != 0;
+    if (is_useless)
+        cli_error("%s: no -request-id with %s", invocation->command->name, with);
+    return is_useless;
+}
+
+/* One operation on `key`, and the compare that the flags ask for. */
+static enum cli_exit run_op(const struct cli_invocation *invocation, struct cli_caller *caller,
+                            struct bytes key, const struct kv_op *op,
+                            struct kv_response *ret_response) {
+    const struct cli_flags *flags = invocation->flags;
+    const struct kv_compare compare = compare_of(flags, key);
+    const struct kv_txn txn = {
+        .compares = &compare,
+        .compare_count = (flags->given & CLI_FLAG_BIT(CLI_FLAG_PREV_REVISION)) != 0 ? 1 : 0,
+        .success = op,
+        .success_count = 1,
+    };
+    const char *command = invocation->command->name;
+    enum cli_exit end = cli_caller_etcd(caller, command, &(struct kv_request){.operation = KV_TXN},
+                                        &txn, false, ret_response);
+    if (end != CLI_EXIT_OK || ret_response->result.is_success)
+        return end;
+    cli_error("%s: the key was changed since; nothing was applied: get the key for its revision",
+              command);
+    return CLI_EXIT_PRECONDITION;
+}
+
+static enum cli_exit no_such_key(const struct cli_invocation *invocation) {
+    cli_error("%s: no such key", invocation->command->name);
+    return CLI_EXIT_NOT_FOUND;
+}
+
+/* ---- put ----------------------------------------------------------------------------------- */
+
+static enum cli_exit print_put(const struct cli_invocation *invocation,
+                               const struct kv_request *request,
+                               const struct kv_response *response) {
+    (void)request;
+    if (!invocation->flags->is_json) {
+        printf("revision %" PRId64 "\n", response->revision);
+        return CLI_EXIT_OK;
+    }
+    struct json json = {.w = cli_stdout()};
+    json_open(&json, NULL, '{');
+    json_i64(&json, "revision", response->revision);
+    json_close(&json, '}');
+    putchar('\n');
+    return CLI_EXIT_OK;
+}
+
+struct leased_put {
+    const struct cli_invocation *invocation;
+    struct kv_put put;
+};
+
+/* With a lease of its own, unless the user names one. */
+static enum cli_exit put_leased(void *context, struct cli_caller *caller) {
+    struct leased_put *leased = context;
+    const struct cli_invocation *invocation = leased->invocation;
+    const struct cli_flags *flags = invocation->flags;
+    struct kv_response response = {.lease = flags->lease};
+    enum cli_exit end = CLI_EXIT_OK;
+    if (flags->lease == 0)
+        end = cli_lease_grant(caller, invocation->command->name, flags->ttl_s, &response);
+    if (end != CLI_EXIT_OK)
+        return end;
+    leased->put.lease = response.lease;
+    const struct kv_op op = {.kind = KV_OP_PUT, .put = leased->put};
+    end = run_op(invocation, caller, leased->put.key, &op, &response);
+    return end == CLI_EXIT_OK ? print_put(invocation, NULL, &response) : end;
+}
+
+static enum cli_exit put_key(const struct cli_invocation *invocation, struct bytes key,
+                             struct bytes value) {
+    const struct cli_flags *flags = invocation->flags;
+    if (flags->ttl_s == 0 && flags->lease == 0) {
+        struct kv_request request = write_request(flags, KV_PUT, key, value);
+        return ask(invocation, &request, print_put);
+    }
+    if (flags->ttl_s != 0 && flags->lease != 0) {
+        cli_error("put: either -ttl or -lease");
+        return CLI_EXIT_USAGE;
+    }
+    struct leased_put leased = {invocation, {.key = key, .value = value}};
+    if (has_useless_id(invocation, flags->ttl_s != 0 ? "-ttl" : "-lease"))
+        return CLI_EXIT_USAGE;
+    return cli_caller_run(flags, put_leased, &leased);
+}
+
+enum cli_exit cli_run_put(const struct cli_invocation *invocation) {
+    const char *word = invocation->arguments[1];
+    struct cli_argument key = {0};
+    struct cli_argument value = {0};
+    enum cli_exit end = CLI_EXIT_USAGE;
+    if (!cli_argument_read(invocation, "KEY", invocation->arguments[0], &key))
+        return end;
+    bool is_read = strcmp(word, "-") == 0 ? cli_argument_read_stdin(invocation, &value)
+                                          : cli_argument_read(invocation, "VALUE", word, &value);
+    if (is_read)
+        end = put_key(invocation, key.bytes, value.bytes);
+    cli_argument_free(&key);
+    cli_argument_free(&value);
+    return end;
+}
+
+/* ---- get ----------------------------------------------------------------------------------- */
+
+static void print_get_json(const struct cli_flags *flags, const struct kv_request *request,
+                           const struct kv_response *response) {
+    const struct kv_item *item = &response->item;
+    struct json json = {.w = cli_stdout()};
+    json_open(&json, NULL, '{');
+    json_bool(&json, "found", response->is_found);
+    cli_json_bytes(&json, "key", request->key, flags->encoding);
+    if (response->is_found) {
+        cli_json_bytes(&json, "value", item->value, flags->encoding);
+        json_i64(&json, "mod_revision", item->mod_revision);
+        json_i64(&json, "create_revision", item->create_revision);
+        json_i64(&json, "version", item->version);
+    }
+    json_close(&json, '}');
+    putchar('\n');
+}
+
+static enum cli_exit print_get(const struct cli_invocation *invocation,
+                               const struct kv_request *request,
+                               const struct kv_response *response) {
+    const struct cli_flags *flags = invocation->flags;
+    if (flags->is_json)
+        print_get_json(flags, request, response);
+    if (!response->is_found)
+        return no_such_key(invocation);
+    if (flags->is_json)
+        return CLI_EXIT_OK;
+    cli_print_bytes(stdout, response->item.value, flags->encoding);
+    if (flags->encoding != CLI_RAW || isatty(STDOUT_FILENO))
+        putchar('\n');
+    return CLI_EXIT_OK;
+}
+
+struct old_get {
+    const struct cli_invocation *invocation;
+    struct bytes key;
+};
+
+static enum cli_exit get_old(void *context, struct cli_caller *caller) {
+    const struct old_get *get = context;
+    const struct cli_flags *flags = get->invocation->flags;
+    struct kv_response response;
+    const struct kv_request request = {
+        .operation = KV_RANGE,
+        .key = get->key,
+        .range = {.span.key = get->key, .revision = flags->revision},
+        .is_stale = flags->is_stale,
+    };
+    enum cli_exit end = cli_caller_etcd(caller, "get", &request, NULL, false, &response);
+    if (end != CLI_EXIT_OK)
+        return end;
+    response.is_found = response.result.item_count > 0;
+    if (response.is_found)
+        response.item = response.result.items[0];
+    return print_get(get->invocation, &request, &response);
+}
+
+enum cli_exit cli_run_get(const struct cli_invocation *invocation) {
+    struct cli_argument key = {0};
+    if (!cli_argument_read(invocation, "KEY", invocation->arguments[0], &key))
+        return CLI_EXIT_USAGE;
+    struct kv_request request = {
+        .operation = KV_GET,
+        .key = key.bytes,
+        .is_stale = invocation->flags->is_stale,
+    };
+    struct old_get old = {invocation, key.bytes};
+    enum cli_exit end = invocation->flags->revision != 0
+                            ? cli_caller_run(invocation->flags, get_old, &old)
+                            : ask(invocation, &request, print_get);
+    cli_argument_free(&key);
+    return end;
+}
+
+/* ---- delete -------------------------------------------------------------------------------- */
+
+static enum cli_exit print_delete(const struct cli_invocation *invocation,
+                                  const struct kv_request *request,
+                                  const struct kv_response *response) {
+    (void)request;
+    if (invocation->flags->is_json) {
+        struct json json = {.w = cli_stdout()};
+        json_open(&json, NULL, '{');
+        json_bool(&json, "deleted", response->is_found);
+        json_i64(&json, "revision", response->revision);
+        json_close(&json, '}');
+        putchar('\n');
+    }
+    if (!response->is_found)
+        return no_such_key(invocation);
+    if (!invocation->flags->is_json)
+        printf("revision %" PRId64 "\n", response->revision);
+    return CLI_EXIT_OK;
+}
+
+static enum cli_exit print_deleted(const struct cli_invocation *invocation, int64_t count,
+                                   int64_t revision) {
+    if (invocation->flags->is_json) {
+        struct json json = {.w = cli_stdout()};
+        json_open(&json, NULL, '{');
+        json_i64(&json, "deleted", count);
+        json_i64(&json, "revision", revision);
+        json_close(&json, '}');
+        putchar('\n');
+    }
+    if (count == 0)
+        return no_such_key(invocation);
+    if (!invocation->flags->is_json)
+        printf("revision %" PRId64 ", %" PRId64 " keys\n", revision, count);
+    return CLI_EXIT_OK;
+}
+
+struct prefix_delete {
+    const struct cli_invocation *invocation;
+    struct bytes prefix;
+    int64_t count;    /* deleted so far, */
+    int64_t revision; /* the last time under this one */
+};
+
+static enum cli_exit delete_span(struct prefix_delete *delete, struct cli_caller *caller,
+                                 const struct kv_span *span) {
+    const struct kv_op op = {.kind = KV_OP_DELETE, .delete.span = *span};
+    struct kv_response response;
+    enum cli_exit end = run_op(delete->invocation, caller, delete->prefix, &op, &response);
+    if (end != CLI_EXIT_OK)
+        return end;
+    delete->count += response.result.results[0].count;
+    delete->revision = response.revision;
+    return CLI_EXIT_OK;
+}
+
+/* The smallest key after this one; the caller frees it. */
+static struct bytes key_behind(struct bytes key) {
+    uint8_t *memory = calloc(1, key.len + 1);
+    CHECK(memory != NULL);
+    memcpy(memory, key.data, key.len);
+    return bytes_of(memory, key.len + 1);
+}
+
+#define PART_KEYS 100000
+
+/* Delete the first keys of the span. `ret_next`: where the others begin; data NULL: there are
+ * none. */
+static enum cli_exit delete_part(struct prefix_delete *delete, struct cli_caller *caller,
+                                 const struct kv_span *span, struct bytes *ret_next) {
+    const struct kv_request request = {
+        .operation = KV_RANGE,
+        .key = span->key,
+        .range = {.span = *span, .limit = PART_KEYS, .is_keys_only = true},
+    };
+    struct kv_response response;
+    const struct kv_result *seen = &response.result;
+    *ret_next = (struct bytes){0};
+    enum cli_exit end = cli_caller_etcd(caller, "delete", &request, NULL, false, &response);
+    if (end != CLI_EXIT_OK || seen->item_count == 0)
+        return end;
+    *ret_next = key_behind(seen->items[seen->item_count - 1].key);
+    return delete_span(delete, caller, &(struct kv_span){span->key, *ret_next});
+}
+
+static enum cli_exit delete_in_parts(struct prefix_delete *delete, struct cli_caller *caller,
+                                     struct kv_span span) {
+    struct bytes next = {0};
+    enum cli_exit end;
+    do {
+        struct bytes from = next;
+        if (from.data)
+            span.key = from;
+        end = delete_part(delete, caller, &span, &next);
+        free((void *)from.data);
+    } while (end == CLI_EXIT_OK && next.data);
+    free((void *)next.data);
+    return end;
+}
+
+/* Servers of ours refuse to delete very many keys at once. */
+static enum cli_exit delete_prefix(void *context, struct cli_caller *caller) {
+    struct prefix_delete *delete = context;
+    uint8_t *memory = malloc(delete->prefix.len + 1);
+    CHECK(memory != NULL);
+    const struct kv_span span = kv_prefix_span(delete->prefix, memory);
+    cli_caller_expect(caller, RPC_INVALID_ARGUMENT);
+    enum cli_exit end = delete_span(delete, caller, &span);
+    if (end != CLI_EXIT_OK && cli_caller_code(caller) == RPC_INVALID_ARGUMENT)
+        end = delete_in_parts(delete, caller, span);
+    free(memory);
+    if (end == CLI_EXIT_OK)
+        return print_deleted(delete->invocation, delete->count, delete->revision);
+    if (delete->count == 0)
+        return end;
+    cli_error("delete: %" PRId64 " keys were deleted before that", delete->count);
+    return CLI_EXIT_UNKNOWN;
+}
+
+static enum cli_exit refuse_precondition(void) {
+    cli_error("delete: no -prev-revision with -prefix");
+    return CLI_EXIT_USAGE;
+}
+
+static enum cli_exit delete_keys(const struct cli_invocation *invocation, struct bytes prefix) {
+    struct prefix_delete delete = {.invocation = invocation, .prefix = prefix};
+    if ((invocation->flags->given & CLI_FLAG_BIT(CLI_FLAG_PREV_REVISION)) != 0)
+        return refuse_precondition();
+    if (has_useless_id(invocation, "-prefix"))
+        return CLI_EXIT_USAGE;
+    return cli_caller_run(invocation->flags, delete_prefix, &delete);
+}
+
+enum cli_exit cli_run_delete(const struct cli_invocation *invocation) {
+    struct cli_argument key = {0};
+    if (!cli_argument_read(invocation, "KEY", invocation->arguments[0], &key))
+        return CLI_EXIT_USAGE;
+    struct kv_request request =
+        write_request(invocation->flags, KV_DELETE, key.bytes, bytes_of(NULL, 0));
+    enum cli_exit end = invocation->flags->is_prefix ? delete_keys(invocation, key.bytes)
+                                                     : ask(invocation, &request, print_delete);
+    cli_argument_free(&key);
+    return end;
+}

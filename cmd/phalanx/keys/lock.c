@@ -1,0 +1,260 @@
+/* lock, elect: a queue of keys, NAME/ and a lease in hexadecimal digits. The client whose key was
+ * created first has the lock or leads, until that key is gone. etcd's clients queue in the same
+ * way, and so with ours. */
+#include "os/clock.h"
+#include "phalanx/client/caller.h"
+#include "phalanx/commands.h"
+#include "phalanx/keys/hook.h"
+#include "phalanx/keys/keeper.h"
+#include "phalanx/keys/lease.h"
+#include "phalanx/output/output.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define TTL_S_DEFAULT 10
+
+/* Our place in a queue. */
+struct place {
+    const struct cli_invocation *invocation;
+    struct cli_caller *caller;
+    struct cli_keeper *keeper;
+    sigset_t signals;           /* for CMD: those held back when we began */
+    const char *const *command; /* ends with NULL; NULL: none */
+    struct bytes prefix;        /* NAME and the slash */
+    struct bytes value;
+    int64_t lease;
+    char key[KEY_BYTES_MAX + 1];
+    int64_t revision; /* that created the key */
+};
+
+/* ---- Waiting for changes ------------------------------------------------------------------- */
+
+struct wait {
+    struct rpc_watch_request request;
+    bool has_begun; /* a server has answered */
+};
+
+static enum status stop_at_change(void *context, const struct kv_event *events, size_t count,
+                                  int64_t revision) {
+    struct wait *wait = context;
+    (void)events;
+    (void)revision;
+    wait->has_begun = true;
+    return count > 0 ? STATUS_ABORTED : STATUS_OK;
+}
+
+/* However it ends, what has changed is read again. */
+static void attempt_wait(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                         struct rpc_outcome *ret_outcome) {
+    struct wait *wait = context;
+    rpc_client_watch(client, &wait->request, timeout_ms, stop_at_change, wait, ret_outcome);
+    if (wait->has_begun)
+        ret_outcome->code = RPC_OK;
+}
+
+/* Returns once something may have changed after `revision`. */
+static enum cli_exit wait_for_change(const struct place *place, struct bytes key, bool is_prefix,
+                                     int64_t revision) {
+    struct wait wait = {.request = {.key = key, .is_prefix = is_prefix, .from = revision + 1}};
+    return cli_caller_read(place->caller, place->invocation->command->name, true, attempt_wait,
+                           &wait);
+}
+
+/* ---- The queue ----------------------------------------------------------------------------- */
+
+/* The first of the queue by its order; up to the place of `newest`, 0: all of it. */
+static enum cli_exit read_queue(const struct place *place, enum kv_sort_order order, int64_t limit,
+                                int64_t newest, struct kv_response *ret_response) {
+    uint8_t memory[KEY_BYTES_MAX];
+    const struct kv_request request = {
+        .operation = KV_RANGE,
+        .range = {.span = kv_prefix_span(place->prefix, memory),
+                  .order = order,
+                  .target = KV_SORT_BY_CREATE,
+                  .limit = limit,
+                  .max_create_revision = newest},
+    };
+    return cli_caller_etcd(place->caller, place->invocation->command->name, &request, NULL, true,
+                           ret_response);
+}
+
+/* Put the key, unless an earlier attempt did. */
+static enum cli_exit take_place(struct place *place) {
+    const struct bytes key = bytes_of(place->key, strlen(place->key));
+    const struct kv_compare is_absent = {.span.key = key, .target = KV_COMPARE_CREATE};
+    const struct kv_op put = {.kind = KV_OP_PUT,
+                              .put = {.key = key, .value = place->value, .lease = place->lease}};
+    const struct kv_op get = {.kind = KV_OP_RANGE, .range.span.key = key};
+    const struct kv_txn txn = {&is_absent, 1, &put, 1, &get, 1};
+    const struct kv_request request = {.operation = KV_TXN};
+    struct kv_response response;
+    enum cli_exit end = cli_caller_etcd(place->caller, place->invocation->command->name, &request,
+                                        &txn, true, &response);
+    if (end != CLI_EXIT_OK)
+        return end;
+    const struct kv_result *result = &response.result;
+    bool was_there =
+        !result->is_success && result->result_count == 1 && result->results[0].item_count == 1;
+    place->revision = was_there ? result->results[0].items[0].create_revision : response.revision;
+    return CLI_EXIT_OK;
+}
+
+/* Wait until no key in the queue is older than ours. A failure that lasts longer than the lease
+ * ends the process: the keeper does that. */
+static enum cli_exit wait_in_queue(struct place *place) {
+    for (;;) {
+        struct kv_response response;
+        enum cli_exit end = read_queue(place, KV_SORT_DESCENDING, 2, place->revision, &response);
+        if (end == CLI_EXIT_UNAVAILABLE)
+            continue;
+        if (end != CLI_EXIT_OK)
+            return end;
+        const struct kv_result *queue = &response.result;
+        if (queue->item_count == 0 || queue->items[0].create_revision != place->revision) {
+            cli_error("%s: %s was deleted", place->invocation->command->name, place->key);
+            return CLI_EXIT_ERROR;
+        }
+        if (queue->item_count == 1)
+            return CLI_EXIT_OK;
+        uint8_t key[KEY_BYTES_MAX];
+        size_t len = queue->items[1].key.len < sizeof key ? queue->items[1].key.len : sizeof key;
+        memcpy(key, queue->items[1].key.data, len);
+        end = wait_for_change(place, bytes_of(key, len), false, response.revision);
+        if (end != CLI_EXIT_OK && end != CLI_EXIT_UNAVAILABLE)
+            return end;
+    }
+}
+
+/* ---- Holding ------------------------------------------------------------------------------- */
+
+static enum cli_exit run_command(struct place *place) {
+    char key[sizeof place->key + 32];
+    char revision[64];
+    (void)snprintf(key, sizeof key, "PHALANX_LOCK_KEY=%s", place->key);
+    (void)snprintf(revision, sizeof revision, "PHALANX_LOCK_REVISION=%" PRId64, place->revision);
+    char **environment = cli_environment_new((char *const[]){key, revision}, 2);
+    int status = cli_keeper_run(place->keeper, place->command, environment, &place->signals);
+    free(environment);
+    return (enum cli_exit)status;
+}
+
+/* Until a signal, or the end of the lease: the keeper ends the process then. */
+static enum cli_exit hold(const struct place *place) {
+    if (place->invocation->flags->is_json) {
+        struct json json = {.w = cli_stdout()};
+        json_open(&json, NULL, '{');
+        json_text(&json, "key", place->key);
+        json_i64(&json, "revision", place->revision);
+        json_close(&json, '}');
+        putchar('\n');
+    } else {
+        printf("%s\t%" PRId64 "\n", place->key, place->revision);
+    }
+    while (cli_output_flush())
+        pause();
+    return CLI_EXIT_ERROR;
+}
+
+static enum cli_exit queue_and_hold(struct place *place) {
+    enum cli_exit end = take_place(place);
+    if (end == CLI_EXIT_OK)
+        end = wait_in_queue(place);
+    if (end != CLI_EXIT_OK)
+        return end;
+    return place->command != NULL ? run_command(place) : hold(place);
+}
+
+static enum cli_exit run_place(void *context, struct cli_caller *caller) {
+    struct place *place = context;
+    const struct cli_invocation *invocation = place->invocation;
+    const char *command = invocation->command->name;
+    int64_t ttl_s = invocation->flags->ttl_s != 0 ? invocation->flags->ttl_s : TTL_S_DEFAULT;
+    uint64_t asked_ms = clock_ms();
+    struct kv_response response;
+    enum cli_exit end = cli_lease_grant(caller, command, ttl_s, &response);
+    if (end != CLI_EXIT_OK)
+        return end;
+    place->caller = caller;
+    place->lease = response.lease;
+    (void)snprintf(place->key, sizeof place->key, "%.*s%" PRIx64, (int)place->prefix.len,
+                   (const char *)place->prefix.data, (uint64_t)place->lease); /* it was checked */
+    place->keeper = cli_keeper_new(invocation, response.lease, response.ttl_s, asked_ms);
+    end = queue_and_hold(place);
+    if (!cli_keeper_free(place->keeper))
+        return end == CLI_EXIT_OK ? CLI_EXIT_ERROR : end;
+    (void)cli_lease_revoke(caller, command, place->lease); /* a line says if others have to wait */
+    return end;
+}
+
+/* ---- Watching an election ------------------------------------------------------------------ */
+
+static void print_leader(const struct cli_flags *flags, const struct kv_item *leader) {
+    if (flags->is_json) {
+        struct json json = {.w = cli_stdout()};
+        json_open(&json, NULL, '{');
+        cli_json_bytes(&json, "key", leader->key, CLI_RAW);
+        cli_json_bytes(&json, "value", leader->value, CLI_RAW);
+        json_i64(&json, "revision", leader->create_revision);
+        json_close(&json, '}');
+    } else {
+        cli_print_escaped(stdout, leader->value);
+    }
+    putchar('\n');
+}
+
+static enum cli_exit observe(void *context, struct cli_caller *caller) {
+    struct place *place = context;
+    int64_t printed = 0; /* the revision of what was printed last */
+    place->caller = caller;
+    for (;;) {
+        struct kv_response response;
+        enum cli_exit end = read_queue(place, KV_SORT_ASCENDING, 1, 0, &response);
+        if (end != CLI_EXIT_OK)
+            return end;
+        const struct kv_result *queue = &response.result;
+        if (queue->item_count > 0 && queue->items[0].mod_revision != printed) {
+            print_leader(place->invocation->flags, &queue->items[0]);
+            printed = queue->items[0].mod_revision;
+        }
+        if (!cli_output_flush())
+            return CLI_EXIT_ERROR;
+        end = wait_for_change(place, place->prefix, true, response.revision);
+        if (end != CLI_EXIT_OK)
+            return end;
+    }
+}
+
+/* ---- Commands ------------------------------------------------------------------------------ */
+
+/* With room for the lease's digits. */
+#define NAME_LENGTH_MAX (KEY_BYTES_MAX - 17)
+
+/* `value` may be NULL: then the command only watches. */
+static enum cli_exit run(const struct cli_invocation *invocation, const char *value, size_t taken) {
+    const char *name = invocation->arguments[0];
+    size_t len = strlen(name);
+    if (len == 0 || len > NAME_LENGTH_MAX) {
+        cli_error("%s: NAME: 1 to %zu bytes", invocation->command->name, NAME_LENGTH_MAX);
+        return CLI_EXIT_USAGE;
+    }
+    char prefix[KEY_BYTES_MAX];
+    memcpy(prefix, name, len);
+    prefix[len] = '/';
+    struct place place = {.invocation = invocation, .prefix = bytes_of(prefix, len + 1)};
+    if (value == NULL)
+        return cli_caller_run(invocation->flags, observe, &place);
+    place.value = bytes_of(value, strlen(value));
+    place.command = invocation->argument_count > taken ? invocation->arguments + taken : NULL;
+    place.signals = cli_keeper_hold_signals();
+    return cli_caller_run(invocation->flags, run_place, &place);
+}
+
+enum cli_exit cli_run_lock(const struct cli_invocation *invocation) {
+    return run(invocation, "", 1);
+}
+
+enum cli_exit cli_run_elect(const struct cli_invocation *invocation) {
+    return run(invocation, invocation->argument_count > 1 ? invocation->arguments[1] : NULL, 2);
+}

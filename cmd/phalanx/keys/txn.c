@@ -1,0 +1,100 @@
+/* txn: a transaction from stdin or the arguments. */
+#include "phalanx/argument.h"
+#include "phalanx/client/caller.h"
+#include "phalanx/commands.h"
+#include "phalanx/keys/txn_parser.h"
+#include "phalanx/output/output.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct run {
+    const struct cli_invocation *invocation;
+    struct cli_txn txn;
+};
+
+/* ---- Answers ------------------------------------------------------------------------------- */
+
+static void print_json_result(struct json *json, const struct cli_flags *flags,
+                              const struct kv_result *result) {
+    json_open(json, NULL, '{');
+    if (result->kind == KV_OP_DELETE)
+        json_i64(json, "deleted", result->count);
+    if (result->kind == KV_OP_RANGE) {
+        json_open(json, "items", '[');
+        for (size_t i = 0; i < result->item_count; i++)
+            cli_json_item(json, &result->items[i], flags->encoding, true);
+        json_close(json, ']');
+    }
+    json_close(json, '}');
+}
+
+static void print_json(const struct cli_flags *flags, const struct kv_result *txn) {
+    struct json json = {.w = cli_stdout()};
+    json_open(&json, NULL, '{');
+    json_bool(&json, "succeeded", txn->is_success);
+    json_i64(&json, "revision", txn->revision);
+    json_open(&json, "responses", '[');
+    for (size_t i = 0; i < txn->result_count; i++)
+        print_json_result(&json, flags, &txn->results[i]);
+    json_close(&json, ']');
+    json_close(&json, '}');
+    putchar('\n');
+}
+
+static void print_text(const struct cli_flags *flags, const struct kv_result *txn) {
+    printf("%s, revision %" PRId64 "\n", txn->is_success ? "success" : "failure", txn->revision);
+    for (size_t i = 0; i < txn->result_count; i++) {
+        const struct kv_result *result = &txn->results[i];
+        if (result->kind == KV_OP_DELETE)
+            printf("deleted %" PRId64 "\n", result->count);
+        for (size_t j = 0; result->kind == KV_OP_RANGE && j < result->item_count; j++)
+            cli_print_item(stdout, &result->items[j], flags->encoding, true);
+    }
+}
+
+static enum cli_exit run_txn(void *context, struct cli_caller *caller) {
+    const struct run *run = context;
+    const struct cli_flags *flags = run->invocation->flags;
+    const struct kv_request request = {.operation = KV_TXN};
+    struct kv_response response;
+    enum cli_exit end = cli_caller_etcd(caller, "txn", &request, &run->txn.txn, false, &response);
+    if (end != CLI_EXIT_OK)
+        return end;
+    if (flags->is_json)
+        print_json(flags, &response.result);
+    else
+        print_text(flags, &response.result);
+    return response.result.is_success ? CLI_EXIT_OK : CLI_EXIT_PRECONDITION;
+}
+
+/* ---- Arguments ----------------------------------------------------------------------------- */
+
+static void join_arguments(const struct cli_invocation *invocation, struct cli_argument *ret_text) {
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+    CHECK(out != NULL);
+    for (size_t i = 0; i < invocation->argument_count; i++)
+        fprintf(out, "%s\n", invocation->arguments[i]);
+    CHECK(fclose(out) == 0);
+    *ret_text = (struct cli_argument){bytes_of(text, size), (uint8_t *)text};
+}
+
+enum cli_exit cli_run_txn(const struct cli_invocation *invocation) {
+    struct run run = {.invocation = invocation};
+    struct cli_argument text = {0};
+    char error[128];
+    enum cli_exit end = CLI_EXIT_USAGE;
+    if (invocation->argument_count > 0)
+        join_arguments(invocation, &text);
+    else if (!cli_argument_read_stdin(invocation, &text))
+        return end;
+    if (cli_txn_parse(text.bytes, invocation->flags->encoding, &run.txn, error, sizeof error))
+        end = cli_caller_run(invocation->flags, run_txn, &run);
+    else
+        cli_error("txn: %s", error);
+    cli_txn_free(&run.txn);
+    cli_argument_free(&text);
+    return end;
+}

@@ -1,0 +1,191 @@
+/* watch, history: print each change, or run a command for it, and go on after failures. */
+#include "phalanx/argument.h"
+#include "phalanx/client/caller.h"
+#include "phalanx/commands.h"
+#include "phalanx/keys/hook.h"
+#include "phalanx/output/output.h"
+
+#include <inttypes.h>
+
+struct watch {
+    const struct cli_invocation *invocation;
+    struct rpc_watch_request request;
+    uint64_t answers; /* of all servers so far */
+    bool is_cut;      /* the newest stream had answers, and ended in a way that passes */
+    bool is_over;     /* nobody reads what is printed, or all was told that was asked for */
+    int64_t until;    /* end after this revision; 0: never */
+    uint64_t changes; /* printed */
+};
+
+/* ---- Changes ------------------------------------------------------------------------------- */
+
+static void print_text(const struct cli_flags *flags, const struct kv_event *event) {
+    printf("%" PRId64 "\t%s\t", event->item.mod_revision, event->is_delete ? "delete" : "put");
+    cli_print_line_bytes(stdout, event->item.key, flags->encoding);
+    if (!event->is_delete) {
+        putchar('\t');
+        cli_print_line_bytes(stdout, event->item.value, flags->encoding);
+    }
+    putchar('\n');
+}
+
+static void print_json(const struct cli_flags *flags, const struct kv_event *event) {
+    const struct kv_item *item = &event->item;
+    struct json json = {.w = cli_stdout()};
+    json_open(&json, NULL, '{');
+    json_text(&json, "event", event->is_delete ? "delete" : "put");
+    cli_json_bytes(&json, "key", item->key, flags->encoding);
+    if (!event->is_delete)
+        cli_json_bytes(&json, "value", item->value, flags->encoding);
+    json_i64(&json, "mod_revision", item->mod_revision);
+    if (!event->is_delete) {
+        json_i64(&json, "create_revision", item->create_revision);
+        json_i64(&json, "version", item->version);
+    }
+    json_close(&json, '}');
+    putchar('\n');
+}
+
+static void tell(const struct cli_flags *flags, const struct kv_event *event) {
+    if (flags->exec != NULL)
+        cli_hook_run(flags->exec, event, flags->encoding);
+    else if (flags->is_json)
+        print_json(flags, event);
+    else
+        print_text(flags, event);
+}
+
+static enum status take(void *context, const struct kv_event *events, size_t count,
+                        int64_t revision) {
+    struct watch *watch = context;
+    watch->answers++;
+    for (size_t i = 0; i < count; i++)
+        tell(watch->invocation->flags, &events[i]);
+    watch->changes += count;
+    if (revision >= watch->request.from)
+        watch->request.from = revision + 1;
+    watch->is_over = !cli_output_flush() || (watch->until != 0 && revision >= watch->until);
+    return watch->is_over ? STATUS_ABORTED : STATUS_OK;
+}
+
+/* ---- Answers ------------------------------------------------------------------------------- */
+
+/* Whether another server, or the same one later, goes on where this one ended. */
+static bool is_passing(enum rpc_code code) {
+    return code == RPC_UNAVAILABLE || code == RPC_CANCELLED || code == RPC_INTERNAL ||
+           code == RPC_UNKNOWN || code == RPC_RESOURCE_EXHAUSTED || code == RPC_DEADLINE_EXCEEDED;
+}
+
+static void attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                    struct rpc_outcome *ret_outcome) {
+    struct watch *watch = context;
+    uint64_t before = watch->answers;
+    rpc_client_watch(client, &watch->request, timeout_ms, take, watch, ret_outcome);
+    watch->is_cut = watch->answers > before && is_passing(ret_outcome->code);
+    if (watch->is_over || watch->is_cut)
+        ret_outcome->code = RPC_OK; /* for this round of attempts */
+}
+
+/* Once a server has answered, there is no end but the user's, or that of history. */
+static enum cli_exit follow(void *context, struct cli_caller *caller) {
+    struct watch *watch = context;
+    enum cli_exit end = CLI_EXIT_OK;
+    do
+        end = cli_caller_read(caller, watch->invocation->command->name, true, attempt, watch);
+    while (!watch->is_over &&
+           (watch->is_cut || (watch->answers > 0 && end == CLI_EXIT_UNAVAILABLE)));
+    return end;
+}
+
+enum cli_exit cli_run_watch(const struct cli_invocation *invocation) {
+    const struct cli_flags *flags = invocation->flags;
+    struct cli_argument key = {0};
+    enum cli_exit end = CLI_EXIT_USAGE;
+    if (!cli_argument_read(invocation, "KEY", invocation->arguments[0], &key))
+        return end;
+    struct watch watch = {.invocation = invocation,
+                          .request = {.key = key.bytes,
+                                      .is_prefix = flags->is_prefix,
+                                      .from = flags->from}};
+    end = cli_caller_run(flags, follow, &watch);
+    cli_argument_free(&key);
+    return end;
+}
+
+/* ---- history ------------------------------------------------------------------------------- */
+
+/* The key at a revision. */
+struct look {
+    struct kv_request request;
+    struct kv_response response;
+    bool is_compacted;
+};
+
+static void attempt_look(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                         struct rpc_outcome *ret_outcome) {
+    struct look *look = context;
+    rpc_client_etcd(client, &look->request, NULL, timeout_ms, &look->response, ret_outcome);
+    look->is_compacted = ret_outcome->code == RPC_OUT_OF_RANGE;
+    if (look->is_compacted)
+        ret_outcome->code = RPC_OK;
+}
+
+static enum cli_exit look_at(struct cli_caller *caller, struct look *look, int64_t revision) {
+    look->request.range.revision = revision;
+    return cli_caller_read(caller, "history", true, attempt_look, look);
+}
+
+/* The oldest revision that can be read, and the key there. No answer tells it, but those before it
+ * are refused and those after it are not. */
+static enum cli_exit find_oldest(struct cli_caller *caller, struct look *look, int64_t newest,
+                                 int64_t *ret_oldest) {
+    int64_t low = 1;
+    int64_t high = newest;
+    int64_t next = low; /* mostly, nothing was compacted */
+    while (low < high) {
+        enum cli_exit end = look_at(caller, look, next);
+        if (end != CLI_EXIT_OK)
+            return end;
+        if (look->is_compacted)
+            low = next + 1;
+        else
+            high = next;
+        next = low + (high - low) / 2;
+    }
+    *ret_oldest = low;
+    return look_at(caller, look, low);
+}
+
+static enum cli_exit tell_history(void *context, struct cli_caller *caller) {
+    struct watch *watch = context;
+    const struct bytes key = watch->request.key;
+    struct look look = {.request = {.operation = KV_RANGE, .range.span.key = key}};
+    enum cli_exit end = look_at(caller, &look, 0);
+    if (end != CLI_EXIT_OK)
+        return end;
+    watch->until = look.response.revision;
+    end = find_oldest(caller, &look, watch->until, &watch->request.from);
+    if (end != CLI_EXIT_OK)
+        return end;
+    const struct kv_result *then = &look.response.result;
+    if (!look.is_compacted && then->item_count > 0 &&
+        then->items[0].mod_revision < watch->request.from) {
+        tell(watch->invocation->flags, &(struct kv_event){.item = then->items[0]});
+        watch->changes++;
+    }
+    end = follow(watch, caller);
+    if (end != CLI_EXIT_OK || watch->changes > 0)
+        return end;
+    cli_error("history: nothing is known of this key");
+    return CLI_EXIT_NOT_FOUND;
+}
+
+enum cli_exit cli_run_history(const struct cli_invocation *invocation) {
+    struct cli_argument key = {0};
+    if (!cli_argument_read(invocation, "KEY", invocation->arguments[0], &key))
+        return CLI_EXIT_USAGE;
+    struct watch watch = {.invocation = invocation, .request.key = key.bytes};
+    enum cli_exit end = cli_caller_run(invocation->flags, tell_history, &watch);
+    cli_argument_free(&key);
+    return end;
+}

@@ -1,0 +1,126 @@
+#include "phalanx/output/output.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <string.h>
+
+/* ---- JSON ---------------------------------------------------------------------------------- */
+
+struct text_writer *cli_stdout(void) {
+    static struct text_writer writer;
+    writer = text_writer_to(stdout);
+    return &writer;
+}
+
+void cli_json_bytes(struct json *json, const char *name, struct bytes bytes,
+                    enum cli_encoding encoding) {
+    if (encoding == CLI_RAW && text_is_utf8(bytes)) {
+        json_bytes(json, name, bytes);
+        return;
+    }
+    if (encoding == CLI_RAW)
+        encoding = CLI_BASE64;
+    char full_name[64];
+    snprintf(full_name, sizeof full_name, "%s_%s", name, encoding == CLI_HEX ? "hex" : "base64");
+    json_begin_value(json, full_name);
+    text_put(json->w, "\"");
+    cli_print_bytes(json->w->out, bytes, encoding);
+    text_put(json->w, "\"");
+}
+
+void cli_json_item(struct json *json, const struct kv_item *item, enum cli_encoding encoding,
+                   bool has_value) {
+    json_open(json, NULL, '{');
+    cli_json_bytes(json, "key", item->key, encoding);
+    if (has_value)
+        cli_json_bytes(json, "value", item->value, encoding);
+    json_i64(json, "mod_revision", item->mod_revision);
+    json_i64(json, "create_revision", item->create_revision);
+    json_i64(json, "version", item->version);
+    json_close(json, '}');
+}
+
+/* ---- Text ---------------------------------------------------------------------------------- */
+
+/* In pieces, so that a large value needs no second copy; a multiple of three for base64. */
+#define PIECE_BYTES ((size_t)3072)
+
+void cli_print_bytes(FILE *out, struct bytes bytes, enum cli_encoding encoding) {
+    char text[2 * PIECE_BYTES];
+    while (bytes.len > 0) {
+        size_t len = bytes.len < PIECE_BYTES ? bytes.len : PIECE_BYTES;
+        cli_encode(encoding, bytes_of(bytes.data, len), text);
+        fwrite(text, 1, cli_encoded_size(encoding, len), out);
+        bytes = bytes_of(bytes.data + len, bytes.len - len);
+    }
+}
+
+static void print_escape(FILE *out, uint8_t c) {
+    switch (c) {
+    case '\n': fputs("\\n", out); return;
+    case '\t': fputs("\\t", out); return;
+    case '\\': fputs("\\\\", out); return;
+    default: fprintf(out, "\\x%02x", c); return;
+    }
+}
+
+void cli_print_escaped(FILE *out, struct bytes bytes) {
+    while (bytes.len > 0) {
+        uint8_t c = bytes.data[0];
+        size_t len = text_utf8_length(bytes);
+        /* C1 controls (U+0080 to U+009F) move cursors as well as the old ones do. */
+        bool is_control = c < 0x20 || c == 0x7f || (c == 0xc2 && len == 2 && bytes.data[1] < 0xa0);
+        if (len == 0 || is_control || c == '\\') {
+            print_escape(out, c);
+            len = 1;
+        } else {
+            fwrite(bytes.data, 1, len, out);
+        }
+        bytes = bytes_of(bytes.data + len, bytes.len - len);
+    }
+}
+
+void cli_print_line_bytes(FILE *out, struct bytes bytes, enum cli_encoding encoding) {
+    if (encoding == CLI_RAW)
+        cli_print_escaped(out, bytes);
+    else
+        cli_print_bytes(out, bytes, encoding);
+}
+
+void cli_print_item(FILE *out, const struct kv_item *item, enum cli_encoding encoding,
+                    bool has_value) {
+    cli_print_line_bytes(out, item->key, encoding);
+    if (has_value) {
+        putc('\t', out);
+        cli_print_line_bytes(out, item->value, encoding);
+    }
+    putc('\n', out);
+}
+
+void cli_error(const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    fputs("phalanx: ", stderr);
+    vfprintf(stderr, format, arguments);
+    putc('\n', stderr);
+    va_end(arguments);
+}
+
+/* errno of the first failed write to stdout; 0: none failed. */
+static int output_error;
+
+bool cli_output_flush(void) {
+    if (fflush(stdout) == 0 && !ferror(stdout))
+        return true;
+    if (output_error == 0)
+        output_error = errno;
+    return false;
+}
+
+bool cli_output_finish(void) {
+    if (cli_output_flush())
+        return true;
+    if (output_error != EPIPE)
+        cli_error("cannot write the output: %s", strerror(output_error));
+    return false;
+}

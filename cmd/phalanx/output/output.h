@@ -1,0 +1,53 @@
+/* What the program prints: results on stdout, as text or JSON; errors on stderr, one line each. */
+#ifndef PHALANX_CLI_OUTPUT_H
+#define PHALANX_CLI_OUTPUT_H
+
+#include "base/bytes.h"
+#include "base/json.h"
+#include "kv/kv.h"
+#include "phalanx/output/encoding.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+/* ---- JSON ---------------------------------------------------------------------------------- */
+
+/* For json.h: what is written goes to stdout. */
+struct text_writer *cli_stdout(void);
+
+/* Any bytes, to a writer of a FILE. As a string called `name` when they are UTF-8, else in base64
+ * called `name`_base64. CLI_HEX and CLI_BASE64 always give `name`_hex and `name`_base64. */
+void cli_json_bytes(struct json *json, const char *name, struct bytes bytes,
+                    enum cli_encoding encoding);
+
+/* A key, its value and its revisions, as an element. */
+void cli_json_item(struct json *json, const struct kv_item *item, enum cli_encoding encoding,
+                   bool has_value);
+
+/* ---- Text ---------------------------------------------------------------------------------- */
+
+/* In the encoding; raw bytes go out as they are. */
+void cli_print_bytes(FILE *out, struct bytes bytes, enum cli_encoding encoding);
+
+/* Raw bytes on one line: what is not printable, and the backslash, as \n, \t, \\ or \xHH. */
+void cli_print_escaped(FILE *out, struct bytes bytes);
+
+/* On one line: raw bytes escaped, others in their encoding. */
+void cli_print_line_bytes(FILE *out, struct bytes bytes, enum cli_encoding encoding);
+
+/* A line: the key, and after a tab its value. */
+void cli_print_item(FILE *out, const struct kv_item *item, enum cli_encoding encoding,
+                    bool has_value);
+
+/* `phalanx: ` and the text, on stderr, as one line. */
+void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Sends out what was printed so far. False: it could not be, so there is no use in going on. */
+bool cli_output_flush(void);
+
+/* Everything printed has left this process. False: it could not, and a line says why (but not when
+ * the reader has gone away, as `head` does). */
+bool cli_output_finish(void);
+
+#endif
