@@ -1,4 +1,4 @@
-# Tests by kind: every test/<kind>/*_test.c is one cmocka program, linked with
+# Tests by kind: every *_test.c below test/<kind> is one cmocka program, linked with
 # all rooms and with test/support/*.c and test/<kind>/support/*.c. The label in
 # ctest is the kind: `ctest -L unit`. Exit status 77 means skipped.
 
@@ -20,9 +20,9 @@ function(phalanx_c_tests kind)
   if(TARGET phalanx_${kind}_support)
     phalanx_include(phalanx_${kind}_support PUBLIC test/${kind})
   endif()
-  file(GLOB files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/${kind} CONFIGURE_DEPENDS ${kind}/*_test.c)
+  file(GLOB_RECURSE files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/${kind} CONFIGURE_DEPENDS ${kind}/*_test.c)
   foreach(file IN LISTS files)
-    string(REGEX REPLACE "\\.c$" "" name ${file})
+    get_filename_component(name ${file} NAME_WE)
     set(target ${kind}_${name})
     add_executable(${target} ${kind}/${file})
     set_target_properties(${target} PROPERTIES

@@ -92,10 +92,10 @@ only   | lmdb.h               | src/store/lmdb/*.[ch] src/store/state/*.c | LMDB
 only   | phalanx_descriptor_set.h | src/rpc/reflection*.c src/rpc/codec_json.c test/**     | descriptors are for reflection and JSON
 only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** | src/rpc/codec*.c src/rpc/codec_upb.h src/rpc/etcd/codec*.c src/rpc/reflection*.c test/** | generated code stays in the codec
 only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC name leaves the room
-only   | openssl/**           | src/rpc/credentials.c src/auth/jwt.c test/unit/jwt_test.c | certificates and web tokens are looked at in one file each
+only   | openssl/**           | src/rpc/credentials.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
 only   | json-c/**            | src/auth/claims.c                     | claims are read in one file
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
-only   | sodium.h             | src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
+only   | sodium.h             | src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
 only   | ares.h               | src/gossip/dns.c                      | name servers are asked in one file
 only   | microhttpd.h         | src/gateway/http*.c                   | libmicrohttpd stays in its files
 only   | gnutls/**            | src/gateway/http_tls.c                | GnuTLS serves HTTP alone
@@ -191,7 +191,7 @@ self_test() {
     plant src/rpc/codec.c '"phalanx/v1/kv.upb.h"' '"upb/upb.h"'
     plant src/debug/http.c '<civetweb.h>' '<pthread.h>'
     plant src/gossip/udp.c '<sys/socket.h>'
-    plant test/unit/raft_test.c '<cmocka.h>' '"raft/log.h"'
+    plant test/unit/raft/raft_test.c '<cmocka.h>' '"raft/log.h"'
     found=$(check_tree)
     [ -z "$found" ] || { echo "self test: complains about a good tree:"; echo "$found"; return 1; }
 

@@ -33,14 +33,16 @@ function(phalanx_planted_tests simulation)
   set(programs ${programs} PARENT_SCOPE)
 endfunction()
 
-phalanx_planted_tests(phalanx-sim script/script unit/raft_lease unit/raft_grant unit/raft_replicate
-  unit/raft_election unit/raft_quorum unit/raft_read unit/raft_recv_append unit/raft_commit
-  unit/handshake unit/replica_requests unit/replica_leases unit/replica_read_lease unit/replica_history
-  unit/replica_install unit/txn unit/auth unit/lease unit/compaction unit/version paper/thesis sim/engine sim/store
-  unit/state_flush unit/log_recover unit/peers)
+phalanx_planted_tests(phalanx-sim script/script unit/raft/raft_lease unit/raft/raft_grant
+  unit/raft/raft_replicate unit/raft/raft_election unit/raft/raft_quorum unit/raft/raft_read
+  unit/raft/raft_recv_append unit/raft/raft_commit unit/replica/handshake
+  unit/replica/replica_requests unit/replica/replica_leases unit/replica/replica_read_lease
+  unit/replica/replica_history unit/replica/replica_install unit/kv/txn unit/kv/auth unit/kv/lease
+  unit/kv/compaction unit/kv/version paper/thesis sim/engine sim/store unit/store/state_flush
+  unit/store/log_recover unit/peers/peers)
 target_link_libraries(planted_store PRIVATE phalanx_sim)
-phalanx_planted_tests(bootstrap-sim unit/bootstrap)
-phalanx_planted_tests(gossip-sim unit/gossip_update unit/gossip)
+phalanx_planted_tests(bootstrap-sim unit/bootstrap/bootstrap)
+phalanx_planted_tests(gossip-sim unit/gossip/gossip_update unit/gossip/gossip)
 file(GENERATE OUTPUT ${CMAKE_BINARY_DIR}/test/planted/programs CONTENT "${programs}")
 
 add_test(NAME planted/each_bug_is_caught_by_a_directed_test
