@@ -3,6 +3,7 @@
 #
 #   scripts/setup.sh build    what `make build` needs
 #   scripts/setup.sh test     what the tests need on top
+#   scripts/setup.sh lint     what `make lint` needs on top; `go` and `node` add those toolchains
 #   scripts/setup.sh fuzz     what the fuzz preset needs on top
 #   scripts/setup.sh browser  what the dashboard's test needs on top; it skips without
 #   scripts/setup.sh model    what `make model` needs; a test skips without
@@ -60,6 +61,13 @@ test_packages=(
     strace
 )
 
+lint_packages=(
+    clang-tidy
+    git
+    python3-venv
+    shellcheck
+)
+
 fuzz_packages=(
     clang
     libclang-rt-14-dev
@@ -105,7 +113,7 @@ package_packages=(
 )
 
 usage() {
-    echo "usage: scripts/setup.sh [build|test|fuzz|browser|model|runtime|package|patroni|python-clients]" >&2
+    echo "usage: scripts/setup.sh [build|test|lint|go|node|fuzz|browser|model|runtime|package|patroni|python-clients]" >&2
     exit 2
 }
 
@@ -113,6 +121,9 @@ usage() {
 case "${1:-all}" in
     build) wanted=("${build_packages[@]}") ;;
     test) wanted=("${test_packages[@]}") ;;
+    lint) wanted=("${lint_packages[@]}") ;;
+    go) wanted=(golang-go) ;;
+    node) wanted=(npm) ;;
     fuzz) wanted=("${fuzz_packages[@]}") ;;
     browser) wanted=("${browser_packages[@]}") ;;
     model) wanted=("${model_packages[@]}") ;;

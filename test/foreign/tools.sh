@@ -1,0 +1,77 @@
+#!/usr/bin/env bash
+# Installs other projects' programs for tests, and prints the directory that holds them.
+#
+#   tools.sh etcd [VERSION]     etcd, etcdctl and, from 3.5 on, etcdutl
+#   tools.sh kubernetes         kubeadm, kubectl and the control plane
+#   tools.sh conda PACKAGE...   packages of conda-forge; needs micromamba
+#   tools.sh go                 a Go that can fetch the toolchain which a module asks for
+#
+# They are kept in PHALANX_TOOLS, by default ~/.cache/phalanx.
+set -euo pipefail
+
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+tools=${PHALANX_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/phalanx}
+go_version=1.26.8
+
+fail() {
+    echo "tools: $*" >&2
+    exit 1
+}
+
+from_conda() { # folder package...
+    command -v micromamba >/dev/null || fail "install micromamba, which is needed to get ${*:2}"
+    micromamba create --yes --quiet --prefix "$1" --channel conda-forge "${@:2}"
+}
+
+# Debian 12's Go predates toolchain switching, but can download a toolchain as a module.
+go_toolchain() { # folder
+    command -v go >/dev/null || "$root/scripts/setup.sh" go
+    local module
+    module=golang.org/toolchain@v0.0.1-go$go_version.linux-$(go env GOARCH)
+    (cd / && go mod download "$module")
+    cp -r --no-preserve=mode "$(go env GOMODCACHE)/$module" "$1"
+    chmod -R +x "$1/bin" "$1/pkg/tool"
+}
+
+go_directory() {
+    if [ -n "$(go env GOTOOLCHAIN 2>/dev/null)" ]; then
+        dirname "$(command -v go)"
+    else
+        provide "go-$go_version" go_toolchain
+    fi
+}
+
+etcd_from_modules() { # folder version
+    local go module
+    go=$(go_directory)/go
+    mkdir -p "$1/bin"
+    "$go" -C "$1" mod init tools
+    "$go" -C "$1" get go.etcd.io/etcd/{server,etcdctl,etcdutl}/v3@"v$2"
+    for module in server etcdctl etcdutl; do
+        "$go" -C "$1" build -mod=mod -o "bin/${module/server/etcd}" "go.etcd.io/etcd/$module/v3"
+    done
+}
+
+provide() { # name installer argument...
+    local folder=$tools/$1 lock
+    mkdir -p "$tools"
+    exec {lock}>"$folder.lock"
+    flock "$lock"
+    if [ ! -e "$folder/installed" ]; then
+        echo "tools: installing $1" >&2
+        rm -rf "$folder"
+        "$2" "$folder" "${@:3}" >&2
+        touch "$folder/installed"
+    fi
+    echo "$folder/bin"
+}
+
+shopt -s inherit_errexit
+case "${1:-} ${2:-}" in
+    "etcd 3.4"*) provide "etcd-$2" from_conda "etcd=$2" ;;
+    "etcd "*) provide "etcd-${2:-3.7.4}" etcd_from_modules "${2:-3.7.4}" ;;
+    "kubernetes ") provide kubernetes-1.34 from_conda kubernetes-{server,client}=1.34 ;;
+    "conda "?*) provide "conda-$(printf %s "${*:2}" | tr -c 'a-zA-Z0-9.' -)" from_conda "${@:2}" ;;
+    "go ") go_directory ;;
+    *) fail "usage: tools.sh etcd [VERSION] | kubernetes | conda PACKAGE... | go" ;;
+esac
