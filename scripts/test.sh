@@ -4,6 +4,8 @@
 set -euo pipefail
 
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+# A failure must be reproducible. `make soak` and tests started by hand draw fresh seeds.
+export PHALANX_SEED=${PHALANX_SEED:-1}
 status=0
 ctest --test-dir build --output-on-failure -j2 "$@" || status=$?
 
