@@ -1,7 +1,7 @@
 # Names for the common commands; CMakeLists.txt and CMakePresets.json do the work.
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build programs run cluster install package test sim plants model soak mesh accidents upgrade kubernetes patroni \
+.PHONY: help setup build programs run cluster install package lint test sim plants model soak mesh accidents upgrade kubernetes patroni \
   etcd-tests same-as-etcd python-clients prometheus board asan tsan fuzz bench format clean
 
 # `make install` and `make package`; DESTDIR= is put before every path that is installed to.
@@ -42,7 +42,11 @@ package: programs ## make a Debian package of the same, in build/
 	@cmake --build --preset release --target manual
 	scripts/package.sh
 
-test: build ## run every test on the release build
+lint: build ## run the linters and the type checker on files added after 2.1.0
+	scripts/setup.sh lint
+	scripts/lint.py
+
+test: build lint ## run the linters, then the tests on the release build
 	scripts/setup.sh test
 	scripts/test.sh
 

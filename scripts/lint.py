@@ -1,0 +1,159 @@
+#!/usr/bin/python3
+"""Runs each language's linter, and mypy on Python outside test/.
+
+    scripts/lint.py           every file added after release 2.1.0
+    scripts/lint.py FILE...   these files
+
+Files of 2.1.0 are exempt, also after a move. clang-tidy needs the generated headers in build/.
+Linters that Debian lacks are installed into build/lint on first use.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+CONFIG = ROOT / "scripts/lint"
+TOOLS = ROOT / "build/lint"
+LAST_EXEMPT_COMMIT = "e48bfc2"
+PYTHON_TOOLS = ["ruff==0.17.8", "mypy==2.5.0"]
+NODE_TOOLS = ["eslint@9.39.1", "@eslint/js@9.39.1", "globals@16.5.0"]
+
+Command = list[str | Path]
+
+
+def output_of(*command: str | Path) -> list[str]:
+    """The lines that a command prints. Its failure ends the run."""
+    done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
+    if done.returncode != 0:
+        sys.exit(f"{done.stdout}lint: {' '.join(map(str, command))} failed")
+    return done.stdout.splitlines()
+
+
+def has_history() -> bool:
+    command = ["git", "cat-file", "-e", LAST_EXEMPT_COMMIT]
+    return subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+
+def new_files() -> list[str]:
+    """Follows moves commit by commit, so that later edits do not hide one."""
+    exempt = set(output_of("git", "ls-tree", "-r", "--name-only", LAST_EXEMPT_COMMIT))
+    options = ["--find-renames", "--diff-filter=DR", "--name-status"]
+    changes = output_of("git", "log", "--reverse", "--format=", *options, f"{LAST_EXEMPT_COMMIT}..")
+    changes += output_of("git", "diff", *options, "HEAD")
+    for change in filter(None, changes):
+        _, old, *new = change.split("\t")
+        if old in exempt:
+            exempt.remove(old)
+            exempt.update(new)
+    present = output_of("git", "ls-files", "--cached", "--others", "--exclude-standard")
+    return [file for file in present if file not in exempt and Path(file).is_file()]
+
+
+def language_of(file: str) -> str:
+    suffix = Path(file).suffix
+    if not suffix:
+        with open(file, "rb") as source:
+            if interpreter := re.match(rb"#!.*(sh|python)", source.readline()):
+                return ".sh" if interpreter[1] == b"sh" else ".py"
+    return {".h": ".c", ".mjs": ".js"}.get(suffix, suffix)
+
+
+def install_once(folder: Path, packages: list[str], steps: list[Command]) -> None:
+    """Runs `steps` unless `folder` already holds exactly these packages."""
+    stamp = folder / "installed"
+    if stamp.exists() and stamp.read_text().split() == packages:
+        return
+    print("lint: installing", *packages, flush=True)
+    folder.mkdir(parents=True, exist_ok=True)
+    for step in steps:
+        output_of(*step)
+    stamp.write_text("\n".join(packages))
+
+
+def c_commands(files: list[str]) -> list[Command]:
+    """A header is checked by itself, so that exempt ones which it includes stay exempt."""
+    # Fuzz targets and headers borrow the flags of a neighbour, which may lack these folders.
+    includes = [f"--extra-arg=-iquote{ROOT / folder}" for folder in ("src", "cmd", "test")]
+    return [["clang-tidy", "--quiet", "-p=build", *includes, file] for file in files]
+
+
+def python_commands(files: list[str]) -> list[Command]:
+    venv = TOOLS / "python"
+    install_once(venv, PYTHON_TOOLS, [
+        [sys.executable, "-m", "venv", venv],
+        [venv / "bin/pip", "install", "--quiet", *PYTHON_TOOLS],
+    ])
+    commands: list[Command] = [
+        [venv / "bin/ruff", "check", "--no-cache", "--config", CONFIG / "ruff.toml", *files],
+    ]
+    if sources := [file for file in files if not file.startswith("test/")]:
+        commands.append([venv / "bin/mypy", "--strict", "--follow-imports=silent",
+                         "--scripts-are-modules", f"--cache-dir={TOOLS}/mypy", *sources])
+    return commands
+
+
+def shell_commands(files: list[str]) -> list[Command]:
+    return [["shellcheck", "--external-sources", "--source-path=SCRIPTDIR", *files]]
+
+
+def go_commands(files: list[str]) -> list[Command]:
+    go = Path(output_of("test/foreign/tools.sh", "go")[-1]) / "go"
+    return [[go, "-C", package, "vet", "."] for package in {Path(file).parent for file in files}]
+
+
+def javascript_commands(files: list[str]) -> list[Command]:
+    prefix = TOOLS / "node"
+    if not shutil.which("npm"):
+        output_of("scripts/setup.sh", "node")
+    install_once(prefix, NODE_TOOLS, [
+        ["npm", "install", "--no-audit", "--no-fund", "--prefix", prefix, *NODE_TOOLS],
+    ])
+    # Node resolves the imports of the configuration from the folder that it is in.
+    config = shutil.copy(CONFIG / "eslint.config.mjs", prefix)
+    return [[prefix / "node_modules/.bin/eslint", "--max-warnings=0", "--config", config, *files]]
+
+
+LINTERS: dict[str, Callable[[list[str]], list[Command]]] = {
+    ".go": go_commands,
+    ".py": python_commands,
+    ".sh": shell_commands,
+    ".js": javascript_commands,
+    ".c": c_commands,
+}
+
+
+def passes(command: Command) -> bool:
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        print(done.stdout + done.stderr, end="", flush=True)
+    return done.returncode == 0
+
+
+def main() -> int:
+    named = [os.path.relpath(file, ROOT) for file in sys.argv[1:]]
+    os.chdir(ROOT)
+    if not named and not has_history():
+        print(f"lint: skipped, as telling new files from exempt ones needs {LAST_EXEMPT_COMMIT};"
+              " try git fetch --unshallow")
+        return 0
+    files = named or new_files()
+    commands: list[Command] = []
+    count = 0
+    for language, commands_for in LINTERS.items():
+        if matching := [file for file in files if language_of(file) == language]:
+            commands += commands_for(matching)
+            count += len(matching)
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        failures = list(pool.map(passes, commands)).count(False)
+    print(f"lint: {count} files, {failures} of {len(commands)} checks failed")
+    return 1 if failures else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
