@@ -2,9 +2,6 @@
 
 #include "base/wire.h"
 
-/* Format 1 was that of version 1.0, whose directories are not read. */
-#define FORMAT_VERSION_MIN 2
-#define FORMAT_VERSION_2_1 3
 #define FLAG_REQUEST_ID 1
 #define FLAG_PREV_REVISION 2
 #define FLAG_FREEING 4
@@ -147,11 +144,13 @@ static void put_caller(struct wire_writer *w, const struct kv_caller *caller) {
 unsigned kv_command_format(const struct kv_request *request) {
     bool is_new = request->operation == KV_AUTH_CHANGE || request->operation == KV_SETTING ||
                   has_caller(request) || request->sweeps_little;
-    return is_new ? FORMAT_VERSION_2_1 : FORMAT_VERSION_MIN;
+    return is_new ? KV_FORMAT_2_1 : KV_FORMAT_2_0;
 }
 
 unsigned kv_format_of_version(const char *version) {
-    return strncmp(version, "2.0.", 4) == 0 ? FORMAT_VERSION_MIN : FORMAT_VERSION_2_1;
+    if (strncmp(version, "2.0.", 4) == 0)
+        return KV_FORMAT_2_0;
+    return strncmp(version, "2.1.", 4) == 0 ? KV_FORMAT_2_1 : KV_FORMAT_2_2;
 }
 
 static void put_command(struct wire_writer *w, const struct kv_request *request,
@@ -276,8 +275,8 @@ enum status kv__command_decode(struct bytes payload, struct kv_command *ret_comm
     struct kv_request *request = &command.request;
     struct wire_reader r = wire_reader_of(payload);
     uint8_t version = wire_get_u8(&r);
-    if (version < FORMAT_VERSION_MIN || version > FORMAT_VERSION_2_1)
-        return version < FORMAT_VERSION_MIN ? STATUS_CORRUPT : STATUS_UNSUPPORTED;
+    if (version < KV_FORMAT_2_0 || version > KV_FORMAT_2_2)
+        return version < KV_FORMAT_2_0 ? STATUS_CORRUPT : STATUS_UNSUPPORTED;
     bool is_known = find_operation(wire_get_u8(&r), &request->operation);
     uint8_t flags = wire_get_u8(&r);
     command.logged_ms = wire_get_u64(&r);

@@ -420,6 +420,12 @@ MUST_USE bool kv_request_spans(const struct kv_request *request, kv_span_visit *
 /* The same for an entry's command. */
 MUST_USE bool kv_command_spans(struct bytes payload, kv_span_visit *visit, void *context);
 
+/* Command formats, named after the release that introduced them. Format 1 was that of version 1.0,
+ * whose directories are not read. */
+#define KV_FORMAT_2_0 2U
+#define KV_FORMAT_2_1 3U
+#define KV_FORMAT_2_2 4U
+
 /* A command is what a log entry carries: versioned, at most ENTRY_BYTES_MAX, with the leader's
  * logged time inside. Ask for the size first, then encode into memory of that size. */
 size_t kv_command_size(const struct kv_request *request);

@@ -16,7 +16,7 @@ struct look {
 
 static bool all_know_leases(const struct placement_view *view) {
     for (size_t i = 0; i < view->member_count; i++)
-        if (kv_format_of_version(view->members[i].digest.version) < kv_format_of_version(""))
+        if (kv_format_of_version(view->members[i].digest.version) < KV_FORMAT_2_1)
             return false;
     return true;
 }

@@ -333,6 +333,10 @@ void replica_set_format(struct replica *r, unsigned format, bool is_certain) {
     r->is_format_certain = is_certain;
 }
 
+bool replica_all_support(const struct replica *r, unsigned format) {
+    return r->is_format_certain && format <= r->format;
+}
+
 void replica_set_successor(struct replica *r, raft_id member) {
     r->successor = member;
 }

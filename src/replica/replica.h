@@ -381,6 +381,10 @@ void replica_set_quorum_room(struct replica *replica, bool has_room);
  * if the format is certain: all members have told their version. Same thread. */
 void replica_set_format(struct replica *replica, unsigned format, bool is_certain);
 
+/* Whether every member is known to support this command format. A member that has not reported its
+ * version does not count. Same thread. */
+bool replica_all_support(const struct replica *replica, unsigned format);
+
 /* Who leads next when this node stops, or transfers leadership to nobody in particular, if that
  * member is fit to. 0: the one with the longest log. Same thread. */
 void replica_set_successor(struct replica *replica, raft_id member);

@@ -51,8 +51,7 @@ uint64_t replica__logged_ms(const struct replica *r) {
 
 /* Removing old versions would cost several times what a put costs. But it frees space. */
 static bool sweeps_little(const struct replica *r) {
-    const struct kv_request little = {.operation = KV_SWEEP, .sweeps_little = true};
-    return r->is_format_certain && kv_command_format(&little) <= r->format &&
+    return replica_all_support(r, KV_FORMAT_2_1) &&
            kv_machine_meta(r->machine)->sweep_revision != 0 && !replica__space_is_short(r);
 }
 
@@ -111,9 +110,12 @@ static bool is_leader(const struct replica *r) {
     return raft_status(r->raft)->role == RAFT_LEADER;
 }
 
-/* Once users or roles have been changed, all members know the newest format. */
+/* Once users or roles have been changed, all members know the format of 2.1. */
 bool replica__is_known_to_all(const struct replica *r, const struct kv_request *request) {
-    return kv_command_format(request) <= r->format || r->told_auth.revision > 1;
+    unsigned format = kv_command_format(request);
+    if (format > KV_FORMAT_2_1)
+        return replica_all_support(r, format);
+    return format <= r->format || r->told_auth.revision > 1;
 }
 
 static void write_request(struct replica *r, struct replica_request *request) {

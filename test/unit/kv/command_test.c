@@ -320,6 +320,7 @@ static void only_users_need_a_newer_format(void **state) {
     request.caller.user = bytes_of_text("ann");
     assert_true(kv_command_format(&request) > old);
     assert_int_equal(kv_command_format(&request), kv_format_of_version("2.1.0"));
+    assert_int_equal(kv_format_of_version("2.2.0"), KV_FORMAT_2_2);
 }
 
 static void a_later_version_is_unsupported(void **state) {
@@ -327,7 +328,7 @@ static void a_later_version_is_unsupported(void **state) {
     assert_int_equal(decode_with(AT_VERSION, 2), STATUS_OK);
     assert_int_equal(decode_with(AT_VERSION, 1), STATUS_CORRUPT);
     assert_int_equal(decode_with(AT_VERSION, 0), STATUS_CORRUPT);
-    for (unsigned version = 4; version <= UINT8_MAX; version++)
+    for (unsigned version = KV_FORMAT_2_2 + 1; version <= UINT8_MAX; version++)
         assert_int_equal(decode_with(AT_VERSION, (uint8_t)version), STATUS_UNSUPPORTED);
 }
 

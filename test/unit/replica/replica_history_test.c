@@ -50,7 +50,7 @@ static void only_members_that_know_of_it_sweep_little(void **state) {
     (void)state;
     unsigned newest = kv_format_of_version("");
     unsigned old = kv_format_of_version("2.0.0");
-    assert_int_equal(sweep_format(newest, true, true), newest);
+    assert_int_equal(sweep_format(newest, true, true), KV_FORMAT_2_1);
     assert_int_equal(sweep_format(newest, false, true), old);
     assert_int_equal(sweep_format(old, true, true), old);
 }
