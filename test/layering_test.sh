@@ -7,12 +7,12 @@ set -euo pipefail
 
 common='src/base/*.h src/node/*.h src/os/*.h'
 
-rpc='src/rpc/rpc.h src/rpc/server.h src/rpc/client.h src/rpc/nodes.h'
+rpc='src/rpc/rpc.h src/rpc/server/server.h src/rpc/client/client.h src/rpc/nodes.h'
 
 doors="$common src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/replica.h
     src/watch/watch.h src/store/store.h src/store/restart.h
     src/bootstrap/bootstrap.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
-    src/gossip/udp.h src/auth/auth.h $rpc src/rpc/json_client.h
+    src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/json_client.h
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
     src/peers/forwarder.h src/peers/proof.h src/members/members.h
     src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
@@ -43,7 +43,7 @@ own    | src/bootstrap/**     | $common src/raft/raft.h src/bootstrap/** | boots
 own    | src/gossip/**        | $common src/gossip/**                 | gossip knows the ground floor and itself
 own    | src/auth/**          | $common src/kv/kv.h src/auth/**       | who calls is found out without the others
 own    | src/rpc/**           | $common src/raft/raft.h src/kv/kv.h src/watch/watch.h src/auth/auth.h src/rpc/** | rpc knows the ground floor and the doors of what it serves
-own    | src/gateway/**       | $common $rpc src/rpc/json_client.h src/gateway/** | the gateway speaks to rpc alone
+own    | src/gateway/**       | $common $rpc src/rpc/server/json_client.h src/gateway/** | the gateway speaks to rpc alone
 own    | src/runtime/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/write_*.h src/watch/watch.h src/store/store.h src/runtime/** | the threads serve the replica and the stores
 own    | src/peers/**         | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/handshake.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/** | peers are reached through rpc and gossip
 own    | src/members/autopilot.* | $common src/raft/raft.h src/members/autopilot.h src/members/invitation.h | the autopilot decides by what it is shown
@@ -70,7 +70,7 @@ never  | src/watch/**         | src/os/**                             | nor have
 never  | src/series/**        | src/os/**                             | nor have time series
 never  | src/findings/**      | src/os/**                             | nor has the judgement
 never  | src/bootstrap/**     | src/os/**                             | bootstrap does not log; its caller decides
-never  | cmd/phalanx/**       | src/rpc/server.h src/rpc/nodes.h      | the command line is a client
+never  | cmd/phalanx/**       | src/rpc/server/server.h src/rpc/nodes.h      | the command line is a client
 
 system | src/raft/**          | $pure                                 | raft is pure: no clock, I/O, thread or socket
 system | src/replica/**       | $pure stdio.h inttypes.h              | a replica has no socket, thread or disk
@@ -89,10 +89,10 @@ system | test/**              | **                                    |
 
 only   | crc32c/** isa-l.h isa-l/** immintrin.h nmmintrin.h arm_acle.h | src/kv/checksum.c | CRC32C is made in one file
 only   | lmdb.h               | src/store/lmdb/*.[ch] src/store/state/*.c | LMDB stays in the store files
-only   | phalanx_descriptor_set.h | src/rpc/reflection*.c src/rpc/codec_json.c test/**     | descriptors are for reflection and JSON
-only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** | src/rpc/codec*.c src/rpc/codec_upb.h src/rpc/etcd/codec*.c src/rpc/reflection*.c test/** | generated code stays in the codec
+only   | phalanx_descriptor_set.h | src/rpc/standard/reflection*.c src/rpc/server/codec_json.c test/**     | descriptors are for reflection and JSON
+only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** | src/rpc/client/codec*.c src/rpc/codec/*.c src/rpc/native/codec*.c src/rpc/peer/codec*.c src/rpc/server/codec*.c src/rpc/standard/codec*.c src/rpc/codec/codec_upb.h src/rpc/etcd/codec*.c src/rpc/standard/reflection*.c test/** | generated code stays in the codec
 only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC name leaves the room
-only   | openssl/**           | src/rpc/credentials.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
+only   | openssl/**           | src/rpc/transport/credentials.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
 only   | json-c/**            | src/auth/claims.c                     | claims are read in one file
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
 only   | sodium.h             | src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
@@ -187,8 +187,8 @@ self_test() {
     plant src/store/store.h '"kv/kv.h"'
     plant src/store/lmdb/env.c '<lmdb.h>' '"store/store.h"'
     plant src/rpc/rpc.h '"kv/kv.h"'
-    plant src/rpc/server.h '"rpc/rpc.h"'
-    plant src/rpc/codec.c '"phalanx/v1/kv.upb.h"' '"upb/upb.h"'
+    plant src/rpc/server/server.h '"rpc/rpc.h"'
+    plant src/rpc/codec/codec.c '"phalanx/v1/kv.upb.h"' '"upb/upb.h"'
     plant src/debug/http.c '<civetweb.h>' '<pthread.h>'
     plant src/gossip/udp.c '<sys/socket.h>'
     plant test/unit/raft/raft_test.c '<cmocka.h>' '"raft/log.h"'
@@ -215,7 +215,7 @@ self_test() {
     plant src/debug/bad_civetweb.c '<civetweb.h>'
     plant src/debug/bad_other.c '<openssl/ssl.h>'
     plant cmd/server/bad_grpc.c '<grpc/grpc.h>'
-    plant cmd/phalanx/bad_server.c '"rpc/server.h"'
+    plant cmd/phalanx/bad_server.c '"rpc/server/server.h"'
     plant cmd/server/bad_private.c '"raft/log.h"'
     plant test/paper/bad_private.c '"raft/log.h"'
     found=$(check_tree | cut -d: -f1 | sort)

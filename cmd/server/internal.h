@@ -26,7 +26,7 @@
 #include "peers/forwarder.h"
 #include "peers/peers.h"
 #include "replica/replica.h"
-#include "rpc/server.h"
+#include "rpc/server/server.h"
 #include "runtime/callback.h"
 #include "runtime/early_requests.h"
 #include "runtime/event_queue.h"

@@ -5,7 +5,7 @@
 
 #include "findings/findings.h"
 #include "node/node_report.h"
-#include "rpc/server.h"
+#include "rpc/server/server.h"
 #include "series/call_rates.h"
 
 #include <pthread.h>

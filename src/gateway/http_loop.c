@@ -4,7 +4,7 @@
 
 #include "os/clock.h"
 #include "os/thread.h"
-#include "rpc/server.h"
+#include "rpc/server/server.h"
 
 #include <microhttpd.h>
 

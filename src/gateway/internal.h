@@ -14,7 +14,7 @@
 #define PHALANX_GATEWAY_INTERNAL_H
 
 #include "gateway/gateway.h"
-#include "rpc/json_client.h"
+#include "rpc/server/json_client.h"
 
 #include <pthread.h>
 #include <sys/queue.h>

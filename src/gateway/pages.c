@@ -1,7 +1,7 @@
 #include "base/text.h"
 #include "gateway/internal.h"
 #include "gateway/routes.h"
-#include "rpc/server.h"
+#include "rpc/server/server.h"
 
 #include <stdlib.h>
 #include <string.h>

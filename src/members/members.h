@@ -22,7 +22,7 @@
 #include "peers/forwarder.h"
 #include "peers/peers.h"
 #include "replica/replica.h"
-#include "rpc/server.h"
+#include "rpc/server/server.h"
 #include "runtime/event_queue.h"
 #include "runtime/log_writer.h"
 #include "store/store.h"

@@ -2,8 +2,8 @@
 
 #include "os/logger.h"
 #include "os/thread.h"
-#include "rpc/client.h"
-#include "rpc/server.h"
+#include "rpc/client/client.h"
+#include "rpc/server/server.h"
 
 #include <stdatomic.h>
 #include <stdio.h>

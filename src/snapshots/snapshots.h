@@ -10,7 +10,7 @@
 #define PHALANX_SNAPSHOTS_SNAPSHOTS_H
 
 #include "peers/proof.h"
-#include "rpc/server.h"
+#include "rpc/server/server.h"
 #include "runtime/event_queue.h"
 #include "runtime/log_writer.h"
 #include "runtime/state_ref.h"

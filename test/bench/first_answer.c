@@ -3,7 +3,7 @@
  * the answer's time on CLOCK_MONOTONIC, in nanoseconds.
  *
  *   first_answer put|get HOST PORT phalanx|etcd */
-#include "rpc/client.h"
+#include "rpc/client/client.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 /* What a link costs: messages and entries a second between two servers of this process, and the
  * processor's time for both sides together. Prints a table; no argument. */
-#include "rpc/server.h"
+#include "rpc/server/server.h"
 
 #include <pthread.h>
 #include <sched.h>

@@ -11,7 +11,7 @@
 #include "base/mix.h"
 #include "histogram.h"
 #include "load_options.h"
-#include "rpc/client.h"
+#include "rpc/client/client.h"
 #include "schedule.h"
 
 #include <inttypes.h>

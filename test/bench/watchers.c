@@ -8,7 +8,7 @@
  * By etcd's API, so that every server that has it can be asked. Watchers share streams, and streams
  * share connections, as those of etcd's own clients do. */
 #include "histogram.h"
-#include "rpc/client.h"
+#include "rpc/client/client.h"
 
 #include <grpc/byte_buffer_reader.h>
 #include <grpc/grpc.h>

@@ -1,7 +1,7 @@
 /* Any bytes as a change, a list of members, or a part of a snapshot's transfer: what decodes is
  * within the bounds, and a change says the same after another round. */
-#include "rpc/codec_cluster.h"
-#include "rpc/codec_install.h"
+#include "rpc/codec/codec_cluster.h"
+#include "rpc/peer/codec_install.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

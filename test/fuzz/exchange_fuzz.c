@@ -1,6 +1,6 @@
 /* Any bytes as a message of another node: what decodes is within the bounds, and a Raft message
  * says the same after another round. */
-#include "rpc/codec_raft.h"
+#include "rpc/peer/codec_raft.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

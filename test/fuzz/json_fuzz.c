@@ -1,5 +1,5 @@
 /* Any bytes as the body of a request in JSON: its first byte chooses the method. */
-#include "rpc/codec_json.h"
+#include "rpc/server/codec_json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 

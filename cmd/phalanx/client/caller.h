@@ -5,7 +5,7 @@
 
 #include "phalanx/exit.h"
 #include "phalanx/flags.h"
-#include "rpc/client.h"
+#include "rpc/client/client.h"
 
 struct cli_caller;
 

@@ -4,7 +4,7 @@
 #define PHALANX_CLI_LOGIN_H
 
 #include "phalanx/flags.h"
-#include "rpc/client.h"
+#include "rpc/client/client.h"
 
 struct cli_login {
     const char *user; /* NAME:PASSWORD; empty: nobody who can log in */

@@ -1,7 +1,7 @@
 /* Those methods of the service Auth that have a password. It is hashed, or compared, on the thread
  * of the passwords; all else is a request as any other. */
-#include "rpc/caller.h"
 #include "rpc/etcd/codec_auth.h"
+#include "rpc/server/caller.h"
 
 #include <grpc/byte_buffer.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #ifndef PHALANX_RPC_ETCD_CODEC_H
 #define PHALANX_RPC_ETCD_CODEC_H
 
-#include "rpc/internal.h"
+#include "rpc/server/internal.h"
 
 /* Who answers: part of every answer's header. */
 struct rpc__etcd_member {

@@ -1,7 +1,7 @@
 /* Messages of the service Auth. */
 #include "rpc/etcd/codec_auth.h"
-#include "rpc/codec.h"
-#include "rpc/codec_upb.h"
+#include "rpc/codec/codec.h"
+#include "rpc/codec/codec_upb.h"
 #include "rpc/etcd/codec_parts.h"
 
 #include "etcd/auth.upb.h"

@@ -1,9 +1,9 @@
 /* Messages of the services Cluster and Maintenance. */
-#include "rpc/channel.h"
-#include "rpc/codec.h"
-#include "rpc/codec_upb.h"
-#include "rpc/credentials.h"
+#include "rpc/codec/codec.h"
+#include "rpc/codec/codec_upb.h"
 #include "rpc/etcd/codec.h"
+#include "rpc/transport/channel.h"
+#include "rpc/transport/credentials.h"
 
 #include "etcd/cluster.upb.h"
 #include "etcd/header.upb.h"

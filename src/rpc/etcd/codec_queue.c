@@ -2,8 +2,8 @@
  * first holds the lock, or leads. */
 #include "rpc/etcd/codec_queue.h"
 
-#include "rpc/codec.h"
-#include "rpc/codec_upb.h"
+#include "rpc/codec/codec.h"
+#include "rpc/codec/codec_upb.h"
 #include "rpc/etcd/codec_parts.h"
 
 #include "etcd/election.upb.h"

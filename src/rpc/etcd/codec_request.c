@@ -1,7 +1,7 @@
 /* Requests that the state machine answers. A put, a delete and a transaction are all transactions
  * to the state machine. */
-#include "rpc/codec.h"
-#include "rpc/codec_upb.h"
+#include "rpc/codec/codec.h"
+#include "rpc/codec/codec_upb.h"
 #include "rpc/etcd/codec_parts.h"
 
 #include "etcd/kv.upb.h"

@@ -1,6 +1,6 @@
 /* Responses of the state machine. */
-#include "rpc/codec.h"
-#include "rpc/codec_upb.h"
+#include "rpc/codec/codec.h"
+#include "rpc/codec/codec_upb.h"
 #include "rpc/etcd/codec_parts.h"
 
 #include "base/wire.h"

@@ -1,7 +1,7 @@
 #include "rpc/etcd/codec_watch.h"
 
-#include "rpc/codec.h"
-#include "rpc/codec_upb.h"
+#include "rpc/codec/codec.h"
+#include "rpc/codec/codec_upb.h"
 #include "rpc/etcd/codec.h"
 
 #include "etcd/header.upb.h"

@@ -2,7 +2,7 @@
 #ifndef PHALANX_RPC_ETCD_CODEC_WATCH_H
 #define PHALANX_RPC_ETCD_CODEC_WATCH_H
 
-#include "rpc/watch.h"
+#include "rpc/server/watch.h"
 
 enum rpc__etcd_watch_kind {
     RPC__ETCD_WATCH_NOTHING, /* a request of a later version */

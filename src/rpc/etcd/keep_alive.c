@@ -3,9 +3,9 @@
  *
  * Each message becomes a call inside the server. So a follower forwards it to the leader, where it
  * arrives as a stream with one message. */
-#include "rpc/caller.h"
 #include "rpc/etcd/codec.h"
-#include "rpc/stream.h"
+#include "rpc/server/caller.h"
+#include "rpc/server/stream.h"
 
 /* On their way, each stream. Their answers fit the queue. */
 #define RENEWALS_MAX 64

@@ -1,9 +1,9 @@
 #include "rpc/etcd/long_call.h"
 
-#include "rpc/caller.h"
-#include "rpc/codec_client.h"
+#include "rpc/client/codec_client.h"
 #include "rpc/etcd/codec.h"
 #include "rpc/etcd/codec_watch.h"
+#include "rpc/server/caller.h"
 
 /* Between a failure that passes and the next attempt. */
 #define PAUSE_MS 250

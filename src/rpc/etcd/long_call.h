@@ -10,7 +10,7 @@
 #ifndef PHALANX_RPC_ETCD_LONG_CALL_H
 #define PHALANX_RPC_ETCD_LONG_CALL_H
 
-#include "rpc/watch.h"
+#include "rpc/server/watch.h"
 
 struct rpc__long_call;
 

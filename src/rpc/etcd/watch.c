@@ -1,7 +1,7 @@
 /* etcd's service Watch: many watchers on one stream. */
-#include "rpc/caller.h"
 #include "rpc/etcd/codec.h"
 #include "rpc/etcd/codec_watch.h"
+#include "rpc/server/caller.h"
 
 #include <stdio.h>
 

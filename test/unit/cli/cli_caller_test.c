@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "phalanx/client/caller.h"
-#include "rpc/server.h"
+#include "rpc/server/server.h"
 #include "support/listener.h"
 
 #include <pthread.h>

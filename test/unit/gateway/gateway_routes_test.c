@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "gateway/routes.h"
-#include "rpc/codec_json.h"
+#include "rpc/server/codec_json.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -9,8 +9,8 @@
 #include <cmocka.h>
 
 #include "peers/forwarder.h"
-#include "rpc/client.h"
-#include "rpc/server.h"
+#include "rpc/client/client.h"
+#include "rpc/server/server.h"
 
 #include <stdatomic.h>
 #include <stdio.h>

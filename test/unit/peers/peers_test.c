@@ -11,7 +11,7 @@
 #include "peers/digest.h"
 #include "peers/internal.h"
 #include "peers/peers.h"
-#include "rpc/server.h"
+#include "rpc/server/server.h"
 #include "runtime/callback.h"
 #include "support/log_fixture.h"
 #include "support/peer.h"

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "rpc/client.h"
-#include "rpc/server.h"
+#include "rpc/client/client.h"
+#include "rpc/server/server.h"
 #include "support/listener.h"
 
 #include <pthread.h>

@@ -9,8 +9,8 @@
 
 #include "phalanx/v1/cluster.upb.h"
 #include "phalanx/v1/kv.upb.h"
-#include "rpc/codec.h"
-#include "rpc/codec_client.h"
+#include "rpc/client/codec_client.h"
+#include "rpc/codec/codec.h"
 
 /* One arena for the messages of a test, and the client's memory. */
 struct fixture {

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "rpc/codec_json.h"
+#include "rpc/server/codec_json.h"
 
 static struct rpc__json *json;
 static struct rpc__json_method put;

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "rpc/codec_cluster.h"
-#include "rpc/stream.h"
+#include "rpc/codec/codec_cluster.h"
+#include "rpc/server/stream.h"
 
 static void a_wish_comes_back_as_it_was(void **state) {
     (void)state;

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "phalanx/v1/raft.upb.h"
-#include "rpc/codec_raft.h"
+#include "rpc/peer/codec_raft.h"
 
 #include <stdio.h>
 #include <stdlib.h>

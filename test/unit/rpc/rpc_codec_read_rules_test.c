@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "rpc/codec_cluster.h"
-#include "rpc/stream.h"
+#include "rpc/codec/codec_cluster.h"
+#include "rpc/server/stream.h"
 
 static void expect_rule(const char *prefix, const char *mode, const char *word) {
     struct bytes back_prefix, back_mode;

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "rpc/codec_cluster.h"
+#include "rpc/codec/codec_cluster.h"
 
 static struct node_report sample(void) {
     struct node_report report = {.label = "prod",

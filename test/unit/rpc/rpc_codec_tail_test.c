@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "phalanx/v1/kv.upb.h"
-#include "rpc/codec.h"
+#include "rpc/codec/codec.h"
 
 static bool lies_within(struct bytes inner, struct bytes outer) {
     return inner.len == 0 ||

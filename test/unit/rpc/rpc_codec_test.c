@@ -9,7 +9,7 @@
 
 #include "phalanx/v1/cluster.upb.h"
 #include "phalanx/v1/kv.upb.h"
-#include "rpc/codec.h"
+#include "rpc/codec/codec.h"
 
 #include <stdlib.h>
 

@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "rpc/client.h"
-#include "rpc/server.h"
+#include "rpc/client/client.h"
+#include "rpc/server/server.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "rpc/internal.h"
 #include "rpc/rpc.h"
+#include "rpc/server/internal.h"
 #include "support/listener.h"
 #include "support/raw_call.h"
 

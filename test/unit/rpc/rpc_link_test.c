@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "phalanx/v1/raft.upb.h"
-#include "rpc/link.h"
+#include "rpc/peer/link.h"
 #include "rpc/rpc.h"
 #include "support/peer.h"
 #include "support/raw_call.h"

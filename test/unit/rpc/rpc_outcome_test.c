@@ -1,5 +1,5 @@
 /* What a client makes of the end of a call. */
-#include "rpc/client_internal.h"
+#include "rpc/client/client_internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

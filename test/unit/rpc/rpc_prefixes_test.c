@@ -1,5 +1,5 @@
 /* Which prefixes of keys are busy. */
-#include "rpc/prefixes.h"
+#include "rpc/server/prefixes.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "rpc/protocol.h"
+#include "rpc/transport/protocol.h"
 
 #include <stdlib.h>
 

@@ -11,8 +11,8 @@
 #include "grpc/reflection/v1/reflection.upb.h"
 #include "phalanx/v1/cluster.upb.h"
 #include "phalanx/v1/kv.upb.h"
-#include "rpc/internal.h"
-#include "rpc/server.h"
+#include "rpc/server/internal.h"
+#include "rpc/server/server.h"
 #include "support/raw_call.h"
 
 #include <netinet/in.h>

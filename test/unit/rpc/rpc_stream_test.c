@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "rpc/stream.h"
+#include "rpc/server/stream.h"
 #include "support/raw_call.h"
 
 #include <pthread.h>

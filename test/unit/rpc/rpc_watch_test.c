@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "auth/auth.h"
-#include "rpc/server.h"
+#include "rpc/server/server.h"
 #include "support/raw_call.h"
 
 #include <pthread.h>

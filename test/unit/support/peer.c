@@ -1,6 +1,6 @@
 #include "support/peer.h"
 
-#include "rpc/server.h"
+#include "rpc/server/server.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,0 +1,122 @@
+/* What the files of the client half share. */
+#ifndef PHALANX_RPC_CLIENT_INTERNAL_H
+#define PHALANX_RPC_CLIENT_INTERNAL_H
+
+#include "rpc/client/client.h"
+#include "rpc/client/codec_client.h"
+#include "rpc/rpc.h"
+#include "rpc/transport/channel.h"
+
+#include <grpc/grpc.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <sys/queue.h>
+
+/* What a client's completion queue returns: every tag is one of these, inside of its owner. False:
+ * it is no completion for the queue's user. */
+struct rpc__client_event {
+    atomic_bool is_handed_over; /* to the core, until it comes out; for the race detector to see */
+    bool (*take)(struct rpc__client_event *event, bool is_ok,
+                 struct rpc_completion *ret_completion);
+};
+
+/* One call. The core writes what is received in here until its completion comes out of the queue;
+ * afterwards it is kept for the next call. */
+struct rpc__attempt {
+    struct rpc__client_event event;
+    LIST_ENTRY(rpc__attempt) link; /* of the client while under way, else of the idle ones */
+    struct rpc_client *client;
+    void *tag;
+    grpc_call *call;
+    struct rpc__call_end end;
+    grpc_byte_buffer *answer; /* NULL: none came */
+    grpc_slice joined;        /* the answer, when it came in several pieces */
+};
+
+LIST_HEAD(rpc__attempts, rpc__attempt);
+
+struct rpc_queue {
+    grpc_completion_queue *completions;
+    struct rpc__memory *memory;    /* of the newest decoded answer */
+    struct rpc__attempt *finished; /* the newest completion borrows from it; or NULL */
+    pthread_mutex_t lock;          /* over `idle`, and the clients' `underway` */
+    struct rpc__attempts idle;
+    size_t client_count;
+    LIST_HEAD(, rpc__client_pipeline) pipelines; /* of the thread that takes the completions */
+};
+
+struct rpc_client {
+    struct rpc_queue *queue;
+    bool owns_queue; /* for blocking calls */
+    grpc_channel *channel;
+    grpc_slice token; /* of a login; empty: none */
+    struct rpc__attempts underway;
+    struct rpc__client_pipeline *pipeline; /* rpc_client_pipeline(); else NULL */
+};
+
+/* Start a batch whose end is `event`. */
+void rpc__client_batch_start(grpc_call *call, const grpc_op *ops, size_t count,
+                             struct rpc__client_event *event);
+/* It has come out of the queue. */
+bool rpc__client_event_take(const grpc_event *event, struct rpc_completion *ret_completion);
+
+/* Metadata that goes with every call of this client: writes it, and returns how much it is, 0 or 1.
+ * It borrows from the client. */
+size_t rpc__client_metadata(const struct rpc_client *client, grpc_metadata *ret_metadata);
+
+gpr_timespec rpc__deadline_after(uint64_t timeout_ms);
+
+/* Request metadata of what another node hands on. */
+#define RPC__FORWARDED "phalanx-forwarded"
+/* The same, once authentication is enabled: who sent it (auth_caller_sign). */
+#define RPC__CALLER "phalanx-caller"
+/* Trailing metadata of its answer: the cluster's id, then term and index of the write's entry, in
+ * hex. */
+#define RPC__APPLIED "phalanx-applied"
+#define RPC__APPLIED_BYTES (3 * 16 + 3)
+
+/* What another node hands on has two marks. */
+#define RPC__CLIENT_METADATA_MAX 3
+
+/* `count` entries of `metadata` go with the call, besides the client's own. Takes `body`.
+ * STATUS_NO_MEMORY: no completion follows. */
+MUST_USE enum status rpc__client_start(struct rpc_client *client, const char *method,
+                                       grpc_slice body, uint64_t timeout_ms,
+                                       const grpc_metadata *metadata, size_t count, void *tag);
+
+/* ---- client_pipeline.c, on the thread that takes the completions ----------------------------- */
+
+/* Queue a request. Takes `body`. */
+void rpc__client_pipeline_add(struct rpc__client_pipeline *pipeline, const char *method,
+                              grpc_slice body, uint64_t timeout_ms, void *tag);
+/* The next completion that is here already; false: none is. Then what was queued is sent. */
+bool rpc__client_pipelines_next(struct rpc_queue *queue, struct rpc_completion *ret_completion);
+void rpc__client_pipeline_cancel(struct rpc__client_pipeline *pipeline);
+/* Its client goes, and nothing waits for an answer. */
+void rpc__client_pipeline_leave(struct rpc__client_pipeline *pipeline);
+/* All of this queue, whose clients are gone. */
+void rpc__client_pipelines_free(struct rpc_queue *queue);
+
+/* Nothing is under way on it. */
+void rpc__completions_close(grpc_completion_queue *completions);
+
+/* What became of a call that has ended. */
+void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_outcome);
+
+/* An outcome of our own making. */
+void rpc__outcome_set(struct rpc_outcome *ret_outcome, enum rpc_code code, bool is_not_applied,
+                      const char *detail);
+
+/* Text of another server, cut to fit. */
+void rpc__outcome_set_detail(struct rpc_outcome *ret_outcome, struct bytes detail);
+
+/* Wait until there is a connection; for clients with their own queue, between calls. False: there
+ * is none, nothing was sent, and the outcome says why. */
+bool rpc__client_connect(struct rpc_client *client, gpr_timespec deadline,
+                         struct rpc_outcome *ret_outcome);
+
+/* A received message as one run of bytes, borrowed from the buffer, or from `joined` when it came
+ * in several pieces. `joined` is unreferenced by the caller, whatever it held before is lost. */
+struct bytes rpc__buffer_bytes(grpc_byte_buffer *buffer, grpc_slice *joined);
+
+#endif

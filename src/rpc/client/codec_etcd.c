@@ -1,0 +1,432 @@
+/* The client half of etcd's API: the inverse of codec_request.c and codec_response.c, without the
+ * answers to nested transactions. */
+#include "rpc/client/codec_client.h"
+#include "rpc/codec/codec.h"
+#include "rpc/codec/codec_upb.h"
+
+#include "etcd/header.upb.h"
+#include "etcd/kv.upb.h"
+#include "etcd/lease.upb.h"
+#include "etcd/mvccpb.upb.h"
+#include "etcd/watch.upb.h"
+
+#define NEW(message, arena) etcdserverpb_##message##_new(arena)
+#define PARSE(message, body, arena) RPC__PARSE(etcdserverpb_##message, body, arena)
+
+/* ---- Requests: operations -------------------------------------------------------------------- */
+
+static etcdserverpb_RangeRequest *make_range(const struct kv_range *from, upb_Arena *arena) {
+    etcdserverpb_RangeRequest *range = NEW(RangeRequest, arena);
+    CHECK(range != NULL);
+    etcdserverpb_RangeRequest_set_key(range, rpc__view_of(from->span.key));
+    etcdserverpb_RangeRequest_set_range_end(range, rpc__view_of(from->span.end));
+    etcdserverpb_RangeRequest_set_revision(range, from->revision);
+    etcdserverpb_RangeRequest_set_limit(range, from->limit);
+    etcdserverpb_RangeRequest_set_sort_order(range, (int32_t)from->order);
+    etcdserverpb_RangeRequest_set_sort_target(range, (int32_t)from->target);
+    etcdserverpb_RangeRequest_set_min_mod_revision(range, from->min_mod_revision);
+    etcdserverpb_RangeRequest_set_max_mod_revision(range, from->max_mod_revision);
+    etcdserverpb_RangeRequest_set_min_create_revision(range, from->min_create_revision);
+    etcdserverpb_RangeRequest_set_max_create_revision(range, from->max_create_revision);
+    etcdserverpb_RangeRequest_set_keys_only(range, from->is_keys_only);
+    etcdserverpb_RangeRequest_set_count_only(range, from->is_count_only);
+    return range;
+}
+
+static etcdserverpb_PutRequest *make_put(const struct kv_put *from, upb_Arena *arena) {
+    etcdserverpb_PutRequest *put = NEW(PutRequest, arena);
+    CHECK(put != NULL);
+    etcdserverpb_PutRequest_set_key(put, rpc__view_of(from->key));
+    etcdserverpb_PutRequest_set_value(put, rpc__view_of(from->value));
+    etcdserverpb_PutRequest_set_lease(put, from->lease);
+    etcdserverpb_PutRequest_set_prev_kv(put, from->wants_previous);
+    etcdserverpb_PutRequest_set_ignore_value(put, from->keeps_value);
+    etcdserverpb_PutRequest_set_ignore_lease(put, from->keeps_lease);
+    return put;
+}
+
+static etcdserverpb_DeleteRangeRequest *make_delete(const struct kv_delete *from,
+                                                    upb_Arena *arena) {
+    etcdserverpb_DeleteRangeRequest *delete = NEW(DeleteRangeRequest, arena);
+    CHECK(delete != NULL);
+    etcdserverpb_DeleteRangeRequest_set_key(delete, rpc__view_of(from->span.key));
+    etcdserverpb_DeleteRangeRequest_set_range_end(delete, rpc__view_of(from->span.end));
+    etcdserverpb_DeleteRangeRequest_set_prev_kv(delete, from->wants_previous);
+    return delete;
+}
+
+static void fill_compare(etcdserverpb_Compare *compare, const struct kv_compare *from) {
+    CHECK(compare != NULL);
+    etcdserverpb_Compare_set_key(compare, rpc__view_of(from->span.key));
+    etcdserverpb_Compare_set_range_end(compare, rpc__view_of(from->span.end));
+    etcdserverpb_Compare_set_target(compare, (int32_t)from->target);
+    etcdserverpb_Compare_set_result(compare, (int32_t)from->relation);
+    switch (from->target) {
+    case KV_COMPARE_VERSION: etcdserverpb_Compare_set_version(compare, from->number); return;
+    case KV_COMPARE_CREATE: etcdserverpb_Compare_set_create_revision(compare, from->number); return;
+    case KV_COMPARE_MOD: etcdserverpb_Compare_set_mod_revision(compare, from->number); return;
+    case KV_COMPARE_LEASE: etcdserverpb_Compare_set_lease(compare, from->number); return;
+    case KV_COMPARE_VALUE:
+        etcdserverpb_Compare_set_value(compare, rpc__view_of(from->value));
+        return;
+    }
+}
+
+static etcdserverpb_TxnRequest *make_txn(const struct kv_txn *from, upb_Arena *arena);
+
+static void fill_op(etcdserverpb_RequestOp *op, const struct kv_op *from, upb_Arena *arena) {
+    CHECK(op != NULL);
+    switch (from->kind) {
+    case KV_OP_RANGE:
+        etcdserverpb_RequestOp_set_request_range(op, make_range(&from->range, arena));
+        return;
+    case KV_OP_PUT: etcdserverpb_RequestOp_set_request_put(op, make_put(&from->put, arena)); return;
+    case KV_OP_DELETE:
+        etcdserverpb_RequestOp_set_request_delete_range(op, make_delete(&from->delete, arena));
+        return;
+    case KV_OP_TXN: etcdserverpb_RequestOp_set_request_txn(op, make_txn(&from->txn, arena)); return;
+    }
+}
+
+static etcdserverpb_TxnRequest *make_txn(const struct kv_txn *from, upb_Arena *arena) {
+    etcdserverpb_TxnRequest *txn = NEW(TxnRequest, arena);
+    CHECK(txn != NULL);
+    for (size_t i = 0; i < from->compare_count; i++)
+        fill_compare(etcdserverpb_TxnRequest_add_compare(txn, arena), &from->compares[i]);
+    for (size_t i = 0; i < from->success_count; i++)
+        fill_op(etcdserverpb_TxnRequest_add_success(txn, arena), &from->success[i], arena);
+    for (size_t i = 0; i < from->failure_count; i++)
+        fill_op(etcdserverpb_TxnRequest_add_failure(txn, arena), &from->failure[i], arena);
+    return txn;
+}
+
+/* ---- Requests: messages ---------------------------------------------------------------------- */
+
+static char *encode_range(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
+    etcdserverpb_RangeRequest *range = make_range(&request->range, arena);
+    etcdserverpb_RangeRequest_set_serializable(range, request->is_stale);
+    return etcdserverpb_RangeRequest_serialize(range, arena, ret_size);
+}
+
+static char *encode_txn(const struct kv_txn *from, upb_Arena *arena, size_t *ret_size) {
+    return etcdserverpb_TxnRequest_serialize(make_txn(from, arena), arena, ret_size);
+}
+
+static char *encode_compact(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
+    etcdserverpb_CompactionRequest *compact = NEW(CompactionRequest, arena);
+    CHECK(compact != NULL);
+    etcdserverpb_CompactionRequest_set_revision(compact, request->revision);
+    return etcdserverpb_CompactionRequest_serialize(compact, arena, ret_size);
+}
+
+static char *encode_grant(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
+    etcdserverpb_LeaseGrantRequest *grant = NEW(LeaseGrantRequest, arena);
+    CHECK(grant != NULL);
+    etcdserverpb_LeaseGrantRequest_set_ID(grant, request->lease);
+    etcdserverpb_LeaseGrantRequest_set_TTL(grant, request->ttl_s);
+    return etcdserverpb_LeaseGrantRequest_serialize(grant, arena, ret_size);
+}
+
+static char *encode_revoke(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
+    etcdserverpb_LeaseRevokeRequest *revoke = NEW(LeaseRevokeRequest, arena);
+    CHECK(revoke != NULL);
+    etcdserverpb_LeaseRevokeRequest_set_ID(revoke, request->lease);
+    return etcdserverpb_LeaseRevokeRequest_serialize(revoke, arena, ret_size);
+}
+
+static char *encode_renew(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
+    etcdserverpb_LeaseKeepAliveRequest *renew = NEW(LeaseKeepAliveRequest, arena);
+    CHECK(renew != NULL);
+    etcdserverpb_LeaseKeepAliveRequest_set_ID(renew, request->lease);
+    return etcdserverpb_LeaseKeepAliveRequest_serialize(renew, arena, ret_size);
+}
+
+static char *encode_read(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
+    etcdserverpb_LeaseTimeToLiveRequest *read = NEW(LeaseTimeToLiveRequest, arena);
+    CHECK(read != NULL);
+    etcdserverpb_LeaseTimeToLiveRequest_set_ID(read, request->lease);
+    etcdserverpb_LeaseTimeToLiveRequest_set_keys(read, request->wants_keys);
+    return etcdserverpb_LeaseTimeToLiveRequest_serialize(read, arena, ret_size);
+}
+
+static char *encode_list(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
+    (void)request;
+    etcdserverpb_LeaseLeasesRequest *list = NEW(LeaseLeasesRequest, arena);
+    CHECK(list != NULL);
+    return etcdserverpb_LeaseLeasesRequest_serialize(list, arena, ret_size);
+}
+
+/* ---- Answers --------------------------------------------------------------------------------- */
+
+static void *take(upb_Arena *arena, size_t count, size_t size) {
+    void *memory = upb_Arena_Malloc(arena, (count + 1) * size);
+    CHECK(memory != NULL);
+    return memory;
+}
+
+static int64_t revision_of(const etcdserverpb_ResponseHeader *header) {
+    return header != NULL ? etcdserverpb_ResponseHeader_revision(header) : 0;
+}
+
+static struct kv_response to_response(const etcdserverpb_ResponseHeader *header,
+                                      const struct kv_result *result) {
+    return (struct kv_response){
+        .revision = revision_of(header),
+        .term = header != NULL ? etcdserverpb_ResponseHeader_raft_term(header) : 0,
+        .result = *result,
+    };
+}
+
+static struct kv_item to_item(const mvccpb_KeyValue *from) {
+    return (struct kv_item){
+        .key = rpc__bytes_of(mvccpb_KeyValue_key(from)),
+        .value = rpc__bytes_of(mvccpb_KeyValue_value(from)),
+        .create_revision = mvccpb_KeyValue_create_revision(from),
+        .mod_revision = mvccpb_KeyValue_mod_revision(from),
+        .version = mvccpb_KeyValue_version(from),
+        .lease = mvccpb_KeyValue_lease(from),
+    };
+}
+
+static const struct kv_item *to_items(const mvccpb_KeyValue *const *from, size_t count,
+                                      upb_Arena *arena) {
+    struct kv_item *items = take(arena, count, sizeof *items);
+    for (size_t i = 0; i < count; i++)
+        items[i] = to_item(from[i]);
+    return items;
+}
+
+static struct kv_result to_range(const etcdserverpb_RangeResponse *from, upb_Arena *arena) {
+    struct kv_result result = {
+        .kind = KV_OP_RANGE,
+        .revision = revision_of(etcdserverpb_RangeResponse_header(from)),
+        .count = etcdserverpb_RangeResponse_count(from),
+        .has_more = etcdserverpb_RangeResponse_more(from),
+    };
+    const mvccpb_KeyValue *const *items = etcdserverpb_RangeResponse_kvs(from, &result.item_count);
+    result.items = to_items(items, result.item_count, arena);
+    return result;
+}
+
+static struct kv_result to_put(const etcdserverpb_PutResponse *from, upb_Arena *arena) {
+    const mvccpb_KeyValue *previous = etcdserverpb_PutResponse_prev_kv(from);
+    size_t count = previous != NULL ? 1 : 0;
+    return (struct kv_result){
+        .kind = KV_OP_PUT,
+        .revision = revision_of(etcdserverpb_PutResponse_header(from)),
+        .items = to_items(&previous, count, arena),
+        .item_count = count,
+    };
+}
+
+static struct kv_result to_delete(const etcdserverpb_DeleteRangeResponse *from, upb_Arena *arena) {
+    struct kv_result result = {
+        .kind = KV_OP_DELETE,
+        .revision = revision_of(etcdserverpb_DeleteRangeResponse_header(from)),
+        .count = etcdserverpb_DeleteRangeResponse_deleted(from),
+    };
+    const mvccpb_KeyValue *const *items =
+        etcdserverpb_DeleteRangeResponse_prev_kvs(from, &result.item_count);
+    result.items = to_items(items, result.item_count, arena);
+    return result;
+}
+
+/* An answer to what was never asked is none: its kind stays that of a transaction. */
+static struct kv_result to_result(const etcdserverpb_ResponseOp *from, upb_Arena *arena) {
+    if (etcdserverpb_ResponseOp_has_response_range(from))
+        return to_range(etcdserverpb_ResponseOp_response_range(from), arena);
+    if (etcdserverpb_ResponseOp_has_response_put(from))
+        return to_put(etcdserverpb_ResponseOp_response_put(from), arena);
+    if (etcdserverpb_ResponseOp_has_response_delete_range(from))
+        return to_delete(etcdserverpb_ResponseOp_response_delete_range(from), arena);
+    return (struct kv_result){.kind = KV_OP_TXN};
+}
+
+static bool decode_range(struct bytes body, upb_Arena *arena, struct kv_response *ret_response) {
+    const etcdserverpb_RangeResponse *range = PARSE(RangeResponse, body, arena);
+    if (range == NULL)
+        return false;
+    struct kv_result result = to_range(range, arena);
+    *ret_response = to_response(etcdserverpb_RangeResponse_header(range), &result);
+    return true;
+}
+
+static bool decode_txn(struct bytes body, upb_Arena *arena, struct kv_response *ret_response) {
+    const etcdserverpb_TxnResponse *txn = PARSE(TxnResponse, body, arena);
+    if (txn == NULL)
+        return false;
+    struct kv_result result = {
+        .kind = KV_OP_TXN,
+        .revision = revision_of(etcdserverpb_TxnResponse_header(txn)),
+        .is_success = etcdserverpb_TxnResponse_succeeded(txn),
+    };
+    const etcdserverpb_ResponseOp *const *ops =
+        etcdserverpb_TxnResponse_responses(txn, &result.result_count);
+    struct kv_result *results = take(arena, result.result_count, sizeof *results);
+    for (size_t i = 0; i < result.result_count; i++)
+        results[i] = to_result(ops[i], arena);
+    result.results = results;
+    *ret_response = to_response(etcdserverpb_TxnResponse_header(txn), &result);
+    return true;
+}
+
+static bool decode_compact(struct bytes body, upb_Arena *arena, struct kv_response *ret_response) {
+    const etcdserverpb_CompactionResponse *compact = PARSE(CompactionResponse, body, arena);
+    if (compact == NULL)
+        return false;
+    *ret_response = (struct kv_response){
+        .revision = revision_of(etcdserverpb_CompactionResponse_header(compact))};
+    return true;
+}
+
+static bool decode_grant(struct bytes body, upb_Arena *arena, struct kv_response *ret_response) {
+    const etcdserverpb_LeaseGrantResponse *grant = PARSE(LeaseGrantResponse, body, arena);
+    if (grant == NULL)
+        return false;
+    int64_t ttl_s = etcdserverpb_LeaseGrantResponse_TTL(grant);
+    *ret_response = (struct kv_response){.lease = etcdserverpb_LeaseGrantResponse_ID(grant),
+                                         .ttl_s = ttl_s,
+                                         .granted_ttl_s = ttl_s};
+    return true;
+}
+
+static bool decode_revoke(struct bytes body, upb_Arena *arena, struct kv_response *ret_response) {
+    *ret_response = (struct kv_response){0};
+    return PARSE(LeaseRevokeResponse, body, arena) != NULL;
+}
+
+static bool decode_renew(struct bytes body, upb_Arena *arena, struct kv_response *ret_response) {
+    const etcdserverpb_LeaseKeepAliveResponse *renewed = PARSE(LeaseKeepAliveResponse, body, arena);
+    if (renewed == NULL)
+        return false;
+    *ret_response = (struct kv_response){.lease = etcdserverpb_LeaseKeepAliveResponse_ID(renewed),
+                                         .ttl_s = etcdserverpb_LeaseKeepAliveResponse_TTL(renewed)};
+    return true;
+}
+
+static bool decode_read(struct bytes body, upb_Arena *arena, struct kv_response *ret_response) {
+    const etcdserverpb_LeaseTimeToLiveResponse *lease = PARSE(LeaseTimeToLiveResponse, body, arena);
+    if (lease == NULL)
+        return false;
+    size_t count = 0;
+    const upb_StringView *keys = etcdserverpb_LeaseTimeToLiveResponse_keys(lease, &count);
+    struct kv_item *items = take(arena, count, sizeof *items);
+    for (size_t i = 0; i < count; i++)
+        items[i] = (struct kv_item){.key = rpc__bytes_of(keys[i])};
+    *ret_response = (struct kv_response){
+        .lease = etcdserverpb_LeaseTimeToLiveResponse_ID(lease),
+        .ttl_s = etcdserverpb_LeaseTimeToLiveResponse_TTL(lease),
+        .granted_ttl_s = etcdserverpb_LeaseTimeToLiveResponse_grantedTTL(lease),
+        .items = items,
+        .item_count = count,
+    };
+    return true;
+}
+
+static bool decode_list(struct bytes body, upb_Arena *arena, struct kv_response *ret_response) {
+    const etcdserverpb_LeaseLeasesResponse *list = PARSE(LeaseLeasesResponse, body, arena);
+    if (list == NULL)
+        return false;
+    size_t count = 0;
+    const etcdserverpb_LeaseStatus *const *from =
+        etcdserverpb_LeaseLeasesResponse_leases(list, &count);
+    int64_t *leases = take(arena, count, sizeof *leases);
+    for (size_t i = 0; i < count; i++)
+        leases[i] = etcdserverpb_LeaseStatus_ID(from[i]);
+    *ret_response =
+        (struct kv_response){.revision = revision_of(etcdserverpb_LeaseLeasesResponse_header(list)),
+                             .leases = leases,
+                             .lease_count = count};
+    return true;
+}
+
+/* ---- All ------------------------------------------------------------------------------------- */
+
+static const struct {
+    const char *method;
+    char *(*encode)(const struct kv_request *request, upb_Arena *arena, size_t *ret_size);
+    bool (*decode)(struct bytes body, upb_Arena *arena, struct kv_response *ret_response);
+} calls[] = {
+    [KV_TXN] = {"/etcdserverpb.KV/Txn", NULL, decode_txn},
+    [KV_RANGE] = {"/etcdserverpb.KV/Range", encode_range, decode_range},
+    [KV_COMPACT] = {"/etcdserverpb.KV/Compact", encode_compact, decode_compact},
+    [KV_LEASE_GRANT] = {"/etcdserverpb.Lease/LeaseGrant", encode_grant, decode_grant},
+    [KV_LEASE_REVOKE] = {"/etcdserverpb.Lease/LeaseRevoke", encode_revoke, decode_revoke},
+    /* A stream; with one message it is called like the others. */
+    [KV_LEASE_RENEW] = {"/etcdserverpb.Lease/LeaseKeepAlive", encode_renew, decode_renew},
+    [KV_LEASE_READ] = {"/etcdserverpb.Lease/LeaseTimeToLive", encode_read, decode_read},
+    [KV_LEASE_LIST] = {"/etcdserverpb.Lease/LeaseLeases", encode_list, decode_list},
+};
+
+grpc_slice rpc__etcd_client_encode(const struct kv_request *request, const struct kv_txn *txn,
+                                   const char **ret_method) {
+    CHECK(calls[request->operation].method != NULL && (request->operation == KV_TXN) == !!txn);
+    upb_Arena *arena = upb_Arena_New();
+    CHECK(arena != NULL);
+    size_t size = 0;
+    char *data = txn != NULL ? encode_txn(txn, arena, &size)
+                             : calls[request->operation].encode(request, arena, &size);
+    CHECK(data != NULL);
+    *ret_method = calls[request->operation].method;
+    return rpc__slice_of_arena(arena, data, size);
+}
+
+enum status rpc__etcd_client_decode(struct rpc__memory *memory, struct bytes body,
+                                    enum kv_operation operation, struct kv_response *ret_response) {
+    upb_Arena *arena = rpc__memory_start(memory);
+    bool is_read = arena != NULL && calls[operation].decode(body, arena, ret_response);
+    return is_read ? STATUS_OK : STATUS_CORRUPT;
+}
+
+/* ---- Watches --------------------------------------------------------------------------------- */
+
+grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *from) {
+    upb_Arena *arena = upb_Arena_New();
+    etcdserverpb_WatchRequest *request = NEW(WatchRequest, arena);
+    CHECK(request != NULL);
+    etcdserverpb_WatchCreateRequest *create =
+        etcdserverpb_WatchRequest_mutable_create_request(request, arena);
+    uint8_t *memory = take(arena, from->key.len, 1);
+    struct kv_span span = {.key = from->key};
+    if (from->is_prefix)
+        span = kv_prefix_span(from->key, memory);
+    CHECK(create != NULL);
+    etcdserverpb_WatchCreateRequest_set_key(create, rpc__view_of(span.key));
+    etcdserverpb_WatchCreateRequest_set_range_end(create, rpc__view_of(span.end));
+    etcdserverpb_WatchCreateRequest_set_start_revision(create, from->from);
+    size_t size = 0;
+    char *data = etcdserverpb_WatchRequest_serialize(request, arena, &size);
+    CHECK(data != NULL);
+    return rpc__slice_of_arena(arena, data, size);
+}
+
+static struct kv_event to_event(const mvccpb_Event *from) {
+    const mvccpb_KeyValue *item = mvccpb_Event_kv(from);
+    struct kv_event event = {.is_delete = mvccpb_Event_type(from) == mvccpb_Event_DELETE};
+    if (item != NULL)
+        event.item = to_item(item);
+    return event;
+}
+
+enum status rpc__etcd_decode_changes(struct rpc__memory *memory, struct bytes body,
+                                     struct rpc__etcd_changes *ret_changes) {
+    upb_Arena *arena = rpc__memory_start(memory);
+    const etcdserverpb_WatchResponse *response =
+        arena != NULL ? PARSE(WatchResponse, body, arena) : NULL;
+    if (response == NULL)
+        return STATUS_CORRUPT;
+    size_t count = 0;
+    const mvccpb_Event *const *from = etcdserverpb_WatchResponse_events(response, &count);
+    struct kv_event *events = take(arena, count, sizeof *events);
+    for (size_t i = 0; i < count; i++)
+        events[i] = to_event(from[i]);
+    *ret_changes = (struct rpc__etcd_changes){
+        .events = events,
+        .count = count,
+        .revision = revision_of(etcdserverpb_WatchResponse_header(response)),
+        .is_cancelled = etcdserverpb_WatchResponse_canceled(response),
+        .compact_revision = etcdserverpb_WatchResponse_compact_revision(response),
+        .reason = rpc__bytes_of(etcdserverpb_WatchResponse_cancel_reason(response)),
+    };
+    return STATUS_OK;
+}

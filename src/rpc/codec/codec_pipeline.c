@@ -1,0 +1,184 @@
+#include "rpc/codec/codec_pipeline.h"
+
+#include "base/check.h"
+#include "rpc/codec/codec_upb.h"
+
+#include "phalanx/v1/kv.upb.h"
+
+#include <stdlib.h>
+
+/* Room for a part without its strings. */
+#define BLOCK_BYTES 1024
+
+/* What a part takes beside its strings: tags, lengths and numbers, each of at most 10 bytes, and
+ * the same of the messages around it. */
+#define HEAD_BYTES_MAX ((size_t)160)
+
+/* ---- Parts ----------------------------------------------------------------------------------- */
+
+phalanx_v1_PipelinedRequest *rpc__pipelined_request_make(const struct rpc__pipelined_request *from,
+                                                         upb_Arena *arena) {
+    phalanx_v1_PipelinedRequest *to = phalanx_v1_PipelinedRequest_new(arena);
+    CHECK(to != NULL);
+    phalanx_v1_PipelinedRequest_set_id(to, from->id);
+    phalanx_v1_PipelinedRequest_set_method(to, rpc__view_of(from->method));
+    phalanx_v1_PipelinedRequest_set_message(to, rpc__view_of(from->message));
+    phalanx_v1_PipelinedRequest_set_timeout_ms(to, from->timeout_ms);
+    phalanx_v1_PipelinedRequest_set_caller(to, rpc__view_of(from->caller));
+    return to;
+}
+
+phalanx_v1_PipelinedResponse *
+rpc__pipelined_response_make(const struct rpc__pipelined_response *from, upb_Arena *arena) {
+    phalanx_v1_PipelinedResponse *to = phalanx_v1_PipelinedResponse_new(arena);
+    CHECK(to != NULL);
+    phalanx_v1_PipelinedResponse_set_id(to, from->id);
+    phalanx_v1_PipelinedResponse_set_message(to, rpc__view_of(from->message));
+    phalanx_v1_PipelinedResponse_set_has_more(to, from->has_more);
+    phalanx_v1_PipelinedResponse_set_code(to, from->code);
+    phalanx_v1_PipelinedResponse_set_detail(to, rpc__view_of(from->detail));
+    phalanx_v1_PipelinedResponse_set_not_applied(to, from->is_not_applied);
+    phalanx_v1_PipelinedResponse_set_index(to, from->index);
+    phalanx_v1_PipelinedResponse_set_term(to, from->term);
+    phalanx_v1_PipelinedResponse_set_cluster_id(to, from->cluster_id);
+    return to;
+}
+
+size_t rpc__pipelined_request_bytes_max(const struct rpc__pipelined_request *request) {
+    return HEAD_BYTES_MAX + request->method.len + request->message.len + request->caller.len;
+}
+
+size_t rpc__pipelined_response_bytes_max(const struct rpc__pipelined_response *response) {
+    return HEAD_BYTES_MAX + response->message.len + response->detail.len;
+}
+
+void rpc__pipelined_request_take(const phalanx_v1_PipelinedRequest *from,
+                                 struct rpc__pipelined_request *ret_request) {
+    *ret_request = (struct rpc__pipelined_request){
+        .id = phalanx_v1_PipelinedRequest_id(from),
+        .method = rpc__bytes_of(phalanx_v1_PipelinedRequest_method(from)),
+        .message = rpc__bytes_of(phalanx_v1_PipelinedRequest_message(from)),
+        .timeout_ms = phalanx_v1_PipelinedRequest_timeout_ms(from),
+        .caller = rpc__bytes_of(phalanx_v1_PipelinedRequest_caller(from)),
+    };
+}
+
+void rpc__pipelined_response_take(const phalanx_v1_PipelinedResponse *from,
+                                  struct rpc__pipelined_response *ret_response) {
+    *ret_response = (struct rpc__pipelined_response){
+        .id = phalanx_v1_PipelinedResponse_id(from),
+        .message = rpc__bytes_of(phalanx_v1_PipelinedResponse_message(from)),
+        .has_more = phalanx_v1_PipelinedResponse_has_more(from),
+        .code = phalanx_v1_PipelinedResponse_code(from),
+        .detail = rpc__bytes_of(phalanx_v1_PipelinedResponse_detail(from)),
+        .is_not_applied = phalanx_v1_PipelinedResponse_not_applied(from),
+        .index = phalanx_v1_PipelinedResponse_index(from),
+        .term = phalanx_v1_PipelinedResponse_term(from),
+        .cluster_id = phalanx_v1_PipelinedResponse_cluster_id(from),
+    };
+}
+
+/* ---- Messages -------------------------------------------------------------------------------- */
+
+static char *serialize_request(const void *message, upb_Arena *arena, size_t *ret_size) {
+    return phalanx_v1_PipelineRequest_serialize(message, arena, ret_size);
+}
+
+static char *serialize_response(const void *message, upb_Arena *arena, size_t *ret_size) {
+    return phalanx_v1_PipelineResponse_serialize(message, arena, ret_size);
+}
+
+grpc_slice rpc__pipeline_request_encode(const struct rpc__pipelined_request *request) {
+    _Alignas(max_align_t) char block[BLOCK_BYTES];
+    upb_Arena *arena = upb_Arena_Init(block, sizeof block, &upb_alloc_global);
+    phalanx_v1_PipelineRequest *message = phalanx_v1_PipelineRequest_new(arena);
+    CHECK(message != NULL);
+    phalanx_v1_PipelinedRequest **parts =
+        phalanx_v1_PipelineRequest_resize_requests(message, 1, arena);
+    CHECK(parts != NULL);
+    parts[0] = rpc__pipelined_request_make(request, arena);
+    grpc_slice slice =
+        rpc__encode(message, serialize_request, rpc__pipelined_request_bytes_max(request));
+    upb_Arena_Free(arena);
+    return slice;
+}
+
+grpc_slice rpc__pipeline_response_encode(const struct rpc__pipelined_response *response) {
+    _Alignas(max_align_t) char block[BLOCK_BYTES];
+    upb_Arena *arena = upb_Arena_Init(block, sizeof block, &upb_alloc_global);
+    phalanx_v1_PipelineResponse *message = phalanx_v1_PipelineResponse_new(arena);
+    CHECK(message != NULL);
+    phalanx_v1_PipelinedResponse **parts =
+        phalanx_v1_PipelineResponse_resize_responses(message, 1, arena);
+    CHECK(parts != NULL);
+    parts[0] = rpc__pipelined_response_make(response, arena);
+    grpc_slice slice =
+        rpc__encode(message, serialize_response, rpc__pipelined_response_bytes_max(response));
+    upb_Arena_Free(arena);
+    return slice;
+}
+
+struct rpc__pipelined {
+    upb_Arena *arena;
+    union {
+        const phalanx_v1_PipelinedRequest *const *requests;
+        const phalanx_v1_PipelinedResponse *const *responses;
+    };
+    size_t count;
+    size_t next;
+};
+
+static struct rpc__pipelined *pipelined_new(void) {
+    struct rpc__pipelined *pipelined = calloc(1, sizeof *pipelined);
+    CHECK(pipelined != NULL);
+    pipelined->arena = upb_Arena_New();
+    CHECK(pipelined->arena != NULL);
+    return pipelined;
+}
+
+void rpc__pipelined_free(struct rpc__pipelined *pipelined) {
+    if (pipelined == NULL)
+        return;
+    upb_Arena_Free(pipelined->arena);
+    free(pipelined);
+}
+
+struct rpc__pipelined *rpc__pipeline_request_parse(struct bytes body) {
+    struct rpc__pipelined *pipelined = pipelined_new();
+    const phalanx_v1_PipelineRequest *message =
+        RPC__PARSE(phalanx_v1_PipelineRequest, body, pipelined->arena);
+    if (message == NULL) {
+        rpc__pipelined_free(pipelined);
+        return NULL;
+    }
+    pipelined->requests = phalanx_v1_PipelineRequest_requests(message, &pipelined->count);
+    return pipelined;
+}
+
+struct rpc__pipelined *rpc__pipeline_response_parse(struct bytes body) {
+    struct rpc__pipelined *pipelined = pipelined_new();
+    const phalanx_v1_PipelineResponse *message =
+        RPC__PARSE(phalanx_v1_PipelineResponse, body, pipelined->arena);
+    if (message == NULL) {
+        rpc__pipelined_free(pipelined);
+        return NULL;
+    }
+    pipelined->responses = phalanx_v1_PipelineResponse_responses(message, &pipelined->count);
+    return pipelined;
+}
+
+bool rpc__pipelined_next_request(struct rpc__pipelined *pipelined,
+                                 struct rpc__pipelined_request *ret_request) {
+    if (pipelined->next == pipelined->count)
+        return false;
+    rpc__pipelined_request_take(pipelined->requests[pipelined->next++], ret_request);
+    return true;
+}
+
+bool rpc__pipelined_next_response(struct rpc__pipelined *pipelined,
+                                  struct rpc__pipelined_response *ret_response) {
+    if (pipelined->next == pipelined->count)
+        return false;
+    rpc__pipelined_response_take(pipelined->responses[pipelined->next++], ret_response);
+    return true;
+}

@@ -1,0 +1,126 @@
+/* Connections that we have accepted, given to gRPC.
+ *
+ * gRPC has this for programs in C++, as ExternalConnectionAcceptor: adding a port whose address
+ * begins with "external:" binds nothing, but leaves an object that takes connections, at a place
+ * that the server's arguments name. Below it is as the C++ ABI lays it out: a pointer to a table of
+ * functions, of which the first two destroy it. gRPC does that itself, when the server is shut
+ * down.
+ *
+ * Whoever gives gRPC a connection on which data waits may have to read it, for as long as more
+ * comes: a flood would keep the listener from everybody else. So the threads of the queues do it,
+ * and the first that has time takes a connection. */
+#include "rpc/server/internal.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#define ADDRESS "external:listener"
+
+struct taker;
+
+struct taker_table {
+    void (*destroy)(struct taker *taker);
+    void (*free)(struct taker *taker);
+    /* `listener` is not looked at, `read` is what we have read already. */
+    void (*take)(struct taker *taker, int listener, int fd, grpc_byte_buffer *read);
+};
+
+struct taker {
+    const struct taker_table *table;
+};
+
+static void *copy_place(void *place) {
+    return place;
+}
+
+static void forget_place(void *place) {
+    (void)place; /* the server's */
+}
+
+static int compare_places(void *a, void *b) {
+    return ((uintptr_t)a > (uintptr_t)b) - ((uintptr_t)a < (uintptr_t)b);
+}
+
+grpc_arg rpc__adoption_arg(struct rpc__adoption *adoption) {
+    static const grpc_arg_pointer_vtable vtable = {copy_place, forget_place, compare_places};
+    return (grpc_arg){.type = GRPC_ARG_POINTER,
+                      .key = (char *)(uintptr_t)ADDRESS,
+                      .value.pointer = {.p = &adoption->taker, .vtable = &vtable}};
+}
+
+static void adopt(struct rpc__job *job);
+
+void rpc__adoption_open(struct rpc_server *server, grpc_server_credentials *credentials) {
+    (void)grpc_server_add_http2_port(server->grpc, ADDRESS, credentials); /* has no port: 0 */
+    CHECK(server->adoption.taker != NULL);
+    for (unsigned i = 0; i < server->queue_count; i++)
+        server->queues[i].adopt.run = adopt;
+}
+
+/* -1: none waits. */
+static int begin_one(struct rpc__adoption *adoption) {
+    pthread_mutex_lock(&adoption->lock);
+    int fd = adoption->count == 0 ? -1 : adoption->waiting[--adoption->count];
+    adoption->under_way += fd >= 0;
+    pthread_mutex_unlock(&adoption->lock);
+    return fd;
+}
+
+static void end_one(struct rpc__adoption *adoption) {
+    pthread_mutex_lock(&adoption->lock);
+    adoption->under_way--;
+    pthread_cond_signal(&adoption->changed);
+    pthread_mutex_unlock(&adoption->lock);
+}
+
+static void adopt(struct rpc__job *job) {
+    struct rpc__queue *queue = CONTAINER_OF(job, struct rpc__queue, adopt);
+    struct rpc__adoption *adoption = &queue->server->adoption;
+    int fd;
+    atomic_store(&queue->is_to_adopt, false);
+    while ((fd = begin_one(adoption)) >= 0) {
+        adoption->taker->table->take(adoption->taker, -1, fd, NULL);
+        end_one(adoption);
+    }
+}
+
+static void add(struct rpc__adoption *adoption, int fd) {
+    pthread_mutex_lock(&adoption->lock);
+    if (adoption->count == adoption->capacity) {
+        adoption->capacity = 2 * adoption->capacity + 16;
+        adoption->waiting =
+            realloc(adoption->waiting, adoption->capacity * sizeof *adoption->waiting);
+        CHECK(adoption->waiting != NULL);
+    }
+    adoption->waiting[adoption->count++] = fd;
+    pthread_mutex_unlock(&adoption->lock);
+}
+
+void rpc__adopt(struct rpc_server *server, int fd) {
+    add(&server->adoption, fd);
+    for (unsigned i = 0; i < server->queue_count; i++) {
+        struct rpc__queue *queue = &server->queues[i];
+        if (!atomic_exchange(&queue->is_to_adopt, true))
+            rpc__queue_post(queue, &queue->adopt);
+    }
+}
+
+void rpc__adoption_init(struct rpc__adoption *adoption) {
+    pthread_mutex_init(&adoption->lock, NULL);
+    pthread_cond_init(&adoption->changed, NULL);
+}
+
+void rpc__adoption_end(struct rpc__adoption *adoption) {
+    pthread_mutex_lock(&adoption->lock);
+    while (adoption->count > 0)
+        close(adoption->waiting[--adoption->count]);
+    while (adoption->under_way > 0)
+        pthread_cond_wait(&adoption->changed, &adoption->lock);
+    pthread_mutex_unlock(&adoption->lock);
+}
+
+void rpc__adoption_close(struct rpc__adoption *adoption) {
+    free(adoption->waiting);
+    pthread_cond_destroy(&adoption->changed);
+    pthread_mutex_destroy(&adoption->lock);
+}

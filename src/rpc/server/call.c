@@ -1,0 +1,296 @@
+#include "rpc/server/internal.h"
+
+#include "rpc/client/client_internal.h"
+#include "rpc/server/caller.h"
+#include "rpc/transport/credentials.h"
+
+#include <grpc/byte_buffer_reader.h>
+#include <grpc/support/alloc.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+/* A call's life:
+ *
+ *   FREE -- rpc__call_arm --> ARMED -- on_arrival --> OPEN -- rpc__call_answer --> ANSWERED
+ *     ^                         |                     |  |                          ^   |
+ *     |                         |                     |  +- rpc__call_return        |   |
+ *     |                         |                     |        --> RETURNED --------+   |
+ *     +--- shutdown ------------+-- rpc__call_detach -+------------------- on_away -----+
+ *
+ * Another thread's answer is sent by the queue's thread: gRPC would otherwise do its own work,
+ * sending and receiving for everybody, on the loop. It is faster too, as the queue is woken once
+ * for many answers.
+ *
+ * gRPC's own hand-over between threads would do; the phase also catches a call that is answered
+ * twice, and lets the race detector see the hand-over. */
+static void to_phase(struct rpc_call *call, enum rpc__phase from, enum rpc__phase to) {
+    enum rpc__phase was = atomic_exchange_explicit(&call->phase, to, memory_order_acq_rel);
+    CHECK(was == from);
+}
+
+void rpc__batch_start(grpc_call *call, const grpc_op *ops, size_t count, struct rpc__event *event) {
+    CHECK(grpc_call_start_batch(call, ops, count, event, NULL) == GRPC_CALL_OK);
+}
+
+/* ---- Arrival ------------------------------------------------------------------------------- */
+
+static void on_arrival(struct rpc__event *event, bool is_ok) {
+    struct rpc_call *call = CONTAINER_OF(event, struct rpc_call, event);
+    to_phase(call, RPC__PHASE_ARMED, RPC__PHASE_OPEN);
+    if (!is_ok) { /* the server is shutting down */
+        rpc__queue_give_back(call->queue, call);
+        return;
+    }
+    /* One call of each method is awaited. At each event gRPC, as Debian builds it, looks through
+     * all that a queue awaits: for 1,200 calls it took a quarter of a get's instructions. */
+    rpc__call_arm(call->queue, call->method);
+    if (rpc__method(call->method)->has_body) {
+        rpc__receive(call);
+        return;
+    }
+    rpc__use_begin(call);
+    rpc__call_begin(call);
+}
+
+static grpc_call_error request(struct rpc_call *call) {
+    struct rpc__queue *queue = call->queue;
+    struct rpc_server *server = queue->server;
+    if (call->method == RPC__UNKNOWN)
+        return grpc_server_request_call(server->grpc, &call->grpc, &call->details, &call->metadata,
+                                        queue->cq, queue->cq, &call->event);
+    return grpc_server_request_registered_call(server->grpc, server->registered[call->method],
+                                               &call->grpc, &call->deadline, &call->metadata, NULL,
+                                               queue->cq, queue->cq, &call->event);
+}
+
+void rpc__call_arm(struct rpc__queue *queue, enum rpc__method_id method) {
+    struct rpc_call *call = rpc__queue_take(queue);
+    call->method = method;
+    call->event.run = on_arrival;
+    to_phase(call, RPC__PHASE_FREE, RPC__PHASE_ARMED);
+    CHECK(request(call) == GRPC_CALL_OK);
+}
+
+/* A message that came in several pieces becomes one, and the pieces go. */
+static void join_pieces(struct rpc_call *call) {
+    grpc_byte_buffer_reader reader;
+    CHECK(grpc_byte_buffer_reader_init(&reader, call->payload) != 0);
+    grpc_slice whole = grpc_byte_buffer_reader_readall(&reader);
+    grpc_byte_buffer_reader_destroy(&reader);
+    grpc_byte_buffer_destroy(call->payload);
+    call->payload = grpc_raw_byte_buffer_create(&whole, 1);
+    grpc_slice_unref(whole);
+}
+
+/* gRPC says "ipv4:10.0.0.1:4321". Each connection has another port. */
+void rpc__peer_of(grpc_call *grpc, char ret_peer[static RPC__PEER_BYTES_MAX]) {
+    char *peer = grpc_call_get_peer(grpc);
+    char *port = peer != NULL ? strrchr(peer, ':') : NULL;
+    if (port != NULL)
+        *port = '\0';
+    snprintf(ret_peer, RPC__PEER_BYTES_MAX, "%s", peer != NULL ? peer : "");
+    gpr_free(peer);
+}
+
+bool rpc__call_body(struct rpc_call *call, struct bytes *ret_body) {
+    if (call->payload == NULL)
+        return false;
+    if (call->payload->data.raw.slice_buffer.count != 1)
+        join_pieces(call);
+    const grpc_slice *body = &call->payload->data.raw.slice_buffer.slices[0];
+    *ret_body = bytes_of(GRPC_SLICE_START_PTR(*body), GRPC_SLICE_LENGTH(*body));
+    return true;
+}
+
+grpc_slice rpc__call_message_ref(struct rpc_call *call) {
+    struct bytes body;
+    if (!rpc__call_body(call, &body))
+        return grpc_empty_slice();
+    return grpc_slice_ref(call->payload->data.raw.slice_buffer.slices[0]);
+}
+
+/* Of the caller's time, kept for the answer to get there: whether nothing was applied is told by it
+ * only, not by the caller's own clock. */
+#define RETURN_MS_MAX 100
+
+uint64_t rpc__call_wait_ms(const struct rpc_call *call) {
+    gpr_timespec now = gpr_convert_clock_type(call->begun, call->deadline.clock_type);
+    int32_t left_ms = gpr_time_to_millis(gpr_time_sub(call->deadline, now));
+    if (left_ms <= 0)
+        return 0;
+    left_ms -= left_ms / 8 < RETURN_MS_MAX ? left_ms / 8 : RETURN_MS_MAX;
+    return left_ms < REQUEST_WAIT_MS_MAX ? (uint64_t)left_ms : REQUEST_WAIT_MS_MAX;
+}
+
+grpc_call *rpc__call_detach(struct rpc_call *call) {
+    grpc_call *grpc = call->grpc;
+    call->grpc = NULL;
+    rpc__queue_give_back(call->queue, call);
+    return grpc;
+}
+
+struct rpc_call *rpc__call_inside(struct rpc__queue *queue, enum rpc__method_id method,
+                                  struct rpc__caller *caller, grpc_slice message,
+                                  rpc__on_answer *on_answer, void *asker) {
+    struct rpc_call *call = rpc__queue_take(queue);
+    to_phase(call, RPC__PHASE_FREE, RPC__PHASE_OPEN);
+    call->method = method;
+    call->caller = rpc__caller_ref(caller);
+    call->payload = grpc_raw_byte_buffer_create(&message, 1);
+    call->deadline = gpr_inf_future(GPR_CLOCK_MONOTONIC);
+    call->on_answer = on_answer;
+    call->asker = asker;
+    rpc__use_begin(call);
+    return call;
+}
+
+/* ---- Answer -------------------------------------------------------------------------------- */
+
+static grpc_metadata applied_metadata(const struct rpc__answer *answer) {
+    char text[RPC__APPLIED_BYTES];
+    snprintf(text, sizeof text, "%" PRIx64 "-%" PRIx64 "-%" PRIx64, answer->cluster_id,
+             answer->term, answer->index);
+    return (grpc_metadata){.key = grpc_slice_from_static_string(RPC__APPLIED),
+                           .value = grpc_slice_from_copied_string(text)};
+}
+
+grpc_op rpc__ending_init(struct rpc__ending *ending, struct rpc_server *server,
+                         const struct rpc__answer *answer, bool names_leader) {
+    *ending = (struct rpc__ending){.detail = grpc_empty_slice()};
+    grpc_op op = {.op = GRPC_OP_SEND_STATUS_FROM_SERVER};
+    op.data.send_status_from_server.status = answer->code;
+    op.data.send_status_from_server.trailing_metadata = ending->trailer;
+    size_t count = 0;
+    grpc_slice leader = names_leader ? rpc__leader_ref(server) : grpc_empty_slice();
+    if (!GRPC_SLICE_IS_EMPTY(leader))
+        ending->trailer[count++] =
+            (grpc_metadata){.key = grpc_slice_from_static_string("phalanx-leader"),
+                            .value = leader};
+    if (answer->is_not_applied)
+        ending->trailer[count++] =
+            (grpc_metadata){.key = grpc_slice_from_static_string("phalanx-outcome"),
+                            .value = grpc_slice_from_static_string("not-applied")};
+    if (answer->index != 0)
+        ending->trailer[count++] = applied_metadata(answer);
+    op.data.send_status_from_server.trailing_metadata_count = count;
+    if (answer->detail != NULL) {
+        ending->detail = grpc_slice_from_copied_string(answer->detail);
+        op.data.send_status_from_server.status_details = &ending->detail;
+    }
+    return op;
+}
+
+void rpc__ending_close(struct rpc__ending *ending) {
+    for (size_t i = 0; i < sizeof ending->trailer / sizeof ending->trailer[0]; i++)
+        grpc_slice_unref(ending->trailer[i].value);
+    grpc_slice_unref(ending->detail);
+}
+
+/* The answer is away, or its caller is gone: nobody needs the call any more. */
+static void end(struct rpc_call *call) {
+    struct rpc_server *server = call->queue->server;
+    to_phase(call, RPC__PHASE_ANSWERED, RPC__PHASE_OPEN);
+    if (call->is_counted)
+        atomic_fetch_sub_explicit(&server->in_flight, 1, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&server->reply_bytes, call->reply_bytes, memory_order_relaxed);
+    call->is_away = true;
+    if (!call->is_receiving)
+        rpc__queue_give_back(call->queue, call);
+}
+
+static void on_away(struct rpc__event *event, bool is_ok) {
+    (void)is_ok; /* a caller that is gone gets no other treatment */
+    end(CONTAINER_OF(event, struct rpc_call, event));
+}
+
+static size_t answer_ops(struct rpc_call *call, const struct rpc__answer *answer, grpc_op *ops) {
+    size_t count = 0;
+    ops[count++] = (grpc_op){.op = GRPC_OP_SEND_INITIAL_METADATA};
+    if (answer->has_body) {
+        grpc_slice_buffer_add(&call->reply.data.raw.slice_buffer, answer->body);
+        ops[count++] =
+            (grpc_op){.op = GRPC_OP_SEND_MESSAGE, .data.send_message.send_message = &call->reply};
+    }
+    ops[count++] = (grpc_op){.op = GRPC_OP_RECV_CLOSE_ON_SERVER,
+                             .data.recv_close_on_server.cancelled = &call->cancelled};
+    return count;
+}
+
+/* Answers to writes leave at once. Their clients then write again while others are still answered,
+ * so more writes share a sync of the log. */
+static bool is_write(const struct rpc_call *call) {
+    return call->has_request && kv_request_is_write(&call->request);
+}
+
+/* All in one batch; when it has started, the call may be in use again. */
+static void send(struct rpc_call *call, const struct rpc__answer *answer) {
+    rpc__use_end(call, answer);
+    if (call->on_answer != NULL) {
+        call->on_answer(call->asker, answer);
+        end(call);
+        return;
+    }
+    grpc_op ops[4];
+    struct rpc__ending ending;
+    size_t count = answer_ops(call, answer, ops);
+    bool names_leader = rpc__api(call) == &rpc__own_api || answer->code != GRPC_STATUS_OK;
+    ops[count++] = rpc__ending_init(&ending, call->queue->server, answer, names_leader);
+    call->event.run = on_away;
+    if (!is_write(call))
+        rpc__burst_join(&call->queue->burst, call->grpc);
+    rpc__batch_start(call->grpc, ops, count, &call->event);
+    rpc__ending_close(&ending);
+}
+
+void rpc__call_answer(struct rpc_call *call, const struct rpc__answer *answer) {
+    to_phase(call, RPC__PHASE_OPEN, RPC__PHASE_ANSWERED);
+    send(call, answer);
+}
+
+void rpc__call_return(struct rpc_call *call, const struct rpc__answer *answer) {
+    if (rpc__queue_is_own(call->queue)) {
+        rpc__call_answer(call, answer);
+        return;
+    }
+    call->answer = *answer;
+    to_phase(call, RPC__PHASE_OPEN, RPC__PHASE_RETURNED);
+    rpc__queue_return(call->queue, call);
+}
+
+void rpc__call_answer_returned(struct rpc_call *call) {
+    to_phase(call, RPC__PHASE_RETURNED, RPC__PHASE_ANSWERED);
+    send(call, &call->answer);
+}
+
+const char *rpc__call_keep_detail(struct rpc_call *call, const char *detail) {
+    CHECK(call->detail == NULL);
+    call->detail = strdup(detail);
+    CHECK(call->detail != NULL);
+    return call->detail;
+}
+
+void rpc__call_refuse(struct rpc_call *call, grpc_status_code code, const char *detail) {
+    rpc__call_answer(call,
+                     &(struct rpc__answer){.code = code, .detail = detail, .is_not_applied = true});
+}
+
+void rpc__call_refuse_status(struct rpc_call *call, enum status status, const char *detail) {
+    struct rpc__error error =
+        rpc__api(call)->error_of(call->method, status, KV_PROBLEM_NONE, detail);
+    rpc__call_refuse(call, error.code, error.detail);
+}
+
+bool rpc__refuse_if_draining(struct rpc_call *call) {
+    if (!atomic_load_explicit(&call->queue->server->is_draining, memory_order_relaxed))
+        return false;
+    rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, rpc__api(call)->stopping);
+    return true;
+}
+
+bool rpc__refuse_if_no_node(struct rpc_call *call) {
+    if (rpc__credentials_is_node(call->grpc))
+        return false;
+    rpc__call_refuse(call, GRPC_STATUS_PERMISSION_DENIED, "its certificate does not name a node");
+    return true;
+}

@@ -1,0 +1,290 @@
+#include "rpc/server/caller.h"
+
+#include "rpc/client/client_internal.h"
+#include "rpc/server/stream.h"
+#include "rpc/transport/credentials.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* etcd's gateway sends it with each call. It speaks for many, and its certificate for none of
+ * them. */
+#define GATEWAY "grpcgateway-accept"
+
+/* Changes of users and roles come in groups. */
+#define USERS_MS 100
+
+bool rpc__has_auth(const struct rpc_server *server) {
+    return server->auth != NULL && auth_is_enabled(server->auth);
+}
+
+struct rpc__caller *rpc__caller_ref(struct rpc__caller *caller) {
+    if (caller != NULL)
+        atomic_fetch_add_explicit(&caller->refs, 1, memory_order_relaxed);
+    return caller;
+}
+
+void rpc__caller_unref(struct rpc__caller *caller) {
+    if (caller != NULL && atomic_fetch_sub_explicit(&caller->refs, 1, memory_order_acq_rel) == 1)
+        free(caller);
+}
+
+struct kv_caller rpc__caller_of(const struct rpc__caller *caller) {
+    return caller != NULL ? caller->login.caller : (struct kv_caller){0};
+}
+
+/* ---- Who it is ------------------------------------------------------------------------------- */
+
+/* What the metadata says. Without data: nothing. */
+struct claims {
+    struct bytes token;
+    struct bytes authorization;
+    struct bytes member; /* of a forwarded call: what the other member says */
+    bool is_forwarded;
+    bool is_gateway;
+};
+
+static struct bytes bytes_in(const grpc_slice *slice) {
+    return bytes_of(GRPC_SLICE_START_PTR(*slice), GRPC_SLICE_LENGTH(*slice));
+}
+
+static struct claims read_claims(const struct rpc_call *call) {
+    struct claims claims = {0};
+    for (size_t i = 0; i < call->metadata.count; i++) {
+        const grpc_metadata *entry = &call->metadata.metadata[i];
+        if (grpc_slice_str_cmp(entry->key, "token") == 0)
+            claims.token = bytes_in(&entry->value);
+        else if (grpc_slice_str_cmp(entry->key, "authorization") == 0)
+            claims.authorization = bytes_in(&entry->value);
+        else if (grpc_slice_str_cmp(entry->key, RPC__CALLER) == 0)
+            claims.member = bytes_in(&entry->value);
+        else if (grpc_slice_str_cmp(entry->key, RPC__FORWARDED) == 0)
+            claims.is_forwarded = true;
+        else if (grpc_slice_str_cmp(entry->key, GATEWAY) == 0)
+            claims.is_gateway = true;
+    }
+    return claims;
+}
+
+static struct bytes token_of(const struct claims *claims) {
+    struct bytes token = claims->token.data != NULL ? claims->token : claims->authorization;
+    (void)auth_bearer_read(token, &token);
+    return token;
+}
+
+static void take_certificate(const struct rpc_call *call, const struct claims *claims,
+                             struct auth_login *login) {
+    size_t len = claims->is_forwarded || claims->is_gateway
+                     ? 0
+                     : rpc__credentials_common_name(call->grpc, login->user, sizeof login->user);
+    login->caller = (struct kv_caller){.user = bytes_of(login->user, len)};
+}
+
+/* STATUS_INVALID: the token is not valid. STATUS_UNAVAILABLE: this node cannot tell yet. */
+static enum status identify(struct rpc_call *call, const struct claims *claims,
+                            struct auth_login *login) {
+    struct auth *auth = call->queue->server->auth;
+    struct bytes token = token_of(claims);
+    if (claims->member.data != NULL)
+        return auth_caller_read(auth, claims->member, login) == STATUS_OK ? STATUS_OK
+                                                                          : STATUS_UNAVAILABLE;
+    if (token.data != NULL && !claims->is_forwarded)
+        return auth_token_read(auth, token, login);
+    if (auth_is_enabled(auth))
+        take_certificate(call, claims, login);
+    return STATUS_OK;
+}
+
+static struct rpc__caller *caller_new(const struct auth_login *login, bool has_ended) {
+    size_t len = login->caller.user.len;
+    struct rpc__caller *caller = malloc(sizeof *caller);
+    CHECK(caller != NULL);
+    caller->refs = 1;
+    caller->has_ended = has_ended;
+    caller->login.caller = login->caller;
+    memcpy(caller->login.user, login->user, len);
+    caller->login.caller.user = bytes_of(caller->login.user, len);
+    return caller;
+}
+
+/* False: it was refused. Not so watches of etcd's clients: these would give up for good, but log in
+ * again when the first answer says so. */
+static bool find_caller(struct rpc_call *call, const struct claims *claims) {
+    struct auth_login login;
+    login.caller = (struct kv_caller){0};
+    enum status status = identify(call, claims, &login);
+    bool has_ended = status == STATUS_INVALID && call->method == RPC__ETCD_WATCH;
+    if (has_ended)
+        login.caller = (struct kv_caller){0};
+    if (status != STATUS_OK && !has_ended) {
+        struct rpc__error error =
+            rpc__api(call)->error_of(call->method, status,
+                                     status == STATUS_INVALID ? KV_PROBLEM_LOGIN_ENDED
+                                                              : KV_PROBLEM_NONE,
+                                     "the members do not know the same users yet, or their clocks "
+                                     "differ by minutes");
+        rpc__call_refuse(call, error.code, error.detail);
+        return false;
+    }
+    if (login.caller.user.len > 0 || has_ended)
+        call->caller = caller_new(&login, has_ended);
+    return true;
+}
+
+bool rpc__caller_sign(const struct rpc_call *call, char ret_text[static AUTH_TOKEN_BYTES_MAX]) {
+    const struct kv_caller caller = rpc__caller_of(call->caller);
+    if (!rpc__has_auth(call->queue->server))
+        return false;
+    auth_caller_sign(call->queue->server->auth, &caller, ret_text);
+    return true;
+}
+
+/* ---- What it may ----------------------------------------------------------------------------- */
+
+/* A right that is asked for, with its span. */
+struct question {
+    rpc__on_answer *on_verdict;
+    void *asker;
+    uint8_t span[]; /* key, then end */
+};
+
+static void on_answer(void *asker, const struct rpc__answer *answer) {
+    struct question *question = asker;
+    question->on_verdict(question->asker, answer);
+    free(question);
+}
+
+static struct question *question_new(const struct kv_span *span, struct kv_span *ret_span) {
+    struct question *question = malloc(sizeof *question + span->key.len + span->end.len);
+    CHECK(question != NULL);
+    *ret_span = (struct kv_span){bytes_of(question->span, span->key.len),
+                                 bytes_of(question->span + span->key.len, span->end.len)};
+    if (span->key.len > 0)
+        memcpy(question->span, span->key.data, span->key.len);
+    if (span->end.len > 0)
+        memcpy(question->span + span->key.len, span->end.data, span->end.len);
+    return question;
+}
+
+void rpc__right_on_response(struct rpc_call *call, const struct kv_response *response) {
+    if (response->status == STATUS_OK)
+        rpc__call_return(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
+                                                     .rights = response->auth.rights});
+    else
+        rpc__kv_reply(call, response);
+}
+
+/* The state of this node decides, so that it also can when there is no leader. */
+void rpc__ask_right(struct rpc__queue *queue, enum rpc__method_id method,
+                    struct rpc__caller *caller, enum kv_right right, const struct kv_span *span,
+                    rpc__on_answer *on_verdict, void *asker) {
+    static const struct kv_span nothing = {0};
+    bool is_etcd = method >= RPC__ETCD_FIRST && method <= RPC__ETCD_LAST;
+    struct kv_request request = {.operation = KV_PERMIT, .is_stale = true, .auth.right = right};
+    struct question *question =
+        question_new(span != NULL ? span : &nothing, &request.auth.permission.span);
+    question->on_verdict = on_verdict;
+    question->asker = asker;
+    struct rpc_call *call = rpc__call_inside(queue, is_etcd ? RPC__ETCD_PERMIT : RPC__PERMIT,
+                                             caller, grpc_empty_slice(), on_answer, question);
+    call->request = request;
+    rpc__kv_hand_over(call);
+}
+
+/* What came over a link is one request, also where clients have a stream for them. */
+static void run_method(struct rpc_call *call) {
+    const struct rpc__method *method = rpc__method(call->method);
+    if (call->on_answer != NULL && !method->has_body)
+        rpc__kv_on_call(call);
+    else
+        method->on_call(call);
+}
+
+/* Requests that the state machine answers. All others need a call of their own. */
+static bool is_request(enum rpc__method_id id) {
+    const struct rpc__method *method = rpc__method(id);
+    return method->on_call == rpc__kv_on_call || method->on_call == rpc__etcd_password_on_call ||
+           method->on_call == rpc__etcd_keep_alive_on_call;
+}
+
+static void on_verdict(void *asker, const struct rpc__answer *answer) {
+    struct rpc_call *call = asker;
+    if (answer->code == GRPC_STATUS_OK)
+        run_method(call);
+    else
+        rpc__call_refuse(call, answer->code, answer->detail);
+}
+
+static bool is_for_all(const struct rpc_call *call) {
+    enum rpc__access access = rpc__method(call->method)->access;
+    return call->queue->server->auth == NULL || access == RPC__FOR_ALL || access == RPC__FOR_NODES;
+}
+
+/* The caller is known, where one is needed. */
+static void ask_right(struct rpc_call *call) {
+    enum rpc__access access = rpc__method(call->method)->access;
+    if (is_for_all(call) || access == RPC__BY_REQUEST || !rpc__has_auth(call->queue->server))
+        run_method(call);
+    else
+        rpc__ask_right(call->queue, call->method, call->caller,
+                       access == RPC__FOR_ROOT ? KV_RIGHT_ADMIN : KV_RIGHT_LOGIN, NULL, on_verdict,
+                       call);
+}
+
+void rpc__call_begin(struct rpc_call *call) {
+    if (rpc__etcd_refuse_at_learner(call))
+        return;
+    if (!is_for_all(call)) {
+        const struct claims claims = read_claims(call);
+        if (!find_caller(call, &claims))
+            return;
+    }
+    ask_right(call);
+}
+
+static bool refuse_if_no_request(struct rpc_call *call) {
+    if (is_request(call->method))
+        return rpc__etcd_refuse_at_learner(call);
+    rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, "no such method can be called over a stream");
+    return true;
+}
+
+void rpc__call_begin_forwarded(struct rpc_call *call, struct bytes caller) {
+    const struct claims claims = {.member = caller.len > 0 ? caller : bytes_of(NULL, 0),
+                                  .is_forwarded = true};
+    if (!refuse_if_no_request(call) && (is_for_all(call) || find_caller(call, &claims)))
+        ask_right(call);
+}
+
+void rpc__call_begin_pipelined(struct rpc_call *call) {
+    if (!refuse_if_no_request(call))
+        ask_right(call);
+}
+
+/* ---- Changes --------------------------------------------------------------------------------- */
+
+static void tell_streams(struct rpc__timer *timer) {
+    struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, users_changed);
+    if (rpc__has_auth(queue->server))
+        rpc__streams_tell_users_changed(queue);
+}
+
+static void on_users_job(struct rpc__job *job) {
+    struct rpc__queue *queue = CONTAINER_OF(job, struct rpc__queue, users_job);
+    atomic_store(&queue->is_users_job_posted, false);
+    if (!queue->users_changed.is_set)
+        rpc__timer_set(queue, &queue->users_changed, USERS_MS);
+}
+
+void rpc__users_init(struct rpc__queue *queue) {
+    queue->users_job.run = on_users_job;
+    queue->users_changed.run = tell_streams;
+}
+
+void rpc_server_users_changed(struct rpc_server *server) {
+    for (unsigned i = 0; i < server->queue_count; i++) {
+        struct rpc__queue *queue = &server->queues[i];
+        if (!atomic_exchange(&queue->is_users_job_posted, true))
+            rpc__queue_post(queue, &queue->users_job);
+    }
+}

@@ -1,0 +1,52 @@
+/* Who sends a call, and whether it may. Private to the room.
+ *
+ * The state machine checks each request that it answers. For all other methods the table in
+ * method.c says what they need, and the machine is asked before the method is called. So nothing is
+ * decided here. */
+#ifndef PHALANX_RPC_CALLER_H
+#define PHALANX_RPC_CALLER_H
+
+#include "auth/auth.h"
+#include "rpc/server/internal.h"
+
+/* A user, known by a token, a certificate, or another member's word. Shared by a stream and what is
+ * asked on it. */
+struct rpc__caller {
+    atomic_uint refs;
+    bool has_ended; /* its token is not valid. Nobody, who is told so with the first answer */
+    struct auth_login login;
+};
+
+/* NULL, which is nobody, is fine for these. */
+struct rpc__caller *rpc__caller_ref(struct rpc__caller *caller);
+void rpc__caller_unref(struct rpc__caller *caller);
+struct kv_caller rpc__caller_of(const struct rpc__caller *caller);
+
+/* A call has arrived with its message: find out who sends it, and run its method, or refuse it.
+ * Queue's thread. */
+void rpc__call_begin(struct rpc_call *call);
+
+/* The same for a request that came over a link. `caller` is what the other member says of who sent
+ * it: rpc__caller_sign(). */
+void rpc__call_begin_forwarded(struct rpc_call *call, struct bytes caller);
+/* The same for one that came over a client's stream, whose caller is known. */
+void rpc__call_begin_pipelined(struct rpc_call *call);
+
+/* Whether callers have to be asked for at all. */
+bool rpc__has_auth(const struct rpc_server *server);
+
+/* Ask the state machine whether the caller has a right. `on_verdict` gets an answer with
+ * GRPC_STATUS_OK, or the refusal in the words of the API of `method`. `span` is for KV_RIGHT_READ,
+ * and is copied; else NULL. Queue's thread. */
+void rpc__ask_right(struct rpc__queue *queue, enum rpc__method_id method,
+                    struct rpc__caller *caller, enum kv_right right, const struct kv_span *span,
+                    rpc__on_answer *on_verdict, void *asker);
+
+/* For the queue's start. */
+void rpc__users_init(struct rpc__queue *queue);
+
+/* What the node that a call is forwarded to is told of its caller; the text's owner is the caller
+ * of this function. False: authentication is not enabled. */
+bool rpc__caller_sign(const struct rpc_call *call, char ret_text[static AUTH_TOKEN_BYTES_MAX]);
+
+#endif

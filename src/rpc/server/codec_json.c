@@ -1,0 +1,215 @@
+#include "rpc/server/codec_json.h"
+
+#include "phalanx_descriptor_set.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "google/protobuf/descriptor.upb.h"
+#include "upb/decode.h"
+#include "upb/encode.h"
+#include "upb/json_decode.h"
+#include "upb/json_encode.h"
+#include "upb/reflection.h"
+
+#define OPTIONS upb_JsonEncode_UseProtoNames
+
+/* ---- Descriptors ----------------------------------------------------------------------------- */
+
+/* A file comes after those that it imports: protoc wrote them. */
+struct rpc__json *rpc__json_new(void) {
+    upb_DefPool *pool = upb_DefPool_New();
+    upb_Arena *arena = upb_Arena_New();
+    CHECK(pool != NULL && arena != NULL);
+    const google_protobuf_FileDescriptorSet *set =
+        google_protobuf_FileDescriptorSet_parse((const char *)phalanx_descriptor_set,
+                                                phalanx_descriptor_set_len, arena);
+    CHECK(set != NULL);
+    size_t count = 0;
+    const google_protobuf_FileDescriptorProto *const *files =
+        google_protobuf_FileDescriptorSet_file(set, &count);
+    upb_Status problem;
+    upb_Status_Clear(&problem);
+    for (size_t i = 0; i < count; i++)
+        CHECK(upb_DefPool_AddFile(pool, files[i], &problem) != NULL);
+    upb_Arena_Free(arena);
+    return (struct rpc__json *)pool;
+}
+
+void rpc__json_free(struct rpc__json *json) {
+    if (json != NULL)
+        upb_DefPool_Free((upb_DefPool *)json);
+}
+
+static const upb_DefPool *pool_of(const struct rpc__json *json) {
+    return (const upb_DefPool *)json;
+}
+
+bool rpc__json_find(const struct rpc__json *json, const char *path,
+                    struct rpc__json_method *ret_method) {
+    const char *slash = path[0] == '/' ? strchr(path + 1, '/') : NULL;
+    if (slash == NULL)
+        return false;
+    const upb_ServiceDef *service =
+        upb_DefPool_FindServiceByNameWithSize(pool_of(json), path + 1, (size_t)(slash - path - 1));
+    const upb_MethodDef *method =
+        service == NULL ? NULL : upb_ServiceDef_FindMethodByName(service, slash + 1);
+    if (method == NULL)
+        return false;
+    *ret_method = (struct rpc__json_method){
+        .request = upb_MethodDef_InputType(method),
+        .response = upb_MethodDef_OutputType(method),
+        .sends_many = upb_MethodDef_ClientStreaming(method),
+        .answers_many = upb_MethodDef_ServerStreaming(method),
+    };
+    return true;
+}
+
+/* ---- JSON in --------------------------------------------------------------------------------- */
+
+static size_t skip_space(struct bytes text, size_t at) {
+    while (at < text.len && memchr(" \t\r\n", text.data[at], 4) != NULL)
+        at++;
+    return at;
+}
+
+/* The end of the text whose opening quote is at `at`. */
+static size_t skip_quoted(struct bytes text, size_t at) {
+    for (at++; at < text.len && text.data[at] != '"'; at++)
+        at += text.data[at] == '\\';
+    return at + 1;
+}
+
+size_t rpc__json_measure(struct bytes text) {
+    size_t at = skip_space(text, 0);
+    size_t depth = 0;
+    if (at == text.len)
+        return 0;
+    while (at < text.len) {
+        uint8_t c = text.data[at];
+        if (c == '"') {
+            at = skip_quoted(text, at);
+            continue;
+        }
+        at++;
+        if (c == '{')
+            depth++;
+        else if (c == '}' && depth > 0 && --depth == 0)
+            return skip_space(text, at);
+    }
+    return text.len;
+}
+
+/* The end of the number at `at`; `at` itself: there is none. */
+static size_t skip_number(struct bytes text, size_t at) {
+    while (at < text.len && memchr("+-.0123456789Ee", text.data[at], 15) != NULL)
+        at++;
+    return at;
+}
+
+/* Whether a double may not hold this number exactly, as all whole numbers of so many digits. */
+#define EXACT_DIGITS_MAX 15
+static bool is_long_integer(struct bytes number) {
+    size_t at = number.len > 0 && number.data[0] == '-';
+    size_t digits = number.len - at;
+    while (at < number.len && number.data[at] >= '0' && number.data[at] <= '9')
+        at++;
+    return at == number.len && digits > EXACT_DIGITS_MAX;
+}
+
+/* The text, number or other character that begins at `at`. */
+static struct bytes part_at(struct bytes text, size_t at) {
+    size_t end = text.data[at] == '"' ? skip_quoted(text, at) : skip_number(text, at);
+    if (end == at)
+        end++;
+    return bytes_of(text.data + at, (end < text.len ? end : text.len) - at);
+}
+
+/* The same text, as upb reads it rightly: it takes numbers for doubles, but those in quotes it
+ * reads exactly. It also looks at the byte behind a text that ends too early, so there has to be
+ * one. */
+static struct bytes copy_for_upb(struct bytes text, upb_Arena *arena) {
+    char *copy = upb_Arena_Malloc(arena, text.len + 2 * (text.len / EXACT_DIGITS_MAX) + 1);
+    CHECK(copy != NULL);
+    size_t len = 0;
+    for (size_t at = 0; at < text.len;) {
+        struct bytes part = part_at(text, at);
+        bool needs_quotes = is_long_integer(part);
+        if (needs_quotes)
+            copy[len++] = '"';
+        memcpy(copy + len, part.data, part.len);
+        len += part.len;
+        if (needs_quotes)
+            copy[len++] = '"';
+        at += part.len;
+    }
+    copy[len] = '\0';
+    return bytes_of(copy, len);
+}
+
+enum status rpc__json_read(const struct rpc__json *json, const struct rpc__json_method *method,
+                           struct bytes text, grpc_slice *ret_message,
+                           char ret_problem[static RPC__JSON_PROBLEM_BYTES_MAX]) {
+    upb_Status problem;
+    upb_Status_Clear(&problem);
+    upb_Arena *arena = upb_Arena_New();
+    CHECK(arena != NULL);
+    const upb_MiniTable *table = upb_MessageDef_MiniTable(method->request);
+    upb_Message *message = upb_Message_New(method->request, arena);
+    char *data = NULL;
+    size_t len = 0;
+    struct bytes copy = copy_for_upb(text, arena);
+    bool is_read = text.len == 0 ||
+                   upb_JsonDecode((const char *)copy.data, copy.len, message, method->request,
+                                  pool_of(json), upb_JsonDecode_IgnoreUnknown, arena, &problem);
+    if (is_read)
+        CHECK(upb_Encode(message, table, 0, arena, &data, &len) == kUpb_EncodeStatus_Ok);
+    else
+        snprintf(ret_problem, RPC__JSON_PROBLEM_BYTES_MAX, "%s", upb_Status_ErrorMessage(&problem));
+    if (is_read)
+        *ret_message = grpc_slice_from_copied_buffer(data, len);
+    upb_Arena_Free(arena);
+    return is_read ? STATUS_OK : STATUS_INVALID;
+}
+
+/* ---- JSON out -------------------------------------------------------------------------------- */
+
+/* Room for a guess first: what does not fit is printed once more. */
+static char *print(const struct rpc__json *json, const upb_Message *message,
+                   const upb_MessageDef *type, size_t guess, const char *before, const char *after,
+                   size_t *ret_len) {
+    size_t before_len = strlen(before);
+    size_t after_len = strlen(after);
+    char *text = NULL;
+    size_t len = guess;
+    for (size_t capacity = 0; len + 1 > capacity;) { /* a final zero is written, too */
+        capacity = len + 1;
+        free(text);
+        text = malloc(before_len + capacity + after_len);
+        CHECK(text != NULL);
+        len = upb_JsonEncode(message, type, pool_of(json), OPTIONS, text + before_len, capacity,
+                             NULL);
+        CHECK(len != SIZE_MAX); /* only well-known types can fail, and there are none */
+    }
+    memcpy(text, before, before_len);
+    memcpy(text + before_len + len, after, after_len);
+    *ret_len = before_len + len + after_len;
+    return text;
+}
+
+char *rpc__json_write(const struct rpc__json *json, const struct rpc__json_method *method,
+                      struct bytes message, const char *before, const char *after,
+                      size_t *ret_len) {
+    upb_Arena *arena = upb_Arena_New();
+    CHECK(arena != NULL);
+    upb_Message *decoded = upb_Message_New(method->response, arena);
+    bool is_decoded = upb_Decode((const char *)message.data, message.len, decoded,
+                                 upb_MessageDef_MiniTable(method->response), NULL,
+                                 kUpb_DecodeOption_AliasString, arena) == kUpb_DecodeStatus_Ok;
+    char *text = is_decoded ? print(json, decoded, method->response,
+                                    message.len + message.len / 2 + 256, before, after, ret_len)
+                            : NULL;
+    upb_Arena_Free(arena);
+    return text;
+}

@@ -1,0 +1,60 @@
+/* A request handed on to the node that can answer it: its message as it came, and the answer as it
+ * comes back, neither of them looked into. */
+#include "rpc/client/client_internal.h"
+#include "rpc/server/caller.h"
+
+bool rpc_call_is_forwarded(const struct rpc_call *call) {
+    if (call->is_forwarded)
+        return true;
+    for (size_t i = 0; i < call->metadata.count; i++) {
+        if (grpc_slice_str_cmp(call->metadata.metadata[i].key, RPC__FORWARDED) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The call may be answered before the message is away. */
+enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call,
+                               uint64_t timeout_ms, void *tag) {
+    char caller[AUTH_TOKEN_BYTES_MAX];
+    if (rpc__method(call->method)->path == NULL)
+        return STATUS_INVALID;
+    grpc_metadata marks[2] = {{.key = grpc_slice_from_static_string(RPC__FORWARDED),
+                               .value = grpc_slice_from_static_string("1")}};
+    size_t count = 1;
+    if (rpc__caller_sign(call, caller))
+        marks[count++] = (grpc_metadata){.key = grpc_slice_from_static_string(RPC__CALLER),
+                                         .value = grpc_slice_from_copied_string(caller)};
+    enum status status =
+        rpc__client_start(client, rpc__method(call->method)->path, rpc__call_message_ref(call),
+                          timeout_ms, marks, count, tag);
+    if (count > 1)
+        grpc_slice_unref(marks[1].value);
+    return status;
+}
+
+void rpc_keep_forwarded(struct rpc_call *call, const struct rpc_completion *completion) {
+    const struct rpc_outcome *outcome = &completion->outcome;
+    struct rpc__answer answer = {.code = (grpc_status_code)outcome->code,
+                                 .is_not_applied = outcome->is_not_applied};
+    if (outcome->code == RPC_OK) {
+        answer.has_body = true;
+        answer.body = grpc_slice_from_copied_buffer((const char *)completion->body.data,
+                                                    completion->body.len);
+    } else {
+        answer.detail = rpc__call_keep_detail(call, outcome->detail);
+    }
+    if (rpc__api(call)->relay != NULL)
+        rpc__api(call)->relay(call, outcome, &answer);
+    call->answer = answer;
+}
+
+void rpc_reply_kept(struct rpc_call *call) {
+    const struct rpc__answer answer = call->answer;
+    rpc__call_return_bounded(call, &answer);
+}
+
+void rpc_reply_forwarded(struct rpc_call *call, const struct rpc_completion *completion) {
+    rpc_keep_forwarded(call, completion);
+    rpc_reply_kept(call);
+}

@@ -1,0 +1,177 @@
+/* Against HTTP/2 rapid reset, and for memory given back.
+ *
+ * A client that opens streams and resets them at once, as fast as it can, keeps gRPC's reading
+ * thread from ever returning to us: some 13 KB a stream stay until it pauses, and stream limits and
+ * quotas do not count them. So a thread looks at the memory of the process. When it grows far
+ * beyond what a busy server needs, and by far more than what the connections have received
+ * explains, the connection that received the most is closed.
+ *
+ * Afterwards, malloc keeps what was freed in pieces; it is told to give it back. */
+#include "os/clock.h"
+#include "rpc/server/internal.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <malloc.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#define TICK_MS 50
+
+/* A sanitizer's own memory, several times ours, would look like an attack. */
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define CAN_MEASURE false
+#else
+#define CAN_MEASURE true
+#endif
+
+/* Growth above what was usual lately that is looked into: what ten thousand calls take that have
+ * arrived and that we do not know of yet; and for each that we do, what is kept for it. */
+#define SUSPICIOUS_BYTES (128 * MIB)
+#define REQUEST_BYTES (32 * KIB)
+
+/* A message is kept so many times at most: by gRPC, for the log, in the memtable, and while that is
+ * flushed. When the disk is slow, most of it comes long after the message itself. */
+#define MESSAGE_COPIES 4
+
+/* What is usual moves by this part towards what is, each tick without growth: in about a second. */
+#define CALM_PART 16
+
+/* Growth for each byte received that no honest traffic causes; a reset stream has about 90. */
+#define SUSPICIOUS_FACTOR 16
+
+/* Growth for each byte that no traffic causes at all: who brought so little is not to blame. The
+ * cause may have left already, while gRPC still works on what it sent. */
+#define POSSIBLE_FACTOR 1024
+
+/* Free memory that is worth a trim, and how often it is looked for. */
+#define TRIM_BYTES (32 * MIB)
+#define TICKS_PER_TRIM 20
+
+/* ---- Memory -------------------------------------------------------------------------------- */
+
+/* What is resident and no file's. 0: unknown. */
+static size_t memory_bytes(const struct rpc__guard *guard) {
+    char text[128];
+    ssize_t len = pread(guard->statm, text, sizeof text - 1, 0);
+    if (len <= 0)
+        return 0;
+    text[len] = '\0';
+    uint64_t resident = 0;
+    uint64_t shared = 0;
+    if (sscanf(text, "%*u %" SCNu64 " %" SCNu64, &resident, &shared) != 2 || shared > resident)
+        return 0;
+    return (size_t)(resident - shared) * (size_t)sysconf(_SC_PAGESIZE);
+}
+
+static bool is_to_blame(size_t grown_bytes, uint64_t received_bytes) {
+    return grown_bytes / SUSPICIOUS_FACTOR > received_bytes &&
+           grown_bytes / POSSIBLE_FACTOR <= received_bytes;
+}
+
+static void suspect(struct rpc__guard *guard, size_t grown_bytes) {
+    uint64_t bytes = 0;
+    size_t index = rpc__connections_mark(&bytes);
+    /* The first mark only tells where the next one starts from. */
+    if (guard->is_suspicious && is_to_blame(grown_bytes, bytes))
+        rpc__connection_shed(index);
+    guard->is_suspicious = true;
+}
+
+/* What malloc holds without using it, and gives back when told to. mallinfo2() walks through what
+ * is free; so not at every tick. */
+static void trim(struct rpc__guard *guard, size_t bytes) {
+    if (guard->ticks++ % TICKS_PER_TRIM != 0)
+        return;
+    const struct rpc_server *server = CONTAINER_OF(guard, struct rpc_server, guard);
+    size_t part = server->memory_bytes / 32;
+    struct mallinfo2 info = mallinfo2();
+    if (bytes > info.uordblks + info.hblkhd + (part < TRIM_BYTES ? part : TRIM_BYTES))
+        (void)malloc_trim(0);
+}
+
+/* Of all messages since the start. Streams that are reset bring none. */
+static uint64_t message_bytes(const struct rpc__guard *guard) {
+    const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < RPC__METHOD_COUNT; i++)
+        bytes += atomic_load_explicit(&server->uses[i].received_bytes, memory_order_relaxed);
+    return bytes;
+}
+
+static size_t allowance(struct rpc__guard *guard) {
+    struct rpc_server *server = CONTAINER_OF(guard, struct rpc_server, guard);
+    return SUSPICIOUS_BYTES + REQUEST_BYTES * atomic_load(&server->in_flight) +
+           RPC__STREAM_BYTES * atomic_load(&server->streams) + atomic_load(&server->reply_bytes) +
+           atomic_load(&server->http_bytes);
+}
+
+/* What the bounds of everything else have let through, whoever sent it. */
+static bool is_too_much(const struct rpc__guard *guard, size_t bytes) {
+    const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
+    return bytes / 3 > server->memory_bytes / 4;
+}
+
+/* First what nobody uses goes; when that is not enough, who received the most since then. */
+static void relieve(struct rpc__guard *guard) {
+    uint64_t received_bytes = 0;
+    size_t index = rpc__connections_mark(&received_bytes);
+    (void)malloc_trim(0);
+    if (is_too_much(guard, memory_bytes(guard)) && received_bytes > 0)
+        rpc__connection_shed(index);
+}
+
+size_t rpc__guard_note(struct rpc__guard *guard, size_t bytes, uint64_t message_bytes) {
+    size_t grown_bytes = bytes > guard->last_bytes ? bytes - guard->last_bytes : 0;
+    guard->last_bytes = bytes;
+    if (bytes < guard->calm_bytes || guard->calm_bytes == 0) {
+        guard->calm_bytes = bytes;
+        guard->calm_message_bytes = message_bytes;
+    }
+    if (grown_bytes > MIB)
+        return grown_bytes;
+    guard->calm_bytes += (bytes - guard->calm_bytes) / CALM_PART;
+    guard->calm_message_bytes += (message_bytes - guard->calm_message_bytes) / CALM_PART;
+    return 0;
+}
+
+size_t rpc__guard_unexplained(const struct rpc__guard *guard, uint64_t message_bytes) {
+    uint64_t grown_bytes = guard->last_bytes - guard->calm_bytes;
+    uint64_t kept_bytes = MESSAGE_COPIES * (message_bytes - guard->calm_message_bytes);
+    return grown_bytes > kept_bytes ? (size_t)(grown_bytes - kept_bytes) : 0;
+}
+
+static void tick(struct rpc__guard *guard) {
+    size_t bytes = memory_bytes(guard);
+    uint64_t messages = message_bytes(guard);
+    size_t grown_bytes = rpc__guard_note(guard, bytes, messages);
+    if (grown_bytes > 0 && is_too_much(guard, bytes))
+        relieve(guard);
+    else if (grown_bytes > 0 && rpc__guard_unexplained(guard, messages) > allowance(guard))
+        suspect(guard, grown_bytes);
+    else
+        guard->is_suspicious = false;
+    if (grown_bytes == 0)
+        trim(guard, bytes);
+}
+
+/* ---- The thread ---------------------------------------------------------------------------- */
+
+static void *run(void *argument) {
+    struct rpc__guard *guard = argument;
+    while (worker_sleep(&guard->worker, TICK_MS))
+        tick(guard);
+    return NULL;
+}
+
+void rpc__guard_start(struct rpc__guard *guard) {
+    guard->statm = CAN_MEASURE ? open("/proc/self/statm", O_RDONLY | O_CLOEXEC) : -1;
+    worker_start(&guard->worker, "memory guard", run, guard);
+}
+
+void rpc__guard_stop(struct rpc__guard *guard) {
+    worker_stop(&guard->worker);
+    if (guard->statm >= 0)
+        close(guard->statm);
+}

@@ -1,0 +1,726 @@
+/* What the server's files share. Private to the room.
+ *
+ *   server.c   lifecycle: bind, start, drain, free
+ *   queue.c    completion queues: their threads, answers handed back, call objects to use again
+ *   listener.h connections accepted; protocol.h tells what they speak
+ *   adopt.c    those that speak HTTP/2, given to gRPC
+ *   connections.c  who they are, and who makes room for others
+ *   credentials.h  who this process is to others
+ *   guard.c    memory watched: who eats it is closed, what is free is given back
+ *   link.h     streams between nodes
+ *   call.c     calls: armed, arrived, answered
+ *   burst.h    answers that leave together
+ *   receive.c  their messages, as many at a time as there is memory for
+ *   caller.h   who sends them, and whether it may
+ *   method.c   the methods, by path
+ *   use.c      how often they are called, and how long they take
+ *   load.c     why they fail, which keys they are about, and who sends them
+ *   prefixes.h the prefixes of keys that are asked for the most
+ *   kv_service.c, cluster_service.c, health.c, reflection.c   what they do
+ *   member_service.c   changes the members, and lists them
+ *   etcd/      the same for the methods of etcd's API
+ *   forward.c  requests forwarded to another node, each as a call of its own
+ *   link_requests.c  the same over a link, many at a time
+ *   stream.h   calls that carry messages both ways, for as long as both sides like
+ *   blocking.h the same for a thread that may wait
+ *   pipeline.c many requests on one stream
+ *   watch.h    streams of watches, of both APIs; watch_service.c
+ *   leaderless.c  clients that insist on a leader
+ *   save_snapshot.c   a snapshot on its way out
+ *   incoming.c a snapshot on its way in
+ *
+ * Threads: whatever belongs to a queue is touched by that queue's thread only. A call is handed
+ * between threads by `phase`. */
+#ifndef PHALANX_RPC_INTERNAL_H
+#define PHALANX_RPC_INTERNAL_H
+
+#include "base/container.h"
+#include "base/heavy_hitters.h"
+#include "os/worker.h"
+#include "rpc/server/server.h"
+#include "rpc/transport/burst.h"
+
+#include <grpc/grpc.h>
+#include <grpc/grpc_security.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <sys/queue.h>
+
+/* Completion-queue threads. */
+#define RPC__THREADS_MAX 16
+
+/* Call objects that a queue keeps for later; more are given back to the heap. */
+#define RPC__FREE_CALLS_MAX ((size_t)1024)
+
+/* Peers' indexes and terms are below it, so that no sum of theirs overflows. */
+#define RPC__NUMBER_MAX ((uint64_t)1 << 62)
+
+/* Streams that stay open for as long as their caller likes, each kind. */
+#define RPC__INSTALLS_MAX 4
+#define RPC__SNAPSHOTS_MAX 4
+
+/* What an open stream takes that is silent, with what gRPC keeps for it. */
+#define RPC__STREAM_BYTES (16 * KIB)
+
+/* What a completion queue returns: every tag is one of these, inside of its owner. */
+struct rpc__event {
+    void (*run)(struct rpc__event *event, bool is_ok);
+};
+
+/* ---- Methods ------------------------------------------------------------------------------- */
+
+enum rpc__method_id {
+    RPC__PUT,
+    RPC__GET,
+    RPC__DELETE,
+    RPC__SCAN,
+    RPC__WATCH,
+    RPC__PIPELINE,
+    RPC__ETCD_RANGE,
+    RPC__ETCD_PUT,
+    RPC__ETCD_DELETE_RANGE,
+    RPC__ETCD_TXN,
+    RPC__ETCD_COMPACT,
+    RPC__ETCD_WATCH,
+    RPC__ETCD_LEASE_GRANT,
+    RPC__ETCD_LEASE_REVOKE,
+    RPC__ETCD_LEASE_KEEP_ALIVE,
+    RPC__ETCD_LEASE_TIME_TO_LIVE,
+    RPC__ETCD_LEASE_LEASES,
+    RPC__ETCD_ALARM,
+    RPC__ETCD_MEMBER_LIST,
+    RPC__ETCD_MEMBER_ADD,
+    RPC__ETCD_MEMBER_REMOVE,
+    RPC__ETCD_MEMBER_UPDATE,
+    RPC__ETCD_MEMBER_PROMOTE,
+    RPC__ETCD_MOVE_LEADER,
+    RPC__ETCD_STATUS,
+    RPC__ETCD_HASH,
+    RPC__ETCD_DEFRAGMENT,
+    RPC__ETCD_DOWNGRADE,
+    RPC__ETCD_SNAPSHOT,
+    RPC__ETCD_HASH_KV,
+    RPC__ETCD_LOCK,
+    RPC__ETCD_UNLOCK,
+    RPC__ETCD_CAMPAIGN,
+    RPC__ETCD_PROCLAIM,
+    RPC__ETCD_LEADER,
+    RPC__ETCD_OBSERVE,
+    RPC__ETCD_RESIGN,
+    RPC__ETCD_AUTH_ENABLE,
+    RPC__ETCD_AUTH_DISABLE,
+    RPC__ETCD_AUTH_STATUS,
+    RPC__ETCD_AUTHENTICATE,
+    RPC__ETCD_USER_ADD,
+    RPC__ETCD_USER_GET,
+    RPC__ETCD_USER_LIST,
+    RPC__ETCD_USER_DELETE,
+    RPC__ETCD_USER_CHANGE_PASSWORD,
+    RPC__ETCD_USER_GRANT_ROLE,
+    RPC__ETCD_USER_REVOKE_ROLE,
+    RPC__ETCD_ROLE_ADD,
+    RPC__ETCD_ROLE_GET,
+    RPC__ETCD_ROLE_LIST,
+    RPC__ETCD_ROLE_DELETE,
+    RPC__ETCD_ROLE_GRANT_PERMISSION,
+    RPC__ETCD_ROLE_REVOKE_PERMISSION,
+    RPC__ETCD_PERMIT, /* no method, but a question of the server itself: caller.h */
+    RPC__PERMIT,
+    RPC__STATUS,
+    RPC__GET_REPORT,
+    RPC__GET_PLACEMENT,
+    RPC__SET_PLACEMENT,
+    RPC__GET_READ_RULES,
+    RPC__SET_READ_RULE,
+    RPC__SAVE_SNAPSHOT,
+    RPC__LIST_MEMBERS,
+    RPC__ADD_MEMBER,
+    RPC__PROMOTE_MEMBER,
+    RPC__REMOVE_MEMBER,
+    RPC__REPLACE_MEMBER,
+    RPC__TRANSFER,
+    RPC__EXCHANGE,
+    RPC__INSTALL,
+    RPC__HEALTH_CHECK,
+    RPC__HEALTH_WATCH,
+    RPC__REFLECT,
+    RPC__REFLECT_ALPHA,
+    RPC__UNKNOWN, /* any other path */
+    RPC__METHOD_COUNT,
+    RPC__ETCD_FIRST = RPC__ETCD_RANGE,
+    RPC__ETCD_LAST = RPC__ETCD_PERMIT,
+};
+
+/* Who may call a method, once authentication is enabled. */
+enum rpc__access {
+    RPC__FOR_ALL = 1,
+    RPC__FOR_NODES,  /* they prove who they are on the stream */
+    RPC__FOR_USERS,  /* who has logged in */
+    RPC__FOR_ROOT,   /* who has the role "root" */
+    RPC__BY_REQUEST, /* the state machine judges what is asked for */
+};
+
+struct rpc__method {
+    const char *path; /* NULL: any other */
+    enum rpc__access access;
+    bool has_body; /* one message, read before on_call() */
+    /* On the queue's thread. Answers, hands over, or detaches. */
+    void (*on_call)(struct rpc_call *call);
+    /* A larger message is refused with RESOURCE_EXHAUSTED. 0: only gRPC's own bound,
+     * MESSAGE_BYTES_MAX. */
+    size_t bytes_max;
+    /* What follows the state machine's answer, before the call's own is sent. On any thread. NULL:
+     * nothing. */
+    void (*on_response)(struct rpc_call *call, const struct kv_response *response);
+};
+
+const struct rpc__method *rpc__method(enum rpc__method_id id);
+/* By its path; RPC__UNKNOWN: there is none. */
+enum rpc__method_id rpc__method_find(struct bytes path);
+
+/* What a client is told instead of an answer. The text is static. */
+struct rpc__error {
+    grpc_status_code code;
+    const char *detail;
+};
+
+struct rpc__answer;
+
+/* How requests, answers and errors look on the wire. There are two: phalanx.v1, and etcd's. */
+struct rpc__api {
+    /* Fill call->request from the call's message. An error other than OK refuses the call. */
+    struct rpc__error (*decode)(struct rpc_call *call, struct bytes body);
+    /* The message for a response with STATUS_OK; or an error, when it means that nothing was done.
+     * Copies what it needs. */
+    struct rpc__error (*encode)(const struct rpc_call *call, const struct kv_response *response,
+                                grpc_slice *ret_body);
+    /* The same for a change of the members, and the list of them. */
+    struct rpc__error (*decode_change)(enum rpc__method_id method, struct bytes body,
+                                       struct rpc_change *ret_change);
+    struct rpc__error (*encode_members)(struct rpc_call *call, const struct rpc_members *members,
+                                        grpc_slice *ret_body);
+    /* Another node's answer, as this node gives it: its own identity, its own words for a lost
+     * connection. NULL: nothing in it depends on who answers. */
+    void (*relay)(const struct rpc_call *call, const struct rpc_outcome *outcome,
+                  struct rpc__answer *answer);
+    /* `detail` may be NULL. What is returned is static, or `detail`. */
+    struct rpc__error (*error_of)(enum rpc__method_id method, enum status status,
+                                  enum kv_problem problem, const char *detail);
+    /* What callers of a server that stops are told, with UNAVAILABLE. */
+    const char *stopping;
+};
+
+const struct rpc__api *rpc__api_of(enum rpc__method_id method);
+const struct rpc__api *rpc__api(const struct rpc_call *call);
+extern const struct rpc__api rpc__own_api;
+struct rpc__error rpc__own_decode_change(enum rpc__method_id method, struct bytes body,
+                                         struct rpc_change *ret_change);
+struct rpc__error rpc__own_encode_members(struct rpc_call *call, const struct rpc_members *members,
+                                          grpc_slice *ret_body);
+extern const struct rpc__api rpc__etcd_api;
+
+/* etcd's learners answer next to nothing, and its clients look for another member then. True: it
+ * was refused. */
+bool rpc__etcd_refuse_at_learner(struct rpc_call *call);
+
+void rpc__kv_on_call(struct rpc_call *call);
+/* The same from call->request on, which is decoded. */
+void rpc__kv_hand_over(struct rpc_call *call);
+/* The answer to that, as most methods give it. Any thread. */
+void rpc__kv_reply(struct rpc_call *call, const struct kv_response *response);
+void rpc__etcd_password_on_call(struct rpc_call *call);
+void rpc__right_on_response(struct rpc_call *call, const struct kv_response *response);
+void rpc__etcd_login_on_response(struct rpc_call *call, const struct kv_response *response);
+void rpc__etcd_keep_alive_on_call(struct rpc_call *call);
+void rpc__etcd_move_leader_on_call(struct rpc_call *call);
+void rpc__etcd_maintenance_on_call(struct rpc_call *call);
+void rpc__watch_on_call(struct rpc_call *call);
+void rpc__pipeline_on_call(struct rpc_call *call);
+void rpc__etcd_watch_on_call(struct rpc_call *call);
+void rpc__etcd_place_on_call(struct rpc_call *call);
+void rpc__etcd_observe_on_call(struct rpc_call *call);
+void rpc__status_on_call(struct rpc_call *call);
+void rpc__report_on_call(struct rpc_call *call);
+void rpc__snapshot_on_call(struct rpc_call *call);
+void rpc__members_on_call(struct rpc_call *call);
+void rpc__change_on_call(struct rpc_call *call);
+void rpc__exchange_on_call(struct rpc_call *call);
+void rpc__install_on_call(struct rpc_call *call);
+void rpc__health_on_check(struct rpc_call *call);
+void rpc__health_on_watch(struct rpc_call *call);
+void rpc__reflection_on_call(struct rpc_call *call);
+void rpc__unknown_on_call(struct rpc_call *call);
+
+/* ---- Server -------------------------------------------------------------------------------- */
+
+/* Runs once, on its queue's thread. */
+struct rpc__timer {
+    LIST_ENTRY(rpc__timer) link; /* while it is set */
+    bool is_set;
+    gpr_timespec at;
+    void (*run)(struct rpc__timer *timer);
+};
+
+/* A stream's, to receive its next message. */
+struct rpc__turn {
+    TAILQ_ENTRY(rpc__turn) link; /* while it waits */
+    bool is_waiting;
+    void (*run)(struct rpc__turn *turn); /* starts to receive, and returns */
+};
+
+/* Messages of calls, until the calls are answered. The queue's thread's. */
+struct rpc__receipts {
+    TAILQ_HEAD(, rpc_call) waiting;   /* nobody has asked for their messages yet */
+    TAILQ_HEAD(, rpc__turn) turns;    /* of streams, likewise */
+    TAILQ_HEAD(, rpc_call) receiving; /* the first to begin comes first */
+    size_t receiving_count;
+    size_t held_bytes; /* of those that are here */
+    size_t bytes_max;
+    struct rpc__timer late;
+};
+
+/* Something to be run on a queue's thread; not posted again before it has begun. */
+struct rpc__job {
+    struct rpc__job *next;
+    void (*run)(struct rpc__job *job);
+};
+
+/* Which calls and messages of a queue load.c looks at. */
+struct rpc__sampling {
+    uint64_t random;
+    uint64_t passed;  /* since the last one that was looked at */
+    uint64_t gap;     /* the next one is so many further */
+    uint64_t gap_max; /* 0: each is looked at */
+    uint64_t last_ms;
+};
+
+struct rpc__queue {
+    struct rpc_server *server;
+    grpc_completion_queue *cq;
+    pthread_t thread;
+    struct rpc_call *free_calls;
+    size_t free_count;
+
+    /* Answers that other threads hand back, the newest first. Whoever finds it empty wakes the
+     * queue. */
+    _Atomic(struct rpc_call *) returned;
+    struct rpc__event woken;
+    grpc_call *waker; /* goes nowhere: an empty batch on it is an event */
+
+    _Atomic(struct rpc__job *) jobs;  /* what other threads ask for, likewise */
+    atomic_uint visitors;             /* threads that are handing something over */
+    struct rpc__job *later;           /* to be run after the present event; the thread's own */
+    LIST_HEAD(, rpc__stream) streams; /* those open; the thread's own */
+    struct rpc__job drain;
+    struct rpc__job adopt;
+    atomic_bool is_to_adopt;        /* `adopt` is posted */
+    LIST_HEAD(, rpc__timer) timers; /* the thread's own */
+    struct rpc__receipts receipts;
+    struct rpc__timer leaderless; /* while there are streams that need a leader */
+    struct rpc__job users_job;    /* users or roles have changed, */
+    atomic_bool is_users_job_posted;
+    struct rpc__timer users_changed; /* which the streams are told for many changes at once */
+    struct rpc__sampling sampling;
+    struct rpc__burst burst;
+};
+
+/* Streams to and from other nodes. */
+struct rpc__links {
+    pthread_mutex_t lock;
+    LIST_HEAD(, rpc_link) list; /* accepted ones */
+    size_t count;
+    size_t dial_count;
+    unsigned dial_turn; /* whose queue is next */
+};
+
+/* Who watches this server's health. */
+struct rpc__health {
+    pthread_mutex_t lock;
+    bool is_serving;
+    LIST_HEAD(, rpc__watch) watches;
+};
+
+/* Zeroed at first. The memory's fields are its thread's. */
+struct rpc__guard {
+    struct worker worker;
+    int statm;                   /* open on /proc/self/statm; -1: nothing can be watched */
+    size_t last_bytes;           /* at the last tick */
+    size_t calm_bytes;           /* what was usual lately; 0: unknown */
+    uint64_t calm_message_bytes; /* messages that had arrived by then */
+    unsigned ticks;              /* without growth */
+    bool is_suspicious;          /* the last tick marked what the connections had received */
+};
+
+/* Counted by whichever queue's thread answers. */
+struct rpc__use {
+    _Atomic uint64_t started;
+    _Atomic uint64_t codes[NODE_CODES];
+    _Atomic uint64_t received_bytes;
+    _Atomic uint64_t sent_bytes;
+    struct durations durations;
+};
+
+/* Requests that only the leader can answer, of this node's own clients. By whether they write. */
+struct rpc__demand {
+    _Atomic uint64_t counts[2];
+    _Atomic uint64_t taken_us[2]; /* all together */
+};
+
+/* Open streams are counted by a hash of their client's address. Two clients rarely share a
+ * place. */
+#define RPC__CLIENT_PLACES 4096
+
+/* What load.c remembers. */
+struct rpc__load {
+    pthread_mutex_t lock;
+    uint64_t begun_ms;
+    struct heavy_hitters failures;    /* by method, code and reason */
+    struct heavy_hitters prefixes[2]; /* by whether they are written */
+    struct heavy_hitters clients;     /* by address */
+    atomic_uint streams[RPC__CLIENT_PLACES];
+};
+
+/* Connections on their way to gRPC. */
+struct rpc__adoption {
+    struct taker *taker; /* gRPC's */
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    int *waiting;
+    size_t count;
+    size_t capacity;
+    size_t under_way; /* taken from there, and not given yet */
+};
+
+struct rpc_server {
+    struct rpc_handlers handlers;
+    struct auth *auth; /* NULL: nobody logs in here */
+    size_t user_bytes;
+    size_t message_user_bytes;
+    size_t memory_bytes; /* of the process, for all that it does */
+    grpc_server *grpc;
+    struct rpc__listener *listener;
+    struct rpc__adoption adoption;
+    bool is_started;
+    atomic_bool is_draining;
+    unsigned queue_count;
+    struct rpc__queue queues[RPC__THREADS_MAX];
+    void *registered[RPC__METHOD_COUNT]; /* gRPC's handle; NULL for RPC__UNKNOWN */
+
+    atomic_size_t in_flight; /* KV requests accepted and not yet answered; at most REQUESTS_MAX */
+    /* Answers and messages of streams that their callers have not taken; but for small ones,
+     * rpc__reply_bytes_max(). */
+    atomic_size_t reply_bytes;
+    atomic_size_t http_bytes; /* rpc_server_set_http_bytes() */
+    atomic_size_t streams;    /* open ones, of stream.h */
+    struct rpc__use uses[RPC__METHOD_COUNT];
+    struct rpc__demand demand;
+    struct rpc__load load;
+    atomic_int snapshots; /* open streams of each kind */
+    atomic_int installs;
+
+    _Atomic uint64_t cluster_id; /* of this node, once known */
+    _Atomic raft_id member_id;
+    atomic_bool is_learner;
+    _Atomic int64_t revision;             /* the newest that a client of etcd's API was told */
+    uint64_t leaderless_ms;               /* as configured */
+    _Atomic uint64_t leaderless_since_ms; /* on clock_ms(); 0: a leader is known */
+    pthread_mutex_t leader_lock;          /* held for an instant only */
+    grpc_slice leader;                    /* host:port, or empty */
+
+    struct rpc__health health;
+    struct rpc__links links;
+    struct rpc__index *index; /* of the descriptors, for reflection */
+
+    struct rpc__guard guard;   /* while is_started */
+    struct rpc__event stopped; /* every call and connection is gone */
+    pthread_mutex_t stop_lock;
+    pthread_cond_t stop_changed;
+    bool has_stopped;
+    size_t stream_count; /* whose events may start further batches */
+    size_t fence_count;  /* on their way */
+};
+
+/* Around the life of a stream that answers its events by batches: the queues stay until the last
+ * has released the server, as its last touch of it. */
+void rpc__server_hold(struct rpc_server *server);
+void rpc__server_release(struct rpc_server *server);
+
+size_t rpc__reply_bytes_max(const struct rpc_server *server);
+
+/* A reference of the caller's own. */
+grpc_slice rpc__leader_ref(struct rpc_server *server);
+
+/* ---- Connections --------------------------------------------------------------------------- */
+
+/* adopt.c */
+void rpc__adoption_init(struct rpc__adoption *adoption);
+/* For gRPC's server when it is made, and once it is. */
+grpc_arg rpc__adoption_arg(struct rpc__adoption *adoption);
+void rpc__adoption_open(struct rpc_server *server, grpc_server_credentials *credentials);
+/* The listener's thread, while the server runs. Takes the descriptor over. */
+void rpc__adopt(struct rpc_server *server, int fd);
+/* None comes any more: before gRPC's server is shut down. */
+void rpc__adoption_end(struct rpc__adoption *adoption);
+void rpc__adoption_close(struct rpc__adoption *adoption);
+
+/* Around the time in which a server answers. */
+void rpc__guard_start(struct rpc__guard *guard);
+void rpc__guard_stop(struct rpc__guard *guard);
+
+/* Its judgement, without a clock. First it notes what memory there is, and how many bytes of
+ * messages have come; returns by how much there is more than the last time, 0 for a little. Then it
+ * tells how much is neither usual nor explained by these messages. */
+size_t rpc__guard_note(struct rpc__guard *guard, size_t bytes, uint64_t message_bytes);
+size_t rpc__guard_unexplained(const struct rpc__guard *guard, uint64_t message_bytes);
+
+/* Clients have `count` descriptors at most, and leave a quarter of all there are, up to a bound, to
+ * this process. */
+void rpc__connections_bound(size_t count);
+/* A connection was accepted for `owner`. False: there is no place for it, not even that of one that
+ * was silent for a while. Any thread, like all of these. */
+MUST_USE bool rpc__connection_enter(const void *owner, int fd);
+/* The descriptor of the connection that brought a call; -1: unknown. gRPC may have closed it, and
+ * another connection may have it. */
+int rpc__connection_of(grpc_call *call);
+/* End all of this owner's, as if the process were gone. Who reads from them closes them. */
+void rpc__connections_cut(const void *owner);
+void rpc__connections_refused(void); /* one, for want of a descriptor */
+void rpc__connections_closed(void);  /* one that was silent, to make place for others */
+/* A link of another node goes to this port of its own: its connection is not closed for others. */
+void rpc__connection_keep(uint16_t port, bool is_kept);
+/* The connection that received the most since the last call, and how much. The guard's thread. */
+size_t rpc__connections_mark(uint64_t *ret_bytes);
+void rpc__connection_shed(size_t index);
+
+/* ---- Queues -------------------------------------------------------------------------------- */
+
+void rpc__queue_init(struct rpc__queue *queue, struct rpc_server *server);
+/* Await calls of every method, and run the thread. */
+void rpc__queue_start(struct rpc__queue *queue);
+/* Once nothing can arrive any more: drains, joins, closes. */
+void rpc__queue_close(struct rpc__queue *queue, bool is_started);
+
+/* Any thread: have this call's answer sent by the queue's thread. */
+void rpc__queue_return(struct rpc__queue *queue, struct rpc_call *call);
+
+/* Whether this is the queue's thread. */
+bool rpc__queue_is_own(const struct rpc__queue *queue);
+
+/* Any thread. */
+void rpc__queue_post(struct rpc__queue *queue, struct rpc__job *job);
+
+/* Queue's thread: run it once the present event is handled, so that what several calls leave behind
+ * is sent together. */
+void rpc__queue_run_later(struct rpc__queue *queue, struct rpc__job *job);
+
+/* Queue's thread. A timer that is set already is set anew. */
+void rpc__timer_set(struct rpc__queue *queue, struct rpc__timer *timer, uint64_t after_ms);
+void rpc__timer_clear(struct rpc__timer *timer);
+
+struct rpc_call *rpc__queue_take(struct rpc__queue *queue);
+void rpc__queue_give_back(struct rpc__queue *queue, struct rpc_call *call);
+
+/* ---- Messages of calls: receive.c ------------------------------------------------------------ */
+
+void rpc__receipts_init(struct rpc__receipts *receipts, size_t bytes_max);
+/* The method's on_call() follows, once the call's message is here or will not come. */
+void rpc__receive(struct rpc_call *call);
+/* The call is answered: others may come in its place. */
+void rpc__receipt_over(struct rpc_call *call);
+void rpc__receive_next(struct rpc__queue *queue);
+/* Whether there is memory for more messages. */
+bool rpc__receipts_has_room(const struct rpc__queue *queue);
+/* Count the message of a call inside the server, which came in another way. */
+void rpc__receipt_enter(struct rpc_call *call, size_t bytes);
+/* Run a stream's turn once there is memory for messages: at once, or later. A stream that has its
+ * turn may be silent for long, so it counts for nothing. */
+void rpc__turn_take(struct rpc__queue *queue, struct rpc__turn *turn);
+/* True: it was waiting, and will not be run any more. */
+bool rpc__turn_give_up(struct rpc__queue *queue, struct rpc__turn *turn);
+
+/* ---- Calls --------------------------------------------------------------------------------- */
+
+/* Who may touch a call. Stored by whoever hands it on, loaded by whoever takes it over. */
+enum rpc__phase {
+    RPC__PHASE_FREE,
+    RPC__PHASE_ARMED,    /* gRPC has it until a call arrives */
+    RPC__PHASE_OPEN,     /* here or with the holder, who owes an answer */
+    RPC__PHASE_RETURNED, /* on its way to its queue's thread, with the answer */
+    RPC__PHASE_ANSWERED, /* gRPC has it until the answer is away */
+};
+
+/* What goes back to the caller of a unary method. */
+struct rpc__answer {
+    grpc_status_code code;
+    const char *detail; /* static, or copied before rpc__call_answer() returns; NULL when OK */
+    bool is_not_applied;
+    bool has_body;
+    grpc_slice body; /* taken over */
+    /* Of a write that another node forwarded: its entry, and the cluster whose log has it. */
+    raft_index index; /* 0: none */
+    raft_term term;
+    uint64_t cluster_id;
+    uint64_t rights; /* of rpc__ask_right(): as in kv_auth_response */
+};
+
+/* Takes an answer, with its body. Queue's thread. */
+typedef void rpc__on_answer(void *asker, const struct rpc__answer *answer);
+
+struct rpc_call {
+    struct rpc__event event; /* its arrival, then its answer being away */
+    struct rpc__queue *queue;
+    struct rpc_call *next; /* in a list of its queue */
+    enum rpc__method_id method;
+    _Atomic enum rpc__phase phase;
+    bool is_counted;    /* in server->in_flight */
+    size_t reply_bytes; /* what it adds to server->reply_bytes */
+
+    grpc_call *grpc;
+    gpr_timespec begun; /* when it had arrived with its message, on GPR_CLOCK_MONOTONIC */
+    gpr_timespec deadline;
+    grpc_metadata_array metadata;
+    grpc_call_details details;     /* RPC__UNKNOWN only */
+    TAILQ_ENTRY(rpc_call) receipt; /* in a list of the queue's, until its message is here */
+    struct rpc__event received;
+    bool is_receiving;         /* gRPC has `received` */
+    bool is_late;              /* others have waited for it once already */
+    bool is_given_up;          /* it was answered without its message */
+    bool is_away;              /* so is that answer */
+    grpc_byte_buffer *payload; /* NULL: no message came */
+    size_t held_bytes;         /* that it adds to the queue's */
+
+    struct rpc__answer answer; /* while it is on its way to the queue */
+    char *detail;              /* what answer.detail may point to; or NULL */
+    grpc_byte_buffer reply;    /* swapped into gRPC when the answer starts */
+    int cancelled;
+
+    struct rpc__caller *caller; /* NULL: nobody has logged in */
+    rpc__on_answer *on_answer;  /* of a call inside the server; else NULL */
+    void *asker;
+    bool is_forwarded; /* such a call, by a stream of another node */
+    bool is_pipelined; /* such a call, which counts like one that came alone */
+
+    bool is_for_leader;        /* it counts in the server's demand */
+    bool has_request;          /* the next field is this call's */
+    struct kv_request request; /* points into the body, or into: */
+    void *request_memory;      /* malloc'd; or NULL */
+    max_align_t user[];        /* server->user_bytes */
+};
+
+/* Await one more call of this method on this queue. */
+void rpc__call_arm(struct rpc__queue *queue, enum rpc__method_id method);
+
+/* A call inside the server, for a question that came in another way: over a stream. It is like one
+ * that has just arrived from `caller` with this message, but `on_answer` gets its answer. Takes
+ * references of its own to both. Queue's thread. */
+struct rpc_call *rpc__call_inside(struct rpc__queue *queue, enum rpc__method_id method,
+                                  struct rpc__caller *caller, grpc_slice message,
+                                  rpc__on_answer *on_answer, void *asker);
+
+/* The message that came with the call; false: there was none. Valid until the answer is away. */
+bool rpc__call_body(struct rpc_call *call, struct bytes *ret_body);
+/* A reference to it, which may outlive the call; empty: there was none. */
+grpc_slice rpc__call_message_ref(struct rpc_call *call);
+
+/* Milliseconds after which an answer still reaches the caller in time, at most REQUEST_WAIT_MS_MAX;
+ * 0: its deadline has passed. */
+uint64_t rpc__call_wait_ms(const struct rpc_call *call);
+
+/* Queue's thread. */
+void rpc__call_answer(struct rpc_call *call, const struct rpc__answer *answer);
+/* The same from any thread; `detail` must be static. */
+void rpc__call_return(struct rpc_call *call, const struct rpc__answer *answer);
+/* For the queue: send the answer that rpc__call_return() left. */
+void rpc__call_answer_returned(struct rpc_call *call);
+/* The room's own refusal: not applied, for certain. */
+void rpc__call_refuse(struct rpc_call *call, grpc_status_code code, const char *detail);
+/* The same in the words of the call's API. */
+void rpc__call_refuse_status(struct rpc_call *call, enum status status, const char *detail);
+
+/* It has arrived; its answer is being sent. Queue's thread. */
+void rpc__use_begin(struct rpc_call *call);
+/* After the beginning: a call inside the server is one of its method's. */
+void rpc__use_count(struct rpc_call *call);
+void rpc__use_end(struct rpc_call *call, const struct rpc__answer *answer);
+
+/* A call has ended, or a stream that it became. `detail` may be NULL. Any thread. */
+void rpc__use_ended(struct rpc_server *server, enum rpc__method_id method, grpc_status_code code,
+                    const char *detail);
+
+/* load.c */
+void rpc__load_init(struct rpc__load *load);
+void rpc__load_close(struct rpc__load *load);
+/* A call has failed. `detail` may be NULL. Any thread. */
+void rpc__load_failed(struct rpc__load *load, enum rpc__method_id method, grpc_status_code code,
+                      const char *detail);
+
+/* A call is being answered, or a stream moves a message. Looks at some of them. Queue's thread. */
+void rpc__load_call(struct rpc_call *call, size_t bytes);
+void rpc__load_message(struct rpc__queue *queue, grpc_call *grpc, size_t bytes);
+/* A stream of the client begins. Returns its place, for the end. */
+unsigned rpc__load_stream_begins(struct rpc__load *load, grpc_call *grpc);
+void rpc__load_stream_ends(struct rpc__load *load, unsigned place);
+
+/* "phalanx.v1.KVService/Put" */
+const char *rpc__method_name(enum rpc__method_id method);
+
+/* A copy that lives as long as this use of the call. */
+const char *rpc__call_keep_detail(struct rpc_call *call, const char *detail);
+
+/* A KV answer's body counts among those that wait for their callers; too many: it is replaced by
+ * RESOURCE_EXHAUSTED. Any thread. */
+void rpc__call_return_bounded(struct rpc_call *call, const struct rpc__answer *answer);
+
+/* Count the call among those in flight; RESOURCE_EXHAUSTED when there are too many; false: it may
+ * go on. */
+bool rpc__refuse_if_crowded(struct rpc_call *call);
+
+/* UNAVAILABLE while the server stops; false: it does not. */
+bool rpc__refuse_if_draining(struct rpc_call *call);
+
+/* PERMISSION_DENIED when the caller's certificate is no node's; false: it is, or nobody has one. */
+bool rpc__refuse_if_no_node(struct rpc_call *call);
+
+/* leaderless.c: whether the client insists on a leader. UNAVAILABLE when there is none; false:
+ * there is one. */
+bool rpc__call_needs_leader(const struct rpc_call *call);
+bool rpc__is_leaderless(struct rpc_server *server);
+bool rpc__refuse_if_leaderless(struct rpc_call *call);
+void rpc__leader_changed(struct rpc_server *server, bool is_known);
+/* Queue's thread: it has streams that need a leader. */
+void rpc__leader_watch(struct rpc__queue *queue);
+
+/* Take gRPC's call out, to go on as a stream; the call object is free again. Queue's thread. */
+grpc_call *rpc__call_detach(struct rpc_call *call);
+
+/* The op that ends a call, and what it borrows until its batch has started. Clients of our own API
+ * are always told who leads. So is who fails by etcd's API, as it may be our command line. */
+struct rpc__ending {
+    grpc_metadata trailer[3];
+    grpc_slice detail;
+};
+grpc_op rpc__ending_init(struct rpc__ending *ending, struct rpc_server *server,
+                         const struct rpc__answer *answer, bool names_leader);
+void rpc__ending_close(struct rpc__ending *ending);
+
+/* The gRPC code that says it to clients. */
+grpc_status_code rpc__code_of(enum status status);
+
+/* The address of who sends a call, without the port: "ipv4:10.0.0.1". */
+#define RPC__PEER_BYTES_MAX ((size_t)64)
+void rpc__peer_of(grpc_call *grpc, char ret_peer[static RPC__PEER_BYTES_MAX]);
+
+/* Start a batch on a call; a refusal would be our own mistake. */
+void rpc__batch_start(grpc_call *call, const grpc_op *ops, size_t count, struct rpc__event *event);
+
+/* ---- Links --------------------------------------------------------------------------------- */
+
+void rpc__links_init(struct rpc__links *links);
+void rpc__links_close(struct rpc__links *links);
+
+/* ---- Health -------------------------------------------------------------------------------- */
+
+void rpc__health_init(struct rpc__health *health);
+void rpc__health_close(struct rpc__health *health);
+
+#endif

@@ -1,0 +1,207 @@
+/* Requests that the state machine answers, of both APIs. */
+#include "rpc/codec/codec.h"
+#include "rpc/codec/codec_cluster.h"
+#include "rpc/server/caller.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+_Static_assert(RPC__PUT == 0 && RPC__SCAN == 3, "the KV methods come first");
+
+static enum kv_operation operation_of(enum rpc__method_id method) {
+    static const enum kv_operation operations[] = {
+        [RPC__PUT] = KV_PUT,
+        [RPC__GET] = KV_GET,
+        [RPC__DELETE] = KV_DELETE,
+        [RPC__SCAN] = KV_SCAN,
+    };
+    CHECK(method <= RPC__SCAN);
+    return operations[method];
+}
+
+/* Count the call among those in flight, unless there are too many. */
+static bool admit(struct rpc_call *call) {
+    struct rpc_server *server = call->queue->server;
+    size_t others = atomic_fetch_add_explicit(&server->in_flight, 1, memory_order_relaxed);
+    if (others >= REQUESTS_MAX) {
+        atomic_fetch_sub_explicit(&server->in_flight, 1, memory_order_relaxed);
+        return false;
+    }
+    call->is_counted = true;
+    return true;
+}
+
+bool rpc__refuse_if_crowded(struct rpc_call *call) {
+    if (admit(call))
+        return false;
+    rpc__call_refuse_status(call, STATUS_OVERLOAD, "too many requests are in flight");
+    return true;
+}
+
+/* ---- phalanx.v1 ------------------------------------------------------------------------------ */
+
+/* What operators want of the whole cluster. */
+static void take_setting(struct rpc_call *call, const char *name, const void *value, size_t len) {
+    uint8_t *copy = malloc(len);
+    CHECK(copy != NULL);
+    memcpy(copy, value, len);
+    call->request_memory = copy;
+    call->request = (struct kv_request){.operation = KV_SETTING,
+                                        .key = bytes_of_text(name),
+                                        .value = bytes_of(copy, len)};
+}
+
+static const char *decode_wish(struct rpc_call *call, struct bytes body) {
+    struct placement_wish wish;
+    char text[PLACEMENT_WISH_BYTES_MAX];
+    const char *problem = rpc__wish_decode(body, &wish);
+    if (!problem)
+        take_setting(call, PLACEMENT_SETTING, text, placement_wish_write(&wish, text));
+    return problem;
+}
+
+static const char *decode_read_rule(struct rpc_call *call, struct bytes body) {
+    struct bytes prefix, mode;
+    uint8_t rule[READ_RULE_BYTES_MAX];
+    const char *problem = rpc__read_rule_decode(body, &prefix, &mode);
+    if (!problem)
+        take_setting(call, READ_RULE_SETTING, rule, read_rule_write(prefix, mode, rule));
+    return problem;
+}
+
+static struct rpc__error decode(struct rpc_call *call, struct bytes body) {
+    const char *problem = "the body is not the request's message";
+    if (call->method == RPC__SET_PLACEMENT)
+        problem = decode_wish(call, body);
+    else if (call->method == RPC__SET_READ_RULE)
+        problem = decode_read_rule(call, body);
+    else if (rpc__decode_request(operation_of(call->method), body, &call->request))
+        problem = kv_request_check(&call->request);
+    return (struct rpc__error){problem ? GRPC_STATUS_INVALID_ARGUMENT : GRPC_STATUS_OK, problem};
+}
+
+static struct rpc__error encode(const struct rpc_call *call, const struct kv_response *response,
+                                grpc_slice *ret_body) {
+    bool has_fields = call->request.operation != KV_SETTING;
+    *ret_body = has_fields ? rpc__response_encode(operation_of(call->method), response)
+                           : grpc_empty_slice();
+    return (struct rpc__error){GRPC_STATUS_OK, NULL};
+}
+
+static grpc_status_code code_of(enum status status, enum kv_problem problem) {
+    if (problem == KV_PROBLEM_PERMISSION_DENIED)
+        return GRPC_STATUS_PERMISSION_DENIED;
+    bool needs_login = problem == KV_PROBLEM_NO_LOGIN || problem == KV_PROBLEM_LOGIN_ENDED ||
+                       problem == KV_PROBLEM_LOGIN_OLD;
+    return needs_login ? GRPC_STATUS_UNAUTHENTICATED : rpc__code_of(status);
+}
+
+static struct rpc__error error_of(enum rpc__method_id method, enum status status,
+                                  enum kv_problem problem, const char *detail) {
+    (void)method; /* a status means the same everywhere */
+    if (problem != KV_PROBLEM_NONE)
+        detail = kv_problem_text(problem);
+    return (struct rpc__error){code_of(status, problem), detail ? detail : status_text(status)};
+}
+
+const struct rpc__api rpc__own_api = {
+    .decode = decode,
+    .encode = encode,
+    .decode_change = rpc__own_decode_change,
+    .encode_members = rpc__own_encode_members,
+    .error_of = error_of,
+    .stopping = "the server is stopping",
+};
+
+/* ---- Both ------------------------------------------------------------------------------------ */
+
+void rpc__kv_on_call(struct rpc_call *call) {
+    if (rpc__refuse_if_crowded(call) || rpc__refuse_if_draining(call))
+        return;
+    struct bytes body;
+    if (!rpc__call_body(call, &body)) {
+        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the request has no body");
+        return;
+    }
+    struct rpc__error error = rpc__api(call)->decode(call, body);
+    if (error.code != GRPC_STATUS_OK)
+        rpc__call_refuse(call, error.code, error.detail);
+    else
+        rpc__kv_hand_over(call);
+}
+
+void rpc__kv_hand_over(struct rpc_call *call) {
+    const struct rpc_handlers *handlers = &call->queue->server->handlers;
+    call->request.caller = rpc__caller_of(call->caller);
+    call->has_request = true;
+    uint64_t wait_ms = rpc__call_wait_ms(call);
+    if (wait_ms == 0) {
+        rpc__call_refuse_status(call, STATUS_TIMEOUT, "the deadline passed on the way");
+        return;
+    }
+    call->is_for_leader = (kv_request_is_write(&call->request) || !call->request.is_stale) &&
+                          !rpc_call_is_forwarded(call);
+    /* Once taken, it may be answered before this returns. */
+    enum status status = handlers->on_request(handlers->context, call, &call->request, wait_ms);
+    if (status != STATUS_OK)
+        rpc__call_refuse_status(call, status, NULL);
+}
+
+void *rpc_call_user(struct rpc_call *call) {
+    return call->user;
+}
+
+/* Whether there is room for one more answer to wait for its caller, who may never take it. An
+ * answer may have any size, so the last one may go beyond the bound. A write that took effect is
+ * always answered: what it returns of old values is bounded by the requests that set them. */
+static bool reserve_reply(struct rpc_call *call, size_t bytes) {
+    struct rpc_server *server = call->queue->server;
+    size_t others = atomic_fetch_add_explicit(&server->reply_bytes, bytes, memory_order_relaxed);
+    if (others > rpc__reply_bytes_max(server) && bytes > REPLY_SMALL_BYTES_MAX &&
+        !kv_request_is_write(&call->request)) {
+        atomic_fetch_sub_explicit(&server->reply_bytes, bytes, memory_order_relaxed);
+        return false;
+    }
+    call->reply_bytes = bytes;
+    return true;
+}
+
+void rpc__call_return_bounded(struct rpc_call *call, const struct rpc__answer *answer) {
+    if (!answer->has_body || reserve_reply(call, GRPC_SLICE_LENGTH(answer->body))) {
+        rpc__call_return(call, answer);
+        return;
+    }
+    grpc_slice_unref(answer->body);
+    struct rpc__error error =
+        rpc__api(call)->error_of(call->method, STATUS_OVERLOAD, KV_PROBLEM_NONE,
+                                 "too many answers wait for their callers");
+    rpc__call_return(call, &(struct rpc__answer){.code = error.code,
+                                                 .detail = error.detail,
+                                                 .is_not_applied = true});
+}
+
+void rpc_reply(struct rpc_call *call, const struct kv_response *response) {
+    call->is_for_leader = call->is_for_leader && !response->is_local;
+    if (rpc__method(call->method)->on_response != NULL)
+        rpc__method(call->method)->on_response(call, response);
+    else
+        rpc__kv_reply(call, response);
+}
+
+void rpc__kv_reply(struct rpc_call *call, const struct kv_response *response) {
+    const struct rpc__api *api = rpc__api(call);
+    struct rpc__answer answer = {.is_not_applied = response->is_not_applied};
+    struct rpc__error error =
+        response->status == STATUS_OK
+            ? api->encode(call, response, &answer.body)
+            : api->error_of(call->method, response->status, response->problem, response->detail);
+    answer.code = error.code;
+    answer.detail = error.detail;
+    answer.has_body = error.code == GRPC_STATUS_OK;
+    if (answer.has_body) {
+        answer.index = rpc_call_is_forwarded(call) ? response->index : 0;
+        answer.term = response->term;
+        answer.cluster_id = response->cluster_id;
+    }
+    rpc__call_return_bounded(call, &answer);
+}

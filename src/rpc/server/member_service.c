@@ -1,0 +1,114 @@
+/* What both APIs have about members: changes of them, and the list. */
+#include "rpc/codec/codec.h"
+#include "rpc/codec/codec_cluster.h"
+#include "rpc/server/internal.h"
+
+static enum rpc_change_kind kind_of(enum rpc__method_id method) {
+    static const enum rpc_change_kind kinds[] = {
+        [RPC__ADD_MEMBER - RPC__ADD_MEMBER] = RPC_CHANGE_ADD,
+        [RPC__PROMOTE_MEMBER - RPC__ADD_MEMBER] = RPC_CHANGE_PROMOTE,
+        [RPC__REMOVE_MEMBER - RPC__ADD_MEMBER] = RPC_CHANGE_REMOVE,
+        [RPC__REPLACE_MEMBER - RPC__ADD_MEMBER] = RPC_CHANGE_REPLACE,
+        [RPC__TRANSFER - RPC__ADD_MEMBER] = RPC_CHANGE_TRANSFER,
+    };
+    CHECK(method >= RPC__ADD_MEMBER && method <= RPC__TRANSFER);
+    return kinds[method - RPC__ADD_MEMBER];
+}
+
+struct rpc__error rpc__own_decode_change(enum rpc__method_id method, struct bytes body,
+                                         struct rpc_change *ret_change) {
+    const char *problem = rpc__change_decode(kind_of(method), body, ret_change);
+    return (struct rpc__error){problem ? GRPC_STATUS_INVALID_ARGUMENT : GRPC_STATUS_OK, problem};
+}
+
+struct rpc__error rpc__own_encode_members(struct rpc_call *call, const struct rpc_members *members,
+                                          grpc_slice *ret_body) {
+    CHECK(call->method == RPC__LIST_MEMBERS);
+    *ret_body = rpc__members_encode(members);
+    return (struct rpc__error){GRPC_STATUS_OK, NULL};
+}
+
+/* Whether the call may go on to the holder; else it was answered. */
+static bool is_welcome(struct rpc_call *call, bool has_handler) {
+    if (!has_handler) {
+        rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, "this server has no members");
+        return false;
+    }
+    if (rpc__refuse_if_crowded(call) || rpc__refuse_if_draining(call))
+        return false;
+    if (rpc__call_wait_ms(call) == 0) {
+        rpc__call_refuse_status(call, STATUS_TIMEOUT, "the deadline passed on the way");
+        return false;
+    }
+    return true;
+}
+
+void rpc__change_on_call(struct rpc_call *call) {
+    const struct rpc_handlers *handlers = &call->queue->server->handlers;
+    if (!is_welcome(call, handlers->members.on_change != NULL))
+        return;
+    struct bytes body;
+    struct rpc_change change;
+    if (!rpc__call_body(call, &body)) {
+        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the request has no body");
+        return;
+    }
+    struct rpc__error error = rpc__api(call)->decode_change(call->method, body, &change);
+    if (error.code != GRPC_STATUS_OK) {
+        rpc__call_refuse(call, error.code, error.detail);
+        return;
+    }
+    uint64_t wait_ms = rpc__call_wait_ms(call);
+    /* Once taken, it may be answered before this returns. */
+    enum status status =
+        handlers->members.on_change(handlers->members.context, call, &change, wait_ms);
+    if (status != STATUS_OK)
+        rpc__call_refuse_status(call, status, NULL);
+}
+
+void rpc__members_on_call(struct rpc_call *call) {
+    const struct rpc_handlers *handlers = &call->queue->server->handlers;
+    if (!is_welcome(call, handlers->members.on_list != NULL))
+        return;
+    struct bytes body;
+    if (!rpc__call_body(call, &body) || !rpc__decode_empty(body)) {
+        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT,
+                         "the body is not a ListMembersRequest");
+        return;
+    }
+    enum status status =
+        handlers->members.on_list(handlers->members.context, call, rpc__call_wait_ms(call));
+    if (status != STATUS_OK)
+        rpc__call_refuse_status(call, status, NULL);
+}
+
+void rpc_reply_members(struct rpc_call *call, const struct rpc_members *members) {
+    struct rpc__answer answer = {0};
+    struct rpc__error error = rpc__api(call)->encode_members(call, members, &answer.body);
+    answer.code = error.code;
+    answer.detail = error.detail;
+    answer.has_body = error.code == GRPC_STATUS_OK;
+    rpc__call_return(call, &answer);
+}
+
+bool rpc_call_wants_members(const struct rpc_call *call) {
+    return call->method >= RPC__ETCD_MEMBER_LIST && call->method <= RPC__ETCD_MEMBER_PROMOTE;
+}
+
+void rpc_reply_status(struct rpc_call *call, enum status status, bool is_not_applied,
+                      const char *detail) {
+    struct rpc__answer answer = {.code = GRPC_STATUS_OK};
+    if (status == STATUS_OK) {
+        CHECK((call->method >= RPC__ADD_MEMBER && call->method <= RPC__TRANSFER) ||
+              call->method == RPC__ETCD_MOVE_LEADER);
+        answer.has_body = true; /* without fields */
+        answer.body = grpc_empty_slice();
+    } else {
+        struct rpc__error error =
+            rpc__api(call)->error_of(call->method, status, KV_PROBLEM_NONE, detail);
+        answer.code = error.code;
+        answer.is_not_applied = is_not_applied;
+        answer.detail = rpc__call_keep_detail(call, error.detail);
+    }
+    rpc__call_return(call, &answer);
+}

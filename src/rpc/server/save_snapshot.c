@@ -1,0 +1,90 @@
+#include "rpc/server/save_snapshot.h"
+
+#include "base/sha256.h"
+#include "rpc/codec/codec.h"
+#include "rpc/etcd/codec.h"
+#include "rpc/server/blocking.h"
+
+/* A caller that takes nothing for this long is given up: what it holds open, such as a read
+ * transaction, costs others. */
+#define STALL_MS_MAX 60000
+
+struct rpc_stream {
+    struct rpc__blocking blocking;
+    bool is_etcd;                         /* who asked knows etcd's API */
+    struct sha256 digest;                 /* then: of what was written */
+    bool (*is_in_the_way)(void *context); /* the writer's own, or NULL */
+    void *context;
+};
+
+static void on_free(struct rpc__stream *stream) {
+    atomic_fetch_sub(&rpc__stream_server(stream)->snapshots, 1);
+    rpc__blocking_on_free(stream);
+}
+
+static const struct rpc__stream_kind saving = {
+    .user_bytes = sizeof(struct rpc_stream),
+    .on_room = rpc__blocking_on_room,
+    .on_over = rpc__blocking_on_over,
+    .on_free = on_free,
+};
+
+struct rpc_stream *rpc__save_snapshot_new(struct rpc_call *call) {
+    bool is_etcd = call->method == RPC__ETCD_SNAPSHOT;
+    struct rpc__stream *stream = rpc__stream_open(call, &saving);
+    struct rpc_stream *saved = rpc__stream_user(stream);
+    saved->is_etcd = is_etcd;
+    sha256_init(&saved->digest);
+    rpc__blocking_init(&saved->blocking, stream);
+    rpc__stream_ref(stream); /* the writer's */
+    return saved;
+}
+
+/* Whether the client has taken nothing for too long, or holds up what the writer does besides. */
+static bool has_to_go(struct rpc__blocking *blocking, uint64_t waited_ms) {
+    const struct rpc_stream *stream = CONTAINER_OF(blocking, struct rpc_stream, blocking);
+    return waited_ms >= STALL_MS_MAX ||
+           (stream->is_in_the_way && stream->is_in_the_way(stream->context));
+}
+
+bool rpc_stream_is_etcd(const struct rpc_stream *stream) {
+    return stream->is_etcd;
+}
+
+bool rpc_stream_is_over(struct rpc_stream *stream) {
+    pthread_mutex_lock(&stream->blocking.lock);
+    bool is_over = stream->blocking.is_over;
+    pthread_mutex_unlock(&stream->blocking.lock);
+    return is_over;
+}
+
+enum status rpc_stream_write(struct rpc_stream *stream, struct bytes chunk) {
+    grpc_slice message = stream->is_etcd ? rpc__etcd_chunk_encode(chunk) : rpc__chunk_encode(chunk);
+    if (stream->is_etcd)
+        sha256_add(&stream->digest, chunk);
+    enum status status = rpc__blocking_write(&stream->blocking, message, has_to_go);
+    grpc_slice_unref(message);
+    return status;
+}
+
+void rpc_stream_give_up_when(struct rpc_stream *stream, bool (*is_in_the_way)(void *context),
+                             void *context) {
+    stream->is_in_the_way = is_in_the_way;
+    stream->context = context;
+}
+
+/* etcd's clients expect it behind the file. */
+static enum status write_digest(struct rpc_stream *stream) {
+    uint8_t digest[SHA256_BYTES];
+    sha256_finish(&stream->digest, digest);
+    return rpc_stream_write(stream, bytes_of(digest, sizeof digest));
+}
+
+void rpc_stream_finish(struct rpc_stream *stream, enum status status, const char *detail) {
+    if (status == STATUS_OK && stream->is_etcd)
+        status = write_digest(stream);
+    if (status != STATUS_OK && detail == NULL)
+        detail = status_text(status);
+    rpc__stream_end(stream->blocking.stream, rpc__code_of(status), detail);
+    rpc__stream_unref(stream->blocking.stream);
+}

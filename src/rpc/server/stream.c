@@ -1,0 +1,584 @@
+#include "rpc/server/stream.h"
+
+#include "rpc/codec/codec.h"
+
+#include <grpc/byte_buffer.h>
+#include <grpc/byte_buffer_reader.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* All open streams together may take this part of the memory. */
+#define MEMORY_PART 4
+
+/* One message that waits to be sent. */
+struct out_message {
+    STAILQ_ENTRY(out_message) next;
+    size_t bytes; /* with this struct */
+    size_t count;
+    grpc_slice pieces[];
+};
+
+struct rpc__stream {
+    const struct rpc__stream_kind *kind;
+    struct rpc_server *server; /* until it is down */
+    struct rpc__queue *queue;  /* likewise */
+    enum rpc__method_id method;
+    unsigned client; /* its place in the server's load */
+    grpc_call *grpc;
+    atomic_uint refs; /* the room's, and the owner's */
+
+    /* The thread's own. */
+    LIST_ENTRY(rpc__stream) place; /* in its queue's */
+    struct rpc__event sent;
+    struct rpc__event received;
+    struct rpc__event closed;
+    struct rpc__turn turn;  /* to receive */
+    grpc_byte_buffer *body; /* what is being received */
+    int cancelled;          /* written by gRPC */
+    size_t sending_bytes;
+    bool is_sending;
+    bool is_receiving; /* or waits for its turn */
+    bool has_heard_all;
+    bool has_sent_end;
+    bool was_cancelled;
+    bool is_closed;
+    bool is_handled; /* one of its events is: afterwards the thread looks for what is due */
+    bool needs_leader;
+
+    pthread_mutex_t lock;
+    struct rpc__job job;
+    bool is_posted;
+    bool is_down; /* nothing may be started on the call any more */
+    bool wants_message;
+    bool is_refused; /* somebody waits for on_room() */
+    bool is_woken;   /* and on_wake() was not called yet */
+    bool is_ending;
+    bool is_cancelling;
+    grpc_status_code end_code;
+    char *end_detail;
+    STAILQ_HEAD(, out_message) out;
+    size_t out_bytes; /* with what is being sent */
+
+    max_align_t user[]; /* kind->user_bytes */
+};
+
+/* ---- Messages ------------------------------------------------------------------------------ */
+
+grpc_slice rpc__message_take(grpc_byte_buffer *body) {
+    grpc_byte_buffer_reader reader;
+    CHECK(grpc_byte_buffer_reader_init(&reader, body) != 0);
+    grpc_slice slice = grpc_byte_buffer_reader_readall(&reader);
+    grpc_byte_buffer_reader_destroy(&reader);
+    grpc_byte_buffer_destroy(body);
+    return slice;
+}
+
+struct bytes rpc__slice_bytes(const grpc_slice *slice) {
+    return bytes_of(GRPC_SLICE_START_PTR(*slice), GRPC_SLICE_LENGTH(*slice));
+}
+
+grpc_slice rpc__slice_part(const grpc_slice *slice, struct bytes part) {
+    const struct bytes whole = rpc__slice_bytes(slice);
+    const struct bytes at = rpc__bytes_in_body(whole, (const char *)part.data, part.len);
+    if (at.len == 0)
+        return grpc_empty_slice();
+    size_t begin = (size_t)(at.data - whole.data);
+    return grpc_slice_sub(*slice, begin, begin + at.len);
+}
+
+static struct out_message *message_new(const grpc_slice *pieces, size_t count) {
+    size_t size = sizeof(struct out_message) + count * sizeof *pieces;
+    struct out_message *message = malloc(size);
+    CHECK(message != NULL);
+    message->bytes = size;
+    message->count = count;
+    for (size_t i = 0; i < count; i++) {
+        message->pieces[i] = grpc_slice_ref(pieces[i]);
+        message->bytes += GRPC_SLICE_LENGTH(pieces[i]);
+    }
+    return message;
+}
+
+static void message_free(struct out_message *message) {
+    for (size_t i = 0; i < message->count; i++)
+        grpc_slice_unref(message->pieces[i]);
+    free(message);
+}
+
+static struct rpc__use *use_of(const struct rpc__stream *stream) {
+    return &stream->server->uses[stream->method];
+}
+
+static void count_message(struct rpc__stream *stream, _Atomic uint64_t *count,
+                          grpc_byte_buffer *body) {
+    size_t bytes = grpc_byte_buffer_length(body);
+    atomic_fetch_add_explicit(count, bytes, memory_order_relaxed);
+    rpc__load_message(stream->queue, stream->grpc, bytes);
+}
+
+void rpc__stream_count_request(struct rpc__stream *stream) {
+    rpc__load_message(stream->queue, stream->grpc, 0);
+}
+
+/* ---- Waking the thread --------------------------------------------------------------------- */
+
+/* With the lock: whether the caller has to post the job once it has let go of it. */
+static bool is_to_post(struct rpc__stream *stream) {
+    if (stream->is_down || stream->is_posted)
+        return false;
+    if (rpc__queue_is_own(stream->queue) && stream->is_handled)
+        return false;
+    stream->is_posted = true;
+    return true;
+}
+
+/* The stream stays until its job has run. */
+static void unlock_and_post(struct rpc__stream *stream) {
+    bool is_due = is_to_post(stream);
+    pthread_mutex_unlock(&stream->lock);
+    if (is_due)
+        rpc__queue_post(stream->queue, &stream->job);
+}
+
+/* ---- The end ------------------------------------------------------------------------------- */
+
+void rpc__stream_ref(struct rpc__stream *stream) {
+    atomic_fetch_add_explicit(&stream->refs, 1, memory_order_relaxed);
+}
+
+void rpc__stream_unref(struct rpc__stream *stream) {
+    if (atomic_fetch_sub_explicit(&stream->refs, 1, memory_order_acq_rel) > 1)
+        return;
+    CHECK(stream->is_down);
+    if (stream->kind->on_free != NULL)
+        stream->kind->on_free(stream);
+    pthread_mutex_destroy(&stream->lock);
+    free(stream->end_detail);
+    free(stream);
+}
+
+/* With the lock. */
+static void drop_messages(struct rpc__stream *stream) {
+    struct out_message *message;
+    size_t bytes = 0;
+    while ((message = STAILQ_FIRST(&stream->out)) != NULL) {
+        STAILQ_REMOVE_HEAD(&stream->out, next);
+        bytes += message->bytes;
+        message_free(message);
+    }
+    stream->out_bytes -= bytes;
+    atomic_fetch_sub_explicit(&stream->server->reply_bytes, bytes, memory_order_relaxed);
+}
+
+/* No batch is under way, and from now on none will be. */
+static bool try_to_come_down(struct rpc__stream *stream) {
+    if (!stream->is_closed || stream->is_receiving || stream->is_sending)
+        return false;
+    pthread_mutex_lock(&stream->lock);
+    bool is_quiet = !stream->is_posted;
+    if (is_quiet) {
+        stream->is_down = true;
+        drop_messages(stream);
+    }
+    pthread_mutex_unlock(&stream->lock);
+    return is_quiet;
+}
+
+static void come_down(struct rpc__stream *stream) {
+    struct rpc_server *server = stream->server;
+    bool is_ended = stream->has_sent_end || stream->was_cancelled; /* by this server */
+    /* Otherwise its owner may still be about to end it. */
+    rpc__use_ended(server, stream->method, is_ended ? stream->end_code : GRPC_STATUS_CANCELLED,
+                   is_ended ? stream->end_detail : NULL);
+    rpc__load_stream_ends(&server->load, stream->client);
+    LIST_REMOVE(stream, place);
+    stream->kind->on_over(stream);
+    grpc_call_unref(stream->grpc);
+    rpc__stream_unref(stream);
+    atomic_fetch_sub(&server->streams, 1);
+    rpc__server_release(server);
+}
+
+/* ---- What is due --------------------------------------------------------------------------- */
+
+/* With the lock. */
+static bool has_room(const struct rpc__stream *stream) {
+    return stream->out_bytes <= stream->kind->queue_bytes_max / 2;
+}
+
+/* A writer that was refused may go on once half of the queue is free. */
+static void tell_room(struct rpc__stream *stream) {
+    pthread_mutex_lock(&stream->lock);
+    bool is_due = stream->is_refused && !stream->is_ending && has_room(stream);
+    if (is_due)
+        stream->is_refused = false;
+    pthread_mutex_unlock(&stream->lock);
+    if (is_due && stream->kind->on_room != NULL)
+        stream->kind->on_room(stream);
+}
+
+static void wake_if_due(struct rpc__stream *stream) {
+    pthread_mutex_lock(&stream->lock);
+    bool is_due = stream->is_woken && !stream->is_ending;
+    stream->is_woken = false;
+    pthread_mutex_unlock(&stream->lock);
+    if (is_due)
+        stream->kind->on_wake(stream);
+}
+
+static void cancel_if_due(struct rpc__stream *stream) {
+    pthread_mutex_lock(&stream->lock);
+    bool is_due = stream->is_cancelling && !stream->was_cancelled;
+    if (is_due)
+        drop_messages(stream);
+    pthread_mutex_unlock(&stream->lock);
+    if (!is_due)
+        return;
+    stream->was_cancelled = true; /* the end's code and text stay as they are from now on */
+    (void)grpc_call_cancel_with_status(stream->grpc, stream->end_code,
+                                       stream->end_detail != NULL ? stream->end_detail : "", NULL);
+}
+
+/* While another message follows, gRPC may keep this one back, to write both at once. */
+static void send_message(struct rpc__stream *stream, struct out_message *message,
+                         bool is_followed) {
+    grpc_byte_buffer *body = grpc_raw_byte_buffer_create(message->pieces, message->count);
+    grpc_op op = {
+        .op = GRPC_OP_SEND_MESSAGE,
+        .flags = is_followed ? GRPC_WRITE_BUFFER_HINT : 0,
+        .data.send_message.send_message = body,
+    };
+    stream->sending_bytes = message->bytes;
+    count_message(stream, &use_of(stream)->sent_bytes, body);
+    rpc__batch_start(stream->grpc, &op, 1, &stream->sent);
+    grpc_byte_buffer_destroy(body); /* its slices have gone into the call */
+    message_free(message);
+}
+
+static void send_end(struct rpc__stream *stream) {
+    struct rpc__ending ending;
+    struct rpc__answer answer = {.code = stream->end_code, .detail = stream->end_detail};
+    grpc_op op = rpc__ending_init(&ending, stream->server, &answer, true);
+    stream->has_sent_end = true;
+    rpc__batch_start(stream->grpc, &op, 1, &stream->sent);
+    rpc__ending_close(&ending);
+}
+
+static void send_next(struct rpc__stream *stream) {
+    if (stream->is_sending || stream->has_sent_end || stream->was_cancelled)
+        return;
+    pthread_mutex_lock(&stream->lock);
+    struct out_message *message = STAILQ_FIRST(&stream->out);
+    if (message != NULL)
+        STAILQ_REMOVE_HEAD(&stream->out, next);
+    stream->is_sending = message != NULL || stream->is_ending;
+    bool is_followed = !STAILQ_EMPTY(&stream->out);
+    pthread_mutex_unlock(&stream->lock);
+    if (message != NULL)
+        send_message(stream, message, is_followed);
+    else if (stream->is_sending)
+        send_end(stream);
+}
+
+static void receive_if_wanted(struct rpc__stream *stream) {
+    if (stream->is_receiving || stream->has_heard_all)
+        return;
+    pthread_mutex_lock(&stream->lock);
+    bool is_due = stream->wants_message && !stream->is_ending && has_room(stream);
+    stream->wants_message = stream->wants_message && !is_due;
+    pthread_mutex_unlock(&stream->lock);
+    if (!is_due)
+        return;
+    stream->is_receiving = true;
+    rpc__turn_take(stream->queue, &stream->turn);
+}
+
+/* After each event. The stream may be gone afterwards. */
+static void go_on(struct rpc__stream *stream) {
+    if (try_to_come_down(stream)) {
+        come_down(stream);
+        return;
+    }
+    if (!stream->is_closed) {
+        tell_room(stream);
+        wake_if_due(stream);
+        cancel_if_due(stream);
+        send_next(stream);
+        receive_if_wanted(stream);
+    }
+    stream->is_handled = false;
+}
+
+/* ---- Events -------------------------------------------------------------------------------- */
+
+static void on_job(struct rpc__job *job) {
+    struct rpc__stream *stream = CONTAINER_OF(job, struct rpc__stream, job);
+    stream->is_handled = true;
+    pthread_mutex_lock(&stream->lock);
+    stream->is_posted = false;
+    pthread_mutex_unlock(&stream->lock);
+    go_on(stream);
+}
+
+static void on_sent(struct rpc__event *event, bool is_ok) {
+    (void)is_ok; /* when it failed, `closed` is on the way */
+    struct rpc__stream *stream = CONTAINER_OF(event, struct rpc__stream, sent);
+    stream->is_handled = true;
+    stream->is_sending = false;
+    pthread_mutex_lock(&stream->lock);
+    stream->out_bytes -= stream->sending_bytes;
+    pthread_mutex_unlock(&stream->lock);
+    atomic_fetch_sub_explicit(&stream->server->reply_bytes, stream->sending_bytes,
+                              memory_order_relaxed);
+    stream->sending_bytes = 0;
+    go_on(stream);
+}
+
+static void on_turn(struct rpc__turn *turn) {
+    struct rpc__stream *stream = CONTAINER_OF(turn, struct rpc__stream, turn);
+    grpc_op op = {.op = GRPC_OP_RECV_MESSAGE, .data.recv_message.recv_message = &stream->body};
+    rpc__batch_start(stream->grpc, &op, 1, &stream->received);
+}
+
+static bool is_ending(struct rpc__stream *stream) {
+    pthread_mutex_lock(&stream->lock);
+    bool is_ending = stream->is_ending;
+    pthread_mutex_unlock(&stream->lock);
+    return is_ending;
+}
+
+/* Takes `body`. */
+static void handle_message(struct rpc__stream *stream, grpc_byte_buffer *body) {
+    size_t bytes_max = stream->kind->message_bytes_max;
+    if (bytes_max > 0 && grpc_byte_buffer_length(body) > bytes_max) {
+        grpc_byte_buffer_destroy(body);
+        rpc__stream_cancel(stream, GRPC_STATUS_RESOURCE_EXHAUSTED, "the message is too large");
+        return;
+    }
+    count_message(stream, &use_of(stream)->received_bytes, body);
+    grpc_slice message = rpc__message_take(body);
+    stream->kind->on_message(stream, message);
+    grpc_slice_unref(message);
+}
+
+static void handle_half_close(struct rpc__stream *stream) {
+    stream->has_heard_all = true;
+    if (stream->kind->on_half_close != NULL)
+        stream->kind->on_half_close(stream);
+    else
+        rpc__stream_end(stream, GRPC_STATUS_OK, NULL);
+}
+
+static void on_received(struct rpc__event *event, bool is_ok) {
+    struct rpc__stream *stream = CONTAINER_OF(event, struct rpc__stream, received);
+    grpc_byte_buffer *body = stream->body;
+    stream->body = NULL;
+    stream->is_handled = true;
+    stream->is_receiving = false;
+    if (stream->is_closed || !is_ok || is_ending(stream))
+        grpc_byte_buffer_destroy(body);
+    else if (body != NULL)
+        handle_message(stream, body);
+    else
+        handle_half_close(stream);
+    go_on(stream);
+}
+
+static void on_closed(struct rpc__event *event, bool is_ok) {
+    (void)is_ok; /* always */
+    struct rpc__stream *stream = CONTAINER_OF(event, struct rpc__stream, closed);
+    stream->is_handled = true;
+    stream->is_closed = true;
+    if (rpc__turn_give_up(stream->queue, &stream->turn))
+        stream->is_receiving = false;
+    go_on(stream);
+}
+
+/* ---- The beginning ------------------------------------------------------------------------- */
+
+/* Clients may wait for the initial metadata before they say anything. */
+static void start(struct rpc__stream *stream) {
+    grpc_op end = {.op = GRPC_OP_RECV_CLOSE_ON_SERVER,
+                   .data.recv_close_on_server.cancelled = &stream->cancelled};
+    grpc_op begin = {.op = GRPC_OP_SEND_INITIAL_METADATA};
+    stream->is_sending = true;
+    rpc__batch_start(stream->grpc, &end, 1, &stream->closed);
+    rpc__batch_start(stream->grpc, &begin, 1, &stream->sent);
+}
+
+static void drain(struct rpc__stream *stream) {
+    if (stream->kind->on_drain != NULL)
+        stream->kind->on_drain(stream);
+    else
+        rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, rpc__api_of(stream->method)->stopping);
+}
+
+struct rpc__stream *rpc__stream_new(struct rpc__queue *queue, grpc_call *grpc,
+                                    const struct rpc__stream_kind *kind) {
+    struct rpc__stream *stream = calloc(1, sizeof *stream + kind->user_bytes);
+    CHECK(stream != NULL); /* gRPC itself ends the process when memory is gone */
+    stream->kind = kind;
+    stream->server = queue->server;
+    stream->queue = queue;
+    stream->method = RPC__UNKNOWN;
+    stream->client = rpc__load_stream_begins(&queue->server->load, grpc);
+    stream->grpc = grpc;
+    stream->refs = 2;
+    stream->sent.run = on_sent;
+    stream->received.run = on_received;
+    stream->closed.run = on_closed;
+    stream->turn.run = on_turn;
+    stream->job.run = on_job;
+    STAILQ_INIT(&stream->out);
+    CHECK(pthread_mutex_init(&stream->lock, NULL) == 0);
+    LIST_INSERT_HEAD(&queue->streams, stream, place);
+    atomic_fetch_add(&queue->server->streams, 1);
+    rpc__server_hold(queue->server);
+    start(stream);
+    return stream;
+}
+
+bool rpc__refuse_stream(struct rpc_call *call) {
+    const struct rpc_server *server = call->queue->server;
+    if (rpc__refuse_if_draining(call))
+        return true;
+    if (atomic_load(&server->streams) < server->memory_bytes / MEMORY_PART / RPC__STREAM_BYTES)
+        return false;
+    rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many streams are open");
+    return true;
+}
+
+struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__stream_kind *kind) {
+    struct rpc__queue *queue = call->queue;
+    enum rpc__method_id method = call->method;
+    struct rpc__stream *stream = rpc__stream_new(queue, rpc__call_detach(call), kind);
+    stream->method = method;
+    return stream;
+}
+
+void rpc__streams_drain(struct rpc__queue *queue) {
+    struct rpc__stream *stream;
+    LIST_FOREACH (stream, &queue->streams, place)
+        drain(stream); /* it leaves the list with a later event */
+}
+
+void rpc__streams_tell_users_changed(struct rpc__queue *queue) {
+    struct rpc__stream *stream;
+    LIST_FOREACH (stream, &queue->streams, place)
+        if (stream->kind->on_users_changed != NULL)
+            stream->kind->on_users_changed(stream);
+}
+
+void rpc__stream_need_leader(struct rpc__stream *stream) {
+    stream->needs_leader = true;
+    rpc__leader_watch(stream->queue);
+}
+
+bool rpc__streams_end_leaderless(struct rpc__queue *queue, bool is_to_end, const char *detail) {
+    struct rpc__stream *stream;
+    bool has_any = false;
+    LIST_FOREACH (stream, &queue->streams, place) {
+        has_any = has_any || stream->needs_leader;
+        if (is_to_end && stream->needs_leader)
+            rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, detail);
+    }
+    return has_any;
+}
+
+/* ---- The owner's --------------------------------------------------------------------------- */
+
+struct rpc_server *rpc__stream_server(const struct rpc__stream *stream) {
+    return stream->server;
+}
+
+struct rpc__queue *rpc__stream_queue(const struct rpc__stream *stream) {
+    return stream->queue;
+}
+
+void *rpc__stream_user(struct rpc__stream *stream) {
+    return stream->user;
+}
+
+void rpc__stream_receive(struct rpc__stream *stream) {
+    pthread_mutex_lock(&stream->lock);
+    stream->wants_message = true;
+    unlock_and_post(stream);
+}
+
+/* With the lock. What nobody takes is bounded for all streams and answers together. */
+static bool is_full(struct rpc__stream *stream) {
+    size_t others = atomic_load_explicit(&stream->server->reply_bytes, memory_order_relaxed);
+    return stream->out_bytes > 0 && (stream->out_bytes >= stream->kind->queue_bytes_max ||
+                                     others > rpc__reply_bytes_max(stream->server));
+}
+
+/* With the lock. */
+static enum status queue_message(struct rpc__stream *stream, struct out_message *message,
+                                 bool is_rest) {
+    if (stream->is_down || stream->is_ending)
+        return STATUS_UNAVAILABLE;
+    if (!is_rest && is_full(stream)) {
+        stream->is_refused = true;
+        return STATUS_OVERLOAD;
+    }
+    STAILQ_INSERT_TAIL(&stream->out, message, next);
+    stream->out_bytes += message->bytes;
+    atomic_fetch_add_explicit(&stream->server->reply_bytes, message->bytes, memory_order_relaxed);
+    return STATUS_OK;
+}
+
+static enum status send_pieces(struct rpc__stream *stream, const grpc_slice *pieces, size_t count,
+                               bool is_rest) {
+    struct out_message *message = message_new(pieces, count);
+    pthread_mutex_lock(&stream->lock);
+    enum status status = queue_message(stream, message, is_rest);
+    if (status == STATUS_OK) {
+        unlock_and_post(stream);
+        return STATUS_OK;
+    }
+    pthread_mutex_unlock(&stream->lock);
+    message_free(message);
+    return status;
+}
+
+enum status rpc__stream_send(struct rpc__stream *stream, const grpc_slice *pieces, size_t count) {
+    return send_pieces(stream, pieces, count, false);
+}
+
+enum status rpc__stream_send_rest(struct rpc__stream *stream, const grpc_slice *pieces,
+                                  size_t count) {
+    return send_pieces(stream, pieces, count, true);
+}
+
+void rpc__stream_wake(struct rpc__stream *stream) {
+    pthread_mutex_lock(&stream->lock);
+    stream->is_woken = true;
+    unlock_and_post(stream);
+}
+
+bool rpc__stream_was_left(struct rpc__stream *stream) {
+    return !is_ending(stream);
+}
+
+/* With the lock. The first reason stays. */
+static void set_end(struct rpc__stream *stream, grpc_status_code code, const char *detail) {
+    if (stream->is_ending)
+        return;
+    stream->is_ending = true;
+    stream->end_code = code;
+    stream->end_detail = detail != NULL ? strdup(detail) : NULL;
+    CHECK(detail == NULL || stream->end_detail != NULL);
+}
+
+void rpc__stream_end(struct rpc__stream *stream, grpc_status_code code, const char *detail) {
+    pthread_mutex_lock(&stream->lock);
+    set_end(stream, code, detail);
+    unlock_and_post(stream);
+}
+
+void rpc__stream_cancel(struct rpc__stream *stream, grpc_status_code code, const char *detail) {
+    pthread_mutex_lock(&stream->lock);
+    set_end(stream, code, detail);
+    stream->is_cancelling = true;
+    unlock_and_post(stream);
+}

@@ -1,0 +1,140 @@
+/* Streams: calls that carry messages both ways for as long as both sides like, such as watches and
+ * keep-alives. Private to the room.
+ *
+ *   open -- rpc__stream_end() ------> ending -- what is queued is sent --+--> over
+ *     |                                                                  |
+ *     +---- rpc__stream_cancel() ----------------------------------------+
+ *     +---- the client cancels, its deadline passes, its connection ends +
+ *
+ * Threads. A stream has no thread of its own. It belongs to the completion queue on which its call
+ * arrived, and that queue's thread calls all its handlers, one at a time and with no lock held:
+ * they hand over and return. Every function here may be called from any thread, also by a handler,
+ * and also when the stream is over. None waits.
+ *
+ * Ownership. From rpc__stream_open() on the owner has one reference, and gives it back by
+ * rpc__stream_unref(), in on_over() or later. The stream and its user memory live until the last
+ * reference is gone. They may outlive the server.
+ *
+ * Memory. An open stream that is silent takes some 10 KB, most of it gRPC's. What waits to be sent
+ * is bounded for each stream (`queue_bytes_max`) and for all together (with the answers that nobody
+ * takes). While requests take all the memory that they may, no stream receives. */
+#ifndef PHALANX_RPC_STREAM_H
+#define PHALANX_RPC_STREAM_H
+
+#include "rpc/server/internal.h"
+
+struct rpc__stream;
+
+/* What a service does with its streams. Static. */
+struct rpc__stream_kind {
+    size_t user_bytes; /* zeroed memory beside each stream: rpc__stream_user() */
+    /* A larger message ends the stream with RESOURCE_EXHAUSTED. 0: only gRPC's own bound,
+     * MESSAGE_BYTES_MAX. */
+    size_t message_bytes_max;
+    /* While this much is queued, with what it takes to queue it, no further message is. While half
+     * of it is, none is received: a client has to take its answers before it can ask for
+     * more. 0: one message at a time, so a handler that answers each with one finds the queue
+     * empty. */
+    size_t queue_bytes_max;
+
+    /* The message that rpc__stream_receive() asked for, in one piece. Borrowed for the call; a
+     * handler that keeps it longer takes a reference of the slice. */
+    void (*on_message)(struct rpc__stream *stream, grpc_slice message);
+    /* The client sends no more, but may still receive. NULL: the stream then ends with OK. It may
+     * also come just before on_over(), when a connection breaks. */
+    void (*on_half_close)(struct rpc__stream *stream);
+    /* After a STATUS_OVERLOAD: half of the queue is free again. NULL: nobody waits for it. */
+    void (*on_room)(struct rpc__stream *stream);
+    /* After rpc__stream_wake(), once for all calls of it until then. */
+    void (*on_wake)(struct rpc__stream *stream);
+    /* The server is stopping: say what is to be said, and end the stream within two seconds. NULL:
+     * it ends at once, with UNAVAILABLE. */
+    void (*on_drain)(struct rpc__stream *stream);
+    /* Users or roles have changed, and authentication is enabled: what the client was permitted may
+     * not be any more. NULL: it was permitted nothing that lasts. */
+    void (*on_users_changed)(struct rpc__stream *stream);
+    /* The call is over, for any reason. Exactly once, and the last of all handlers. */
+    void (*on_over)(struct rpc__stream *stream);
+    /* The last reference is gone: clear what the user memory holds. On that thread. NULL:
+     * nothing. */
+    void (*on_free)(struct rpc__stream *stream);
+};
+
+/* Refuse a call that would become a stream: the server is stopping, or its memory has no room for
+ * more of them. False: it may be opened. */
+bool rpc__refuse_stream(struct rpc_call *call);
+
+/* Make a stream of a call that has arrived, on its queue's thread. The call object is free again;
+ * whatever is needed of its message and metadata was read before. Handlers are called once this
+ * function has returned. Receives nothing before it is asked to. */
+struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__stream_kind *kind);
+/* The same for gRPC's call, which it takes over. */
+struct rpc__stream *rpc__stream_new(struct rpc__queue *queue, grpc_call *grpc,
+                                    const struct rpc__stream_kind *kind);
+
+/* A message had one more request in it, for the load of its client. In handlers. */
+void rpc__stream_count_request(struct rpc__stream *stream);
+
+/* Valid in handlers. */
+struct rpc_server *rpc__stream_server(const struct rpc__stream *stream);
+
+/* Aligned for anything. */
+void *rpc__stream_user(struct rpc__stream *stream);
+
+/* Valid in handlers. */
+struct rpc__queue *rpc__stream_queue(const struct rpc__stream *stream);
+
+void rpc__stream_ref(struct rpc__stream *stream);
+void rpc__stream_unref(struct rpc__stream *stream);
+
+/* Ask for the next message. on_message() or on_half_close() follows, or the end. Asking again
+ * before that changes nothing. */
+void rpc__stream_receive(struct rpc__stream *stream);
+
+/* Queue a message of any size, given as pieces that are sent one after the other. Takes references
+ * of its own to them, so that many streams can share one piece. Messages leave in the order in
+ * which they were queued.
+ *
+ * STATUS_OVERLOAD     enough is queued; nothing was added, and on_room() will be called. A stream
+ *                     with nothing queued takes any message.
+ * STATUS_UNAVAILABLE  the stream is ending or over. */
+MUST_USE enum status rpc__stream_send(struct rpc__stream *stream, const grpc_slice *pieces,
+                                      size_t count);
+
+/* What follows a message that was taken, and must not be missing: is queued however much is. */
+MUST_USE enum status rpc__stream_send_rest(struct rpc__stream *stream, const grpc_slice *pieces,
+                                           size_t count);
+
+/* End the stream with a status, after everything that is queued. The client also gets the usual
+ * trailing metadata. From now on nothing is queued or received; on_over() follows once the client
+ * has it all, which a slow one can put off until rpc__stream_cancel(). `detail` is copied; NULL:
+ * none. Only the first call counts. */
+void rpc__stream_end(struct rpc__stream *stream, grpc_status_code code, const char *detail);
+
+/* End it at once; what is queued is dropped. */
+void rpc__stream_cancel(struct rpc__stream *stream, grpc_status_code code, const char *detail);
+
+/* Have on_wake() called, by the stream's thread. */
+void rpc__stream_wake(struct rpc__stream *stream);
+
+/* Valid in on_over(): the client went away, before this server had ended the stream. */
+bool rpc__stream_was_left(struct rpc__stream *stream);
+
+/* The stream's client insists on a leader: leaderless.c. Right after rpc__stream_open(). */
+void rpc__stream_need_leader(struct rpc__stream *stream);
+/* For leaderless.c: end those of the queue. False: there are none. */
+bool rpc__streams_end_leaderless(struct rpc__queue *queue, bool is_to_end, const char *detail);
+
+/* For the queue, whose server is stopping. */
+void rpc__streams_drain(struct rpc__queue *queue);
+/* The same when users or roles have changed. */
+void rpc__streams_tell_users_changed(struct rpc__queue *queue);
+
+/* A received message as one slice, the caller's; takes `body`. */
+grpc_slice rpc__message_take(grpc_byte_buffer *body);
+/* Its bytes, valid as long as `slice` stays where it is: short ones lie inside of it. */
+struct bytes rpc__slice_bytes(const grpc_slice *slice);
+/* A reference to a part of it, which was parsed out of those bytes; the caller's. */
+grpc_slice rpc__slice_part(const grpc_slice *slice, struct bytes part);
+
+#endif

@@ -1,0 +1,118 @@
+/* How often each method is called, how it ends, and how many bytes it takes both ways. And how long
+ * it takes from its arrival to its answer: not of streams, which last as long as their caller
+ * likes, but of each request on one that is answered like a call. */
+#include "rpc/server/internal.h"
+
+#include <grpc/support/time.h>
+
+static void add(_Atomic uint64_t *count, uint64_t more) {
+    atomic_fetch_add_explicit(count, more, memory_order_relaxed);
+}
+
+/* One request on a stream that is itself the call. */
+static bool is_inside(const struct rpc_call *call) {
+    return call->on_answer != NULL && !call->is_pipelined;
+}
+
+void rpc__use_count(struct rpc_call *call) {
+    struct rpc__use *use = &call->queue->server->uses[call->method];
+    call->is_pipelined = true;
+    add(&use->started, 1);
+    add(&use->received_bytes, call->held_bytes);
+}
+
+void rpc__use_begin(struct rpc_call *call) {
+    struct rpc__use *use = &call->queue->server->uses[call->method];
+    call->begun = gpr_now(GPR_CLOCK_MONOTONIC);
+    if (is_inside(call))
+        return;
+    add(&use->started, 1);
+    add(&use->received_bytes, call->held_bytes);
+}
+
+static uint64_t since_us(gpr_timespec begun) {
+    gpr_timespec taken = gpr_time_sub(gpr_now(GPR_CLOCK_MONOTONIC), begun);
+    return taken.tv_sec < 0 ? 0 : (uint64_t)taken.tv_sec * 1000000 + (uint64_t)taken.tv_nsec / 1000;
+}
+
+static void count_demand(const struct rpc_call *call, uint64_t us) {
+    struct rpc__demand *demand = &call->queue->server->demand;
+    bool is_write = kv_request_is_write(&call->request);
+    add(&demand->counts[is_write], 1);
+    add(&demand->taken_us[is_write], us);
+}
+
+void rpc__use_end(struct rpc_call *call, const struct rpc__answer *answer) {
+    struct rpc__use *use = &call->queue->server->uses[call->method];
+    uint64_t us = since_us(call->begun);
+    durations_add(&use->durations, us);
+    if (call->is_for_leader)
+        count_demand(call, us);
+    size_t sent_bytes = answer->has_body ? GRPC_SLICE_LENGTH(answer->body) : 0;
+    rpc__load_call(call, call->held_bytes + sent_bytes);
+    if (is_inside(call))
+        return;
+    rpc__use_ended(call->queue->server, call->method, answer->code, answer->detail);
+    add(&use->sent_bytes, sent_bytes);
+}
+
+/* A stream that its client ends has not failed. */
+void rpc__use_ended(struct rpc_server *server, enum rpc__method_id method, grpc_status_code code,
+                    const char *detail) {
+    CHECK((unsigned)code < NODE_CODES);
+    add(&server->uses[method].codes[code], 1);
+    if (code != GRPC_STATUS_OK && code != GRPC_STATUS_CANCELLED)
+        rpc__load_failed(&server->load, method, code, detail);
+}
+
+const char *rpc__method_name(enum rpc__method_id method) {
+    const char *path = rpc__method(method)->path;
+    return path ? path + 1 : "unknown";
+}
+
+static const char *type_of(enum rpc__method_id id) {
+    switch ((int)id) {
+    case RPC__WATCH:
+    case RPC__SAVE_SNAPSHOT:
+    case RPC__ETCD_SNAPSHOT:
+    case RPC__ETCD_OBSERVE:
+    case RPC__HEALTH_WATCH: return "server_stream";
+    case RPC__INSTALL: return "client_stream";
+    default: return rpc__method(id)->has_body || id == RPC__UNKNOWN ? "unary" : "bidi_stream";
+    }
+}
+
+static uint64_t read_count(const _Atomic uint64_t *count) {
+    return atomic_load_explicit(count, memory_order_relaxed);
+}
+
+static void copy_use(const struct rpc__use *use, struct node_method *method) {
+    method->started_total = read_count(&use->started);
+    method->received_bytes_total = read_count(&use->received_bytes);
+    method->sent_bytes_total = read_count(&use->sent_bytes);
+    for (unsigned code = 0; code < NODE_CODES; code++)
+        method->codes[code] = read_count(&use->codes[code]);
+    durations_read(&use->durations, &method->durations);
+}
+
+void rpc_server_read_demand(const struct rpc_server *server, struct rpc_demand *ret_demand) {
+    const struct rpc__demand *demand = &server->demand;
+    *ret_demand = (struct rpc_demand){.writes = read_count(&demand->counts[true]),
+                                      .writes_us = read_count(&demand->taken_us[true]),
+                                      .reads = read_count(&demand->counts[false]),
+                                      .reads_us = read_count(&demand->taken_us[false])};
+}
+
+size_t rpc_server_read_use(const struct rpc_server *server, struct node_method *methods,
+                           size_t max) {
+    _Static_assert(RPC__METHOD_COUNT <= NODE_METHODS_MAX, "the report has space for all");
+    size_t count = 0;
+    for (enum rpc__method_id id = 0; id < RPC__METHOD_COUNT && count < max; id++) {
+        struct node_method *method = &methods[count];
+        copy_use(&server->uses[id], method);
+        method->name = rpc__method_name(id);
+        method->type = type_of(id);
+        count += method->started_total > 0;
+    }
+    return count;
+}

@@ -1,0 +1,273 @@
+#include "rpc/server/watch.h"
+
+#include "rpc/server/caller.h"
+
+#include <stdlib.h>
+
+/* Requests of a stream that are not handled yet; then it receives no more. */
+#define REQUESTS_IN_PROGRESS_MAX 16
+
+/* A request with the longest key. */
+#define REQUEST_MESSAGE_BYTES_MAX (REQUEST_BYTES_MAX + 4 * KIB)
+
+/* What may wait for a client before its watchers fall back to history. */
+#define QUEUE_BYTES_MAX (1 * MIB)
+
+/* An answer is cut into pieces of about this size, as etcd's are at the largest request. */
+#define PIECE_BYTES_MAX REQUEST_BYTES_MAX
+
+/* ---- Streams --------------------------------------------------------------------------------- */
+
+static void receive_next(struct rpc_watch *watch) {
+    if (watch->is_receiving || watch->is_asking ||
+        atomic_load(&watch->request_count) >= REQUESTS_IN_PROGRESS_MAX)
+        return;
+    watch->is_receiving = true;
+    rpc__stream_receive(watch->stream);
+}
+
+static void on_message(struct rpc__stream *stream, grpc_slice message) {
+    struct rpc_watch *watch = rpc__stream_user(stream);
+    watch->is_receiving = false;
+    atomic_fetch_add(&watch->request_count, 1);
+    if (!watch->api->on_message(watch, rpc__slice_bytes(&message)))
+        atomic_fetch_sub(&watch->request_count, 1);
+    receive_next(watch);
+}
+
+/* The stream's thread knows whether it may receive the next message. */
+void rpc_watch_handled(struct rpc_watch *watch) {
+    if (atomic_fetch_sub(&watch->request_count, 1) == REQUESTS_IN_PROGRESS_MAX)
+        rpc__stream_wake(watch->stream);
+}
+
+static void on_wake(struct rpc__stream *stream) {
+    receive_next(rpc__stream_user(stream));
+}
+
+/* The client still wants answers. */
+static void on_half_close(struct rpc__stream *stream) {
+    (void)stream;
+}
+
+static void on_room(struct rpc__stream *stream) {
+    struct rpc_watch *watch = rpc__stream_user(stream);
+    watch->handlers->on_room(watch->client);
+}
+
+static void on_rights(void *asker, const struct rpc__answer *answer) {
+    struct rpc_watch *watch = asker;
+    if (answer->code != GRPC_STATUS_OK || answer->rights != watch->rights)
+        rpc__stream_end(watch->stream, GRPC_STATUS_UNAVAILABLE,
+                        "the user's rights have changed: open the watch again");
+    rpc__stream_unref(watch->stream);
+}
+
+/* If the client's own rights are others now, the stream ends. What it may watch is found out when
+ * it opens the next one. A verdict that is on its way may be older than the change: it is awaited
+ * first. */
+static void on_users_changed(struct rpc__stream *stream) {
+    struct rpc_watch *watch = rpc__stream_user(stream);
+    watch->has_changed = watch->is_asking;
+    if (watch->is_asking || !watch->is_watching)
+        return;
+    rpc__stream_ref(stream);
+    rpc__ask_right(rpc__stream_queue(stream), watch->api->method, watch->caller, KV_RIGHT_LOGIN,
+                   NULL, on_rights, watch);
+}
+
+static void on_over(struct rpc__stream *stream) {
+    struct rpc_watch *watch = rpc__stream_user(stream);
+    watch->handlers->on_over(watch->client);
+}
+
+static void on_free(struct rpc__stream *stream) {
+    rpc__caller_unref(((struct rpc_watch *)rpc__stream_user(stream))->caller);
+}
+
+static const struct rpc__stream_kind kind = {
+    .user_bytes = sizeof(struct rpc_watch),
+    .message_bytes_max = REQUEST_MESSAGE_BYTES_MAX,
+    .queue_bytes_max = QUEUE_BYTES_MAX,
+    .on_message = on_message,
+    .on_half_close = on_half_close,
+    .on_room = on_room,
+    .on_wake = on_wake,
+    .on_users_changed = on_users_changed,
+    .on_over = on_over,
+    .on_free = on_free,
+};
+
+void rpc__watch_begin(struct rpc_watch *watch, struct rpc__stream *stream,
+                      const struct rpc__watch_api *api) {
+    struct rpc_server *server = rpc__stream_server(stream);
+    watch->stream = stream;
+    watch->api = api;
+    watch->handlers = &server->handlers.watches;
+    watch->cluster_id = atomic_load(&server->cluster_id);
+    watch->member_id = atomic_load(&server->member_id);
+    watch->client = watch->handlers->on_open(watch->handlers->context, watch);
+}
+
+void rpc__watch_open(struct rpc_call *call, const struct rpc__watch_api *api) {
+    bool needs_leader = rpc__call_needs_leader(call);
+    if (rpc__refuse_stream(call) || (needs_leader && rpc__refuse_if_leaderless(call)))
+        return;
+    if (call->queue->server->handlers.watches.on_open == NULL) {
+        rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, "this server has no watches");
+        return;
+    }
+    struct rpc__caller *caller = rpc__caller_ref(call->caller);
+    struct rpc__stream *stream = rpc__stream_open(call, &kind);
+    struct rpc_watch *watch = rpc__stream_user(stream);
+    watch->caller = caller;
+    rpc__watch_begin(watch, stream, api);
+    if (needs_leader)
+        rpc__stream_need_leader(stream);
+    receive_next(watch);
+}
+
+void rpc_watch_fail(struct rpc_watch *watch, enum status status) {
+    watch->api->fail(watch, status);
+}
+
+void rpc_watch_release(struct rpc_watch *watch) {
+    rpc__stream_unref(watch->stream);
+}
+
+/* ---- What a client may watch ----------------------------------------------------------------- */
+
+/* While the state machine is asked. Its memory is as long as the wish's key and end are. */
+struct wish {
+    struct rpc_watch *watch;
+    struct watch_wish wish;
+    uint8_t span[];
+};
+
+/* Of several watchers, the rights at the first one count. */
+static void begin_to_watch(struct rpc_watch *watch, const struct watch_wish *wish,
+                           uint64_t rights) {
+    if (!watch->is_watching)
+        watch->rights = rights;
+    watch->is_watching = true;
+    watch->api->create(watch, wish);
+}
+
+static void on_verdict(void *asker, const struct rpc__answer *answer) {
+    struct wish *wish = asker;
+    struct rpc_watch *watch = wish->watch;
+    struct rpc__stream *stream = watch->stream;
+    watch->is_asking = false;
+    if (answer->code == GRPC_STATUS_OK) {
+        begin_to_watch(watch, &wish->wish, answer->rights);
+    } else {
+        atomic_fetch_sub(&watch->request_count, 1);
+        watch->api->refuse(watch, answer);
+    }
+    if (watch->has_changed)
+        on_users_changed(stream);
+    receive_next(watch);
+    free(wish);
+    rpc__stream_unref(stream);
+}
+
+static struct bytes copy(struct bytes from, uint8_t *to) {
+    if (from.len > 0)
+        memcpy(to, from.data, from.len);
+    return bytes_of(to, from.len);
+}
+
+void rpc__watch_create(struct rpc_watch *watch, const struct watch_wish *wish) {
+    struct kv_span span = wish->span;
+    if (!rpc__has_auth(rpc__stream_server(watch->stream))) {
+        begin_to_watch(watch, wish, 0);
+        return;
+    }
+    struct wish *asked = malloc(sizeof *asked + span.key.len + span.end.len);
+    CHECK(asked != NULL);
+    asked->watch = watch;
+    asked->wish = *wish;
+    asked->wish.span.key = copy(span.key, asked->span);
+    asked->wish.span.end = copy(span.end, asked->span + span.key.len);
+    if (span.key.len == 0)
+        span.key = kv_smallest_key();
+    watch->is_asking = true;
+    rpc__stream_ref(watch->stream);
+    rpc__ask_right(rpc__stream_queue(watch->stream), watch->api->method, watch->caller,
+                   KV_RIGHT_READ, &span, on_verdict, asked);
+}
+
+/* ---- Answers --------------------------------------------------------------------------------- */
+
+struct rpc_watch_writer {
+    struct rpc__watch_pieces pieces[RPC__WATCH_APIS];
+};
+
+struct rpc_watch_writer *rpc_watch_writer_new(void) {
+    struct rpc_watch_writer *writer = calloc(1, sizeof *writer);
+    CHECK(writer != NULL);
+    return writer;
+}
+
+static void clear(struct rpc__watch_pieces *pieces) {
+    for (size_t i = 1; i < pieces->count; i++)
+        grpc_slice_unref(pieces->pieces[i]);
+    pieces->count = 1;
+    pieces->content = 0;
+}
+
+void rpc_watch_writer_free(struct rpc_watch_writer *writer) {
+    if (writer == NULL)
+        return;
+    for (int i = 0; i < RPC__WATCH_APIS; i++) {
+        clear(&writer->pieces[i]);
+        free(writer->pieces[i].pieces);
+    }
+    free(writer);
+}
+
+static void add(struct rpc__watch_pieces *pieces, grpc_slice piece) {
+    if (pieces->count >= pieces->capacity) {
+        pieces->capacity = 2 * pieces->count + 2;
+        pieces->pieces = realloc(pieces->pieces, pieces->capacity * sizeof *pieces->pieces);
+        CHECK(pieces->pieces != NULL);
+    }
+    pieces->pieces[pieces->count++] = piece;
+}
+
+static size_t bytes_of_event(const struct kv_event *event, bool has_previous) {
+    size_t bytes = sizeof *event + event->item.key.len + event->item.value.len;
+    return has_previous ? bytes + event->previous.key.len + event->previous.value.len : bytes;
+}
+
+/* How many events from here on are one piece: at least one. */
+static size_t measure_piece(const struct watch_answer *answer, size_t from) {
+    size_t bytes = 0;
+    size_t end = from;
+    while (end < answer->count) {
+        bytes += bytes_of_event(answer->events[end], answer->has_previous);
+        if (end > from && bytes > PIECE_BYTES_MAX)
+            break;
+        end++;
+    }
+    return end - from;
+}
+
+static void encode(const struct rpc__watch_api *api, const struct watch_answer *answer,
+                   struct rpc__watch_pieces *pieces) {
+    clear(pieces);
+    for (size_t from = 0, count; from < answer->count; from += count) {
+        count = measure_piece(answer, from);
+        add(pieces, api->encode_events(answer->events + from, count, answer->has_previous));
+    }
+    pieces->content = answer->content;
+}
+
+enum status rpc_watch_send(struct rpc_watch_writer *writer, struct rpc_watch *watch,
+                           const struct watch_answer *answer) {
+    struct rpc__watch_pieces *pieces = &writer->pieces[watch->api->kind];
+    bool has_events = answer->kind == WATCH_EVENTS && watch->api->encode_events != NULL;
+    if (has_events && pieces->content != answer->content)
+        encode(watch->api, answer, pieces);
+    return watch->api->send(watch, answer, pieces);
+}

@@ -1,0 +1,67 @@
+/* Streams of watches. What both APIs have in common; each has a struct rpc__watch_api of its own.
+ * Private to the room. */
+#ifndef PHALANX_RPC_WATCH_H
+#define PHALANX_RPC_WATCH_H
+
+#include "rpc/server/stream.h"
+
+/* Lies beside its stream. */
+struct rpc_watch {
+    struct rpc__stream *stream;
+    struct rpc__caller *caller;
+    bool is_receiving; /* the next message */
+    bool is_asking;    /* whether the client may watch what it wishes; no message is received */
+    bool has_changed;  /* meanwhile, users or roles have */
+    bool is_watching;  /* it may watch something, */
+    uint64_t rights;   /* by what its roles permitted then, as in kv_auth_response */
+    const struct rpc__watch_api *api;
+    const struct rpc_watch_handlers *handlers;
+    struct watch_client *client;
+    uint64_t cluster_id; /* of this node */
+    raft_id member_id;
+    atomic_uint request_count; /* not handled yet */
+    bool has_asked;            /* phalanx.v1: there is one request a stream, */
+    int64_t from;              /* which begins with this revision */
+};
+
+/* The events of an answer as bytes of its message, cut where an answer may be cut. The first piece
+ * is left free for what differs from answer to answer. */
+struct rpc__watch_pieces {
+    uint64_t content; /* as in the answer; 0: none */
+    size_t count;     /* with the free one */
+    size_t capacity;
+    grpc_slice *pieces;
+};
+
+enum rpc__watch_api_kind { RPC__WATCH_OWN, RPC__WATCH_ETCD, RPC__WATCH_APIS };
+
+struct rpc__watch_api {
+    enum rpc__watch_api_kind kind;
+    /* A message of the client: hand over what it asks for. True: a request, to be handled. */
+    bool (*on_message)(struct rpc_watch *watch, struct bytes message);
+    /* NULL: the client is not sent the events themselves. */
+    grpc_slice (*encode_events)(const struct kv_event *const *events, size_t count,
+                                bool has_previous);
+    /* `pieces` is for events only. */
+    enum status (*send)(struct rpc_watch *watch, const struct watch_answer *answer,
+                        struct rpc__watch_pieces *pieces);
+    void (*fail)(struct rpc_watch *watch, enum status status);
+    /* The client may watch what it wishes: hand it over. */
+    void (*create)(struct rpc_watch *watch, const struct watch_wish *wish);
+    /* It may not, or that cannot be found out. */
+    void (*refuse)(struct rpc_watch *watch, const struct rpc__answer *answer);
+    enum rpc__method_id method;
+};
+
+/* For on_message(): create() or refuse() follows, maybe at once. Borrows `wish` for the call. */
+void rpc__watch_create(struct rpc_watch *watch, const struct watch_wish *wish);
+
+/* Make a stream of a call of one of the methods. */
+void rpc__watch_open(struct rpc_call *call, const struct rpc__watch_api *api);
+
+/* Have `watch` served, which lies beside `stream`, until its handler on_over() is called. Takes
+ * over a reference to the stream. In a handler of the stream, or right after it was opened. */
+void rpc__watch_begin(struct rpc_watch *watch, struct rpc__stream *stream,
+                      const struct rpc__watch_api *api);
+
+#endif

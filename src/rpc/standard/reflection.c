@@ -1,0 +1,27 @@
+/* grpc.reflection.v1.ServerReflection and v1alpha's: a stream of questions, each answered before
+ * the next is read. */
+#include "rpc/server/stream.h"
+#include "rpc/standard/reflection_answer.h"
+
+static void answer(struct rpc__stream *stream, grpc_slice question) {
+    grpc_slice reply;
+    const struct rpc__index *index = rpc__stream_server(stream)->index;
+    if (!rpc__reflection_answer(index, rpc__slice_bytes(&question), &reply)) {
+        rpc__stream_end(stream, GRPC_STATUS_INVALID_ARGUMENT,
+                        "the body is not a ServerReflectionRequest");
+        return;
+    }
+    CHECK(rpc__stream_send(stream, &reply, 1) != STATUS_OVERLOAD); /* nothing else is queued */
+    grpc_slice_unref(reply);
+    rpc__stream_receive(stream);
+}
+
+static const struct rpc__stream_kind questions = {
+    .on_message = answer,
+    .on_over = rpc__stream_unref,
+};
+
+void rpc__reflection_on_call(struct rpc_call *call) {
+    if (!rpc__refuse_stream(call))
+        rpc__stream_receive(rpc__stream_open(call, &questions));
+}

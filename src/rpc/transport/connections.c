@@ -1,0 +1,287 @@
+/* The connections that were accepted, by descriptor: who received the most, and who was silent the
+ * longest. One of the two is closed when memory or descriptors run short.
+ *
+ * A new descriptor is the lowest number that is free. So the number of a connection that is just
+ * accepted tells how many descriptors are open, without counting them: clients have the numbers
+ * below a bound, and what is left above it belongs to the log, the state and the other nodes. */
+#include "rpc/server/internal.h"
+
+#include "os/logger.h"
+
+#include <fcntl.h>
+#include <grpc/support/alloc.h>
+#include <linux/tcp.h> /* glibc's own lacks the received bytes */
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* Never more than so many are kept from clients: threads of HTTP, segments of the log, a second
+ * state while a snapshot is installed, connections to and from nodes, name look-ups. */
+#define KEPT_MAX ((size_t)256)
+
+/* Who has sent no more than this said hello and never asked for anything. */
+#define HELLO_BYTES_MAX 160
+
+/* A connection that was silent for less is not closed to let another one in. */
+#define NEVER_ASKED_MS_MIN 1000
+#define SILENT_MS_MIN 10000
+
+/* So many are closed at a time: looking for them takes a system call or two for each there is. */
+#define CLOSED_AT_ONCE 16
+
+#define LOGGED_EVERY_MS 10000
+
+/* By descriptor. A cookie names a socket for ever, so that a descriptor used again is noticed. */
+static struct {
+    _Atomic uint64_t cookie;     /* 0: none was accepted, or it is being closed */
+    _Atomic(const void *) owner; /* whom it was accepted for */
+    uint64_t received_bytes;     /* at the last mark; the guard's */
+} connections[OPEN_FILES_MAX];
+
+static atomic_size_t connections_end; /* above the highest descriptor ever accepted */
+
+/* Below the first, everybody is accepted. Up to the second, others are closed for it. */
+static atomic_size_t crowded_from = OPEN_FILES_MAX;
+static atomic_size_t full_from = OPEN_FILES_MAX;
+
+/* By the other end's port: how many links of nodes a connection carries. Two connections may share
+ * a port; then neither is closed. */
+static _Atomic uint8_t links_by_port[65536];
+
+/* By the same port: the descriptor of the newest connection. */
+static _Atomic int descriptors_by_port[65536];
+
+static _Atomic uint64_t closed_total;
+static _Atomic uint64_t refused_total;
+
+/* ---- Sockets ------------------------------------------------------------------------------- */
+
+static uint64_t cookie_of(int fd) {
+    uint64_t cookie = 0;
+    socklen_t len = sizeof cookie;
+    return getsockopt(fd, SOL_SOCKET, SO_COOKIE, &cookie, &len) == 0 ? cookie : 0;
+}
+
+/* A descriptor of our own for the connection, which then cannot become another one under our hands.
+ * -1: it is gone. */
+static int connection_open(size_t index) {
+    uint64_t cookie = atomic_load(&connections[index].cookie);
+    int fd = cookie == 0 ? -1 : fcntl((int)index, F_DUPFD_CLOEXEC, 0);
+    if (fd < 0)
+        return -1;
+    if (cookie_of(fd) == cookie)
+        return fd;
+    close(fd);
+    atomic_compare_exchange_strong(&connections[index].cookie, &cookie, 0);
+    return -1;
+}
+
+static struct tcp_info info_of(int fd) {
+    struct tcp_info info = {0};
+    socklen_t len = sizeof info;
+    (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len); /* on failure the zeros show */
+    return info;
+}
+
+static uint16_t remote_port(int fd) {
+    struct sockaddr_storage address = {0};
+    socklen_t len = sizeof address;
+    if (getpeername(fd, (struct sockaddr *)&address, &len) != 0)
+        return 0;
+    if (address.ss_family == AF_INET6)
+        return ntohs(((const struct sockaddr_in6 *)&address)->sin6_port);
+    return ntohs(((const struct sockaddr_in *)&address)->sin_port);
+}
+
+/* ---- Who received the most ------------------------------------------------------------------- */
+
+size_t rpc__connections_mark(uint64_t *ret_bytes) {
+    size_t most = 0;
+    bool is_most_a_nodes = true;
+    *ret_bytes = 0;
+    size_t end = atomic_load(&connections_end);
+    for (size_t i = 0; i < end; i++) {
+        int fd = connection_open(i);
+        if (fd < 0)
+            continue;
+        bool is_nodes = atomic_load(&links_by_port[remote_port(fd)]) > 0;
+        uint64_t bytes = info_of(fd).tcpi_bytes_received;
+        close(fd);
+        /* Another one under this descriptor starts anew. */
+        uint64_t before = bytes < connections[i].received_bytes ? 0 : connections[i].received_bytes;
+        connections[i].received_bytes = bytes;
+        /* A node's may bring much, and must: it goes only when no client brought anything. */
+        bool is_more =
+            is_nodes == is_most_a_nodes ? bytes - before > *ret_bytes : !is_nodes && bytes > before;
+        if (!is_more)
+            continue;
+        most = i;
+        is_most_a_nodes = is_nodes;
+        *ret_bytes = bytes - before;
+    }
+    return most;
+}
+
+/* What it has sent already is thrown away too: gRPC would read all of it. */
+void rpc__connection_shed(size_t index) {
+    char rest[16384];
+    int fd = connection_open(index);
+    if (fd < 0)
+        return;
+    log_every(1000, LOG_LEVEL_WARN, "a connection that eats memory is closed");
+    shutdown(fd, SHUT_RDWR);
+    while (recv(fd, rest, sizeof rest, MSG_DONTWAIT) > 0)
+        ;
+    close(fd);
+}
+
+void rpc__connections_closed(void) {
+    atomic_fetch_add(&closed_total, 1);
+}
+
+/* ---- Who was silent the longest -------------------------------------------------------------- */
+
+struct silent {
+    size_t count;
+    struct {
+        size_t index;
+        uint64_t silent_ms;
+    } longest[CLOSED_AT_ONCE]; /* the most silent first */
+};
+
+static void insert(struct silent *silent, size_t index, uint64_t silent_ms) {
+    size_t at = silent->count;
+    if (at == CLOSED_AT_ONCE && silent->longest[at - 1].silent_ms >= silent_ms)
+        return;
+    at -= at == CLOSED_AT_ONCE;
+    silent->count = at + 1;
+    for (; at > 0 && silent->longest[at - 1].silent_ms < silent_ms; at--)
+        silent->longest[at] = silent->longest[at - 1];
+    silent->longest[at].index = index;
+    silent->longest[at].silent_ms = silent_ms;
+}
+
+/* For how long nothing was said on it, either way; 0: not long enough. Those that never asked for
+ * anything come before all others. */
+static uint64_t silence_of(const struct tcp_info *info) {
+    uint64_t silent_ms = info->tcpi_last_data_recv < info->tcpi_last_data_sent
+                             ? info->tcpi_last_data_recv
+                             : info->tcpi_last_data_sent;
+    if (info->tcpi_bytes_received <= HELLO_BYTES_MAX)
+        return silent_ms < NEVER_ASKED_MS_MIN ? 0 : silent_ms + UINT32_MAX;
+    return silent_ms < SILENT_MS_MIN ? 0 : silent_ms;
+}
+
+static void find_silent(struct silent *ret_silent) {
+    size_t end = atomic_load(&connections_end);
+    ret_silent->count = 0;
+    for (size_t i = 0; i < end; i++) {
+        uint64_t cookie = atomic_load(&connections[i].cookie);
+        if (cookie == 0 || cookie_of((int)i) != cookie)
+            continue;
+        struct tcp_info info = info_of((int)i);
+        uint64_t silent_ms = silence_of(&info);
+        if (silent_ms > 0 && atomic_load(&links_by_port[remote_port((int)i)]) == 0)
+            insert(ret_silent, i, silent_ms);
+    }
+}
+
+/* gRPC reads the end of it, and closes it. */
+static void close_silent(size_t index) {
+    int fd = connection_open(index);
+    if (fd < 0)
+        return;
+    atomic_store(&connections[index].cookie, 0);
+    shutdown(fd, SHUT_RDWR);
+    close(fd);
+    rpc__connections_closed();
+}
+
+/* True: connections were closed, and their descriptors come back at once. */
+static bool make_room(void) {
+    struct silent silent;
+    find_silent(&silent);
+    for (size_t i = 0; i < silent.count; i++)
+        close_silent(silent.longest[i].index);
+    if (silent.count > 0)
+        log_every(LOGGED_EVERY_MS, LOG_LEVEL_WARN,
+                  "too many connections: those that were silent the longest are closed",
+                  log_u64("connections_max", atomic_load(&crowded_from)));
+    return silent.count > 0;
+}
+
+/* ---- Coming in ------------------------------------------------------------------------------- */
+
+void rpc__connections_bound(size_t count) {
+    struct rlimit files = {0};
+    CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);
+    size_t all = files.rlim_cur < OPEN_FILES_MAX ? (size_t)files.rlim_cur : OPEN_FILES_MAX;
+    size_t kept = all / 4 < KEPT_MAX ? all / 4 : KEPT_MAX;
+    size_t end = count < all - kept ? count : all - kept;
+    atomic_store(&crowded_from, end);
+    atomic_store(&full_from, end + kept / 4);
+}
+
+/* Each one that is let in above the bound has closed others, so there are never many of them. */
+static bool has_place(size_t index) {
+    return index < atomic_load(&crowded_from) || make_room() || index < atomic_load(&full_from);
+}
+
+bool rpc__connection_enter(const void *owner, int fd) {
+    size_t index = (size_t)fd;
+    if (!has_place(index)) {
+        atomic_fetch_add(&refused_total, 1);
+        log_every(LOGGED_EVERY_MS, LOG_LEVEL_WARN, "connections are refused",
+                  log_text("reason", "there are too many, and none is silent"));
+        return false;
+    }
+    atomic_store(&connections[index].owner, owner);
+    atomic_store(&connections[index].cookie, cookie_of(fd));
+    atomic_store(&descriptors_by_port[remote_port(fd)], fd);
+    size_t end = atomic_load(&connections_end);
+    while (end <= index && !atomic_compare_exchange_weak(&connections_end, &end, index + 1))
+        ;
+    return true;
+}
+
+/* gRPC says "ipv4:10.0.0.1:4321". */
+int rpc__connection_of(grpc_call *call) {
+    char *peer = grpc_call_get_peer(call);
+    const char *colon = peer != NULL ? strrchr(peer, ':') : NULL;
+    unsigned long port = colon != NULL ? strtoul(colon + 1, NULL, 10) : 0;
+    gpr_free(peer);
+    int fd = port == 0 || port > UINT16_MAX ? 0 : atomic_load(&descriptors_by_port[port]);
+    return fd > 0 ? fd : -1;
+}
+
+void rpc__connections_cut(const void *owner) {
+    size_t end = atomic_load(&connections_end);
+    for (size_t i = 0; i < end; i++) {
+        if (atomic_load(&connections[i].owner) != owner)
+            continue;
+        int fd = connection_open(i);
+        if (fd < 0)
+            continue;
+        shutdown(fd, SHUT_RDWR);
+        close(fd);
+    }
+}
+
+void rpc__connections_refused(void) {
+    atomic_fetch_add(&refused_total, 1);
+}
+
+void rpc__connection_keep(uint16_t port, bool is_kept) {
+    if (is_kept)
+        atomic_fetch_add(&links_by_port[port], 1);
+    else
+        atomic_fetch_sub(&links_by_port[port], 1);
+}
+
+void rpc_connections_read(struct node_connections *ret_connections) {
+    *ret_connections = (struct node_connections){.closed_total = atomic_load(&closed_total),
+                                                 .refused_total = atomic_load(&refused_total)};
+}

@@ -1,0 +1,36 @@
+/* The server's ports: accepts connections, and looks at what each of them begins with. Private to
+ * the room.
+ *
+ * A connection is handed on once its first bytes tell what it speaks. One that says nothing waits
+ * here for LISTENER_SILENCE_MS, costs no thread, and counts like all others (connections.c). When
+ * too many do, the first of them are closed. */
+#ifndef PHALANX_RPC_LISTENER_H
+#define PHALANX_RPC_LISTENER_H
+
+#include "base/check.h"
+#include "base/status.h"
+#include "rpc/transport/protocol.h"
+
+#define LISTENER_SILENCE_MS 10000
+
+struct rpc__listener;
+
+/* Bind addresses, several with commas. Nothing is accepted before rpc__listener_start().
+ *
+ * STATUS_BUSY     a port is taken.
+ * STATUS_INVALID  one is not host:port, or not an address of this host, or not allowed. */
+MUST_USE enum status rpc__listener_new(const char *addresses, struct rpc__listener **ret_listener);
+
+/* The bound port of the first address. */
+int rpc__listener_port(const struct rpc__listener *listener);
+
+/* `take` gets each connection, which nobody has read from, and owns its descriptor. On the
+ * listener's own thread: it must not wait. */
+typedef void rpc__listener_take(void *context, enum rpc__protocol protocol, int fd);
+void rpc__listener_start(struct rpc__listener *listener, bool has_tls, rpc__listener_take *take,
+                         void *context);
+
+/* Closes the ports and what waits here. Nothing is taken any more. NULL is fine. */
+void rpc__listener_free(struct rpc__listener *listener);
+
+#endif

@@ -1,0 +1,121 @@
+/* What became of a call: its status and its trailing metadata. */
+#include "rpc/client/client_internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+const char *rpc_code_name(enum rpc_code code) {
+    switch (code) {
+    case RPC_OK: return "OK";
+    case RPC_CANCELLED: return "CANCELLED";
+    case RPC_UNKNOWN: return "UNKNOWN";
+    case RPC_INVALID_ARGUMENT: return "INVALID_ARGUMENT";
+    case RPC_DEADLINE_EXCEEDED: return "DEADLINE_EXCEEDED";
+    case RPC_NOT_FOUND: return "NOT_FOUND";
+    case RPC_ALREADY_EXISTS: return "ALREADY_EXISTS";
+    case RPC_PERMISSION_DENIED: return "PERMISSION_DENIED";
+    case RPC_RESOURCE_EXHAUSTED: return "RESOURCE_EXHAUSTED";
+    case RPC_FAILED_PRECONDITION: return "FAILED_PRECONDITION";
+    case RPC_ABORTED: return "ABORTED";
+    case RPC_OUT_OF_RANGE: return "OUT_OF_RANGE";
+    case RPC_UNIMPLEMENTED: return "UNIMPLEMENTED";
+    case RPC_INTERNAL: return "INTERNAL";
+    case RPC_UNAVAILABLE: return "UNAVAILABLE";
+    case RPC_DATA_LOSS: return "DATA_LOSS";
+    case RPC_UNAUTHENTICATED: return "UNAUTHENTICATED";
+    }
+    return "a code of a later version"; /* it came over the wire */
+}
+
+static bool slice_is(grpc_slice slice, const char *text) {
+    return grpc_slice_str_cmp(slice, text) == 0;
+}
+
+static void text_copy(struct bytes text, char *ret_text, size_t size) {
+    size_t len = text.len < size ? text.len : size - 1;
+    if (len > 0)
+        memcpy(ret_text, text.data, len);
+    ret_text[len] = '\0';
+}
+
+static void slice_copy(grpc_slice slice, char *ret_text, size_t size) {
+    text_copy(bytes_of(GRPC_SLICE_START_PTR(slice), GRPC_SLICE_LENGTH(slice)), ret_text, size);
+}
+
+static void read_applied(grpc_slice value, struct rpc_outcome *outcome) {
+    char text[RPC__APPLIED_BYTES];
+    char *end;
+    slice_copy(value, text, sizeof text);
+    outcome->cluster_id = strtoull(text, &end, 16);
+    outcome->term = *end == '-' ? strtoull(end + 1, &end, 16) : 0;
+    outcome->index = *end == '-' ? strtoull(end + 1, NULL, 16) : 0;
+}
+
+static void read_trailing(const grpc_metadata_array *trailing, struct rpc_outcome *outcome) {
+    for (size_t i = 0; i < trailing->count; i++) {
+        const grpc_metadata *entry = &trailing->metadata[i];
+        if (slice_is(entry->key, "phalanx-leader"))
+            slice_copy(entry->value, outcome->leader, sizeof outcome->leader);
+        else if (slice_is(entry->key, RPC__APPLIED))
+            read_applied(entry->value, outcome);
+        else if (slice_is(entry->key, "phalanx-outcome") && slice_is(entry->value, "not-applied"))
+            outcome->is_not_applied = true;
+    }
+}
+
+/* How the core fails a call that no connection has taken, between two nodes too: never sent. */
+static bool was_never_sent(const struct rpc_outcome *outcome) {
+    static const char text[] = "failed to connect to all addresses";
+    return outcome->code == RPC_UNAVAILABLE && strncmp(outcome->detail, text, sizeof text - 1) == 0;
+}
+
+/* The core then tells what became of the socket, such as "recvmsg:Connection reset by peer". */
+static bool was_cut_off(const struct rpc_outcome *outcome) {
+    static const char *const texts[] = {"recvmsg:",          "sendmsg:",    "Socket closed",
+                                        "Connection reset",  "Broken pipe", "GOAWAY received",
+                                        "keepalive watchdog"};
+    if (outcome->code != RPC_UNAVAILABLE || outcome->is_not_applied)
+        return false;
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+        if (strstr(outcome->detail, texts[i]) != NULL)
+            return true;
+    return false;
+}
+
+/* Details may hold any byte; they end up in one line on somebody's terminal. */
+static void keep_printable(char *text) {
+    for (char *c = text; *c != '\0'; c++)
+        if ((unsigned char)*c < ' ' || *c == 0x7f)
+            *c = ' ';
+}
+
+void rpc__outcome_set_detail(struct rpc_outcome *ret_outcome, struct bytes detail) {
+    text_copy(detail, ret_outcome->detail, sizeof ret_outcome->detail);
+    keep_printable(ret_outcome->detail);
+}
+
+void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_outcome) {
+    ret_outcome->code = (enum rpc_code)end->code;
+    ret_outcome->is_not_applied = false;
+    ret_outcome->leader[0] = '\0';
+    ret_outcome->detail[0] = '\0';
+    ret_outcome->index = 0;
+    read_trailing(&end->trailing, ret_outcome);
+    rpc__outcome_set_detail(ret_outcome, bytes_of(GRPC_SLICE_START_PTR(end->detail),
+                                                  GRPC_SLICE_LENGTH(end->detail)));
+    ret_outcome->is_not_applied |= was_never_sent(ret_outcome);
+    ret_outcome->is_cut_off = was_cut_off(ret_outcome);
+    if (ret_outcome->is_cut_off)
+        snprintf(ret_outcome->detail, sizeof ret_outcome->detail,
+                 "the connection was lost before the answer came");
+}
+
+void rpc__outcome_set(struct rpc_outcome *ret_outcome, enum rpc_code code, bool is_not_applied,
+                      const char *detail) {
+    ret_outcome->code = code;
+    ret_outcome->is_not_applied = is_not_applied;
+    ret_outcome->is_cut_off = false;
+    ret_outcome->leader[0] = '\0';
+    ret_outcome->index = 0;
+    snprintf(ret_outcome->detail, sizeof ret_outcome->detail, "%s", detail);
+}

@@ -1,0 +1,93 @@
+#include "rpc/transport/protocol.h"
+
+#include <string.h>
+
+enum rpc__protocol rpc__protocol_of(struct bytes first) {
+    static const char preface[] = "PRI * HTTP/2";
+    size_t len = sizeof preface - 1;
+    size_t seen = first.len < len ? first.len : len;
+    if (memcmp(first.data, preface, seen) != 0)
+        return RPC__PROTOCOL_HTTP;
+    return seen == len ? RPC__PROTOCOL_GRPC : RPC__PROTOCOL_OPEN;
+}
+
+/* ---- TLS: RFC 8446, sections 4.1.2 and 5.1; ALPN: RFC 7301 ----------------------------------- */
+
+enum {
+    RECORD_HANDSHAKE = 22,
+    RECORD_HEADER_BYTES = 5,
+    HANDSHAKE_CLIENT_HELLO = 1,
+    HANDSHAKE_HEADER_BYTES = 4,
+    VERSION_AND_RANDOM_BYTES = 2 + 32,
+    EXTENSION_ALPN = 16,
+};
+
+/* Cut `len` bytes off the front. False: there are fewer, and nothing is left. */
+static bool take(struct bytes *from, size_t len, struct bytes *ret_part) {
+    bool is_there = len <= from->len;
+    len = is_there ? len : from->len;
+    *ret_part = bytes_of(from->data, len);
+    *from = bytes_of(from->data + len, from->len - len);
+    return is_there;
+}
+
+/* The same for a part that begins with its length, in `prefix` bytes. */
+static bool take_vector(struct bytes *from, size_t prefix, struct bytes *ret_part) {
+    struct bytes digits;
+    size_t len = 0;
+    if (!take(from, prefix, &digits))
+        return false;
+    for (size_t i = 0; i < prefix; i++)
+        len = len << 8 | digits.data[i];
+    return take(from, len, ret_part);
+}
+
+/* The extensions of a ClientHello, from its version on. False: it is none. */
+static bool find_extensions(struct bytes hello, struct bytes *ret_extensions) {
+    struct bytes skipped;
+    return take(&hello, VERSION_AND_RANDOM_BYTES, &skipped) &&
+           take_vector(&hello, 1, &skipped) && /* session */
+           take_vector(&hello, 2, &skipped) && /* cipher suites */
+           take_vector(&hello, 1, &skipped) && /* compression */
+           take_vector(&hello, 2, ret_extensions);
+}
+
+/* False: the client offers no protocol. */
+static bool find_protocols(struct bytes extensions, struct bytes *ret_protocols) {
+    struct bytes type;
+    struct bytes body;
+    while (take(&extensions, 2, &type) && take_vector(&extensions, 2, &body))
+        if (type.data[0] == 0 && type.data[1] == EXTENSION_ALPN)
+            return take_vector(&body, 2, ret_protocols);
+    return false;
+}
+
+static bool offers_http(struct bytes protocols) {
+    static const char http[] = "http/1.1";
+    struct bytes name;
+    while (take_vector(&protocols, 1, &name))
+        if (name.len == sizeof http - 1 && memcmp(name.data, http, name.len) == 0)
+            return true;
+    return false;
+}
+
+enum rpc__protocol rpc__protocol_of_tls(struct bytes first) {
+    struct bytes record;
+    struct bytes hello;
+    struct bytes extensions;
+    struct bytes protocols;
+    if (first.len > 0 && first.data[0] != RECORD_HANDSHAKE)
+        return RPC__PROTOCOL_GRPC; /* no TLS at all: gRPC refuses it */
+    if (first.len < RECORD_HEADER_BYTES)
+        return RPC__PROTOCOL_OPEN;
+    record = bytes_of(first.data + 3, first.len - 3);
+    if (!take_vector(&record, 2, &hello))
+        return first.len < RPC__FIRST_BYTES_MAX ? RPC__PROTOCOL_OPEN : RPC__PROTOCOL_GRPC;
+    if (hello.len <= HANDSHAKE_HEADER_BYTES || hello.data[0] != HANDSHAKE_CLIENT_HELLO)
+        return RPC__PROTOCOL_GRPC;
+    hello = bytes_of(hello.data + HANDSHAKE_HEADER_BYTES, hello.len - HANDSHAKE_HEADER_BYTES);
+    if (!find_extensions(hello, &extensions))
+        return RPC__PROTOCOL_GRPC;
+    bool has_protocols = find_protocols(extensions, &protocols);
+    return has_protocols && !offers_http(protocols) ? RPC__PROTOCOL_GRPC : RPC__PROTOCOL_HTTP;
+}
