@@ -3,7 +3,8 @@
 #include "server/settings/settings.h"
 
 int main(int argc, char **argv) {
-    static const char *const once[] = {"adopt", "rejoin", "reset-bootstrap", NULL};
+    static const char *const once[] = {
+        "adopt", "rejoin", "reset-bootstrap", "reset-founding", "force-new-cluster", NULL};
     struct settings settings;
     int exit_status;
     process_remember(argv, once);

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #define PROGRAM "phalanx-server"
-#define OUTPUT_BYTES_MAX ((size_t)16384)
+#define OUTPUT_BYTES_MAX ((size_t)65536)
 #define HOST_NAME_CAPACITY 256
 
 /* ---- Text ---------------------------------------------------------------------------------- */
@@ -56,6 +56,7 @@ size_t settings_help(char *text, size_t capacity) {
     put_row(&w, "", "--adopt", "", "take NODE_ID for the name of a moved directory");
     put_row(&w, "", "--rejoin", "", "set what the directory holds aside, join as new");
     put_row(&w, "", "--reset-bootstrap", "", "give up a bootstrap that cannot end");
+    put_row(&w, "", "--force-new-cluster", "", "make a new one-member cluster of this node's data");
     put_row(&w, "", "--check-config", "", "check, print, and exit: 0, or 2 when wrong");
     put_row(&w, "", "--version", "", "print the version");
     put_row(&w, "", "--help", "", "print this table");

@@ -3,6 +3,7 @@
 #include "base/address.h"
 #include "base/bounds.h"
 #include "gossip/gossip.h"
+#include "server/settings/url.h"
 
 #include <arpa/inet.h>
 #include <string.h>
@@ -11,9 +12,12 @@
 #define NAME_CHARACTERS HOST_CHARACTERS "_"
 #define DIGITS "0123456789"
 
+/* An item of a list: an address with a name or a scheme before it. */
+#define ITEM_BYTES_MAX (NAME_BYTES_MAX + ADDRESS_BYTES_MAX)
+
 /* The first `len` bytes of a text, as a text of its own; false: too long. */
-static bool copy_part(const char *text, size_t len, char part[ADDRESS_BYTES_MAX]) {
-    if (len >= ADDRESS_BYTES_MAX)
+static bool copy_part(const char *text, size_t len, char part[ITEM_BYTES_MAX]) {
+    if (len >= ITEM_BYTES_MAX)
         return false;
     memcpy(part, text, len);
     part[len] = '\0';
@@ -33,7 +37,7 @@ static bool is_ipv6(const char *text) {
 /* A host name, or an IPv4 address; what looks like an address must be one. */
 static bool is_host(const char *text) {
     size_t len = strlen(text);
-    if (len == 0 || strspn(text, HOST_CHARACTERS) != len)
+    if (len == 0 || len >= ADDRESS_BYTES_MAX || strspn(text, NAME_CHARACTERS) != len)
         return false;
     if (strspn(text, DIGITS ".") == len)
         return is_ipv4(text);
@@ -47,7 +51,8 @@ static bool has_sound_host(const struct address *address) {
 /* What another node calls, so that a free port will not do. */
 static bool is_peer_address(const char *text) {
     struct address address;
-    return address_split(text, &address) && has_sound_host(&address) && address.port != 0;
+    return strlen(text) < ADDRESS_BYTES_MAX && address_split(text, &address) &&
+           has_sound_host(&address) && address.port != 0;
 }
 
 bool settings__is_name(const char *text) {
@@ -64,7 +69,8 @@ bool settings__is_path(const char *text) {
 
 bool settings__is_listen_address(const char *text) {
     struct address address;
-    return address_split(text, &address) && (text[0] == ':' || has_sound_host(&address));
+    return strlen(text) < ADDRESS_BYTES_MAX && address_split(text, &address) &&
+           (text[0] == ':' || has_sound_host(&address));
 }
 
 bool settings__is_call_address(const char *text) {
@@ -78,7 +84,7 @@ bool settings__is_ip(const char *text) {
 /* Each item between the commas must be allowed; spaces around it are not. */
 static bool is_list(const char *text, size_t items_max, bool (*item_is_allowed)(const char *item)) {
     for (size_t count = 1; count <= items_max; count++) {
-        char item[ADDRESS_BYTES_MAX];
+        char item[ITEM_BYTES_MAX];
         size_t len = strcspn(text, ",");
         if (!copy_part(text, len, item) || !item_is_allowed(item))
             return false;
@@ -93,9 +99,35 @@ bool settings__is_listen_addresses(const char *text) {
     return is_list(text, SETTINGS_LISTEN_MAX, settings__is_listen_address);
 }
 
+static bool is_listen_url(const char *item) {
+    struct settings__url url;
+    return settings__url_take(&item, &url) && settings__is_listen_address(url.address);
+}
+
+bool settings__is_listen_urls(const char *text) {
+    return is_list(text, SETTINGS_LISTEN_MAX, is_listen_url);
+}
+
+static bool is_advertised_url(const char *item) {
+    struct settings__url url;
+    return settings__url_take(&item, &url) && settings__is_call_address(url.address);
+}
+
+bool settings__is_advertised_urls(const char *text) {
+    return is_list(text, SETTINGS_LISTEN_MAX, is_advertised_url);
+}
+
+static bool is_word(const char *item) {
+    return settings__is_path(item) && !strchr(" \"'", item[0]) && item[strlen(item) - 1] != ' ';
+}
+
+bool settings__is_words(const char *text) {
+    return is_list(text, SIZE_MAX, is_word);
+}
+
 static bool is_peer(const char *item) {
     const char *equals = strchr(item, '=');
-    char name[ADDRESS_BYTES_MAX];
+    char name[ITEM_BYTES_MAX];
     if (!equals)
         return settings__is_name(item);
     return copy_part(item, (size_t)(equals - item), name) && settings__is_name(name) &&

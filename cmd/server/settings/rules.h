@@ -17,6 +17,13 @@ bool settings__is_listen_address(const char *text);
 bool settings__is_listen_addresses(const char *text);
 bool settings__is_call_address(const char *text); /* the same, but with a host */
 
+/* Comma-separated, at most SETTINGS_LISTEN_MAX: http:// or https://, and such an address. */
+bool settings__is_listen_urls(const char *text);
+bool settings__is_advertised_urls(const char *text);
+
+/* Comma-separated texts, none empty or with white space around it. */
+bool settings__is_words(const char *text);
+
 /* An IPv4 or IPv6 address without a port. */
 bool settings__is_ip(const char *text);
 

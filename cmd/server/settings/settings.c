@@ -1,9 +1,10 @@
 #include "server/settings/settings.h"
 
-#include "base/address.h"
+#include "server/settings/listeners.h"
 #include "server/settings/peer_list.h"
 #include "server/settings/rules.h"
 #include "server/settings/table.h"
+#include "server/settings/tls.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,9 +19,11 @@ enum origin { FROM_DEFAULT, FROM_HOST_NAME, FROM_VARIABLE, FROM_FLAG };
 struct given {
     const char *text[SETTING_COUNT]; /* NULL: no flag yet, later: worked out from others */
     enum origin from[SETTING_COUNT];
+    const char *etcd_flag[SETTING_COUNT]; /* from which the text was derived, or NULL */
     bool is_adopting;
     bool is_rejoining;
     bool is_resetting_bootstrap;
+    bool is_forcing_new_cluster;
 };
 
 /* ---- Errors -------------------------------------------------------------------------------- */
@@ -58,6 +61,11 @@ static void put_refused(struct text_writer *w, const struct given *given, enum s
     text_put(w, "=");
     put_shown(w, setting->is_secret ? "(hidden)" : given->text[id]);
     put_origin(w, setting, given->from[id]);
+    if (given->etcd_flag[id]) {
+        text_put(w, " (--");
+        text_put(w, given->etcd_flag[id]);
+        text_put(w, ")");
+    }
     text_put(w, ": must be ");
 }
 
@@ -97,8 +105,10 @@ static bool read_order(const char *flag, size_t len, struct given *given) {
         given->is_adopting = true;
     else if (flag_is(flag, len, "rejoin"))
         given->is_rejoining = true;
-    else if (flag_is(flag, len, "reset-bootstrap"))
+    else if (flag_is(flag, len, "reset-bootstrap") || flag_is(flag, len, "reset-founding"))
         given->is_resetting_bootstrap = true;
+    else if (flag_is(flag, len, "force-new-cluster"))
+        given->is_forcing_new_cluster = true;
     else
         return false;
     return true;
@@ -169,6 +179,8 @@ static void fill_given(const struct settings_source *source, struct given *given
         if (!given->text[id]) {
             given->text[id] = source->variable(source->context, setting->name);
             given->from[id] = FROM_VARIABLE;
+            if (source->origin)
+                given->etcd_flag[id] = source->origin(source->context, setting->name);
         }
         if (!given->text[id] || given->text[id][0] == '\0') {
             given->text[id] = setting->fallback;
@@ -198,41 +210,6 @@ static enum status read_values(const struct given *given, struct settings *setti
     return STATUS_OK;
 }
 
-/* :9000 listens on all addresses, as [::]:9000 does. */
-static void complete_address(char address[ADDRESS_BYTES_MAX]) {
-    char port[ADDRESS_BYTES_MAX];
-    if (address[0] != ':')
-        return;
-    memcpy(port, address, ADDRESS_BYTES_MAX);
-    snprintf(address, ADDRESS_BYTES_MAX, "[::]%.8s", port);
-}
-
-/* The next item of a list, as a listen address; false: there is none. */
-static bool take_address(const char **list, char ret_address[static ADDRESS_BYTES_MAX]) {
-    size_t len = strcspn(*list, ",");
-    if (len == 0)
-        return false;
-    snprintf(ret_address, ADDRESS_BYTES_MAX, "%.*s", (int)len, *list);
-    complete_address(ret_address);
-    *list += len + ((*list)[len] == ',');
-    return true;
-}
-
-static void complete_grpc_addresses(struct settings *settings) {
-    char address[ADDRESS_BYTES_MAX];
-    char all[SETTINGS_LIST_BYTES_MAX];
-    const char *list = settings->grpc_addresses;
-    struct text_writer w = text_writer_of(all, sizeof all - 1);
-    while (take_address(&list, address)) {
-        text_put(&w, w.len == 0 ? "" : ",");
-        text_put(&w, address);
-    }
-    all[w.len] = '\0';
-    memcpy(settings->grpc_addresses, all, w.len + 1);
-    list = all;
-    CHECK(take_address(&list, settings->grpc_address)); /* by its rule */
-}
-
 static void work_out_cluster(struct settings *settings) {
     char made[NAME_BYTES_MAX];
     settings__label(settings, made);
@@ -249,12 +226,13 @@ static void work_out(const struct given *given, struct settings *settings) {
         settings->autopilot_joins = settings_has_gossip(settings);
     if (settings->bootstrap_expect == 0)
         settings->bootstrap_expect = settings->peer_count > 0 ? settings->peer_count : 1;
-    complete_address(settings->debug_address);
-    complete_grpc_addresses(settings);
+    if (settings->history_revisions > 0)
+        settings->history_ms = 0;
     work_out_cluster(settings);
     settings->is_adopting = given->is_adopting;
     settings->is_rejoining = given->is_rejoining;
     settings->is_resetting_bootstrap = given->is_resetting_bootstrap;
+    settings->is_forcing_new_cluster = given->is_forcing_new_cluster;
 }
 
 /* ---- Together ------------------------------------------------------------------------------ */
@@ -307,32 +285,6 @@ static enum status check_expect(const struct given *given, const struct settings
     return error_end(&w);
 }
 
-/* With a part of it, somebody believes to be protected who is not. */
-static enum status check_tls(const struct given *given, const struct settings *settings,
-                             char *error) {
-    const struct {
-        enum setting_id id;
-        bool is_given;
-    } files[] = {{SETTING_TLS_CERT, settings->tls_certificate[0] != '\0'},
-                 {SETTING_TLS_KEY, settings->tls_key[0] != '\0'},
-                 {SETTING_TLS_CA, settings->tls_ca[0] != '\0'},
-                 {SETTING_TLS_NAME, settings->tls_name[0] != '\0'}};
-    size_t missing = 0; /* only TLS_NAME may be */
-    while (missing < 3 && files[missing].is_given)
-        missing++;
-    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
-        if (!files[i].is_given || missing == 3)
-            continue;
-        struct text_writer w = error_begin(error);
-        put_refused(&w, given, files[i].id);
-        text_put(&w, "given together with TLS_CERT, TLS_KEY and TLS_CA: ");
-        text_put(&w, settings__table[files[missing].id].name);
-        text_put(&w, " is missing");
-        return error_end(&w);
-    }
-    return STATUS_OK;
-}
-
 static enum status check_keys(const struct given *given, const struct settings *settings,
                               char *error) {
     if (settings->gossip_keys[0] == '\0' || settings->gossip_key_file[0] == '\0')
@@ -343,36 +295,18 @@ static enum status check_keys(const struct given *given, const struct settings *
     return error_end(&w);
 }
 
-/* Whether two listeners would take the same port. Port 0 is another one for each. */
-static bool is_one_port(const char *one, const char *other) {
-    struct address a, b;
-    CHECK(address_split(one, &a) && address_split(other, &b)); /* by their rule */
-    bool is_one_host =
-        strcmp(a.host, b.host) == 0 || address_is_wildcard(&a) || address_is_wildcard(&b);
-    return a.port != 0 && a.port == b.port && is_one_host;
-}
-
-/* Two listeners on one port are no cause that passes. */
-static enum status check_ports(const struct given *given, const struct settings *settings,
-                               char *error) {
-    char address[ADDRESS_BYTES_MAX], other[ADDRESS_BYTES_MAX];
-    const char *list = settings->grpc_addresses;
+static enum status check_listeners(const struct given *given, struct settings *settings,
+                                   char *error) {
+    if (given->from[SETTING_GRPC_ADDR] == FROM_DEFAULT && settings->listen_client_urls[0] != '\0')
+        settings->grpc_addresses[0] = '\0';
+    struct settings__conflict conflict;
+    if (settings__check_tls(settings, &conflict) && settings__make_listeners(settings, &conflict) &&
+        settings__check_tls_use(settings, &conflict))
+        return STATUS_OK;
     struct text_writer w = error_begin(error);
-    while (take_address(&list, address)) {
-        if (is_one_port(address, settings->debug_address)) {
-            put_refused(&w, given, SETTING_DEBUG_ADDR);
-            text_put(&w, "on another port than GRPC_ADDR");
-            return error_end(&w);
-        }
-        for (const char *rest = list; take_address(&rest, other);) {
-            if (!is_one_port(address, other))
-                continue;
-            put_refused(&w, given, SETTING_GRPC_ADDR);
-            text_put(&w, "addresses of which none takes another's port");
-            return error_end(&w);
-        }
-    }
-    return STATUS_OK;
+    put_refused(&w, given, conflict.id);
+    text_put(&w, conflict.rule);
+    return error_end(&w);
 }
 
 /* Moved, or copied: only the operator knows which. */
@@ -380,6 +314,8 @@ static enum status check_orders(const struct given *given, const struct settings
                                 char *error) {
     if (given->is_adopting && given->is_rejoining)
         return refuse_argument("--adopt", ": must not come with --rejoin", error);
+    if (given->is_forcing_new_cluster && given->is_rejoining)
+        return refuse_argument("--force-new-cluster", ": must not come with --rejoin", error);
     if (given->is_adopting && !settings->has_node_id)
         return refuse_argument("--adopt", ": must come with NODE_ID, the name to adopt", error);
     return STATUS_OK;
@@ -407,11 +343,9 @@ static enum status read_settings(const struct settings_source *source, struct gi
         status = check_expect(given, &settings, error);
     }
     if (status == STATUS_OK)
-        status = check_tls(given, &settings, error);
-    if (status == STATUS_OK)
         status = check_keys(given, &settings, error);
     if (status == STATUS_OK)
-        status = check_ports(given, &settings, error);
+        status = check_listeners(given, &settings, error);
     if (status == STATUS_OK)
         status = check_orders(given, &settings, error);
     if (status != STATUS_OK)

@@ -15,6 +15,7 @@
 
 #define SETTINGS_PATH_BYTES_MAX ((size_t)1024)
 #define SETTINGS_LIST_BYTES_MAX ((size_t)2048)
+#define SETTINGS_PEERS_BYTES_MAX ((size_t)8192)
 #define SETTINGS_KEYS_BYTES_MAX ((size_t)512)
 #define SETTINGS_ERROR_BYTES_MAX ((size_t)640)
 
@@ -28,6 +29,27 @@ struct settings_peer {
     char address[ADDRESS_BYTES_MAX]; /* host:port or [v6]:port; empty: only the name was given */
 };
 
+/* GRPC_ADDR and the four LISTEN_ settings together. */
+#define SETTINGS_LISTENERS_MAX ((size_t)20)
+
+/* What a listener serves. */
+enum settings_service {
+    SETTINGS_SERVES_GRPC = 1 << 0,    /* the client APIs over gRPC */
+    SETTINGS_SERVES_HTTP = 1 << 1,    /* the JSON gateway, probes and metrics over HTTP/1.1 */
+    SETTINGS_SERVES_PEERS = 1 << 2,   /* other nodes */
+    SETTINGS_SERVES_METRICS = 1 << 3, /* probes and metrics, without the gateway */
+};
+
+struct settings_listener {
+    char address[ADDRESS_BYTES_MAX]; /* host:port or [v6]:port */
+    unsigned services;               /* a set of enum settings_service */
+    /* With settings_peer_tls() if it serves only peers, otherwise with settings_client_tls(). */
+    bool has_tls;
+    bool has_plaintext; /* both are set for an address that is listed with both schemes */
+};
+
+enum settings_tls_version { SETTINGS_TLS_1_2, SETTINGS_TLS_1_3 };
+
 /* A plain copy; texts end with a zero and are empty when unset. */
 struct settings {
     char node_id[NAME_BYTES_MAX];
@@ -40,14 +62,34 @@ struct settings {
     char advertise_address[ADDRESS_BYTES_MAX]; /* what clients are told; empty: grpc_address */
     char node_region[NAME_BYTES_MAX];
 
+    /* Comma-separated URLs, as given. */
+    char listen_client_urls[SETTINGS_LIST_BYTES_MAX];
+    char listen_peer_urls[SETTINGS_LIST_BYTES_MAX];
+    char listen_http_urls[SETTINGS_LIST_BYTES_MAX];
+    char listen_metrics_urls[SETTINGS_LIST_BYTES_MAX];
+    char advertise_client_urls[SETTINGS_LIST_BYTES_MAX];
+    char advertise_peer_urls[SETTINGS_LIST_BYTES_MAX];
+    char advertise_peer_address[ADDRESS_BYTES_MAX]; /* host:port of the first of those, or empty */
+
+    /* Every address but DEBUG_ADDR, each once. The first serves gRPC, at least one serves peers. */
+    struct settings_listener listeners[SETTINGS_LISTENERS_MAX];
+    size_t listener_count;
+    bool has_gateway; /* false: HTTP serves probes and metrics, but not /v3/ */
+    char http_hosts[SETTINGS_LIST_BYTES_MAX]; /* Host headers allowed without TLS; empty: all */
+
     /* The first members of the cluster, every name once, with this node among them; empty
      * without PEERS. Once there is a cluster, PEERS only gives addresses. */
-    char peers[SETTINGS_LIST_BYTES_MAX]; /* as it was given */
+    char peers[SETTINGS_PEERS_BYTES_MAX]; /* as it was given */
     struct settings_peer peers_list[MEMBERS_MAX];
     size_t peer_count;
     char cluster[NAME_BYTES_MAX]; /* label; empty only for a node that looks for nobody */
     bool has_cluster;             /* CLUSTER was set, to something other than the default */
     uint64_t bootstrap_expect;    /* nodes that form the cluster; with PEERS, how many it names */
+    bool joins_existing;          /* a blank node joins a cluster, and never creates one */
+    uint64_t learners_max;        /* 0: no limit */
+    /* What is wrong with the bootstrap flags, or empty. It stops only a blank node. */
+    char bootstrap_problem[SETTINGS_ERROR_BYTES_MAX];
+    bool is_etcd; /* started as phalanx-etcd */
 
     /* Gossip, which runs where addresses have to be found: settings_has_gossip(). */
     char seeds[SETTINGS_LIST_BYTES_MAX];       /* host, host:port, v6 or [v6]:port, with commas */
@@ -64,7 +106,22 @@ struct settings {
     char tls_ca[SETTINGS_PATH_BYTES_MAX];
     char tls_name[NAME_BYTES_MAX]; /* that every node's certificate carries; or empty */
     bool tls_client_auth;          /* clients, too, need a certificate */
+    char tls_client_hosts[SETTINGS_LIST_BYTES_MAX];
+    enum settings_tls_version tls_version_min; /* of all listeners */
+    char tls_ciphers[SETTINGS_LIST_BYTES_MAX]; /* IANA names, with commas; empty: the default */
 
+    /* TLS between nodes, as given. settings_peer_tls() applies the defaults. */
+    char peer_tls_certificate[SETTINGS_PATH_BYTES_MAX];
+    char peer_tls_key[SETTINGS_PATH_BYTES_MAX];
+    char peer_tls_ca[SETTINGS_PATH_BYTES_MAX];
+    char peer_dial_certificate[SETTINGS_PATH_BYTES_MAX];
+    char peer_dial_key[SETTINGS_PATH_BYTES_MAX];
+    bool peer_tls_auth;
+    char peer_tls_common_names[SETTINGS_LIST_BYTES_MAX];
+    char peer_tls_hosts[SETTINGS_LIST_BYTES_MAX];
+
+    uint64_t auth_token_s; /* a login expires after this time without use */
+    uint64_t bcrypt_cost;
     char jwt_key[SETTINGS_PATH_BYTES_MAX]; /* a file, for web tokens (auth.h); or empty */
 
     /* What a leader does by itself (autopilot.h). */
@@ -80,7 +137,10 @@ struct settings {
     bool shows_keys;                           /* over HTTP */
     char debug_hosts[SETTINGS_LIST_BYTES_MAX]; /* names by which browsers call, with commas */
     bool uses_lease_reads;
-    uint64_t grpc_threads; /* completion-queue threads */
+    uint64_t grpc_threads;      /* completion-queue threads */
+    uint64_t grpc_streams_max;  /* concurrent calls on one client connection; 0: the default */
+    uint64_t watch_progress_ms; /* between progress notifications to an idle watcher */
+    uint64_t history_revisions; /* compaction keeps this many; 0: history_ms decides */
 
     uint64_t memory_bytes; /* that this process may use */
     uint64_t history_ms;   /* old versions of keys are kept so long; 0: until a client compacts */
@@ -103,7 +163,29 @@ struct settings {
     bool is_adopting;            /* NODE_ID, which was given, becomes the directory's name */
     bool is_rejoining;           /* what the directory holds is set aside */
     bool is_resetting_bootstrap; /* the bootstrap that it takes part in is given up */
+    bool is_forcing_new_cluster; /* this node's log becomes a new cluster of one */
 };
+
+/* One side's TLS settings. The texts are borrowed from struct settings, and empty when unset. */
+struct settings_tls {
+    const char *certificate; /* that a listener presents */
+    const char *key;
+    const char *dial_certificate; /* that this node presents when it connects */
+    const char *dial_key;
+    const char *ca;
+    bool needs_certificate;   /* of whoever connects */
+    const char *common_names; /* with commas: the caller's certificate needs one as its CN */
+    const char *hosts;        /* with commas: the caller's certificate must be valid for one */
+};
+
+struct settings_tls settings_client_tls(const struct settings *s);
+
+/* PEER_TLS_*, with the files of TLS_* where those are unset. */
+struct settings_tls settings_peer_tls(const struct settings *s);
+
+/* Whether this node connects to its peers with TLS: by the scheme of the peer URL that it
+ * advertises, or else of its first peer listener. */
+bool settings_dials_with_tls(const struct settings *s);
 
 static inline uint64_t settings_election_ms(const struct settings *s) {
     return s->tick_ms * s->election_ticks;
@@ -154,6 +236,8 @@ struct settings_source {
     int argc; /* as main() has them; argv[0] is skipped */
     char *const *argv;
     const char *(*variable)(void *context, const char *name); /* NULL or empty: unset */
+    /* Optional: the flag of etcd from which a variable was derived, or NULL. Errors name it. */
+    const char *(*origin)(void *context, const char *name);
     void *context;
     const char *host_name;
     uint64_t memory_bytes; /* that there is; 0: not known */

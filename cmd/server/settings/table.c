@@ -2,14 +2,17 @@
 
 #include "server/settings/rules.h"
 
+#include <stdarg.h>
 #include <stddef.h>
 #include <strings.h>
 
 #define NAME_ALLOWED "1 to 63 characters of A-Z a-z 0-9 . _ -"
 #define ADDRESS_ALLOWED "host:port, [v6 address]:port or :port"
+#define URLS_ALLOWED "up to 4 URLs, comma-separated: http://host:port or https://host:port"
 
 static const char *const log_levels[] = {"debug", "info", "warn", "error", NULL};
 static const char *const log_formats[] = {"logfmt", "json", NULL};
+static const char *const tls_versions[] = {"1.2", "1.3", NULL};
 
 _Static_assert(sizeof(enum log_level) == sizeof(unsigned), "a choice is kept as an unsigned");
 _Static_assert(sizeof(enum log_format) == sizeof(unsigned), "a choice is kept as an unsigned");
@@ -27,6 +30,7 @@ _Static_assert(LOG_LEVEL_ERROR == 3 && LOG_FORMAT_JSON == 1, "positions in the l
 #define SWITCH(field) .type = SETTING_SWITCH, AT(field)
 #define CHOICE(field, names) .type = SETTING_CHOICE, AT(field), .choices = names
 #define RULE(function, words) .is_allowed = function, .allowed = words
+#define PATH_RULE RULE(settings__is_path, "a path of 1 to 1023 bytes")
 
 /* clang-format off */
 const struct setting settings__table[SETTING_COUNT] = {
@@ -37,13 +41,33 @@ const struct setting settings__table[SETTING_COUNT] = {
     [SETTING_CLUSTER] = {"CLUSTER", "", "of PEERS", "label, the same on all nodes of a cluster",
         TEXT(cluster), RULE(settings__is_name, NAME_ALLOWED)},
     [SETTING_DATA_DIR] = {"DATA_DIR", "/data", NULL, "directory that holds everything it knows",
-        TEXT(data_dir), RULE(settings__is_path, "a path of 1 to 1023 bytes")},
+        TEXT(data_dir), PATH_RULE},
     [SETTING_GRPC_ADDR] = {"GRPC_ADDR", "[::]:9000", NULL, "where clients and nodes call; several by commas",
         TEXT(grpc_addresses), RULE(settings__is_listen_addresses, "up to 4 addresses, comma-separated: " ADDRESS_ALLOWED)},
     [SETTING_DEBUG_ADDR] = {"DEBUG_ADDR", "[::]:8080", NULL, "HTTP: health, status, metrics",
         TEXT(debug_address), RULE(settings__is_listen_address, ADDRESS_ALLOWED)},
     [SETTING_ADVERTISE_ADDR] = {"ADVERTISE_ADDR", "", "GRPC_ADDR", "where clients are told to call",
         TEXT(advertise_address), RULE(settings__is_call_address, "host:port or [v6 address]:port")},
+    [SETTING_LISTEN_CLIENT] = {"LISTEN_CLIENT", "", "GRPC_ADDR", "URLs to listen on for clients",
+        TEXT(listen_client_urls), RULE(settings__is_listen_urls, URLS_ALLOWED)},
+    [SETTING_LISTEN_PEER] = {"LISTEN_PEER", "", "shared", "URLs to listen on for peers",
+        TEXT(listen_peer_urls), RULE(settings__is_listen_urls, URLS_ALLOWED)},
+    [SETTING_LISTEN_HTTP] = {"LISTEN_HTTP", "", "shared", "URLs to listen on for the JSON gateway",
+        TEXT(listen_http_urls), RULE(settings__is_listen_urls, URLS_ALLOWED)},
+    [SETTING_LISTEN_METRICS] = {"LISTEN_METRICS", "", NULL, "URLs to listen on for metrics and etcd's probes",
+        TEXT(listen_metrics_urls), RULE(settings__is_listen_urls, URLS_ALLOWED)},
+    [SETTING_ADVERTISE_CLIENT] = {"ADVERTISE_CLIENT", "", NULL, "client URLs in the member list",
+        TEXT(advertise_client_urls), RULE(settings__is_advertised_urls, URLS_ALLOWED)},
+    [SETTING_ADVERTISE_PEER] = {"ADVERTISE_PEER", "", NULL, "peer URLs in the member list",
+        TEXT(advertise_peer_urls), RULE(settings__is_advertised_urls, URLS_ALLOWED)},
+    [SETTING_GRPC_GATEWAY] = {"GRPC_GATEWAY", "on", NULL, "serve etcd's API as JSON under /v3/",
+        SWITCH(has_gateway)},
+    [SETTING_HTTP_HOSTS] = {"HTTP_HOSTS", "", "all", "Host headers that the gateway accepts without TLS",
+        TEXT(http_hosts), RULE(settings__is_words, "comma-separated names")},
+    [SETTING_JOIN_EXISTING] = {"JOIN_EXISTING", "off", NULL, "on: a blank node never creates a cluster",
+        SWITCH(joins_existing)},
+    [SETTING_LEARNERS_MAX] = {"LEARNERS_MAX", "0", NULL, "learners that may be added; 0: no limit",
+        NUMBER(learners_max, 0, MEMBERS_MAX)},
     [SETTING_BOOTSTRAP_EXPECT] = {"BOOTSTRAP_EXPECT", "", "of PEERS", "how many nodes form the cluster",
         NUMBER(bootstrap_expect, 1, MEMBERS_MAX)},
     [SETTING_SEEDS] = {"SEEDS", "", NULL, "gossip: where some of the others are",
@@ -59,19 +83,45 @@ const struct setting settings__table[SETTING_COUNT] = {
     [SETTING_GOSSIP_KEY] = {"GOSSIP_KEY", "", NULL, "gossip: 32-byte keys; first encrypts, all decrypt",
         TEXT(gossip_keys), RULE(settings__is_key_ring, "up to 8 keys of 32 bytes, comma-separated, in hexadecimal or base64"), .is_secret = true},
     [SETTING_GOSSIP_KEY_FILE] = {"GOSSIP_KEY_FILE", "", NULL, "gossip: a file that holds GOSSIP_KEY",
-        TEXT(gossip_key_file), RULE(settings__is_path, "a path of 1 to 1023 bytes")},
+        TEXT(gossip_key_file), PATH_RULE},
     [SETTING_TLS_CERT] = {"TLS_CERT", "", NULL, "TLS: this node's certificate, PEM file",
-        TEXT(tls_certificate), RULE(settings__is_path, "a path of 1 to 1023 bytes")},
+        TEXT(tls_certificate), PATH_RULE},
     [SETTING_TLS_KEY] = {"TLS_KEY", "", NULL, "TLS: its private key, PEM file",
-        TEXT(tls_key), RULE(settings__is_path, "a path of 1 to 1023 bytes")},
+        TEXT(tls_key), PATH_RULE},
     [SETTING_TLS_CA] = {"TLS_CA", "", NULL, "TLS: who signs everybody's, PEM file",
-        TEXT(tls_ca), RULE(settings__is_path, "a path of 1 to 1023 bytes")},
+        TEXT(tls_ca), PATH_RULE},
     [SETTING_TLS_NAME] = {"TLS_NAME", "", "its host", "TLS: name in every node's certificate",
         TEXT(tls_name), RULE(settings__is_host, "a host name")},
     [SETTING_TLS_CLIENT_AUTH] = {"TLS_CLIENT_AUTH", "on", NULL, "TLS: off: clients need no certificate",
         SWITCH(tls_client_auth)},
+    [SETTING_TLS_CLIENT_HOSTS] = {"TLS_CLIENT_HOSTS", "", "all", "host names allowed in client certificates",
+        TEXT(tls_client_hosts), RULE(settings__is_words, "comma-separated names")},
+    [SETTING_TLS_MIN_VERSION] = {"TLS_MIN_VERSION", "1.2", NULL, "lowest TLS version: 1.2 or 1.3",
+        CHOICE(tls_version_min, tls_versions)},
+    [SETTING_TLS_CIPHERS] = {"TLS_CIPHERS", "", NULL, "TLS 1.2 cipher suites, by their IANA names",
+        TEXT(tls_ciphers), RULE(settings__is_words, "comma-separated names")},
+    [SETTING_PEER_TLS_CERT] = {"PEER_TLS_CERT", "", "TLS_CERT", "certificate for peer connections (PEM)",
+        TEXT(peer_tls_certificate), PATH_RULE},
+    [SETTING_PEER_TLS_KEY] = {"PEER_TLS_KEY", "", "TLS_KEY", "private key of PEER_TLS_CERT (PEM)",
+        TEXT(peer_tls_key), PATH_RULE},
+    [SETTING_PEER_TLS_CA] = {"PEER_TLS_CA", "", "TLS_CA", "CA bundle that verifies peers (PEM)",
+        TEXT(peer_tls_ca), PATH_RULE},
+    [SETTING_PEER_TLS_AUTH] = {"PEER_TLS_AUTH", "on", NULL, "require a certificate on LISTEN_PEER",
+        SWITCH(peer_tls_auth)},
+    [SETTING_PEER_TLS_CNS] = {"PEER_TLS_CNS", "", "all", "common names allowed in peer certificates",
+        TEXT(peer_tls_common_names), RULE(settings__is_words, "comma-separated names")},
+    [SETTING_PEER_TLS_HOSTS] = {"PEER_TLS_HOSTS", "", "all", "host names allowed in peer certificates",
+        TEXT(peer_tls_hosts), RULE(settings__is_words, "comma-separated names")},
+    [SETTING_PEER_DIAL_CERT] = {"PEER_DIAL_CERT", "", NULL, "separate certificate for outgoing connections",
+        TEXT(peer_dial_certificate), PATH_RULE},
+    [SETTING_PEER_DIAL_KEY] = {"PEER_DIAL_KEY", "", NULL, "private key of PEER_DIAL_CERT (PEM)",
+        TEXT(peer_dial_key), PATH_RULE},
+    [SETTING_AUTH_TOKEN_S] = {"AUTH_TOKEN_S", "300", NULL, "seconds until an unused login token expires",
+        NUMBER(auth_token_s, 1, 315360000)},
+    [SETTING_BCRYPT_COST] = {"BCRYPT_COST", "10", NULL, "cost of new password hashes",
+        NUMBER(bcrypt_cost, 4, 31)},
     [SETTING_JWT_KEY] = {"JWT_KEY", "", NULL, "logins: JSON Web Tokens of this key, PEM file",
-        TEXT(jwt_key), RULE(settings__is_path, "a path of 1 to 1023 bytes")},
+        TEXT(jwt_key), PATH_RULE},
     [SETTING_AUTOPILOT_JOIN] = {"AUTOPILOT_JOIN", NULL, "if gossip", "take in blank nodes, promote who is expected",
         SWITCH(autopilot_joins)},
     [SETTING_AUTOPILOT_REPLACE] = {"AUTOPILOT_REPLACE", "off", NULL, "replace a dead voter by a learner",
@@ -96,10 +146,16 @@ const struct setting settings__table[SETTING_COUNT] = {
         SWITCH(uses_lease_reads)},
     [SETTING_GRPC_THREADS] = {"GRPC_THREADS", "1", NULL, "threads that decode and answer calls",
         NUMBER(grpc_threads, 1, 16)},
+    [SETTING_GRPC_STREAMS_MAX] = {"GRPC_STREAMS_MAX", "0", NULL, "concurrent calls per connection; 0: built-in",
+        NUMBER(grpc_streams_max, 0, UINT32_MAX)},
+    [SETTING_WATCH_PROGRESS_MS] = {"WATCH_PROGRESS_MS", "600000", NULL, "interval of watch progress notifications",
+        NUMBER(watch_progress_ms, 100, UINT32_MAX)},
     [SETTING_MEMORY_MB] = {"MEMORY_MB", NULL, "its limit", "memory it may use; its buffers are parts of that",
         MEBIBYTES(memory_bytes, MEMORY_MB_MIN, MEMORY_MB_MAX)},
     [SETTING_HISTORY_MINUTES] = {"HISTORY_MINUTES", "60", NULL, "old versions are kept so long; 0: for ever",
         MINUTES(history_ms, 0, 5256000)},
+    [SETTING_HISTORY_REVISIONS] = {"HISTORY_REVISIONS", "0", NULL, "revisions to keep instead; 0: compact by time",
+        NUMBER(history_revisions, 0, INT64_MAX)},
     [SETTING_TXN_OPS_MAX] = {"TXN_OPS_MAX", "128", NULL, "operations in one transaction of etcd's API",
         NUMBER(txn_ops_max, 1, TXN_OPS_MAX)},
     [SETTING_STATE_MAX_MB] = {"STATE_MAX_MB", "65536", NULL, "puts are refused while the state has more",
@@ -128,6 +184,21 @@ const struct setting settings__table[SETTING_COUNT] = {
         CHOICE(log_format, log_formats)},
 };
 /* clang-format on */
+
+bool settings__conflict(struct settings__conflict *ret_conflict, enum setting_id id,
+                        const char *rule, ...) {
+    va_list arguments;
+    va_start(arguments, rule);
+    ret_conflict->id = id;
+    vsnprintf(ret_conflict->rule, sizeof ret_conflict->rule, rule, arguments);
+    va_end(arguments);
+    return false;
+}
+
+const char *settings__text(const struct settings *settings, enum setting_id id) {
+    CHECK(settings__table[id].type == SETTING_TEXT);
+    return (const char *)settings + settings__table[id].offset;
+}
 
 static bool read_text(const struct setting *setting, const char *text, char *field) {
     size_t len = strlen(text);

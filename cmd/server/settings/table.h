@@ -14,6 +14,16 @@ enum setting_id {
     SETTING_GRPC_ADDR,
     SETTING_DEBUG_ADDR,
     SETTING_ADVERTISE_ADDR,
+    SETTING_LISTEN_CLIENT,
+    SETTING_LISTEN_PEER,
+    SETTING_LISTEN_HTTP,
+    SETTING_LISTEN_METRICS,
+    SETTING_ADVERTISE_CLIENT,
+    SETTING_ADVERTISE_PEER,
+    SETTING_GRPC_GATEWAY,
+    SETTING_HTTP_HOSTS,
+    SETTING_JOIN_EXISTING,
+    SETTING_LEARNERS_MAX,
     SETTING_BOOTSTRAP_EXPECT,
     SETTING_SEEDS,
     SETTING_DISCOVERY_DNS,
@@ -27,6 +37,19 @@ enum setting_id {
     SETTING_TLS_CA,
     SETTING_TLS_NAME,
     SETTING_TLS_CLIENT_AUTH,
+    SETTING_TLS_CLIENT_HOSTS,
+    SETTING_TLS_MIN_VERSION,
+    SETTING_TLS_CIPHERS,
+    SETTING_PEER_TLS_CERT,
+    SETTING_PEER_TLS_KEY,
+    SETTING_PEER_TLS_CA,
+    SETTING_PEER_TLS_AUTH,
+    SETTING_PEER_TLS_CNS,
+    SETTING_PEER_TLS_HOSTS,
+    SETTING_PEER_DIAL_CERT,
+    SETTING_PEER_DIAL_KEY,
+    SETTING_AUTH_TOKEN_S,
+    SETTING_BCRYPT_COST,
     SETTING_JWT_KEY,
     SETTING_AUTOPILOT_JOIN,
     SETTING_AUTOPILOT_REPLACE,
@@ -40,8 +63,11 @@ enum setting_id {
     SETTING_DEBUG_HOSTS,
     SETTING_LEASE_READS,
     SETTING_GRPC_THREADS,
+    SETTING_GRPC_STREAMS_MAX,
+    SETTING_WATCH_PROGRESS_MS,
     SETTING_MEMORY_MB,
     SETTING_HISTORY_MINUTES,
+    SETTING_HISTORY_REVISIONS,
     SETTING_TXN_OPS_MAX,
     SETTING_STATE_MAX_MB,
     SETTING_STATE_OVERLAY_MB,
@@ -87,6 +113,20 @@ struct setting {
 };
 
 extern const struct setting settings__table[SETTING_COUNT];
+
+/* A setting that does not fit the others. */
+struct settings__conflict {
+    enum setting_id id;
+    char rule[160]; /* in words that follow "must be" */
+};
+
+/* Fill `ret_conflict`. Returns false, the result of the check that calls it. */
+__attribute__((format(printf, 3, 4))) bool
+settings__conflict(struct settings__conflict *ret_conflict, enum setting_id id, const char *rule,
+                   ...);
+
+/* The field of a setting of the type SETTING_TEXT. */
+const char *settings__text(const struct settings *settings, enum setting_id id);
 
 /* Read `text` into the setting's field; false: not allowed, nothing changed. */
 bool settings__read(const struct setting *setting, const char *text, struct settings *settings);

@@ -675,8 +675,8 @@ static void prints_settings_that_read_back_the_same(void **state) {
     assert_non_null(strstr(text, "LEASE_READS=on\n"));
     assert_non_null(strstr(text, "PEERS=m=h:1\n"));
 
-    const char *argv[64] = {"server"};
-    static char flags[64][128];
+    const char *argv[128] = {"server"};
+    static char flags[128][128];
     int argc = 1;
     for (char *at = strtok(text, "\n"); at; at = strtok(NULL, "\n"), argc++) {
         snprintf(flags[argc], sizeof flags[argc], "--%s", at);

@@ -1,0 +1,134 @@
+#include "server/settings/tls.h"
+
+#include "server/settings/url.h"
+
+static const char *or_else(const char *text, const char *fallback) {
+    return text[0] != '\0' ? text : fallback;
+}
+
+struct settings_tls settings_client_tls(const struct settings *s) {
+    return (struct settings_tls){
+        .certificate = s->tls_certificate,
+        .key = s->tls_key,
+        .dial_certificate = s->tls_certificate,
+        .dial_key = s->tls_key,
+        .ca = s->tls_ca,
+        .needs_certificate = s->tls_client_auth || s->tls_client_hosts[0] != '\0',
+        .common_names = "",
+        .hosts = s->tls_client_hosts,
+    };
+}
+
+struct settings_tls settings_peer_tls(const struct settings *s) {
+    const char *certificate = or_else(s->peer_tls_certificate, s->tls_certificate);
+    const char *key = or_else(s->peer_tls_key, s->tls_key);
+    bool has_names = s->peer_tls_common_names[0] != '\0' || s->peer_tls_hosts[0] != '\0';
+    return (struct settings_tls){
+        .certificate = certificate,
+        .key = key,
+        .dial_certificate = or_else(s->peer_dial_certificate, certificate),
+        .dial_key = or_else(s->peer_dial_key, key),
+        .ca = or_else(s->peer_tls_ca, s->tls_ca),
+        .needs_certificate = s->peer_tls_auth || has_names,
+        .common_names = s->peer_tls_common_names,
+        .hosts = s->peer_tls_hosts,
+    };
+}
+
+bool settings_dials_with_tls(const struct settings *s) {
+    const char *urls = s->advertise_peer_urls;
+    struct settings__url url;
+    if (settings__url_take(&urls, &url))
+        return url.has_tls;
+    for (size_t i = 0; i < s->listener_count; i++)
+        if (s->listeners[i].services & SETTINGS_SERVES_PEERS)
+            return s->listeners[i].has_tls;
+    return false;
+}
+
+/* ---- Checks -------------------------------------------------------------------------------- */
+
+static bool is_set(const struct settings *s, enum setting_id id) {
+    return settings__text(s, id)[0] != '\0';
+}
+
+/* The first of `ids` that is set, or that is not. The list ends with SETTING_COUNT. */
+static enum setting_id find(const struct settings *s, const enum setting_id *ids,
+                            bool is_wanted_set) {
+    while (*ids != SETTING_COUNT && is_set(s, *ids) != is_wanted_set)
+        ids++;
+    return *ids;
+}
+
+static bool check_client_files(const struct settings *s, struct settings__conflict *ret_conflict) {
+    static const enum setting_id files[] = {SETTING_TLS_CERT, SETTING_TLS_KEY, SETTING_TLS_CA,
+                                            SETTING_COUNT};
+    enum setting_id given = find(s, files, true);
+    enum setting_id missing = find(s, files, false);
+    if (given == SETTING_COUNT && is_set(s, SETTING_TLS_NAME) && !is_set(s, SETTING_PEER_TLS_CERT))
+        given = SETTING_TLS_NAME;
+    if (given == SETTING_COUNT || missing == SETTING_COUNT)
+        return true;
+    return settings__conflict(ret_conflict, given,
+                              "given together with TLS_CERT, TLS_KEY and TLS_CA: %s is missing",
+                              settings__table[missing].name);
+}
+
+bool settings__check_tls(const struct settings *s, struct settings__conflict *ret_conflict) {
+    static const struct {
+        enum setting_id id;
+        enum setting_id needed;
+    } needs[] = {
+        {SETTING_TLS_CLIENT_HOSTS, SETTING_TLS_CERT},
+        {SETTING_PEER_TLS_CERT, SETTING_PEER_TLS_KEY},
+        {SETTING_PEER_TLS_KEY, SETTING_PEER_TLS_CERT},
+        {SETTING_PEER_DIAL_CERT, SETTING_PEER_DIAL_KEY},
+        {SETTING_PEER_DIAL_KEY, SETTING_PEER_DIAL_CERT},
+    };
+    for (size_t i = 0; i < sizeof needs / sizeof needs[0]; i++)
+        if (is_set(s, needs[i].id) && !is_set(s, needs[i].needed))
+            return settings__conflict(ret_conflict, needs[i].id, "given together with %s",
+                                      settings__table[needs[i].needed].name);
+    if (is_set(s, SETTING_PEER_TLS_CERT) && settings_peer_tls(s).ca[0] == '\0')
+        return settings__conflict(ret_conflict, SETTING_PEER_TLS_CERT,
+                                  "given together with PEER_TLS_CA");
+    return check_client_files(s, ret_conflict);
+}
+
+/* Whether PEER_TLS_* apply: peers have a TLS listener, and share none with clients. */
+static bool has_peer_tls_listener(const struct settings *s) {
+    bool has_one = false;
+    for (size_t i = 0; i < s->listener_count; i++) {
+        const struct settings_listener *listener = &s->listeners[i];
+        if (listener->services == SETTINGS_SERVES_PEERS)
+            has_one |= listener->has_tls;
+        else if (listener->services & SETTINGS_SERVES_PEERS)
+            return false;
+    }
+    return has_one;
+}
+
+static bool has_tls_listener(const struct settings *s) {
+    for (size_t i = 0; i < s->listener_count; i++)
+        if (s->listeners[i].has_tls)
+            return true;
+    return false;
+}
+
+bool settings__check_tls_use(const struct settings *s, struct settings__conflict *ret_conflict) {
+    static const enum setting_id of_peers[] = {SETTING_PEER_TLS_CERT,  SETTING_PEER_TLS_CA,
+                                               SETTING_PEER_TLS_CNS,   SETTING_PEER_TLS_HOSTS,
+                                               SETTING_PEER_DIAL_CERT, SETTING_COUNT};
+    enum setting_id given = find(s, of_peers, true);
+    if (given != SETTING_COUNT && !has_peer_tls_listener(s))
+        return settings__conflict(ret_conflict, given,
+                                  "given with an https URL in LISTEN_PEER, on a port of its own");
+    if (settings_has_tls(s) && !has_tls_listener(s))
+        return settings__conflict(ret_conflict, SETTING_TLS_CERT,
+                                  "given with an https URL in LISTEN_CLIENT");
+    if (settings_dials_with_tls(s) && settings_peer_tls(s).certificate[0] == '\0')
+        return settings__conflict(
+            ret_conflict, SETTING_ADVERTISE_PEER,
+            "given with a certificate: https needs PEER_TLS_CERT (etcd's --peer-cert-file)");
+    return true;
+}
