@@ -13,9 +13,17 @@
 
 /* The operations as numbers that never change. */
 static const uint8_t numbers[] = {
-    [KV_PUT] = 1,         [KV_DELETE] = 2,      [KV_TXN] = 3,          [KV_COMPACT] = 4,
-    [KV_SWEEP] = 5,       [KV_LEASE_GRANT] = 6, [KV_LEASE_REVOKE] = 7, [KV_ALARM] = 8,
-    [KV_AUTH_CHANGE] = 9, [KV_SETTING] = 10,
+    [KV_PUT] = 1,
+    [KV_DELETE] = 2,
+    [KV_TXN] = 3,
+    [KV_COMPACT] = 4,
+    [KV_SWEEP] = 5,
+    [KV_LEASE_GRANT] = 6,
+    [KV_LEASE_REVOKE] = 7,
+    [KV_ALARM] = 8,
+    [KV_AUTH_CHANGE] = 9,
+    [KV_SETTING] = 10,
+    [KV_LEASE_CHECKPOINT] = 11,
 };
 #define NUMBER_COUNT (sizeof numbers / sizeof numbers[0])
 
@@ -74,7 +82,8 @@ const char *kv_request_check(const struct kv_request *request) {
 bool kv_request_is_freeing(const struct kv_request *request) {
     enum kv_operation operation = request->operation;
     return operation == KV_DELETE || operation == KV_COMPACT || operation == KV_SWEEP ||
-           operation == KV_LEASE_REVOKE || operation == KV_ALARM || request->is_freeing;
+           operation == KV_LEASE_REVOKE || operation == KV_LEASE_CHECKPOINT ||
+           operation == KV_ALARM || request->is_freeing;
 }
 
 /* ---- Encoding ------------------------------------------------------------------------------ */
@@ -114,6 +123,7 @@ static void put_content(struct wire_writer *w, const struct kv_request *request)
         wire_put_varint(w, (uint64_t)request->lease);
         wire_put_varint(w, request->lease_index);
         return;
+    case KV_LEASE_CHECKPOINT: wire_put_bytes(w, request->value); return;
     case KV_AUTH_CHANGE: put_auth(w, &request->auth); return;
     case KV_GET:
     case KV_SCAN:
@@ -142,6 +152,8 @@ static void put_caller(struct wire_writer *w, const struct kv_caller *caller) {
 }
 
 unsigned kv_command_format(const struct kv_request *request) {
+    if (request->operation == KV_LEASE_CHECKPOINT)
+        return KV_FORMAT_2_2;
     bool is_new = request->operation == KV_AUTH_CHANGE || request->operation == KV_SETTING ||
                   has_caller(request) || request->sweeps_little;
     return is_new ? KV_FORMAT_2_1 : KV_FORMAT_2_0;
@@ -244,6 +256,10 @@ static void get_content(struct wire_reader *r, struct kv_request *request) {
     case KV_LEASE_REVOKE:
         request->lease = (int64_t)wire_get_varint(r);
         request->lease_index = wire_get_varint(r);
+        return;
+    case KV_LEASE_CHECKPOINT:
+        request->value = wire_get_bytes(r);
+        r->has_failed |= request->value.len % KV_LEASE_CHECKPOINT_BYTES != 0;
         return;
     case KV_AUTH_CHANGE: get_auth(r, &request->auth); return;
     case KV_GET:

@@ -220,13 +220,14 @@ enum kv_operation {
     KV_PUT, /* of one key, as phalanx.v1 knows it; so are DELETE, GET and SCAN */
     KV_DELETE,
     KV_TXN,
-    KV_COMPACT,      /* forget what was before `revision` */
-    KV_SWEEP,        /* the leader's own: continue to remove what was compacted */
-    KV_ALARM,        /* raise or lift `alarm` */
-    KV_LEASE_GRANT,  /* `lease`, for `ttl_s` */
-    KV_LEASE_REVOKE, /* `lease` and its keys */
-    KV_AUTH_CHANGE,  /* `auth` */
-    KV_SETTING,      /* set the cluster's setting `key` to `value` */
+    KV_COMPACT,          /* forget what was before `revision` */
+    KV_SWEEP,            /* the leader's own: continue to remove what was compacted */
+    KV_ALARM,            /* raise or lift `alarm` */
+    KV_LEASE_GRANT,      /* `lease`, for `ttl_s` */
+    KV_LEASE_REVOKE,     /* `lease` and its keys */
+    KV_LEASE_CHECKPOINT, /* the leader's own: `value` holds kv_lease_checkpoint_encode() */
+    KV_AUTH_CHANGE,      /* `auth` */
+    KV_SETTING,          /* set the cluster's setting `key` to `value` */
     /* Reads: */
     KV_GET,
     KV_SCAN, /* without keys longer than KEY_BYTES_MAX */
@@ -419,6 +420,8 @@ MUST_USE bool kv_request_spans(const struct kv_request *request, kv_span_visit *
                                void *context);
 /* The same for an entry's command. */
 MUST_USE bool kv_command_spans(struct bytes payload, kv_span_visit *visit, void *context);
+/* The lease that an entry's command revokes; 0: none. */
+int64_t kv_command_revoked_lease(struct bytes payload);
 
 /* Command formats, named after the release that introduced them. Format 1 was that of version 1.0,
  * whose directories are not read. */
@@ -556,7 +559,20 @@ struct kv_lease {
     int64_t id;
     int64_t ttl_s;            /* as granted */
     raft_index granted_index; /* of the command */
+    uint64_t ends_at_ms;      /* its checkpoint, in logged time; 0: it has none */
 };
+
+/* One item of KV_LEASE_CHECKPOINT: sets `ends_at_ms` of the lease with this id and grant, if that
+ * still exists. */
+#define KV_LEASE_CHECKPOINT_BYTES ((size_t)24)
+void kv_lease_checkpoint_encode(const struct kv_lease *lease,
+                                uint8_t ret_data[static KV_LEASE_CHECKPOINT_BYTES]);
+
+/* Whether a key of the span may be attached to a lease that `matches`. Also true if the span has
+ * too many keys to tell quickly, or cannot be read. */
+typedef bool kv_lease_match(const void *context, int64_t lease);
+bool kv_machine_span_may_have_lease(struct kv_machine *m, const struct kv_span *span,
+                                    kv_lease_match *matches, const void *context);
 
 /* Visit all leases. Stops at the first status that is not OK and returns it. */
 typedef enum status kv_lease_visit(void *context, const struct kv_lease *lease);

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#define LEASE_BYTES_MAX (2 * WIRE_VARINT_BYTES_MAX)
+#define LEASE_BYTES_MAX (3 * WIRE_VARINT_BYTES_MAX)
 
 /* ---- Records ------------------------------------------------------------------------------- */
 
@@ -26,6 +26,8 @@ enum status kv__lease_decode(struct bytes key, struct bytes record, struct kv_le
     struct wire_reader r = kv__machine_body(record);
     struct kv_lease lease = {.id = id_of(key), .ttl_s = (int64_t)wire_get_varint(&r)};
     lease.granted_index = wire_get_varint(&r);
+    if (r.len > 0)
+        lease.ends_at_ms = wire_get_varint(&r);
     if (!wire_reader_is_done(&r))
         return STATUS_CORRUPT;
     *ret_lease = lease;
@@ -38,6 +40,51 @@ enum status kv__lease_find(struct kv_machine *m, int64_t id, struct kv_lease *re
     enum status status = kv__view_get(&m->view, kv__internal_key(&key), &record);
     return status == STATUS_OK ? kv__lease_decode(kv__internal_key(&key), record, ret_lease)
                                : status;
+}
+
+static enum status put_lease(struct kv_machine *m, const struct kv_lease *lease, struct bytes old) {
+    struct kv_internal_key key = lease_key(KV_TABLE_LEASE, lease->id);
+    uint8_t body[LEASE_BYTES_MAX];
+    struct wire_writer w = wire_writer_of(body, sizeof body);
+    wire_put_varint(&w, (uint64_t)lease->ttl_s);
+    wire_put_varint(&w, lease->granted_index);
+    if (lease->ends_at_ms != 0)
+        wire_put_varint(&w, lease->ends_at_ms);
+    return kv__machine_put(m, kv__internal_key(&key), old, bytes_of(body, w.len),
+                           (struct bytes){0});
+}
+
+/* ---- Checkpoints --------------------------------------------------------------------------- */
+
+void kv_lease_checkpoint_encode(const struct kv_lease *lease,
+                                uint8_t ret_data[static KV_LEASE_CHECKPOINT_BYTES]) {
+    struct wire_writer w = wire_writer_of(ret_data, KV_LEASE_CHECKPOINT_BYTES);
+    wire_put_u64(&w, (uint64_t)lease->id);
+    wire_put_u64(&w, lease->granted_index);
+    wire_put_u64(&w, lease->ends_at_ms);
+}
+
+static enum status checkpoint_next(struct kv_machine *m, struct wire_reader *items) {
+    struct kv_internal_key key = lease_key(KV_TABLE_LEASE, (int64_t)wire_get_u64(items));
+    raft_index granted_index = wire_get_u64(items);
+    uint64_t ends_at_ms = wire_get_u64(items);
+    struct kv_lease lease;
+    struct bytes record;
+    enum status status = kv__view_get(&m->view, kv__internal_key(&key), &record);
+    if (status == STATUS_OK)
+        status = kv__lease_decode(kv__internal_key(&key), record, &lease);
+    if (status != STATUS_OK)
+        return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+    lease.ends_at_ms = ends_at_ms;
+    return lease.granted_index == granted_index ? put_lease(m, &lease, record) : STATUS_OK;
+}
+
+enum status kv__lease_checkpoint(struct kv_machine *m, struct bytes items) {
+    struct wire_reader r = wire_reader_of(items);
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && r.len >= KV_LEASE_CHECKPOINT_BYTES)
+        status = checkpoint_next(m, &r);
+    return status;
 }
 
 /* ---- Attached keys ------------------------------------------------------------------------- */
@@ -134,13 +181,8 @@ enum status kv__lease_grant(struct kv_machine *m, const struct kv_request *reque
     if (status != STATUS_NOT_FOUND)
         return status;
     int64_t ttl_s = request->ttl_s < KV_LEASE_TTL_S_MIN ? KV_LEASE_TTL_S_MIN : request->ttl_s;
-    struct kv_internal_key key = lease_key(KV_TABLE_LEASE, request->lease);
-    uint8_t body[LEASE_BYTES_MAX];
-    struct wire_writer w = wire_writer_of(body, sizeof body);
-    wire_put_varint(&w, (uint64_t)ttl_s);
-    wire_put_varint(&w, index);
-    status = kv__machine_put(m, kv__internal_key(&key), (struct bytes){0}, bytes_of(body, w.len),
-                             (struct bytes){0});
+    lease = (struct kv_lease){.id = request->lease, .ttl_s = ttl_s, .granted_index = index};
+    status = put_lease(m, &lease, (struct bytes){0});
     if (status != STATUS_OK)
         return status;
     m->meta.lease_count++;

@@ -1,12 +1,13 @@
 /* Leases: keys that are attached to one are deleted when it ends.
  *
  *     KV_TABLE_LEASE      key    lease id (8, big-endian)
- *                         body   varints: granted seconds, index of the entry that granted it
+ *                         body   varints: granted seconds, index of the entry that granted it,
+ *                                and only with a checkpoint: the logged time at which it ends
  *     KV_TABLE_LEASE_KEY  key    lease id, revision (8, big-endian), place (4, big-endian)
  *                         body   empty
  *
- * The state knows which leases there are, but not when they end: the leader decides that
- * (src/replica/leases.h), and revokes them by a command. */
+ * No lease ends by itself: the leader decides that (src/replica/leases.h), and revokes it by a
+ * command. */
 #ifndef PHALANX_KV_LEASE_H
 #define PHALANX_KV_LEASE_H
 
@@ -38,6 +39,8 @@ MUST_USE enum status kv__lease_grant(struct kv_machine *m, const struct kv_reque
 /* Also deletes its keys, in order and under one revision. */
 MUST_USE enum status kv__lease_revoke(struct kv_machine *m, const struct kv_request *request,
                                       struct kv_response *response);
+
+MUST_USE enum status kv__lease_checkpoint(struct kv_machine *m, struct bytes items);
 
 /* Answers a lease read or list, but for the time that is left. */
 void kv__lease_read(struct kv_machine *m, const struct kv_request *request,

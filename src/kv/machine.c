@@ -167,6 +167,7 @@ static enum status apply_write(struct kv_machine *m, const struct kv_request *re
     case KV_ALARM: return kv__alarm_set(m, request, response);
     case KV_LEASE_GRANT: return kv__lease_grant(m, request, index, response);
     case KV_LEASE_REVOKE: return kv__lease_revoke(m, request, response);
+    case KV_LEASE_CHECKPOINT: return kv__lease_checkpoint(m, request->value);
     case KV_AUTH_CHANGE: return kv__auth_change(m, &request->auth, response);
     case KV_SETTING: return kv__setting_put(m, request, index, response);
     case KV_GET:

@@ -354,6 +354,7 @@ static enum status check_request(struct rights *rights, const struct kv_request 
     case KV_ALARM_LIST: return STATUS_OK; /* a login is enough */
     case KV_COMPACT:
     case KV_SWEEP:
+    case KV_LEASE_CHECKPOINT:
     case KV_ALARM:
     case KV_AUTH_CHANGE:
     case KV_SETTING:

@@ -108,6 +108,7 @@ static void answer(struct kv_machine *m, const struct kv_request *request,
     case KV_TXN:
     case KV_COMPACT:
     case KV_SWEEP:
+    case KV_LEASE_CHECKPOINT:
     case KV_ALARM:
     case KV_LEASE_GRANT:
     case KV_LEASE_REVOKE:

@@ -70,6 +70,7 @@ bool kv_request_spans(const struct kv_request *request, kv_span_visit *visit, vo
     case KV_RANGE: visit_range(&v, &request->range); return !v.reads_old;
     case KV_COMPACT:
     case KV_SWEEP:
+    case KV_LEASE_CHECKPOINT:
     case KV_LEASE_GRANT: return true;
     case KV_LEASE_REVOKE:
     case KV_ALARM:
@@ -90,4 +91,37 @@ bool kv_command_spans(struct bytes payload, kv_span_visit *visit, void *context)
     struct kv_command command;
     return kv__command_decode(payload, &command) == STATUS_OK &&
            kv_request_spans(&command.request, visit, context);
+}
+
+/* ---- The keys of a revocation ---------------------------------------------------------------- */
+
+/* About a millisecond of work. */
+#define LEASE_SEARCH_KEYS_MAX 2048
+
+int64_t kv_command_revoked_lease(struct bytes payload) {
+    struct kv_command command;
+    bool is_revocation = kv__command_decode(payload, &command) == STATUS_OK &&
+                         command.request.operation == KV_LEASE_REVOKE;
+    return is_revocation ? command.request.lease : 0;
+}
+
+struct lease_search {
+    kv_lease_match *matches;
+    const void *context;
+    size_t key_count;
+    bool is_possible;
+};
+
+static enum status search_item(void *context, const struct kv_item *item) {
+    struct lease_search *search = context;
+    search->is_possible = ++search->key_count > LEASE_SEARCH_KEYS_MAX ||
+                          (item->lease != 0 && search->matches(search->context, item->lease));
+    return search->is_possible ? STATUS_STALE : STATUS_OK;
+}
+
+bool kv_machine_span_may_have_lease(struct kv_machine *m, const struct kv_span *span,
+                                    kv_lease_match *matches, const void *context) {
+    struct lease_search search = {.matches = matches, .context = context};
+    struct kv_walk walk = {.span = *span, .revision = m->meta.revision};
+    return kv__range_each(m, &walk, search_item, &search) != STATUS_OK || search.is_possible;
 }
