@@ -259,6 +259,8 @@ struct kv_request {
     struct kv_range range; /* range */
     struct bytes txn;      /* txn, read txn: made by kv_txn_encode() */
     bool is_freeing;       /* txn: it has no puts */
+    bool may_be_large;     /* txn: kv_txn_may_be_large(); not part of the command */
+    bool has_budget;       /* txn: the limits of budget.h apply; needs KV_FORMAT_2_2 */
     bool sweeps_little;    /* removes no more old versions than it has to; 2.0 does not know this */
     int64_t revision;      /* compact */
     int64_t lease;
@@ -373,6 +375,9 @@ MUST_USE enum status kv_txn_check(const struct kv_txn *txn, size_t ops_max,
 /* Whether some operation of it, nested ones included, is a put or a delete; or a put. */
 bool kv_txn_has_writes(const struct kv_txn *txn);
 bool kv_txn_has_puts(const struct kv_txn *txn);
+
+/* False if its cost is small whatever the store holds: a few operations on single keys. */
+bool kv_txn_may_be_large(const struct kv_txn *txn);
 
 /* A checked transaction as bytes, for kv_request.txn. Ask for the size first. */
 size_t kv_txn_size(const struct kv_txn *txn);
@@ -587,6 +592,7 @@ struct kv_event {
     bool is_delete; /* then the item has only its key and modification revision */
     struct kv_item item;
     bool has_previous;
+    uint32_t position;       /* within its revision; ascending, with gaps after a compaction */
     struct kv_item previous; /* before the change, if asked for and not compacted */
 };
 
@@ -596,10 +602,23 @@ struct kv_event {
  * the machine or reads it.
  *
  * STATUS_STALE                    `from` was compacted.
+ * STATUS_OVERLOAD                 revision `from` is too large: use kv_machine_history_part().
  * STATUS_CORRUPT, STATUS_NO_MEMORY */
 MUST_USE enum status kv_machine_history(struct kv_machine *m, int64_t from, size_t bytes_max,
                                         bool wants_previous, const struct kv_event **ret_events,
                                         size_t *ret_count, int64_t *ret_next);
+
+/* Event positions within one revision: from `first`, included, to `end`, excluded. */
+struct kv_positions {
+    uint32_t first;
+    uint32_t end;
+};
+
+/* The first events of `revision` at the positions `*unread`, about a megabyte at most. Advances
+ * `unread->first`, up to `unread->end` when none is left. Otherwise like kv_machine_history(). */
+MUST_USE enum status kv_machine_history_part(struct kv_machine *m, int64_t revision,
+                                             struct kv_positions *unread, bool wants_previous,
+                                             const struct kv_event **ret_events, size_t *ret_count);
 
 const struct kv_meta *kv_machine_meta(const struct kv_machine *m);
 

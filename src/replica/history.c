@@ -14,6 +14,10 @@ static void answer(struct replica *r, struct replica_history *history) {
     history->compact_revision = meta->compact_revision;
     if (r->is_stopping)
         history->status = STATUS_UNAVAILABLE;
+    else if (history->unread.end > 0)
+        history->status =
+            kv_machine_history_part(r->machine, history->from, &history->unread,
+                                    history->wants_previous, &history->events, &history->count);
     else if (history->from > 0 && history->from <= meta->revision)
         history->status = kv_machine_history(r->machine, history->from, history->bytes_max,
                                              history->wants_previous, &history->events,

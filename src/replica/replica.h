@@ -55,6 +55,7 @@ struct replica_request {
     TAILQ_ENTRY(replica_request) link; /* in the replica's lists */
     const struct kv_request *request;
     uint64_t deadline_ms;   /* on the replica's clock */
+    uint64_t apply_ms;      /* of the time until then: what only a committed write may use */
     raft_index index;       /* the entry that carries the write, or the read index it waits for */
     raft_index local_index; /* of a read: it needs no read index once this entry is applied */
     uint64_t token;         /* of the read-index request that it shares */
@@ -173,6 +174,9 @@ struct replica_history {
     int64_t from;     /* 0: only tell the newest revision, at once */
     size_t bytes_max; /* about; a revision is never divided */
     bool wants_previous;
+    /* After STATUS_OVERLOAD, which says that revision `from` is too large to read at once: the part
+     * of it to read, as for kv_machine_history_part(). `end` 0: whole revisions. */
+    struct kv_positions unread;
     /* Filled in. The events are borrowed for the call of `history`. */
     enum status status; /* STATUS_OK; STATUS_STALE: compacted; STATUS_UNAVAILABLE: the server stops;
                          * STATUS_CORRUPT: this node's state is damaged */

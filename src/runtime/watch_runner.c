@@ -113,6 +113,7 @@ static void start_read(void *context, enum watch_reader reader, const struct wat
     struct reading *reading = &runner->readings[reader];
     reading->history = (struct replica_history){.event.kind = REPLICA_HISTORY,
                                                 .from = read->from,
+                                                .unread = read->positions,
                                                 .bytes_max = read->bytes_max,
                                                 .wants_previous = read->wants_previous};
     event_queue_put(runner->config.event_queue, &reading->history.event);
@@ -147,6 +148,7 @@ void watch_runner_take(struct replica_history *history) {
                                           .events = events,
                                           .count = count,
                                           .next = history->next,
+                                          .unread = history->unread,
                                           .revision = history->revision,
                                           .compact_revision = history->compact_revision};
     post(reading->runner, job);

@@ -31,8 +31,7 @@ static void grow(struct arena *arena, struct interest *interest) {
 static void collect(void *context, struct interest *interest) {
     struct delivery *delivery = context;
     const struct kv_event *event = delivery->event;
-    if (LIST_EMPTY(&interest->watchers[delivery->place]) ||
-        (event->is_delete ? interest->drops_deletes : interest->drops_puts))
+    if (LIST_EMPTY(&interest->watchers[delivery->place]) || watch__interest_drops(interest, event))
         return;
     if (interest->event_count == 0)
         STAILQ_INSERT_TAIL(&delivery->touched, interest, touched);
@@ -145,11 +144,25 @@ static void fall_back_all(struct watch_engine *engine, int64_t next) {
         }
 }
 
+static void scan_level(struct watch_engine *engine, int64_t revision) {
+    struct watch_stream *stream;
+    struct watcher *watcher;
+    TAILQ_FOREACH (stream, &engine->streams, link)
+        RB_FOREACH (watcher, watchers_by_id, &stream->watchers)
+            if (watcher->place == WATCH_LEVEL && watcher->next <= revision)
+                watch__watcher_move(watcher, WATCH_SCANNING, revision);
+    engine->level_next = revision + 1;
+}
+
 void watch__deliver_level(struct watch_engine *engine, const struct watch_history *history) {
     int64_t next = engine->level_next;
     if (history->status == STATUS_STALE) {
         engine->level_next = history->revision + 1;
         fall_back_all(engine, next);
+        return;
+    }
+    if (history->status == STATUS_OVERLOAD) {
+        scan_level(engine, next);
         return;
     }
     deliver(engine, history, WATCH_LEVEL, engine->has_previous[WATCH_READER_LEVEL]);
@@ -197,9 +210,22 @@ static void advance_readers(struct watch_engine *engine, int64_t next_revision) 
     }
 }
 
+static void scan_behind(struct watch_engine *engine, int64_t revision) {
+    struct watcher *watcher;
+    struct watcher *next;
+    TAILQ_FOREACH_SAFE (watcher, &engine->behind, link, next) {
+        if (watcher->next == revision)
+            watch__watcher_move(watcher, WATCH_SCANNING, revision);
+    }
+}
+
 void watch__deliver_behind(struct watch_engine *engine, const struct watch_history *history) {
     if (history->status == STATUS_STALE) {
         end_compacted(engine, history);
+        return;
+    }
+    if (history->status == STATUS_OVERLOAD) {
+        scan_behind(engine, engine->read_from);
         return;
     }
     mark_readers(engine, history);

@@ -12,16 +12,21 @@ static size_t choose_bytes(const struct watch_engine *engine) {
     return share > WATCH_READ_BYTES_MIN ? share : WATCH_READ_BYTES_MIN;
 }
 
-static void start_read(struct watch_engine *engine, enum watch_reader reader, int64_t from) {
+static void submit(struct watch_engine *engine, enum watch_reader reader,
+                   const struct watch_read *read) {
     const struct watch_source *source = &engine->config.source;
+    engine->is_reading[reader] = true;
+    engine->has_previous[reader] = read->wants_previous;
+    source->read(source->context, reader, read);
+}
+
+static void start_read(struct watch_engine *engine, enum watch_reader reader, int64_t from) {
     struct watch_read read = {
         .from = from,
         .bytes_max = choose_bytes(engine),
         .wants_previous = from > 0 && engine->previous_count > 0,
     };
-    engine->is_reading[reader] = true;
-    engine->has_previous[reader] = read.wants_previous;
-    source->read(source->context, reader, &read);
+    submit(engine, reader, &read);
 }
 
 /* The lowest position from the last read on; at the top, the lowest of all. So one that has far to
@@ -51,6 +56,11 @@ static void start_reads(struct watch_engine *engine) {
         engine->read_from = choose_position(engine);
         start_read(engine, WATCH_READER_BEHIND, engine->read_from);
     }
+    struct watch_read read;
+    if (!is_reading[WATCH_READER_SCANNING] && watch__plan_scan(engine, &read))
+        submit(engine, WATCH_READER_SCANNING, &read);
+    if (!is_reading[WATCH_READER_STREAMING] && watch__plan_part(engine, &read))
+        submit(engine, WATCH_READER_STREAMING, &read);
 }
 
 void watch__go_on(struct watch_engine *engine) {
@@ -65,6 +75,8 @@ static void take(struct watch_engine *engine, enum watch_reader reader,
     case WATCH_READER_NEWEST: engine->answers = engine->questions; return;
     case WATCH_READER_LEVEL: watch__deliver_level(engine, history); return;
     case WATCH_READER_BEHIND: watch__deliver_behind(engine, history); return;
+    case WATCH_READER_SCANNING: watch__take_scan(engine, history); return;
+    case WATCH_READER_STREAMING: watch__take_part(engine, history); return;
     case WATCH_READERS: break;
     }
     CHECK(false);
@@ -74,7 +86,8 @@ void watch_engine_take(struct watch_engine *engine, enum watch_reader reader,
                        const struct watch_history *history) {
     CHECK(engine->is_reading[reader]);
     engine->is_reading[reader] = false;
-    if (history->status != STATUS_OK && history->status != STATUS_STALE) {
+    if (history->status != STATUS_OK && history->status != STATUS_STALE &&
+        history->status != STATUS_OVERLOAD) {
         engine->answers = engine->questions;
         watch__streams_fail(engine, history->status);
         return;
@@ -96,6 +109,8 @@ struct watch_engine *watch_engine_new(const struct watch_config *config) {
     TAILQ_INIT(&engine->waiting);
     TAILQ_INIT(&engine->timed);
     TAILQ_INIT(&engine->behind);
+    TAILQ_INIT(&engine->scanning);
+    TAILQ_INIT(&engine->streaming);
     return engine;
 }
 

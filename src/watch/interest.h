@@ -16,6 +16,8 @@ enum watch_place {
     WATCH_LEVEL,
     WATCH_BEHIND,
     WATCH_BLOCKED,
+    WATCH_SCANNING,
+    WATCH_STREAMING,
     WATCH_PLACES,
     WATCH_ENDED = WATCH_PLACES, /* by compaction; only its id is left, until it is cancelled */
 };
@@ -47,6 +49,11 @@ struct interest {
 
 SLIST_HEAD(interest_bucket, interest);
 RB_HEAD(interest_tree, interest);
+
+static inline bool watch__interest_drops(const struct interest *interest,
+                                         const struct kv_event *event) {
+    return event->is_delete ? interest->drops_deletes : interest->drops_puts;
+}
 
 struct interests {
     struct interest_bucket *buckets; /* a power of two, or none */

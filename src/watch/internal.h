@@ -4,6 +4,7 @@
  *   stream.c    handles the requests of clients
  *   watcher.c   makes watchers, and moves them from place to place
  *   deliver.c   hands the history to the watchers
+ *   large.c     does the same for a revision that has to be read in parts
  *   interest.c  finds who wants to know of a key */
 #ifndef PHALANX_WATCH_INTERNAL_H
 #define PHALANX_WATCH_INTERNAL_H
@@ -18,14 +19,15 @@ struct watcher {
     struct interest *interest; /* NULL: it has ended */
     enum watch_place place;
     LIST_ENTRY(watcher) peer;  /* of its interest, in the same place */
-    TAILQ_ENTRY(watcher) link; /* behind: the engine's; blocked: the stream's */
+    TAILQ_ENTRY(watcher) link; /* blocked: the stream's; otherwise the engine's */
     RB_ENTRY(watcher) node;    /* of the stream, by id */
     int64_t id;
     /* The first revision that it is to be sent. Of one that is level, all below the engine's
      * `level_next` were sent too. */
     int64_t next;
-    int64_t start; /* as the client asked; 0: from the next revision on */
-    bool is_read;  /* behind: the history that is being delivered is for it */
+    int64_t start;              /* as the client asked; 0: from the next revision on */
+    struct kv_positions unsent; /* scanning, streaming: its events in revision `next` */
+    bool is_read; /* behind, scanning: the history that is being delivered is for it */
     bool wants_fragments;
     bool wants_progress; /* while it is idle: */
     bool is_idle;        /* no events since the last progress answer was due */
@@ -63,7 +65,9 @@ struct watch_stream {
     bool is_asking;
     bool is_waiting;
     bool is_timed;
-    bool is_blocked;
+    bool is_blocked;             /* by its client, or by `owner` */
+    const struct watcher *owner; /* was sent only a part of a revision so far; NULL: none */
+    bool is_owner_blocked;       /* the client did not take the owner's last part */
 };
 TAILQ_HEAD(watch_streams, watch_stream);
 
@@ -85,6 +89,12 @@ struct watch_engine {
     size_t behind_count;   /* with those that are blocked */
     size_t previous_count; /* watchers that want previous items */
     int64_t upwards_from;  /* where the next read for those behind begins, if one is there */
+
+    struct watcher_list scanning;
+    int64_t scan_revision;
+    struct kv_positions unscanned; /* of that revision; none: no scan is in progress */
+    struct watcher_list streaming;
+    struct watcher *recipient; /* of the part that is being read; NULL: it has left */
 
     bool is_reading[WATCH_READERS];
     bool has_previous[WATCH_READERS]; /* the read asks for previous items */
@@ -115,11 +125,17 @@ void watch__watcher_fall_back(struct watcher *watcher, int64_t next);
 /* The watcher is behind and has been sent all below `next`. If that is enough, it is level. */
 void watch__watcher_advance(struct watcher *watcher, int64_t next);
 void watch__watcher_unblock(struct watcher *watcher);
+/* Moves it to any place, where it wants what begins at `next`. */
+void watch__watcher_move(struct watcher *watcher, enum watch_place place, int64_t next);
 
 /* ---- stream.c -------------------------------------------------------------------------------- */
 
 /* False: it was not taken, and the stream is blocked. */
 MUST_USE bool watch__send(struct watch_stream *stream, const struct watch_answer *answer);
+
+/* The same for a streaming watcher, which owns its stream while the answer `has_more`. */
+bool watch__can_send_part(const struct watcher *watcher);
+MUST_USE bool watch__send_part(const struct watcher *watcher, const struct watch_answer *answer);
 
 void watch__streams_handle_requests(struct watch_engine *engine);
 void watch__streams_tell_progress(struct watch_engine *engine);
@@ -130,6 +146,15 @@ void watch__streams_fail(struct watch_engine *engine, enum status status);
 
 void watch__deliver_level(struct watch_engine *engine, const struct watch_history *history);
 void watch__deliver_behind(struct watch_engine *engine, const struct watch_history *history);
+
+/* ---- large.c --------------------------------------------------------------------------------- */
+
+/* The next read for the scanning or the streaming watchers. False: none is due. */
+MUST_USE bool watch__plan_scan(struct watch_engine *engine, struct watch_read *ret_read);
+MUST_USE bool watch__plan_part(struct watch_engine *engine, struct watch_read *ret_read);
+
+void watch__take_scan(struct watch_engine *engine, const struct watch_history *history);
+void watch__take_part(struct watch_engine *engine, const struct watch_history *history);
 
 /* ---- engine.c -------------------------------------------------------------------------------- */
 

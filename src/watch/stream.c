@@ -287,16 +287,41 @@ void watch_stream_close(struct watch_stream *stream) {
     free(stream);
 }
 
-void watch_stream_unblock(struct watch_stream *stream) {
-    struct watch_engine *engine = stream->engine;
+static void unblock(struct watch_stream *stream) {
     struct watcher *watcher;
-    if (!stream->is_blocked)
-        return;
     set_blocked(stream, false);
     while ((watcher = TAILQ_FIRST(&stream->blocked)) != NULL)
         watch__watcher_unblock(watcher);
     start_asking(stream);
-    watch__go_on(engine);
+}
+
+void watch_stream_unblock(struct watch_stream *stream) {
+    if (!stream->is_blocked)
+        return;
+    stream->is_owner_blocked = false;
+    if (stream->owner == NULL)
+        unblock(stream);
+    watch__go_on(stream->engine);
+}
+
+bool watch__can_send_part(const struct watcher *watcher) {
+    const struct watch_stream *stream = watcher->stream;
+    return stream->owner == watcher ? !stream->is_owner_blocked : !stream->is_blocked;
+}
+
+bool watch__send_part(const struct watcher *watcher, const struct watch_answer *answer) {
+    struct watch_stream *stream = watcher->stream;
+    CHECK(watch__can_send_part(watcher));
+    set_blocked(stream, false);
+    stream->is_owner_blocked = !watch__send(stream, answer);
+    if (stream->is_owner_blocked)
+        return false;
+    stream->owner = answer->has_more ? watcher : NULL;
+    if (answer->has_more)
+        set_blocked(stream, true);
+    else
+        unblock(stream);
+    return true;
 }
 
 void watch__streams_fail(struct watch_engine *engine, enum status status) {

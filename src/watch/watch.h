@@ -11,6 +11,12 @@
  *   blocked  The client does not take what was sent. Nothing is sent to this stream until there is
  *            room; its watchers are then behind.
  *
+ * A revision that is too large for one read takes its watchers through two more places:
+ *
+ *   scanning   One shared pass finds where in the revision each watcher's events lie.
+ *   streaming  A watcher that has events is sent them part by part, as fast as its client takes
+ *              them. Nothing else is sent on its stream between the first part and the last.
+ *
  * Threads: all calls for one engine are on one thread, or under one lock. The ports must not call
  * the engine. When memory is gone, the process ends. */
 #ifndef PHALANX_WATCH_WATCH_H
@@ -50,8 +56,10 @@ struct watch_answer {
     int64_t revision;         /* events: all up to this one were sent. Otherwise the newest */
     int64_t compact_revision; /* WATCH_COMPACTED: the oldest that can be read */
     const char *reason;       /* WATCH_REFUSED: as etcd says it; static */
-    const struct kv_event *const *events; /* whole revisions */
+    const struct kv_event *const *events; /* whole revisions, unless `is_part` */
     size_t count;
+    bool is_part;      /* of the large revision `revision` */
+    bool has_more;     /* the stream's next answer is another part, or WATCH_COMPACTED */
     bool has_previous; /* send the previous items too */
     bool wants_fragments;
     /* Answers of the same number carry the same events with the same `has_previous`. They follow
@@ -64,17 +72,23 @@ enum watch_reader {
     WATCH_READER_NEWEST, /* wants the newest revision, at once */
     WATCH_READER_LEVEL,
     WATCH_READER_BEHIND,
+    WATCH_READER_SCANNING,
+    WATCH_READER_STREAMING,
     WATCH_READERS,
 };
 
 struct watch_read {
-    int64_t from; /* 0: no events */
+    int64_t from;                  /* 0: no events */
+    struct kv_positions positions; /* only these of revision `from`; `end` 0: whole revisions */
     size_t bytes_max;
     bool wants_previous;
 };
 
 struct watch_history {
-    enum status status; /* STATUS_OK, STATUS_STALE: compacted. Others end all streams */
+    /* STATUS_OK; STATUS_STALE: compacted; STATUS_OVERLOAD: the first revision has to be read in
+     * parts. Others end all streams. */
+    enum status status;
+    struct kv_positions unread; /* what is left of the read's positions */
     const struct kv_event *events;
     size_t count;
     int64_t next;             /* the first revision that was not read */

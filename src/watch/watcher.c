@@ -16,6 +16,16 @@ struct watcher *watch__watcher_find(struct watch_stream *stream, int64_t id) {
 
 /* ---- Places ---------------------------------------------------------------------------------- */
 
+/* The list of a watcher that is not level. */
+static struct watcher_list *list_of(const struct watcher *watcher) {
+    struct watch_engine *engine = watcher->stream->engine;
+    if (watcher->place == WATCH_SCANNING)
+        return &engine->scanning;
+    if (watcher->place == WATCH_STREAMING)
+        return &engine->streaming;
+    return watcher->place == WATCH_BEHIND ? &engine->behind : &watcher->stream->blocked;
+}
+
 static void leave(struct watcher *watcher) {
     struct watch_stream *stream = watcher->stream;
     struct watch_engine *engine = stream->engine;
@@ -26,10 +36,11 @@ static void leave(struct watcher *watcher) {
         return;
     }
     engine->behind_count--;
-    if (watcher->place == WATCH_BEHIND)
-        TAILQ_REMOVE(&engine->behind, watcher, link);
-    else
-        TAILQ_REMOVE(&stream->blocked, watcher, link);
+    TAILQ_REMOVE(list_of(watcher), watcher, link);
+    if (engine->recipient == watcher)
+        engine->recipient = NULL;
+    if (stream->owner == watcher)
+        stream->owner = NULL;
 }
 
 static void enter(struct watcher *watcher, enum watch_place place) {
@@ -44,10 +55,7 @@ static void enter(struct watcher *watcher, enum watch_place place) {
         return;
     }
     engine->behind_count++;
-    if (place == WATCH_BEHIND)
-        TAILQ_INSERT_TAIL(&engine->behind, watcher, link);
-    else
-        TAILQ_INSERT_TAIL(&stream->blocked, watcher, link);
+    TAILQ_INSERT_TAIL(list_of(watcher), watcher, link);
 }
 
 /* While nobody is level, that position stands still. The first to come brings it up to date. */
@@ -57,10 +65,14 @@ static bool is_level(struct watch_engine *engine, int64_t next) {
     return next >= engine->level_next;
 }
 
-void watch__watcher_fall_back(struct watcher *watcher, int64_t next) {
+void watch__watcher_move(struct watcher *watcher, enum watch_place place, int64_t next) {
     leave(watcher);
     watcher->next = next;
-    enter(watcher, watcher->stream->is_blocked ? WATCH_BLOCKED : WATCH_BEHIND);
+    enter(watcher, place);
+}
+
+void watch__watcher_fall_back(struct watcher *watcher, int64_t next) {
+    watch__watcher_move(watcher, watcher->stream->is_blocked ? WATCH_BLOCKED : WATCH_BEHIND, next);
 }
 
 void watch__watcher_advance(struct watcher *watcher, int64_t next) {

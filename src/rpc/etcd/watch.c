@@ -21,7 +21,8 @@ static enum status send_fragments(struct rpc_watch *watch, const struct watch_an
                                   const struct rpc__watch_pieces *pieces) {
     enum status status = STATUS_OK;
     for (size_t i = 1; i < pieces->count && status == STATUS_OK; i++) {
-        grpc_slice message[2] = {rpc__etcd_watch_encode(watch, answer, i + 1 < pieces->count),
+        bool has_more = i + 1 < pieces->count || answer->has_more;
+        grpc_slice message[2] = {rpc__etcd_watch_encode(watch, answer, has_more),
                                  pieces->pieces[i]};
         status = i == 1 ? rpc__stream_send(watch->stream, message, 2)
                         : rpc__stream_send_rest(watch->stream, message, 2);
@@ -59,6 +60,10 @@ static void create(struct rpc_watch *watch, const struct watch_wish *wish) {
 /* Clients read the reason as the text of an error. */
 static void refuse(struct rpc_watch *watch, const struct rpc__answer *answer) {
     char reason[256];
+    if (atomic_load(&watch->parts.is_fragmented)) { /* clients would drop the fragments so far */
+        rpc__stream_end(watch->stream, GRPC_STATUS_UNAVAILABLE, answer->detail);
+        return;
+    }
     snprintf(reason, sizeof reason, "rpc error: code = %s desc = %s", name_of(answer->code),
              answer->detail);
     struct watch_answer refusal = {.kind = WATCH_REFUSED,

@@ -58,6 +58,12 @@ static enum status send_revision(struct rpc_watch *watch, int64_t revision, grpc
     return status;
 }
 
+/* A client that resumes after a part of a revision has to get that revision again. */
+static enum status send_events(struct rpc_watch *watch, const struct watch_answer *answer,
+                               struct rpc__watch_pieces *pieces) {
+    return send_revision(watch, answer->revision - answer->has_more, pieces->pieces, pieces->count);
+}
+
 /* Nothing was told yet. Where to go on after a failure is where the client wants to begin. */
 static enum status send_created(struct rpc_watch *watch, int64_t newest) {
     grpc_slice only;
@@ -78,7 +84,7 @@ static enum status send(struct rpc_watch *watch, const struct watch_answer *answ
     switch (answer->kind) {
     case WATCH_CREATED: return send_created(watch, answer->revision);
     case WATCH_PROGRESS: return send_revision(watch, answer->revision, &only, 1);
-    case WATCH_EVENTS: return send_revision(watch, answer->revision, pieces->pieces, pieces->count);
+    case WATCH_EVENTS: return send_events(watch, answer, pieces);
     case WATCH_COMPACTED: end_compacted(watch, answer); return STATUS_OK;
     case WATCH_REFUSED: /* nothing is left to be refused, */
     case WATCH_CANCELLED: /* and nobody asks for it */ break;

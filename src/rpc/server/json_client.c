@@ -99,6 +99,9 @@ static void start_batch(struct rpc_json_client *client, grpc_call *call, const g
 
 static grpc_channel *channel_new(int fd) {
     grpc_arg args[] = {
+        {.type = GRPC_ARG_STRING,
+         .key = (char *)(uintptr_t)GRPC_ARG_PRIMARY_USER_AGENT_STRING,
+         .value.string = (char *)(uintptr_t)RPC_JSON_USER_AGENT},
         /* What has not been asked for stays with the server, and there is no distance to bridge. */
         {.type = GRPC_ARG_INTEGER,
          .key = (char *)(uintptr_t)GRPC_ARG_HTTP2_BDP_PROBE,

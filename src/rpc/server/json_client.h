@@ -13,6 +13,9 @@
 #include "base/check.h"
 #include "rpc/rpc.h"
 
+/* What the user agent of its calls begins with. */
+#define RPC_JSON_USER_AGENT "phalanx-gateway"
+
 struct rpc_json_client;
 struct rpc_server;
 struct rpc_json_call;

@@ -550,6 +550,14 @@ enum status rpc__stream_send_rest(struct rpc__stream *stream, const grpc_slice *
     return send_pieces(stream, pieces, count, true);
 }
 
+bool rpc__stream_can_hold(struct rpc__stream *stream, size_t bytes) {
+    pthread_mutex_lock(&stream->lock);
+    bool can_hold = !stream->is_down && bytes + atomic_load(&stream->server->reply_bytes) <=
+                                            stream->server->memory_bytes / MEMORY_PART;
+    pthread_mutex_unlock(&stream->lock);
+    return can_hold;
+}
+
 void rpc__stream_wake(struct rpc__stream *stream) {
     pthread_mutex_lock(&stream->lock);
     stream->is_woken = true;

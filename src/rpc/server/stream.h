@@ -105,6 +105,9 @@ MUST_USE enum status rpc__stream_send(struct rpc__stream *stream, const grpc_sli
 MUST_USE enum status rpc__stream_send_rest(struct rpc__stream *stream, const grpc_slice *pieces,
                                            size_t count);
 
+/* Whether the server has memory for a message of this size, beside the responses that wait. */
+bool rpc__stream_can_hold(struct rpc__stream *stream, size_t bytes);
+
 /* End the stream with a status, after everything that is queued. The client also gets the usual
  * trailing metadata. From now on nothing is queued or received; on_over() follows once the client
  * has it all, which a slow one can put off until rpc__stream_cancel(). `detail` is copied; NULL:

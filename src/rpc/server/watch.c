@@ -1,6 +1,7 @@
 #include "rpc/server/watch.h"
 
 #include "rpc/server/caller.h"
+#include "rpc/server/json_client.h"
 
 #include <stdlib.h>
 
@@ -109,6 +110,16 @@ void rpc__watch_begin(struct rpc_watch *watch, struct rpc__stream *stream,
     watch->client = watch->handlers->on_open(watch->handlers->context, watch);
 }
 
+static bool is_from_gateway(const struct rpc_call *call) {
+    for (size_t i = 0; i < call->metadata.count; i++) {
+        const grpc_metadata *entry = &call->metadata.metadata[i];
+        if (grpc_slice_str_cmp(entry->key, "user-agent") == 0)
+            return grpc_slice_buf_start_eq(entry->value, RPC_JSON_USER_AGENT,
+                                           sizeof RPC_JSON_USER_AGENT - 1);
+    }
+    return false;
+}
+
 void rpc__watch_open(struct rpc_call *call, const struct rpc__watch_api *api) {
     bool needs_leader = rpc__call_needs_leader(call);
     if (rpc__refuse_stream(call) || (needs_leader && rpc__refuse_if_leaderless(call)))
@@ -117,10 +128,12 @@ void rpc__watch_open(struct rpc_call *call, const struct rpc__watch_api *api) {
         rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, "this server has no watches");
         return;
     }
+    bool is_http = is_from_gateway(call);
     struct rpc__caller *caller = rpc__caller_ref(call->caller);
     struct rpc__stream *stream = rpc__stream_open(call, &kind);
     struct rpc_watch *watch = rpc__stream_user(stream);
     watch->caller = caller;
+    watch->is_http = is_http;
     rpc__watch_begin(watch, stream, api);
     if (needs_leader)
         rpc__stream_need_leader(stream);
@@ -132,6 +145,7 @@ void rpc_watch_fail(struct rpc_watch *watch, enum status status) {
 }
 
 void rpc_watch_release(struct rpc_watch *watch) {
+    rpc__watch_parts_clear(&watch->parts);
     rpc__stream_unref(watch->stream);
 }
 
@@ -201,6 +215,7 @@ void rpc__watch_create(struct rpc_watch *watch, const struct watch_wish *wish) {
 
 struct rpc_watch_writer {
     struct rpc__watch_pieces pieces[RPC__WATCH_APIS];
+    size_t collected_bytes; /* in the parts of all streams */
 };
 
 struct rpc_watch_writer *rpc_watch_writer_new(void) {
@@ -226,7 +241,7 @@ void rpc_watch_writer_free(struct rpc_watch_writer *writer) {
     free(writer);
 }
 
-static void add(struct rpc__watch_pieces *pieces, grpc_slice piece) {
+void rpc__watch_pieces_add(struct rpc__watch_pieces *pieces, grpc_slice piece) {
     if (pieces->count >= pieces->capacity) {
         pieces->capacity = 2 * pieces->count + 2;
         pieces->pieces = realloc(pieces->pieces, pieces->capacity * sizeof *pieces->pieces);
@@ -258,7 +273,8 @@ static void encode(const struct rpc__watch_api *api, const struct watch_answer *
     clear(pieces);
     for (size_t from = 0, count; from < answer->count; from += count) {
         count = measure_piece(answer, from);
-        add(pieces, api->encode_events(answer->events + from, count, answer->has_previous));
+        rpc__watch_pieces_add(pieces, api->encode_events(answer->events + from, count,
+                                                         answer->has_previous));
     }
     pieces->content = answer->content;
 }
@@ -269,5 +285,11 @@ enum status rpc_watch_send(struct rpc_watch_writer *writer, struct rpc_watch *wa
     bool has_events = answer->kind == WATCH_EVENTS && watch->api->encode_events != NULL;
     if (has_events && pieces->content != answer->content)
         encode(watch->api, answer, pieces);
+    if (has_events && answer->is_part)
+        return rpc__watch_parts_send(watch, answer, pieces, &writer->collected_bytes);
+    if (answer->kind == WATCH_COMPACTED) {
+        rpc__watch_parts_clear(&watch->parts);
+        atomic_store(&watch->parts.is_fragmented, false);
+    }
     return watch->api->send(watch, answer, pieces);
 }

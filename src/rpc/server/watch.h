@@ -5,6 +5,23 @@
 
 #include "rpc/server/stream.h"
 
+/* The events of an answer as bytes of its message, cut where an answer may be cut. The first piece
+ * is left free for what differs from answer to answer. */
+struct rpc__watch_pieces {
+    uint64_t content; /* as in the answer; 0: none */
+    size_t count;     /* with the free one */
+    size_t capacity;
+    grpc_slice *pieces;
+};
+
+/* The parts of a large revision, collected to be sent as one message. On the watches' thread. */
+struct rpc__watch_parts {
+    struct rpc__watch_pieces pieces;
+    size_t bytes;
+    size_t *total_bytes;       /* of all streams; NULL: nothing is collected */
+    atomic_bool is_fragmented; /* the client has received a fragment, and not yet the last one */
+};
+
 /* Lies beside its stream. */
 struct rpc_watch {
     struct rpc__stream *stream;
@@ -22,15 +39,8 @@ struct rpc_watch {
     atomic_uint request_count; /* not handled yet */
     bool has_asked;            /* phalanx.v1: there is one request a stream, */
     int64_t from;              /* which begins with this revision */
-};
-
-/* The events of an answer as bytes of its message, cut where an answer may be cut. The first piece
- * is left free for what differs from answer to answer. */
-struct rpc__watch_pieces {
-    uint64_t content; /* as in the answer; 0: none */
-    size_t count;     /* with the free one */
-    size_t capacity;
-    grpc_slice *pieces;
+    bool is_http;              /* the gateway turns each message into JSON */
+    struct rpc__watch_parts parts;
 };
 
 enum rpc__watch_api_kind { RPC__WATCH_OWN, RPC__WATCH_ETCD, RPC__WATCH_APIS };
@@ -63,5 +73,16 @@ void rpc__watch_open(struct rpc_call *call, const struct rpc__watch_api *api);
  * over a reference to the stream. In a handler of the stream, or right after it was opened. */
 void rpc__watch_begin(struct rpc_watch *watch, struct rpc__stream *stream,
                       const struct rpc__watch_api *api);
+
+/* Takes over a reference to `piece`. */
+void rpc__watch_pieces_add(struct rpc__watch_pieces *pieces, grpc_slice piece);
+
+/* Like the API's send(), for an answer that `is_part`. `total_bytes` counts what all streams have
+ * collected. */
+MUST_USE enum status rpc__watch_parts_send(struct rpc_watch *watch,
+                                           const struct watch_answer *answer,
+                                           const struct rpc__watch_pieces *pieces,
+                                           size_t *total_bytes);
+void rpc__watch_parts_clear(struct rpc__watch_parts *parts);
 
 #endif

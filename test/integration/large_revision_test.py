@@ -1,0 +1,44 @@
+#!/usr/bin/env python3
+"""Revisions that change more keys or bytes than a node handles in one step."""
+from support import bulk, expect, main, test
+from support.watch import Watch
+
+
+@test
+def watchers_get_a_large_revision_whole_or_in_fragments(story):
+    keys = 20000
+    server = story.server().start()
+    client = server.client()
+    revision = bulk.fill(client, keys) + 1
+    whole = bulk.watch(story, server, prev_kv=True)
+    fragmented = bulk.watch(story, server, fragment=True)
+    single = bulk.watch(story, server, bulk.key(0), "")
+    puts_only = bulk.watch(story, server, filters=["NODELETE"])
+    expect(bulk.call(client, "DeleteRange", **bulk.PREFIX).deleted == keys)
+    client.put(bulk.key(0), "again")
+    late = bulk.watch(story, server, start_revision=revision)
+    expect(bulk.expect_deletes(whole, keys, revision, b"v") == 1)
+    expect(bulk.expect_deletes(fragmented, keys, revision) > 1)
+    expect(bulk.expect_deletes(single, 1, revision) == 1)
+    expect(bulk.expect_deletes(late, keys, revision) == 1)
+    for stream in (whole, fragmented, single, puts_only, late):
+        expect([event.kv.value for event in stream.next().events] == [b"again"])
+    native = Watch(client, "k/", prefix=True, start=revision)
+    next(native)
+    response = next(native)
+    expect((len(response.changes), response.revision) == (keys, revision))
+
+
+@test
+def a_revision_too_large_for_memory_arrives_in_fragments(story):
+    value = b"v" * bulk.MIB
+    server = story.server(MEMORY_MB=128).start()
+    client = server.client()
+    revision = bulk.fill(client, 40, value) + 1
+    stream = bulk.watch(story, server, prev_kv=True)
+    bulk.call(client, "DeleteRange", **bulk.PREFIX)
+    expect(bulk.expect_deletes(stream, 40, revision, value) > 1)
+
+
+if __name__ == "__main__":
+    main()
