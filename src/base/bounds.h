@@ -84,6 +84,8 @@
 
 /* The longest that a request waits, whatever its deadline says, in milliseconds. */
 #define REQUEST_WAIT_MS_MAX 5000
+/* The same for a lease revocation or a large transaction, once its entry is committed. */
+#define LARGE_WRITE_WAIT_MS_MAX 300000
 
 /* Open files that a node asks the system for: more connections than it can serve. The table for
  * them is small. */

@@ -225,6 +225,29 @@ bool kv_txn_has_puts(const struct kv_txn *txn) {
     return has_kind(txn, KV_OP_PUT);
 }
 
+/* Operations and compares of a small transaction. Even with the largest values they stay within
+ * every limit of budget.h. */
+#define SMALL_OPS_MAX 8
+
+static bool has_only_single_keys(const struct kv_op *ops, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (ops[i].kind == KV_OP_TXN ||
+            (ops[i].kind == KV_OP_RANGE && ops[i].range.span.end.len > 0) ||
+            (ops[i].kind == KV_OP_DELETE && ops[i].delete.span.end.len > 0))
+            return false;
+    return true;
+}
+
+bool kv_txn_may_be_large(const struct kv_txn *txn) {
+    if (txn->compare_count + txn->success_count + txn->failure_count > SMALL_OPS_MAX)
+        return true;
+    for (size_t i = 0; i < txn->compare_count; i++)
+        if (txn->compares[i].span.end.len > 0)
+            return true;
+    return !has_only_single_keys(txn->success, txn->success_count) ||
+           !has_only_single_keys(txn->failure, txn->failure_count);
+}
+
 bool kv_txn_has_writes(const struct kv_txn *txn) {
     return kv_txn_has_puts(txn) || has_kind(txn, KV_OP_DELETE);
 }
@@ -244,7 +267,8 @@ const char *kv_problem_text(enum kv_problem problem) {
     case KV_PROBLEM_LEASE_NOT_FOUND: return "there is no such lease";
     case KV_PROBLEM_LEASE_EXISTS: return "the lease exists already";
     case KV_PROBLEM_LEASE_TTL: return "the lease's time is too long";
-    case KV_PROBLEM_TOO_MANY_KEYS: return "the transaction's ranges have too many keys";
+    case KV_PROBLEM_TOO_MANY_KEYS:
+        return "the transaction visits too many keys, or reads, returns or writes too many bytes";
     case KV_PROBLEM_LONG_KEYS: return "too many long keys begin with the same 480 bytes";
     case KV_PROBLEM_NO_LOGIN: return "authentication is enabled: log in first";
     case KV_PROBLEM_LOGIN_ENDED: return "the login is no longer valid: log in again";

@@ -33,11 +33,16 @@ static void refuse(struct replica *r, struct replica_request *request, enum stat
                                .detail = detail});
 }
 
+static uint64_t expires_at_ms(const struct replica *r, const struct replica_requests *list,
+                              const struct replica_request *request) {
+    bool is_committed = list == &r->pending && request->index <= r->commit_to;
+    return request->deadline_ms - (is_committed ? 0 : request->apply_ms);
+}
+
 static void enlist(struct replica *r, struct replica_requests *list,
                    struct replica_request *request) {
     TAILQ_INSERT_TAIL(list, request, link);
-    if (request->deadline_ms < r->earliest_deadline_ms)
-        r->earliest_deadline_ms = request->deadline_ms;
+    r->earliest_deadline_ms = least(r->earliest_deadline_ms, expires_at_ms(r, list, request));
 }
 
 /* The logged time of a new entry; it never comes from a wall clock. It stands still until this
@@ -389,11 +394,12 @@ static void take_expired(struct replica *r, struct replica_requests *list,
     struct replica_request *request = TAILQ_FIRST(list);
     while (request) {
         struct replica_request *next = TAILQ_NEXT(request, link);
-        if (request->deadline_ms <= r->now_ms) {
+        uint64_t deadline_ms = expires_at_ms(r, list, request);
+        if (deadline_ms <= r->now_ms) {
             TAILQ_REMOVE(list, request, link);
             TAILQ_INSERT_TAIL(ret_expired, request, link);
-        } else if (request->deadline_ms < r->earliest_deadline_ms) {
-            r->earliest_deadline_ms = request->deadline_ms;
+        } else if (deadline_ms < r->earliest_deadline_ms) {
+            r->earliest_deadline_ms = deadline_ms;
         }
         request = next;
     }

@@ -114,13 +114,22 @@ grpc_slice rpc__call_message_ref(struct rpc_call *call) {
  * only, not by the caller's own clock. */
 #define RETURN_MS_MAX 100
 
+/* Deleting millions of keys takes longer than other requests may wait. */
+static uint64_t wait_ms_max(const struct rpc_call *call) {
+    const struct kv_request *request = &call->request;
+    bool may_be_large =
+        call->has_request && (request->operation == KV_LEASE_REVOKE ||
+                              (request->operation == KV_TXN && request->may_be_large));
+    return may_be_large ? LARGE_WRITE_WAIT_MS_MAX : REQUEST_WAIT_MS_MAX;
+}
+
 uint64_t rpc__call_wait_ms(const struct rpc_call *call) {
     gpr_timespec now = gpr_convert_clock_type(call->begun, call->deadline.clock_type);
     int32_t left_ms = gpr_time_to_millis(gpr_time_sub(call->deadline, now));
     if (left_ms <= 0)
         return 0;
     left_ms -= left_ms / 8 < RETURN_MS_MAX ? left_ms / 8 : RETURN_MS_MAX;
-    return left_ms < REQUEST_WAIT_MS_MAX ? (uint64_t)left_ms : REQUEST_WAIT_MS_MAX;
+    return least((uint64_t)left_ms, wait_ms_max(call));
 }
 
 grpc_call *rpc__call_detach(struct rpc_call *call) {
