@@ -11,6 +11,7 @@ rpc='src/rpc/rpc.h src/rpc/server/server.h src/rpc/client/client.h src/rpc/nodes
 
 doors="$common src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/replica.h
     src/watch/watch.h src/store/store.h src/store/restart.h
+    src/kv/load.h src/store/restore.h src/store/survivor.h src/recovery/recovery.h
     src/bootstrap/bootstrap.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
     src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/json_client.h
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
@@ -22,7 +23,7 @@ pure='assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint
     string.h bsd/sys/** sys/queue.h'
 
 libc="$pure arpa/** ctype.h dirent.h dlfcn.h endian.h errno.h fcntl.h float.h getopt.h ifaddrs.h
-    linux/** locale.h malloc.h math.h net/** netdb.h netinet/** poll.h pthread.h sched.h
+    libgen.h linux/** locale.h malloc.h math.h net/** netdb.h netinet/** poll.h pthread.h sched.h
     semaphore.h setjmp.h signal.h spawn.h stdatomic.h stdio.h strings.h sys/** syslog.h
     termios.h threads.h time.h unistd.h wchar.h"
 
@@ -38,7 +39,7 @@ own    | src/raft/**          | $common src/raft/**                   | raft kno
 own    | src/kv/**            | $common src/raft/raft.h src/kv/**     | the data model knows raft's types
 own    | src/replica/**       | $common src/raft/raft.h src/kv/kv.h src/replica/** | a replica knows raft and the data model
 own    | src/watch/**         | $common src/kv/kv.h src/watch/**      | watches know the ground floor and the data model
-own    | src/store/**         | $common src/raft/raft.h src/kv/kv.h src/kv/record.h src/kv/memtable.h src/store/** | the stores know what they write
+own    | src/store/**         | $common src/raft/raft.h src/kv/kv.h src/kv/load.h src/kv/record.h src/kv/memtable.h src/store/** | the stores know what they write
 own    | src/bootstrap/**     | $common src/raft/raft.h src/bootstrap/** | bootstrap knows the ground floor and the raft door
 own    | src/gossip/**        | $common src/gossip/**                 | gossip knows the ground floor and itself
 own    | src/auth/**          | $common src/kv/kv.h src/auth/**       | who calls is found out without the others
@@ -54,7 +55,8 @@ own    | src/findings/**      | $common src/findings/**               | findings
 own    | src/series/**        | $common src/series/**                 | time series know the ground floor and themselves
 own    | src/debug/**         | $common src/series/series.h src/debug/** | debug knows what it shows
 own    | src/etcd_data/bolt/**          | $common src/etcd_data/bolt/**                   | who reads and writes etcd's files knows the ground floor
-own    | src/etcd_data/**     | $common src/kv/kv.h src/kv/auth.h src/kv/lease.h src/kv/version.h src/etcd_data/** | etcd's records map to those of the data model
+own    | src/etcd_data/**     | $common src/kv/kv.h src/kv/load.h src/kv/record.h src/kv/auth.h src/kv/lease.h src/kv/version.h src/etcd_data/** | etcd's records map to those of the data model
+own    | src/recovery/**      | $common src/raft/raft.h src/kv/kv.h src/kv/load.h src/store/restore.h src/store/survivor.h src/etcd_data/*.h src/recovery/** | recovery feeds the offline builder
 own    | cmd/server/**        | $doors cmd/server/**                  | a program enters rooms by their doors
 own    | cmd/phalanx/**       | $doors cmd/phalanx/**                 | a program enters rooms by their doors
 own    | test/unit/**         | **                                    |
@@ -90,12 +92,12 @@ system | test/**              | **                                    |
 only   | crc32c/** isa-l.h isa-l/** immintrin.h nmmintrin.h arm_acle.h | src/kv/checksum.c | CRC32C is made in one file
 only   | lmdb.h               | src/store/lmdb/*.[ch] src/store/state/*.c | LMDB stays in the store files
 only   | phalanx_descriptor_set.h | src/rpc/standard/reflection*.c src/rpc/server/codec_json.c test/**     | descriptors are for reflection and JSON
-only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** | src/rpc/client/codec*.c src/rpc/codec/*.c src/rpc/native/codec*.c src/rpc/peer/codec*.c src/rpc/server/codec*.c src/rpc/standard/codec*.c src/rpc/codec/codec_upb.h src/rpc/etcd/codec*.c src/rpc/standard/reflection*.c test/** | generated code stays in the codec
+only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** etcd_storage/** | src/etcd_data/codec*.[ch] src/rpc/client/codec*.c src/rpc/codec/*.c src/rpc/native/codec*.c src/rpc/peer/codec*.c src/rpc/server/codec*.c src/rpc/standard/codec*.c src/rpc/codec/codec_upb.h src/rpc/etcd/codec*.c src/rpc/standard/reflection*.c test/** | generated code stays in the codec
 only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC name leaves the room
-only   | openssl/**           | src/rpc/transport/credentials.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
+only   | openssl/**           | src/etcd_data/checksum.c src/rpc/transport/credentials.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
 only   | json-c/**            | src/auth/claims.c                     | claims are read in one file
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
-only   | sodium.h             | src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
+only   | sodium.h             | src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
 only   | ares.h               | src/gossip/dns.c                      | name servers are asked in one file
 only   | microhttpd.h         | src/gateway/http*.c                   | libmicrohttpd stays in its files
 only   | gnutls/**            | src/gateway/http_tls.c                | GnuTLS serves HTTP alone

@@ -97,7 +97,7 @@ enum status kv_machine_auth(struct kv_machine *m, const struct kv_auth_status **
     return status;
 }
 
-static enum status save_status(struct kv_machine *m, struct kv_response *response) {
+enum status kv__auth_save(struct kv_machine *m, struct kv_response *response) {
     struct kv_internal_key key = key_of(KV_TABLE_AUTH, (struct bytes){0});
     return write_record(m, &key, put_status, &m->auth, response);
 }
@@ -150,8 +150,8 @@ bool kv__user_has_role(const struct kv_user *user, struct bytes role) {
     return place < user->role_count && bytes_equal(user->roles[place], role);
 }
 
-static enum status save_user(struct kv_machine *m, struct bytes name, const struct kv_user *user,
-                             struct kv_response *response) {
+enum status kv__user_save(struct kv_machine *m, struct bytes name, const struct kv_user *user,
+                          struct kv_response *response) {
     struct kv_internal_key key = key_of(KV_TABLE_USER, name);
     return write_record(m, &key, put_user, user, response);
 }
@@ -193,8 +193,8 @@ enum status kv__role_find(struct kv_machine *m, struct bytes name, struct kv_rol
     return status == STATUS_OK ? kv__role_decode(record, &m->scratch, ret_role) : status;
 }
 
-static enum status save_role(struct kv_machine *m, struct bytes name, const struct kv_role *role,
-                             struct kv_response *response) {
+enum status kv__role_save(struct kv_machine *m, struct bytes name, const struct kv_role *role,
+                          struct kv_response *response) {
     struct kv_internal_key key = key_of(KV_TABLE_ROLE, name);
     return write_record(m, &key, put_role, role, response);
 }
@@ -266,7 +266,7 @@ static enum status add_user(struct kv_machine *m, const struct kv_auth_request *
         return status;
     user =
         (struct kv_user){.password_revision = m->auth.revision + 1, .password = request->password};
-    return save_user(m, request->user, &user, response);
+    return kv__user_save(m, request->user, &user, response);
 }
 
 /* The user and the role of a change. */
@@ -302,7 +302,7 @@ static enum status set_password(struct kv_machine *m, const struct kv_auth_reque
     if (user.password.len > 0)
         user.password = request->password;
     user.password_revision = m->auth.revision + 1;
-    return save_user(m, request->user, &user, response);
+    return kv__user_save(m, request->user, &user, response);
 }
 
 static enum status grant_role(struct kv_machine *m, const struct kv_auth_request *request,
@@ -321,7 +321,7 @@ static enum status grant_role(struct kv_machine *m, const struct kv_auth_request
             (user.role_count - place) * sizeof *user.roles);
     user.roles[place] = request->role;
     user.role_count++;
-    return save_user(m, request->user, &user, response);
+    return kv__user_save(m, request->user, &user, response);
 }
 
 static void remove_role(struct kv_user *user, struct bytes role) {
@@ -343,7 +343,7 @@ static enum status revoke_role(struct kv_machine *m, const struct kv_auth_reques
     if (!kv__user_has_role(&user, request->role))
         return refuse(response, KV_PROBLEM_ROLE_NOT_GRANTED);
     remove_role(&user, request->role);
-    return save_user(m, request->user, &user, response);
+    return kv__user_save(m, request->user, &user, response);
 }
 
 static enum status add_role(struct kv_machine *m, const struct kv_auth_request *request,
@@ -355,7 +355,7 @@ static enum status add_role(struct kv_machine *m, const struct kv_auth_request *
     if (status == STATUS_OK)
         return refuse(response, KV_PROBLEM_ROLE_EXISTS);
     role = (struct kv_role){0};
-    return status == STATUS_NOT_FOUND ? save_role(m, request->role, &role, response) : status;
+    return status == STATUS_NOT_FOUND ? kv__role_save(m, request->role, &role, response) : status;
 }
 
 static enum status take_from_users(struct kv_machine *m, struct bytes role,
@@ -369,7 +369,7 @@ static enum status take_from_users(struct kv_machine *m, struct bytes role,
         if (status != STATUS_OK || !kv__user_has_role(&user, role))
             continue;
         remove_role(&user, role);
-        status = save_user(m, names[i], &user, response);
+        status = kv__user_save(m, names[i], &user, response);
     }
     return status;
 }
@@ -417,7 +417,7 @@ static enum status grant_permission(struct kv_machine *m, const struct kv_auth_r
             all[place] = all[place - 1];
     }
     all[place] = *permission;
-    return save_role(m, request->role, &role, response);
+    return kv__role_save(m, request->role, &role, response);
 }
 
 static enum status revoke_permission(struct kv_machine *m, const struct kv_auth_request *request,
@@ -433,7 +433,7 @@ static enum status revoke_permission(struct kv_machine *m, const struct kv_auth_
     if (kept == role.count)
         return refuse(response, KV_PROBLEM_PERMISSION_NOT_GRANTED);
     role.count = kept;
-    return save_role(m, request->role, &role, response);
+    return kv__role_save(m, request->role, &role, response);
 }
 
 static changer *const changers[KV_AUTH_CHANGE_KINDS] = {
@@ -460,7 +460,7 @@ enum status kv__auth_change(struct kv_machine *m, const struct kv_auth_request *
     if (status != STATUS_OK)
         return status == STATUS_STALE ? STATUS_OK : status;
     m->auth.revision += change->change != KV_AUTH_ENABLE;
-    return save_status(m, response);
+    return kv__auth_save(m, response);
 }
 
 /* ---- Reads --------------------------------------------------------------------------------- */

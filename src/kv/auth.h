@@ -43,6 +43,13 @@ MUST_USE enum status kv__user_find(struct kv_machine *m, struct bytes name,
 MUST_USE enum status kv__role_find(struct kv_machine *m, struct bytes name,
                                    struct kv_role *ret_role);
 
+/* Write m->auth, a user or a role. STATUS_STALE: it is too large, as `response` says. */
+MUST_USE enum status kv__auth_save(struct kv_machine *m, struct kv_response *response);
+MUST_USE enum status kv__user_save(struct kv_machine *m, struct bytes name,
+                                   const struct kv_user *user, struct kv_response *response);
+MUST_USE enum status kv__role_save(struct kv_machine *m, struct bytes name,
+                                   const struct kv_role *role, struct kv_response *response);
+
 bool kv__user_has_role(const struct kv_user *user, struct bytes role);
 
 /* The role that permits everything, and the user who must have it. */

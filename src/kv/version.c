@@ -79,6 +79,24 @@ enum status kv__version_put(struct kv_machine *m, const struct kv_version *versi
     return status;
 }
 
+enum status kv__version_emit(struct kv_machine *m, const struct kv_version *version,
+                             kv_record_visit *write, void *context) {
+    size_t capacity = KV_SEAL_BYTES + HEAD_BYTES_MAX + version->key.len + version->value.len;
+    uint8_t *record = arena_take(&m->scratch, capacity);
+    if (!record)
+        return STATUS_NO_MEMORY;
+    struct kv_internal_key key = internal_key(version->place);
+    struct wire_writer w = wire_writer_of(record, capacity);
+    wire_put_u32(&w, 0);
+    encode_head(&w, version);
+    wire_put(&w, version->value.data, version->value.len);
+    kv__record_seal(kv__internal_key(&key), record, w.len);
+    m->meta.hash += kv__record_hash(bytes_of(record, w.len));
+    m->meta.record_count++;
+    m->meta.version_count++;
+    return write(context, kv__internal_key(&key), bytes_of(record, w.len));
+}
+
 enum status kv__version_decode(struct bytes key, struct bytes record,
                                struct kv_version *ret_version) {
     struct wire_reader r = kv__machine_body(record);

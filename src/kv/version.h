@@ -38,6 +38,10 @@ MUST_USE enum status kv__version_decode(struct bytes key, struct bytes record,
 
 MUST_USE enum status kv__version_put(struct kv_machine *m, const struct kv_version *version);
 
+/* The same, but the sealed record goes to `write` instead of the memtable. */
+MUST_USE enum status kv__version_emit(struct kv_machine *m, const struct kv_version *version,
+                                      kv_record_visit *write, void *context);
+
 /* STATUS_NOT_FOUND: there is none, or it was compacted. What `ret_version` points to is borrowed
  * until the base is renewed or a memtable is dropped; later writes do not change it. */
 MUST_USE enum status kv__version_get(struct kv_machine *m, struct kv_place place,

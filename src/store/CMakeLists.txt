@@ -1,1 +1,1 @@
-phalanx_room(store FOLDERS lmdb log snapshot state ROOMS kv raft ground PRIVATE lmdb)
+phalanx_room(store FOLDERS lmdb log restore snapshot state ROOMS kv raft ground PRIVATE lmdb)

@@ -48,8 +48,7 @@ static void parent_of(const char *path, char ret_parent[PATH_MAX]) {
     ret_parent[len] = '\0';
 }
 
-/* Like mkdir -p. */
-static enum status make(const char *path) {
+enum status store__directory_make(const char *path) {
     if (mkdir(path, DIRECTORY_MODE) == 0 || errno == EEXIST)
         return STATUS_OK;
     if (errno != ENOENT)
@@ -58,7 +57,7 @@ static enum status make(const char *path) {
     parent_of(path, parent);
     if (strcmp(parent, path) == 0)
         return STATUS_IO;
-    enum status status = make(parent);
+    enum status status = store__directory_make(parent);
     if (status != STATUS_OK)
         return status;
     return mkdir(path, DIRECTORY_MODE) == 0 || errno == EEXIST ? STATUS_OK : STATUS_IO;
@@ -135,7 +134,7 @@ static enum status lock(struct store_directory *directory) {
 }
 
 static enum status prepare(struct store_directory *directory) {
-    enum status status = make(directory->path);
+    enum status status = store__directory_make(directory->path);
     if (status == STATUS_OK)
         status = lock(directory);
     if (status == STATUS_OK)
@@ -145,7 +144,27 @@ static enum status prepare(struct store_directory *directory) {
     return status;
 }
 
-enum status store_directory_open(const char *path, struct store_directory **ret_directory) {
+static enum status enter(struct store_directory *directory) {
+    directory->folder = open(directory->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    find_root(directory);
+    return directory->folder < 0 ? STATUS_IO : STATUS_OK;
+}
+
+/* Version 1.0 locked only the file. */
+static enum status enter_and_share(struct store_directory *directory) {
+    enum status status = enter(directory);
+    if (status != STATUS_OK)
+        return status;
+    directory->lock = openat(directory->folder, "lock", O_RDONLY | O_CLOEXEC);
+    const int files[] = {directory->folder, directory->lock};
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+        if (files[i] >= 0 && flock(files[i], LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+            return STATUS_BUSY;
+    return STATUS_OK;
+}
+
+static enum status open_with(const char *path, enum status (*begin)(struct store_directory *),
+                             struct store_directory **ret_directory) {
     size_t len = strlen(path);
     if (len == 0 || len >= PATH_MAX) {
         errno = len == 0 ? ENOENT : ENAMETOOLONG;
@@ -157,7 +176,7 @@ enum status store_directory_open(const char *path, struct store_directory **ret_
     directory->folder = -1;
     directory->lock = -1;
     memcpy(directory->path, path, len + 1);
-    enum status status = prepare(directory);
+    enum status status = begin(directory);
     if (status == STATUS_OK) {
         *ret_directory = directory;
         return STATUS_OK;
@@ -166,6 +185,15 @@ enum status store_directory_open(const char *path, struct store_directory **ret_
     store_directory_close(directory);
     errno = error;
     return status;
+}
+
+enum status store_directory_open(const char *path, struct store_directory **ret_directory) {
+    return open_with(path, prepare, ret_directory);
+}
+
+enum status store__directory_open_existing(const char *path, bool is_locked,
+                                           struct store_directory **ret_directory) {
+    return open_with(path, is_locked ? enter : enter_and_share, ret_directory);
 }
 
 void store_directory_close(struct store_directory *directory) {

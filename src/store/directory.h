@@ -7,6 +7,14 @@
 
 #include <limits.h>
 
+/* store_directory_open() that creates and syncs nothing. It keeps servers out, unless the caller
+ * does that already (`is_locked`). */
+MUST_USE enum status store__directory_open_existing(const char *path, bool is_locked,
+                                                    struct store_directory **ret_directory);
+
+/* Like mkdir -p. STATUS_IO: errno says why. */
+MUST_USE enum status store__directory_make(const char *path);
+
 /* Set the text of store_directory_problem(): what is wrong, and where. Returns `status`. */
 __attribute__((format(printf, 3, 4))) enum status
 store__directory_problem(struct store_directory *directory, enum status status, const char *format,

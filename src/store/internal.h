@@ -75,6 +75,7 @@ struct store_log {
     size_t frame_bytes;
     uint64_t overlong_bytes;     /* how much longer than usual the newest segment may become */
     struct store_segment *spare; /* the next segment, empty and open; NULL: not created yet */
+    bool is_read_only;           /* of a survivor: no file is changed */
     bool has_failed;             /* a write failed, and what is on the disk is unknown */
 
     pthread_mutex_t mutex; /* the writer holds it to change the fields below, others to read them */
@@ -98,9 +99,12 @@ MUST_USE enum status store__log_head_put(struct store_writer *writer,
  * store_log_write(). */
 MUST_USE enum status store__log_head_save(struct store_log *log, const struct store_log_head *head);
 
-/* Create a log without entries in `<directory>/<name>`, which must not exist. */
+/* Create a log without entries in `<directory>/<name>`, which must not exist. `note` may be NULL. */
 MUST_USE enum status store__log_create(struct store_directory *directory, const char *name,
-                                       const struct store_log_head *head);
+                                       const struct store_log_head *head,
+                                       const struct store_note *note);
+MUST_USE enum status store__log_note_put(struct store_writer *writer,
+                                         const struct store_note *note);
 
 /* Choose the counter and nonce of this start: one more than the last stored counter, and a random
  * number. */

@@ -410,29 +410,6 @@ MUST_USE enum status store_snapshot_each(struct store_snapshot *snapshot, kv_rec
 MUST_USE enum status store_snapshot_save(struct store_state *state, uint64_t cluster_id,
                                          uint64_t growth_bytes_max, kv_sink *sink, void *context);
 
-/* Restores a data directory from a snapshot stream: reads the stream piece by piece, checks it, and
- * creates a state with its records and a log that starts after it. The node becomes the only voter
- * of a new cluster, with a new identity and a new cluster id. All records are those of the stream,
- * except the configuration, which names the new voter. */
-struct store_restore;
-
-/* `directory` NULL: only check the stream. `name` NULL: the first start chooses a name. All calls
- * for one restore come from one thread. Removes what an unfinished restore has left.
- *
- * STATUS_BUSY  the directory already has a log or a state, or store_directory_set_aside() was
- *              interrupted. */
-MUST_USE enum status store_restore_new(struct store_directory *directory, const char *name,
-                                       struct store_restore **ret_restore);
-/* Process the next bytes of the stream. STATUS_CORRUPT: not a snapshot stream, or damaged.
- * STATUS_UNSUPPORTED: a newer version wrote it. Or STATUS_DISK_FULL, STATUS_IO. After a failure all
- * further calls return the same status. */
-MUST_USE enum status store_restore_write(struct store_restore *restore, struct bytes chunk);
-/* The stream has ended. Call it once. The directory is usable only after STATUS_OK. STATUS_CORRUPT:
- * the stream is incomplete. */
-MUST_USE enum status store_restore_finish(struct store_restore *restore,
-                                          struct store_snapshot_info *ret_info);
-void store_restore_free(struct store_restore *restore);
-
 /* Installs a snapshot that a peer sends: builds a state of a new generation beside the current one.
  * It has no effect until store_log_install() names it. */
 struct store_install;
@@ -441,7 +418,7 @@ struct store_install;
  * calls for one installation come from one thread. STATUS_DISK_FULL, STATUS_IO. */
 MUST_USE enum status store_install_new(struct store_directory *directory, uint64_t generation,
                                        struct store_install **ret_install);
-/* As for store_restore_write(). */
+/* As for store_restore_write() (restore.h). */
 MUST_USE enum status store_install_write(struct store_install *install, struct bytes chunk);
 /* The stream has ended. Call it once. STATUS_OK: the state is complete and durable. */
 MUST_USE enum status store_install_finish(struct store_install *install,

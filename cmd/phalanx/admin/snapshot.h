@@ -3,7 +3,7 @@
 #define PHALANX_CLI_SNAPSHOT_H
 
 #include "phalanx/flags.h"
-#include "store/store.h"
+#include "store/restore.h"
 
 /* Print what a snapshot contains, on stdout. */
 void cli_snapshot_print(const struct cli_flags *flags, const char *path,

@@ -75,16 +75,21 @@ enum status store__log_head_save(struct store_log *log, const struct store_log_h
     return status;
 }
 
-static enum status fill(struct store_env *env, const struct store_log_head *head) {
+static enum status fill(struct store_env *env, const struct store_log_head *head,
+                        const struct store_note *note) {
     struct store_demand demand = {.single_pages = 1};
     struct store_writer writer;
     enum status status = store__writer_begin(env, &demand, true, &writer);
-    return status == STATUS_OK ? store__writer_end(&writer, store__log_head_put(&writer, head))
-                               : status;
+    if (status != STATUS_OK)
+        return status;
+    status = store__log_head_put(&writer, head);
+    if (status == STATUS_OK && note)
+        status = store__log_note_put(&writer, note);
+    return store__writer_end(&writer, status);
 }
 
 enum status store__log_create(struct store_directory *directory, const char *name,
-                              const struct store_log_head *head) {
+                              const struct store_log_head *head, const struct store_note *note) {
     struct store_env_options options = {0};
     struct store_log_head complete = *head;
     char folder[PATH_MAX];
@@ -96,7 +101,7 @@ enum status store__log_create(struct store_directory *directory, const char *nam
         return status;
     status = store__log_segments_create(folder, head->identity.id, 0, &complete.segments);
     if (status == STATUS_OK)
-        status = fill(env, &complete);
+        status = fill(env, &complete, note);
     store__env_close(env);
     return status;
 }

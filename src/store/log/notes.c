@@ -1,7 +1,7 @@
 /* Notes: small durable values of other rooms, stored with the log. */
 #include "store/internal.h"
 
-static enum status write_note(struct store_writer *writer, const struct store_note *note) {
+enum status store__log_note_put(struct store_writer *writer, const struct store_note *note) {
     uint8_t memory[STORE_LOG_NOTE_KEY_BYTES_MAX];
     struct bytes key = store__log_note_key(note->key, memory);
     uint8_t *record;
@@ -47,7 +47,7 @@ enum status store_log_notes_write(struct store_log *log, const struct store_note
     if (status != STATUS_OK)
         return status;
     for (size_t i = 0; i < count && status == STATUS_OK; i++)
-        status = write_note(&writer, &notes[i]);
+        status = store__log_note_put(&writer, &notes[i]);
     return store__writer_end(&writer, status);
 }
 

@@ -79,6 +79,14 @@ static enum status settle_name(struct store_directory *directory,
     return STATUS_OK;
 }
 
+/* A restore without a name leaves its only member to be named by the first start. */
+static void name_restored_member(struct store_log_head *head) {
+    struct raft_member *member = &head->cut.configuration.members[0];
+    if (head->cut.configuration.count == 1 && member->id == head->identity.id &&
+        member->name[0] == '\0')
+        memcpy(member->name, head->identity.name, sizeof member->name);
+}
+
 /* ---- Opening ------------------------------------------------------------------------------- */
 
 /* Segments with frames but no meta records mean that the meta records were lost. A start that was
@@ -201,6 +209,7 @@ static enum status open_log(struct store_log *log, struct store_directory *direc
         return status;
     if (ret_summary->is_new && options->is_sole_voter)
         found_alone(log);
+    name_restored_member(&log->head);
     status = write_head(log);
     if (status == STATUS_OK)
         status = redo_bootstrap(log);

@@ -7,6 +7,7 @@
 /* One format version for all records here. Before 3, entries were records too. Before 4, nodes had
  * no keys. */
 #define FORMAT_VERSION 4
+#define FORMAT_VERSION_1_0 3
 
 /* ---- Keys ---------------------------------------------------------------------------------- */
 
@@ -74,6 +75,21 @@ static enum status unseal_meta(enum store_log_meta meta, struct bytes record,
                                struct wire_reader *ret_reader) {
     uint8_t key[STORE_LOG_META_KEY_BYTES];
     return unseal(store__log_meta_key(meta, key), record, ret_reader);
+}
+
+/* The formats differ only in the identity: it had four counters where the secret key is now, of the
+ * same size. */
+bool store__log_record_upgrade(struct bytes key, struct bytes *record,
+                               uint8_t memory[STORE_LOG_META_BYTES_MAX]) {
+    struct bytes body;
+    if (record->len > STORE_LOG_META_BYTES_MAX ||
+        kv__record_open(key, *record, &body) != STATUS_OK || body.len == 0 ||
+        body.data[0] != FORMAT_VERSION_1_0)
+        return false;
+    struct wire_writer w = begin(memory);
+    wire_put(&w, body.data + 1, body.len - 1);
+    *record = seal(key, &w);
+    return true;
 }
 
 struct bytes store__log_hard_record(const struct raft_hard_state *hard,

@@ -97,6 +97,11 @@ MUST_USE enum status store__log_segments_decode(struct bytes record,
 MUST_USE enum status store__log_bootstrap_decode(struct bytes record,
                                                  struct raft_configuration *ret_configuration);
 
+/* If `*record` is a valid meta record of version 1.0, rebuild it in today's format in `memory`, and
+ * return true. The secret key of such an identity is meaningless. */
+bool store__log_record_upgrade(struct bytes key, struct bytes *record,
+                               uint8_t memory[STORE_LOG_META_BYTES_MAX]);
+
 /* The value borrows from `record`. */
 MUST_USE enum status store__log_value_decode(struct bytes key, struct bytes record,
                                              struct bytes *ret_value);

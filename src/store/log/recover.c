@@ -107,7 +107,8 @@ static enum status finish_newest(struct recovery *r, struct store_segment *segme
     enum status status = store__segment_check_tail(&segment->head, file, &r->place, &garbage_end);
     if (status != STATUS_OK)
         return problem(r, status, "what was acknowledged is damaged or missing");
-    status = settle(r, segment, file, last, garbage_end);
+    if (!r->log->is_read_only)
+        status = settle(r, segment, file, last, garbage_end);
     return status == STATUS_OK ? STATUS_OK : problem(r, status, status_text(status));
 }
 
@@ -141,7 +142,8 @@ static enum status check_order(struct recovery *r, const struct store_segment *s
 
 static enum status open_segment(struct recovery *r) {
     struct store_segment *segment;
-    enum status status = store__segment_open(r->log->folder, r->segment, &segment);
+    enum status status =
+        store__segment_open(r->log->folder, r->segment, r->log->is_read_only, &segment);
     if (status == STATUS_NOT_FOUND)
         return problem(r, STATUS_CORRUPT, "missing");
     if (status != STATUS_OK)
@@ -166,7 +168,8 @@ static enum status remove_other(void *context, const char *folder, uint64_t numb
 enum status store__log_segments_open(struct store_log *log, struct store_directory *directory) {
     struct store_segments *segments = &log->head.segments;
     struct recovery r = {.log = log, .directory = directory, .place = segments->start};
-    enum status status = store__segment_each(log->folder, remove_other, segments);
+    enum status status =
+        log->is_read_only ? STATUS_OK : store__segment_each(log->folder, remove_other, segments);
     if (status != STATUS_OK)
         return store__directory_problem(directory, status, "log: %s", status_text(status));
     store__log_index_reset(&log->index, log->head.cut.index + 1);

@@ -229,10 +229,10 @@ enum status store__segment_create(const char *folder, const struct store_segment
     return status;
 }
 
-static enum status read_head(struct store_segment *segment, uint64_t number) {
+static enum status read_head(struct store_segment *segment, uint64_t number, bool is_read_only) {
     uint8_t page[STORE_SEGMENT_HEAD_BYTES];
     struct stat info;
-    bool is_synced = PLANTED(skip_sync_at_open) || fsync(segment->fd) == 0;
+    bool is_synced = is_read_only || PLANTED(skip_sync_at_open) || fsync(segment->fd) == 0;
     if (!is_synced || fstat(segment->fd, &info) != 0)
         return STATUS_IO;
     segment->size = (uint64_t)info.st_size;
@@ -244,19 +244,19 @@ static enum status read_head(struct store_segment *segment, uint64_t number) {
     return status;
 }
 
-enum status store__segment_open(const char *folder, uint64_t number,
+enum status store__segment_open(const char *folder, uint64_t number, bool is_read_only,
                                 struct store_segment **ret_segment) {
     char path[PATH_MAX];
     enum status status = path_of(folder, number, path);
     if (status != STATUS_OK)
         return status;
-    int fd = open(path, O_RDWR | O_CLOEXEC);
+    int fd = open(path, (is_read_only ? O_RDONLY : O_RDWR) | O_CLOEXEC);
     if (fd < 0)
         return errno == ENOENT ? STATUS_NOT_FOUND : STATUS_IO;
     struct store_segment *segment = segment_of(fd);
     if (!segment)
         return STATUS_NO_MEMORY;
-    status = read_head(segment, number);
+    status = read_head(segment, number, is_read_only);
     if (status == STATUS_OK)
         *ret_segment = segment;
     else

@@ -52,7 +52,7 @@ MUST_USE enum status store__segment_create(const char *folder,
 
 /* Open the file and sync it, so that what a killed process wrote is on the disk. STATUS_NOT_FOUND,
  * STATUS_CORRUPT, STATUS_UNSUPPORTED, STATUS_IO. */
-MUST_USE enum status store__segment_open(const char *folder, uint64_t number,
+MUST_USE enum status store__segment_open(const char *folder, uint64_t number, bool is_read_only,
                                          struct store_segment **ret_segment);
 void store__segment_close(struct store_segment *segment);
 

@@ -5,7 +5,7 @@
 struct store_install {
     struct store_directory *directory;
     uint64_t generation;
-    struct store_build *build;
+    struct store_build build;
     bool is_finished;
 };
 
@@ -21,7 +21,7 @@ enum status store_install_new(struct store_directory *directory, uint64_t genera
     install->generation = generation;
     enum status status = store__state_remove(directory, generation);
     if (status == STATUS_OK)
-        status = store__build_new(directory, name, &install->build);
+        status = store__build_init(&install->build, directory, name);
     if (status == STATUS_OK)
         *ret_install = install;
     else
@@ -30,23 +30,29 @@ enum status store_install_new(struct store_directory *directory, uint64_t genera
 }
 
 enum status store_install_write(struct store_install *install, struct bytes chunk) {
-    return store__build_write(install->build, chunk);
+    return store__stream_write(install->build.stream, chunk);
 }
 
 enum status store_install_finish(struct store_install *install,
                                  struct store_snapshot_info *ret_info) {
-    enum status status = store__build_finish(install->build, NULL);
+    const struct store_snapshot_info *info = store__stream_info(install->build.stream);
+    struct kv_machine *converted = store__draft_machine(install->build.draft);
+    enum status status = store__stream_finish(install->build.stream);
+    if (status == STATUS_OK)
+        status = store__draft_finish(install->build.draft,
+                                     converted ? kv_machine_meta(converted) : &info->meta);
     if (status != STATUS_OK)
         return status;
     install->is_finished = true;
-    *ret_info = *store__build_info(install->build);
+    *ret_info = *info;
+    store__build_close(&install->build);
     return STATUS_OK;
 }
 
 void store_install_free(struct store_install *install) {
     if (!install)
         return;
-    store__build_free(install->build);
+    store__build_close(&install->build);
     if (!install->is_finished) /* if this fails, the next start or attempt removes it */
         (void)store__state_remove(install->directory, install->generation);
     free(install);

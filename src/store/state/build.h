@@ -1,26 +1,31 @@
-/* Builds a state from a snapshot stream, in a folder of its own. The records come in key order, so
- * LMDB fills its pages one after the other. */
+/* Copies another state into a draft: from a snapshot stream, or record by record. A state of
+ * version 1.0 is converted on the way. */
 #ifndef PHALANX_STORE_STATE_BUILD_H
 #define PHALANX_STORE_STATE_BUILD_H
 
-#include "store/internal.h"
 #include "store/snapshot/stream.h"
+#include "store/state/draft.h"
 
-struct store_build;
+struct store_build {
+    struct store_stream *stream;
+    struct store_draft *draft; /* NULL: only check the stream */
+};
 
 /* Create the state in `<directory>/<name>`, which must not exist; its parent must. `directory`
- * NULL: only check the stream. */
-MUST_USE enum status store__build_new(struct store_directory *directory, const char *name,
-                                      struct store_build **ret_build);
-MUST_USE enum status store__build_write(struct store_build *build, struct bytes chunk);
+ * NULL: only check the stream. `build` must stay at its address, and be closed in any case. */
+MUST_USE enum status store__build_init(struct store_build *build, struct store_directory *directory,
+                                       const char *name);
+/* Does not remove what was written to the folder. May be repeated. */
+void store__build_close(struct store_build *build);
 
-/* The stream has ended: complete and sync the state. `configuration`, unless NULL, replaces that of
- * the stream. STATUS_OK: the state is complete, closed and durable. */
-MUST_USE enum status store__build_finish(struct store_build *build,
-                                         const struct raft_configuration *configuration);
-const struct store_snapshot_info *store__build_info(const struct store_build *build);
+/* Take the next record, in key order, of the state whose version and meta are in `origin`. The
+ * stream calls it for what is written to it. */
+MUST_USE enum status store__build_record(struct store_build *build,
+                                         const struct store_snapshot_info *origin, struct bytes key,
+                                         struct bytes record);
 
-/* Does not remove what was written to the folder. */
-void store__build_free(struct store_build *build);
+/* Start the draft's machine, unless it runs. Then no further record may be appended. */
+MUST_USE enum status store__build_start(struct store_build *build,
+                                        const struct store_snapshot_info *origin);
 
 #endif

@@ -14,6 +14,7 @@
 #define MAGIC_BYTES ((size_t)8)
 #define VERSION 1
 #define HEAD_BYTES (MAGIC_BYTES + 4 + 8 + 4 + KV_META_BYTES + 4)
+#define META_BYTES_1 ((size_t)88)
 #define RECORD_HEAD_BYTES ((size_t)6)
 #define DELETED UINT32_MAX
 #define FILE_MODE 0640
@@ -191,13 +192,22 @@ struct head {
     struct kv_meta meta;
 };
 
-static enum status decode_head(struct bytes bytes, struct head *ret_head) {
+static size_t meta_bytes(const struct store_journal *journal) {
+    return journal->is_version_1 ? META_BYTES_1 : KV_META_BYTES;
+}
+
+static size_t head_bytes(const struct store_journal *journal) {
+    return HEAD_BYTES - KV_META_BYTES + meta_bytes(journal);
+}
+
+static enum status decode_head(const struct store_journal *journal, struct bytes bytes,
+                               struct head *ret_head) {
     struct wire_reader r = wire_reader_of(bytes);
     struct bytes magic = wire_get(&r, MAGIC_BYTES);
     uint32_t version = wire_get_u32(&r);
     struct head head = {.body_bytes = wire_get_u64(&r)};
     head.body_crc = wire_get_u32(&r);
-    struct bytes meta = wire_get(&r, KV_META_BYTES);
+    struct bytes meta = wire_get(&r, meta_bytes(journal));
     uint32_t crc = wire_get_u32(&r);
     if (memcmp(magic.data, MAGIC, MAGIC_BYTES) != 0)
         return magic.data[0] == 0 ? STATUS_NOT_FOUND : STATUS_CORRUPT;
@@ -205,7 +215,8 @@ static enum status decode_head(struct bytes bytes, struct head *ret_head) {
         return STATUS_CORRUPT;
     if (version != VERSION)
         return STATUS_UNSUPPORTED;
-    enum status status = kv__meta_decode(meta, &head.meta);
+    enum status status = journal->is_version_1 ? kv__meta_decode_1(meta, &head.meta)
+                                               : kv__meta_decode(meta, &head.meta);
     if (status == STATUS_OK)
         *ret_head = head;
     return status;
@@ -214,14 +225,15 @@ static enum status decode_head(struct bytes bytes, struct head *ret_head) {
 static enum status read_head(const struct store_journal *journal, struct head *ret_head) {
     uint8_t bytes[HEAD_BYTES];
     struct stat info;
-    enum status status = store__read_at(journal->fd, 0, bytes, sizeof bytes);
+    enum status status = store__read_at(journal->fd, 0, bytes, head_bytes(journal));
     if (status == STATUS_OK)
-        status = decode_head(bytes_of(bytes, sizeof bytes), ret_head);
+        status = decode_head(journal, bytes_of(bytes, head_bytes(journal)), ret_head);
     if (status != STATUS_OK)
         return status;
     if (fstat(journal->fd, &info) != 0)
         return STATUS_IO;
-    return ret_head->body_bytes <= (uint64_t)info.st_size - HEAD_BYTES ? STATUS_OK : STATUS_CORRUPT;
+    return ret_head->body_bytes <= (uint64_t)info.st_size - head_bytes(journal) ? STATUS_OK
+                                                                                : STATUS_CORRUPT;
 }
 
 enum status store__journal_read(const struct store_journal *journal, struct kv_meta *ret_meta,
@@ -234,7 +246,7 @@ enum status store__journal_read(const struct store_journal *journal, struct kv_m
     uint8_t *body = malloc(len > 0 ? len : 1);
     if (!body)
         return STATUS_NO_MEMORY;
-    status = store__read_at(journal->fd, HEAD_BYTES, body, len);
+    status = store__read_at(journal->fd, head_bytes(journal), body, len);
     if (status == STATUS_OK && kv__crc32c(0, bytes_of(body, len)) != head.body_crc)
         status = STATUS_CORRUPT;
     if (status != STATUS_OK) {

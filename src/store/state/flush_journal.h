@@ -21,6 +21,7 @@
 
 struct store_journal {
     int fd;
+    bool is_version_1; /* only for reading: its head has the shorter meta of version 1.0 */
     uint64_t reserve_bytes;
     struct store_reserve reserve;
 };

@@ -6,6 +6,7 @@
  * each by a client of its own. */
 #include "kv/kv.h"
 #include "store/internal.h"
+#include "store/restore.h"
 #include "support/temporary.h"
 
 #include <setjmp.h>

@@ -1,4 +1,5 @@
 /* Setting aside what a data directory holds, and what a crash in the middle of it leaves. */
+#include "store/restore.h"
 #include "support/log_fixture.h"
 
 #include <setjmp.h>

@@ -1,3 +1,4 @@
+#include "store/restore.h"
 #include "store/snapshot/stream.h"
 #include "support/state_fixture.h"
 
@@ -388,7 +389,11 @@ static void assert_same_but_for_the_configuration(const struct kv_meta *read,
     assert_in_range(read->record_count, meta->record_count, meta->record_count + 1);
     expected.record_count = read->record_count;
     expected.hash = read->hash;
-    assert_memory_equal(read, &expected, sizeof expected);
+    expected.revision += expected.revision == 0; /* a machine counts from 1 */
+    uint8_t encoded[2][KV_META_BYTES];           /* without the padding of the struct */
+    kv__meta_encode(read, encoded[0]);
+    kv__meta_encode(&expected, encoded[1]);
+    assert_memory_equal(encoded[0], encoded[1], KV_META_BYTES);
 }
 
 static void assert_restored(const struct temporary *t, const char *name,

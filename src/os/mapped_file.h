@@ -1,0 +1,21 @@
+/* A whole file, mapped read-only. */
+#ifndef PHALANX_OS_MAPPED_FILE_H
+#define PHALANX_OS_MAPPED_FILE_H
+
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/status.h"
+
+struct mapped_file {
+    struct bytes bytes;
+    int fd;
+    bool is_open;
+};
+
+/* STATUS_NOT_FOUND, STATUS_IO: errno says why. */
+MUST_USE enum status mapped_file_open(const char *path, struct mapped_file *ret_file);
+
+/* A struct of zeros is fine. Keeps errno. */
+void mapped_file_close(struct mapped_file *file);
+
+#endif

@@ -1,0 +1,268 @@
+#include "store/restore.h"
+
+#include "base/sha256.h"
+#include "store/restore/staging.h"
+#include "store/restore/survivor.h"
+#include "store/state/build.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+struct store_restore {
+    struct store_directory *directory; /* NULL: there is nothing to install or to clean up */
+    bool is_replacing;
+    bool has_entries_1; /* the base is a directory of version 1.0, and so are the entries */
+    char name[NAME_BYTES_MAX];
+    char aside[STORE_ASIDE_NAME_BYTES];
+    struct store_build build;
+};
+
+static enum status create(struct store_directory *directory, const char *name, bool is_replacing,
+                          struct store_restore **ret_restore) {
+    CHECK(!name || strlen(name) < NAME_BYTES_MAX);
+    enum status status = directory ? store__staging_begin(directory, is_replacing) : STATUS_OK;
+    if (status != STATUS_OK)
+        return status;
+    struct store_restore *restore = calloc(1, sizeof *restore);
+    if (!restore)
+        return STATUS_NO_MEMORY;
+    restore->directory = directory;
+    restore->is_replacing = is_replacing;
+    (void)snprintf(restore->name, sizeof restore->name, "%s", name ? name : "");
+    status = store__build_init(&restore->build, directory, STORE_STAGED_STATE);
+    if (status == STATUS_OK)
+        *ret_restore = restore;
+    else
+        store_restore_free(restore);
+    return status;
+}
+
+enum status store_restore_new(struct store_directory *directory, const char *name,
+                              struct store_restore **ret_restore) {
+    return create(directory, name, false, ret_restore);
+}
+
+enum status store_restore_new_replacing(struct store_directory *directory, const char *name,
+                                        struct store_restore **ret_restore) {
+    return create(directory, name, true, ret_restore);
+}
+
+static bool make_temporary(char ret_path[PATH_MAX]) {
+    const char *parents[] = {getenv("TMPDIR"), "/var/tmp", "/tmp", "/dev/shm"};
+    for (size_t i = 0; i < sizeof parents / sizeof *parents; i++) {
+        if (!parents[i] || !*parents[i])
+            continue;
+        (void)snprintf(ret_path, PATH_MAX, "%s/phalanx-XXXXXX", parents[i]);
+        if (mkdtemp(ret_path))
+            return true;
+    }
+    return false;
+}
+
+enum status store_restore_new_scratch(struct store_restore **ret_restore) {
+    char path[PATH_MAX];
+    struct store_directory *directory = NULL;
+    struct store_restore *restore = calloc(1, sizeof *restore);
+    if (!restore)
+        return STATUS_NO_MEMORY;
+    enum status status = STATUS_IO;
+    if (make_temporary(path)) {
+        status = store__directory_open_existing(path, true, &directory);
+        if (status == STATUS_OK)
+            status = store__build_init(&restore->build, directory, ".");
+        enum status removed = store__store_remove(path); /* the open file needs no name */
+        status = status == STATUS_OK ? removed : status;
+        store_directory_close(directory);
+    }
+    if (status == STATUS_OK)
+        *ret_restore = restore;
+    else
+        store_restore_free(restore);
+    return status;
+}
+
+void store_restore_free(struct store_restore *restore) {
+    if (!restore)
+        return;
+    store__build_close(&restore->build);
+    if (restore->directory)
+        store__staging_abandon(restore->directory, restore->is_replacing);
+    free(restore);
+}
+
+/* ---- The base ------------------------------------------------------------------------------ */
+
+enum status store_restore_write(struct store_restore *restore, struct bytes chunk) {
+    return store__stream_write(restore->build.stream, chunk);
+}
+
+enum status store_restore_end_stream(struct store_restore *restore,
+                                     struct store_snapshot_info *ret_info) {
+    const struct store_snapshot_info *info = store__stream_info(restore->build.stream);
+    enum status status = store__stream_finish(restore->build.stream);
+    if (status == STATUS_OK && restore->build.draft)
+        status = store__build_start(&restore->build, info);
+    if (status == STATUS_OK)
+        *ret_info = *info;
+    return status;
+}
+
+struct copy {
+    struct store_build *build;
+    const struct store_snapshot_info *origin;
+    kv_sink *progress;
+    void *context;
+};
+
+static enum status copy_record(void *context, struct bytes key, struct bytes record) {
+    const struct copy *copy = context;
+    enum status status = store__build_record(copy->build, copy->origin, key, record);
+    return status == STATUS_OK ? copy->progress(copy->context, record) : status;
+}
+
+enum status store_restore_copy(struct store_restore *restore, struct store_survivor *survivor,
+                               kv_sink *progress, void *context) {
+    struct copy copy = {&restore->build, &survivor->state, progress, context};
+    enum status status = store__survivor_records(survivor, copy_record, &copy);
+    if (status == STATUS_OK)
+        status = store__build_start(&restore->build, copy.origin);
+    restore->has_entries_1 = survivor->info.is_version_1;
+    /* An empty store of version 1.0 had revision 0, and conditional writes in its log count so. */
+    if (status == STATUS_OK && restore->has_entries_1)
+        status = kv_load_revision(store_restore_machine(restore), copy.origin->meta.revision, 0);
+    return status;
+}
+
+enum status store_restore_empty(struct store_restore *restore) {
+    return store__draft_start(restore->build.draft, &(struct kv_meta){0});
+}
+
+/* ---- Changes ------------------------------------------------------------------------------- */
+
+struct kv_machine *store_restore_machine(struct store_restore *restore) {
+    struct kv_machine *machine = store__draft_machine(restore->build.draft);
+    CHECK(machine != NULL);
+    return machine;
+}
+
+enum status store_restore_make_room(struct store_restore *restore) {
+    return store__draft_make_room(restore->build.draft);
+}
+
+enum status store_restore_apply(struct store_restore *restore, const struct raft_entry *entry) {
+    struct kv_machine *machine = store_restore_machine(restore);
+    const struct kv_meta *meta = kv_machine_meta(machine);
+    struct kv_response response;
+    if (entry->index != meta->applied_index + 1 || entry->term < meta->applied_term)
+        return STATUS_CORRUPT;
+    enum status status = restore->has_entries_1 ? kv_load_entry_1(machine, entry)
+                                                : kv_machine_apply(machine, entry, &response);
+    return status == STATUS_OK ? store_restore_make_room(restore) : status;
+}
+
+static enum status append(void *draft, struct bytes key, struct bytes record) {
+    return store__draft_append(draft, key, record);
+}
+
+enum status store_restore_version(struct store_restore *restore,
+                                  const struct kv_loaded_version *version) {
+    enum status status =
+        kv_load_version(store_restore_machine(restore), version, append, restore->build.draft);
+    return status == STATUS_OK ? store_restore_make_room(restore) : status;
+}
+
+enum status store_restore_end_versions(struct store_restore *restore) {
+    return store__draft_flush(restore->build.draft);
+}
+
+enum status store_restore_bump(struct store_restore *restore, int64_t amount) {
+    struct kv_machine *machine = store_restore_machine(restore);
+    int64_t revision = kv_machine_meta(machine)->revision;
+    const struct kv_auth_status *auth;
+    if (amount <= 0 || amount > KV_LOAD_REVISION_MAX - revision)
+        return STATUS_INVALID;
+    enum status status = kv_load_revision(machine, revision + amount, revision + amount);
+    if (status == STATUS_OK)
+        status = kv_machine_auth(machine, &auth);
+    return status == STATUS_OK && auth->is_enabled ? kv_load_auth(machine, true, auth->revision)
+                                                   : status;
+}
+
+/* ---- The result ---------------------------------------------------------------------------- */
+
+/* The log of a cluster of one voter that starts at the state. Its last entry is the cut point, and
+ * this node has voted for itself in the term after it. The cluster is new, so no other node's lease
+ * can rely on this node's silence after its first start. */
+static enum status make_head(const struct store_restore *restore, const struct kv_meta *meta,
+                             struct store_log_head *ret_head) {
+    struct store_log_head head = {
+        .hard = {.term = meta->applied_term + 1},
+        .cut = {.index = meta->applied_index, .term = meta->applied_term},
+    };
+    memcpy(head.identity.name, restore->name, sizeof head.identity.name);
+    enum status status = node_key_make(&head.identity.secret, &head.identity.id);
+    if (status == STATUS_OK)
+        status = store__random_id(&head.identity.cluster_id);
+    head.hard.vote = head.identity.id;
+    head.cut.configuration_term = meta->applied_term;
+    head.cut.configuration = store__sole_voter(&head.identity, meta->applied_index);
+    *ret_head = head;
+    return status;
+}
+
+/* The meta has the position, the revisions and a hash of all records. */
+static void digest_of(const struct kv_meta *meta, uint8_t ret_digest[SHA256_BYTES]) {
+    uint8_t body[KV_META_BYTES];
+    struct sha256 hash;
+    kv__meta_encode(meta, body);
+    sha256_init(&hash);
+    sha256_add(&hash, bytes_of(body, sizeof body));
+    sha256_finish(&hash, ret_digest);
+}
+
+static enum status stage(struct store_restore *restore, enum store_restore_role role) {
+    struct kv_machine *machine = store_restore_machine(restore);
+    const struct kv_meta *meta = kv_machine_meta(machine);
+    uint8_t digest[SHA256_BYTES];
+    const struct store_note note = {bytes_of_text(STORE_RESTORED_NOTE),
+                                    bytes_of(digest, sizeof digest)};
+    struct store_log_head head;
+    if (meta->applied_index == 0) /* the members need an entry */
+        kv_load_position(machine, 1, 1);
+    enum status status = kv_load_configuration(machine, NULL);
+    digest_of(meta, digest);
+    if (status == STATUS_OK)
+        status = make_head(restore, meta, &head);
+    if (status == STATUS_OK)
+        status = kv_load_configuration(machine, &head.cut.configuration);
+    if (status == STATUS_OK)
+        status = store__draft_finish(restore->build.draft, meta);
+    if (status == STATUS_OK)
+        status = store__log_create(restore->directory, STORE_STAGED_LOG, &head,
+                                   role == STORE_RESTORE_SHARED ? &note : NULL);
+    return status;
+}
+
+enum status store_restore_install(struct store_restore *restore, enum store_restore_role role) {
+    CHECK(restore->directory != NULL);
+    enum status status = stage(restore, role);
+    store__build_close(&restore->build);
+    if (status == STATUS_OK)
+        status = store__staging_commit(restore->directory, restore->is_replacing, restore->aside);
+    if (status == STATUS_OK)
+        restore->directory = NULL;
+    return status;
+}
+
+const char *store_restore_aside(const struct store_restore *restore) {
+    return restore->aside;
+}
+
+enum status store_restore_finish(struct store_restore *restore,
+                                 struct store_snapshot_info *ret_info) {
+    enum status status = store_restore_end_stream(restore, ret_info);
+    return status == STATUS_OK && restore->directory
+               ? store_restore_install(restore, STORE_RESTORE_SHARED)
+               : status;
+}
