@@ -1,4 +1,4 @@
-# Alerts for Prometheus; docs/operations.md says what to do about each. The nodes judge themselves by the
+# Alerts for Prometheus; docs/monitoring.md says what to do about each. The nodes judge themselves by the
 # same rules (src/findings), whose limits have the names that stand here behind the numbers.
 groups:
   - name: phalanx

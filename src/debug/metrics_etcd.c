@@ -1,5 +1,5 @@
 /* What /metrics says under etcd's names too, so that etcd's dashboards and alerts work. Only what
- * means the same here; docs/etcd.md lists it. */
+ * means the same here; docs/metrics.md lists it. */
 #include "debug/metric.h"
 #include "debug/pages.h"
 

@@ -115,7 +115,7 @@ def grpcurl_works_by_reflection(story):
     expect("InvalidArgument" in refused.stderr and "key: must not be empty" in refused.stderr,
            refused.stderr)
     expect("phalanx-outcome: not-applied" in refused.stdout + refused.stderr, refused)
-    pages_work(story, {"grpcurl": program}, ("clients", "configuration"))
+    pages_work(story, {"grpcurl": program}, ("clients", "tls"))
 
 
 # ---- grpc-js ------------------------------------------------------------------------------------

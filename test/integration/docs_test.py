@@ -10,7 +10,8 @@ from support import expect, main, test
 from support.pages import PAGES, PYTHON, Session, has_commands
 from support.story import ROOT, SERVER
 
-GUIDES = [*PAGES, ROOT / "src/README.md", *(ROOT / name for name in ("CONTRIBUTING.md", "SECURITY.md"))]
+GUIDES = [*PAGES, *(ROOT / name for name in ("CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md",
+                                             "src/README.md", "third_party/README.md"))]
 
 
 def clients():
@@ -69,6 +70,15 @@ def http_paths_are_those_of_the_server(story):
 
 
 @test
+def metrics_reference_matches_the_server(story):
+    served = set(re.findall(r"(?m)^# TYPE (\w+) (\w+)$", story.server().start().http("/metrics")[1]))
+    written = set(re.findall(r"(?m)^\| `(\w+)` \| (\w+) \|", (ROOT / "docs/metrics.md").read_text()))
+    expect(served, "/metrics is empty")
+    expect(served <= written, "docs/metrics.md lacks", served - written)
+    expect(written <= served, "/metrics lacks", written - served)
+
+
+@test
 def make_targets_exist(story):
     helped = subprocess.run(["make", "-s", "-C", str(ROOT), "help"], capture_output=True, text=True,
                             check=True).stdout
@@ -100,6 +110,14 @@ def files_that_are_named_exist(story):
     for page in GUIDES:
         for name in re.findall(r"`((?:src|cmd|test|deploy|scripts|docs|proto)/[\w./-]+)`", page.read_text()):
             expect((ROOT / name).exists(), page, "names", name)
+
+
+@test
+def index_lists_every_page(story):
+    index = ROOT / "docs/README.md"
+    listed = {(index.parent / name).resolve() for name in re.findall(r"\]\(([^)#]+)", index.read_text())}
+    missing = {page.resolve() for page in PAGES if page != index} - listed
+    expect(not missing, "docs/README.md lacks", missing)
 
 
 if __name__ == "__main__":

@@ -23,7 +23,7 @@ import time
 
 from support.story import CLI, ROOT, SANITIZERS, SERVER, expect, wait_until
 
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 PYTHON = "/usr/bin/python3"  # the one that Debian's packages are for
 FENCE = re.compile(r"^```(\S*) ?(.*)\n((?:.*\n)*?)^```$", re.MULTILINE)
 RUNS = re.compile(r"^```(console|sh (run|server|check))", re.MULTILINE)
