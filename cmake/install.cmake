@@ -10,7 +10,6 @@ add_custom_command(
     $<TARGET_FILE:phalanx-server> $<TARGET_FILE:phalanx> ${manual}
   DEPENDS phalanx-server phalanx
     ${CMAKE_SOURCE_DIR}/scripts/manual.sh ${CMAKE_SOURCE_DIR}/src/os/exit_status.h
-    ${CMAKE_SOURCE_DIR}/cmd/phalanx-etcd ${CMAKE_SOURCE_DIR}/docs/from-etcd.md
   COMMENT "Writing the manual pages"
   VERBATIM)
 add_custom_target(manual ALL DEPENDS ${made})

@@ -130,23 +130,15 @@ server_page() {
 
 # ---- phalanx-etcd(8) -----------------------------------------------------------------------------
 
-# The table of the guide: a flag of etcd, the setting it stands for, a remark.
-describe_etcd_flags() {
-    sed -nE '/^\| etcd \| Phalanx \|/,/^$/s/^\| (`.*)$/\1/p' "$here/../docs/from-etcd.md" |
-        sed -E 's/\[([^]]*)\]\([^)]*\)/\1/g; s/`//g' | sed "$escape" | awk -F ' *[|] *' '
-        { print ".TP\n.B " $1 "\n" $2 ($2 && $3 ? ": " : "") $3 }'
-    echo ".PP"
-    sed -n '/^It does not start with/,/^$/s/`//gp' "$here/../docs/from-etcd.md" | sed "$escape"
-}
-
 etcd_page() {
     title phalanx-etcd 8 "a Phalanx node that is started the way etcd is"
     echo ".B phalanx\\-etcd"
     echo "[flag of etcd ...] [\\-\\- flag of phalanx\\-server ...]"
     echo ".SH DESCRIPTION"
-    "$here/../cmd/phalanx-etcd" --help | literal
-    echo ".SH FLAGS OF ETCD AND WHAT THEY SET"
-    describe_etcd_flags
+    "$server" --etcd --help | sed '/:$/,$d' | literal
+    "$server" --etcd --help | sed -n '/:$/,$p' | sed "$escape" | awk '
+        /:$/ { sub(/:$/, ""); print ".SH " toupper($0); next }
+        NF { print ".TP\n.B " $1; sub(/^ *[^ ]+ +/, ""); print }'
     echo ".SH SEE ALSO"
     echo ".BR phalanx\\-server (8)"
 }

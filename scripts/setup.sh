@@ -38,6 +38,7 @@ build_packages=(
     libprotoc-dev
     libsodium-dev
     libssl-dev
+    libyaml-dev
     make
     ninja-build
     protobuf-compiler
@@ -94,6 +95,7 @@ runtime_packages=(
     libmicrohttpd12
     libsodium23
     libssl3
+    libyaml-0-2
     tini
 )
 

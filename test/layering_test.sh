@@ -22,7 +22,7 @@ doors="$common src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/repl
 pure='assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h stdlib.h
     string.h bsd/sys/** sys/queue.h'
 
-libc="$pure arpa/** ctype.h dirent.h dlfcn.h endian.h errno.h fcntl.h float.h getopt.h ifaddrs.h
+libc="$pure arpa/** ctype.h dirent.h dlfcn.h endian.h errno.h fcntl.h float.h getopt.h iconv.h ifaddrs.h
     libgen.h linux/** locale.h malloc.h math.h net/** netdb.h netinet/** poll.h pthread.h sched.h
     semaphore.h setjmp.h signal.h spawn.h stdatomic.h stdio.h strings.h sys/** syslog.h
     termios.h threads.h time.h unistd.h wchar.h"
@@ -95,7 +95,8 @@ only   | phalanx_descriptor_set.h | src/rpc/standard/reflection*.c src/rpc/serve
 only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** etcd_storage/** | src/etcd_data/codec*.[ch] src/rpc/client/codec*.c src/rpc/codec/*.c src/rpc/native/codec*.c src/rpc/peer/codec*.c src/rpc/server/codec*.c src/rpc/standard/codec*.c src/rpc/codec/codec_upb.h src/rpc/etcd/codec*.c src/rpc/standard/reflection*.c test/** | generated code stays in the codec
 only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC name leaves the room
 only   | openssl/**           | src/etcd_data/checksum.c src/rpc/transport/credentials.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
-only   | json-c/**            | src/auth/claims.c                     | claims are read in one file
+only   | json-c/**            | src/auth/claims.c cmd/phalanx/import/json_items.c | claims and imports are read in one file each
+only   | yaml.h               | cmd/server/settings/etcd/file.c       | YAML is read in one file
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
 only   | sodium.h             | src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
 only   | ares.h               | src/gossip/dns.c                      | name servers are asked in one file

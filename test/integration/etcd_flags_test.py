@@ -69,9 +69,10 @@ def takes_the_flags_that_kubeadm_gives(story):
         f"--peer-cert-file={node.cert}", "--peer-client-cert-auth=true", f"--peer-key-file={node.key}",
         f"--peer-trusted-ca-file={node.ca}", "--snapshot-count=10000", f"--trusted-ca-file={node.ca}")
     agree(settings, NODE_ID="cp", DATA_DIR="/tmp/none", PEERS="cp=10.0.0.1:2380",
-          GRPC_ADDR="127.0.0.1:2379,10.0.0.1:2379,10.0.0.1:2380", DEBUG_ADDR="127.0.0.1:2381",
+          GRPC_ADDR="127.0.0.1:2379,10.0.0.1:2379,10.0.0.1:2380", LISTEN_METRICS="http://127.0.0.1:2381",
+          PEER_TLS_CERT=node.cert, ADVERTISE_PEER="https://10.0.0.1:2380", WATCH_PROGRESS_MS=5000,
           ADVERTISE_ADDR="10.0.0.1:2379", TLS_CERT=node.cert, TLS_KEY=node.key, TLS_CA=node.ca)
-    expect(unequal == ["--experimental-watch-progress-notify-interval", "--snapshot-count"], unequal)
+    expect(unequal == ["--snapshot-count"], unequal)
 
 
 @test
@@ -157,26 +158,63 @@ def web_tokens_keep_their_key(story):
 @test
 def does_not_start_where_ignoring_a_flag_could_do_harm(story):
     refused(story, "--config-file", "etcd.yaml", says="--config-file")
-    for text in ("name: a\nlog-outputs:\n  - stderr", "client-transport-security: {cert-file: x}"):
-        (story.directory / "etcd.yaml").write_text(text + "\n")
-        refused(story, "--config-file", "etcd.yaml", says="--config-file")
     (story.directory / "etcd.yaml").write_text("peer-transport-security:\n  allowed-cn: x\n")
-    refused(story, "--config-file", "etcd.yaml", says="--peer-allowed-cn")
-    refused(story, "--force-new-cluster", says="snapshot restore")
-    refused(story, "--peer-cert-file=x", says="--cert-file")
+    refused(story, "--config-file", "etcd.yaml", says="--peer-cert-allowed-cn")
+    refused(story, "--peer-cert-file=x", says="--peer-cert-file")
     refused(story, "--client-crl-file=x", says="--client-crl-file")
     refused(story, "--name=x", "--initial-cluster=a=http://a:1", says="--name=x")
     refused(story, "--listen-client-urls=unix://x", says="Unix")
     refused(story, "--auto-compaction-retention=1d", says="1d")
     refused(story, "server", says="server")
+    for flag in ("--listen-client-urls=https://localhost:1", "--listen-peer-urls=https://localhost:1",
+                 "--listen-metrics-urls=https://localhost:1", "--client-cert-auth", "--peer-client-cert-auth",
+                 "--client-cert-aut", "--client-cert-auth=ture", "--auto-tls", "--auth-token=jwt", "--proxy=on",
+                 "--initial-cluster-state=exists", "--tls-min-version=TLS1.4", "--data-dir",
+                 "--heartbeat-interval=0", "--discovery-token=x", "--watch-progress-notify-interval=5"):
+        refused(story, flag, "--", "--check-config", says=flag.split("=")[0])
 
 
 @test
-def does_not_start_empty_on_the_data_of_an_etcd(story):
-    data = story.directory / "old/member/snap/db"
-    data.parent.mkdir(parents=True)
-    data.touch()
-    refused(story, "--data-dir", story.directory / "old", says="phalanx import")
+def a_certificate_is_never_dropped(story):
+    node = Authority(story.directory, "etcd").issue("server", "IP:127.0.0.1")
+    files = {"TLS_CERT": str(node.cert), "TLS_KEY": str(node.key), "TLS_CA": str(node.ca)}
+    agree(check(story, **files)[0], **files, TLS_CLIENT_AUTH="on", LISTEN_CLIENT="https://localhost:2379",
+          LISTEN_PEER="https://localhost:2380")
+    both = "https://127.0.0.1:1,http://127.0.0.1:2"
+    agree(check(story, f"--listen-client-urls={both}", **files)[0], LISTEN_CLIENT=both,
+          LISTEN_PEER="http://localhost:2380")
+
+
+@test
+def reads_the_file_however_it_was_saved(story):
+    plain = 'name: a\ndata-dir: "my data"\nlisten-client-urls: http://[::1]:1\nquota-backend-bytes: 8589934592\n'
+    texts = [plain.replace("\n", "\r\n"), "\ufeff" + plain, f"%YAML 1.1\n---\n{plain}...\n", plain + "---\n",
+             plain + "log-outputs:\n- stderr\ncert-file: null\ndiscovery: ~\ndiscovery-fallback: proxy\nproxy: off",
+             plain.replace("name: a", "common: &c {name: a, data-dir: x}\n<<: *c"),
+             plain.replace(" http", " >\n  http"), plain.replace(" http", "\n- http"),
+             '{\n\t"name":"a","data-dir":"my data","listen-client-urls":"http:\\/\\/[::1]:1",'
+             '"quota-backend-bytes":8.589934592e+09}']
+    for data in (plain.encode("utf-16"), *map(str.encode, texts)):
+        (story.directory / "etcd.yaml").write_bytes(data)
+        agree(check(story, "--config-file=etcd.yaml")[0], NODE_ID="a", DATA_DIR="my data", STATE_MAX_MB=8192,
+              GRPC_ADDR="[::1]:1,localhost:2380")
+
+
+@test
+def names_the_line_of_a_mistake_in_the_file(story):
+    for text in ("\tdata-dir: x", "data_dir: x", "data-dir: [x, y]", "--- {name: b}", "etcd: {name: b}",
+                 "election-timeout: soon", "listen-client-urls: localhost", "client-transport-security: true",
+                 "client-transport-security: {certfile: x}", "<<: &loop {<<: *loop}", "# \xe9 \n"):
+        (story.directory / "etcd.yaml").write_text(f"name: a\n{text}\n", encoding="latin-1")
+        refused(story, "--config-file=etcd.yaml", "--", "--check-config", says="line 2")
+
+
+@test
+def does_not_start_empty_beside_a_directory_that_was_misread(story):
+    for written, misread in (("my data", "mydata"), ("null", "null")):
+        (story.directory / misread / "log").mkdir(parents=True)
+        (story.directory / "etcd.yaml").write_text(f"data-dir: {written}\n")
+        refused(story, "--config-file=etcd.yaml", "--", "--check-config", says=f'data in "{misread}"')
 
 
 @test

@@ -87,10 +87,9 @@ def manual_pages_tell_every_command_and_setting(story):
     for flag in flags:
         expect(re.search(rf"^\.B .*{flag}$", page, re.MULTILINE), flag)
     page = (BUILD / "manual/phalanx-etcd.8").read_text().replace("\\-", "-")
-    read = re.findall(r"\(given ((?!PEER_)[A-Z_]+)", (ROOT / "cmd/phalanx-etcd").read_text())
-    expect(len(read) > 20, read)
-    for name in read:
-        flag = "--" + name.lower().replace("_", "-")
+    flags = re.findall(r"^  (--[a-z0-9-]+) ", run(SERVER, "--etcd", "--help"), re.MULTILINE)
+    expect(len(flags) > 100, flags)
+    for flag in flags:
         expect(re.search(rf"^\.B .*{flag}\b", page, re.MULTILINE), flag)
     if shutil.which("man"):
         for name in PAGES:

@@ -1,10 +1,12 @@
 /* Settings of this process: reads its environment, prints the help, writes the log line. */
 #include "os/exit_status.h"
+#include "server/settings/etcd/etcd.h"
 #include "server/settings/files.h"
 #include "server/settings/settings.h"
 #include "server/settings/table.h"
 
 #include "os/memory.h"
+#include "os/process.h"
 #include "version.h"
 
 #include <stdio.h>
@@ -57,6 +59,7 @@ size_t settings_help(char *text, size_t capacity) {
     put_row(&w, "", "--rejoin", "", "set what the directory holds aside, join as new");
     put_row(&w, "", "--reset-bootstrap", "", "give up a bootstrap that cannot end");
     put_row(&w, "", "--force-new-cluster", "", "make a new one-member cluster of this node's data");
+    put_row(&w, "", "--etcd", "", "as the first flag: read etcd's configuration");
     put_row(&w, "", "--check-config", "", "check, print, and exit: 0, or 2 when wrong");
     put_row(&w, "", "--version", "", "print the version");
     put_row(&w, "", "--help", "", "print this table");
@@ -103,21 +106,32 @@ static void print_help(void) {
     fwrite(text, 1, settings_help(text, sizeof text), stdout);
 }
 
+/* A link of this name replaces etcd where there is no shell. */
+static bool is_named_etcd(const char *program) {
+    const char *slash = strrchr(program, '/');
+    const char *name = slash ? slash + 1 : program;
+    return strcmp(name, "etcd") == 0 || strcmp(name, "phalanx-etcd") == 0;
+}
+
 bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
                    int *ret_exit_status) {
     char host_name[HOST_NAME_CAPACITY] = "";
     /* On failure the name stays empty, and the line below asks for NODE_ID. */
     (void)gethostname(host_name, sizeof host_name - 1);
+    int skipped = argc > 1 && strcmp(argv[1], "--etcd") == 0;
+    bool is_etcd = skipped > 0 || is_named_etcd(argv[0]);
     const struct settings_source source = {
-        .argc = argc,
-        .argv = argv,
+        .argc = argc - skipped,
+        .argv = argv + skipped,
         .variable = environment_variable,
         .host_name = host_name,
         .memory_bytes = memory_limit_bytes(""),
     };
     enum settings_request request = SETTINGS_RUN;
     char error[SETTINGS_ERROR_BYTES_MAX];
-    enum status status = settings_parse(&source, ret_settings, &request, error);
+    enum status status =
+        is_etcd ? settings_parse_etcd(&source, environ, stderr, ret_settings, &request, error)
+                : settings_parse(&source, ret_settings, &request, error);
     bool has_settings = request == SETTINGS_RUN || request == SETTINGS_CHECK;
     if (status == STATUS_OK && has_settings && settings__hide_secrets(ret_settings, argc, argv))
         fputs(PROGRAM ": warning: who lists processes could read --gossip-key for a moment: "
@@ -126,15 +140,18 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
     if (status == STATUS_OK && has_settings)
         status = settings__read_key_file(ret_settings, error);
     if (status != STATUS_OK) {
-        fprintf(stderr, PROGRAM ": %s\n", error);
+        fprintf(stderr, "%s: %s\n", is_etcd ? "phalanx-etcd" : PROGRAM, error);
         *ret_exit_status = SERVER_EXIT_SETTINGS;
         return false;
     }
     *ret_exit_status = SERVER_EXIT_STOPPED;
+    if (process_is_started_again()) /* a variable or a file may still ask for it */
+        ret_settings->is_forcing_new_cluster = false;
     switch (request) {
     case SETTINGS_RUN: return true;
     case SETTINGS_CHECK: *ret_exit_status = check(ret_settings); break;
     case SETTINGS_HELP: print_help(); break;
+    case SETTINGS_HELP_ETCD: settings_help_etcd(stdout); break;
     case SETTINGS_VERSION: puts(PROGRAM " " PHALANX_VERSION " (" PHALANX_COMMIT ")"); break;
     }
     return false;

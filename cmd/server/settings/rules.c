@@ -117,12 +117,8 @@ bool settings__is_advertised_urls(const char *text) {
     return is_list(text, SETTINGS_LISTEN_MAX, is_advertised_url);
 }
 
-static bool is_word(const char *item) {
-    return settings__is_path(item) && !strchr(" \"'", item[0]) && item[strlen(item) - 1] != ' ';
-}
-
 bool settings__is_words(const char *text) {
-    return is_list(text, SIZE_MAX, is_word);
+    return is_list(text, SIZE_MAX, settings__is_path);
 }
 
 static bool is_peer(const char *item) {

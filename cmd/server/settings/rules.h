@@ -21,7 +21,7 @@ bool settings__is_call_address(const char *text); /* the same, but with a host *
 bool settings__is_listen_urls(const char *text);
 bool settings__is_advertised_urls(const char *text);
 
-/* Comma-separated texts, none empty or with white space around it. */
+/* Comma-separated texts, none of them empty. */
 bool settings__is_words(const char *text);
 
 /* An IPv4 or IPv6 address without a port. */

@@ -19,7 +19,7 @@ enum origin { FROM_DEFAULT, FROM_HOST_NAME, FROM_VARIABLE, FROM_FLAG };
 struct given {
     const char *text[SETTING_COUNT]; /* NULL: no flag yet, later: worked out from others */
     enum origin from[SETTING_COUNT];
-    const char *etcd_flag[SETTING_COUNT]; /* from which the text was derived, or NULL */
+    const struct settings_source *source;
     bool is_adopting;
     bool is_rejoining;
     bool is_resetting_bootstrap;
@@ -61,11 +61,8 @@ static void put_refused(struct text_writer *w, const struct given *given, enum s
     text_put(w, "=");
     put_shown(w, setting->is_secret ? "(hidden)" : given->text[id]);
     put_origin(w, setting, given->from[id]);
-    if (given->etcd_flag[id]) {
-        text_put(w, " (--");
-        text_put(w, given->etcd_flag[id]);
-        text_put(w, ")");
-    }
+    if (given->from[id] == FROM_VARIABLE && given->source->print_origin)
+        given->source->print_origin(given->source->context, setting->name, w);
     text_put(w, ": must be ");
 }
 
@@ -170,7 +167,21 @@ static enum status read_arguments(const struct settings_source *source, struct g
     return STATUS_OK;
 }
 
+const char *settings__flag_value(const struct settings_source *source, enum setting_id id) {
+    struct given given = {0};
+    enum settings_request request = SETTINGS_RUN;
+    char error[SETTINGS_ERROR_BYTES_MAX];
+    return read_arguments(source, &given, &request, error) == STATUS_OK ? given.text[id] : NULL;
+}
+
 /* ---- Values -------------------------------------------------------------------------------- */
+
+/* An environment file may leave a line ending or a pair of quotes in an empty value. */
+static bool is_blank(const char *text) {
+    if (strncmp(text, "\"\"", 2) == 0 || strncmp(text, "''", 2) == 0)
+        text += 2;
+    return text[strspn(text, " \t\r\n")] == '\0';
+}
 
 /* A flag wins over the variable; an empty flag asks for the default. */
 static void fill_given(const struct settings_source *source, struct given *given) {
@@ -179,10 +190,8 @@ static void fill_given(const struct settings_source *source, struct given *given
         if (!given->text[id]) {
             given->text[id] = source->variable(source->context, setting->name);
             given->from[id] = FROM_VARIABLE;
-            if (source->origin)
-                given->etcd_flag[id] = source->origin(source->context, setting->name);
         }
-        if (!given->text[id] || given->text[id][0] == '\0') {
+        if (!given->text[id] || is_blank(given->text[id])) {
             given->text[id] = setting->fallback;
             given->from[id] = FROM_DEFAULT;
         }
@@ -226,6 +235,8 @@ static void work_out(const struct given *given, struct settings *settings) {
         settings->autopilot_joins = settings_has_gossip(settings);
     if (settings->bootstrap_expect == 0)
         settings->bootstrap_expect = settings->peer_count > 0 ? settings->peer_count : 1;
+    settings->is_history_fixed =
+        given->from[SETTING_HISTORY_MINUTES] != FROM_DEFAULT || settings->history_revisions > 0;
     if (settings->history_revisions > 0)
         settings->history_ms = 0;
     work_out_cluster(settings);
@@ -358,7 +369,8 @@ static enum status read_settings(const struct settings_source *source, struct gi
 enum status settings_parse(const struct settings_source *source, struct settings *ret_settings,
                            enum settings_request *ret_request,
                            char ret_error[SETTINGS_ERROR_BYTES_MAX]) {
-    struct given given = {0};
+    struct given given = {.source = source,
+                          .is_forcing_new_cluster = source->is_forcing_new_cluster};
     enum settings_request request = SETTINGS_RUN;
     enum status status = read_arguments(source, &given, &request, ret_error);
     if (status == STATUS_OK && (request == SETTINGS_RUN || request == SETTINGS_CHECK))

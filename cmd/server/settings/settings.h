@@ -8,6 +8,7 @@
 #include "base/bounds.h"
 #include "base/check.h"
 #include "base/status.h"
+#include "base/text.h"
 #include "os/logger.h"
 
 #include <stdbool.h>
@@ -106,14 +107,17 @@ struct settings {
     char tls_ca[SETTINGS_PATH_BYTES_MAX];
     char tls_name[NAME_BYTES_MAX]; /* that every node's certificate carries; or empty */
     bool tls_client_auth;          /* clients, too, need a certificate */
+    char tls_crl[SETTINGS_PATH_BYTES_MAX];
     char tls_client_hosts[SETTINGS_LIST_BYTES_MAX];
     enum settings_tls_version tls_version_min; /* of all listeners */
+    enum settings_tls_version tls_version_max;
     char tls_ciphers[SETTINGS_LIST_BYTES_MAX]; /* IANA names, with commas; empty: the default */
 
     /* TLS between nodes, as given. settings_peer_tls() applies the defaults. */
     char peer_tls_certificate[SETTINGS_PATH_BYTES_MAX];
     char peer_tls_key[SETTINGS_PATH_BYTES_MAX];
     char peer_tls_ca[SETTINGS_PATH_BYTES_MAX];
+    char peer_tls_crl[SETTINGS_PATH_BYTES_MAX];
     char peer_dial_certificate[SETTINGS_PATH_BYTES_MAX];
     char peer_dial_key[SETTINGS_PATH_BYTES_MAX];
     bool peer_tls_auth;
@@ -141,10 +145,12 @@ struct settings {
     uint64_t grpc_streams_max;  /* concurrent calls on one client connection; 0: the default */
     uint64_t watch_progress_ms; /* between progress notifications to an idle watcher */
     uint64_t history_revisions; /* compaction keeps this many; 0: history_ms decides */
+    bool is_history_fixed;      /* the retention was given, so a full disk does not shorten it */
 
     uint64_t memory_bytes; /* that this process may use */
     uint64_t history_ms;   /* old versions of keys are kept so long; 0: until a client compacts */
     uint64_t txn_ops_max;  /* of a client of etcd's API */
+    uint64_t request_bytes_max;   /* of a write through etcd's API */
     uint64_t state_bytes_max;     /* with more in it, puts are refused */
     uint64_t state_overlay_bytes; /* flush when the memtable reaches this */
     uint64_t state_dirty_bytes;   /* pages that one transaction of a flush changes, about */
@@ -173,6 +179,7 @@ struct settings_tls {
     const char *dial_certificate; /* that this node presents when it connects */
     const char *dial_key;
     const char *ca;
+    const char *crl;          /* a certificate revocation list */
     bool needs_certificate;   /* of whoever connects */
     const char *common_names; /* with commas: the caller's certificate needs one as its CN */
     const char *hosts;        /* with commas: the caller's certificate must be valid for one */
@@ -183,8 +190,8 @@ struct settings_tls settings_client_tls(const struct settings *s);
 /* PEER_TLS_*, with the files of TLS_* where those are unset. */
 struct settings_tls settings_peer_tls(const struct settings *s);
 
-/* Whether this node connects to its peers with TLS: by the scheme of the peer URL that it
- * advertises, or else of its first peer listener. */
+/* Whether this node connects to its peers with TLS: it advertises an https peer URL first, or has no
+ * plaintext listener for peers. */
 bool settings_dials_with_tls(const struct settings *s);
 
 static inline uint64_t settings_election_ms(const struct settings *s) {
@@ -229,18 +236,25 @@ void settings_log(const struct settings *s);
 /* ---- Pure ---------------------------------------------------------------------------------- */
 
 /* What was asked for: to run, or to print and exit. */
-enum settings_request { SETTINGS_RUN, SETTINGS_CHECK, SETTINGS_HELP, SETTINGS_VERSION };
+enum settings_request {
+    SETTINGS_RUN,
+    SETTINGS_CHECK,
+    SETTINGS_HELP,
+    SETTINGS_HELP_ETCD,
+    SETTINGS_VERSION,
+};
 
 /* Where settings come from. All borrowed for the call. */
 struct settings_source {
     int argc; /* as main() has them; argv[0] is skipped */
     char *const *argv;
     const char *(*variable)(void *context, const char *name); /* NULL or empty: unset */
-    /* Optional: the flag of etcd from which a variable was derived, or NULL. Errors name it. */
-    const char *(*origin)(void *context, const char *name);
+    /* Optional: adds to an error where a variable's value came from. */
+    void (*print_origin)(void *context, const char *name, struct text_writer *w);
     void *context;
     const char *host_name;
-    uint64_t memory_bytes; /* that there is; 0: not known */
+    uint64_t memory_bytes;       /* that there is; 0: not known */
+    bool is_forcing_new_cluster; /* as if that flag were among the arguments */
 };
 
 /* Both outputs are written on STATUS_OK only. After SETTINGS_HELP and SETTINGS_VERSION, which win

@@ -1,6 +1,7 @@
 #include "server/settings/table.h"
 
 #include "server/settings/rules.h"
+#include "server/settings/tidy.h"
 
 #include <stdarg.h>
 #include <stddef.h>
@@ -30,7 +31,7 @@ _Static_assert(LOG_LEVEL_ERROR == 3 && LOG_FORMAT_JSON == 1, "positions in the l
 #define SWITCH(field) .type = SETTING_SWITCH, AT(field)
 #define CHOICE(field, names) .type = SETTING_CHOICE, AT(field), .choices = names
 #define RULE(function, words) .is_allowed = function, .allowed = words
-#define PATH_RULE RULE(settings__is_path, "a path of 1 to 1023 bytes")
+#define PATH_RULE RULE(settings__is_path, "a path of 1 to 1023 bytes"), .is_path = true
 
 /* clang-format off */
 const struct setting settings__table[SETTING_COUNT] = {
@@ -96,8 +97,12 @@ const struct setting settings__table[SETTING_COUNT] = {
         SWITCH(tls_client_auth)},
     [SETTING_TLS_CLIENT_HOSTS] = {"TLS_CLIENT_HOSTS", "", "all", "host names allowed in client certificates",
         TEXT(tls_client_hosts), RULE(settings__is_words, "comma-separated names")},
+    [SETTING_TLS_CRL] = {"TLS_CRL", "", NULL, "certificate revocation list (PEM or DER)",
+        TEXT(tls_crl), PATH_RULE},
     [SETTING_TLS_MIN_VERSION] = {"TLS_MIN_VERSION", "1.2", NULL, "lowest TLS version: 1.2 or 1.3",
         CHOICE(tls_version_min, tls_versions)},
+    [SETTING_TLS_MAX_VERSION] = {"TLS_MAX_VERSION", "1.3", NULL, "highest TLS version: 1.2 or 1.3",
+        CHOICE(tls_version_max, tls_versions)},
     [SETTING_TLS_CIPHERS] = {"TLS_CIPHERS", "", NULL, "TLS 1.2 cipher suites, by their IANA names",
         TEXT(tls_ciphers), RULE(settings__is_words, "comma-separated names")},
     [SETTING_PEER_TLS_CERT] = {"PEER_TLS_CERT", "", "TLS_CERT", "certificate for peer connections (PEM)",
@@ -112,6 +117,8 @@ const struct setting settings__table[SETTING_COUNT] = {
         TEXT(peer_tls_common_names), RULE(settings__is_words, "comma-separated names")},
     [SETTING_PEER_TLS_HOSTS] = {"PEER_TLS_HOSTS", "", "all", "host names allowed in peer certificates",
         TEXT(peer_tls_hosts), RULE(settings__is_words, "comma-separated names")},
+    [SETTING_PEER_TLS_CRL] = {"PEER_TLS_CRL", "", NULL, "revocation list for LISTEN_PEER (PEM or DER)",
+        TEXT(peer_tls_crl), PATH_RULE},
     [SETTING_PEER_DIAL_CERT] = {"PEER_DIAL_CERT", "", NULL, "separate certificate for outgoing connections",
         TEXT(peer_dial_certificate), PATH_RULE},
     [SETTING_PEER_DIAL_KEY] = {"PEER_DIAL_KEY", "", NULL, "private key of PEER_DIAL_CERT (PEM)",
@@ -158,6 +165,8 @@ const struct setting settings__table[SETTING_COUNT] = {
         NUMBER(history_revisions, 0, INT64_MAX)},
     [SETTING_TXN_OPS_MAX] = {"TXN_OPS_MAX", "128", NULL, "operations in one transaction of etcd's API",
         NUMBER(txn_ops_max, 1, TXN_OPS_MAX)},
+    [SETTING_REQUEST_BYTES_MAX] = {"REQUEST_BYTES_MAX", "1572864", NULL, "largest write through etcd's API, up to 10 MiB",
+        NUMBER(request_bytes_max, 1, REQUEST_BYTES_MAX)},
     [SETTING_STATE_MAX_MB] = {"STATE_MAX_MB", "65536", NULL, "puts are refused while the state has more",
         MEBIBYTES(state_bytes_max, 1, STORE_FILE_BYTES_MAX / MIB)},
     [SETTING_STATE_OVERLAY_MB] = {"STATE_OVERLAY_MB", "32", NULL, "flush when this much waits in memory",
@@ -230,12 +239,16 @@ static bool read_number(const struct setting *setting, const char *text, uint64_
     return true;
 }
 
-static bool read_switch(const char *text, bool *field) {
-    bool is_on = strcasecmp(text, "on") == 0;
-    if (!is_on && strcasecmp(text, "off") != 0)
-        return false;
-    *field = is_on;
-    return true;
+bool settings__read_switch(const char *text, bool *ret_is_on) {
+    static const char *const words[] = {"off", "on", "false", "true", "no", "yes",
+                                        "0",   "1",  "f",     "t",    "n",  "y"};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        if (strcasecmp(text, words[i]) == 0) {
+            *ret_is_on = i % 2 == 1;
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool read_choice(const struct setting *setting, const char *text, void *field) {
@@ -250,10 +263,16 @@ static bool read_choice(const struct setting *setting, const char *text, void *f
 
 bool settings__read(const struct setting *setting, const char *text, struct settings *settings) {
     void *field = (char *)settings + setting->offset;
+    char tidied[SETTINGS_PEERS_BYTES_MAX];
+    if (strlen(text) >= sizeof tidied)
+        return false;
+    memcpy(tidied, text, strlen(text) + 1);
+    settings__tidy(tidied, setting->is_path);
+    text = tidied;
     switch (setting->type) {
     case SETTING_TEXT: return read_text(setting, text, field);
     case SETTING_NUMBER: return read_number(setting, text, field);
-    case SETTING_SWITCH: return read_switch(text, field);
+    case SETTING_SWITCH: return settings__read_switch(text, field);
     case SETTING_CHOICE: return read_choice(setting, text, field);
     }
     return false;

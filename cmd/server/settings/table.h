@@ -38,7 +38,9 @@ enum setting_id {
     SETTING_TLS_NAME,
     SETTING_TLS_CLIENT_AUTH,
     SETTING_TLS_CLIENT_HOSTS,
+    SETTING_TLS_CRL,
     SETTING_TLS_MIN_VERSION,
+    SETTING_TLS_MAX_VERSION,
     SETTING_TLS_CIPHERS,
     SETTING_PEER_TLS_CERT,
     SETTING_PEER_TLS_KEY,
@@ -46,6 +48,7 @@ enum setting_id {
     SETTING_PEER_TLS_AUTH,
     SETTING_PEER_TLS_CNS,
     SETTING_PEER_TLS_HOSTS,
+    SETTING_PEER_TLS_CRL,
     SETTING_PEER_DIAL_CERT,
     SETTING_PEER_DIAL_KEY,
     SETTING_AUTH_TOKEN_S,
@@ -69,6 +72,7 @@ enum setting_id {
     SETTING_HISTORY_MINUTES,
     SETTING_HISTORY_REVISIONS,
     SETTING_TXN_OPS_MAX,
+    SETTING_REQUEST_BYTES_MAX,
     SETTING_STATE_MAX_MB,
     SETTING_STATE_OVERLAY_MB,
     SETTING_STATE_DIRTY_MB,
@@ -103,7 +107,8 @@ struct setting {
     size_t capacity; /* text: bytes, with the final zero */
     bool (*is_allowed)(const char *text);
     const char *allowed; /* in words, after "must be" */
-    bool is_secret;      /* it is never shown */
+    bool is_path;
+    bool is_secret; /* it is never shown */
 
     uint64_t min; /* number: as it is written */
     uint64_t max;
@@ -130,6 +135,12 @@ const char *settings__text(const struct settings *settings, enum setting_id id);
 
 /* Read `text` into the setting's field; false: not allowed, nothing changed. */
 bool settings__read(const struct setting *setting, const char *text, struct settings *settings);
+
+/* on, true, yes or 1, and their opposites; false: none of them, nothing changed. */
+bool settings__read_switch(const char *text, bool *ret_is_on);
+
+/* The value of a setting's flag among the arguments, or NULL. */
+const char *settings__flag_value(const struct settings_source *source, enum setting_id id);
 
 /* The field, as it would be written. */
 void settings__print_value(const struct setting *setting, const struct settings *settings,

@@ -13,6 +13,7 @@ struct settings_tls settings_client_tls(const struct settings *s) {
         .dial_certificate = s->tls_certificate,
         .dial_key = s->tls_key,
         .ca = s->tls_ca,
+        .crl = s->tls_crl,
         .needs_certificate = s->tls_client_auth || s->tls_client_hosts[0] != '\0',
         .common_names = "",
         .hosts = s->tls_client_hosts,
@@ -29,6 +30,7 @@ struct settings_tls settings_peer_tls(const struct settings *s) {
         .dial_certificate = or_else(s->peer_dial_certificate, certificate),
         .dial_key = or_else(s->peer_dial_key, key),
         .ca = or_else(s->peer_tls_ca, s->tls_ca),
+        .crl = s->peer_tls_ca[0] != '\0' ? s->peer_tls_crl : or_else(s->peer_tls_crl, s->tls_crl),
         .needs_certificate = s->peer_tls_auth || has_names,
         .common_names = s->peer_tls_common_names,
         .hosts = s->peer_tls_hosts,
@@ -38,12 +40,12 @@ struct settings_tls settings_peer_tls(const struct settings *s) {
 bool settings_dials_with_tls(const struct settings *s) {
     const char *urls = s->advertise_peer_urls;
     struct settings__url url;
-    if (settings__url_take(&urls, &url))
-        return url.has_tls;
+    if (settings__url_take(&urls, &url) && url.has_tls)
+        return true;
     for (size_t i = 0; i < s->listener_count; i++)
-        if (s->listeners[i].services & SETTINGS_SERVES_PEERS)
-            return s->listeners[i].has_tls;
-    return false;
+        if ((s->listeners[i].services & SETTINGS_SERVES_PEERS) && s->listeners[i].has_plaintext)
+            return false;
+    return true;
 }
 
 /* ---- Checks -------------------------------------------------------------------------------- */
@@ -80,6 +82,7 @@ bool settings__check_tls(const struct settings *s, struct settings__conflict *re
         enum setting_id needed;
     } needs[] = {
         {SETTING_TLS_CLIENT_HOSTS, SETTING_TLS_CERT},
+        {SETTING_TLS_CRL, SETTING_TLS_CERT},
         {SETTING_PEER_TLS_CERT, SETTING_PEER_TLS_KEY},
         {SETTING_PEER_TLS_KEY, SETTING_PEER_TLS_CERT},
         {SETTING_PEER_DIAL_CERT, SETTING_PEER_DIAL_KEY},
@@ -92,6 +95,9 @@ bool settings__check_tls(const struct settings *s, struct settings__conflict *re
     if (is_set(s, SETTING_PEER_TLS_CERT) && settings_peer_tls(s).ca[0] == '\0')
         return settings__conflict(ret_conflict, SETTING_PEER_TLS_CERT,
                                   "given together with PEER_TLS_CA");
+    if (s->tls_version_max < s->tls_version_min)
+        return settings__conflict(ret_conflict, SETTING_TLS_MAX_VERSION,
+                                  "at least TLS_MIN_VERSION");
     return check_client_files(s, ret_conflict);
 }
 
@@ -117,8 +123,9 @@ static bool has_tls_listener(const struct settings *s) {
 
 bool settings__check_tls_use(const struct settings *s, struct settings__conflict *ret_conflict) {
     static const enum setting_id of_peers[] = {SETTING_PEER_TLS_CERT,  SETTING_PEER_TLS_CA,
-                                               SETTING_PEER_TLS_CNS,   SETTING_PEER_TLS_HOSTS,
-                                               SETTING_PEER_DIAL_CERT, SETTING_COUNT};
+                                               SETTING_PEER_TLS_CRL,   SETTING_PEER_TLS_CNS,
+                                               SETTING_PEER_TLS_HOSTS, SETTING_PEER_DIAL_CERT,
+                                               SETTING_COUNT};
     enum setting_id given = find(s, of_peers, true);
     if (given != SETTING_COUNT && !has_peer_tls_listener(s))
         return settings__conflict(ret_conflict, given,

@@ -236,6 +236,48 @@ static void takes_several_addresses_to_listen_on(void **state) {
             "another's port");
 }
 
+static void reads_values_as_environment_files_leave_them(void **state) {
+    (void)state;
+    given("NODE_ID", "\"a\"\r");
+    given("PEERS", " a=h:1 , b=h:2");
+    given("DEBUG_KEYS", "True");
+    given("LEASE_READS", "0");
+    given("TICK_MS", "50 ");
+    given("SEEDS", "''\r");
+    given("DATA_DIR", "my data, too\r");
+    assert_int_equal(parse_variables(), STATUS_OK);
+    assert_string_equal(settings.node_id, "a");
+    assert_string_equal(settings.peers, "a=h:1,b=h:2");
+    assert_true(settings.shows_keys && !settings.uses_lease_reads);
+    assert_int_equal(settings.tick_ms, 50);
+    assert_string_equal(settings.seeds, "");
+    assert_string_equal(settings.data_dir, "my data, too");
+}
+
+static void gives_each_listener_its_services_and_scheme(void **state) {
+    (void)state;
+    const struct settings_listener *l = settings.listeners;
+    assert_int_equal(parse_variables(), STATUS_OK);
+    assert_int_equal(settings.listener_count, 1);
+    assert_int_equal(l[0].services,
+                     SETTINGS_SERVES_GRPC | SETTINGS_SERVES_HTTP | SETTINGS_SERVES_PEERS);
+    given("LISTEN_CLIENT", "https://h:1,http://h:2/");
+    given("LISTEN_PEER", "http://h:3");
+    given("LISTEN_METRICS", "http://:4");
+    assert_int_equal(parse_variables(), STATUS_INVALID);
+    assert_non_null(strstr(error, "https needs TLS_CERT"));
+    assert_int_equal(PARSE("--tls-cert=c", "--tls-key=k", "--tls-ca=a"), STATUS_OK);
+    assert_int_equal(settings.listener_count, 4);
+    assert_true(l[0].has_tls && !l[0].has_plaintext && !l[1].has_tls && l[1].has_plaintext);
+    assert_int_equal(l[1].services, SETTINGS_SERVES_GRPC | SETTINGS_SERVES_HTTP);
+    assert_int_equal(l[2].services, SETTINGS_SERVES_PEERS);
+    assert_string_equal(l[3].address, "[::]:4");
+    assert_false(settings_dials_with_tls(&settings));
+    assert_int_equal(PARSE("--tls-cert=c", "--tls-key=k", "--tls-ca=a", "--peer-tls-cns=x"),
+                     STATUS_INVALID);
+    assert_non_null(strstr(error, "an https URL in LISTEN_PEER"));
+}
+
 /* ---- Requests ------------------------------------------------------------------------------ */
 
 static void asks_for_help_whatever_the_values_are(void **state) {
@@ -279,7 +321,7 @@ static void names_variable_value_and_what_is_allowed(void **state) {
     (void)state;
     refuses("TICK_MS", "soon", "TICK_MS=\"soon\": must be a whole number from 1 to 60000");
     refuses("LOG_LEVEL", "loud", "LOG_LEVEL=\"loud\": must be debug, info, warn or error");
-    refuses("LEASE_READS", "yes", "LEASE_READS=\"yes\": must be on or off");
+    refuses("LEASE_READS", "maybe", "LEASE_READS=\"maybe\": must be on or off");
     refuses("NODE_ID", "a b", "NODE_ID=\"a b\": must be 1 to 63 characters of A-Z a-z 0-9 . _ -");
 }
 
@@ -316,8 +358,8 @@ static void refuses_numbers_that_are_none_or_out_of_range(void **state) {
                                       "60001",
                                       "-5",
                                       "+5",
-                                      " 5",
-                                      "5 ",
+                                      "5 5",
+                                      "5,0",
                                       "5ms",
                                       "1e3",
                                       "0x5",
@@ -664,7 +706,7 @@ static void takes_all_of_tls_or_nothing(void **state) {
 static void prints_settings_that_read_back_the_same(void **state) {
     (void)state;
     assert_int_equal(PARSE("--node-id=n", "--log-format=json", "--state-dirty-mb=5",
-                           "--peers=m=h:1"),
+                           "--peers=m=h:1", "--history-minutes=5"),
                      STATUS_OK);
     struct settings first = settings;
     char text[8192];
@@ -719,6 +761,8 @@ int main(void) {
         TEST(reads_choices_in_any_case),
         TEST(completes_an_address_without_a_host),
         TEST(takes_several_addresses_to_listen_on),
+        TEST(reads_values_as_environment_files_leave_them),
+        TEST(gives_each_listener_its_services_and_scheme),
         TEST(asks_for_help_whatever_the_values_are),
         TEST(checks_the_values_for_check_config),
         TEST(refuses_unknown_arguments),

@@ -1,0 +1,249 @@
+/* Reads etcd's configuration file, which is YAML or JSON, and names each key as its flag. */
+#include "server/settings/etcd/internal.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <strings.h>
+#include <yaml.h>
+
+/* Mappings that are visited. An alias can make a mapping contain itself. */
+#define MAPPINGS_MAX 256
+
+struct reader {
+    struct etcd__options *options;
+    yaml_document_t document;
+    unsigned mapping_count;
+};
+
+/* A key whose value is a mapping. Its keys become flags by a prefix. */
+struct section {
+    const char *key;
+    const char *prefix;
+    const char *allowed_prefix; /* of allowed-cn and allowed-hostname */
+};
+
+static const struct section top = {"", "", ""};
+static const struct section sections[] = {
+    {"client-transport-security", "", "client-cert-"},
+    {"peer-transport-security", "peer-", "peer-cert-"},
+    {"socket-options", "socket-", ""},
+    {"discovery-config", "discovery-", ""},
+    {"discovery-client", "discovery-", ""},
+    {"discovery-secure", "discovery-", ""},
+    {"discovery-auth", "discovery-", ""},
+};
+
+/* ---- Nodes --------------------------------------------------------------------------------- */
+
+static size_t line_of(const yaml_node_t *node) {
+    return node->start_mark.line + 1;
+}
+
+static void refuse(struct reader *r, size_t line, const char *subject, const char *problem) {
+    etcd__refuse(r->options, "config-file", "=%s: line %zu: %s %s", r->options->path, line, subject,
+                 problem);
+}
+
+static const yaml_node_t *node_at(struct reader *r, int index) {
+    const yaml_node_t *node = yaml_document_get_node(&r->document, index);
+    CHECK(node != NULL);
+    return node;
+}
+
+/* NULL: it is a list or a mapping, or has a zero byte. */
+static const char *text_of(const yaml_node_t *node) {
+    if (node->type != YAML_SCALAR_NODE)
+        return NULL;
+    const char *text = (const char *)node->data.scalar.value;
+    return strlen(text) == node->data.scalar.length ? text : NULL;
+}
+
+static bool is_null(const yaml_node_t *node) {
+    const char *text = text_of(node);
+    return text && node->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
+           (text[0] == '\0' || strcmp(text, "~") == 0 || strcasecmp(text, "null") == 0);
+}
+
+/* ---- Values -------------------------------------------------------------------------------- */
+
+static void read_list(struct reader *r, const char *name, const yaml_node_t *list, size_t line) {
+    char joined[SETTINGS_PEERS_BYTES_MAX];
+    struct text_writer w = text_writer_of(joined, sizeof joined - 1);
+    for (const int *at = list->data.sequence.items.start; at < list->data.sequence.items.top;
+         at++) {
+        const yaml_node_t *item = node_at(r, *at);
+        const char *text = text_of(item);
+        if (!text || strchr(text, ',')) {
+            refuse(r, line_of(item), name, "must have one plain value in each item");
+        } else if (!is_null(item)) {
+            text_put(&w, w.len > 0 ? "," : "");
+            text_put(&w, text);
+        }
+    }
+    joined[w.len] = '\0';
+    if (w.is_cut)
+        refuse(r, line, name, "is too long");
+    etcd__take(r->options, name, joined, line);
+}
+
+static void read_value(struct reader *r, const char *name, const yaml_node_t *value, size_t line) {
+    struct etcd__options *o = r->options;
+    const struct etcd__flag *flag = etcd__flag_find(name);
+    const char *text = text_of(value);
+    if (text && strcmp(name, "data-dir") == 0)
+        snprintf(o->written_data_dir, sizeof o->written_data_dir, "%s", text);
+    if (is_null(value) || flag == etcd__flag_find("config-file"))
+        return;
+    if (text)
+        etcd__take(o, name, text, line);
+    else if (!flag || flag->treatment == ETCD__IGNORED)
+        etcd__take(o, name, "set", line);
+    else if (value->type == YAML_SEQUENCE_NODE && flag->type == ETCD__LIST)
+        read_list(r, name, value, line);
+    else
+        refuse(r, line, name, "must have a single value");
+}
+
+/* ---- Mappings ------------------------------------------------------------------------------ */
+
+static void read_mapping(struct reader *r, const struct section *section,
+                         const yaml_node_t *mapping);
+
+/* The value of "<<": a mapping, or a list of them in which the earlier ones win. */
+static void read_merged(struct reader *r, const struct section *section, const yaml_node_t *value) {
+    if (value->type != YAML_SEQUENCE_NODE) {
+        read_mapping(r, section, value);
+        return;
+    }
+    for (const int *at = value->data.sequence.items.top; at > value->data.sequence.items.start;
+         at--)
+        read_mapping(r, section, node_at(r, at[-1]));
+}
+
+/* Settings below a key that nothing reads would be lost, unless an alias brings them elsewhere. */
+static void check_unread(struct reader *r, const char *name, const yaml_node_pair_t *pair) {
+    size_t uses = 0;
+    for (const yaml_node_t *node = r->document.nodes.start; node < r->document.nodes.top; node++) {
+        if (node->type == YAML_MAPPING_NODE) {
+            for (const yaml_node_pair_t *at = node->data.mapping.pairs.start;
+                 at < node->data.mapping.pairs.top; at++)
+                uses += at->value == pair->value;
+        } else if (node->type == YAML_SEQUENCE_NODE) {
+            for (const int *at = node->data.sequence.items.start;
+                 at < node->data.sequence.items.top; at++)
+                uses += *at == pair->value;
+        }
+    }
+    if (uses == 1)
+        refuse(r, line_of(node_at(r, pair->key)), name, "is not a section of etcd's configuration");
+}
+
+static void read_pair(struct reader *r, const struct section *section, const char *key,
+                      const yaml_node_pair_t *pair) {
+    char name[ETCD__NAME_BYTES_MAX];
+    const yaml_node_t *value = node_at(r, pair->value);
+    bool is_allow_list = strncasecmp(key, "allowed-", strlen("allowed-")) == 0;
+    snprintf(name, sizeof name, "%s%s", is_allow_list ? section->allowed_prefix : section->prefix,
+             key);
+    for (char *at = name; *at; at++)
+        *at = (char)tolower((unsigned char)*at);
+    for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {
+        if (strcmp(name, sections[i].key) == 0) {
+            read_mapping(r, &sections[i], value);
+            return;
+        }
+    }
+    if (value->type == YAML_MAPPING_NODE && !etcd__flag_find(name))
+        check_unread(r, name, pair);
+    else
+        read_value(r, name, value, line_of(node_at(r, pair->key)));
+}
+
+static void warn_if_repeated(struct reader *r, const yaml_node_pair_t *first,
+                             const yaml_node_pair_t *pair, const char *key) {
+    for (; first < pair; first++) {
+        const yaml_node_t *earlier = node_at(r, first->key);
+        const char *text = text_of(earlier);
+        if (text && strcasecmp(text, key) == 0) {
+            etcd__warn(r->options, key, " is set in lines %zu and %zu: the last value applies",
+                       line_of(earlier), line_of(node_at(r, pair->key)));
+            return;
+        }
+    }
+}
+
+static void read_mapping(struct reader *r, const struct section *section,
+                         const yaml_node_t *mapping) {
+    const char *subject = section == &top ? "the file" : section->key;
+    if (is_null(mapping))
+        return;
+    if (mapping->type != YAML_MAPPING_NODE || ++r->mapping_count > MAPPINGS_MAX) {
+        refuse(r, line_of(mapping), subject, "must consist of `name: value` pairs");
+        return;
+    }
+    const yaml_node_pair_t *first = mapping->data.mapping.pairs.start;
+    const yaml_node_pair_t *end = mapping->data.mapping.pairs.top;
+    for (const yaml_node_pair_t *pair = first; pair < end; pair++) {
+        const char *key = text_of(node_at(r, pair->key));
+        if (!key)
+            refuse(r, line_of(node_at(r, pair->key)), "a key", "must be a plain name");
+        else if (strcmp(key, "<<") == 0)
+            read_merged(r, section, node_at(r, pair->value));
+    }
+    for (const yaml_node_pair_t *pair = first; pair < end; pair++) {
+        const char *key = text_of(node_at(r, pair->key));
+        if (!key || strcmp(key, "<<") == 0)
+            continue;
+        warn_if_repeated(r, first, pair, key);
+        read_pair(r, section, key, pair);
+    }
+}
+
+/* ---- The file ------------------------------------------------------------------------------ */
+
+/* For an encoding error, libyaml knows the offset but not the line. */
+static size_t line_of_problem(const yaml_parser_t *parser, FILE *file) {
+    size_t line = parser->problem_mark.line + 1;
+    if (parser->error != YAML_READER_ERROR || fseek(file, 0, SEEK_SET) != 0)
+        return line;
+    int byte = 0;
+    for (size_t i = 0; i < parser->problem_offset && (byte = fgetc(file)) != EOF; i++)
+        line += byte == '\n';
+    return line;
+}
+
+/* False: the parser has failed. */
+static bool read_documents(struct reader *r, yaml_parser_t *parser) {
+    while (yaml_parser_load(parser, &r->document)) {
+        const yaml_node_t *root = yaml_document_get_root_node(&r->document);
+        bool is_at_end = root == NULL;
+        if (root && !is_null(root) && r->mapping_count > 0)
+            refuse(r, line_of(root), "a second document", "begins: remove the --- before it");
+        else if (root)
+            read_mapping(r, &top, root);
+        yaml_document_delete(&r->document);
+        if (is_at_end)
+            return true;
+    }
+    return false;
+}
+
+void etcd__read_file(struct etcd__options *o) {
+    struct reader r = {.options = o};
+    yaml_parser_t parser;
+    FILE *file = fopen(o->path, "re");
+    if (!file) {
+        etcd__refuse(o, "config-file", "=%s: cannot be read: %s", o->path, strerror(errno));
+        return;
+    }
+    CHECK(yaml_parser_initialize(&parser));
+    yaml_parser_set_input_file(&parser, file);
+    bool is_parsed = read_documents(&r, &parser);
+    if (ferror(file))
+        etcd__refuse(o, "config-file", "=%s: cannot be read", o->path);
+    else if (!is_parsed)
+        refuse(&r, line_of_problem(&parser, file),
+               "invalid YAML:", parser.problem ? parser.problem : "out of memory");
+    yaml_parser_delete(&parser);
+    (void)fclose(file); /* it was only read */
+}

@@ -1,0 +1,108 @@
+/* What the files that read etcd's configuration share. Flags are named without their dashes. */
+#ifndef PHALANX_SERVER_SETTINGS_ETCD_INTERNAL_H
+#define PHALANX_SERVER_SETTINGS_ETCD_INTERNAL_H
+
+#include "server/settings/etcd/etcd.h"
+#include "server/settings/table.h"
+
+/* ---- flags.c ------------------------------------------------------------------------------- */
+
+#define ETCD__FLAGS_MAX ((size_t)160)
+#define ETCD__NAME_BYTES_MAX ((size_t)96)
+
+enum etcd__treatment {
+    ETCD__HONOURED,
+    ETCD__BUILT_IN, /* Phalanx always does it; turning it off gets a warning */
+    ETCD__IGNORED,  /* with a warning, unless it is off */
+    ETCD__REFUSED,  /* unless it is off */
+};
+
+enum etcd__type { ETCD__TEXT, ETCD__LIST, ETCD__BOOLEAN, ETCD__NUMBER, ETCD__DURATION };
+
+struct etcd__flag {
+    const char *name;
+    enum etcd__treatment treatment;
+    enum etcd__type type;
+    enum setting_id setting; /* takes the value unchanged; SETTING_COUNT: none does */
+    const char *note;        /* what it sets, or why it does not */
+};
+
+extern const struct etcd__flag etcd__flags[]; /* ends with a NULL name */
+
+/* With or without "experimental-". NULL: etcd has no such flag. */
+const struct etcd__flag *etcd__flag_find(const char *name);
+
+/* ---- options.c ----------------------------------------------------------------------------- */
+
+/* One translation. It owns its texts. The first error is kept and later ones are dropped, so that
+ * one check at the end is enough. */
+struct etcd__options {
+    char *values[ETCD__FLAGS_MAX]; /* by position in etcd__flags; NULL: not given */
+    size_t lines[ETCD__FLAGS_MAX]; /* in the configuration file; 0: not from there */
+    const char *path;              /* of that file, or NULL; borrowed */
+    char written_data_dir[SETTINGS_PATH_BYTES_MAX]; /* its data-dir, even if that means null */
+
+    struct settings_source native;      /* the arguments after "--", and the environment */
+    char *derived[SETTING_COUNT];       /* NULL: the environment decides */
+    const char *origins[SETTING_COUNT]; /* the flag behind each */
+    char bootstrap_problem[SETTINGS_ERROR_BYTES_MAX];
+
+    FILE *warnings;
+    char error[SETTINGS_ERROR_BYTES_MAX];
+};
+
+/* Both write "--flag" and then the formatted text. An error also names the line in the file. */
+__attribute__((format(printf, 3, 4))) void etcd__refuse(struct etcd__options *o, const char *flag,
+                                                        const char *format, ...);
+__attribute__((format(printf, 3, 4))) void etcd__warn(struct etcd__options *o, const char *flag,
+                                                      const char *format, ...);
+
+/* Record a flag, or a key in `line` of the file. Copies `value`; an empty one unsets the flag. */
+void etcd__take(struct etcd__options *o, const char *name, const char *value, size_t line);
+
+/* The value of a flag of the table, or `fallback`. */
+const char *etcd__text(const struct etcd__options *o, const char *flag, const char *fallback);
+
+static inline bool etcd__has(const struct etcd__options *o, const char *flag) {
+    return etcd__text(o, flag, NULL) != NULL;
+}
+
+/* Read the arguments and the environment, or the file that one of them names, and set `native`. */
+enum settings_request etcd__collect(struct etcd__options *o, const struct settings_source *source,
+                                    char *const *environment);
+
+/* ---- file.c -------------------------------------------------------------------------------- */
+
+void etcd__read_file(struct etcd__options *o);
+
+/* ---- values.c ------------------------------------------------------------------------------ */
+
+MUST_USE bool etcd__parse_number(const char *text, int64_t *ret_number);
+/* Such as 1h30m or 1.5s. */
+MUST_USE bool etcd__parse_duration(const char *text, int64_t *ret_ns);
+
+/* The value of a flag. A malformed one is refused. Unset is `fallback`, 0 and false. */
+int64_t etcd__number(struct etcd__options *o, const char *flag, int64_t fallback);
+int64_t etcd__duration_ns(struct etcd__options *o, const char *flag);
+bool etcd__is_on(struct etcd__options *o, const char *flag);
+
+/* Of a number that is not negative. */
+static inline int64_t etcd__divide_up(int64_t number, int64_t unit) {
+    return number / unit + (number % unit != 0);
+}
+
+/* ---- translate.c, cluster.c, security.c ---------------------------------------------------- */
+
+/* Derive a native setting from `flag`, which is a static text or NULL. Copies `value`. */
+void etcd__set(struct etcd__options *o, enum setting_id id, const char *flag, const char *value);
+void etcd__set_number(struct etcd__options *o, enum setting_id id, const char *flag, int64_t value);
+
+/* A native setting so far: by its flag, as derived, or from the environment. NULL: unset. */
+const char *etcd__setting(const struct etcd__options *o, enum setting_id id);
+
+/* In this order. */
+void etcd__translate_cluster(struct etcd__options *o);
+void etcd__translate_security(struct etcd__options *o);
+void etcd__translate_advertised(struct etcd__options *o);
+
+#endif

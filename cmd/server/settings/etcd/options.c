@@ -1,0 +1,177 @@
+/* Collects the values of etcd's flags. A flag wins over its variable, and a file over both. */
+#include "server/settings/etcd/internal.h"
+
+#include "server/settings/tidy.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#define VARIABLE_PREFIX "ETCD_"
+
+/* ---- Messages ------------------------------------------------------------------------------ */
+
+void etcd__refuse(struct etcd__options *o, const char *flag, const char *format, ...) {
+    if (o->error[0] != '\0')
+        return;
+    char text[400];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    const struct etcd__flag *known = etcd__flag_find(flag);
+    size_t line = known ? o->lines[known - etcd__flags] : 0;
+    if (line > 0)
+        snprintf(o->error, sizeof o->error, "--%.80s%s (%.120s, line %zu)", flag, text, o->path,
+                 line);
+    else
+        snprintf(o->error, sizeof o->error, "--%.80s%s", flag, text);
+}
+
+void etcd__warn(struct etcd__options *o, const char *flag, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    fprintf(o->warnings, "phalanx-etcd: --%s", flag);
+    vfprintf(o->warnings, format, arguments);
+    fputc('\n', o->warnings);
+    va_end(arguments);
+}
+
+/* ---- Values -------------------------------------------------------------------------------- */
+
+/* A misspelt name, or one of a later etcd, must not turn a protection off. */
+static bool may_protect(const char *name) {
+    static const char *const words[] = {"allowed", "auth",      "ca-file", "cert",
+                                        "cipher",  "crl",       "key",     "secur",
+                                        "tls",     "transport", "trust",   "whitelist"};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
+        if (strstr(name, words[i]))
+            return true;
+    return false;
+}
+
+static void take_unknown(struct etcd__options *o, const char *name, size_t line) {
+    bool is_well_formed =
+        name[0] != '\0' && name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-")] == '\0';
+    if (is_well_formed && !may_protect(name))
+        etcd__warn(o, name, " is not a flag of etcd, and is ignored");
+    else if (line > 0)
+        etcd__refuse(o, "config-file", "=%s: line %zu: %s is not a setting of etcd", o->path, line,
+                     name);
+    else
+        etcd__refuse(o, name, ": must be a flag of etcd; --help lists them");
+}
+
+void etcd__take(struct etcd__options *o, const char *name, const char *value, size_t line) {
+    const struct etcd__flag *flag = etcd__flag_find(name);
+    if (!flag) {
+        if (value[0] != '\0')
+            take_unknown(o, name, line);
+        return;
+    }
+    char *copy = strdup(value);
+    CHECK(copy != NULL);
+    bool is_path = flag->setting != SETTING_COUNT && settings__table[flag->setting].is_path;
+    settings__tidy(copy, is_path);
+    if (copy[0] == '\0') {
+        free(copy);
+        copy = NULL;
+    }
+    free(o->values[flag - etcd__flags]);
+    o->values[flag - etcd__flags] = copy;
+    o->lines[flag - etcd__flags] = line;
+}
+
+const char *etcd__text(const struct etcd__options *o, const char *flag, const char *fallback) {
+    const struct etcd__flag *known = etcd__flag_find(flag);
+    CHECK(known != NULL);
+    const char *value = o->values[known - etcd__flags];
+    return value ? value : fallback;
+}
+
+/* ---- Sources ------------------------------------------------------------------------------- */
+
+/* Charts and Kubernetes set many variables with this prefix that etcd does not know either. */
+static void read_variable(struct etcd__options *o, const char *variable) {
+    char name[ETCD__NAME_BYTES_MAX];
+    const char *equals = strchr(variable, '=');
+    if (!equals || equals[1] == '\0' ||
+        strncmp(variable, VARIABLE_PREFIX, strlen(VARIABLE_PREFIX)) != 0)
+        return;
+    const char *start = variable + strlen(VARIABLE_PREFIX);
+    snprintf(name, sizeof name, "%.*s", (int)(equals - start), start);
+    for (char *at = name; *at; at++)
+        *at = (char)(*at == '_' ? '-' : tolower((unsigned char)*at));
+    if (etcd__flag_find(name) || strstr(name, "allowed-") || strstr(name, "crl-file"))
+        etcd__take(o, name, equals + 1, 0);
+    else
+        fprintf(o->warnings, "phalanx-etcd: %.*s is not a variable of etcd, and is ignored\n",
+                (int)(equals - variable), variable);
+}
+
+static bool is_flag(const char *argument) {
+    return argument[0] == '-' && !isdigit((unsigned char)argument[1]);
+}
+
+/* Read the flag at `*at` and its value, and move on. NULL: it has no value. */
+static const char *read_argument(struct etcd__options *o, const struct settings_source *source,
+                                 int *at, char ret_name[static ETCD__NAME_BYTES_MAX]) {
+    const char *argument = source->argv[(*at)++];
+    if (!is_flag(argument) && o->error[0] == '\0')
+        snprintf(o->error, sizeof o->error,
+                 "%.200s: must be a flag of etcd; those of phalanx-server follow behind --",
+                 argument);
+    argument += least(strspn(argument, "-"), 2);
+    size_t len = strcspn(argument, "=");
+    snprintf(ret_name, ETCD__NAME_BYTES_MAX, "%.*s", (int)len, argument);
+    if (argument[len] == '=')
+        return argument + len + 1;
+    return *at < source->argc && !is_flag(source->argv[*at]) ? source->argv[(*at)++] : NULL;
+}
+
+static void take_argument(struct etcd__options *o, const char *name, const char *value) {
+    const struct etcd__flag *flag = etcd__flag_find(name);
+    if (!value && flag && flag->treatment == ETCD__HONOURED && flag->type != ETCD__BOOLEAN)
+        etcd__refuse(o, name, ": must have a value after it");
+    else if (strcmp(name, "check-config") == 0) /* ignoring it would start a server */
+        etcd__refuse(o, name, ": is a flag of phalanx-server, and must follow behind --");
+    else
+        etcd__take(o, name, value ? value : "true", 0);
+}
+
+/* The arguments that a file replaces may include the only one that asks for TLS. */
+static void replace_by_file(struct etcd__options *o) {
+    for (size_t i = 0; etcd__flags[i].name; i++) {
+        if (!o->values[i] || o->values[i] == o->path)
+            continue;
+        if (may_protect(etcd__flags[i].name))
+            etcd__warn(o, etcd__flags[i].name,
+                       " is ignored: --config-file replaces all flags and variables");
+        free(o->values[i]);
+        o->values[i] = NULL;
+    }
+    etcd__read_file(o);
+}
+
+enum settings_request etcd__collect(struct etcd__options *o, const struct settings_source *source,
+                                    char *const *environment) {
+    for (; *environment; environment++)
+        read_variable(o, *environment);
+    int at = 1;
+    while (at < source->argc && strcmp(source->argv[at], "--") != 0) {
+        char name[ETCD__NAME_BYTES_MAX];
+        const char *value = read_argument(o, source, &at, name);
+        if (strcmp(name, "help") == 0 || strcmp(name, "h") == 0)
+            return SETTINGS_HELP_ETCD;
+        if (strcmp(name, "version") == 0)
+            return SETTINGS_VERSION;
+        take_argument(o, name, value);
+    }
+    o->native = *source;
+    o->native.argc -= at;
+    o->native.argv += at;
+    o->path = etcd__text(o, "config-file", NULL);
+    if (o->path)
+        replace_by_file(o);
+    return SETTINGS_RUN;
+}

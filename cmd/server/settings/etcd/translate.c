@@ -1,0 +1,235 @@
+/* Derives native settings from etcd's, and hands them to the native parser as its environment. */
+#include "server/settings/etcd/internal.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#define MILLISECOND_NS INT64_C(1000000)
+#define MINUTE_NS (60000 * MILLISECOND_NS)
+
+void etcd__set(struct etcd__options *o, enum setting_id id, const char *flag, const char *value) {
+    char *copy = strdup(value);
+    CHECK(copy != NULL);
+    free(o->derived[id]);
+    o->derived[id] = copy;
+    o->origins[id] = flag;
+}
+
+void etcd__set_number(struct etcd__options *o, enum setting_id id, const char *flag,
+                      int64_t value) {
+    char text[24];
+    snprintf(text, sizeof text, "%" PRId64, value);
+    etcd__set(o, id, flag, text);
+}
+
+const char *etcd__setting(const struct etcd__options *o, enum setting_id id) {
+    const char *text = settings__flag_value(&o->native, id);
+    if (!text)
+        text = o->derived[id];
+    if (!text)
+        text = o->native.variable(o->native.context, settings__table[id].name);
+    return text && text[0] != '\0' ? text : NULL;
+}
+
+/* ---- By the table -------------------------------------------------------------------------- */
+
+static void copy_value(struct etcd__options *o, const struct etcd__flag *flag, const char *value) {
+    if (flag->setting == SETTING_COUNT)
+        return;
+    if (flag->type == ETCD__NUMBER)
+        etcd__set_number(o, flag->setting, flag->name, etcd__number(o, flag->name, 0));
+    else
+        etcd__set(o, flag->setting, flag->name, value);
+}
+
+static void treat(struct etcd__options *o, const struct etcd__flag *flag, const char *value) {
+    bool is_on = true;
+    (void)settings__read_switch(value, &is_on); /* any other text turns it on */
+    switch (flag->treatment) {
+    case ETCD__HONOURED: copy_value(o, flag, value); break;
+    case ETCD__BUILT_IN:
+    case ETCD__IGNORED:
+        if (is_on == (flag->treatment == ETCD__IGNORED))
+            etcd__warn(o, flag->name, " is ignored: %s", flag->note);
+        break;
+    case ETCD__REFUSED:
+        if (is_on)
+            etcd__refuse(o, flag->name, " is not supported: %s", flag->note);
+        break;
+    }
+}
+
+/* ---- Times, limits and the log ------------------------------------------------------------- */
+
+static void set_timing(struct etcd__options *o) {
+    int64_t tick_ms = etcd__number(o, "heartbeat-interval", 100);
+    int64_t election_ms = etcd__number(o, "election-timeout", 1000);
+    etcd__set_number(o, SETTING_TICK_MS, "heartbeat-interval", tick_ms);
+    etcd__set_number(o, SETTING_HEARTBEAT, NULL, 1);
+    if (tick_ms <= 0)
+        return; /* the native parser refuses it */
+    if (election_ms / tick_ms < 2)
+        etcd__refuse(o, "election-timeout",
+                     "=%" PRId64 ": must be at least twice --heartbeat-interval", election_ms);
+    etcd__set_number(o, SETTING_ELECTION, "election-timeout", election_ms / tick_ms);
+}
+
+static void set_retention(struct etcd__options *o, const char *text, bool is_by_revision) {
+    static const char flag[] = "auto-compaction-retention";
+    int64_t count = 0;
+    bool is_plain = etcd__parse_number(text, &count) && count >= 0 && count < INT64_MAX / 60;
+    if (!is_plain && !etcd__parse_duration(text, &count)) {
+        etcd__refuse(o, flag, "=%s: must be %s", text,
+                     is_by_revision ? "a number of revisions" : "hours, or a time such as 90m");
+        return;
+    }
+    if (is_by_revision && !is_plain)
+        etcd__warn(o, flag, " is a time, so history is compacted by time instead of by revision");
+    int64_t minutes = is_plain ? count * 60 : etcd__divide_up(count, MINUTE_NS);
+    bool has_revisions = is_by_revision && is_plain;
+    etcd__set_number(o, SETTING_HISTORY_REVISIONS, flag, has_revisions ? count : 0);
+    etcd__set_number(o, SETTING_HISTORY_MINUTES, flag, has_revisions ? 0 : minutes);
+}
+
+static void set_compaction(struct etcd__options *o) {
+    const char *mode = etcd__text(o, "auto-compaction-mode", "periodic");
+    const char *retention = etcd__text(o, "auto-compaction-retention", NULL);
+    bool is_by_revision = strcasecmp(mode, "revision") == 0;
+    if (!is_by_revision && strcasecmp(mode, "periodic") != 0)
+        etcd__refuse(o, "auto-compaction-mode", "=%s: must be periodic or revision", mode);
+    else if (retention)
+        set_retention(o, retention, is_by_revision);
+}
+
+/* Zero and less ask for the default. A value outside the setting's range becomes the nearest one. */
+static void set_limit(struct etcd__options *o, enum setting_id id, const char *flag, int64_t value,
+                      int64_t unit) {
+    const struct setting *setting = &settings__table[id];
+    if (value <= 0)
+        return;
+    uint64_t wanted = (uint64_t)etcd__divide_up(value, unit);
+    uint64_t limit = wanted < setting->min ? setting->min : least(wanted, setting->max);
+    if (limit != wanted)
+        etcd__warn(o, flag, " is out of range: %s=%" PRIu64 " applies", setting->name, limit);
+    etcd__set_number(o, id, flag, (int64_t)limit);
+}
+
+static void set_limits(struct etcd__options *o) {
+    static const char progress[] = "watch-progress-notify-interval";
+    static const struct {
+        const char *flag;
+        enum setting_id id;
+        int64_t unit;
+    } limits[] = {
+        {"quota-backend-bytes", SETTING_STATE_MAX_MB, MIB},
+        {"max-txn-ops", SETTING_TXN_OPS_MAX, 1},
+        {"max-request-bytes", SETTING_REQUEST_BYTES_MAX, 1},
+        {"max-learners", SETTING_LEARNERS_MAX, 1},
+        {"auth-token-ttl", SETTING_AUTH_TOKEN_S, 1},
+    };
+    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++)
+        set_limit(o, limits[i].id, limits[i].flag, etcd__number(o, limits[i].flag, 0),
+                  limits[i].unit);
+    set_limit(o, SETTING_WATCH_PROGRESS_MS, progress, etcd__duration_ns(o, progress),
+              MILLISECOND_NS);
+}
+
+static void set_logging(struct etcd__options *o) {
+    const char *level = etcd__text(o, "log-level", "info");
+    const char *format = etcd__text(o, "log-format", NULL);
+    if (strcasestr(level, "panic") || strcasecmp(level, "fatal") == 0)
+        level = "error";
+    etcd__set(o, SETTING_LOG_LEVEL, "log-level",
+              strcasecmp(level, "warning") == 0 ? "warn" : level);
+    if (format)
+        etcd__set(o, SETTING_LOG_FORMAT, "log-format",
+                  strcasecmp(format, "console") == 0 ? "logfmt" : format);
+}
+
+static void translate(struct etcd__options *o) {
+    for (size_t i = 0; etcd__flags[i].name; i++)
+        if (o->values[i])
+            treat(o, &etcd__flags[i], o->values[i]);
+    set_timing(o);
+    set_compaction(o);
+    set_limits(o);
+    set_logging(o);
+    etcd__translate_cluster(o);
+    etcd__translate_security(o);
+    etcd__translate_advertised(o);
+}
+
+/* ---- Into the native parser ---------------------------------------------------------------- */
+
+static enum setting_id id_of(const char *name) {
+    enum setting_id id = 0;
+    while (id + 1 < SETTING_COUNT && strcmp(settings__table[id].name, name) != 0)
+        id++;
+    return id;
+}
+
+static const char *derived_variable(void *context, const char *name) {
+    return etcd__setting(context, id_of(name));
+}
+
+static void print_origin(void *context, const char *name, struct text_writer *w) {
+    const struct etcd__options *o = context;
+    const char *flag = o->origins[id_of(name)];
+    if (!flag)
+        return;
+    size_t line = o->lines[etcd__flag_find(flag) - etcd__flags];
+    text_put(w, " (--");
+    text_put(w, flag);
+    if (line > 0) {
+        text_put(w, ", line ");
+        text_put_u64(w, line);
+    }
+    text_put(w, ")");
+}
+
+static void parse_native(struct etcd__options *o, struct settings *ret_settings,
+                         enum settings_request *ret_request) {
+    char error[SETTINGS_ERROR_BYTES_MAX];
+    struct settings_source source = o->native;
+    source.variable = derived_variable;
+    source.print_origin = print_origin;
+    source.context = o;
+    source.is_forcing_new_cluster = etcd__is_on(o, "force-new-cluster");
+    if (o->error[0] != '\0')
+        return;
+    if (settings_parse(&source, ret_settings, ret_request, error) != STATUS_OK) {
+        memcpy(o->error, error, sizeof error);
+        return;
+    }
+    ret_settings->is_etcd = true;
+    memcpy(ret_settings->bootstrap_problem, o->bootstrap_problem, sizeof o->bootstrap_problem);
+}
+
+enum status settings_parse_etcd(const struct settings_source *source, char *const *environment,
+                                FILE *warnings, struct settings *ret_settings,
+                                enum settings_request *ret_request,
+                                char ret_error[SETTINGS_ERROR_BYTES_MAX]) {
+    char *held = NULL; /* the warnings, which would bury an error */
+    size_t held_len = 0;
+    struct etcd__options o = {.warnings = open_memstream(&held, &held_len)};
+    CHECK(o.warnings != NULL);
+    enum settings_request request = etcd__collect(&o, source, environment);
+    if (request == SETTINGS_RUN) {
+        translate(&o);
+        parse_native(&o, ret_settings, &request);
+    }
+    CHECK(fclose(o.warnings) == 0);
+    bool is_valid = o.error[0] == '\0';
+    if (is_valid && (request == SETTINGS_RUN || request == SETTINGS_CHECK))
+        fputs(held, warnings);
+    if (is_valid)
+        *ret_request = request;
+    memcpy(ret_error, o.error, sizeof o.error);
+    free(held);
+    for (size_t i = 0; i < ETCD__FLAGS_MAX; i++)
+        free(o.values[i]);
+    for (size_t i = 0; i < SETTING_COUNT; i++)
+        free(o.derived[i]);
+    return is_valid ? STATUS_OK : STATUS_INVALID;
+}

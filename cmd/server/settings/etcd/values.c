@@ -1,0 +1,93 @@
+/* Numbers, booleans and durations as Go's flags and YAML write them. */
+#include "server/settings/etcd/internal.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* Doubles of a smaller magnitude convert to int64_t. */
+#define CONVERTIBLE_MAX 9e18
+
+/* Templates write large numbers as 8.589934592e+09, people as 8_589_934_592. */
+bool etcd__parse_number(const char *text, int64_t *ret_number) {
+    char digits[64];
+    size_t len = 0;
+    for (; *text != '\0' && len < sizeof digits - 1; text++)
+        if (*text != '_')
+            digits[len++] = *text;
+    digits[len] = '\0';
+    if (len == 0 || *text != '\0')
+        return false;
+    char *end = NULL;
+    errno = 0;
+    int64_t number = strtoll(digits, &end, 10);
+    if (*end != '\0' || errno != 0) {
+        double real = strtod(digits, &end);
+        if (*end != '\0' || !(real > -CONVERTIBLE_MAX && real < CONVERTIBLE_MAX))
+            return false;
+        number = (int64_t)real;
+        if ((double)number < real || (double)number > real)
+            return false;
+    }
+    *ret_number = number;
+    return true;
+}
+
+/* In nanoseconds. 0: the text does not begin with a unit. */
+static double take_unit(const char **text) {
+    static const struct {
+        const char *name;
+        double ns;
+    } units[] = {{"ns", 1},  {"us", 1e3}, {"µs", 1e3},  {"ms", 1e6},
+                 {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}};
+    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+        size_t len = strlen(units[i].name);
+        if (strncmp(*text, units[i].name, len) == 0) {
+            *text += len;
+            return units[i].ns;
+        }
+    }
+    return 0;
+}
+
+bool etcd__parse_duration(const char *text, int64_t *ret_ns) {
+    double total_ns = 0;
+    do {
+        char *end = NULL;
+        double count = strtod(text, &end);
+        if (end == text || end != text + strspn(text, "0123456789."))
+            return false;
+        text = end;
+        double unit_ns = take_unit(&text);
+        total_ns += count * unit_ns;
+        if (unit_ns < 1 || total_ns > CONVERTIBLE_MAX)
+            return false;
+    } while (*text != '\0');
+    *ret_ns = (int64_t)total_ns;
+    return true;
+}
+
+int64_t etcd__number(struct etcd__options *o, const char *flag, int64_t fallback) {
+    const char *text = etcd__text(o, flag, NULL);
+    int64_t number = fallback;
+    if (text && !etcd__parse_number(text, &number))
+        etcd__refuse(o, flag, "=%s: must be a whole number", text);
+    return number;
+}
+
+/* etcd's file has durations in nanoseconds. */
+int64_t etcd__duration_ns(struct etcd__options *o, const char *flag) {
+    const char *text = etcd__text(o, flag, "0");
+    int64_t ns = 0;
+    bool is_plain = etcd__parse_number(text, &ns) && (ns == 0 || (o->path && ns > 0));
+    if (!is_plain && !etcd__parse_duration(text, &ns))
+        etcd__refuse(o, flag, "=%s: must be a duration such as 5s or 10m", text);
+    return ns;
+}
+
+bool etcd__is_on(struct etcd__options *o, const char *flag) {
+    const char *text = etcd__text(o, flag, "false");
+    bool is_on = false;
+    if (!settings__read_switch(text, &is_on))
+        etcd__refuse(o, flag, "=%s: must be true or false", text);
+    return is_on;
+}
