@@ -7,6 +7,10 @@ static size_t slot_of(struct bytes key) {
     return mix_bits(mix_fnv(MIX_FNV_BASIS, key)) % LOCAL_READS_SLOTS;
 }
 
+static size_t slot_of_lease(int64_t lease) {
+    return mix_bits((uint64_t)lease) % LOCAL_READS_LEASE_SLOTS;
+}
+
 static raft_sets sets_of(const struct local_reads *reads, const struct kv_span *span) {
     return read_rules_sets(&reads->rules, span->key, span->end);
 }
@@ -43,7 +47,12 @@ static void note_span(void *context, const struct kv_span *span) {
 
 void local_reads_note(struct local_reads *reads, const struct raft_entry *entry) {
     struct note note = {.reads = reads, .index = entry->index};
-    if (entry->type == RAFT_ENTRY_COMMAND && !kv_command_spans(entry->payload, note_span, &note))
+    if (entry->type != RAFT_ENTRY_COMMAND || kv_command_spans(entry->payload, note_span, &note))
+        return;
+    int64_t lease = kv_command_revoked_lease(entry->payload);
+    if (lease != 0)
+        reads->revoke_index = reads->lease_index[slot_of_lease(lease)] = entry->index;
+    else
         reads->unknown_index = entry->index;
 }
 
@@ -61,6 +70,8 @@ static void lower(raft_index *index, size_t count, raft_index last) {
  * counts. */
 void local_reads_truncate(struct local_reads *reads, raft_index last) {
     lower(&reads->unknown_index, 1, last);
+    lower(&reads->revoke_index, 1, last);
+    lower(reads->lease_index, LOCAL_READS_LEASE_SLOTS, last);
     lower(reads->set_index, READ_RULES_MAX, last);
     lower(reads->span_index, READ_RULES_MAX, last);
     lower(reads->key_index, LOCAL_READS_SLOTS, last);
@@ -105,6 +116,52 @@ bool local_reads_allow(const struct local_reads *reads, const struct kv_request 
     return true;
 }
 
+bool local_reads_allow_revision(const struct local_reads *reads, raft_sets sets,
+                                raft_index *ret_index) {
+    struct look look = {.changed = PLANTED(read_old_log) ? 0 : reads->unknown_index};
+    note_change(&look, reads->revoke_index);
+    for (size_t i = 0; i < reads->rules.count; i++) {
+        if (!(sets >> i & 1))
+            return false;
+        note_change(&look, reads->set_index[i]);
+    }
+    *ret_index = look.changed;
+    return true;
+}
+
+struct revocations {
+    const struct local_reads *reads;
+    struct kv_machine *machine;
+    raft_index applied;
+    bool is_affected;
+};
+
+static bool is_being_revoked(const void *context, int64_t lease) {
+    const struct revocations *search = context;
+    return search->reads->lease_index[slot_of_lease(lease)] > search->applied;
+}
+
+static void look_for_revoked(void *context, const struct kv_span *span) {
+    struct revocations *search = context;
+    search->is_affected =
+        search->is_affected ||
+        kv_machine_span_may_have_lease(search->machine, span, is_being_revoked, search);
+}
+
+/* A write that is not applied yet may attach its key to any lease. */
+raft_index local_reads_after_revocations(const struct local_reads *reads,
+                                         struct kv_machine *machine,
+                                         const struct kv_request *request, raft_index index) {
+    struct revocations search = {.reads = reads,
+                                 .machine = machine,
+                                 .applied = kv_machine_meta(machine)->applied_index};
+    if (reads->revoke_index <= search.applied || reads->revoke_index <= index)
+        return index;
+    bool is_affected = index > search.applied ||
+                       !kv_request_spans(request, look_for_revoked, &search) || search.is_affected;
+    return is_affected ? reads->revoke_index : index;
+}
+
 /* Who is near, too, depends on where the leader is. */
 static bool is_by_leader(const struct read_rule *rule) {
     return rule->mode == READ_LEADER || rule->mode == READ_NEAR;
@@ -126,7 +183,7 @@ bool local_reads_depend_on_leader(const struct local_reads *reads,
     return !kv_request_spans(request, look_for_leader, &look) || !look.is_allowed;
 }
 
-/* ---- What a write leaves alone --------------------------------------------------------------- */
+/* ---- The sets of a request ------------------------------------------------------------------- */
 
 struct changed {
     const struct local_reads *reads;
@@ -141,4 +198,11 @@ static void add_sets(void *context, const struct kv_span *span) {
 raft_sets local_reads_unchanged(const struct local_reads *reads, const struct kv_request *command) {
     struct changed changed = {.reads = reads};
     return kv_request_spans(command, add_sets, &changed) ? RAFT_SETS_ALL & ~changed.sets : 0;
+}
+
+bool local_reads_have_rule(const struct local_reads *reads, const struct kv_request *request) {
+    struct changed named = {.reads = reads};
+    raft_sets by_default = reads->rules.rules[0].mode == READ_NEAR ? 1 : 0;
+    return kv_request_spans(request, add_sets, &named) && named.sets != 0 &&
+           !(named.sets & by_default);
 }

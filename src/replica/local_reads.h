@@ -10,15 +10,18 @@
 #include "node/read_rules.h"
 
 #define LOCAL_READS_SLOTS ((size_t)4096)
+#define LOCAL_READS_LEASE_SLOTS ((size_t)1024)
 
 struct local_reads {
     struct read_rules rules; /* as applied here */
     uint64_t division;       /* the index of the entry that set them; 0: never set */
     /* The last entries in this node's log that change */
-    raft_index unknown_index;                /* nobody knows what, */
-    raft_index set_index[READ_RULES_MAX];    /* some key of a set, */
-    raft_index span_index[READ_RULES_MAX];   /* more than one key at once, of a set, */
-    raft_index key_index[LOCAL_READS_SLOTS]; /* a key. */
+    raft_index unknown_index;                        /* nobody knows what, */
+    raft_index set_index[READ_RULES_MAX];            /* some key of a set, */
+    raft_index span_index[READ_RULES_MAX];           /* more than one key at once, of a set, */
+    raft_index key_index[LOCAL_READS_SLOTS];         /* a key, */
+    raft_index revoke_index;                         /* the keys of some lease, */
+    raft_index lease_index[LOCAL_READS_LEASE_SLOTS]; /* the keys of a lease. */
 };
 
 /* The rules as applied; a `division` other than the last one. What the log holds up to `last` was
@@ -35,6 +38,19 @@ void local_reads_truncate(struct local_reads *reads, raft_index last); /* those 
  * applied index on. */
 MUST_USE bool local_reads_allow(const struct local_reads *reads, const struct kv_request *request,
                                 raft_sets sets, raft_index *ret_index);
+
+/* local_reads_allow() leaves out revocations, as only the state knows the keys of a lease. Returns
+ * its `index`, or a later one if a revocation that is not applied may delete a key of the read. */
+raft_index local_reads_after_revocations(const struct local_reads *reads,
+                                         struct kv_machine *machine,
+                                         const struct kv_request *request, raft_index index);
+
+/* Like local_reads_allow(), for the store's revision: every write changes it. */
+MUST_USE bool local_reads_allow_revision(const struct local_reads *reads, raft_sets sets,
+                                         raft_index *ret_index);
+
+/* Whether the request names keys, and an operator has set a rule for each of them. */
+bool local_reads_have_rule(const struct local_reads *reads, const struct kv_request *request);
 
 /* Whether it depends on the leader's place how long a linearizable read of the keys takes, wherever
  * the client is. */

@@ -25,10 +25,24 @@ void replica__entry_note(struct replica *r, const struct raft_entry *entry) {
         local_reads_skip(&r->local_reads, entry->index);
 }
 
+/* etcd's clients take the revision in a response header for the store's. So it is linearizable too,
+ * unless an operator's rule for the keys prefers latency. */
+static bool needs_newest_revision(const struct replica *r, const struct kv_request *request) {
+    bool has_header = request->operation == KV_RANGE || request->operation == KV_READ_TXN;
+    return has_header && !local_reads_have_rule(&r->local_reads, request);
+}
+
 static bool is_allowed(const struct replica *r, const struct kv_request *request,
                        raft_index *ret_index) {
-    raft_sets sets = raft_readable(r->raft, r->local_reads.division, r->now_ms);
-    return local_reads_allow(&r->local_reads, request, sets, ret_index);
+    const struct local_reads *reads = &r->local_reads;
+    raft_sets sets = raft_readable(r->raft, reads->division, r->now_ms);
+    raft_index index;
+    if (!local_reads_allow(reads, request, sets, &index))
+        return false;
+    if (needs_newest_revision(r, request))
+        return local_reads_allow_revision(reads, sets, ret_index);
+    *ret_index = local_reads_after_revocations(reads, r->machine, request, index);
+    return true;
 }
 
 /* Who reads a key that is not there may want to know the store's revision. Kubernetes does so, to

@@ -167,10 +167,72 @@ static void asks_while_any_key_may_be_written(void **state) {
     (void)state;
     struct world *w = given_a_member();
     get_lease(w, HELD);
-    receive(w, &(struct kv_request){.operation = KV_LEASE_REVOKE, .lease = 5}, 2);
+    receive(w, &(struct kv_request){.operation = KV_ALARM}, 2);
     assert_false(answers_get(w, CONFIG "a"));
     receive_put(w, "other", 3);
     assert_true(answers_get(w, CONFIG "a"));
+    world_free(w);
+}
+
+static void receive_leased(struct world *w, const char *key, int64_t lease, raft_index commit) {
+    uint8_t data[128];
+    struct kv_op put = {.kind = KV_OP_PUT, .put = {.key = bytes_of_text(key), .lease = lease}};
+    struct kv_txn txn = {.success = &put, .success_count = 1};
+    size_t len = kv_txn_size(&txn);
+    kv_txn_encode(&txn, data, len);
+    receive(w, &(struct kv_request){.operation = KV_LEASE_GRANT, .lease = lease}, 0);
+    receive(w, &(struct kv_request){.operation = KV_TXN, .txn = bytes_of(data, len)}, commit);
+}
+
+static void a_revocation_delays_only_reads_of_its_keys(void **state) {
+    (void)state;
+    struct world *w = given_a_member();
+    get_lease(w, HELD);
+    receive_leased(w, CONFIG "b", 6, 4);
+    receive_leased(w, CONFIG "c", 5, 6);
+    receive(w, &(struct kv_request){.operation = KV_LEASE_REVOKE, .lease = 5}, 6);
+    assert_true(answers_get(w, CONFIG "a"));
+    assert_true(answers_get(w, CONFIG "b"));
+    assert_true(answers_range(w, CONFIG "a", CONFIG "c"));
+    assert_false(answers_get(w, CONFIG "c"));
+    assert_false(answers_range(w, CONFIG, "config0"));
+    assert_false(answers_range(w, CONFIG, "")); /* stands for all keys with this prefix */
+    world_free(w);
+}
+
+static void a_key_that_is_being_attached_waits_for_the_revocation(void **state) {
+    (void)state;
+    struct world *w = given_a_member();
+    get_lease(w, HELD);
+    receive_leased(w, CONFIG "a", 5, 2);
+    receive(w, &(struct kv_request){.operation = KV_LEASE_REVOKE, .lease = 5}, 2);
+    const struct world_client *client = world_get(w, CONFIG "a");
+    world_run(w);
+    receive_put(w, "other", 4);
+    assert_false(client->is_answered);
+    assert_false(answers_get(w, CONFIG "a"));
+    receive_put(w, "other", 5);
+    assert_true(client->is_answered);
+    assert_false(client->response.is_found);
+    world_free(w);
+}
+
+static void without_a_rule_the_header_revision_is_linearizable(void **state) {
+    (void)state;
+    struct world *w = given_a_member();
+    get_lease(w, RAFT_SETS_ALL);
+    receive_put(w, "plain", 3);
+    assert_true(answers_range(w, "plain", ""));
+    receive_put(w, CONFIG "b", 3);
+    assert_false(answers_range(w, "plain", ""));
+    assert_true(answers_range(w, CONFIG "a", ""));
+    receive(w, &(struct kv_request){.operation = KV_LEASE_REVOKE, .lease = 5}, 4);
+    assert_false(answers_range(w, "plain", ""));
+    receive_put(w, "other", 6);
+    assert_true(answers_range(w, "plain", ""));
+    world_elapse(w, SOLO_TIMEOUT_MS / 16);
+    get_lease(w, 1); /* writes under CONFIG do not wait for this member */
+    assert_false(answers_range(w, "plain", ""));
     world_free(w);
 }
 
@@ -309,6 +371,9 @@ int main(void) {
         cmocka_unit_test(does_not_wait_for_what_was_never_committed),
         cmocka_unit_test(asks_for_an_old_revision),
         cmocka_unit_test(entries_are_sorted_by_the_rules_that_all_members_have),
+        cmocka_unit_test(a_revocation_delays_only_reads_of_its_keys),
+        cmocka_unit_test(a_key_that_is_being_attached_waits_for_the_revocation),
+        cmocka_unit_test(without_a_rule_the_header_revision_is_linearizable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
