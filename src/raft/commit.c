@@ -7,8 +7,11 @@ enum status raft__propose(struct raft *r, const struct raft_event *event) {
     CHECK(payload_bytes <= ENTRY_BYTES_MAX);
     if (r->status.role != RAFT_LEADER)
         return STATUS_NOT_LEADER;
-    if (r->transferee != 0 && !raft__has_grants(r))
-        return STATUS_BUSY;
+    if (r->transferee != 0 && !raft__has_grants(r)) {
+        if (!event->propose.is_urgent || r->now_ms < r->urgent_at_ms)
+            return STATUS_BUSY;
+        r->has_urgent = true;
+    }
     bool is_appended = raft__entry_append(r, r->hard.term, payload_bytes, sets);
     return is_appended ? STATUS_OK : STATUS_OVERLOAD;
 }

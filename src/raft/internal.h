@@ -173,6 +173,8 @@ struct raft {
     bool has_sent_timeout_now; /* in this term: it has no lease any more */
     raft_id transferee;        /* 0: none */
     uint64_t transfer_deadline_ms;
+    uint64_t urgent_at_ms; /* during a transfer: no urgent proposal before it */
+    bool has_urgent;       /* one was accepted since the last raft_ready() */
 
     /* Read leases: of a leader, and of a member. */
     struct raft_grant grants[MEMBERS_MAX];

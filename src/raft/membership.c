@@ -171,6 +171,8 @@ enum status raft__transfer(struct raft *r, raft_id transferee) {
     if (r->transferee != 0 || r->configuration.is_joint)
         return STATUS_BUSY;
     r->transferee = transferee;
+    r->status.transfers_total++;
+    r->urgent_at_ms = r->now_ms;
     r->is_offered = false;
     r->transfer_deadline_ms = r->now_ms + r->election_timeout_ms;
     r->wants_round = r->wants_round || raft__has_grants(r); /* which calls read leases back */
@@ -190,8 +192,16 @@ bool raft__timeout_now_is_due(const struct raft *r) {
     return false;
 }
 
+/* The transferee needs the whole log to be asked and to win. So the log rests for this share of an
+ * election timeout after urgent entries, and after the first TimeoutNow. */
+#define URGENT_PAUSE_SHARE 4
+
 void raft__transfer_pursue(struct raft *r) {
-    if (!raft__timeout_now_is_due(r))
+    bool is_due = raft__timeout_now_is_due(r);
+    if (r->has_urgent || (is_due && !r->has_sent_timeout_now))
+        r->urgent_at_ms = r->now_ms + r->election_timeout_ms / URGENT_PAUSE_SHARE;
+    r->has_urgent = false;
+    if (!is_due)
         return;
     r->has_sent_timeout_now = true;
     struct raft_message m = raft__message(r, RAFT_TIMEOUT_NOW, r->transferee);

@@ -285,6 +285,9 @@ struct raft_event {
         struct {
             size_t payload_bytes;
             raft_sets unchanged; /* the entry surely changes no key of these sets */
+            /* Accepted during a transfer too: when it begins, then at intervals that let the
+             * transferee catch up. */
+            bool is_urgent;
         } propose;
         const struct raft_configuration *target; /* not joint: its voters are RAFT_VOTER_NEW */
         raft_id transferee;
@@ -381,6 +384,7 @@ struct raft_status {
     bool is_member;       /* of the newest configuration */
     uint64_t elections_total;
     uint64_t step_downs_total;
+    uint64_t transfers_total; /* leadership transfers that this node began */
     enum raft_campaign_reason campaign_reason;
     enum raft_step_down_reason step_down_reason;
 };

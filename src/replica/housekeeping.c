@@ -1,14 +1,10 @@
-/* The ready leader's own commands: it revokes leases that have run out, compacts history that is
- * old enough, and goes on with the removal of what was compacted. */
+/* The ready leader's own commands: it compacts the history that is not to be kept, and goes on with
+ * the removal of what was compacted. */
 #include "replica/internal.h"
 
 /* Between two looks at the age of the history. */
 #define COMPACT_LOOK_MS 10000
 #define COMPACT_LOOK_TIGHT_MS 1000 /* while disk space is short */
-
-/* Leases revoked in one run, and when a revocation that failed is tried again. */
-#define REVOKED_AT_ONCE 64
-#define REVOKE_RETRY_MS 500
 
 /* Between two commands of the leader that remove old versions, while clients write. */
 #define SWEEP_PAUSE_MS 1000
@@ -17,64 +13,6 @@
 struct kv_request replica__own_command(const struct replica *r, enum kv_operation operation) {
     return (struct kv_request){.operation = operation,
                                .caller.is_replica = r->told_auth.is_enabled};
-}
-
-/* ---- Leases -------------------------------------------------------------------------------- */
-
-static enum status take_lease(void *context, const struct kv_lease *lease) {
-    struct replica *r = context;
-    return leases_add(&r->leases, lease, r->lease_ms);
-}
-
-void replica__leases_begin(struct replica *r) {
-    if (!PLANTED(keep_lease_times))
-        leases_clear(&r->leases);
-    enum status status = kv_machine_leases(r->machine, take_lease, r);
-    if (status != STATUS_OK)
-        r->ports->fail(r->ports->context, status, kv_machine_meta(r->machine)->applied_index);
-}
-
-void replica__lease_applied(struct replica *r, raft_index index,
-                            const struct kv_response *response) {
-    if (response->lease == 0 || response->status != STATUS_OK || !replica_leads(r))
-        return;
-    const struct kv_lease lease = {.id = response->lease,
-                                   .ttl_s = response->granted_ttl_s,
-                                   .granted_index = index};
-    enum status status = STATUS_OK;
-    if (lease.ttl_s > 0)
-        status = leases_add(&r->leases, &lease, r->lease_ms);
-    else
-        leases_remove(&r->leases, lease.id);
-    if (status != STATUS_OK)
-        r->ports->fail(r->ports->context, status, index);
-}
-
-bool replica__leases_answer(struct replica *r, const struct kv_request *request,
-                            struct kv_response *response) {
-    if (!replica_leads(r))
-        return false;
-    if (request->operation == KV_LEASE_RENEW) {
-        response->lease = request->lease;
-        response->ttl_s = leases_renew(&r->leases, request->lease, r->lease_ms);
-    } else if (response->is_found) {
-        response->ttl_s = leases_left_s(&r->leases, request->lease, r->lease_ms);
-    }
-    return true;
-}
-
-static void revoke_ended(struct replica *r) {
-    struct lease_timer *timer = leases_ended(&r->leases, r->lease_ms);
-    for (size_t i = 0; i < REVOKED_AT_ONCE && timer; i++) {
-        struct kv_request request = replica__own_command(r, KV_LEASE_REVOKE);
-        request.lease = timer->id;
-        request.lease_index = timer->granted_index;
-        if (replica__propose(r, &request, NULL) == STATUS_OK)
-            leases_end(&r->leases, timer);
-        else
-            leases_retry(&r->leases, timer, r->lease_ms + REVOKE_RETRY_MS);
-        timer = leases_ended(&r->leases, r->lease_ms);
-    }
 }
 
 void replica__try_propose(struct replica *r, const struct kv_request *request) {
@@ -144,28 +82,14 @@ static void sweep(struct replica *r) {
 /* ---- Both ---------------------------------------------------------------------------------- */
 
 void replica__housekeep(struct replica *r) {
-    if (!replica_leads(r) && !PLANTED(keep_lease_times))
-        leases_clear(&r->leases);
     if (!replica_leads(r) || r->is_stopping)
         return;
-    revoke_ended(r);
     compact(r);
     sweep(r);
 }
 
-/* While there are leases, it is due at every heartbeat, since no longer pause counts for them. */
 uint64_t replica__housekeeping_deadline_ms(const struct replica *r) {
     if (!replica_leads(r) || r->is_stopping)
         return UINT64_MAX;
-    const struct lease_timer *timer = leases_first(&r->leases);
-    uint64_t compact_ms = compact_look_ms(r);
-    uint64_t deadline_ms = compact_ms < sweep_ms(r) ? compact_ms : sweep_ms(r);
-    if (leases_ended(&r->leases, r->lease_ms))
-        return r->now_ms;
-    if (!timer)
-        return deadline_ms;
-    uint64_t left_ms = timer->ends_ms - r->lease_ms;
-    uint64_t heartbeat_ms = r->config.raft.heartbeat_ms;
-    uint64_t due_ms = r->now_ms + (left_ms < heartbeat_ms ? left_ms : heartbeat_ms);
-    return due_ms < deadline_ms ? due_ms : deadline_ms;
+    return least(compact_look_ms(r), sweep_ms(r));
 }

@@ -30,6 +30,13 @@ struct replica_outgoing {
     size_t bytes;
 };
 
+/* What waits until this node has caught up after its start. */
+struct replica_gate {
+    struct replica_events events;
+    bool has_asked;
+    raft_index index; /* the first read index; 0: none yet */
+};
+
 struct replica {
     struct replica_config config;
     const struct replica_ports *ports; /* config.ports */
@@ -66,6 +73,13 @@ struct replica {
     raft_index swept_index;     /* of that command */
     struct replica_histories histories; /* waiting for the next change */
     struct replica_catch_ups catch_ups; /* waiting until their write is applied here */
+
+    struct replica_gate gate;
+
+    /* Lease checkpoints. */
+    uint64_t checkpointed_at_ms;    /* when the last one was proposed */
+    uint64_t next_checkpoint_at_ms; /* none before it */
+    uint64_t transfers_seen;        /* of raft_status.transfers_total */
 
     /* The log. */
     struct pending_log pending_log;
@@ -135,6 +149,7 @@ struct replica {
 void replica__request(struct replica *r, struct replica_request *request);
 /* There is a leader: try the waiting ones again. */
 void replica__requests_resume(struct replica *r);
+bool replica__ask_for_index(struct replica *r); /* false: there is no leader to ask */
 void replica__read_confirmed(struct replica *r, const struct raft_read *read);
 void replica__reads_answer(struct replica *r); /* all whose read index is applied */
 bool replica__has_more_to_read(const struct replica *r);
@@ -178,14 +193,27 @@ void replica__waiting_answer(struct replica *r); /* all whose revision or index 
 struct kv_request replica__own_command(const struct replica *r, enum kv_operation operation);
 /* Of a leader: its own command. If it fails, nothing happens. */
 void replica__try_propose(struct replica *r, const struct kv_request *request);
+void replica__housekeep(struct replica *r);
+uint64_t replica__housekeeping_deadline_ms(const struct replica *r);
+
+/* lease_keeper.c */
 void replica__leases_begin(struct replica *r); /* this leader is ready */
 void replica__lease_applied(struct replica *r, raft_index index,
                             const struct kv_response *response);
 /* Renew a lease, or add the time that is left. False: only the leader can. */
 MUST_USE bool replica__leases_answer(struct replica *r, const struct kv_request *request,
                                      struct kv_response *response);
-void replica__housekeep(struct replica *r);
-uint64_t replica__housekeeping_deadline_ms(const struct replica *r);
+/* Whether this is a renewal whose response has to wait until an entry is applied. */
+bool replica__renewal_waits(struct replica *r, const struct kv_request *request);
+/* If a transfer has just begun, checkpoint the leases. Before raft_ready(). */
+void replica__leases_hand_over(struct replica *r);
+void replica__leases_keep(struct replica *r);
+uint64_t replica__leases_deadline_ms(const struct replica *r);
+
+/* start_gate.c */
+bool replica__gate_holds(struct replica *r, struct replica_event *event); /* true: it keeps it */
+void replica__gate_confirmed(struct replica *r, raft_index read_index);
+bool replica__gate_opens(struct replica *r); /* true: step the events that it kept */
 
 /* messages.c */
 void replica__message(struct replica *r, struct replica_message *message);

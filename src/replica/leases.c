@@ -14,12 +14,21 @@ static int end_order(struct lease_timer *a, struct lease_timer *b) {
     return id_order(a, b);
 }
 
+static int due_order(struct lease_timer *a, struct lease_timer *b) {
+    if (a->due_at_ms != b->due_at_ms)
+        return a->due_at_ms < b->due_at_ms ? -1 : 1;
+    return id_order(a, b);
+}
+
+RB_GENERATE_INTERNAL(leases_by_due, lease_timer, by_due, due_order, __attribute__((unused)) static)
 RB_GENERATE_INTERNAL(leases_by_id, lease_timer, by_id, id_order, __attribute__((unused)) static)
 RB_GENERATE_INTERNAL(leases_by_end, lease_timer, by_end, end_order, __attribute__((unused)) static)
 
 void leases_init(struct leases *leases) {
     RB_INIT(&leases->by_id);
     RB_INIT(&leases->by_end);
+    RB_INIT(&leases->by_due);
+    leases->checkpoint_count = 0;
 }
 
 void leases_clear(struct leases *leases) {
@@ -31,7 +40,7 @@ void leases_clear(struct leases *leases) {
     leases_init(leases);
 }
 
-static struct lease_timer *find(struct leases *leases, int64_t id) {
+struct lease_timer *leases_find(struct leases *leases, int64_t id) {
     struct lease_timer key = {.id = id};
     return RB_FIND(leases_by_id, &leases->by_id, &key);
 }
@@ -41,8 +50,39 @@ static uint64_t end_of(const struct lease_timer *timer, uint64_t now_ms) {
     return now_ms + (uint64_t)timer->ttl_s * 1000;
 }
 
-enum status leases_add(struct leases *leases, const struct kv_lease *lease, uint64_t now_ms) {
-    if (PLANTED(keep_lease_times) && find(leases, lease->id))
+static void set_checkpoint(struct leases *leases, struct lease_timer *timer,
+                           enum lease_checkpoint checkpoint, uint64_t due_at_ms) {
+    leases->checkpoint_count -= timer->checkpoint == LEASE_CHECKPOINT_CURRENT;
+    leases->checkpoint_count += checkpoint == LEASE_CHECKPOINT_CURRENT;
+    timer->checkpoint = checkpoint;
+    if (timer->due_at_ms != UINT64_MAX)
+        RB_REMOVE(leases_by_due, &leases->by_due, timer);
+    timer->due_at_ms = due_at_ms;
+    if (due_at_ms != UINT64_MAX)
+        CHECK(!RB_INSERT(leases_by_due, &leases->by_due, timer));
+}
+
+/* Whole seconds let many leases share one entry. */
+static void plan_checkpoint(struct leases *leases, struct lease_timer *timer, bool is_renewed) {
+    uint64_t ttl_ms = (uint64_t)timer->ttl_s * 1000;
+    uint64_t idle_ms = is_renewed ? least(ttl_ms / 2, LEASE_IDLE_MS_MAX) : LEASE_IDLE_MS;
+    uint64_t due_at_ms = (timer->ends_ms - ttl_ms + idle_ms + 999) / 1000 * 1000;
+    set_checkpoint(leases, timer, LEASE_CHECKPOINT_NONE,
+                   timer->ttl_s >= LEASE_LONG_TTL_S ? due_at_ms : UINT64_MAX);
+}
+
+void leases_checkpointed(struct leases *leases, struct lease_timer *timer, raft_index index) {
+    if (timer->checkpoint != LEASE_CHECKPOINT_OUTDATED) {
+        set_checkpoint(leases, timer, LEASE_CHECKPOINT_CURRENT, UINT64_MAX);
+        return;
+    }
+    timer->removal_index = index;
+    plan_checkpoint(leases, timer, true);
+}
+
+enum status leases_add(struct leases *leases, const struct kv_lease *lease, uint64_t now_ms,
+                       uint64_t left_ms) {
+    if (PLANTED(keep_lease_times) && leases_find(leases, lease->id))
         return STATUS_OK;
     struct lease_timer *timer = calloc(1, sizeof *timer);
     if (!timer)
@@ -50,18 +90,24 @@ enum status leases_add(struct leases *leases, const struct kv_lease *lease, uint
     timer->id = lease->id;
     timer->ttl_s = lease->ttl_s;
     timer->granted_index = lease->granted_index;
-    timer->ends_ms = end_of(timer, now_ms);
+    timer->ends_ms = now_ms + left_ms;
+    timer->due_at_ms = UINT64_MAX;
+    if (lease->ends_at_ms != 0)
+        set_checkpoint(leases, timer, LEASE_CHECKPOINT_CURRENT, UINT64_MAX);
+    else
+        plan_checkpoint(leases, timer, false);
     CHECK(!RB_INSERT(leases_by_id, &leases->by_id, timer));
     CHECK(!RB_INSERT(leases_by_end, &leases->by_end, timer));
     return STATUS_OK;
 }
 
 void leases_remove(struct leases *leases, int64_t id) {
-    struct lease_timer *timer = find(leases, id);
+    struct lease_timer *timer = leases_find(leases, id);
     if (!timer)
         return;
     if (!timer->is_ending)
         RB_REMOVE(leases_by_end, &leases->by_end, timer);
+    set_checkpoint(leases, timer, LEASE_CHECKPOINT_NONE, UINT64_MAX);
     RB_REMOVE(leases_by_id, &leases->by_id, timer);
     free(timer);
 }
@@ -76,17 +122,23 @@ static void move(struct leases *leases, struct lease_timer *timer, uint64_t ends
 }
 
 int64_t leases_renew(struct leases *leases, int64_t id, uint64_t now_ms) {
-    struct lease_timer *timer = find(leases, id);
+    struct lease_timer *timer = leases_find(leases, id);
     if (!timer || timer->is_ending || timer->ends_ms <= now_ms)
         return 0;
     move(leases, timer, end_of(timer, now_ms));
+    if (timer->checkpoint == LEASE_CHECKPOINT_NONE)
+        plan_checkpoint(leases, timer, true);
+    else if (!PLANTED(keep_checkpoint))
+        set_checkpoint(leases, timer, LEASE_CHECKPOINT_OUTDATED, 0);
     return timer->ttl_s;
 }
 
 int64_t leases_left_s(struct leases *leases, int64_t id, uint64_t now_ms) {
-    const struct lease_timer *timer = find(leases, id);
-    if (!timer || timer->is_ending || timer->ends_ms <= now_ms)
+    const struct lease_timer *timer = leases_find(leases, id);
+    if (!timer)
         return -1;
+    if (timer->is_ending || timer->ends_ms <= now_ms)
+        return 0;
     return (int64_t)((timer->ends_ms - now_ms - 1) / 1000);
 }
 
@@ -96,6 +148,19 @@ struct lease_timer *leases_first(const struct leases *leases) {
     while (timer && RB_LEFT(timer, by_end))
         timer = RB_LEFT(timer, by_end);
     return timer;
+}
+
+struct lease_timer *leases_next(struct lease_timer *timer) {
+    return RB_NEXT(leases_by_end, NULL, timer);
+}
+
+struct lease_timer *leases_first_due(const struct leases *leases) {
+    struct leases_by_due tree = leases->by_due;
+    return RB_MIN(leases_by_due, &tree);
+}
+
+struct lease_timer *leases_next_due(struct lease_timer *timer) {
+    return RB_NEXT(leases_by_due, NULL, timer);
 }
 
 struct lease_timer *leases_ended(const struct leases *leases, uint64_t now_ms) {

@@ -37,6 +37,7 @@ static void init_fields(struct replica *r, const struct replica_config *config) 
     TAILQ_INIT(&r->snapshots);
     TAILQ_INIT(&r->histories);
     TAILQ_INIT(&r->catch_ups);
+    STAILQ_INIT(&r->gate.events);
     leases_init(&r->leases);
     log_retention_init(&r->log_retention, config->keep_entries, config->keep_bytes);
     r->now_ms = config->raft.now_ms;
@@ -147,7 +148,8 @@ static void step_all(struct replica *r, struct replica_events *events) {
     while (!STAILQ_EMPTY(events)) {
         struct replica_event *event = STAILQ_FIRST(events);
         STAILQ_REMOVE_HEAD(events, link);
-        step(r, event);
+        if (!replica__gate_holds(r, event))
+            step(r, event);
     }
 }
 
@@ -280,11 +282,15 @@ void replica_run(struct replica *r, uint64_t now_ms, struct replica_events *even
     replica__peers_look(r);
     tell_fitness(r);
     fire_timers(r);
+    replica__leases_hand_over(r);
     take_ready(r);
     replica__apply(r);
     watch_leader(r);
+    replica__leases_keep(r);
     replica__housekeep(r);
     replica__reads_answer(r);
+    if (replica__gate_opens(r))
+        step_all(r, &r->gate.events);
     replica__waiting_answer(r);
     replica__flush(r);
     replica__cut(r);
@@ -310,6 +316,7 @@ uint64_t replica_deadline_ms(const struct replica *r) {
     deadline = earliest(deadline, replica__flush_deadline_ms(r));
     deadline = earliest(deadline, earliest(r->retry_ms, replica__change_deadline_ms(r)));
     deadline = earliest(deadline, replica__housekeeping_deadline_ms(r));
+    deadline = earliest(deadline, replica__leases_deadline_ms(r));
     if (!r->has_past && r->now_ms < r->alone_ms)
         deadline = earliest(deadline, r->alone_ms);
     if (replica__disk_is_tight(r))

@@ -74,6 +74,7 @@ enum status replica__propose(struct replica *r, const struct kv_request *wanted,
     struct raft_event event = {.kind = RAFT_EVENT_PROPOSE, .now_ms = r->now_ms};
     event.propose.payload_bytes = size;
     event.propose.unchanged = replica__unchanged_sets(r, command);
+    event.propose.is_urgent = command->operation == KV_LEASE_CHECKPOINT;
     enum status status = replica__step(r, &event);
     if (status != STATUS_OK) {
         pending_payload_free(payload);
@@ -147,7 +148,7 @@ static void write_request(struct replica *r, struct replica_request *request) {
 }
 
 /* Asks for one read index for all reads of this run. */
-static bool ask_for_index(struct replica *r) {
+bool replica__ask_for_index(struct replica *r) {
     struct raft_event event = {.kind = RAFT_EVENT_READ, .now_ms = r->now_ms};
     event.read_token = ++r->read_token;
     r->has_asked = replica__step(r, &event) == STATUS_OK;
@@ -162,7 +163,7 @@ static bool is_of_leader(const struct kv_request *request) {
 /* What is being written can be read once it is applied here, or by the leader's read index:
  * whichever comes first. */
 static void ask_leader(struct replica *r, struct replica_request *request) {
-    bool is_asked = r->has_asked || ask_for_index(r);
+    bool is_asked = r->has_asked || replica__ask_for_index(r);
     request->token = r->read_token;
     enlist(r, is_asked ? &r->asking : &r->waiting, request);
     if (is_asked && request->local_index < r->asking_from)
@@ -233,6 +234,7 @@ static bool may_lack_for_long(const struct replica *r, raft_index index) {
 }
 
 void replica__read_confirmed(struct replica *r, const struct raft_read *read) {
+    replica__gate_confirmed(r, read->index);
     struct replica_request *request = TAILQ_FIRST(&r->asking);
     while (request && request->token <= read->token) {
         TAILQ_REMOVE(&r->asking, request, link);
@@ -311,6 +313,8 @@ static bool answer_read(struct replica *r, struct replica_request *request,
     else if (is_of_leader(request->request) &&
              !replica__leases_answer(r, request->request, &response))
         go_to_leader(r, request); /* this node led when the request came */
+    else if (replica__renewal_waits(r, request->request))
+        TAILQ_INSERT_HEAD(&r->reading, request, link);
     else
         reply(r, request, response);
     return true;
@@ -361,7 +365,7 @@ void replica__reads_answer(struct replica *r) {
         struct replica_request *next = TAILQ_NEXT(request, link);
         if (request->index <= applied && has_large && may_be_large(request->request)) {
             r->has_unread = true;
-        } else if (request->index <= applied) {
+        } else if (request->index <= applied && !replica__renewal_waits(r, request->request)) {
             struct kv_slices *slices = NULL;
             TAILQ_REMOVE(&r->reading, request, link);
             if (!answer_read(r, request, &slices)) {

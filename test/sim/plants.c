@@ -47,6 +47,7 @@ static const struct plant plants[] = {
     {"half_txn", "a transaction that fails at its end leaves its first operation"},
     {"jump_too_far", "an old version is passed by"},
     {"repeat_revision", "a restart forgets the last revision"},
+    {"keep_checkpoint", "a renewal leaves the checkpoint of its lease in place"},
     {"keep_lease_times", "a leader that is elected again counts leases from before"},
     {"renew_alone", "a leader renews leases without asking whether it still leads"},
     {"old_after_restart", "a stale read after a restart shows less than one before it"},

@@ -146,6 +146,25 @@ static void the_newest_revision_is_told_at_once(void **state) {
     world_free(w);
 }
 
+static void after_a_crash_watches_and_backups_wait_for_the_replay(void **state) {
+    (void)state;
+    struct world *w = given_a_leader();
+    struct world_watcher watcher;
+    struct replica_snapshot backup = {.event.kind = REPLICA_SNAPSHOT};
+    for (int i = 0; i < 50; i++)
+        put(w, "a");
+    raft_index last = w->last_index;
+    world_power_off(w);
+    world_boot(w);
+    world_watch(w, &watcher, 0);
+    STAILQ_INSERT_TAIL(&w->event_queue, &backup.event, link);
+    world_settle(w);
+    assert_true(watcher.is_answered);
+    assert_int_equal(watcher.history.revision, 51);
+    assert_true(backup.index >= last);
+    world_free(w);
+}
+
 static void a_stop_ends_the_wait(void **state) {
     (void)state;
     struct world *w = given_a_leader();
@@ -227,6 +246,7 @@ int main(void) {
         cmocka_unit_test(an_answer_waits_until_its_write_is_applied),
         cmocka_unit_test(it_does_not_wait_longer_than_its_client),
         cmocka_unit_test(another_cluster_says_nothing_about_this_log),
+        cmocka_unit_test(after_a_crash_watches_and_backups_wait_for_the_replay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,6 +20,7 @@ static struct world_client *ask(struct world *w, enum kv_operation operation, in
 static struct world *given_a_lease(size_t voters, int64_t ttl_s) {
     struct world *w = world_with_peers(voters);
     world_lead(w);
+    replica_set_format(w->replica, KV_FORMAT_2_2, true);
     const struct world_client *grant = ask(w, KV_LEASE_GRANT, ttl_s);
     world_agree(w, 0);
     assert_int_equal(grant->response.status, STATUS_OK);
@@ -127,6 +128,143 @@ static void a_follower_passes_renewals_on(void **state) {
     world_free(w);
 }
 
+static void it_is_reported_as_gone_only_once_it_is_revoked(void **state) {
+    (void)state;
+    struct world *w = given_a_lease(3, 2);
+    world_elapse_with(w, 1900, 0);
+    world_elapse(w, 100);
+    const struct world_client *read = ask(w, KV_LEASE_READ, 0);
+    const struct world_client *renewal = ask(w, KV_LEASE_RENEW, 0);
+    world_settle(w);
+    assert_true(read->is_answered);
+    assert_int_equal(read->response.ttl_s, 0);
+    assert_false(renewal->is_answered);
+    world_agree(w, 0);
+    assert_true(renewal->is_answered);
+    assert_int_equal(renewal->response.ttl_s, 0);
+    assert_false(has_lease(w));
+    world_free(w);
+}
+
+static void a_refused_renewal_does_not_count(void **state) {
+    (void)state;
+    static const uint8_t key[KV_TOKEN_KEY_BYTES] = {1};
+    const enum kv_auth_change_kind changes[] = {KV_USER_ADD, KV_ROLE_ADD, KV_USER_GRANT,
+                                                KV_AUTH_ENABLE};
+    struct world *w = given_a_lease(1, 2);
+    struct kv_request request = {.operation = KV_AUTH_CHANGE};
+    request.auth.user = request.auth.role = bytes_of_text("root");
+    request.auth.token_key = bytes_of(key, sizeof key);
+    for (size_t i = 0; i < sizeof changes / sizeof *changes; i++) {
+        request.auth.change = changes[i];
+        (void)world_ask(w, &request, 1000);
+    }
+    world_elapse_with(w, 1500, 0);
+    const struct world_client *renewal = ask(w, KV_LEASE_RENEW, 0);
+    world_elapse_with(w, 600, 0);
+    assert_int_equal(renewal->response.problem, KV_PROBLEM_NO_LOGIN);
+    assert_false(has_lease(w));
+    world_free(w);
+}
+
+/* ---- Checkpoints ----------------------------------------------------------------------------- */
+
+static int64_t left_s(struct world *w) {
+    const struct world_client *read = ask(w, KV_LEASE_READ, 0);
+    world_agree(w, 0);
+    assert_true(read->is_answered);
+    return read->response.ttl_s;
+}
+
+static void transfer_there_and_back(struct world *w) {
+    struct replica_change change = world_change_of(REPLICA_CHANGE_TRANSFER, 8);
+    world_change(w, &change);
+    world_agree(w, 0);
+    assert_int_equal(world_sent(w, RAFT_TIMEOUT_NOW, 8)->term, world_raft(w)->term);
+    world_depose(w);
+    raft_term term = world_raft(w)->term;
+    world_receive(w, (struct raft_message){.kind = RAFT_TIMEOUT_NOW, .from = 8, .term = term});
+    world_settle(w);
+    world_receive(w, (struct raft_message){.kind = RAFT_VOTE_ANSWER,
+                                           .from = 8,
+                                           .term = term + 1,
+                                           .vote_answer = {true}});
+    world_agree(w, 0);
+    assert_true(replica_leads(w->replica));
+}
+
+static void transfers_pass_the_remaining_time_on(void **state) {
+    (void)state;
+    struct world *w = given_a_lease(3, 5);
+    for (int i = 0; i < 7; i++) {
+        world_elapse_with(w, 700, 0);
+        transfer_there_and_back(w);
+    }
+    assert_true(has_lease(w));
+    world_elapse_with(w, 200, 0);
+    assert_false(has_lease(w));
+    world_free(w);
+}
+
+static void a_renewal_waits_until_its_checkpoint_is_removed(void **state) {
+    (void)state;
+    struct world *w = given_a_lease(3, 60);
+    world_elapse_with(w, 30000, 0);
+    const struct world_client *renewal = ask(w, KV_LEASE_RENEW, 0);
+    world_settle(w);
+    assert_false(renewal->is_answered);
+    world_agree(w, 0);
+    assert_int_equal(renewal->response.ttl_s, 60);
+    world_depose(w);
+    world_lead_again(w);
+    assert_int_equal(left_s(w), 59);
+    world_free(w);
+}
+
+static void renewals_go_on_during_a_transfer_that_fails(void **state) {
+    (void)state;
+    struct world *w = given_a_lease(3, 2);
+    struct replica_change change = world_change_of(REPLICA_CHANGE_TRANSFER, 8);
+    world_change(w, &change);
+    world_agree(w, 8);
+    const struct world_client *renewal = ask(w, KV_LEASE_RENEW, 0);
+    world_elapse_with(w, 300, 8);
+    assert_int_equal(renewal->response.ttl_s, 2);
+    world_free(w);
+}
+
+static void a_long_lease_keeps_its_remaining_time_over_a_crash(void **state) {
+    (void)state;
+    struct world *w = given_a_lease(1, 3600);
+    world_elapse_with(w, 100000, 0);
+    world_power_off(w);
+    world_lead(w);
+    assert_in_range(left_s(w), 3499, 3506);
+    world_free(w);
+}
+
+static void regular_renewals_write_nothing(void **state) {
+    (void)state;
+    struct world *w = given_a_lease(1, 60);
+    raft_index last = w->last_index;
+    for (int i = 0; i < 5; i++) {
+        assert_int_equal(renew(w), 60);
+        world_elapse_with(w, 20000, 0);
+    }
+    assert_int_equal(w->last_index, last);
+    world_free(w);
+}
+
+static void there_are_no_checkpoints_beside_an_older_member(void **state) {
+    (void)state;
+    struct world *w = given_a_lease(3, 60);
+    replica_set_format(w->replica, KV_FORMAT_2_1, true);
+    world_elapse_with(w, 20000, 0);
+    transfer_there_and_back(w);
+    assert_int_equal(left_s(w), 59);
+    world_free(w);
+}
+
 /* ---- History --------------------------------------------------------------------------------- */
 
 static void history_goes_when_it_is_old_enough(void **state) {
@@ -157,6 +295,14 @@ int main(void) {
         cmocka_unit_test(a_leader_renews_only_while_it_knows_that_it_leads),
         cmocka_unit_test(a_follower_passes_renewals_on),
         cmocka_unit_test(history_goes_when_it_is_old_enough),
+        cmocka_unit_test(it_is_reported_as_gone_only_once_it_is_revoked),
+        cmocka_unit_test(a_refused_renewal_does_not_count),
+        cmocka_unit_test(transfers_pass_the_remaining_time_on),
+        cmocka_unit_test(a_renewal_waits_until_its_checkpoint_is_removed),
+        cmocka_unit_test(renewals_go_on_during_a_transfer_that_fails),
+        cmocka_unit_test(a_long_lease_keeps_its_remaining_time_over_a_crash),
+        cmocka_unit_test(regular_renewals_write_nothing),
+        cmocka_unit_test(there_are_no_checkpoints_beside_an_older_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
