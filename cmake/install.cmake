@@ -24,7 +24,8 @@ install(FILES ${manual}/phalanx.bash RENAME phalanx
 install(FILES ${manual}/phalanx.fish DESTINATION share/fish/vendor_completions.d)
 install(FILES ${manual}/_phalanx DESTINATION share/zsh/site-functions)
 install(DIRECTORY proto/phalanx DESTINATION share/phalanx/proto FILES_MATCHING PATTERN *.proto)
-install(FILES README.md CHANGELOG.md LICENSE deploy/phalanx.env DESTINATION share/doc/phalanx)
+install(FILES README.md CHANGELOG.md SECURITY.md LICENSE deploy/phalanx.env
+  DESTINATION share/doc/phalanx)
 install(DIRECTORY docs DESTINATION share/doc/phalanx
   FILES_MATCHING PATTERN *.md PATTERN *.png PATTERN main.go PATTERN go.mod PATTERN go.sum
   PATTERN docs/examples/go/phalanx EXCLUDE)
