@@ -17,11 +17,31 @@
 
 /* ---- Decisions ------------------------------------------------------------------------------- */
 
+static enum status write_label(struct log_job *job, struct store_log *log) {
+    struct bootstrap_node_write *write = CONTAINER_OF(job, struct bootstrap_node_write, job);
+    return store_log_note_write(log, bytes_of_text(LABEL_KEY), bytes_of_text(write->label));
+}
+
+static void label_written(struct callback *event) {
+    struct bootstrap_node_write *write = CONTAINER_OF(event, struct bootstrap_node_write, done);
+    write->server->has_stored_label = write->job.status == STATUS_OK;
+}
+
+/* A cluster of one follows its settings, so that it can be given others to look for. Once it has met
+ * one, its label is final. */
+static void keep_label(struct server *s) {
+    struct bootstrap_node_write *write = &s->label_write;
+    s->has_stored_label = true;
+    *write = (struct bootstrap_node_write){.server = s, .job.write = write_label};
+    snprintf(write->label, sizeof write->label, "%s", peers_label(s->peers));
+    write->job.done = callback_of(&write->done, label_written);
+    log_writer_do(s->log_writer, &write->job);
+}
+
 static enum status write_decision(struct log_job *job, struct store_log *log) {
     struct bootstrap_node_write *write = CONTAINER_OF(job, struct bootstrap_node_write, job);
     uint8_t payload[RAFT_CONFIGURATION_BYTES_MAX];
-    enum status status =
-        store_log_note_write(log, bytes_of_text(LABEL_KEY), bytes_of_text(write->label));
+    enum status status = write_label(job, log);
     if (status != STATUS_OK)
         return status;
     if (write->decision.kind == BOOTSTRAP_JOIN)
@@ -53,6 +73,7 @@ static void decided(struct callback *event) {
     if (s->is_decision_stuck || s->is_stopping) /* else the next start finds it in the store */
         return;
     s->is_deciding = false;
+    s->has_stored_label = write->label[0] != '\0';
     take_summary(s, &write->decision);
     log_info(write->decision.kind == BOOTSTRAP_JOIN ? "joining a cluster"
                                                     : "bootstrapped a cluster",
@@ -162,6 +183,8 @@ void bootstrap_node_connected(struct server *s, raft_id id, const char *name, ui
     struct bootstrap_event event = {.kind = BOOTSTRAP_EVENT_CONNECTED, .now_ms = clock_ms()};
     event.connected = (struct bootstrap_node){.id = id, .name = name, .cluster_id = cluster_id};
     bool is_of_use = !s->joins_only || cluster_id != 0;
+    if (!s->has_stored_label && cluster_id != 0 && cluster_id == s->summary.identity.cluster_id)
+        keep_label(s);
     if (s->bootstrap && is_of_use)
         step(s, &event);
 }
@@ -220,8 +243,11 @@ static void say_what_it_waits_for(struct server *s) {
     if (rebuild_waiting(s))
         (void)snprintf(text, sizeof text, "%s", rebuild_waiting(s));
     else if (s->joins_only && !s->replica)
-        (void)snprintf(text, sizeof text, "%s",
-                       "its log was damaged: it waits for its cluster to take it in as a new node");
+        (void)snprintf(
+            text, sizeof text, "%s",
+            s->settings->joins_existing
+                ? "waiting for a member of the existing cluster"
+                : "its log was damaged: it waits for its cluster to take it in as a new node");
     if (strcmp(text, s->waiting) == 0)
         return;
     if (text[0] != '\0')
@@ -278,21 +304,40 @@ static enum status reset(struct server *s) {
     return status;
 }
 
+/* These settings matter to a blank node only. */
+static enum status check_settings(struct server *s) {
+    const char *problem = s->settings->bootstrap_problem;
+    if (problem[0] == '\0' && s->joins_only && settings_is_alone(s->settings))
+        problem = "this node has no data and has to join an existing cluster, but no other member "
+                  "is named in --initial-cluster, PEERS or SEEDS";
+    if (problem[0] == '\0' || s->summary.identity.cluster_id != 0)
+        return STATUS_OK;
+    log_error("cannot join or create a cluster", log_text("problem", problem));
+    s->exit_status = SERVER_EXIT_SETTINGS;
+    return STATUS_INVALID;
+}
+
 /* PEERS names the first members; without it, the nodes that are found first become them. */
 enum status bootstrap_node_new(struct server *s) {
     const struct settings *settings = s->settings;
     uint8_t memory[BOOTSTRAP_RECORD_BYTES_MAX];
     const char *names[MEMBERS_MAX];
-    if (settings_is_alone(settings))
-        return STATUS_OK;
+    enum status status = check_settings(s);
+    if (status != STATUS_OK || (settings_is_alone(settings) && s->summary.identity.cluster_id != 0))
+        return status;
     for (size_t i = 0; i < settings->peer_count; i++)
         names[i] = settings->peers_list[i].name;
+    struct bytes stored;
+    status = read_record(s, memory, &stored);
+    s->joins_only &= stored.len == 0; /* the others may depend on what it has accepted */
     struct bootstrap_config config = {
         .self = s->summary.identity.id,
         .name = s->summary.identity.name,
-        .names = settings->peer_count > 0 ? names : NULL,
+        .names = settings->peer_count > 0 && !s->joins_only ? names : NULL,
         .name_count = settings->peer_count,
-        .expect = settings->bootstrap_expect,
+        /* One that only joins never sees another blank node. */
+        .expect = s->joins_only ? MEMBERS_MAX : settings->bootstrap_expect,
+        .record = stored,
         .cluster_id = s->summary.identity.cluster_id,
         .has_committed = s->meta.applied_index > 0 || s->summary.first_index > 1,
         .retry_ms = RETRY_MS,
@@ -300,7 +345,6 @@ enum status bootstrap_node_new(struct server *s) {
         .now_ms = clock_ms(),
     };
     s->has_committed = config.has_committed;
-    enum status status = read_record(s, memory, &config.record);
     if (status == STATUS_OK)
         status = bootstrap_new(&config, &s->bootstrap);
     if (status == STATUS_OK && settings->is_resetting_bootstrap)

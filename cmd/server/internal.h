@@ -7,6 +7,7 @@
  *   ports.c              carry out what the replica asks for; pass on what peers and gossip report
  *   handlers.c           calls of clients and nodes, on gRPC's threads
  *   bootstrap_node.c     a blank node's way into a cluster
+ *   advertise.c          the URLs, addresses and IDs under which others know this node
  *   events.c             tells the log and the timeline what happens to this node
  *   report.c             once a second: what this node knows of its cluster
  *   key_browser.c        reads keys and values for the debug page
@@ -104,7 +105,7 @@ struct server {
     bool is_leaving;              /* removed from its cluster: a stop is on its way */
     enum server_exit exit_status; /* why this process ends, once that is known */
 
-    bool joins_only;        /* it gave up a damaged log: it must not bootstrap a cluster */
+    bool joins_only;        /* it is blank, and must not bootstrap a cluster */
     bool is_starting_again; /* the program starts again once this node has stopped */
 
     /* The state is damaged: `states` is NULL, and there is no replica. */
@@ -116,6 +117,8 @@ struct server {
     /* Where clients and nodes reach this one. Where gossip runs, ":port" until the others have told
      * at which address they see it. */
     char address[ADDRESS_BYTES_MAX];
+    char peer_address[ADDRESS_BYTES_MAX]; /* where nodes reach it instead; empty: at `address` */
+    struct peers_profile profile;
     char http_address[ADDRESS_BYTES_MAX];
     uint64_t leave_ms; /* until when a stop waits for gossip to say goodbye; 0: no stop */
     uint64_t started_ms;
@@ -134,6 +137,8 @@ struct server {
     struct bootstrap *bootstrap; /* NULL: a cluster of one, by the settings */
     struct bootstrap_node_write record_write;
     struct bootstrap_node_write decision_write;
+    struct bootstrap_node_write label_write;
+    bool has_stored_label;
     bool is_record_stuck;   /* record_write failed on a full disk */
     bool is_deciding;       /* decision_write is on its way, or stuck */
     bool is_decision_stuck; /* it failed on a full disk */
@@ -182,6 +187,11 @@ void server__events_findings(struct server *s, const struct node_report *was,
 
 /* listen.c */
 MUST_USE enum status server__listen(struct server *s);
+
+/* advertise.c */
+void server__make_profile(struct server *s); /* once the ports are open */
+const char *server__peer_address(const struct server *s);
+void server__fill_etcd_member(const struct server *s, struct node_status *status);
 
 /* bootstrap_node.c */
 MUST_USE enum status bootstrap_node_new(struct server *s);

@@ -64,7 +64,7 @@ static bool others_have_it_all(struct server *s) {
     struct raft_configuration members;
     size_t voters = s->settings->bootstrap_expect;
     size_t others = voters > 0 ? voters - 1 : 0;
-    if (settings_is_alone(s->settings))
+    if (settings_is_alone(s->settings)) /* it could not find them again */
         return false;
     if (store_directory_members(s->directory, &members) == STATUS_OK) {
         const struct raft_member *self =
@@ -90,12 +90,17 @@ static enum status give_up_log(struct server *s) {
     return status;
 }
 
+static bool may_create_cluster(const struct server *s) {
+    return !s->settings->joins_existing && s->settings->bootstrap_problem[0] == '\0' &&
+           !store_directory_is_given_up(s->directory);
+}
+
 static enum status try_log(struct server *s, const char *default_name) {
     struct store_log_options options = {
         .name = s->settings->has_node_id ? s->settings->node_id : NULL,
         .default_name = default_name,
         .adopts_name = s->settings->is_adopting,
-        .is_sole_voter = settings_is_alone(s->settings),
+        .is_sole_voter = settings_is_alone(s->settings) && may_create_cluster(s),
         .reserve_bytes = (size_t)s->settings->log_reserve_bytes,
     };
     return store_log_open(s->directory, &options, &s->log, &s->summary);
@@ -245,6 +250,7 @@ static enum status find_label(struct server *s) {
     bool is_kept = status == STATUS_OK && s->summary.identity.cluster_id != 0;
     if (status != STATUS_OK && status != STATUS_NOT_FOUND)
         return status;
+    s->has_stored_label = is_kept;
     memory[is_kept ? len : 0] = '\0';
     snprintf(s->label, sizeof s->label, "%s",
              is_kept ? (const char *)memory : s->settings->cluster);
@@ -258,7 +264,7 @@ static enum status find_label(struct server *s) {
  * go. */
 static enum status find_mark(struct server *s) {
     bool is_blank = s->summary.identity.cluster_id == 0;
-    s->joins_only = is_blank && store_directory_is_given_up(s->directory);
+    s->joins_only = is_blank && !may_create_cluster(s);
     return is_blank ? STATUS_OK : store_directory_regain(s->directory);
 }
 

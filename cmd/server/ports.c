@@ -47,7 +47,8 @@ static void leave(struct server *s, raft_index index) {
         return;
     log_info("this node was removed from its cluster, and stops", log_u64("index", index));
     s->is_leaving = true;
-    s->exit_status = SERVER_EXIT_REMOVED;
+    /* Units written for etcd restart a process that fails. */
+    s->exit_status = s->settings->is_etcd ? SERVER_EXIT_STOPPED : SERVER_EXIT_REMOVED;
     note_membership(s, &s->outside_note, index);
     CHECK(kill(getpid(), SIGTERM) == 0); /* stops as on any SIGTERM */
 }
@@ -70,6 +71,10 @@ static void follow_membership(struct server *s, const struct raft_configuration 
         leave(s, members->index);
 }
 
+static void tell_member(struct server *s, const struct node_status *status) {
+    rpc_server_set_member(s->rpc, status->cluster_id, status->member_id, status->is_etcd_learner);
+}
+
 static void port_members(void *context, const struct raft_configuration *configuration) {
     struct server *s = context;
     server__events_members(s, configuration);
@@ -77,6 +82,10 @@ static void port_members(void *context, const struct raft_configuration *configu
     bootstrap_node_committed(s);
     members_set(s->members, configuration);
     follow_membership(s, configuration);
+    struct node_status status = s->status; /* responses of this step precede the next status */
+    server__fill_etcd_member(s, &status);
+    if (status.member_id != s->status.member_id)
+        tell_member(s, &status);
 }
 
 static void port_auth(void *context, const struct kv_auth_status *auth) {
@@ -128,8 +137,9 @@ static void tell_rpc(struct server *s, const struct node_status *was,
                      const struct node_status *is) {
     if (strcmp(was->leader_address, is->leader_address) != 0)
         rpc_server_set_leader(s->rpc, is->leader_address);
-    if (was->cluster_id != is->cluster_id || was->identity != is->identity || was->role != is->role)
-        rpc_server_set_member(s->rpc, is->cluster_id, is->identity, is->role == NODE_LEARNER);
+    if (was->cluster_id != is->cluster_id || was->member_id != is->member_id ||
+        was->is_etcd_learner != is->is_etcd_learner)
+        tell_member(s, is);
     if (was->is_ready != is->is_ready)
         rpc_server_set_serving(s->rpc, is->is_ready);
 }
@@ -137,7 +147,8 @@ static void tell_rpc(struct server *s, const struct node_status *was,
 static void port_publish(void *context, const struct node_status *status) {
     struct server *s = context;
     struct node_status is = *status;
-    const char *leader = peers_address(s->peers, status->leader);
+    const char *leader = peers_client_address(s->peers, status->leader);
+    server__fill_etcd_member(s, &is);
     is.refused_messages_total += peers_refused_total(s->peers); /* by handshakes */
     is.refused_nodes_total =
         peers_crowded_out_total(s->peers) + discovery_refused_total(s->discovery);
@@ -207,6 +218,7 @@ struct replica_ports server__ports(struct server *s) {
 static void on_connected(void *context, raft_id id, const char *name, uint64_t cluster_id) {
     struct server *s = context;
     bootstrap_node_connected(s, id, name, cluster_id);
+    members_peer_found(s->members);
     if (s->replica)
         replica_peer_found(s->replica);
 }
@@ -282,7 +294,10 @@ struct peers_handlers server__peers_handlers(struct server *s) {
 static void on_observed(void *context, const char *address, const char *http_address) {
     struct server *s = context;
     log_info("the others see this node", log_text("address", address));
-    snprintf(s->address, sizeof s->address, "%s", address);
+    if (s->peer_address[0] == '\0')
+        snprintf(s->address, sizeof s->address, "%s", address);
+    else
+        snprintf(s->peer_address, sizeof s->peer_address, "%s", address);
     snprintf(s->http_address, sizeof s->http_address, "%s", http_address);
 }
 

@@ -79,11 +79,14 @@ static size_t find_targets(const struct server *s, struct peers_target *targets)
 
 static enum status start_peers(struct server *s) {
     struct peers_target targets[MEMBERS_MAX];
+    server__make_profile(s);
     struct peers_config config = {
         .identity = &s->summary.identity,
         .label = s->label,
-        .may_adopt_label = !s->settings->has_cluster,
-        .address = s->address,
+        .may_adopt_label = !s->settings->has_cluster || s->settings->joins_existing,
+        .has_stored_label = s->has_stored_label,
+        .profile = &s->profile,
+        .address = server__peer_address(s),
         .http_address = s->http_address,
         .region = s->settings->node_region,
         .targets = targets,
@@ -118,7 +121,7 @@ static enum status start_discovery(struct server *s) {
         .seed_count = seed_ports(settings, seeds),
         .identity = &s->summary.identity,
         .label = s->label,
-        .raft_address = s->address,
+        .raft_address = server__peer_address(s),
         .http_address = s->http_address,
         .event_queue = &s->event_queue,
         .handlers = server__discovery_handlers(s),
@@ -133,6 +136,7 @@ static enum status start_members(struct server *s) {
         .address = s->address,
         .region = settings->node_region,
         .election_ms = settings_election_ms(settings),
+        .learners_max = settings->learners_max,
         .knows_nodes = settings->tls_name[0] != '\0' || settings->gossip_keys[0] != '\0',
         .autopilot = {.expect = settings->bootstrap_expect,
                       .name_count = settings->peer_count,
@@ -267,6 +271,7 @@ static void publish_alone(struct server *s) {
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
     snprintf(s->status.name, sizeof s->status.name, "%s", identity->name);
     s->status.identity = identity->id;
+    server__fill_etcd_member(s, &s->status);
     s->status.uptime_ms = clock_ms() - s->started_ms;
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
 }
@@ -345,6 +350,7 @@ static void tell_whom_to_trust(struct server *s) {
 static void tend(struct server *s) {
     uint64_t now_ms = clock_ms();
     reporter_tend(s, now_ms);
+    members_tend(s->members);
     if (now_ms < s->tend_ms)
         return;
     s->tend_ms = now_ms + TEND_MS;
@@ -352,7 +358,6 @@ static void tend(struct server *s) {
     tell_whom_to_trust(s);
     discovery_tell(s->discovery, peers_label(s->peers));
     bootstrap_node_tend(s);
-    members_tend(s->members);
     rebuild_tend(s);
     look_for_damage(s);
 }
@@ -361,6 +366,7 @@ static uint64_t next_deadline_ms(const struct server *s) {
     uint64_t deadline_ms = s->replica ? replica_deadline_ms(s->replica)
                                       : early_requests_deadline_ms(&s->early_requests);
     deadline_ms = earliest(deadline_ms, bootstrap_node_deadline_ms(s));
+    deadline_ms = earliest(deadline_ms, members_deadline_ms(s->members));
     deadline_ms = earliest(deadline_ms, discovery_deadline_ms(s->discovery));
     return earliest(deadline_ms, earliest(s->tend_ms, s->reporter.due_ms));
 }

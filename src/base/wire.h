@@ -147,8 +147,8 @@ static inline struct bytes wire_get_bytes(struct wire_reader *r) {
 
 /* Into a field of `capacity` bytes, with a final zero. A text with a zero inside is refused, as it
  * would not be written as the same bytes again. */
-static inline void wire_get_text(struct wire_reader *r, char *field, size_t capacity) {
-    struct bytes text = wire_get(r, wire_get_u8(r));
+static inline void wire__copy_text(struct wire_reader *r, struct bytes text, char *field,
+                                   size_t capacity) {
     bool has_zero = text.len > 0 && memchr(text.data, 0, text.len);
     if (r->has_failed || text.len >= capacity || has_zero) {
         r->has_failed = true;
@@ -157,6 +157,15 @@ static inline void wire_get_text(struct wire_reader *r, char *field, size_t capa
     if (text.len > 0)
         memcpy(field, text.data, text.len);
     field[text.len] = '\0';
+}
+
+static inline void wire_get_text(struct wire_reader *r, char *field, size_t capacity) {
+    wire__copy_text(r, wire_get(r, wire_get_u8(r)), field, capacity);
+}
+
+/* A text of any length, written by wire_put_bytes(). */
+static inline void wire_get_long_text(struct wire_reader *r, char *field, size_t capacity) {
+    wire__copy_text(r, wire_get_bytes(r), field, capacity);
 }
 
 /* True when everything was read and nothing is left. */

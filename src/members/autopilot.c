@@ -16,7 +16,7 @@ void autopilot_rest(struct autopilot *a) {
 
 /* ---- Who was removed ----------------------------------------------------------------------- */
 
-static bool was_removed(const struct autopilot *a, raft_id id) {
+bool autopilot_was_removed(const struct autopilot *a, raft_id id) {
     for (size_t i = 0; i < a->removed_count; i++)
         if (a->removed[i] == id)
             return true;
@@ -24,7 +24,7 @@ static bool was_removed(const struct autopilot *a, raft_id id) {
 }
 
 static void note_removed(struct autopilot *a, raft_id id) {
-    if (was_removed(a, id))
+    if (autopilot_was_removed(a, id))
         return;
     if (a->removed_count == AUTOPILOT_REMOVED_MAX)
         memmove(a->removed, a->removed + 1, --a->removed_count * sizeof a->removed[0]);
@@ -50,7 +50,7 @@ bool autopilot_set_members(struct autopilot *a, const struct raft_configuration 
     a->member_count = members->count;
     for (size_t i = 0; i < members->count; i++) {
         a->members[i] = members->members[i].id;
-        has_changed = has_changed || was_removed(a, a->members[i]);
+        has_changed = has_changed || autopilot_was_removed(a, a->members[i]);
         forgive(a, a->members[i]);
     }
     return has_changed;
@@ -177,24 +177,29 @@ static struct autopilot_change promote(struct autopilot *a, const struct autopil
 static const struct autopilot_node *guest(const struct autopilot_view *view, raft_id place) {
     for (size_t i = 0; i < view->node_count; i++) {
         const struct autopilot_node *node = &view->nodes[i];
-        if (node->is_heard && invitation_is_for(place, node->name, node->address))
+        if (node->is_heard && node->place == place)
             return node;
     }
     return NULL;
 }
 
-/* A silent learner that came for the place earlier; NULL: none. If a node loses its directory at
+/* Another learner that came for the place earlier; NULL: none. If a node loses its directory at
  * each start, its former selves must not take up all places. */
-static const struct raft_member *former_guest(struct autopilot *a,
-                                              const struct autopilot_view *view, raft_id place) {
+static const struct raft_member *former_guest(const struct autopilot_view *view,
+                                              const struct autopilot_node *newer) {
     for (size_t i = 0; i < view->members->count; i++) {
         const struct raft_member *member = &view->members->members[i];
         const struct autopilot_node *node = find_node(view, member->id);
-        if (node && is_learner(member) && invitation_is_for(place, node->name, node->address) &&
-            is_silent_for(a, view, member->id, a->config.steady_ms))
+        if (node && node != newer && is_learner(member) && node->place == newer->place)
             return member;
     }
     return NULL;
+}
+
+/* An operator has asked for its vote and counts on it, so it need not be steady. */
+static bool has_caught_up(struct autopilot *a, const struct autopilot_view *view,
+                          const struct autopilot_node *node) {
+    return find_record(a, node->id)->is_well && node->match_index >= view->members->index;
 }
 
 /* Its place is kept until it votes, so that the next leader knows that it is to. */
@@ -207,7 +212,7 @@ static struct autopilot_change let_in(struct autopilot *a, const struct autopilo
         change = (struct autopilot_change){AUTOPILOT_ADD, .member = node->id, .name = node->name};
     else if (member && (!is_to_vote || !is_learner(member)))
         change.kind = AUTOPILOT_REMOVE;
-    else if (member && is_steady(a, view, node->id)) {
+    else if (member && has_caught_up(a, view, node)) {
         change.kind = AUTOPILOT_REPLACE;
         change.other = node->id;
     }
@@ -219,7 +224,9 @@ static struct autopilot_change fill_place(struct autopilot *a, const struct auto
     struct invitation invitation;
     const struct autopilot_node *node =
         invitation_read(place->name, &invitation) ? guest(view, place->id) : NULL;
-    const struct raft_member *former = node ? former_guest(a, view, place->id) : NULL;
+    const struct raft_member *former = node ? former_guest(view, node) : NULL;
+    if (former && !is_silent_for(a, view, former->id, a->config.steady_ms))
+        return (struct autopilot_change){0};
     if (former)
         return (struct autopilot_change){.kind = AUTOPILOT_REMOVE,
                                          .member = former->id,
@@ -228,10 +235,27 @@ static struct autopilot_change fill_place(struct autopilot *a, const struct auto
                 : (struct autopilot_change){0};
 }
 
+static struct autopilot_change admit_restored(struct autopilot *a,
+                                              const struct autopilot_view *view,
+                                              const struct autopilot_node *node) {
+    const struct raft_member *member = raft_configuration_find(view->members, node->id);
+    struct autopilot_change change = {.member = node->id, .name = node->name};
+    if (!node->is_restored || !is_expected(a, node->name) || voter_called(view, node->name) ||
+        count_voters(view) >= a->config.expect || autopilot_was_removed(a, node->id))
+        return change;
+    if (!member && view->members->count < MEMBERS_MAX)
+        change.kind = AUTOPILOT_ADD;
+    else if (member && has_caught_up(a, view, node))
+        change.kind = AUTOPILOT_PROMOTE;
+    return change;
+}
+
 static struct autopilot_change welcome(struct autopilot *a, const struct autopilot_view *view) {
     struct autopilot_change change = {0};
     for (size_t i = 0; i < view->members->count && change.kind == AUTOPILOT_NOTHING; i++)
         change = fill_place(a, view, &view->members->members[i]);
+    for (size_t i = 0; i < view->node_count && change.kind == AUTOPILOT_NOTHING; i++)
+        change = admit_restored(a, view, &view->nodes[i]);
     return change;
 }
 
@@ -284,7 +308,7 @@ static bool has_queue(const struct autopilot *a, const struct autopilot_view *vi
     bool is_so = false;
     for (size_t i = 0; view->members->count == MEMBERS_MAX && i < view->node_count; i++)
         is_so = is_so || (!raft_configuration_find(view->members, view->nodes[i].id) &&
-                          !was_removed(a, view->nodes[i].id));
+                          !autopilot_was_removed(a, view->nodes[i].id));
     return is_so;
 }
 
@@ -315,7 +339,7 @@ static struct autopilot_change add(struct autopilot *a, const struct autopilot_v
     for (size_t i = 0; has_room && i < view->node_count; i++) {
         const struct autopilot_node *node = &view->nodes[i];
         if (is_ours(a, view, node->name) && !raft_configuration_find(view->members, node->id) &&
-            !was_removed(a, node->id))
+            !autopilot_was_removed(a, node->id))
             return (struct autopilot_change){.kind = AUTOPILOT_ADD,
                                              .member = node->id,
                                              .name = node->name};
@@ -326,9 +350,7 @@ static struct autopilot_change add(struct autopilot *a, const struct autopilot_v
 /* ---- All rules ------------------------------------------------------------------------------ */
 
 static struct autopilot_change choose(struct autopilot *a, const struct autopilot_view *view) {
-    struct autopilot_change change = welcome(a, view);
-    if (change.kind == AUTOPILOT_NOTHING)
-        change = promote(a, view);
+    struct autopilot_change change = promote(a, view);
     if (change.kind == AUTOPILOT_NOTHING)
         change = replace(a, view);
     if (change.kind == AUTOPILOT_NOTHING)
@@ -359,5 +381,8 @@ static struct autopilot_change choose_among_members(struct autopilot *a,
 struct autopilot_change autopilot_look(struct autopilot *a, const struct autopilot_view *view) {
     CHECK(!view->members->is_joint);
     take_records(a, view);
+    struct autopilot_change change = welcome(a, view);
+    if (change.kind != AUTOPILOT_NOTHING)
+        return change;
     return view->is_guarded ? choose_among_members(a, view) : choose(a, view);
 }

@@ -5,7 +5,8 @@
  * order:
  *
  *  0. Let a node in that was invited (invitation.h), and let it vote once it is well, if it is to.
- *     If it lost its directory before it voted, remove its former self.
+ *     If it lost its directory before it voted, remove its former self first. Likewise add and
+ *     promote an expected node that was restored from the same snapshot.
  *  1. Promote a learner that has been well for a while, if it takes the place of a silent voter of
  *     the same name. Such a node came back with an empty directory, and the promotion removes its
  *     former self. Also promote one if there are fewer voters than expected. If the expected nodes
@@ -21,8 +22,8 @@
  * With `returns` alone, rules 1, 3 and 4 apply only to nodes that are expected by name and whose
  * name is that of a silent voter.
  *
- * While `is_guarded`, all rules ignore nodes that are no members: operators add them, also those
- * that were invited.
+ * While `is_guarded`, all rules ignore nodes that are no members: operators add them. Rule 0 is
+ * exempt, as the caller has verified `place` and `is_restored`.
  *
  * The replica carries a change out, and refuses one that would not leave a healthy quorum. A node
  * is well when it is heard and has caught up. How long it has been well or silent counts from when
@@ -54,8 +55,9 @@ struct autopilot_config {
 struct autopilot_node {
     raft_id id;
     char name[NAME_BYTES_MAX];
-    char address[ADDRESS_BYTES_MAX]; /* empty: not known */
-    bool is_heard;                   /* it answered within an election timeout */
+    raft_id place;    /* the placeholder that it has come for; 0: it was not invited */
+    bool is_restored; /* from the same snapshot as the leader: an initial member that came late */
+    bool is_heard;    /* it answered within an election timeout */
     bool is_dead; /* gossip calls it dead, or knows it no more; true where gossip does not run */
     raft_index match_index;
 };
@@ -113,6 +115,8 @@ void autopilot_rest(struct autopilot *a);
 /* These are the members, by a committed configuration. True: `removed` has changed, and is to be
  * kept over restarts. */
 bool autopilot_set_members(struct autopilot *a, const struct raft_configuration *members);
+
+bool autopilot_was_removed(const struct autopilot *a, raft_id id);
 
 /* Load what was kept. Of more than AUTOPILOT_REMOVED_MAX the first ones are left out. */
 void autopilot_load_removed(struct autopilot *a, const raft_id *removed, size_t count);

@@ -1,5 +1,6 @@
 /* Runs the autopilot while this node leads, and passes its decisions to the replica. The members
  * that were removed are kept in the log's store. */
+#include "base/deadline.h"
 #include "base/wire.h"
 #include "members/internal.h"
 #include "members/invitation.h"
@@ -14,6 +15,10 @@
 
 /* How long a node must be well, or silent, before it counts, in election timeouts. */
 #define STEADY_ELECTIONS 2
+
+/* Between two looks; and while a node joins. */
+#define LOOK_MS 1000
+#define HURRIED_LOOK_MS 20
 
 /* How often the log says that a change was refused. */
 #define REFUSED_LOG_MS 30000
@@ -64,19 +69,24 @@ static enum status load_removed(struct members *m) {
 
 void members_set(struct members *m, const struct raft_configuration *members) {
     struct autopilot_runner *runner = &m->runner;
-    runner->has_news |= autopilot_set_members(&runner->pilot, members);
+    if (autopilot_set_members(&runner->pilot, members)) {
+        runner->has_news = true;
+        runner->removed_at_ms = clock_ms();
+    }
+    members__roster_load(m);
+    runner->look_at_ms = 0;
 }
 
 /* ---- What a leader sees -------------------------------------------------------------------- */
 
-static void fill_node(const struct members *m, raft_id id, const char *name,
-                      struct autopilot_node *to) {
+static void fill_node(struct members *m, raft_id id, const char *name, struct autopilot_node *to) {
     struct raft_peer_status peer = {0};
     uint64_t now_ms = clock_ms();
     *to = (struct autopilot_node){.id = id};
     snprintf(to->name, sizeof to->name, "%s", name);
-    const char *address = peers_address(m->config.peers, id);
-    snprintf(to->address, sizeof to->address, "%s", address ? address : "");
+    to->place = members__place(m, id);
+    to->is_restored = peers_is_restored_alike(m->config.peers, id) &&
+                      (!m->is_guarded || peers_is_target(m->config.peers, id));
     bool is_member = replica_peer_status(m->replica, id, &peer);
     to->match_index = peer.match_index;
     to->is_heard =
@@ -86,7 +96,7 @@ static void fill_node(const struct members *m, raft_id id, const char *name,
     to->is_dead = !known || known->state == GOSSIP_DEAD || known->state == GOSSIP_LEFT;
 }
 
-static size_t see_nodes(const struct members *m, struct autopilot_node *nodes) {
+static size_t see_nodes(struct members *m, struct autopilot_node *nodes) {
     const struct raft_configuration *members = replica_configuration(m->replica);
     raft_id outsiders[MEMBERS_MAX];
     size_t outsider_count = peers_outsiders(m->config.peers, outsiders, MEMBERS_MAX);
@@ -104,7 +114,7 @@ static size_t see_nodes(const struct members *m, struct autopilot_node *nodes) {
 
 static enum replica_change_kind change_of(enum autopilot_kind kind) {
     switch (kind) {
-    case AUTOPILOT_NOTHING: break;
+    case AUTOPILOT_NOTHING: return REPLICA_CHANGE_SET;
     case AUTOPILOT_ADD: return REPLICA_CHANGE_ADD;
     case AUTOPILOT_PROMOTE: return REPLICA_CHANGE_PROMOTE;
     case AUTOPILOT_REPLACE: return REPLICA_CHANGE_REPLACE;
@@ -123,12 +133,14 @@ static const char *words_of(const struct replica_change *change) {
     case REPLICA_CHANGE_PROMOTE: return "promotes a learner";
     case REPLICA_CHANGE_REPLACE: return "replaces a dead voter";
     case REPLICA_CHANGE_REMOVE: return "removes a silent learner whose name another node has taken";
+    case REPLICA_CHANGE_SET: return "stores the IDs and URLs of the members";
     case REPLICA_CHANGE_TRANSFER:
     case REPLICA_CHANGE_CONFIGURE: break;
     }
     return "";
 }
 
+/* The roster goes with each change, so an invited node has its ID before it is a member. */
 static void give_change(struct members *m, const struct autopilot_change *wanted) {
     struct replica_change *change = &m->runner.change;
     *change = (struct replica_change){.event.kind = REPLICA_CHANGE,
@@ -136,14 +148,29 @@ static void give_change(struct members *m, const struct autopilot_change *wanted
                                       .member = wanted->member,
                                       .other = wanted->other,
                                       .deadline_ms = clock_ms() + CHANGE_MS};
-    snprintf(change->name, sizeof change->name, "%s", wanted->name);
+    raft_id place = wanted->kind == AUTOPILOT_ADD ? members__place(m, wanted->member) : 0;
+    if (place != 0 && members__entry(m, place)->identity == place)
+        roster_bind(&m->roster, place, wanted->member);
+    if (!members__roster_attach(m, change, m->runner.roster))
+        change->setting = (struct bytes){0};
+    if (wanted->kind != AUTOPILOT_NOTHING)
+        snprintf(change->name, sizeof change->name, "%s", wanted->name);
+    else if (change->setting.len == 0)
+        return;
     m->runner.is_changing = true;
     event_queue_post(m->config.event_queue, &change->event);
+}
+
+static void hurry(struct autopilot_runner *runner) {
+    runner->look_at_ms = earliest(runner->look_at_ms, clock_ms() + HURRIED_LOOK_MS);
+    runner->hurry_until_ms = clock_ms() + LOOK_MS;
 }
 
 void members__runner_change_done(struct autopilot_runner *runner) {
     const struct replica_change *change = &runner->change;
     runner->is_changing = false;
+    if (change->status == STATUS_OK)
+        hurry(runner);
     if (change->status == STATUS_OK)
         log_info("autopilot", log_text("change", words_of(change)), log_text("node", change->name),
                  log_hex("identity", change->member));
@@ -170,6 +197,17 @@ static void tell_guarded(const struct autopilot_view *view) {
                       log_hex("identity", view->nodes[i].id));
 }
 
+static bool has_joining_node(const struct autopilot_view *view) {
+    for (size_t i = 0; i < view->node_count; i++) {
+        const struct autopilot_node *node = &view->nodes[i];
+        const struct raft_member *member = raft_configuration_find(view->members, node->id);
+        if (member && member->rights == RAFT_LEARNER && node->is_heard &&
+            (node->place != 0 || node->is_restored))
+            return true;
+    }
+    return false;
+}
+
 static void look(struct members *m) {
     struct autopilot_node nodes[2 * MEMBERS_MAX];
     struct autopilot_view view = {.now_ms = clock_ms(),
@@ -179,21 +217,40 @@ static void look(struct members *m) {
                                   .nodes = nodes,
                                   .is_guarded = m->is_guarded};
     view.node_count = see_nodes(m, nodes);
-    if (m->is_guarded)
-        tell_guarded(&view);
     struct autopilot_change wanted = autopilot_look(&m->runner.pilot, &view);
-    if (wanted.kind != AUTOPILOT_NOTHING)
-        give_change(m, &wanted);
+    if (m->is_guarded && wanted.kind == AUTOPILOT_NOTHING &&
+        view.now_ms >= m->runner.hurry_until_ms)
+        tell_guarded(&view);
+    if (has_joining_node(&view))
+        m->runner.look_at_ms = view.now_ms + HURRIED_LOOK_MS;
+    give_change(m, &wanted);
 }
 
 void members_tend(struct members *m) {
     struct autopilot_runner *runner = &m->runner;
+    uint64_t now_ms = clock_ms();
+    if (now_ms < runner->look_at_ms)
+        return;
+    runner->look_at_ms = now_ms + (now_ms < runner->hurry_until_ms ? HURRIED_LOOK_MS : LOOK_MS);
+    if (m->replica) {
+        members__roster_load(m);
+        members__roster_dial(m);
+    }
     if (runner->has_news && !runner->is_noting)
         keep_removed(runner, m->config.log_writer);
     if (!leads(m))
         autopilot_rest(&runner->pilot);
     else if (!runner->is_changing && !replica_configuration(m->replica)->is_joint)
         look(m);
+}
+
+uint64_t members_deadline_ms(const struct members *m) {
+    return m->runner.look_at_ms;
+}
+
+/* Its profile follows in a moment. */
+void members_peer_found(struct members *m) {
+    hurry(&m->runner);
 }
 
 /* ---- Start --------------------------------------------------------------------------------- */

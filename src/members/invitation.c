@@ -12,10 +12,12 @@
 #define ETCD_CLIENT_PORT 2379
 #define ETCD_PEER_PORT 2380
 
-bool invitation_name(const struct invitation *invitation, char ret_name[static NAME_BYTES_MAX]) {
-    int len = snprintf(ret_name, NAME_BYTES_MAX, "%s%s", invitation->is_to_vote ? "" : LEARNER,
-                       invitation->address);
-    return (size_t)len < NAME_BYTES_MAX;
+void invitation_name(const struct invitation *invitation, char ret_name[static NAME_BYTES_MAX]) {
+    char *end = stpcpy(ret_name, invitation->is_to_vote ? "" : LEARNER);
+    size_t room = NAME_BYTES_MAX - 1 - (size_t)(end - ret_name);
+    size_t len = strlen(invitation->address);
+    size_t kept = len < room ? len : room;
+    memcpy(end, invitation->address + len - kept, kept + 1);
 }
 
 bool invitation_read(const char *name, struct invitation *ret_invitation) {
@@ -40,18 +42,12 @@ raft_id invitation_id(const char *address) {
     return id != 0 ? id : 1;
 }
 
-static bool is_at(raft_id place, const char *host, unsigned port) {
-    char address[ADDRESS_BYTES_MAX + sizeof "[]:65535"];
-    snprintf(address, sizeof address, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
-    return place == invitation_id(address);
-}
-
-bool invitation_is_for(raft_id place, const char *node_name, const char *node_address) {
-    struct address node;
-    if (!address_split(node_address, &node))
+bool invitation_is_for(const char *address, const char *node_name, const char *node_address) {
+    struct address invited, node;
+    if (!address_split(address, &invited) || !address_split(node_address, &node))
         return false;
-    bool has_etcds_port = node.port == ETCD_CLIENT_PORT;
-    return is_at(place, node.host, node.port) || is_at(place, node_name, node.port) ||
-           (has_etcds_port &&
-            (is_at(place, node.host, ETCD_PEER_PORT) || is_at(place, node_name, ETCD_PEER_PORT)));
+    bool has_port = invited.port == node.port ||
+                    (invited.port == ETCD_PEER_PORT && node.port == ETCD_CLIENT_PORT);
+    return has_port &&
+           (strcmp(invited.host, node.host) == 0 || strcmp(invited.host, node_name) == 0);
 }

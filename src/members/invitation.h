@@ -2,9 +2,9 @@
  * address where they will be reached, not by an identity, which a node makes itself.
  *
  * Until such a node has started, and votes if it is to, the configuration has a learner that holds
- * its place: it counts for no quorum. Its name is the address, which no node can have as its name,
- * and its identity is made from the address. When the node is connected, the autopilot lets it in,
- * unless it may be a stranger: then an operator does. */
+ * its place, the placeholder: it counts for no quorum. Its name has a colon, which no node's name
+ * has, and its identity is the member's ID (roster.h). When the node is connected, the autopilot
+ * lets it in. Where it may be a stranger, the leader must have reached it at the invited URL. */
 #ifndef PHALANX_MEMBERS_INVITATION_H
 #define PHALANX_MEMBERS_INVITATION_H
 
@@ -15,13 +15,12 @@ struct invitation {
     bool is_to_vote;                 /* once it has caught up */
 };
 
-/* The name of the member that holds the place. False: the address is too long. */
-MUST_USE bool invitation_name(const struct invitation *invitation,
-                              char ret_name[static NAME_BYTES_MAX]);
+/* The name of the member that holds the place. A long address loses its beginning. */
+void invitation_name(const struct invitation *invitation, char ret_name[static NAME_BYTES_MAX]);
 /* The invitation that has this name. False: it is a node's. */
 MUST_USE bool invitation_read(const char *name, struct invitation *ret_invitation);
 
-/* The identity of the member that holds the place. */
+/* The identity that a leader of version 2.1 expects the placeholder to have. */
 raft_id invitation_id(const char *address);
 
 /* Whether a node says that it is the invited one. That proves nothing: any node can say so. Its
@@ -32,6 +31,6 @@ raft_id invitation_id(const char *address);
  *
  * A node at 2379, etcd's port for clients, may also be invited by 2380, etcd's port for members.
  * `node_address` may be empty: not known. */
-bool invitation_is_for(raft_id place, const char *node_name, const char *node_address);
+bool invitation_is_for(const char *address, const char *node_name, const char *node_address);
 
 #endif

@@ -21,41 +21,14 @@ static void find_own_address(const struct members *m, char ret_address[ADDRESS_B
 
 /* Empty: not known. Gossip may know a member that this node has never met. */
 static void find_address(const struct members *m, raft_id id, char ret_address[ADDRESS_BYTES_MAX]) {
-    const char *known = peers_address(m->config.peers, id);
+    const char *known = peers_client_address(m->config.peers, id);
     const struct gossip_member *found = known ? NULL : discovery_find(m->config.discovery, id);
     snprintf(ret_address, ADDRESS_BYTES_MAX, "%s", known ? known : "");
-    if (id == m->config.identity->id)
+    if (!known && id == m->config.identity->id)
         find_own_address(m, ret_address);
     else if (found &&
              !gossip_address_complete(found->meta.raft_address, &found->address, ret_address))
         ret_address[0] = '\0';
-}
-
-/* ---- Invited nodes --------------------------------------------------------------------------- */
-
-static bool has_place(const struct members *m, const struct raft_member *node, raft_id place) {
-    char address[ADDRESS_BYTES_MAX];
-    find_address(m, node->id, address);
-    return invitation_is_for(place, node->name, address);
-}
-
-raft_id members__guest(const struct members *m, raft_id place) {
-    const struct raft_configuration *members = replica_configuration(m->replica);
-    for (size_t i = 0; i < members->count; i++)
-        if (has_place(m, &members->members[i], place))
-            return members->members[i].id;
-    return 0;
-}
-
-raft_id members__place(const struct members *m, raft_id id) {
-    const struct raft_configuration *members = replica_configuration(m->replica);
-    const struct raft_member *node = raft_configuration_find(members, id);
-    struct invitation invitation;
-    for (size_t i = 0; node && i < members->count; i++)
-        if (invitation_read(members->members[i].name, &invitation) &&
-            has_place(m, node, members->members[i].id))
-            return members->members[i].id;
-    return 0;
 }
 
 /* ---- The list -------------------------------------------------------------------------------- */
@@ -108,28 +81,49 @@ static void fill_member(const struct members *m, const struct raft_member *from,
 
 /* It is known by its address alone. */
 static void fill_invited(const struct invitation *invitation, struct rpc_member *to) {
+    const char *urls = to->peer_urls;
+    struct url url;
+    const char *address = url_take(&urls, &url) ? url.address : invitation->address;
     to->is_invited = true;
-    to->is_to_vote = invitation->is_to_vote;
-    snprintf(to->name, sizeof to->name, "%.*s", (int)sizeof to->name - 1, invitation->address);
-    snprintf(to->address, sizeof to->address, "%s", invitation->address);
+    snprintf(to->name, sizeof to->name, "%.*s", (int)sizeof to->name - 1, address);
+    snprintf(to->address, sizeof to->address, "%s", address);
 }
 
-/* Who has come for a place is in the list once. */
-void members__tell(const struct members *m, struct rpc_call *rpc) {
+/* A node and its placeholder are listed as one member. */
+void members__list(struct members *m, struct rpc_members *ret_members) {
     const struct raft_configuration *from = replica_configuration(m->replica);
-    struct rpc_members members = {.configuration_index = from->index,
-                                  .is_joint = from->is_joint,
-                                  .term = replica_raft(m->replica)->term,
-                                  .leader = replica_leader(m->replica)};
+    *ret_members = (struct rpc_members){.configuration_index = from->index,
+                                        .is_joint = from->is_joint,
+                                        .term = replica_raft(m->replica)->term,
+                                        .leader = replica_leader(m->replica)};
+    members__roster_load(m);
     for (size_t i = 0; i < from->count; i++) {
+        const struct roster_entry *entry = members__entry(m, from->members[i].id);
         struct invitation invitation;
-        bool is_invited = invitation_read(from->members[i].name, &invitation);
-        if (is_invited && members__guest(m, from->members[i].id) != 0)
+        if (entry->identity != from->members[i].id)
             continue;
-        struct rpc_member *to = &members.members[members.count++];
-        fill_member(m, &from->members[i], members.leader, to);
-        if (is_invited)
+        struct rpc_member *to = &ret_members->members[ret_members->count++];
+        fill_member(m, &from->members[i], ret_members->leader, to);
+        to->member_id = entry->id;
+        to->peer_urls = entry->peer_urls;
+        to->client_urls = entry->client_urls;
+        to->is_to_vote = !to->is_voter && members_is_to_vote(m, to->id);
+        if (invitation_read(from->members[i].name, &invitation))
             fill_invited(&invitation, to);
     }
-    rpc_reply_members(rpc, &members);
+}
+
+static bool has_address(const struct rpc_member *member, const char *address) {
+    return member->peer_urls[0] != '\0' ? urls_have_address(member->peer_urls, address)
+                                        : invitation_is_for(address, member->name, member->address);
+}
+
+bool members__have_url(const struct rpc_members *members, const char *urls, uint64_t except_id) {
+    struct url url;
+    while (url_take(&urls, &url))
+        for (size_t i = 0; i < members->count; i++)
+            if (members->members[i].member_id != except_id &&
+                has_address(&members->members[i], url.address))
+                return true;
+    return false;
 }

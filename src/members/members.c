@@ -7,6 +7,8 @@ enum status members_new(const struct members_config *config, struct members **re
     if (!m)
         return STATUS_NO_MEMORY;
     m->config = *config;
+    m->own_id = config->identity->id;
+    STAILQ_INIT(&m->deferred);
     placement_init(&m->placer.placement, &config->placement);
     enum status status = members__runner_init(m);
     if (status == STATUS_OK)
@@ -36,4 +38,5 @@ void members_change_done(void *members, struct replica_change *change) {
         members__placer_change_done(&m->placer);
     else
         members__request_done(change);
+    members__requests_resume(m);
 }

@@ -5,6 +5,8 @@
  *   list.c              the members as operators see them
  *   difference.c        what has changed between two configurations, in words
  *   invitation.c        members that were added before they have started
+ *   roster.c            the IDs and URLs of etcd's API. Pure
+ *   roster_keeper.c     keeps them current
  *   autopilot.c         decides what a leader changes by itself. Pure
  *   autopilot_runner.c  runs it
  *   placement.c         decides which voter should lead. Pure, like:
@@ -34,6 +36,7 @@ struct members_config {
     const char *address;                /* this node's, for the list; may change */
     const char *region;
     uint64_t election_ms;
+    uint64_t learners_max; /* that MemberAdd allows; 0: no limit */
     bool knows_nodes; /* strangers cannot pass for nodes: there is a TLS_NAME or a GOSSIP_KEY */
     struct autopilot_config autopilot; /* steady_ms is worked out */
     struct placement_config placement;
@@ -66,10 +69,18 @@ void members_print_difference(const struct raft_configuration *before,
  * strangers': members receive all data. */
 void members_set_auth(struct members *m, bool is_enabled);
 
-/* Once a second: change what is to be changed. */
-void members_tend(struct members *m);
+/* A node's ID in etcd's API; 0 for 0. */
+uint64_t members_etcd_id(struct members *m, raft_id identity);
+/* Whether MemberAdd added this learner as a voter: it is promoted as soon as it has caught up. */
+bool members_is_to_vote(struct members *m, raft_id identity);
 
-/* Once a second, after members_tend(): see where the leader should be, by what this node's report
+/* In each round of the loop, at members_deadline_ms() at the latest: change what is to be changed. */
+void members_tend(struct members *m);
+uint64_t members_deadline_ms(const struct members *m);
+/* A node has connected. */
+void members_peer_found(struct members *m);
+
+/* Once a second: see where the leader should be, by what this node's report
  * says of the members, and fill in its `placement`. If this node leads, the leader moves there. */
 void members_place(struct members *m, struct node_report *report);
 

@@ -12,6 +12,7 @@
 /* A call on its way to the loop. */
 struct member_request {
     struct callback event;
+    STAILQ_ENTRY(member_request) link; /* while it is deferred */
     struct members *members;
     struct rpc_call *rpc;
     uint64_t deadline_ms;
@@ -23,6 +24,7 @@ struct asked_change {
     struct replica_change replica; /* first: the replica gives it back as this */
     struct members *members;
     struct rpc_call *rpc;
+    uint8_t roster[ROSTER_BYTES_MAX];
 };
 
 /* ---- Names ----------------------------------------------------------------------------------- */
@@ -51,14 +53,12 @@ static size_t count_called(const struct members *m, const char *name, bool is_le
 }
 
 /* 0: no node has the name, or more than one. */
-static raft_id resolve(const struct members *m, const struct rpc_member_name *name,
-                       enum sought sought) {
+static raft_id resolve(struct members *m, const struct rpc_member_name *name, enum sought sought) {
     raft_id id = 0;
     size_t count = 0;
     if (name->id != 0) {
-        raft_id guest =
-            members__guest(m, name->id); /* which operators may know by its place alone */
-        return guest != 0 ? guest : name->id;
+        const struct roster_entry *entry = roster_find(&m->roster, name->id);
+        return entry ? entry->identity : name->id;
     }
     if (name->name[0] == '\0')
         return 0;
@@ -77,6 +77,7 @@ static enum sought sought_by(enum rpc_change_kind kind) {
     case RPC_CHANGE_PROMOTE: return SOUGHT_ELECT;
     case RPC_CHANGE_REMOVE:
     case RPC_CHANGE_REPLACE:
+    case RPC_CHANGE_UPDATE:
     case RPC_CHANGE_TRANSFER: break;
     }
     return SOUGHT_MEMBER;
@@ -88,6 +89,7 @@ static enum replica_change_kind kind_of(enum rpc_change_kind kind) {
     case RPC_CHANGE_PROMOTE: return REPLICA_CHANGE_PROMOTE;
     case RPC_CHANGE_REMOVE: return REPLICA_CHANGE_REMOVE;
     case RPC_CHANGE_REPLACE: return REPLICA_CHANGE_REPLACE;
+    case RPC_CHANGE_UPDATE: return REPLICA_CHANGE_SET;
     case RPC_CHANGE_TRANSFER: return REPLICA_CHANGE_TRANSFER;
     }
     return REPLICA_CHANGE_TRANSFER;
@@ -99,11 +101,18 @@ static bool is_named(const struct rpc_member_name *name) {
 
 /* ---- Changes --------------------------------------------------------------------------------- */
 
+static void reply_changed(const struct asked_change *change) {
+    struct rpc_members members;
+    members__list(change->members, &members);
+    members.added_id = change->replica.member;
+    rpc_reply_members(change->rpc, &members);
+}
+
 void members__request_done(struct replica_change *replica) {
     struct asked_change *change = (struct asked_change *)replica;
     bool is_begun = replica->status == STATUS_ABORTED || replica->status == STATUS_TIMEOUT;
     if (replica->status == STATUS_OK && rpc_call_wants_members(change->rpc))
-        members__tell(change->members, change->rpc);
+        reply_changed(change);
     else
         rpc_reply_status(change->rpc, replica->status, replica->status != STATUS_OK && !is_begun,
                          replica->detail[0] != '\0' ? replica->detail : NULL);
@@ -128,32 +137,81 @@ static void post_change(struct members *m, const struct member_request *request,
     change->replica = *replica;
     change->replica.event.kind = REPLICA_CHANGE;
     change->replica.deadline_ms = request->deadline_ms;
+    if (request->change.peer_urls[0] != '\0' ||
+        (replica->kind != REPLICA_CHANGE_TRANSFER && members__place(m, replica->member) != 0))
+        (void)members__roster_attach(m, &change->replica, change->roster);
     event_queue_post(m->config.event_queue, &change->replica.event);
+}
+
+/* Random, so that no ID is used twice; unless a member of version 2.1 may have to admit the node. */
+static uint64_t new_member_id(struct members *m, const struct rpc_members *members,
+                              const char *address) {
+    uint64_t id = 0;
+    for (size_t i = 0; i < members->count; i++)
+        if (kv_format_of_version(members->members[i].version) < KV_FORMAT_2_2)
+            id = invitation_id(address);
+    while (id == 0 || roster_find(&m->roster, id))
+        id = proof_challenge();
+    return id;
+}
+
+static void post_invitation(struct members *m, const struct member_request *request,
+                            const struct rpc_members *members) {
+    struct invitation invitation = {.is_to_vote = request->change.is_to_vote};
+    const char *urls = request->change.peer_urls;
+    struct url first;
+    CHECK(url_take(&urls, &first));
+    memcpy(invitation.address, first.address, sizeof invitation.address);
+    struct replica_change change = {.kind = REPLICA_CHANGE_ADD,
+                                    .member = new_member_id(m, members, first.address)};
+    invitation_name(&invitation, change.name);
+    memcpy(roster_add(&m->roster, change.member)->peer_urls, request->change.peer_urls,
+           URLS_BYTES_MAX);
+    post_change(m, request, &change);
+}
+
+static bool has_room_for_learner(const struct members *m, const struct rpc_members *members) {
+    size_t count = 0;
+    for (size_t i = 0; i < members->count; i++)
+        count += !members->members[i].is_voter && !members->members[i].is_to_vote;
+    return m->config.learners_max == 0 || count < m->config.learners_max;
 }
 
 /* Adds a learner that holds the place of the node. The node needs a second place when it comes. */
 static void invite(struct members *m, const struct member_request *request) {
-    const struct raft_configuration *members = replica_configuration(m->replica);
-    struct invitation invitation = {.is_to_vote = request->change.is_to_vote};
-    const char *address = request->change.address;
-    struct replica_change change = {.kind = REPLICA_CHANGE_ADD, .member = invitation_id(address)};
-    snprintf(invitation.address, sizeof invitation.address, "%s", address);
-    if (raft_configuration_find(members, change.member) || members__guest(m, change.member) != 0)
-        rpc_reply_status(request->rpc, STATUS_EXISTS, true, "a member has this address");
-    else if (members->count + 2 > MEMBERS_MAX)
+    struct rpc_members members;
+    members__list(m, &members);
+    if (members__have_url(&members, request->change.peer_urls, 0))
+        rpc_reply_status(request->rpc, STATUS_EXISTS, true, NULL);
+    else if (replica_configuration(m->replica)->count + 2 > MEMBERS_MAX)
         rpc_reply_status(request->rpc, STATUS_PRECONDITION, true, "there are too many members");
-    else if (!invitation_name(&invitation, change.name))
-        rpc_reply_status(request->rpc, STATUS_INVALID, true, "the address is too long");
+    else if (!request->change.is_to_vote && !has_room_for_learner(m, &members))
+        rpc_reply_status(request->rpc, STATUS_PRECONDITION, true,
+                         "etcdserver: too many learner members in cluster");
     else
-        post_change(m, request, &change);
+        post_invitation(m, request, &members);
+}
+
+static void update(struct members *m, const struct member_request *request) {
+    struct rpc_members members;
+    members__list(m, &members);
+    struct roster_entry *entry = roster_find(&m->roster, request->change.member.id);
+    if (!entry) {
+        rpc_reply_status(request->rpc, STATUS_NOT_FOUND, true, NULL);
+    } else if (request->change.peer_urls[0] == '\0') {
+        rpc_reply_status(request->rpc, STATUS_INVALID, true,
+                         "etcdserver: given member URLs are invalid");
+    } else if (members__have_url(&members, request->change.peer_urls, entry->id)) {
+        rpc_reply_status(request->rpc, STATUS_EXISTS, true, NULL);
+    } else {
+        memcpy(entry->peer_urls, request->change.peer_urls, sizeof entry->peer_urls);
+        post_change(m, request, &(struct replica_change){.kind = REPLICA_CHANGE_SET});
+    }
 }
 
 static void give_change(struct members *m, const struct member_request *request) {
     const struct rpc_change *asked = &request->change;
-    if (asked->kind == RPC_CHANGE_ADD && !is_named(&asked->member)) {
-        invite(m, request);
-        return;
-    }
+    members__roster_load(m);
     raft_id member = resolve(m, &asked->member, sought_by(asked->kind));
     raft_id next = resolve(m, &asked->next, SOUGHT_ELECT);
     bool is_unknown = member == 0 && is_named(&asked->member);
@@ -184,26 +242,55 @@ static bool goes_elsewhere(struct members *m, const struct member_request *reque
     return true;
 }
 
+static void start_change(struct members *m, const struct member_request *request) {
+    if (clock_ms() >= request->deadline_ms)
+        rpc_reply_status(request->rpc, STATUS_TIMEOUT, true, "another change is under way");
+    else if (goes_elsewhere(m, request))
+        return;
+    else if (request->change.kind == RPC_CHANGE_UPDATE)
+        update(m, request);
+    else if (request->change.peer_urls[0] != '\0')
+        invite(m, request);
+    else
+        give_change(m, request);
+}
+
+/* An operator cannot know when the autopilot is busy, so a call waits instead of failing. */
+void members__requests_resume(struct members *m) {
+    while (!m->runner.is_changing && !STAILQ_EMPTY(&m->deferred)) {
+        struct member_request *request = STAILQ_FIRST(&m->deferred);
+        STAILQ_REMOVE_HEAD(&m->deferred, link);
+        start_change(m, request);
+        free(request);
+    }
+}
+
 static void take_change(struct callback *event) {
     struct member_request *request = CONTAINER_OF(event, struct member_request, event);
-    struct members *m = request->members;
-    if (!goes_elsewhere(m, request))
-        give_change(m, request);
-    free(request);
+    STAILQ_INSERT_TAIL(&request->members->deferred, request, link);
+    members__requests_resume(request->members);
 }
 
 /* ---- Members --------------------------------------------------------------------------------- */
+
+static void reply_list(struct members *m, struct rpc_call *rpc, bool is_stale) {
+    struct rpc_members members;
+    members__list(m, &members);
+    members.is_stale = is_stale;
+    rpc_reply_members(rpc, &members);
+}
 
 /* Without a leader, a node answers from what it knows itself. */
 static void take_members(struct callback *event) {
     struct member_request *request = CONTAINER_OF(event, struct member_request, event);
     struct members *m = request->members;
-    bool has_leader = m->replica && replica_leader(m->replica) != 0;
+    raft_id leader = m->replica ? replica_leader(m->replica) : 0;
+    bool has_leader = leader == m->config.identity->id || peers_is_open(m->config.peers, leader);
     if (!m->replica)
         rpc_reply_status(request->rpc, STATUS_UNAVAILABLE, false,
                          "this node belongs to no cluster yet");
     else if (!has_leader || !goes_elsewhere(m, request))
-        members__tell(m, request->rpc);
+        reply_list(m, request->rpc, !has_leader);
     free(request);
 }
 

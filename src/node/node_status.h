@@ -26,6 +26,11 @@ struct node_watches {
 struct node_status {
     char name[NAME_BYTES_MAX]; /* NODE_ID */
     uint64_t identity;
+    /* In etcd's API: the IDs of this node and of the leader (0: not known), and whether this node
+     * was added as a learner and is still one. */
+    uint64_t member_id;
+    uint64_t leader_member_id;
+    bool is_etcd_learner;
     uint64_t cluster_id;
     enum node_role role;
     uint64_t term;

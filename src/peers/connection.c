@@ -179,6 +179,7 @@ static void report_connected(struct peers_link *link) {
     if (!is_connected(link->peers, link->peer))
         report_found(link);
     link->is_seen = true;
+    peers__profile_send(link);
     handlers->on_connected(handlers->context, link->peer->id, link->peer->name,
                            link->handshake.heard.cluster_id);
     if (link->handshake.state == HANDSHAKE_OPEN)
@@ -346,11 +347,28 @@ static bool may_adopt(const struct peers_link *link, const struct rpc_hello *hel
            !rpc_link_is_incoming(link->rpc);
 }
 
-/* Nodes with another cluster label are refused. */
+static bool is_fellow_member(const struct peers *peers, const struct rpc_hello *hello) {
+    return hello->cluster_id != 0 && hello->cluster_id == peers->self.cluster_id &&
+           raft_configuration_find(peers->newest, hello->sender) != NULL;
+}
+
+/* A node that began as a cluster of one may have no stored label, and its default changes with
+ * PEERS. Members before version 2.2 would refuse it, so it takes theirs. */
+static void follow_label(struct peers *peers, const struct rpc_hello *hello) {
+    size_t len = strlen(hello->cluster_label);
+    if (!peers->config.has_stored_label && len > 0 && len < NAME_BYTES_MAX)
+        memcpy(peers->label, hello->cluster_label, len + 1);
+}
+
+/* Nodes with another cluster label are refused, unless they are members. */
 static bool check_label(struct peers_link *link, const struct rpc_hello *hello) {
     struct peers *peers = link->peers;
     if (strcmp(hello->cluster_label, peers->label) == 0)
         return true;
+    if (is_fellow_member(peers, hello)) {
+        follow_label(peers, hello);
+        return true;
+    }
     if (may_adopt(link, hello)) {
         snprintf(peers->label, sizeof peers->label, "%s", hello->cluster_label);
         log_info("takes the label of an existing cluster", log_text("cluster", peers->label),

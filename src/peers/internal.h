@@ -5,6 +5,8 @@
  *   ping.c          digests and round trips
  *   told.c          findings
  *   discovered.c    nodes found by gossip
+ *   listed.c        the peer URLs in the member list
+ *   profile.c       what nodes advertise
  *   trust.c         whose messages count
  *   voucher.c       signed statements of members about the membership, kept to be passed on
  *   address_book.c  what is known of each node, and stored in the log's store */
@@ -50,6 +52,8 @@ struct peers_peer {
     struct node_digest digest; /* the newest one received */
     uint64_t digest_ms;        /* when it came, on clock_ms(); 0: none yet */
     struct peers_told told;
+    bool has_profile;
+    struct peers_profile profile;
 };
 
 struct peers_link {
@@ -79,6 +83,13 @@ struct peers_finding {
     bool is_lost;
 };
 
+/* A peer URL of the member list that is dialled. */
+#define PEERS_LISTED_MAX (4 * MEMBERS_MAX)
+struct peers_listed {
+    char address[ADDRESS_BYTES_MAX];
+    struct rpc_dial *dial;
+};
+
 /* The newest of each of the last members that said who the members are, the oldest first. */
 struct vouchers {
     struct voucher list[MEMBERS_MAX];
@@ -102,6 +113,8 @@ struct peers {
     struct rpc_dial *dials[MEMBERS_MAX];      /* same index as `targets` */
     struct peers_finding found[PEERS_FOUND_MAX];
     size_t found_count;
+    struct peers_listed listed[PEERS_LISTED_MAX];
+    size_t listed_count;
     struct raft_configuration members;       /* count 0: none known */
     bool are_committed;                      /* `members` is known to be committed */
     const struct raft_configuration *newest; /* newest in the log; count 0: none */
@@ -126,6 +139,7 @@ enum peers_note {
     PEERS_FINDINGS = 7, /* what the sender judges to be wrong (told.c) */
     PEERS_REMOVED = 8,  /* the receiver is a member no more, as of this index */
     PEERS_WANT = 9,     /* the sender's state is damaged: it wants one that holds this entry */
+    PEERS_PROFILE = 16, /* what the sender advertises (profile.c) */
 };
 
 /* peers.c */
@@ -136,6 +150,13 @@ const struct peers_finding *peers__finding(const struct peers *peers, raft_id id
 void peers__found_start(struct peers *peers); /* dial the nodes found before peers_start() */
 void peers__found_stop(struct peers *peers);
 void peers__found_tend(struct peers *peers); /* stop dialling lost non-members */
+
+/* listed.c */
+bool peers__is_listed(const struct peers *peers, const char *address);
+
+/* profile.c */
+void peers__profile_send(struct peers_link *link);
+void peers__profile_take(struct peers_peer *peer, struct bytes bytes);
 
 /* connection.c */
 /* The connection to a node whose handshake is complete, and the one to a node that was reported as

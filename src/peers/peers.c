@@ -93,6 +93,7 @@ void peers_stop(struct peers *peers) {
     for (size_t i = 0; i < peers->peer_count; i++)
         rpc_dial_free(peers->peers[i].dial);
     peers__found_stop(peers);
+    peers_dial_urls(peers, NULL, 0);
     struct peers_link *link;
     LIST_FOREACH (link, &peers->links, link)
         rpc_link_cancel(link->rpc);
@@ -106,7 +107,7 @@ static bool is_to_dial(const struct peers *peers, const struct peers_peer *peer)
     for (size_t i = 0; i < peers->config.target_count; i++)
         is_target = is_target || strcmp(peers->config.targets[i].name, peer->name) == 0;
     return is_member && !is_target && !peer->dial && peer->address[0] != '\0' &&
-           !peers__finding(peers, peer->id);
+           !peers__finding(peers, peer->id) && !peers__is_listed(peers, peer->address);
 }
 
 /* A peer that has moved reports its new address on the connections that it dials. */
@@ -219,8 +220,13 @@ bool peers_stranger(const struct peers *peers, char ret_text[static PEERS_STRANG
 
 /* ---- What it knows --------------------------------------------------------------------------- */
 
+/* Of a node with peer URLs, the one that is known to work. */
 const char *peers_address(const struct peers *peers, raft_id id) {
     const struct peers_peer *peer = peers__peer_find((struct peers *)(uintptr_t)peers, id);
+    bool has_urls = peer && peer->profile.peer_urls[0] != '\0';
+    const struct peers_link *link = has_urls ? peers__link_open(peers, id) : NULL;
+    if (link && !rpc_link_is_incoming(link->rpc))
+        return rpc_link_dialled(link->rpc);
     return peer && peer->address[0] != '\0' ? peer->address : NULL;
 }
 
@@ -256,6 +262,11 @@ struct rpc_start peers_start_of(const struct peers *peers, raft_id id) {
     const struct handshake_peer *peer = start_history_find(&peers->memory, id);
     return peer ? (struct rpc_start){peer->newest.counter, peer->newest.nonce}
                 : (struct rpc_start){0};
+}
+
+uint64_t peers_cluster_of(const struct peers *peers, raft_id id) {
+    const struct peers_link *link = peers__link_seen(peers, id);
+    return link ? link->handshake.heard.cluster_id : 0;
 }
 
 bool peers_is_open(const struct peers *peers, raft_id id) {

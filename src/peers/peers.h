@@ -9,6 +9,8 @@
 #ifndef PHALANX_PEERS_PEERS_H
 #define PHALANX_PEERS_PEERS_H
 
+#include "base/sha256.h"
+#include "base/url.h"
 #include "node/node_report.h"
 #include "peers/proof.h"
 #include "replica/handshake.h"
@@ -21,6 +23,16 @@
 struct peers_target {
     char name[NAME_BYTES_MAX];
     char address[ADDRESS_BYTES_MAX];
+};
+
+/* What a node advertises on each connection, from version 2.2 on. Empty texts: it serves clients and
+ * peers at the address in its hello. */
+struct peers_profile {
+    char peer_urls[URLS_BYTES_MAX];
+    char client_urls[URLS_BYTES_MAX];
+    char client_address[ADDRESS_BYTES_MAX];
+    bool is_restored; /* from a snapshot, and its cluster is not complete yet */
+    uint8_t restored_digest[SHA256_BYTES];
 };
 
 /* Most nodes found by gossip that are dialled. */
@@ -59,12 +71,14 @@ struct peers_config {
     const char *address;
     const char *http_address;
     const char *region;
-    const struct peers_target *targets; /* copied */
-    size_t target_count;                /* up to MEMBERS_MAX */
-    struct raft_configuration members;  /* the newest in the log; count 0: none */
-    struct gossip_keys keys;            /* GOSSIP_KEY: nodes without it are refused */
-    bool is_guarded;                    /* GOSSIP_KEY or TLS_NAME keeps strangers away */
+    const struct peers_profile *profile; /* borrowed; NULL: none is sent */
+    const struct peers_target *targets;  /* copied */
+    size_t target_count;                 /* up to MEMBERS_MAX */
+    struct raft_configuration members;   /* the newest in the log; count 0: none */
+    struct gossip_keys keys;             /* GOSSIP_KEY: nodes without it are refused */
+    bool is_guarded;                     /* GOSSIP_KEY or TLS_NAME keeps strangers away */
     bool may_adopt_label;            /* CLUSTER is not set: may take a bootstrapped node's label */
+    bool has_stored_label;           /* else it takes the label of the other members */
     uint64_t election_ms;            /* how soon a lost peer must be noticed */
     struct store_log *log;           /* borrowed; keeps starts and notes */
     struct event_queue *event_queue; /* borrowed */
@@ -121,6 +135,24 @@ void peers_lost(void *peers, raft_id id);
 /* Gossip has dropped the node from its list. A member is still dialled. */
 void peers_forget(void *peers, raft_id id);
 
+/* Also dial the addresses in these lists of URLs, in place of those of the last call. */
+void peers_dial_urls(struct peers *peers, const char *const *lists, size_t count);
+/* Whether this node has dialled `address` and that node has responded. A node can claim any address,
+ * but cannot fake this. */
+bool peers_is_reached_at(const struct peers *peers, raft_id id, const char *address);
+/* Likewise, at the address that PEERS gives for its name. */
+bool peers_is_target(const struct peers *peers, raft_id id);
+
+/* The newest profile of a node since this process started; NULL: it has sent none. Valid until the
+ * caller returns to the loop. */
+const struct peers_profile *peers_profile(const struct peers *peers, raft_id id);
+/* This node's profile has changed: send it again. */
+void peers_send_profile(struct peers *peers);
+/* Whether both this node and that one advertise the same restored snapshot. */
+bool peers_is_restored_alike(const struct peers *peers, raft_id id);
+/* The cluster of a connected node; 0: none. */
+uint64_t peers_cluster_of(const struct peers *peers, raft_id id);
+
 /* The cluster label: the configured one, or one adopted while this node was blank. */
 const char *peers_label(const struct peers *peers);
 /* The newest node that was refused for another label: "NAME has CLUSTER=LABEL". False: none was. */
@@ -142,8 +174,9 @@ void peers_send_bootstrap(struct peers *peers, raft_id to, struct bytes bytes);
  * comes like any other snapshot. False: that node is not connected. */
 bool peers_ask_state(struct peers *peers, raft_id id, raft_index index);
 
-/* A node's gRPC address and name; NULL: not known. Valid until the caller returns to the loop. */
+/* A node's addresses for peers and for clients, and its name; NULL: not known. Valid until the caller returns to the loop. */
 const char *peers_address(const struct peers *peers, raft_id id);
+const char *peers_client_address(const struct peers *peers, raft_id id);
 const char *peers_name(const struct peers *peers, raft_id id);
 /* From its newest hello since this process started; empty: it sent none, or an empty text. */
 const char *peers_region(const struct peers *peers, raft_id id);

@@ -49,6 +49,8 @@ void peers__take_talk(struct peers_link *link, enum peers_note note, struct byte
     uint64_t token = has_token ? wire_get_u64(&r) : 0;
     if (note == PEERS_DIGEST)
         take_digest(link->peer, bytes);
+    else if (note == PEERS_PROFILE)
+        peers__profile_take(link->peer, bytes);
     else if (note == PEERS_FINDINGS)
         peers__take_findings(link->peer, bytes);
     else if (note == PEERS_PING && !r.has_failed)
@@ -83,7 +85,9 @@ void peers_describe(const struct peers *peers, raft_id id, struct node_member *m
     member->digest_age_ms = NODE_UNKNOWN;
     if (!peer)
         return;
-    memcpy(member->address, peer->address, sizeof member->address);
+    bool is_separate = peer->profile.client_address[0] != '\0';
+    memcpy(member->address, is_separate ? peer->profile.client_address : peer->address,
+           sizeof member->address);
     member->is_connected = peers__link_seen(peers, id) != NULL;
     member->silent_ms = since_ms(peer->heard_ms, now_ms);
     member->trip_us = trip_us(peers, peer);

@@ -165,6 +165,7 @@ static enum status make_target(const struct replica *r, struct replica_change *c
     case REPLICA_CHANGE_REMOVE: return remove_both(change);
     case REPLICA_CHANGE_REPLACE: return replace(r, change);
     case REPLICA_CHANGE_TRANSFER:
+    case REPLICA_CHANGE_SET:
     case REPLICA_CHANGE_CONFIGURE: break;
     }
     return STATUS_OK;
@@ -182,13 +183,38 @@ static enum status step(struct replica *r, struct replica_change *change,
     }
 }
 
+/* Whether the value that the change replaces is still the newest one in the log. */
+static bool is_value_current(struct replica *r, const struct replica_change *change) {
+    struct kv_setting setting = {0};
+    bool is_in_flight = kv_machine_meta(r->machine)->applied_index < r->setting_index &&
+                        r->setting_index <= raft_status(r->raft)->last_index;
+    enum status status = kv_machine_setting(r->machine, change->setting, &setting);
+    return (status == STATUS_OK || status == STATUS_NOT_FOUND) && replica_leads(r) &&
+           !is_in_flight && setting.index == change->replaced_index;
+}
+
+static enum status set_value(struct replica *r, struct replica_change *change) {
+    struct kv_request request = replica__own_command(r, KV_SETTING);
+    request.key = change->setting;
+    request.value = change->value;
+    if (!replica__is_known_to_all(r, &request))
+        return explain(change, STATUS_UNSUPPORTED, "upgrade all members first");
+    if (!is_value_current(r, change))
+        return explain(change, STATUS_BUSY, "another change is under way");
+    enum status status = replica__propose(r, &request, NULL);
+    change->value_index = raft_status(r->raft)->last_index;
+    return status;
+}
+
 static enum status configure(struct replica *r, struct replica_change *change) {
     if (raft_configuration(r->raft)->is_joint)
         return explain(change, STATUS_BUSY, "another change is under way");
     enum status status = make_target(r, change);
     if (status == STATUS_OK && change->kind != REPLICA_CHANGE_CONFIGURE)
         status = check_quorum(r, change);
-    if (status != STATUS_OK)
+    if (status == STATUS_OK && change->setting.len > 0)
+        status = set_value(r, change);
+    if (status != STATUS_OK || change->kind == REPLICA_CHANGE_SET)
         return status;
     struct raft_event event = {.kind = RAFT_EVENT_CONFIGURE, .now_ms = r->now_ms};
     event.target = &change->target;
@@ -263,7 +289,8 @@ static bool is_configured(const struct replica *r) {
     const struct raft_configuration *members = raft_configuration(r->raft);
     const struct raft_status *raft = raft_status(r->raft);
     return raft->term == r->change->term && !members->is_joint &&
-           members->index >= r->change->index && members->index <= raft->commit_index;
+           members->index >= r->change->index && members->index <= raft->commit_index &&
+           r->change->value_index <= kv_machine_meta(r->machine)->applied_index;
 }
 
 void replica__change_watch(struct replica *r) {

@@ -84,6 +84,7 @@ enum replica_change_kind {
     REPLICA_CHANGE_REPLACE,
     REPLICA_CHANGE_TRANSFER,  /* to `member`; 0: to the best successor */
     REPLICA_CHANGE_CONFIGURE, /* change to `target`, without the checks for health */
+    REPLICA_CHANGE_SET,       /* only write `setting` */
 };
 
 #define REPLICA_DETAIL_BYTES_MAX ((size_t)256)
@@ -98,6 +99,10 @@ struct replica_change {
     /* Of a transfer: a setting of the cluster that is to hold the next leader's identity (u64), or
      * 0 if the transfer does not begin. Borrowed; empty: none. */
     struct bytes setting;
+    /* Of other changes: the value that `setting` gets, ahead of the new configuration; borrowed. It
+     * replaces the value of the entry `replaced_index` (0: none), or the change is STATUS_BUSY. */
+    struct bytes value;
+    raft_index replaced_index;
     uint64_t deadline_ms; /* on the replica's clock */
     /* Filled in:
      *
@@ -114,6 +119,7 @@ struct replica_change {
     /* The replica's own: the configuration's index and the term when it began. */
     raft_index index;
     raft_term term;
+    raft_index value_index; /* the entry that carries `value`; 0: none */
 };
 
 /* One synced write of the log. */

@@ -171,6 +171,8 @@ void rpc_link_trust(struct rpc_link *link, bool is_trusted);
 void *rpc_link_user(const struct rpc_link *link);
 void rpc_link_set_user(struct rpc_link *link, void *user);
 bool rpc_link_is_incoming(const struct rpc_link *link);
+/* The host:port that this node has dialled; empty: the link is incoming. */
+const char *rpc_link_dialled(const struct rpc_link *link);
 /* The other end of the connection as the network sees it, for people. */
 const char *rpc_link_remote(const struct rpc_link *link);
 /* Its host, as it stands in front of a port: a.b.c.d or [v6]. False, and nothing written: it is no

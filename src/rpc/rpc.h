@@ -12,6 +12,7 @@
 #include "base/bounds.h"
 #include "base/check.h"
 #include "base/status.h"
+#include "base/url.h"
 #include "node/node_status.h"
 #include "raft/raft.h"
 
@@ -104,13 +105,17 @@ struct rpc_outcome {
 
 struct rpc_member {
     raft_id id;
+    uint64_t member_id; /* in etcd's API; differs from `id` if MemberAdd has assigned it */
+    /* On a server only; borrowed. NULL or empty: one URL, made of `address`. */
+    const char *peer_urls;
+    const char *client_urls;
     char name[NAME_BYTES_MAX];
     enum node_role role; /* as far as the asked node knows */
     bool is_voter;       /* else a learner */
     bool is_leader;
     char address[ADDRESS_BYTES_MAX]; /* empty: not known */
     bool is_invited;                 /* it has not started yet, and `name` is its address, too */
-    bool is_to_vote;                 /* of those: once it has caught up */
+    bool is_to_vote;                 /* added as a voter, and still has to catch up */
     bool has_progress;               /* the next two are known: to a leader */
     raft_index match_index;
     uint64_t lag;  /* entries that it lacks */
@@ -128,7 +133,9 @@ struct rpc_members {
     raft_index configuration_index;
     bool is_joint;
     raft_term term;
-    raft_id leader; /* 0: none known */
+    raft_id leader;    /* 0: none known */
+    bool is_stale;     /* a member that cannot reach a leader made the list */
+    uint64_t added_id; /* in the response to MemberAdd: the new member's ID */
 };
 
 /* By identity (0: not given), by name (empty: not given), or by both, which must agree. */
@@ -138,20 +145,21 @@ struct rpc_member_name {
 };
 
 enum rpc_change_kind {
-    RPC_CHANGE_ADD,     /* `member` comes in as a learner */
-    RPC_CHANGE_PROMOTE, /* `member`, a learner, becomes a voter */
-    RPC_CHANGE_REMOVE,  /* `member` leaves */
-    RPC_CHANGE_REPLACE, /* `member` leaves and `next` votes in its place, in one change */
-    RPC_CHANGE_TRANSFER /* `member` leads; not given: the best successor */
+    RPC_CHANGE_ADD,      /* `member` comes in as a learner */
+    RPC_CHANGE_PROMOTE,  /* `member`, a learner, becomes a voter */
+    RPC_CHANGE_REMOVE,   /* `member` leaves */
+    RPC_CHANGE_REPLACE,  /* `member` leaves and `next` votes in its place, in one change */
+    RPC_CHANGE_TRANSFER, /* `member` leads; not given: the best successor */
+    RPC_CHANGE_UPDATE,   /* `member` gets other peer URLs; only in etcd's API */
 };
 
 struct rpc_change {
     enum rpc_change_kind kind;
     struct rpc_member_name member;
-    struct rpc_member_name next; /* RPC_CHANGE_REPLACE */
-    /* RPC_CHANGE_ADD: host:port; empty: not given. With neither identity nor name, whoever will be
-     * reached there is invited. */
-    char address[ADDRESS_BYTES_MAX];
+    struct rpc_member_name next;     /* RPC_CHANGE_REPLACE */
+    char address[ADDRESS_BYTES_MAX]; /* RPC_CHANGE_ADD: host:port; empty: not given */
+    /* RPC_CHANGE_UPDATE; and RPC_CHANGE_ADD without `member`, which invites the node at these URLs. */
+    char peer_urls[URLS_BYTES_MAX];
     bool is_to_vote; /* once it has caught up */
 };
 

@@ -109,8 +109,9 @@ def who_never_came_can_be_removed(story):
     added = call(server, "Add", peerURLs=["http://127.0.0.1:1"])
     expect(len(added.members) == 2)
     server.client().put("a", "1")  # one that has not started counts for no quorum
-    expect("FAILED_PRECONDITION the member has not started" in
-           refusal_of(server, "Update", ID=added.member.ID, peerURLs=["http://127.0.0.1:2"]))
+    updated = call(server, "Update", ID=added.member.ID, peerURLs=["http://127.0.0.1:2"]).members
+    expect([list(member.peerURLs) for member in updated if member.ID == added.member.ID]
+           == [["http://127.0.0.1:2"]], updated)
     expect("in sync with leader" in refusal_of(server, "Promote", ID=added.member.ID))
     left = call(server, "Remove", ID=added.member.ID).members
     expect(len(left) == 1 and left[0].name and left[0].clientURLs, left)
@@ -120,11 +121,12 @@ def who_never_came_can_be_removed(story):
 
 
 @test
-def once_users_log_in_an_operator_adds_who_was_invited(story):
+def once_users_log_in_an_operator_adds_who_only_claims_the_invited_address(story):
     """Any node can say that it has the address, and a member receives everything."""
     cluster = story.cluster(1).start()
-    first, new = cluster["a"], cluster.newcomer("d")
-    call(first, "Add", peerURLs=[url_of(new)])
+    first, owner = cluster["a"], cluster.newcomer("e")
+    new = cluster.newcomer("d", ADVERTISE_ADDR=f"127.0.0.1:{owner.front}")
+    added = call(first, "Add", peerURLs=[url_of(owner)])
 
     def order(*words):
         done = story.cli(*words, "-addr", first.address, "-timeout", "60s", stdin=b"r\n",
@@ -143,6 +145,7 @@ def once_users_log_in_an_operator_adds_who_was_invited(story):
     expect("d" not in members(), members())
     order("member", "add", "d")
     wait_until(lambda: members().get("d") == "voter", 60, "that it votes")
+    expect(f'"{added.member.ID:016x}"' in order("members", "-o", "json"), "it has the ID of the invitation")
 
 
 if __name__ == "__main__":

@@ -57,6 +57,7 @@ static void print_text(const struct cli_invocation *invocation, enum rpc_change_
     case RPC_CHANGE_PROMOTE: printf("%s is a voter\n", names[0]); return;
     case RPC_CHANGE_REMOVE: printf("%s is no longer a member\n", names[0]); return;
     case RPC_CHANGE_REPLACE: printf("%s is a voter in place of %s\n", names[1], names[0]); return;
+    case RPC_CHANGE_UPDATE: break;
     case RPC_CHANGE_TRANSFER: printf("%s leads\n", leader[0] != '\0' ? leader : "another node");
     }
 }

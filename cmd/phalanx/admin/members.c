@@ -27,6 +27,7 @@ static void print_json_member(struct json *json, const struct rpc_member *member
     json_open(json, NULL, '{');
     json_text(json, "name", member->name);
     json_hex(json, "identity", member->id);
+    json_hex(json, "member_id", member->member_id != 0 ? member->member_id : member->id);
     json_text(json, "role", role_of(member));
     json_bool(json, "is_voter", member->is_voter);
     json_text(json, "address", member->address);

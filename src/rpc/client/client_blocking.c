@@ -187,6 +187,7 @@ static const char *method_of_change(enum rpc_change_kind kind) {
     case RPC_CHANGE_REMOVE: return "/phalanx.v1.ClusterService/RemoveMember";
     case RPC_CHANGE_REPLACE: return "/phalanx.v1.ClusterService/ReplaceMember";
     case RPC_CHANGE_TRANSFER: return "/phalanx.v1.ClusterService/TransferLeadership";
+    case RPC_CHANGE_UPDATE: break;
     }
     CHECK(!"a change");
     return NULL;

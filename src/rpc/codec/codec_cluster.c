@@ -67,6 +67,7 @@ static char *encode_change(const struct rpc_change *change, upb_Arena *arena, si
     case RPC_CHANGE_REMOVE: return encode_remove(change, arena, ret_size);
     case RPC_CHANGE_REPLACE: return encode_replace(change, arena, ret_size);
     case RPC_CHANGE_TRANSFER: return encode_transfer(change, arena, ret_size);
+    case RPC_CHANGE_UPDATE: break;
     }
     CHECK(!"a change");
     return NULL;
@@ -150,6 +151,7 @@ static const char *decode_change(struct bytes body, upb_Arena *arena, struct rpc
     case RPC_CHANGE_REMOVE: return decode_remove(body, arena, change);
     case RPC_CHANGE_REPLACE: return decode_replace(body, arena, change);
     case RPC_CHANGE_TRANSFER: return decode_transfer(body, arena, change);
+    case RPC_CHANGE_UPDATE: break;
     }
     return not_the_message;
 }
@@ -209,6 +211,7 @@ static void fill_member(phalanx_v1_Member *to, const struct rpc_member *from) {
     phalanx_v1_Member_set_role(to, rpc__role_number(from->role));
     phalanx_v1_Member_set_is_voter(to, from->is_voter);
     phalanx_v1_Member_set_is_leader(to, from->is_leader);
+    phalanx_v1_Member_set_member_id(to, from->member_id);
     phalanx_v1_Member_set_address(to, upb_StringView_FromString(from->address));
     if (from->has_progress) {
         phalanx_v1_Member_set_match_index(to, from->match_index);
@@ -267,6 +270,7 @@ static void take_gossip(int32_t state, struct rpc_member *to) {
 static bool take_member(const phalanx_v1_Member *from, struct rpc_member *to) {
     *to = (struct rpc_member){
         .id = phalanx_v1_Member_id(from),
+        .member_id = phalanx_v1_Member_member_id(from),
         .role = rpc__role_of(phalanx_v1_Member_role(from)),
         .is_voter = phalanx_v1_Member_is_voter(from),
         .is_leader = phalanx_v1_Member_is_leader(from),

@@ -1,4 +1,5 @@
 /* Messages of the services Cluster and Maintenance. */
+#include "base/text.h"
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_upb.h"
 #include "rpc/etcd/codec.h"
@@ -18,32 +19,62 @@ static const struct rpc__error ok = {GRPC_STATUS_OK, NULL};
 
 /* ---- Changes of the members ------------------------------------------------------------------ */
 
-/* The address in a URL without a path. False: it is no such URL. */
-static bool take_url(upb_StringView url, char ret_address[static ADDRESS_BYTES_MAX]) {
-    char text[ADDRESS_BYTES_MAX];
-    if (url.size >= sizeof text)
+static const struct rpc__error bad_urls = {GRPC_STATUS_INVALID_ARGUMENT,
+                                           "etcdserver: given member URLs are invalid"};
+
+/* Appends one URL to a list. False: it is not http(s)://host:port. */
+static bool put_url(struct text_writer *w, upb_StringView given) {
+    char text[ADDRESS_BYTES_MAX + sizeof "https://"];
+    struct url url;
+    if (given.size == 0 || given.size >= sizeof text || memchr(given.data, '\0', given.size))
         return false;
-    snprintf(text, sizeof text, "%.*s", (int)url.size, url.data);
-    size_t scheme = strncmp(text, "https://", 8) == 0 ? 8 : 7;
-    if ((scheme == 7 && strncmp(text, "http://", 7) != 0) || !rpc__address_is_valid(text + scheme))
+    size_t len = given.size;
+    while (len > 1 && given.data[len - 1] == ' ')
+        len--;
+    snprintf(text, sizeof text, "%.*s", (int)len, given.data);
+    const char *start = text + strspn(text, " "), *rest = start;
+    if (strpbrk(start, ", ") || text[len - 1] == '/' || !url_take(&rest, &url) ||
+        !rpc__address_is_valid(url.address))
         return false;
-    snprintf(ret_address, ADDRESS_BYTES_MAX, "%s", text + scheme);
-    return true;
+    text_put(w, w->len > 0 ? "," : "");
+    text_put(w, start);
+    return !w->is_cut;
 }
 
-/* A newcomer is named by its address only. A node has one. */
+static bool take_urls(const upb_StringView *urls, size_t count, struct rpc_change *change) {
+    struct text_writer w = text_writer_of(change->peer_urls, sizeof change->peer_urls - 1);
+    for (size_t i = 0; i < count; i++)
+        if (!put_url(&w, urls[i]))
+            return false;
+    change->peer_urls[w.len] = '\0';
+    return count > 0;
+}
+
 static struct rpc__error take_newcomer(struct bytes body, upb_Arena *arena,
                                        struct rpc_change *change) {
     const etcdserverpb_MemberAddRequest *from = PARSE(MemberAddRequest, body, arena);
     size_t count = 0;
-    const upb_StringView *urls =
-        from != NULL ? etcdserverpb_MemberAddRequest_peerURLs(from, &count) : NULL;
-    if (count != 1 || !take_url(urls[0], change->address))
-        return (struct rpc__error){GRPC_STATUS_INVALID_ARGUMENT,
-                                   "etcdserver: given member URLs are invalid"};
+    if (from == NULL)
+        return rpc__etcd_malformed;
+    const upb_StringView *urls = etcdserverpb_MemberAddRequest_peerURLs(from, &count);
+    if (!take_urls(urls, count, change))
+        return bad_urls;
+    urls_sort(change->peer_urls);
     change->kind = RPC_CHANGE_ADD;
     change->is_to_vote = !etcdserverpb_MemberAddRequest_isLearner(from);
     return ok;
+}
+
+static struct rpc__error take_update(struct bytes body, upb_Arena *arena,
+                                     struct rpc_change *change) {
+    const etcdserverpb_MemberUpdateRequest *from = PARSE(MemberUpdateRequest, body, arena);
+    size_t count = 0;
+    if (from == NULL)
+        return rpc__etcd_malformed;
+    const upb_StringView *urls = etcdserverpb_MemberUpdateRequest_peerURLs(from, &count);
+    change->kind = RPC_CHANGE_UPDATE;
+    change->member.id = etcdserverpb_MemberUpdateRequest_ID(from);
+    return count == 0 || take_urls(urls, count, change) ? ok : bad_urls;
 }
 
 static struct rpc__error take_id(bool is_message, uint64_t id, enum rpc_change_kind kind,
@@ -59,6 +90,8 @@ static struct rpc__error decode_change(enum rpc__method_id method, struct bytes 
                                        upb_Arena *arena, struct rpc_change *change) {
     if (method == RPC__ETCD_MEMBER_ADD)
         return take_newcomer(body, arena, change);
+    if (method == RPC__ETCD_MEMBER_UPDATE)
+        return take_update(body, arena, change);
     if (method == RPC__ETCD_MEMBER_REMOVE) {
         const etcdserverpb_MemberRemoveRequest *from = PARSE(MemberRemoveRequest, body, arena);
         return take_id(from != NULL, from ? etcdserverpb_MemberRemoveRequest_ID(from) : 0,
@@ -90,30 +123,40 @@ struct rpc__error rpc__etcd_decode_change(enum rpc__method_id method, struct byt
 
 /* ---- The members ----------------------------------------------------------------------------- */
 
-/* Clients and other nodes call the same port. Without an address it was never met. */
-static void add_urls(etcdserverpb_Member *member, const struct rpc_member *from, upb_Arena *arena) {
-    char url[ADDRESS_BYTES_MAX + sizeof "https://"];
-    if (from->address[0] == '\0')
-        return;
-    snprintf(url, sizeof url, "http%s://%s", rpc__credentials_has_tls() ? "s" : "", from->address);
-    size_t len = strlen(url);
-    char *copy = upb_Arena_Malloc(arena, len);
-    CHECK(copy != NULL);
-    memcpy(copy, url, len);
-    upb_StringView view = upb_StringView_FromDataAndSize(copy, len);
-    CHECK(etcdserverpb_Member_add_peerURLs(member, view, arena));
-    if (!from->is_invited)
-        CHECK(etcdserverpb_Member_add_clientURLs(member, view, arena));
+/* A member that advertises no URLs serves clients and peers at its one address, if that is known. */
+static const char *urls_or_address(const char *urls, const char *address, upb_Arena *arena) {
+    if (urls != NULL && urls[0] != '\0')
+        return urls;
+    if (address[0] == '\0')
+        return "";
+    size_t capacity = strlen(address) + sizeof "https://";
+    char *url = upb_Arena_Malloc(arena, capacity);
+    CHECK(url != NULL);
+    snprintf(url, capacity, "http%s://%s", rpc__credentials_has_tls() ? "s" : "", address);
+    return url;
 }
 
-/* A member without a name has not started. */
+static upb_StringView take_item(const char **list) {
+    upb_StringView item = upb_StringView_FromDataAndSize(*list, strcspn(*list, ","));
+    *list += item.size + (item.data[item.size] == ',');
+    return item;
+}
+
+/* A member without a name has not started. One that was added as a voter is listed like that until
+ * it votes, so that nobody counts on its vote too early. */
 static void fill_member(etcdserverpb_Member *to, const struct rpc_member *from, upb_Arena *arena) {
     CHECK(to != NULL);
-    etcdserverpb_Member_set_ID(to, from->id);
-    if (!from->is_invited)
-        etcdserverpb_Member_set_name(to, upb_StringView_FromString(from->name));
+    etcdserverpb_Member_set_ID(to, from->member_id);
     etcdserverpb_Member_set_isLearner(to, !from->is_voter && !from->is_to_vote);
-    add_urls(to, from, arena);
+    const char *urls = urls_or_address(from->peer_urls, from->address, arena);
+    while (*urls != '\0')
+        CHECK(etcdserverpb_Member_add_peerURLs(to, take_item(&urls), arena));
+    if (from->is_invited || from->is_to_vote)
+        return;
+    etcdserverpb_Member_set_name(to, upb_StringView_FromString(from->name));
+    urls = urls_or_address(from->client_urls, from->address, arena);
+    while (*urls != '\0')
+        CHECK(etcdserverpb_Member_add_clientURLs(to, take_item(&urls), arena));
 }
 
 static void fill_header_of(etcdserverpb_ResponseHeader *header,
@@ -137,38 +180,28 @@ static const char *encode_list(const struct rpc__etcd_member *member,
     return etcdserverpb_MemberListResponse_serialize(list, arena, ret_size);
 }
 
-static const char *encode_added(struct bytes body, const struct rpc__etcd_member *member,
+static const char *encode_added(const struct rpc__etcd_member *member,
                                 const struct rpc_members *members, upb_Arena *arena,
                                 size_t *ret_size) {
-    struct rpc_change change = {0};
     etcdserverpb_MemberAddResponse *added = etcdserverpb_MemberAddResponse_new(arena);
-    (void)take_newcomer(body, arena, &change); /* it was carried out */
     fill_header_of(etcdserverpb_MemberAddResponse_mutable_header(added, arena), member, members);
     for (size_t i = 0; i < members->count; i++) {
         const struct rpc_member *from = &members->members[i];
-        if (from->is_invited && strcmp(from->address, change.address) == 0)
+        if (from->member_id == members->added_id)
             fill_member(etcdserverpb_MemberAddResponse_mutable_member(added, arena), from, arena);
         fill_member(etcdserverpb_MemberAddResponse_add_members(added, arena), from, arena);
     }
     return etcdserverpb_MemberAddResponse_serialize(added, arena, ret_size);
 }
 
-/* Nodes tell their addresses themselves, so there is nothing to be changed. But one that has not
- * started is known by its address alone. */
-static struct rpc__error check_update(struct bytes body, const struct rpc_members *members,
-                                      upb_Arena *arena) {
-    const etcdserverpb_MemberUpdateRequest *from = PARSE(MemberUpdateRequest, body, arena);
-    for (size_t i = 0; from != NULL && i < members->count; i++) {
-        const struct rpc_member *member = &members->members[i];
-        if (member->id != etcdserverpb_MemberUpdateRequest_ID(from))
-            continue;
-        if (member->is_invited)
-            return (struct rpc__error){GRPC_STATUS_FAILED_PRECONDITION,
-                                       "the member has not started: remove it, and add it with its "
-                                       "new address"};
-        return ok;
-    }
-    return rpc__etcd_error_of(RPC__ETCD_MEMBER_UPDATE, STATUS_NOT_FOUND, KV_PROBLEM_NONE, NULL);
+static bool is_linearizable(struct bytes body, upb_Arena *arena) {
+    const etcdserverpb_MemberListRequest *from = PARSE(MemberListRequest, body, arena);
+    return from != NULL && etcdserverpb_MemberListRequest_linearizable(from);
+}
+
+static int compare_ids(const void *left, const void *right) {
+    const struct rpc_member *a = left, *b = right;
+    return (a->member_id > b->member_id) - (a->member_id < b->member_id);
 }
 
 struct rpc__error rpc__etcd_encode_members(enum rpc__method_id method, struct bytes body,
@@ -177,15 +210,14 @@ struct rpc__error rpc__etcd_encode_members(enum rpc__method_id method, struct by
                                            grpc_slice *ret_body) {
     upb_Arena *arena = upb_Arena_New();
     size_t size = 0;
-    struct rpc__error error =
-        method == RPC__ETCD_MEMBER_UPDATE ? check_update(body, members, arena) : ok;
-    if (error.code != GRPC_STATUS_OK) {
+    if (members->is_stale && is_linearizable(body, arena)) {
         upb_Arena_Free(arena);
-        return error;
+        return rpc__etcd_error_of(method, STATUS_UNAVAILABLE, KV_PROBLEM_NONE, NULL);
     }
-    const char *data = method == RPC__ETCD_MEMBER_ADD
-                           ? encode_added(body, member, members, arena, &size)
-                           : encode_list(member, members, arena, &size);
+    struct rpc_members sorted = *members;
+    qsort(sorted.members, sorted.count, sizeof sorted.members[0], compare_ids);
+    const char *data = method == RPC__ETCD_MEMBER_ADD ? encode_added(member, &sorted, arena, &size)
+                                                      : encode_list(member, &sorted, arena, &size);
     *ret_body = rpc__slice_copied(arena, data, size);
     return ok;
 }
@@ -195,7 +227,7 @@ struct rpc__error rpc__etcd_encode_members(enum rpc__method_id method, struct by
 static void fill_header(etcdserverpb_ResponseHeader *header, const struct node_status *status) {
     CHECK(header != NULL);
     etcdserverpb_ResponseHeader_set_cluster_id(header, status->cluster_id);
-    etcdserverpb_ResponseHeader_set_member_id(header, status->identity);
+    etcdserverpb_ResponseHeader_set_member_id(header, status->member_id);
     etcdserverpb_ResponseHeader_set_revision(header, status->revision);
     etcdserverpb_ResponseHeader_set_raft_term(header, status->term);
 }
@@ -229,11 +261,11 @@ static const char *encode_status(const struct node_status *status, upb_Arena *ar
     etcdserverpb_StatusResponse_set_dbSize(to, (int64_t)status->state_file_bytes);
     etcdserverpb_StatusResponse_set_dbSizeInUse(to, (int64_t)status->state_file_bytes);
     etcdserverpb_StatusResponse_set_dbSizeQuota(to, (int64_t)status->state_bytes_max);
-    etcdserverpb_StatusResponse_set_leader(to, status->leader);
+    etcdserverpb_StatusResponse_set_leader(to, status->leader_member_id);
     etcdserverpb_StatusResponse_set_raftIndex(to, status->commit_index);
     etcdserverpb_StatusResponse_set_raftTerm(to, status->term);
     etcdserverpb_StatusResponse_set_raftAppliedIndex(to, status->applied_index);
-    etcdserverpb_StatusResponse_set_isLearner(to, status->role == NODE_LEARNER);
+    etcdserverpb_StatusResponse_set_isLearner(to, status->is_etcd_learner);
     etcdserverpb_StatusResponse_set_storageVersion(to, upb_StringView_FromString(
                                                            RPC_ETCD_STORAGE_VERSION));
     CHECK(etcdserverpb_StatusResponse_mutable_downgradeInfo(to, arena) != NULL);
@@ -285,6 +317,8 @@ static struct rpc__error refuse_downgrade(struct bytes body, upb_Arena *arena) {
 
 struct rpc__error rpc__etcd_maintain(enum rpc__method_id method, struct bytes body,
                                      const struct node_status *status, grpc_slice *ret_body) {
+    if (status->member_id == 0) /* it joins a cluster, and has not learnt its ID yet */
+        return rpc__etcd_error_of(method, STATUS_UNAVAILABLE, KV_PROBLEM_NONE, NULL);
     upb_Arena *arena = upb_Arena_New();
     const char *data = ""; /* Defragment: there is nothing to do, and nothing to say */
     size_t size = 0;

@@ -81,7 +81,7 @@ static struct rpc__error member_error(enum rpc__method_id method, enum status st
         return (struct rpc__error){GRPC_STATUS_NOT_FOUND, "etcdserver: member not found"};
     if (status == STATUS_EXISTS)
         return (struct rpc__error){GRPC_STATUS_FAILED_PRECONDITION,
-                                   method == RPC__ETCD_MEMBER_ADD
+                                   method != RPC__ETCD_MEMBER_PROMOTE
                                        ? "etcdserver: Peer URLs already exists"
                                        : "etcdserver: can only promote a learner member"};
     if (method == RPC__ETCD_MEMBER_PROMOTE)

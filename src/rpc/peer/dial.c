@@ -27,6 +27,7 @@ struct rpc_dial {
     struct rpc__job woken;
     struct rpc__timer timer;
     grpc_channel *channel;
+    char channel_address[ADDRESS_BYTES_MAX];
     struct rpc_link *link; /* NULL: pausing */
     unsigned pause_ms;
     bool has_told; /* that it is refused */
@@ -92,6 +93,7 @@ static void open_link(struct rpc_dial *dial) {
     CHECK(grpc != NULL);
     dial->link = rpc__link_new(dial->queue, grpc);
     dial->link->dial = dial;
+    memcpy(dial->link->dialled, dial->channel_address, sizeof dial->link->dialled);
     rpc_link_set_user(dial->link, dial->user);
     start(dial->link);
 }
@@ -140,6 +142,7 @@ static void on_timer(struct rpc__timer *timer) {
 static void move(struct rpc_dial *dial, const char *address) {
     grpc_channel *old = dial->channel;
     dial->channel = rpc__channel_new(address, &dial->config);
+    snprintf(dial->channel_address, sizeof dial->channel_address, "%s", address);
     if (old != NULL)
         grpc_channel_destroy(old); /* its calls keep what they need */
     if (dial->link != NULL)
@@ -246,6 +249,10 @@ enum status rpc_dial_set_address(struct rpc_dial *dial, const char *address) {
     dial->has_moved = true;
     wake_and_unlock(dial);
     return STATUS_OK;
+}
+
+const char *rpc_link_dialled(const struct rpc_link *link) {
+    return link->dialled;
 }
 
 void rpc_dial_free(struct rpc_dial *dial) {

@@ -1,5 +1,5 @@
 /* Links, as their files share them. Private to the room. They are no streams of stream.h, which is
- * for clients: docs/decisions.md says why.
+ * for clients: docs/design/rpc.md says why.
  *
  *   link.c      a link's life, and the batches that carry it
  *   link_send.c what waits to be sent
@@ -72,7 +72,8 @@ struct rpc_link {
     struct rpc_dial *dial; /* NULL: it was accepted */
     grpc_call *grpc;
     char remote[80];
-    atomic_uint refs; /* the room's, the holder's, one for each packet */
+    char dialled[ADDRESS_BYTES_MAX]; /* empty: it was accepted */
+    atomic_uint refs;                /* the room's, the holder's, one for each packet */
     _Atomic(void *) user;
     atomic_bool is_known;       /* it has said hello, and is not being closed */
     atomic_bool is_trusted;     /* rpc_link_trust() */

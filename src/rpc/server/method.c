@@ -45,7 +45,7 @@ static const struct rpc__method methods[RPC__METHOD_COUNT] = {
     [RPC__ETCD_MEMBER_REMOVE] = {"/etcdserverpb.Cluster/MemberRemove", RPC__FOR_ROOT, true,
                                  rpc__change_on_call, SMALL_BYTES_MAX},
     [RPC__ETCD_MEMBER_UPDATE] = {"/etcdserverpb.Cluster/MemberUpdate", RPC__FOR_ROOT, true,
-                                 rpc__members_on_call, SMALL_BYTES_MAX},
+                                 rpc__change_on_call, SMALL_BYTES_MAX},
     [RPC__ETCD_MEMBER_PROMOTE] = {"/etcdserverpb.Cluster/MemberPromote", RPC__FOR_ROOT, true,
                                   rpc__change_on_call, SMALL_BYTES_MAX},
     [RPC__ETCD_MOVE_LEADER] = {"/etcdserverpb.Maintenance/MoveLeader", RPC__FOR_ROOT, true,

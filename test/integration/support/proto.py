@@ -44,6 +44,7 @@ etcd_kv = importlib.import_module("etcd.kv_pb2")
 etcd_watch = importlib.import_module("etcd.watch_pb2")
 etcd_lease = importlib.import_module("etcd.lease_pb2")
 etcd_lock = importlib.import_module("etcd.lock_pb2")
+etcd_maintenance = importlib.import_module("etcd.maintenance_pb2")
 etcd_election = importlib.import_module("etcd.election_pb2")
 for _name in ("cluster", "maintenance", "auth"):  # support.scene finds their messages by name
     importlib.import_module(f"etcd.{_name}_pb2")

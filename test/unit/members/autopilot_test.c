@@ -207,15 +207,15 @@ static raft_id given_invitation(const char *address, bool is_to_vote) {
     struct invitation invitation = {.is_to_vote = is_to_vote};
     char name[NAME_BYTES_MAX];
     snprintf(invitation.address, sizeof invitation.address, "%s", address);
-    assert_true(invitation_name(&invitation, name));
+    invitation_name(&invitation, name);
     given_member(invitation_id(address), name, RAFT_LEARNER);
     falls_silent(invitation_id(address));
     return invitation_id(address);
 }
 
-static void given_node_at(raft_id id, const char *name, const char *address) {
+static void given_guest(raft_id id, const char *name, raft_id place) {
     given_node(id, name);
-    snprintf(node(id)->address, ADDRESS_BYTES_MAX, "%s", address);
+    node(id)->place = place;
 }
 
 /* Nobody comes in by itself, and there are voters enough. */
@@ -229,13 +229,16 @@ static void an_invited_node_votes_once_it_is_well(void **state) {
     (void)state;
     given_a_closed_cluster();
     raft_id place = given_invitation("10.0.0.2:9000", true);
-    given_node_at(3, "c", "10.0.0.3:9000");
+    given_node(3, "c");
     expect_nothing(look_after(STEADY_MS));
-    given_node_at(2, "b", "10.0.0.2:9000");
+    given_guest(2, "b", place);
     expect_change(look(), AUTOPILOT_ADD, 2, 0);
     members.members[members.count++] = (struct raft_member){.id = 2, .name = "b"};
-    expect_nothing(look());
-    expect_change(look_after(STEADY_MS), AUTOPILOT_REPLACE, place, 2);
+    members.index = 5000;
+    node(2)->match_index = 4999;
+    expect_nothing(look_after(STEADY_MS));
+    node(2)->match_index = 5000;
+    expect_change(look(), AUTOPILOT_REPLACE, place, 2);
 }
 
 /* Anybody can say that it has the address or the name. */
@@ -243,10 +246,10 @@ static void who_says_that_it_is_invited_may_be_a_stranger(void **state) {
     (void)state;
     is_guarded = true;
     raft_id place = given_invitation("b:9000", true);
-    given_node_at(2, "b", "10.0.0.2:9000");
+    given_node(2, "b");
     expect_nothing(look_after(STEADY_MS));
-    members.members[members.count++] = (struct raft_member){.id = 2, .name = "b"}; /* by hand */
-    expect_change(look_after(STEADY_MS), AUTOPILOT_REPLACE, place, 2);
+    node(2)->place = place; /* the leader has reached it there */
+    expect_change(look(), AUTOPILOT_ADD, 2, 0);
 }
 
 static void an_invited_node_may_lose_its_directory_before_it_votes(void **state) {
@@ -254,14 +257,15 @@ static void an_invited_node_may_lose_its_directory_before_it_votes(void **state)
     given_a_closed_cluster();
     raft_id place = given_invitation("10.0.0.2:9000", true);
     given_member(2, "b", RAFT_LEARNER);
-    snprintf(node(2)->address, ADDRESS_BYTES_MAX, "10.0.0.2:9000");
+    node(2)->place = place;
     falls_silent(2);
     expect_nothing(look());
-    given_node_at(3, "b", "10.0.0.2:9000");
+    given_guest(3, "b", place);
+    expect_nothing(look()); /* two nodes cannot share an ID */
+    expect_change(look_after(STEADY_MS), AUTOPILOT_REMOVE, 2, 0);
+    members.count--;
     expect_change(look(), AUTOPILOT_ADD, 3, 0);
     members.members[members.count++] = (struct raft_member){.id = 3, .name = "b"};
-    expect_change(look_after(STEADY_MS), AUTOPILOT_REMOVE, 2, 0);
-    members.members[2] = members.members[--members.count];
     expect_change(look(), AUTOPILOT_REPLACE, place, 3);
 }
 
@@ -269,7 +273,7 @@ static void an_invited_learner_stays_one(void **state) {
     (void)state;
     given_a_closed_cluster();
     raft_id place = given_invitation("10.0.0.2:9000", false);
-    given_node_at(2, "b", "10.0.0.2:9000");
+    given_guest(2, "b", place);
     expect_change(look(), AUTOPILOT_ADD, 2, 0);
     members.members[members.count++] = (struct raft_member){.id = 2, .name = "b"};
     expect_change(look(), AUTOPILOT_REMOVE, place, 0);
@@ -279,23 +283,15 @@ static void an_invited_learner_stays_one(void **state) {
 
 static void a_node_may_be_invited_by_its_name(void **state) {
     (void)state;
-    given_a_closed_cluster();
-    (void)given_invitation("b:9000", true);
-    given_node_at(2, "b", "10.0.0.2:9001");
-    expect_nothing(look());
-    given_node_at(3, "b", "10.0.0.3:9000");
-    expect_change(look(), AUTOPILOT_ADD, 3, 0);
+    assert_false(invitation_is_for("b:9000", "b", "10.0.0.2:9001"));
+    assert_true(invitation_is_for("b:9000", "b", "10.0.0.3:9000"));
 }
 
 /* Operators of etcd know a node by 2380, where it serves the other members. */
 static void a_node_may_be_invited_by_etcds_port_for_members(void **state) {
     (void)state;
-    given_a_closed_cluster();
-    (void)given_invitation("[fd00::2]:2380", true);
-    given_node_at(3, "c", "[fd00::3]:2379");
-    expect_nothing(look());
-    given_node_at(2, "b", "[fd00::2]:2379");
-    expect_change(look(), AUTOPILOT_ADD, 2, 0);
+    assert_false(invitation_is_for("[fd00::2]:2380", "c", "[fd00::3]:2379"));
+    assert_true(invitation_is_for("[fd00::2]:2380", "b", "[fd00::2]:2379"));
 }
 
 /* ---- Voting ---------------------------------------------------------------------------------- */
