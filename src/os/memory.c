@@ -42,6 +42,12 @@ static uint64_t limit_of(const char *root, const char *mount, const char *group,
     }
 }
 
+/* Above memory.high the kernel throttles the process, which then misses its heartbeats. */
+static uint64_t unified_limit_of(const char *root, const char *mount, const char *group) {
+    return least(limit_of(root, mount, group, "memory.max"),
+                 limit_of(root, mount, group, "memory.high"));
+}
+
 /* A line of /proc/self/cgroup: number, controllers with commas, path. Version 2 names none. */
 static uint64_t limit_of_line(const char *root, char *line) {
     char *controllers = strchr(line, ':');
@@ -52,8 +58,8 @@ static uint64_t limit_of_line(const char *root, char *line) {
     controllers++;
     group[strcspn(group, "\n")] = '\0';
     if (*controllers == '\0')
-        return least(limit_of(root, "/sys/fs/cgroup", group, "memory.max"),
-                     limit_of(root, "/sys/fs/cgroup/unified", group, "memory.max"));
+        return least(unified_limit_of(root, "/sys/fs/cgroup", group),
+                     unified_limit_of(root, "/sys/fs/cgroup/unified", group));
     bool is_memory = strstr(controllers, "memory") != NULL;
     return is_memory ? limit_of(root, "/sys/fs/cgroup/memory", group, "memory.limit_in_bytes")
                      : UINT64_MAX;

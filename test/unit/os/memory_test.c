@@ -49,6 +49,14 @@ static void group_around_it_allows_less(void **state) {
     assert_int_equal(limit(*state), 32 * MIB);
 }
 
+static void throttling_limit_counts_too(void **state) {
+    write_file(*state, "proc/self/cgroup", "0::/app/node\n");
+    write_file(*state, "sys/fs/cgroup/app/node/memory.max", "67108864\n");
+    write_file(*state, "sys/fs/cgroup/app/node/memory.high", "max\n");
+    write_file(*state, "sys/fs/cgroup/app/memory.high", "33554432\n");
+    assert_int_equal(limit(*state), 32 * MIB);
+}
+
 static void container_sees_its_group_at_the_top(void **state) {
     write_file(*state, "proc/self/cgroup", "0::/\n");
     write_file(*state, "sys/fs/cgroup/memory.max", "16777216\n");
@@ -73,7 +81,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(group_allows_less_than_the_machine_has), TEST(group_around_it_allows_less),
         TEST(container_sees_its_group_at_the_top),    TEST(first_version_counts_too),
-        TEST(without_groups_it_is_the_machines),
+        TEST(without_groups_it_is_the_machines),      TEST(throttling_limit_counts_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
