@@ -5,7 +5,6 @@
 
 set(generated ${CMAKE_BINARY_DIR}/generated/proto)
 file(MAKE_DIRECTORY ${generated})
-find_program(PROTOC protoc REQUIRED)
 
 file(GLOB protos RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS phalanx/v1/*.proto etcd/*.proto)
 list(APPEND protos
@@ -74,7 +73,7 @@ add_library(phalanx_proto STATIC ${sources} ${embed})
 target_include_directories(phalanx_proto SYSTEM PUBLIC
   ${generated} ${CMAKE_CURRENT_SOURCE_DIR}/include)
 target_compile_options(phalanx_proto PRIVATE $<$<COMPILE_LANGUAGE:C>:-w>)
-set_target_properties(phalanx_proto PROPERTIES C_EXTENSIONS ON)
+set_target_properties(phalanx_proto PROPERTIES C_EXTENSIONS ON C_VISIBILITY_PRESET hidden)
 target_link_libraries(phalanx_proto
   PUBLIC upb
   PRIVATE phalanx_instrument)

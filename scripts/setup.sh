@@ -45,10 +45,8 @@ build_packages=(
     xz-utils
 )
 
-# clang-format is pinned: another version formats the same style differently.
 # prometheus brings promtool; its own server need not run.
 test_packages=(
-    clang-format-14
     dnsmasq-base
     e2fsprogs
     iproute2
@@ -61,6 +59,12 @@ test_packages=(
     python3-yaml
     strace
 )
+
+# clang-format is pinned: another version formats the same style differently. Debian 13 lacks it,
+# and skips the format test.
+if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
+    test_packages+=(clang-format-14)
+fi
 
 lint_packages=(
     clang-tidy
@@ -112,6 +116,7 @@ python_clients_packages=(
 
 package_packages=(
     dpkg-dev
+    python3
 )
 
 usage() {
@@ -138,8 +143,8 @@ case "${1:-all}" in
 esac
 
 if ! command -v dpkg-query >/dev/null; then
-    echo "setup: this is not a Debian system; install by hand: ${wanted[*]}" >&2
-    exit 1
+    echo "setup: this is not a Debian system, so nothing is installed; CMake names what is missing" >&2
+    exit 0
 fi
 
 # Prints the wanted packages that are not installed. A virtual package counts
