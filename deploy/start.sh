@@ -12,13 +12,13 @@
 #                   nothing until somebody stops this, for platforms that restart
 #                   whatever ended; 1 on Fly.io
 #   PHALANX_SERVER  the server's program
-#   PHALANX_USER    who runs it, when this script is started as root
+#   START_USER      who runs it, when this script is started as root; default phalanx
+#   PHALANX_USER    the same, if it names a system user; otherwise it is the CLI's login
 #
 # Arguments go to the server too.
 set -eu
 
 server=${PHALANX_SERVER:-/usr/local/bin/phalanx-server}
-user=${PHALANX_USER:-phalanx}
 
 say() {
     echo "start: $*" >&2
@@ -92,8 +92,15 @@ run() {
     if [ "${START_STAY:-}" = 1 ]; then run_and_stay "$@"; else exec "$@"; fi
 }
 
+# Sets $user. A name that the system does not know must not leave the server running as root.
 is_root_with_user() {
-    [ "$(id -u)" -eq 0 ] && id "$user" >/dev/null 2>&1
+    [ "$(id -u)" -eq 0 ] || return 1
+    for user in "${START_USER:-${PHALANX_USER:-phalanx}}" phalanx; do
+        id -- "$user" >/dev/null 2>&1 && return 0
+        [ -z "${START_USER:-}" ] || { say "START_USER=$START_USER: no such user" && exit 2; }
+    done
+    say "warning: there is no user phalanx, so the server runs as root"
+    return 1
 }
 
 : "${DATA_DIR:=/data}" "${GRPC_ADDR:=[::]:9000}" "${TICK_MS:=200}" "${HEARTBEAT:=5}" "${ELECTION:=20}"

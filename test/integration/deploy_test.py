@@ -115,6 +115,29 @@ def health_follows_the_server(story):
     expect(subprocess.run([health], env=debug, timeout=120, capture_output=True).returncode != 0)
 
 
+CONTAINER = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
+
+
+def require_namespaces():
+    if subprocess.run([*CONTAINER, "true"], capture_output=True).returncode != 0:
+        raise Skip("namespaces are not permitted")
+
+
+@test
+def health_follows_a_server_with_etcds_flags(story):
+    require_namespaces()
+    health = ROOT / "deploy/health.sh"
+    script = f"""ip link set lo up
+        {os.path.dirname(SERVER)}/phalanx-etcd --data-dir {story.directory}/data &
+        until {health}; do kill -0 $! || exit; sleep 0.1; done
+        echo healthy
+        kill $!; wait
+        {health}; echo $?"""
+    done = subprocess.run([*CONTAINER, "bash", "-c", script], capture_output=True, text=True, timeout=120,
+                          env={"PATH": os.environ["PATH"]})
+    expect(done.stdout == "healthy\n1\n", done)
+
+
 @test
 def alerts_ask_for_what_is_measured_and_are_explained(story):
     alerts = text("deploy/alerts.yaml")
@@ -261,6 +284,23 @@ def the_servers_own_rights_are_the_users(story):
         "PATH": os.environ["PATH"], "PHALANX_SERVER": str(stand_in), "PHALANX_USER": "nobody",
         "DATA_DIR": str(story.directory / "new")})
     expect(done.stdout.split() == ["nobody", "NoNewPrivs:", "1"], done.stdout, done.stderr)
+
+
+@test
+def a_login_of_the_cli_does_not_make_the_server_root(story):
+    require_other_users(story)
+    require_namespaces()
+    users = story.directory / "passwd"
+    users.write_text("root:x:0:0::/:/bin/sh\nphalanx:x:990:990::/:/bin/sh\n")
+    story.directory.chmod(0o755)
+    script = f"mount --bind {users} /etc/passwd && exec {START} -un"
+    for variables, wanted in (({"PHALANX_USER": "root:secret"}, "phalanx\n"), ({"PHALANX_USER": "ann"}, "phalanx\n"),
+                              ({"START_USER": "root"}, "root\n"), ({"START_USER": "typo"}, "")):
+        done = subprocess.run(["unshare", "--mount", "sh", "-c", script], capture_output=True, text=True, timeout=120,
+                              env={"PATH": os.environ["PATH"], "PHALANX_SERVER": "id",
+                                   "DATA_DIR": str(story.directory / "new"), **variables})
+        expect((done.stdout, done.returncode) == (wanted, 0 if wanted else 2), variables, done)
+        expect("secret" not in done.stderr, done.stderr)
 
 
 def stay(story, script, **environment):
