@@ -7,6 +7,7 @@
 #define FLAG_FREEING 4
 #define FLAG_CALLER 8
 #define FLAG_SWEEPS_LITTLE 16
+#define FLAG_BUDGET 32
 
 #define CALLER_STRICT 1
 #define CALLER_REPLICA 2
@@ -152,7 +153,7 @@ static void put_caller(struct wire_writer *w, const struct kv_caller *caller) {
 }
 
 unsigned kv_command_format(const struct kv_request *request) {
-    if (request->operation == KV_LEASE_CHECKPOINT)
+    if (request->has_budget || request->operation == KV_LEASE_CHECKPOINT)
         return KV_FORMAT_2_2;
     bool is_new = request->operation == KV_AUTH_CHANGE || request->operation == KV_SETTING ||
                   has_caller(request) || request->sweeps_little;
@@ -173,6 +174,7 @@ static void put_command(struct wire_writer *w, const struct kv_request *request,
                              (request->has_prev_revision ? FLAG_PREV_REVISION : 0) |
                              (request->is_freeing ? FLAG_FREEING : 0) |
                              (has_caller(request) ? FLAG_CALLER : 0) |
+                             (request->has_budget ? FLAG_BUDGET : 0) |
                              (request->sweeps_little ? FLAG_SWEEPS_LITTLE : 0)));
     wire_put_u64(w, logged_ms);
     if (request->has_request_id) {
@@ -304,13 +306,15 @@ enum status kv__command_decode(struct bytes payload, struct kv_command *ret_comm
     request->has_prev_revision = flags & FLAG_PREV_REVISION;
     request->is_freeing = flags & FLAG_FREEING;
     request->sweeps_little = flags & FLAG_SWEEPS_LITTLE;
+    request->has_budget = flags & FLAG_BUDGET;
     if (request->has_prev_revision)
         request->prev_revision = (int64_t)wire_get_varint(&r);
     if (flags & FLAG_CALLER)
         get_caller(&r, &request->caller);
     if (is_known)
         get_content(&r, request);
-    bool is_sound = is_known && wire_reader_is_done(&r) && flags < 2 * FLAG_SWEEPS_LITTLE &&
+    unsigned last_flag = version >= KV_FORMAT_2_2 ? FLAG_BUDGET : FLAG_SWEEPS_LITTLE;
+    bool is_sound = is_known && wire_reader_is_done(&r) && flags < 2 * last_flag &&
                     kv_request_check(request) == NULL;
     if (!is_sound)
         return STATUS_CORRUPT;

@@ -4,7 +4,7 @@
  *     u8  operation
  *     u8  flags: 1 = has a request id, 2 = has a previous revision,
  *         4 = a transaction without puts, 8 = has a caller,
- *         16 = sweeps little
+ *         16 = sweeps little, 32 = a transaction with a budget (format 4)
  *     u64 logged time, ms                little-endian, as all with a size
  *     u64 client id, sequence            with flag 1
  *     previous revision                  with flag 2

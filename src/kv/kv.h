@@ -289,7 +289,7 @@ enum kv_problem {
     KV_PROBLEM_LEASE_NOT_FOUND,
     KV_PROBLEM_LEASE_EXISTS,
     KV_PROBLEM_LEASE_TTL,     /* too large */
-    KV_PROBLEM_TOO_MANY_KEYS, /* in the ranges of a transaction */
+    KV_PROBLEM_TOO_MANY_KEYS, /* or bytes: a transaction exceeds its budget */
     KV_PROBLEM_LONG_KEYS,     /* too many long keys begin with the same KEY_BYTES_MAX bytes */
     /* Of users and roles: */
     KV_PROBLEM_NO_LOGIN,    /* authentication is enabled, and the caller has not logged in */
@@ -410,6 +410,13 @@ static inline bool kv_span_is_open(const struct kv_span *span) {
     return bytes_equal(span->end, kv_smallest_key());
 }
 
+static inline bool kv_span_contains(const struct kv_span *span, struct bytes key) {
+    if (span->end.len == 0)
+        return bytes_equal(span->key, key);
+    return bytes_compare(span->key, key) <= 0 &&
+           (kv_span_is_open(span) || bytes_compare(key, span->end) < 0);
+}
+
 /* All keys that begin with `prefix`; if it is empty, all keys. Borrows `prefix`, and `memory` of as
  * many bytes. */
 struct kv_span kv_prefix_span(struct bytes prefix, uint8_t *memory);
@@ -475,7 +482,12 @@ struct kv_meta {
     uint64_t deleted_count; /* keys that only old revisions have */
     uint64_t lease_count;
     uint32_t alarms; /* the kinds that are raised, as bits */
+    /* Of a flushed state: it also holds a part of the next entry, which is committed. Such a state
+     * must not be copied or exported before kv_machine_resume() has finished that entry. */
+    uint32_t is_partial;
 };
+_Static_assert(sizeof(struct kv_meta) == offsetof(struct kv_meta, is_partial) + sizeof(uint32_t),
+               "no padding: metas are compared as bytes");
 
 /* An ordered, read-only map: the state on the disk, as the machine sees it. The simulator has an
  * implementation of its own. */
@@ -519,7 +531,12 @@ struct kv_machine_config {
     size_t memtable_bytes; /* flush when the active memtable reaches this size, */
     uint64_t flush_seed;   /* or up to a third earlier, at random; 0: never earlier */
     size_t slice_work;     /* of a large read, as range.h counts it; 0: about a millisecond's */
+    size_t step_work; /* after which a large entry pauses; 0: entries are applied in one call */
 };
+
+/* Work is counted in bytes of records read and written, plus a fixed cost for each. This much
+ * takes a few milliseconds. */
+#define KV_STEP_WORK MIB
 
 MUST_USE enum status kv_machine_new(const struct kv_machine_config *config,
                                     struct kv_machine **ret_machine);
@@ -539,6 +556,24 @@ void kv_machine_expect(struct kv_machine *m, struct bytes payload);
  * After any of these the entry may be partly applied, and the machine must not be used any more. */
 MUST_USE enum status kv_machine_apply(struct kv_machine *m, const struct raft_entry *entry,
                                       struct kv_response *ret_response);
+
+/* With `step_work`, kv_machine_apply() may also return STATUS_BUSY: the entry is large and has
+ * paused. The machine has a copy of it. Call this, whenever kv_machine_has_room(), until it returns
+ * another status. Between the calls the machine may be flushed and read; reads and the meta show
+ * the state before the entry. The result does not depend on where the entry pauses. */
+MUST_USE enum status kv_machine_resume(struct kv_machine *m, struct kv_response *ret_response);
+
+/* Whether an entry has paused. A machine whose base `is_partial` starts that way. */
+bool kv_machine_is_applying(const struct kv_machine *m);
+
+/* False for reads of leases while an entry has paused: leases have no history to read from. */
+bool kv_machine_can_read(const struct kv_machine *m, const struct kv_request *request);
+
+/* All the work that the machine has done. */
+uint64_t kv_machine_work(const struct kv_machine *m);
+
+/* Whether a permitted transaction would exceed its budget on the current state. */
+bool kv_machine_is_over_budget(struct kv_machine *m, const struct kv_request *request);
 
 /* Answer a read from the applied state. A damaged record gives STATUS_CORRUPT. What the
  * response points to is borrowed until the next call that changes the machine or reads it. */
@@ -653,7 +688,7 @@ MUST_USE enum status kv_machine_configuration(struct kv_machine *m,
 
 /* False while the active memtable is full. The caller must then apply nothing until it freezes the
  * memtable, and for that the flush under way must end first. So a flush exceeds `memtable_bytes` by
- * one entry at most. */
+ * one small entry, or a few steps of a large one, at most. */
 bool kv_machine_has_room(const struct kv_machine *m);
 
 /* True when no flush is under way and the active memtable is full, or small but made from much more

@@ -111,16 +111,9 @@ enum status kv__lease_move(struct kv_machine *m, const struct kv_entry *old,
     return status == STATUS_OK && new->lease != 0 ? attach(m, new) : status;
 }
 
-/* The keys of a lease, in the order in which they were attached. In the scratch memory. */
-struct keys {
-    struct bytes *keys;
-    size_t count;
-    size_t capacity;
-};
-
-static enum status add(struct kv_machine *m, struct keys *keys, struct bytes key) {
+enum status kv__keys_add(struct kv_keys *keys, struct bytes key) {
     if (keys->count == keys->capacity) {
-        struct bytes *grown = arena_grow(&m->scratch, keys->keys, sizeof *grown, &keys->capacity);
+        struct bytes *grown = arena_grow(keys->memory, keys->keys, sizeof *grown, &keys->capacity);
         if (!grown)
             return STATUS_NO_MEMORY;
         keys->keys = grown;
@@ -133,37 +126,28 @@ static int key_order(const void *a, const void *b) {
     return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
 }
 
-static enum status attached_keys(struct kv_machine *m, int64_t id, struct keys *ret_keys) {
-    struct kv_internal_key prefix = lease_key(KV_TABLE_LEASE_KEY, id);
+void kv__keys_sort(struct kv_keys *keys) {
+    if (keys->count > 0)
+        qsort(keys->keys, keys->count, sizeof *keys->keys, key_order);
+}
+
+enum status kv__lease_each_key(struct kv_machine *m, int64_t id, struct kv_place *next,
+                               kv_key_visit *visit, void *context) {
+    struct kv_internal_key from = attached_key(id, *next);
     struct kv_cursor cursor;
-    struct keys keys = {0};
-    enum status status = kv__cursor_seek(&cursor, &m->view, kv__internal_key(&prefix));
+    enum status status = kv__cursor_seek(&cursor, &m->view, kv__internal_key(&from));
     while (status == STATUS_OK && cursor.key.data[0] == KV_TABLE_LEASE_KEY &&
            id_of(cursor.key) == id) {
         struct kv_version version;
         status = kv__version_get(m, kv__key_place(cursor.key), &version);
-        if (status == STATUS_NOT_FOUND)
-            return STATUS_CORRUPT;
+        if (status != STATUS_OK)
+            return status == STATUS_NOT_FOUND ? STATUS_CORRUPT : status;
+        *next = (struct kv_place){version.place.revision, version.place.sub + 1};
+        status = visit(context, version.key);
         if (status == STATUS_OK)
-            status = add(m, &keys, version.key);
-        if (status == STATUS_OK)
-            status = kv__cursor_next(&cursor);
+            status = kv__machine_should_pause(m) ? STATUS_BUSY : kv__cursor_next(&cursor);
     }
-    if (status != STATUS_OK && status != STATUS_NOT_FOUND)
-        return status;
-    if (keys.count > 0)
-        qsort(keys.keys, keys.count, sizeof *keys.keys, key_order);
-    *ret_keys = keys;
-    return STATUS_OK;
-}
-
-enum status kv__lease_keys(struct kv_machine *m, int64_t id, const struct bytes **ret_keys,
-                           size_t *ret_count) {
-    struct keys keys = {0};
-    enum status status = attached_keys(m, id, &keys);
-    *ret_keys = keys.keys;
-    *ret_count = keys.count;
-    return status;
+    return status == STATUS_NOT_FOUND || status == STATUS_STALE ? STATUS_OK : status;
 }
 
 /* ---- Commands ------------------------------------------------------------------------------ */
@@ -191,7 +175,7 @@ enum status kv__lease_grant(struct kv_machine *m, const struct kv_request *reque
     return STATUS_OK;
 }
 
-static enum status remove_lease(struct kv_machine *m, int64_t id) {
+enum status kv__lease_remove(struct kv_machine *m, int64_t id) {
     struct kv_internal_key key = lease_key(KV_TABLE_LEASE, id);
     struct bytes record;
     enum status status = kv__view_get(&m->view, kv__internal_key(&key), &record);
@@ -201,37 +185,16 @@ static enum status remove_lease(struct kv_machine *m, int64_t id) {
     return status;
 }
 
-enum status kv__lease_revoke(struct kv_machine *m, const struct kv_request *request,
-                             struct kv_response *response) {
-    struct kv_lease lease;
-    struct keys keys;
-    enum status status = kv__lease_find(m, request->lease, &lease);
-    bool is_other = status == STATUS_OK && request->lease_index != 0 &&
-                    lease.granted_index != request->lease_index && !PLANTED(revoke_any);
-    if (status == STATUS_NOT_FOUND || is_other) {
-        *response = kv__problem_response(KV_PROBLEM_LEASE_NOT_FOUND);
-        return STATUS_OK;
-    }
-    if (status == STATUS_OK)
-        status = attached_keys(m, lease.id, &keys);
-    struct kv_changes changes = kv__changes_begin(m);
-    for (size_t i = 0; status == STATUS_OK && i < keys.count; i++) {
-        bool was_there = false;
-        status = kv__change_delete_key(m, &changes, keys.keys[i], &was_there);
-    }
-    if (status != STATUS_OK)
-        return status;
-    kv__changes_end(m, &changes);
-    response->lease = lease.id;
-    return remove_lease(m, lease.id);
-}
-
 /* ---- Reads --------------------------------------------------------------------------------- */
+
+static enum status list_key(void *context, struct bytes key) {
+    return kv__keys_add(context, key);
+}
 
 static enum status read_one(struct kv_machine *m, const struct kv_request *request,
                             struct kv_response *response) {
     struct kv_lease lease;
-    struct keys keys = {0};
+    struct kv_keys keys = {.memory = &m->scratch};
     enum status status = kv__lease_find(m, request->lease, &lease);
     response->lease = request->lease;
     response->ttl_s = -1;
@@ -240,7 +203,8 @@ static enum status read_one(struct kv_machine *m, const struct kv_request *reque
     response->is_found = true;
     response->ttl_s = response->granted_ttl_s = lease.ttl_s;
     if (request->wants_keys)
-        status = attached_keys(m, lease.id, &keys);
+        status = kv__lease_each_key(m, lease.id, &(struct kv_place){0}, list_key, &keys);
+    kv__keys_sort(&keys);
     struct kv_item *items = arena_take_zeroed(&m->results, keys.count + 1, sizeof *items);
     if (!items)
         return STATUS_NO_MEMORY;

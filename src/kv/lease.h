@@ -24,10 +24,22 @@ MUST_USE enum status kv__lease_decode(struct bytes key, struct bytes record,
 /* STATUS_NOT_FOUND: there is no such lease. */
 MUST_USE enum status kv__lease_find(struct kv_machine *m, int64_t id, struct kv_lease *ret_lease);
 
-/* The keys that are attached to it, sorted; none if there is no such lease. In the scratch
- * memory. */
-MUST_USE enum status kv__lease_keys(struct kv_machine *m, int64_t id, const struct bytes **ret_keys,
-                                    size_t *ret_count);
+/* Visits the keys of a lease in the order in which they were attached, from `*next` on, which it
+ * advances. The visitor may end the walk with STATUS_STALE, which counts as OK. STATUS_BUSY: the
+ * command that is being applied has to pause; reads never get it. */
+typedef enum status kv_key_visit(void *context, struct bytes key);
+MUST_USE enum status kv__lease_each_key(struct kv_machine *m, int64_t id, struct kv_place *next,
+                                        kv_key_visit *visit, void *context);
+
+/* A list of borrowed keys that grows in `memory`. */
+struct kv_keys {
+    struct arena *memory;
+    struct bytes *keys;
+    size_t count;
+    size_t capacity;
+};
+MUST_USE enum status kv__keys_add(struct kv_keys *keys, struct bytes key);
+void kv__keys_sort(struct kv_keys *keys);
 
 /* A key's newest version was `old` and is now `new`: attach it to its lease. */
 MUST_USE enum status kv__lease_move(struct kv_machine *m, const struct kv_entry *old,
@@ -36,9 +48,8 @@ MUST_USE enum status kv__lease_move(struct kv_machine *m, const struct kv_entry 
 MUST_USE enum status kv__lease_grant(struct kv_machine *m, const struct kv_request *request,
                                      raft_index index, struct kv_response *response);
 
-/* Also deletes its keys, in order and under one revision. */
-MUST_USE enum status kv__lease_revoke(struct kv_machine *m, const struct kv_request *request,
-                                      struct kv_response *response);
+/* Removes a lease that has no keys left. */
+MUST_USE enum status kv__lease_remove(struct kv_machine *m, int64_t id);
 
 MUST_USE enum status kv__lease_checkpoint(struct kv_machine *m, struct bytes items);
 

@@ -2,28 +2,20 @@
 
 #include "base/mix.h"
 #include "base/plant.h"
-#include "kv/alarm.h"
-#include "kv/auth.h"
-#include "kv/compaction.h"
-#include "kv/lease.h"
-#include "kv/permission.h"
 #include "kv/range.h"
-#include "kv/session.h"
-#include "kv/setting.h"
-#include "kv/times.h"
-#include "kv/txn.h"
+#include "kv/task.h"
 
 #include <stdlib.h>
 
-/* The sweep of what was compacted takes as many versions as a command adds, so it keeps up with any
- * load. It takes more if members of 2.0 have to do the same, or if disk space is short. */
-#define SWEEP_STEPS_MIN 4
-#define SWEEP_STEPS_IDLE 1000 /* of a command that does nothing else */
-
 /* A start applies again what was not flushed. So flush at the latest when the log has grown by this
- * many times the memtable's budget. An entry takes about so many bytes besides its payload. */
+ * many times the memtable's budget. */
 #define LOG_BUDGETS 3
-#define ENTRY_OVERHEAD_BYTES 64
+
+/* A paused entry may overfill the memtable by this many steps, so most end before a flush. */
+#define OVERFILL_STEPS 8
+
+/* A paused entry that has stepped over this many tombstones gets a flush, which removes them. */
+#define SKIPPED_MAX ((uint64_t)1 << 20)
 
 enum status kv_machine_new(const struct kv_machine_config *config,
                            struct kv_machine **ret_machine) {
@@ -43,9 +35,14 @@ enum status kv_machine_new(const struct kv_machine_config *config,
     m->frozen_index = config->meta.applied_index;
     m->flush.generation = config->generation;
     m->items = calloc(SCAN_ITEMS_MAX, sizeof *m->items);
-    if (!m->items || kv__memtable_new(&m->view.active) != STATUS_OK) {
+    m->step_work = config->step_work;
+    m->task = calloc(1, sizeof *m->task);
+    enum status status = m->items && m->task ? kv__memtable_new(&m->view.active) : STATUS_NO_MEMORY;
+    if (status == STATUS_OK && config->meta.is_partial)
+        status = kv__task_load(m);
+    if (status != STATUS_OK) {
         kv_machine_free(m);
-        return STATUS_NO_MEMORY;
+        return status;
     }
     *ret_machine = m;
     return STATUS_OK;
@@ -57,13 +54,22 @@ void kv_machine_free(struct kv_machine *m) {
     kv__memtable_free(m->view.active);
     kv__memtable_free(m->view.frozen);
     free(m->items);
+    kv__task_free(m->task);
     arena_close(&m->results);
     arena_close(&m->scratch);
     free(m);
 }
 
 const struct kv_meta *kv_machine_meta(const struct kv_machine *m) {
-    return &m->meta;
+    return m->is_paused ? &m->task->before : &m->meta;
+}
+
+bool kv_machine_is_applying(const struct kv_machine *m) {
+    return m->is_paused;
+}
+
+uint64_t kv_machine_work(const struct kv_machine *m) {
+    return m->view.work;
 }
 
 uint64_t kv_machine_sessions_retired(const struct kv_machine *m) {
@@ -94,6 +100,7 @@ enum status kv__machine_put(struct kv_machine *m, struct bytes key, struct bytes
     if (tail.len > 0)
         memcpy(record + KV_SEAL_BYTES + head.len, tail.data, tail.len);
     kv__record_seal(key, record, len);
+    m->view.work += KV_RECORD_WORK + key.len + len;
     m->meta.hash += kv__record_hash(bytes_of(record, len)) - old_hash;
     m->meta.record_count += old.data ? 0 : 1;
     m->meta.session_records += !old.data && is_of_session(key);
@@ -107,191 +114,23 @@ enum status kv__machine_remove(struct kv_machine *m, struct bytes key, struct by
     enum status status = kv__memtable_delete(m->view.active, key);
     if (status != STATUS_OK)
         return status;
+    m->view.work += KV_RECORD_WORK + key.len;
     m->meta.record_count--;
     m->meta.session_records -= is_session;
     m->meta.hash -= old_hash;
     return STATUS_OK;
 }
 
-/* ---- Writes of one key --------------------------------------------------------------------- */
-
-struct kv_response kv__precondition_failed(void) {
-    return (struct kv_response){
-        .status = STATUS_PRECONDITION,
-        .is_not_applied = true,
-        .detail = "prev_revision: the key's modification revision is another",
-    };
-}
-
-static bool revision_matches(const struct kv_request *request, const struct kv_slot *slot) {
-    int64_t mod_revision = slot->is_found ? slot->entry.place.revision : 0;
-    return !request->has_prev_revision || request->prev_revision == mod_revision;
-}
-
-static enum status apply_key_write(struct kv_machine *m, const struct kv_request *request,
-                                   struct kv_response *response) {
-    struct kv_changes changes = kv__changes_begin(m);
-    struct kv_put put = {.key = request->key, .value = request->value};
-    struct kv_slot slot;
-    enum status status = STATUS_OK;
-    if (request->has_prev_revision || request->operation == KV_DELETE)
-        status = kv__key_find(m, KV_TABLE_KEY, request->key, &slot);
-    if (status != STATUS_OK)
-        return status;
-    if (request->has_prev_revision && !revision_matches(request, &slot)) {
-        *response = kv__precondition_failed();
-        return STATUS_OK;
-    }
-    bool is_delete = request->operation == KV_DELETE;
-    *response = (struct kv_response){.is_found = is_delete && slot.is_found};
-    if (!is_delete)
-        status = kv__change_put(m, &changes, &put);
-    else if (slot.is_found)
-        status = kv__change_delete(m, &changes, request->key, &slot);
-    kv__changes_end(m, &changes);
-    response->revision = m->meta.revision;
-    return status;
-}
-
-/* ---- Commands ------------------------------------------------------------------------------ */
-
-/* Carry out a write, without regard to sessions. */
-static enum status apply_write(struct kv_machine *m, const struct kv_request *request,
-                               raft_index index, struct kv_response *response) {
-    switch (request->operation) {
-    case KV_PUT:
-    case KV_DELETE: return apply_key_write(m, request, response);
-    case KV_TXN: return kv__txn_run(m, request->txn, response);
-    case KV_COMPACT: return kv__compact(m, request, response);
-    case KV_SWEEP: return kv__sweep(m, SWEEP_STEPS_IDLE);
-    case KV_ALARM: return kv__alarm_set(m, request, response);
-    case KV_LEASE_GRANT: return kv__lease_grant(m, request, index, response);
-    case KV_LEASE_REVOKE: return kv__lease_revoke(m, request, response);
-    case KV_LEASE_CHECKPOINT: return kv__lease_checkpoint(m, request->value);
-    case KV_AUTH_CHANGE: return kv__auth_change(m, &request->auth, response);
-    case KV_SETTING: return kv__setting_put(m, request, index, response);
-    case KV_GET:
-    case KV_SCAN:
-    case KV_RANGE:
-    case KV_READ_TXN:
-    case KV_LEASE_RENEW:
-    case KV_LEASE_READ:
-    case KV_LEASE_LIST:
-    case KV_ALARM_LIST:
-    case KV_HASH:
-    case KV_AUTH_READ:
-    case KV_PERMIT: break;
-    }
-    return STATUS_CORRUPT;
-}
-
-static enum status apply_in_session(struct kv_machine *m, const struct kv_request *request,
-                                    raft_index index, struct kv_response *response) {
-    struct kv_session session;
-    enum kv_session_verdict verdict;
-    enum status status = kv__session_sweep(m);
-    if (status == STATUS_OK)
-        status = kv__session_make_room(m, request->client_id);
-    if (status == STATUS_OK)
-        status = kv__session_begin(m, request, &session, response, &verdict);
-    if (status != STATUS_OK || verdict != KV_SESSION_APPLY)
-        return status;
-    status = apply_write(m, request, index, response);
-    response->revision = m->meta.revision;
-    return status == STATUS_OK ? kv__session_record(m, request, &session, response) : status;
-}
-
-static enum status apply_command(struct kv_machine *m, const struct raft_entry *entry,
-                                 struct kv_response *response) {
-    struct kv_command command;
-    uint64_t versions = m->meta.version_count;
-    enum status status = kv__command_decode(entry->payload, &command);
-    if (status == STATUS_OK)
-        status = kv__times_advance(m, m->meta.logged_ms, command.logged_ms);
-    if (status != STATUS_OK)
-        return status;
-    kv__session_clock(m, command.logged_ms);
-    status = kv__permission_check(m, &command.request, response);
-    if (status != STATUS_OK)
-        return status;
-    if (response->problem != KV_PROBLEM_NONE || kv__alarm_refuses(m, &command.request, response))
-        status = STATUS_OK;
-    else if (command.request.has_request_id)
-        status = apply_in_session(m, &command.request, entry->index, response);
-    else
-        status = apply_write(m, &command.request, entry->index, response);
-    if (status != STATUS_OK || m->meta.sweep_revision == 0)
-        return status;
-    uint64_t added = m->meta.version_count > versions ? m->meta.version_count - versions : 0;
-    if (!command.request.sweeps_little)
-        return kv__sweep(m, SWEEP_STEPS_MIN + 2 * added);
-    return kv__sweep(m, added > 0 ? added : 1);
-}
-
-/* ---- The configuration --------------------------------------------------------------------- */
-
-enum status kv_machine_configuration(struct kv_machine *m,
-                                     struct raft_configuration *ret_configuration) {
-    struct bytes record;
-    enum status status = kv__view_get(&m->view, kv__configuration_key(), &record);
-    if (status != STATUS_OK)
-        return status;
-    struct wire_reader r = kv__machine_body(record);
-    return kv__configuration_decode(bytes_of(r.data, r.len), ret_configuration);
-}
-
-/* Kept in the state, so that a snapshot says who the members were at its index. */
-static enum status apply_configuration(struct kv_machine *m, const struct raft_entry *entry) {
-    struct bytes old = {0};
-    struct raft_configuration configuration;
-    if (raft_configuration_decode(entry->payload, &configuration) != STATUS_OK)
-        return STATUS_CORRUPT;
-    enum status status = kv__view_get(&m->view, kv__configuration_key(), &old);
-    if (status != STATUS_OK && status != STATUS_NOT_FOUND)
-        return status;
-    uint8_t head[8];
-    struct wire_writer w = wire_writer_of(head, sizeof head);
-    wire_put_u64(&w, entry->index);
-    return kv__machine_put(m, kv__configuration_key(), old, bytes_of(head, sizeof head),
-                           entry->payload);
-}
-
-/* Apply one entry. Entries of the Raft engine itself have no response. */
-static enum status apply_effect(struct kv_machine *m, const struct raft_entry *entry,
-                                struct kv_response *response) {
-    switch (entry->type) {
-    case RAFT_ENTRY_NOOP: return STATUS_OK;
-    case RAFT_ENTRY_COMMAND: return apply_command(m, entry, response);
-    case RAFT_ENTRY_CONFIGURATION: return apply_configuration(m, entry);
-    }
-    return STATUS_UNSUPPORTED;
-}
-
-enum status kv_machine_apply(struct kv_machine *m, const struct raft_entry *entry,
-                             struct kv_response *ret_response) {
-    CHECK(entry->index == m->meta.applied_index + 1);
-    CHECK(entry->term >= m->meta.applied_term);
-    struct kv_response response = {.status = STATUS_OK};
-    arena_clear(&m->results);
-    arena_clear(&m->scratch);
-    enum status status = apply_effect(m, entry, &response);
-    if (status != STATUS_OK)
-        return status;
-    if (response.revision == 0) /* a retry gets the revision of the first time */
-        response.revision = m->meta.revision;
-    response.term = entry->term;
-    response.index = entry->index;
-    m->meta.applied_index = entry->index;
-    m->meta.applied_term = entry->term;
-    m->unflushed_log_bytes += entry->payload.len + ENTRY_OVERHEAD_BYTES;
-    *ret_response = response;
-    return STATUS_OK;
-}
-
 /* ---- Flushes ------------------------------------------------------------------------------- */
 
+/* No snapshot can be taken of a partial state, so the rest of its entry is flushed before another
+ * entry begins. */
 bool kv_machine_has_room(const struct kv_machine *m) {
-    return kv__memtable_bytes(m->view.active) < m->memtable_bytes;
+    size_t bytes = kv__memtable_bytes(m->view.active);
+    if (m->is_paused)
+        return bytes < m->memtable_bytes + OVERFILL_STEPS * m->step_work &&
+               m->view.skipped - m->task->skipped_before < SKIPPED_MAX;
+    return bytes < m->memtable_bytes && !m->is_flush_partial;
 }
 
 /* All members apply the same, and would flush at the same moment: then the whole cluster is slower
@@ -317,7 +156,9 @@ static bool is_log_long(const struct kv_machine *m) {
 }
 
 bool kv_machine_wants_flush(const struct kv_machine *m) {
-    return !m->view.frozen && (is_flush_due(m) || is_log_long(m));
+    if (m->view.frozen)
+        return false;
+    return !kv_machine_has_room(m) || (!m->is_paused && (is_flush_due(m) || is_log_long(m)));
 }
 
 const struct kv_flush *kv_machine_freeze(struct kv_machine *m) {
@@ -325,6 +166,10 @@ const struct kv_flush *kv_machine_freeze(struct kv_machine *m) {
     struct kv_memtable *fresh;
     if (kv__memtable_new(&fresh) != STATUS_OK)
         return NULL;
+    if (kv__task_store(m) != STATUS_OK) {
+        kv__memtable_free(fresh);
+        return NULL;
+    }
     m->view.frozen = m->view.active;
     m->view.active = fresh;
     m->frozen_index = m->meta.applied_index;
@@ -336,6 +181,7 @@ const struct kv_flush *kv_machine_freeze(struct kv_machine *m) {
         .memtable = m->view.frozen,
         .bytes = kv__memtable_bytes(m->view.frozen),
     };
+    m->flush.meta.is_partial = m->is_flush_partial = m->is_paused;
     return &m->flush;
 }
 

@@ -27,7 +27,22 @@ struct kv_machine {
     struct arena results;         /* what the last response points to */
     struct arena scratch;         /* for the command or the read at hand */
     uint64_t sessions_retired;    /* since this machine was made */
+    /* Entries that are applied in steps (task.h). */
+    struct kv_task *task;
+    size_t step_work;
+    uint64_t pause_at_work; /* of the step that is running; 0: what is running cannot pause */
+    bool is_paused;         /* records may have a revision above meta.revision */
+    bool is_flush_partial;  /* the newest flush holds a part of an entry */
 };
+
+static inline bool kv__machine_should_pause(const struct kv_machine *m) {
+    return m->pause_at_work != 0 && m->view.work >= m->pause_at_work;
+}
+
+/* The `work_max` of a command's walk. Deleting the keys of such a slice takes about one step. */
+static inline size_t kv__slice_of_step(const struct kv_machine *m) {
+    return (m->step_work > 0 ? m->step_work : KV_STEP_WORK) / 8 + 1;
+}
 
 /* An internal key in its own memory, with one byte more for the successor of the longest key. */
 struct kv_internal_key {

@@ -19,6 +19,7 @@ struct rights {
     int64_t *leases;
     size_t lease_count;
     size_t lease_capacity;
+    struct kv_permission_progress *progress;
 };
 
 /* ---- The caller ---------------------------------------------------------------------------- */
@@ -91,13 +92,6 @@ static uint64_t number_of(const struct rights *rights) {
 
 /* ---- Spans --------------------------------------------------------------------------------- */
 
-static bool contains(const struct kv_span *span, struct bytes key) {
-    if (span->end.len == 0)
-        return bytes_equal(span->key, key);
-    return bytes_compare(span->key, key) <= 0 &&
-           (kv_span_is_open(span) || bytes_compare(key, span->end) < 0);
-}
-
 /* The end of a span that is not open. Of a single key: the next possible key. data NULL: no
  * memory. */
 static struct bytes end_of(struct arena *arena, const struct kv_span *span) {
@@ -123,7 +117,7 @@ static enum status reach(const struct rights *rights, enum kv_permission_kind ki
     *ret_is_open = false;
     for (size_t i = 0; i < rights->count; i++) {
         const struct kv_span *span = &rights->permissions[i].span;
-        if (!is_of_kind(&rights->permissions[i], kind) || !contains(span, from))
+        if (!is_of_kind(&rights->permissions[i], kind) || !kv_span_contains(span, from))
             continue;
         *ret_is_open |= kv_span_is_open(span);
         struct bytes other = end_of(&rights->m->scratch, span);
@@ -165,16 +159,35 @@ static enum status check_key(const struct rights *rights, enum kv_permission_kin
     return check_span(rights, kind, &span, ret_problem);
 }
 
+struct key_check {
+    const struct rights *rights;
+    enum kv_permission_kind kind;
+    enum kv_problem *problem;
+};
+
+static enum status check_leased_key(void *context, struct bytes key) {
+    const struct key_check *check = context;
+    for (size_t i = 0; i < check->rights->count; i++) {
+        const struct kv_permission *permission = &check->rights->permissions[i];
+        if (is_of_kind(permission, check->kind) && kv_span_contains(&permission->span, key))
+            return STATUS_OK;
+    }
+    *check->problem = KV_PROBLEM_PERMISSION_DENIED;
+    return STATUS_STALE;
+}
+
 /* The end of a lease deletes its keys. */
 static enum status check_lease(const struct rights *rights, enum kv_permission_kind kind,
                                int64_t lease, enum kv_problem *ret_problem) {
-    const struct bytes *keys;
-    size_t count;
-    if (rights->is_admin || lease == 0)
+    struct kv_permission_progress *progress = rights->progress;
+    struct key_check check = {.rights = rights, .kind = kind, .problem = ret_problem};
+    if (rights->is_admin || lease == 0 || rights->lease_count < progress->leases)
         return STATUS_OK;
-    enum status status = kv__lease_keys(rights->m, lease, &keys, &count);
-    for (size_t i = 0; status == STATUS_OK && *ret_problem == KV_PROBLEM_NONE && i < count; i++)
-        status = check_key(rights, kind, keys[i], ret_problem);
+    progress->leases = rights->lease_count;
+    enum status status =
+        kv__lease_each_key(rights->m, lease, &progress->next, check_leased_key, &check);
+    if (status != STATUS_BUSY)
+        progress->next = (struct kv_place){0};
     return status;
 }
 
@@ -376,8 +389,9 @@ static bool is_open(const struct kv_machine *m, const struct kv_request *request
 }
 
 static enum status check(struct kv_machine *m, const struct kv_request *request,
-                         enum kv_problem *ret_problem, uint64_t *ret_rights) {
-    struct rights rights = {.m = m};
+                         struct kv_permission_progress *progress, enum kv_problem *ret_problem,
+                         uint64_t *ret_rights) {
+    struct rights rights = {.m = m, .progress = progress};
     enum status status = identify(&rights, &request->caller, ret_problem);
     if (status != STATUS_OK || *ret_problem != KV_PROBLEM_NONE)
         return status;
@@ -387,12 +401,19 @@ static enum status check(struct kv_machine *m, const struct kv_request *request,
 
 enum status kv__permission_check(struct kv_machine *m, const struct kv_request *request,
                                  struct kv_response *response) {
+    struct kv_permission_progress progress = {0};
+    return kv__permission_step(m, request, &progress, response);
+}
+
+enum status kv__permission_step(struct kv_machine *m, const struct kv_request *request,
+                                struct kv_permission_progress *progress,
+                                struct kv_response *response) {
     enum kv_problem problem = KV_PROBLEM_NONE;
     const struct kv_auth_status *auth;
     enum status status = kv_machine_auth(m, &auth);
     if (status != STATUS_OK || is_open(m, request))
         return status;
-    status = check(m, request, &problem, &response->auth.rights);
+    status = check(m, request, progress, &problem, &response->auth.rights);
     if (status != STATUS_OK || problem == KV_PROBLEM_NONE)
         return status;
     *response = kv__problem_response(problem);

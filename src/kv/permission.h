@@ -10,4 +10,15 @@
 MUST_USE enum status kv__permission_check(struct kv_machine *m, const struct kv_request *request,
                                           struct kv_response *response);
 
+/* How far the keys of a command's leases have been checked. Zeros: not at all. */
+struct kv_permission_progress {
+    size_t leases;        /* that are done, in the order in which the command names them */
+    struct kv_place next; /* of the one after those */
+};
+
+/* The same for the command that is being applied. STATUS_BUSY: call it again after the pause. */
+MUST_USE enum status kv__permission_step(struct kv_machine *m, const struct kv_request *request,
+                                         struct kv_permission_progress *progress,
+                                         struct kv_response *response);
+
 #endif

@@ -1,5 +1,7 @@
 #include "kv/range.h"
 
+#include "kv/budget.h"
+
 enum kv_problem kv__range_problem(const struct kv_machine *m, int64_t revision) {
     if (revision > m->meta.revision)
         return KV_PROBLEM_FUTURE_REVISION;
@@ -24,7 +26,7 @@ enum status kv__items_add(struct kv_machine *m, struct kv_items *items,
 
 struct walking {
     struct kv_machine *m;
-    const struct kv_walk *walk;
+    struct kv_walk *walk;
     kv_item_visit *visit;
     void *context;
     size_t work; /* done so far */
@@ -42,6 +44,7 @@ static enum status visit_newest(struct walking *w, struct bytes key, const struc
                            .mod_revision = entry->place.revision,
                            .version = entry->version,
                            .lease = entry->lease};
+    w->walk->value_bytes = entry->value_bytes;
     struct kv_version version;
     enum status status =
         w->walk->wants_values ? kv__version_get(w->m, entry->place, &version) : STATUS_OK;
@@ -56,6 +59,8 @@ static enum status visit_newest(struct walking *w, struct bytes key, const struc
 
 static enum status visit_key(struct walking *w, struct bytes key, const struct kv_entry *entry) {
     struct kv_version version;
+    if (entry->place.revision > w->walk->revision || entry->version == 0)
+        w->walk->history_bytes += KV_BUDGET_CHANGED_KEY_BYTES + entry->value_bytes;
     if (entry->place.revision <= w->walk->revision)
         return entry->version > 0 ? visit_newest(w, key, entry) : STATUS_OK;
     enum status status = kv__version_at(w->m, entry->place, w->walk->revision, &version);
@@ -64,6 +69,8 @@ static enum status visit_key(struct walking *w, struct bytes key, const struct k
         return status == STATUS_NOT_FOUND ? STATUS_OK : status;
     struct kv_item item = kv__version_item(&version);
     item.key = key;
+    w->walk->value_bytes = item.value.len;
+    w->walk->history_bytes += item.value.len;
     if (!w->walk->wants_values)
         item.value = (struct bytes){0};
     return hand_over(w, &item);
@@ -120,6 +127,7 @@ enum status kv__range_each(struct kv_machine *m, struct kv_walk *walk, kv_item_v
                            void *context) {
     struct walking w = {.m = m, .walk = walk, .visit = visit, .context = context};
     walk->next = (struct bytes){0};
+    walk->is_old |= m->is_paused;
     enum status status =
         walk->span.end.len == 0 ? visit_one(&w, walk->span.key) : visit_span(&w, &walk->next);
     return status == STATUS_STALE ? STATUS_OK : status;
@@ -161,7 +169,7 @@ void kv__range_hash(struct kv_machine *m, const struct kv_range *range,
 
 /* ---- Ranges -------------------------------------------------------------------------------- */
 
-static bool has_filter(const struct kv_range *range) {
+bool kv__range_has_filter(const struct kv_range *range) {
     return range->min_mod_revision != 0 || range->max_mod_revision != 0 ||
            range->min_create_revision != 0 || range->max_create_revision != 0;
 }
@@ -170,13 +178,17 @@ static bool is_between(int64_t revision, int64_t min, int64_t max) {
     return (min == 0 || revision >= min) && (max == 0 || revision <= max);
 }
 
+bool kv__range_passes(const struct kv_range *range, const struct kv_item *item) {
+    return is_between(item->mod_revision, range->min_mod_revision, range->max_mod_revision) &&
+           is_between(item->create_revision, range->min_create_revision,
+                      range->max_create_revision);
+}
+
 static enum status take(void *context, const struct kv_item *item) {
     struct kv_reading *reading = context;
     const struct kv_range *range = reading->range;
     reading->count++;
-    bool is_wanted =
-        is_between(item->mod_revision, range->min_mod_revision, range->max_mod_revision) &&
-        is_between(item->create_revision, range->min_create_revision, range->max_create_revision);
+    bool is_wanted = kv__range_passes(range, item);
     if (range->is_count_only || !is_wanted || reading->items.count >= reading->items_max)
         return STATUS_OK;
     if (reading->items.count + 1 == reading->items_max)
@@ -233,7 +245,8 @@ static enum status order_items(struct kv_machine *m, const struct kv_range *rang
 /* The limit counts after filtering and sorting. But with a sort target alone, without an order, it
  * first cuts by key, and leaves one item more to sort. This is how etcd does it. */
 static uint64_t items_max(const struct kv_range *range) {
-    bool is_cut_later = range->order != KV_SORT_NONE || has_filter(range) || range->limit <= 0;
+    bool is_cut_later =
+        range->order != KV_SORT_NONE || kv__range_has_filter(range) || range->limit <= 0;
     return is_cut_later ? UINT64_MAX : (uint64_t)range->limit + 1;
 }
 

@@ -14,6 +14,9 @@ struct kv_walk {
     /* Filled in: where it has stopped. data NULL: it has visited all. Borrowed like a cursor's
      * key. */
     struct bytes next;
+    /* Filled in for the budget of transactions, so the same on all replicas and in all versions. */
+    size_t value_bytes;   /* of the item that is being visited, also without `wants_values` */
+    size_t history_bytes; /* the cost of keys that have changed since `revision`, or are deleted */
 };
 
 /* The keys of a KV_SCAN. */
@@ -44,6 +47,10 @@ static inline bool kv__walk_is_old(const struct kv_machine *m, int64_t revision,
 typedef enum status kv_item_visit(void *context, const struct kv_item *item);
 MUST_USE enum status kv__range_each(struct kv_machine *m, struct kv_walk *walk,
                                     kv_item_visit *visit, void *context);
+
+/* Whether a range filters by revisions, and whether an item passes its filters. */
+bool kv__range_has_filter(const struct kv_range *range);
+bool kv__range_passes(const struct kv_range *range, const struct kv_item *item);
 
 /* A list of items in m->results that grows. */
 struct kv_items {

@@ -6,10 +6,25 @@
 #include "kv/range.h"
 #include "kv/txn.h"
 
+/* The key's newest version may belong to the paused entry. */
+static void read_get_from_history(struct kv_machine *m, const struct kv_request *request,
+                                  struct kv_response *response) {
+    const struct kv_range range = {.span.key = request->key};
+    struct kv_result result;
+    response->status = kv__range_read(m, &range, m->meta.revision, &result);
+    response->is_found = response->status == STATUS_OK && result.item_count > 0;
+    if (response->is_found)
+        response->item = result.items[0];
+}
+
 static void read_get(struct kv_machine *m, const struct kv_request *request,
                      struct kv_response *response) {
     struct kv_slot slot;
     struct kv_version version;
+    if (m->is_paused) {
+        read_get_from_history(m, request, response);
+        return;
+    }
     response->status = kv__key_find(m, KV_TABLE_KEY, request->key, &slot);
     if (response->status != STATUS_OK || !slot.is_found)
         return;
@@ -82,7 +97,7 @@ static void read_range(struct kv_machine *m, const struct kv_request *request,
 
 static void read_txn(struct kv_machine *m, const struct kv_request *request,
                      struct kv_response *response) {
-    enum status status = kv__txn_run(m, request->txn, response);
+    enum status status = kv__txn_read(m, request->txn, response);
     if (status != STATUS_OK)
         response->status = status;
 }
@@ -116,6 +131,12 @@ static void answer(struct kv_machine *m, const struct kv_request *request,
     case KV_SETTING: break;
     }
     CHECK(!"a read");
+}
+
+bool kv_machine_can_read(const struct kv_machine *m, const struct kv_request *request) {
+    enum kv_operation operation = request->operation;
+    return !m->is_paused || (operation != KV_LEASE_RENEW && operation != KV_LEASE_READ &&
+                             operation != KV_LEASE_LIST);
 }
 
 void kv_machine_read(struct kv_machine *m, const struct kv_request *request,

@@ -7,6 +7,9 @@
 /* Of the meta record's body. */
 #define META_VERSION 2
 
+/* Shares a field with the alarms, so versions before 2.2 refuse such a state as unsupported. */
+#define META_PARTIAL (UINT32_C(1) << 31)
+
 static uint32_t seal_of(struct bytes key, struct bytes body) {
     return kv__crc32c(kv__crc32c(0, key), body);
 }
@@ -54,7 +57,7 @@ void kv__versions_key(int64_t revision, uint8_t ret_key[KV_VERSIONS_KEY_BYTES]) 
 void kv__meta_encode(const struct kv_meta *meta, uint8_t body[KV_META_BYTES]) {
     struct wire_writer w = wire_writer_of(body, KV_META_BYTES);
     wire_put_u32(&w, META_VERSION);
-    wire_put_u32(&w, meta->alarms);
+    wire_put_u32(&w, meta->alarms | (meta->is_partial ? META_PARTIAL : 0));
     wire_put_u64(&w, meta->applied_index);
     wire_put_u64(&w, meta->applied_term);
     wire_put_u64(&w, (uint64_t)meta->revision);
@@ -81,7 +84,7 @@ enum status kv__meta_decode(struct bytes body, struct kv_meta *ret_meta) {
     uint32_t alarms = wire_get_u32(&r);
     if (r.has_failed)
         return STATUS_CORRUPT;
-    if (version != META_VERSION || (alarms & ~KV_ALARM_BITS) != 0)
+    if (version != META_VERSION || (alarms & ~(KV_ALARM_BITS | META_PARTIAL)) != 0)
         return STATUS_UNSUPPORTED;
     struct kv_meta meta = {
         .applied_index = wire_get_u64(&r),
@@ -101,7 +104,8 @@ enum status kv__meta_decode(struct bytes body, struct kv_meta *ret_meta) {
         .version_count = wire_get_u64(&r),
         .deleted_count = wire_get_u64(&r),
         .lease_count = wire_get_u64(&r),
-        .alarms = alarms,
+        .alarms = alarms & ~META_PARTIAL,
+        .is_partial = (alarms & META_PARTIAL) != 0,
     };
     if (!wire_reader_is_done(&r))
         return STATUS_CORRUPT;

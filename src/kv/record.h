@@ -10,9 +10,9 @@
 
 /* The tables, in key order. */
 enum kv_table {
-    KV_TABLE_META = 1,    /* one record: struct kv_meta; not counted, nor in a snapshot's records */
-    KV_TABLE_SESSION = 2, /* client id; for a response also its slot */
-    KV_TABLE_KEY = 3,     /* clients' keys */
+    KV_TABLE_META = 1,          /* struct kv_meta, a paused entry; not counted, nor in a snapshot */
+    KV_TABLE_SESSION = 2,       /* client id; for a response also its slot */
+    KV_TABLE_KEY = 3,           /* clients' keys */
     KV_TABLE_CONFIGURATION = 4, /* one record: the newest configuration applied */
     KV_TABLE_RETIRED = 5,   /* where the search for sessions to evict continues; who was evicted */
     KV_TABLE_DELETED = 6,   /* clients' keys that only old revisions have */

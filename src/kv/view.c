@@ -9,6 +9,7 @@ static bool key_is_ours(struct bytes key) {
 
 static enum status check_seal(struct kv_view *view, struct bytes key, struct bytes record) {
     struct bytes body;
+    view->work += record.len;
     enum status status = key_is_ours(key) ? kv__record_open(key, record, &body) : STATUS_CORRUPT;
     if (status == STATUS_CORRUPT)
         view->damaged++;
@@ -24,6 +25,7 @@ static const struct kv_memtable_node *find_in_tables(const struct kv_view *view,
 
 enum status kv__view_get(struct kv_view *view, struct bytes key, struct bytes *ret_record) {
     const struct kv_memtable_node *node = find_in_tables(view, key);
+    view->work += KV_RECORD_WORK + (node ? kv__memtable_record(node).len : 0);
     if (node && node->is_deleted)
         return STATUS_NOT_FOUND;
     if (node) {
@@ -111,9 +113,11 @@ static enum status settle(struct kv_cursor *cursor) {
         if (!key.data)
             return STATUS_NOT_FOUND;
         bool is_deleted;
+        cursor->view->work += KV_RECORD_WORK;
         enum status status = look(cursor, key, &is_deleted);
         if (status != STATUS_OK || !is_deleted)
             return status;
+        cursor->view->skipped++;
         status = step_past(cursor, key);
         if (status != STATUS_OK)
             return status;

@@ -5,11 +5,16 @@
 
 #include "kv/memtable.h"
 
+/* The work of finding or writing a record, besides its bytes (KV_STEP_WORK). */
+#define KV_RECORD_WORK ((size_t)256)
+
 struct kv_view {
     struct kv_memtable *active;
     struct kv_memtable *frozen; /* the immutable memtable; NULL while no flush is under way */
     struct kv_base base;
     uint64_t damaged; /* damaged records found in the base */
+    uint64_t work;    /* done so far; differs between replicas */
+    uint64_t skipped; /* tombstones that cursors have stepped over; likewise */
 };
 
 /* The sealed record under an internal key. Its seal was checked when it was read from the base. */

@@ -476,8 +476,47 @@ static void permissions_cover_a_span_together(void **state) {
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, applier_teardown)
 
+static const char *attach_as(struct applier *r, const char *user, const struct kv_op *ops,
+                             size_t count) {
+    uint8_t data[256];
+    const struct kv_txn txn = {.success = ops, .success_count = count};
+    size_t size = kv_txn_size(&txn);
+    kv_txn_encode(&txn, data, size);
+    const struct kv_request request = {.operation = KV_TXN,
+                                       .caller = as(r, user),
+                                       .txn = bytes_of(data, size)};
+    return say(applier_write(r, &request));
+}
+
+/* Lease 1 has keys that bob may write. Of those of lease 2, he may not write the last. */
+static void the_keys_of_leases_are_checked_in_steps(void **state) {
+    struct applier *r = *state;
+    struct kv_op ops[] = {a_put("q1", ""), a_put("q2", ""), a_put("q3", ""), a_put("z", ""),
+                          a_put("q4", "")};
+    assert_string_equal(of_role(r, KV_ROLE_ADD, "q", KV_WRITE, "", ""), OK);
+    assert_string_equal(of_role(r, KV_ROLE_GRANT, "q", KV_WRITE, "q", "r"), OK);
+    assert_string_equal(of_user(r, KV_USER_GRANT, "bob", "q"), OK);
+    struct kv_request request = {.operation = KV_LEASE_GRANT, .caller = as(r, "bob")};
+    for (request.lease = 1; request.lease <= 2; request.lease++)
+        assert_string_equal(say(applier_write(r, &request)), OK);
+    for (int i = 0; i < 5; i++)
+        ops[i].put.lease = 1 + i % 2;
+    assert_string_equal(attach_as(r, "root", ops, 5), OK);
+    applier_use_steps(r, 1);
+    assert_string_equal(attach_as(r, "bob", ops, 2), DENIED);
+    assert_int_equal(r->pauses, 4);
+    assert_string_equal(attach_as(r, "bob", ops, 1), OK);
+    request.operation = KV_LEASE_REVOKE;
+    request.lease = 2;
+    assert_string_equal(say(applier_write(r, &request)), DENIED);
+    request.lease = 1;
+    assert_string_equal(say(applier_write(r, &request)), OK);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_keys_of_leases_are_checked_in_steps, setup,
+                                        applier_teardown),
         TEST(everybody_may_do_everything_until_it_is_enabled),
         TEST(a_request_without_a_login_is_refused),
         TEST(a_role_permits_what_it_names),

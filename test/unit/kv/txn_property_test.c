@@ -625,11 +625,27 @@ static void assert_nothing_is_left(struct applier *r, const struct model *model)
     assert_int_equal(applier_meta(r)->record_count, 2);
 }
 
+static void assert_crashes_change_nothing(const struct applier *calm, size_t step_work) {
+    struct applier *r = applier_new();
+    struct kv_response response;
+    r->crashes = true;
+    applier_use_steps(r, step_work);
+    for (size_t i = 0; i < calm->log_count; i++)
+        assert_int_equal(applier_try(r, calm->log[i].type, calm->log[i].payload, &response),
+                         STATUS_OK);
+    assert_true(r->pauses > 0);
+    assert_memory_equal(applier_meta(r), applier_meta(calm), sizeof(struct kv_meta));
+    applier_free(r);
+}
+
 static void run_once(struct chance *chance) {
     struct replicas r = {.calm = applier_new(), .shaken = applier_new()};
     struct model *model = calloc(1, sizeof *model);
     assert_non_null(model);
     model->revision = 1;
+    size_t step_work = (size_t)1 << chance_below(chance, 13);
+    if (chance_one_in(chance, 2))
+        applier_use_steps(r.shaken, step_work);
     for (size_t revision = 0; revision < REVISIONS_MAX; revision++)
         for (size_t key = 0; key < KEYS; key++)
             model->cells[revision][key].value = "";
@@ -637,6 +653,7 @@ static void run_once(struct chance *chance) {
         step(&r, model, chance);
     applier_flush(r.calm);
     audit(r.calm);
+    assert_crashes_change_nothing(r.calm, step_work);
     assert_nothing_is_left(r.calm, model);
     assert_nothing_is_left(r.shaken, model);
     assert_int_equal(applier_meta(r.calm)->hash, applier_meta(r.shaken)->hash);

@@ -46,6 +46,32 @@ int applier_teardown(void **state) {
 
 /* ---- Writes -------------------------------------------------------------------------------- */
 
+static void flush_at_pause(struct applier *r) {
+    if (r->flush && !r->is_stored)
+        applier_store(r);
+    if (r->flush)
+        applier_finish(r);
+    applier_flush(r);
+    if (r->crashes && memory_base_reopen(r->base).hash != r->config.meta.hash) {
+        kv_machine_free(r->machine);
+        start_machine(r);
+    }
+}
+
+static enum status apply(struct applier *r, const struct raft_entry *entry,
+                         struct kv_response *ret_response) {
+    enum status status = kv_machine_is_applying(r->machine)
+                             ? STATUS_BUSY
+                             : kv_machine_apply(r->machine, entry, ret_response);
+    for (; status == STATUS_BUSY; r->pauses++) {
+        if (r->on_pause)
+            r->on_pause(r);
+        flush_at_pause(r);
+        status = kv_machine_resume(r->machine, ret_response);
+    }
+    return status;
+}
+
 /* The new entry; its payload is memory of `payload_len` bytes still to be filled. */
 static struct raft_entry *append(struct applier *r, enum raft_entry_type type, size_t payload_len,
                                  uint8_t **ret_payload) {
@@ -71,7 +97,7 @@ enum status applier_try(struct applier *r, enum raft_entry_type type, struct byt
     struct raft_entry *entry = append(r, type, payload.len, &copy);
     if (payload.len > 0)
         memcpy(copy, payload.data, payload.len);
-    return kv_machine_apply(r->machine, entry, ret_response);
+    return apply(r, entry, ret_response);
 }
 
 void applier_forget(struct applier *r) {
@@ -84,7 +110,7 @@ struct kv_response applier_write(struct applier *r, const struct kv_request *req
     struct raft_entry *entry = append(r, RAFT_ENTRY_COMMAND, size, &payload);
     struct kv_response response;
     kv_command_encode(request, r->now_ms, payload, size);
-    assert_int_equal(kv_machine_apply(r->machine, entry, &response), STATUS_OK);
+    assert_int_equal(apply(r, entry, &response), STATUS_OK);
     return response;
 }
 
@@ -200,6 +226,11 @@ void applier_flush(struct applier *r) {
     applier_finish(r);
 }
 
+void applier_use_steps(struct applier *r, size_t step_work) {
+    r->config.step_work = step_work;
+    applier_restart(r);
+}
+
 void applier_restart(struct applier *r) {
     kv_machine_free(r->machine);
     r->flush = NULL;
@@ -207,6 +238,6 @@ void applier_restart(struct applier *r) {
     start_machine(r);
     for (size_t i = applier_meta(r)->applied_index; i < r->log_count; i++) {
         struct kv_response response;
-        assert_int_equal(kv_machine_apply(r->machine, &r->log[i], &response), STATUS_OK);
+        assert_int_equal(apply(r, &r->log[i], &response), STATUS_OK);
     }
 }

@@ -15,6 +15,10 @@ struct applier {
     struct raft_entry *log; /* payloads owned */
     size_t log_count;
     size_t log_capacity;
+    /* With applier_use_steps(), at each pause of an entry: */
+    size_t pauses;
+    void (*on_pause)(struct applier *r); /* NULL: nothing */
+    bool crashes;                        /* it restarts if the entry has changed anything */
 };
 
 /* cmocka setup and teardown: an empty one in `*state`. */
@@ -60,6 +64,9 @@ void applier_freeze(struct applier *r);
 void applier_store(struct applier *r);
 void applier_finish(struct applier *r);
 void applier_flush(struct applier *r);
+
+/* Restart with this `step_work`. The machine is flushed whenever an entry pauses. */
+void applier_use_steps(struct applier *r, size_t step_work);
 
 /* Die, start from what was stored, and replay the log from there on. */
 void applier_restart(struct applier *r);

@@ -1,0 +1,105 @@
+/* A transaction as a flat list of its operations, so that it can pause anywhere. Three passes visit
+ * the operations of the branches that are taken. The first two see the state before the transaction
+ * and change nothing.
+ *
+ *   decide   txn_decide.c    evaluates the compares
+ *   admit    txn_admit.c     checks the rules that depend on the state, and the budget
+ *   execute  txn_execute.c   reads and writes */
+#ifndef PHALANX_KV_TXN_PLAN_H
+#define PHALANX_KV_TXN_PLAN_H
+
+#include "kv/bookmark.h"
+#include "kv/budget.h"
+#include "kv/change.h"
+#include "kv/range.h"
+
+enum kv_pass { KV_PASS_DECIDE, KV_PASS_ADMIT, KV_PASS_EXECUTE, KV_PASS_DONE };
+
+/* An operation. A nested transaction comes before its own operations. */
+struct kv_node {
+    const struct kv_op *op;
+    struct kv_result *result;
+    const struct kv_node *parent;      /* NULL: this is the whole transaction */
+    const struct kv_node *earlier_put; /* of a put that was admitted: the one before it */
+    size_t value_bytes;                /* that such a put writes */
+    bool is_on_success;                /* which of its parent's lists has it */
+    bool is_taken;
+    bool is_success; /* of a transaction: its compares hold */
+};
+
+/* How far a pass has come with one operation. Zeros at first. */
+struct kv_node_progress {
+    /* Decide. */
+    size_t compares; /* that hold */
+    bool has_keys;   /* the next one has met some */
+    /* Admit: the items that a range would collect. */
+    uint64_t items;
+    uint64_t bytes;
+    uint64_t first_bytes; /* of those up to its limit */
+    uint64_t largest_bytes;
+    /* Execute. */
+    struct kv_items kept; /* copies, in the plan's memory */
+    int64_t count;
+    bool has_read; /* a delete has its previous items */
+};
+
+struct kv_plan {
+    struct kv_machine *m;
+    struct arena *memory;
+    struct kv_changes *changes;
+    struct kv_op root;
+    struct kv_result result;
+    struct kv_node *nodes;
+    size_t node_count;
+    bool may_be_large;
+    bool has_budget;
+
+    enum kv_pass pass;
+    size_t next; /* node */
+    struct kv_node_progress progress;
+    struct kv_bookmark from; /* where the walk of that node continues */
+
+    enum kv_problem problem;
+    struct kv_cost cost;
+    const struct kv_node *last_put; /* of those admitted so far */
+    size_t put_count;
+    bool has_deletes;
+    /* It writes as usual but returns nothing: it was restored and has no client, or it cannot be
+     * refused although its results would not fit in memory. */
+    bool skips_reads;
+};
+
+/* The plan lies in `memory` and borrows `txn`. STATUS_CORRUPT, STATUS_NO_MEMORY. */
+MUST_USE enum status kv__plan_new(struct kv_machine *m, struct bytes txn, struct arena *memory,
+                                  struct kv_plan **ret_plan);
+void kv__plan_close(struct kv_plan *plan);
+
+/* The progress of the execute pass: u32 next node, then for each node u8 `is_success`. */
+void kv__plan_save(const struct kv_plan *plan, struct wire_writer *w);
+void kv__plan_restore(struct kv_plan *plan, struct wire_reader *r);
+
+/* Decides `is_taken` from the node's parent, and returns it. */
+bool kv__node_reach(struct kv_node *node);
+
+/* Narrows a walk to its next slice; kv__bookmark_next() on `plan->from` follows the walk. */
+void kv__plan_narrow(const struct kv_plan *plan, struct kv_walk *walk);
+
+/* Visits that slice. STATUS_BUSY: there is another one. */
+MUST_USE enum status kv__plan_walk(struct kv_plan *plan, struct kv_walk *walk, kv_item_visit *visit,
+                                   void *context);
+
+/* Adds to the cost. False: the transaction is refused. */
+bool kv__plan_charge(struct kv_plan *plan, struct kv_cost cost);
+
+/* Each does a bounded piece of a pass's work on a node. STATUS_BUSY: the node needs another call. */
+MUST_USE enum status kv__txn_decide(struct kv_plan *plan, struct kv_node *node);
+MUST_USE enum status kv__txn_admit(struct kv_plan *plan, struct kv_node *node);
+MUST_USE enum status kv__txn_execute(struct kv_plan *plan, struct kv_node *node);
+
+/* Keys come in ascending order anyway, and a range without an order stops collecting at its limit. */
+static inline enum kv_sort_order kv__needed_order(const struct kv_range *range) {
+    bool is_natural = range->target == KV_SORT_BY_KEY && range->order == KV_SORT_ASCENDING;
+    return is_natural ? KV_SORT_NONE : range->order;
+}
+
+#endif
