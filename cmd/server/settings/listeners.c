@@ -1,8 +1,8 @@
 #include "server/settings/listeners.h"
 
 #include "base/address.h"
+#include "base/url.h"
 #include "server/settings/rules.h"
-#include "server/settings/url.h"
 
 #include <stdio.h>
 
@@ -48,7 +48,7 @@ static bool check_port(const struct builder *b, enum setting_id id, const char *
 
 /* One list may name an address with both schemes. Two lists may share it with the same scheme. */
 static struct settings_listener *find_shared(const struct builder *b, enum setting_id id,
-                                             const struct settings__url *url) {
+                                             const struct url *url) {
     for (size_t i = 0; id != SETTING_GRPC_ADDR && i < b->settings->listener_count; i++) {
         struct settings_listener *listener = &b->settings->listeners[i];
         bool is_compatible = b->origins[i] == id || listener->has_plaintext != url->has_tls;
@@ -59,8 +59,7 @@ static struct settings_listener *find_shared(const struct builder *b, enum setti
     return NULL;
 }
 
-static bool add(struct builder *b, enum setting_id id, const struct settings__url *url,
-                unsigned services) {
+static bool add(struct builder *b, enum setting_id id, const struct url *url, unsigned services) {
     struct settings_listener *listener = find_shared(b, id, url);
     if (!listener) {
         if (!check_port(b, id, url->address))
@@ -80,8 +79,8 @@ static bool add_urls(struct builder *b, enum setting_id id, unsigned services) {
     struct settings_tls tls =
         is_peer ? settings_peer_tls(b->settings) : settings_client_tls(b->settings);
     const char *list = settings__text(b->settings, id);
-    struct settings__url url;
-    while (settings__url_take(&list, &url)) {
+    struct url url;
+    while (url_take(&list, &url)) {
         if (url.has_tls && tls.certificate[0] == '\0')
             return settings__conflict(b->conflict, id, "given with a certificate: https needs %s",
                                       is_peer ? "PEER_TLS_CERT (etcd's --peer-cert-file)"
@@ -94,8 +93,8 @@ static bool add_urls(struct builder *b, enum setting_id id, unsigned services) {
 }
 
 static bool is_listed(const char *urls, const char *address) {
-    struct settings__url url;
-    while (settings__url_take(&urls, &url)) {
+    struct url url;
+    while (url_take(&urls, &url)) {
         complete_address(url.address);
         if (strcmp(url.address, address) == 0)
             return true;
@@ -106,7 +105,7 @@ static bool is_listed(const char *urls, const char *address) {
 static bool add_grpc_addresses(struct builder *b, unsigned services) {
     const struct settings *s = b->settings;
     for (const char *list = s->grpc_addresses; *list != '\0';) {
-        struct settings__url url = {.has_tls = settings_has_tls(s)};
+        struct url url = {.has_tls = settings_has_tls(s)};
         size_t len = strcspn(list, ",");
         snprintf(url.address, sizeof url.address, "%.*s", (int)len, list);
         complete_address(url.address);
@@ -136,8 +135,8 @@ static void list_grpc_addresses(struct settings *s) {
 }
 
 static void default_to_first(char address[ADDRESS_BYTES_MAX], const char *urls) {
-    struct settings__url url;
-    if (address[0] == '\0' && settings__url_take(&urls, &url))
+    struct url url;
+    if (address[0] == '\0' && url_take(&urls, &url))
         memcpy(address, url.address, sizeof url.address);
 }
 

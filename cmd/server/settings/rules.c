@@ -2,8 +2,8 @@
 
 #include "base/address.h"
 #include "base/bounds.h"
+#include "base/url.h"
 #include "gossip/gossip.h"
-#include "server/settings/url.h"
 
 #include <arpa/inet.h>
 #include <string.h>
@@ -100,8 +100,8 @@ bool settings__is_listen_addresses(const char *text) {
 }
 
 static bool is_listen_url(const char *item) {
-    struct settings__url url;
-    return settings__url_take(&item, &url) && settings__is_listen_address(url.address);
+    struct url url;
+    return url_take(&item, &url) && settings__is_listen_address(url.address);
 }
 
 bool settings__is_listen_urls(const char *text) {
@@ -109,8 +109,8 @@ bool settings__is_listen_urls(const char *text) {
 }
 
 static bool is_advertised_url(const char *item) {
-    struct settings__url url;
-    return settings__url_take(&item, &url) && settings__is_call_address(url.address);
+    struct url url;
+    return url_take(&item, &url) && settings__is_call_address(url.address);
 }
 
 bool settings__is_advertised_urls(const char *text) {

@@ -1,6 +1,6 @@
 #include "server/settings/tls.h"
 
-#include "server/settings/url.h"
+#include "base/url.h"
 
 static const char *or_else(const char *text, const char *fallback) {
     return text[0] != '\0' ? text : fallback;
@@ -39,8 +39,8 @@ struct settings_tls settings_peer_tls(const struct settings *s) {
 
 bool settings_dials_with_tls(const struct settings *s) {
     const char *urls = s->advertise_peer_urls;
-    struct settings__url url;
-    if (settings__url_take(&urls, &url) && url.has_tls)
+    struct url url;
+    if (url_take(&urls, &url) && url.has_tls)
         return true;
     for (size_t i = 0; i < s->listener_count; i++)
         if ((s->listeners[i].services & SETTINGS_SERVES_PEERS) && s->listeners[i].has_plaintext)

@@ -3,8 +3,8 @@
 
 #include "base/address.h"
 #include "base/mix.h"
+#include "base/url.h"
 #include "server/settings/rules.h"
-#include "server/settings/url.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -106,13 +106,13 @@ static void put_item(struct text_writer *w, const char *text) {
 /* `item` is name=URL, and keeps the name. A member that has not started yet has none. */
 static void add_member(struct etcd__options *o, struct members *members, char *item) {
     char peer[NAME_BYTES_MAX + ADDRESS_BYTES_MAX + 2] = "";
-    struct settings__url url;
+    struct url url;
     size_t name_len = strcspn(item, "=");
     const char *own_url = item + name_len + (item[name_len] == '=');
     const char *rest = own_url;
     if (name_len == 0)
         return;
-    if (settings__url_take(&rest, &url))
+    if (url_take(&rest, &url))
         snprintf(peer, sizeof peer, "%.*s=%s", (int)least(name_len, NAME_BYTES_MAX), item,
                  url.address);
     if (!settings__is_peers(peer)) {
@@ -189,11 +189,11 @@ static bool is_loopback(const char *address) {
 static void default_to_listener(struct etcd__options *o, enum setting_id id,
                                 enum setting_id listener) {
     const char *urls = etcd__setting(o, listener);
-    struct settings__url url;
+    struct url url;
     struct address address;
     if (!urls)
         return;
-    for (const char *rest = urls; settings__url_take(&rest, &url);)
+    for (const char *rest = urls; url_take(&rest, &url);)
         if (!address_split(url.address, &address) || address_is_wildcard(&address) ||
             address.port == 0)
             return;
@@ -204,10 +204,10 @@ static void default_to_listener(struct etcd__options *o, enum setting_id id,
 void etcd__translate_advertised(struct etcd__options *o) {
     const char *client_urls = etcd__text(o, "advertise-client-urls", "");
     const char *peer_urls = etcd__text(o, "initial-advertise-peer-urls", "");
-    struct settings__url client;
-    struct settings__url peer;
-    bool has_client = settings__url_take(&client_urls, &client);
-    bool has_peer = settings__url_take(&peer_urls, &peer);
+    struct url client;
+    struct url peer;
+    bool has_client = url_take(&client_urls, &client);
+    bool has_peer = url_take(&peer_urls, &peer);
     if (!etcd__setting(o, SETTING_ADVERTISE_ADDR)) {
         default_to_listener(o, SETTING_ADVERTISE_CLIENT, SETTING_LISTEN_CLIENT);
         default_to_listener(o, SETTING_ADVERTISE_PEER, SETTING_LISTEN_PEER);

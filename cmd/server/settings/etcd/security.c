@@ -1,8 +1,8 @@
 /* Translates the flags for TLS and logins. None is dropped: each takes effect or stops the start. */
 #include "server/settings/etcd/internal.h"
 
+#include "base/url.h"
 #include "server/settings/rules.h"
-#include "server/settings/url.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -20,11 +20,11 @@ static bool has_https(const struct etcd__options *o, enum setting_id id) {
 static void force_https(struct etcd__options *o, enum setting_id id, const char *flag) {
     char urls[SETTINGS_LIST_BYTES_MAX] = "";
     struct text_writer w = text_writer_of(urls, sizeof urls - 1);
-    struct settings__url url;
+    struct url url;
     const char *rest = etcd__setting(o, id);
     if (!rest || !settings__is_listen_urls(rest) || has_https(o, id))
         return;
-    while (settings__url_take(&rest, &url)) {
+    while (url_take(&rest, &url)) {
         text_put(&w, w.len > 0 ? ",https://" : "https://");
         text_put(&w, url.address);
     }
