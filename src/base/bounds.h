@@ -101,9 +101,9 @@
 #define SESSION_ANSWERS_KEPT 3
 #define SESSION_IDLE_MS_MAX ((size_t)3600 * 1000)
 
-/* NODE_ID and region; host:port. Both with the final zero. */
+/* NODE_ID and region; host:port, for a DNS name of 253 characters. Both with the final zero. */
 #define NAME_BYTES_MAX ((size_t)64)
-#define ADDRESS_BYTES_MAX ((size_t)256)
+#define ADDRESS_BYTES_MAX ((size_t)264)
 
 /* Members of one configuration, learners included. */
 #define MEMBERS_MAX ((size_t)16)

@@ -8,10 +8,11 @@ bool gossip__text_is_sound(const char *text, size_t capacity) {
     return len < capacity;
 }
 
+/* In a datagram, the length of an address is one byte. */
 bool gossip__meta_is_sound(const struct gossip_meta *meta) {
     return meta->name[0] != '\0' && gossip__text_is_sound(meta->name, sizeof meta->name) &&
-           gossip__text_is_sound(meta->raft_address, sizeof meta->raft_address) &&
-           gossip__text_is_sound(meta->http_address, sizeof meta->http_address) &&
+           gossip__text_is_sound(meta->raft_address, UINT8_MAX + 1) &&
+           gossip__text_is_sound(meta->http_address, UINT8_MAX + 1) &&
            gossip__text_is_sound(meta->region, sizeof meta->region);
 }
 

@@ -13,12 +13,10 @@
  *   u64  counter of the newest start
  *   u64  nonce of the newest start
  *   u8   length of the name, and the name
- *   u8   length of the address, and the address */
+ *   u8   length of the address, and the address; empty if it is longer than 255 bytes */
 #define NOTE_PREFIX "peer/"
 #define NOTE_VERSION 1
 #define NOTE_BYTES_MAX (1 + 16 + 1 + NAME_BYTES_MAX + 1 + ADDRESS_BYTES_MAX)
-
-_Static_assert(ADDRESS_BYTES_MAX <= 256, "an address's length fits a byte");
 
 struct peer_note {
     struct log_job job;
@@ -106,8 +104,7 @@ static size_t encode(const struct peers_peer *peer, struct handshake_pair pair, 
     wire_put_u64(&w, pair.nonce);
     wire_put_u8(&w, (uint8_t)strlen(peer->name));
     wire_put(&w, peer->name, strlen(peer->name));
-    wire_put_u8(&w, (uint8_t)strlen(peer->address));
-    wire_put(&w, peer->address, strlen(peer->address));
+    wire_put_text(&w, strlen(peer->address) <= UINT8_MAX ? peer->address : "");
     return w.len;
 }
 

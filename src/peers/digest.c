@@ -67,7 +67,7 @@ size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t cap
     CHECK(digest->trip_count <= MEMBERS_MAX);
     wire_put_text(&w, digest->version);
     wire_put_text(&w, digest->region);
-    wire_put_text(&w, digest->http_address);
+    wire_put_text(&w, strlen(digest->http_address) <= UINT8_MAX ? digest->http_address : "");
     wire_put_u8(&w, (uint8_t)digest->role);
     wire_put_u8(&w, digest->is_ready);
     wire_put_u8(&w, digest->disk_is_full);
