@@ -12,7 +12,7 @@ rpc='src/rpc/rpc.h src/rpc/server/server.h src/rpc/client/client.h src/rpc/nodes
 doors="$common src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/replica.h
     src/watch/watch.h src/store/store.h src/store/restart.h
     src/kv/load.h src/store/restore.h src/store/survivor.h src/recovery/recovery.h
-    src/bootstrap/bootstrap.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
+    src/bootstrap/bootstrap.h src/bootstrap/restored.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
     src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/json_client.h
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
     src/peers/forwarder.h src/peers/proof.h src/members/members.h

@@ -49,7 +49,7 @@ static enum status write_decision(struct log_job *job, struct store_log *log) {
     size_t len = raft_configuration_encode(&write->decision.configuration, payload, sizeof payload);
     status = store_log_found(log, write->decision.cluster_id, bytes_of(payload, len));
     if (status == STATUS_OK)
-        log_writer_restart(write->server->log_writer, 2);
+        log_writer_restart(write->server->log_writer, write->server->summary.first_index + 1);
     return status;
 }
 
@@ -58,12 +58,13 @@ static void take_summary(struct server *s, const struct bootstrap_decision *deci
     s->summary.identity.cluster_id = decision->cluster_id;
     if (decision->kind == BOOTSTRAP_JOIN)
         return;
-    s->summary.hard = (struct raft_hard_state){.term = 1};
-    s->summary.last_index = 1;
-    s->summary.last_term = 1;
+    s->summary.last_index = s->summary.first_index;
+    s->summary.last_term = s->summary.cut_term + 1;
+    if (s->summary.hard.term < s->summary.last_term)
+        s->summary.hard = (struct raft_hard_state){.term = s->summary.last_term};
     s->summary.configuration = decision->configuration;
-    s->summary.configuration.index = 1;
-    s->summary.configuration_term = 1;
+    s->summary.configuration.index = s->summary.last_index;
+    s->summary.configuration_term = s->summary.last_term;
 }
 
 static void decided(struct callback *event) {
@@ -182,7 +183,8 @@ static void pump(struct server *s) {
 void bootstrap_node_connected(struct server *s, raft_id id, const char *name, uint64_t cluster_id) {
     struct bootstrap_event event = {.kind = BOOTSTRAP_EVENT_CONNECTED, .now_ms = clock_ms()};
     event.connected = (struct bootstrap_node){.id = id, .name = name, .cluster_id = cluster_id};
-    bool is_of_use = !s->joins_only || cluster_id != 0;
+    bool is_of_use = restored_node_is_waiting(s) ? peers_is_restored_alike(s->peers, id)
+                                                 : !s->joins_only || cluster_id != 0;
     if (!s->has_stored_label && cluster_id != 0 && cluster_id == s->summary.identity.cluster_id)
         keep_label(s);
     if (s->bootstrap && is_of_use)
@@ -196,12 +198,31 @@ void bootstrap_node_disconnected(struct server *s, raft_id id) {
         step(s, &event);
 }
 
+/* Only nodes with equal states may start a cluster together. A node in a cluster proposes nothing,
+ * and may know the outcome of a proposal. */
+static bool listens_to(const struct server *s, raft_id id) {
+    if (!restored_node_is_waiting(s))
+        return !s->joins_only;
+    return peers_is_restored_alike(s->peers, id) || peers_cluster_of(s->peers, id) != 0;
+}
+
+/* A node's digest arrives after it has connected. */
+static void tick_restored(struct server *s) {
+    raft_id ids[BOOTSTRAP_NODES_MAX];
+    size_t count = peers_connected(s->peers, ids, BOOTSTRAP_NODES_MAX);
+    for (size_t i = 0; i < count; i++)
+        bootstrap_node_connected(s, ids[i], peers_name(s->peers, ids[i]),
+                                 peers_cluster_of(s->peers, ids[i]));
+    if (restored_node_starts_alone(s))
+        step(s, &(struct bootstrap_event){.kind = BOOTSTRAP_EVENT_ALONE, .now_ms = clock_ms()});
+}
+
 void bootstrap_node_receive(void *server, raft_id from, struct bytes bytes) {
     struct server *s = server;
     struct bootstrap_event event = {.kind = BOOTSTRAP_EVENT_RECEIVE, .now_ms = clock_ms()};
     event.receive.from = from;
     event.receive.bytes = bytes;
-    if (s->bootstrap && !s->joins_only)
+    if (s->bootstrap && listens_to(s, from))
         step(s, &event);
 }
 
@@ -210,7 +231,7 @@ void bootstrap_node_invited(void *server, uint64_t cluster_id) {
     struct server *s = server;
     struct bootstrap_event event = {.kind = BOOTSTRAP_EVENT_JOINED, .now_ms = clock_ms()};
     struct bootstrap_decision join = {.kind = BOOTSTRAP_JOIN, .cluster_id = cluster_id};
-    event.cluster_id = cluster_id;
+    event.cluster_id = s->invited_id = cluster_id;
     bool is_welcome = s->bootstrap && !s->replica && !s->is_deciding && s->join_id == cluster_id;
     if (is_welcome && bootstrap_step(s->bootstrap, &event) == STATUS_OK)
         carry_out(s, &join);
@@ -242,6 +263,8 @@ static void say_what_it_waits_for(struct server *s) {
     add_stranger(s, text);
     if (rebuild_waiting(s))
         (void)snprintf(text, sizeof text, "%s", rebuild_waiting(s));
+    else if (restored_node_is_waiting(s) && s->restored.waiting[0] != '\0')
+        memcpy(text, s->restored.waiting, sizeof text);
     else if (s->joins_only && !s->replica)
         (void)snprintf(
             text, sizeof text, "%s",
@@ -272,6 +295,10 @@ void bootstrap_node_tick(struct server *s) {
     struct bootstrap_event event = {.kind = BOOTSTRAP_EVENT_TIMEOUT, .now_ms = clock_ms()};
     if (!s->bootstrap)
         return;
+    if (restored_node_is_waiting(s))
+        tick_restored(s);
+    if (!s->replica && s->invited_id != 0) /* it may have been unable to accept until now */
+        bootstrap_node_invited(s, s->invited_id);
     if (bootstrap_deadline_ms(s->bootstrap) <= event.now_ms)
         step(s, &event);
     say_what_it_waits_for(s);
@@ -339,7 +366,8 @@ enum status bootstrap_node_new(struct server *s) {
         .expect = s->joins_only ? MEMBERS_MAX : settings->bootstrap_expect,
         .record = stored,
         .cluster_id = s->summary.identity.cluster_id,
-        .has_committed = s->meta.applied_index > 0 || s->summary.first_index > 1,
+        .has_committed = !restored_node_is_waiting(s) &&
+                         (s->meta.applied_index > 0 || s->summary.first_index > 1),
         .retry_ms = RETRY_MS,
         .seed = s->summary.identity.start_nonce,
         .now_ms = clock_ms(),

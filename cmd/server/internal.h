@@ -7,6 +7,7 @@
  *   ports.c              carry out what the replica asks for; pass on what peers and gossip report
  *   handlers.c           calls of clients and nodes, on gRPC's threads
  *   bootstrap_node.c     a blank node's way into a cluster
+ *   restored_node.c      the same for a node that was restored from a snapshot
  *   advertise.c          the URLs, addresses and IDs under which others know this node
  *   events.c             tells the log and the timeline what happens to this node
  *   report.c             once a second: what this node knows of its cluster
@@ -71,6 +72,13 @@ struct bootstrap_node_write {
     size_t len;
     struct bootstrap_decision decision; /* that is being carried out */
     char label[ADDRESS_BYTES_MAX];      /* CLUSTER, kept from then on */
+};
+
+struct restored_start {
+    uint64_t since_at_ms;                   /* when it began to wait for the others */
+    char waiting[BOOTSTRAP_TEXT_BYTES_MAX]; /* what an operator has to do; empty: nothing */
+    struct log_job job;
+    struct callback done;
 };
 
 struct server {
@@ -138,6 +146,8 @@ struct server {
     struct bootstrap_node_write record_write;
     struct bootstrap_node_write decision_write;
     struct bootstrap_node_write label_write;
+    struct restored_start restored;
+    uint64_t invited_id; /* the last cluster that invited this node; 0: none */
     bool has_stored_label;
     bool is_record_stuck;   /* record_write failed on a full disk */
     bool is_deciding;       /* decision_write is on its way, or stuck */
@@ -204,6 +214,14 @@ void bootstrap_node_committed(struct server *s);
 void bootstrap_node_tick(struct server *s); /* in each round of the loop */
 void bootstrap_node_tend(struct server *s); /* once a second */
 uint64_t bootstrap_node_deadline_ms(const struct server *s);
+
+/* restored_node.c */
+MUST_USE enum status restored_node_open(struct server *s); /* once the stores are open */
+bool restored_node_is_waiting(const struct server *s);     /* restored, and in no cluster yet */
+bool restored_node_starts_alone(struct server *s);
+/* Whether this is the cluster of one that a restore wrote into the state, and the log has another. */
+bool restored_node_has_left(const struct server *s, const struct raft_configuration *members);
+void restored_node_follow(struct server *s, const struct raft_configuration *members);
 
 /* ports.c */
 struct replica_ports server__ports(struct server *s);

@@ -264,7 +264,7 @@ static enum status find_label(struct server *s) {
  * go. */
 static enum status find_mark(struct server *s) {
     bool is_blank = s->summary.identity.cluster_id == 0;
-    s->joins_only = is_blank && !may_create_cluster(s);
+    s->joins_only = is_blank && !s->profile.is_restored && !may_create_cluster(s);
     return is_blank ? STATUS_OK : store_directory_regain(s->directory);
 }
 
@@ -313,8 +313,10 @@ enum status server__open_stores(struct server *s) {
         status = check_stores(s);
     if (status != STATUS_OK)
         return status;
-    status = restart_declare(s->log, &s->summary.identity, settings_election_ms(s->settings),
-                             &s->silence_ms);
+    status = restored_node_open(s);
+    if (status == STATUS_OK)
+        status = restart_declare(s->log, &s->summary.identity, settings_election_ms(s->settings),
+                                 &s->silence_ms);
     if (status == STATUS_OK)
         status = find_label(s);
     if (status == STATUS_OK)

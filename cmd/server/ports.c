@@ -77,6 +77,9 @@ static void tell_member(struct server *s, const struct node_status *status) {
 
 static void port_members(void *context, const struct raft_configuration *configuration) {
     struct server *s = context;
+    if (restored_node_has_left(s, configuration))
+        return;
+    restored_node_follow(s, configuration);
     server__events_members(s, configuration);
     peers_set_configuration(s->peers, configuration);
     bootstrap_node_committed(s);

@@ -83,7 +83,8 @@ static enum status start_peers(struct server *s) {
     struct peers_config config = {
         .identity = &s->summary.identity,
         .label = s->label,
-        .may_adopt_label = !s->settings->has_cluster || s->settings->joins_existing,
+        .may_adopt_label =
+            !s->profile.is_restored && (!s->settings->has_cluster || s->settings->joins_existing),
         .has_stored_label = s->has_stored_label,
         .profile = &s->profile,
         .address = server__peer_address(s),

@@ -387,6 +387,12 @@ static void note_committed(struct bootstrap *f) {
         f->has_committed = true;
 }
 
+static void expect_only_self(struct bootstrap *f) {
+    f->has_names = true;
+    f->expect = 1;
+    memcpy(f->names[0], f->name, sizeof f->names[0]);
+}
+
 static enum status dispatch(struct bootstrap *f, const struct bootstrap_event *event) {
     switch (event->kind) {
     case BOOTSTRAP_EVENT_TIMEOUT: fire(f); break;
@@ -396,6 +402,7 @@ static enum status dispatch(struct bootstrap *f, const struct bootstrap_event *e
     case BOOTSTRAP_EVENT_DURABLE: return note_durable(f, event->durable);
     case BOOTSTRAP_EVENT_COMMITTED: note_committed(f); break;
     case BOOTSTRAP_EVENT_JOINED: return join(f, event->cluster_id);
+    case BOOTSTRAP_EVENT_ALONE: expect_only_self(f); break;
     case BOOTSTRAP_EVENT_RESET: return bootstrap__reset(f);
     }
     return STATUS_OK;

@@ -111,6 +111,9 @@ enum bootstrap_event_kind {
      * event: it must not acknowledge what is about to be dropped. STATUS_PRECONDITION: this node
      * belongs to a cluster that has a committed entry, or that it joined. */
     BOOTSTRAP_EVENT_RESET,
+    /* From now on this node expects only itself (restored.h). A proposal that it holds still comes
+     * first, and so does a cluster that it can join. */
+    BOOTSTRAP_EVENT_ALONE,
 };
 
 struct bootstrap_event {

@@ -128,13 +128,17 @@ void store_log_close(struct store_log *log);
 
 /* Bootstrap a cluster: store its id and its first entry, index 1 of term 1, whose payload is
  * `configuration` (raft_configuration_encode()). The term becomes 1. All of it becomes durable, or
- * nothing.
+ * nothing. After store_log_detach(), index and term are those of the cut point plus one.
  *
  * STATUS_BUSY                  the log already belongs to a cluster, or has entries.
  * STATUS_INVALID               `configuration` cannot be decoded, or has no members.
  * STATUS_DISK_FULL, STATUS_IO  as for store_log_write(). */
 MUST_USE enum status store_log_found(struct store_log *log, uint64_t cluster_id,
                                      struct bytes configuration);
+
+/* A restored node that has never run leaves its cluster of one, and keeps its state and cut point. It
+ * may then bootstrap or join a cluster, but only with nodes that have restored the same state. */
+MUST_USE enum status store_log_detach(struct store_log *log);
 
 /* Store the id of the cluster that a blank node joins. STATUS_OK also when it is already stored.
  *

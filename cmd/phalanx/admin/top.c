@@ -1,4 +1,5 @@
 /* top: the whole cluster, again and again; and the same once, for `status -all`. */
+#include "phalanx/admin/one_cluster.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/mesh_table.h"
@@ -38,6 +39,7 @@ static enum cli_exit show_once(const struct cli_invocation *invocation, struct c
         cli_caller_read(caller, invocation->command->name, false, attempt_report, &report);
     if (end != CLI_EXIT_OK)
         return end;
+    cli_check_one_cluster(caller, &report.findings);
     if (invocation->flags->is_json)
         cli_mesh_print_json(&report);
     else

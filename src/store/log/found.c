@@ -10,13 +10,13 @@ struct raft_configuration store__sole_voter(const struct kv_identity *identity, 
     return configuration;
 }
 
-/* Entry 1. The meta records already have its configuration, so a start that finds the log empty can
+/* The first entry. The meta records already have its configuration, so a start that finds the log empty can
  * write it again. */
 enum status store__log_write_bootstrap(struct store_log *log) {
     uint8_t payload[RAFT_CONFIGURATION_BYTES_MAX];
     size_t len = raft_configuration_encode(&log->head.bootstrap, payload, sizeof payload);
-    struct raft_entry entry = {.index = 1,
-                               .term = 1,
+    struct raft_entry entry = {.index = log->head.cut.index + 1,
+                               .term = log->head.cut.term + 1,
                                .type = RAFT_ENTRY_CONFIGURATION,
                                .payload = bytes_of(payload, len)};
     struct kv_log_batch batch = {.entries = &entry, .entry_count = 1, .is_essential = true};
@@ -25,7 +25,8 @@ enum status store__log_write_bootstrap(struct store_log *log) {
 }
 
 static bool is_blank(const struct store_log *log) {
-    return log->head.identity.cluster_id == 0 && store__log_index_last(&log->index) == 0;
+    return log->head.identity.cluster_id == 0 &&
+           store__log_index_last(&log->index) == log->head.cut.index;
 }
 
 /* First reserve space for the entry, then commit the transaction that decides, then write the
@@ -40,7 +41,9 @@ enum status store_log_found(struct store_log *log, uint64_t cluster_id,
     if (!is_blank(log))
         return STATUS_BUSY;
     head.identity.cluster_id = cluster_id;
-    head.hard = log->hard.term < 1 ? (struct raft_hard_state){.term = 1} : log->hard;
+    head.hard = log->hard.term <= head.cut.term
+                    ? (struct raft_hard_state){.term = head.cut.term + 1}
+                    : log->hard;
     enum status status = store__segment_make_room(store__log_newest(log), log->next.offset,
                                                   log->next.offset + ENTRY_BYTES_MAX, 0);
     if (status == STATUS_OK)
@@ -50,6 +53,15 @@ enum status store_log_found(struct store_log *log, uint64_t cluster_id,
     log->hard = head.hard;
     status = store__log_write_bootstrap(log);
     return status == STATUS_DISK_FULL ? STATUS_IO : status; /* only half of it is durable */
+}
+
+enum status store_log_detach(struct store_log *log) {
+    struct store_log_head head = log->head;
+    CHECK(store__log_index_last(&log->index) == head.cut.index && head.bootstrap.count == 0);
+    head.identity.cluster_id = 0;
+    head.cut.configuration = (struct raft_configuration){0};
+    head.cut.configuration_term = 0;
+    return store__log_head_save(log, &head);
 }
 
 enum status store_log_join(struct store_log *log, uint64_t cluster_id) {

@@ -167,9 +167,10 @@ static enum status write_head(struct store_log *log) {
     return store__writer_end(&writer, store__log_head_put(&writer, &log->head));
 }
 
-/* The cluster was bootstrapped, but a crash came before entry 1 was written. */
+/* The cluster was bootstrapped, but a crash came before its first entry was written. */
 static enum status redo_bootstrap(struct store_log *log) {
-    bool is_missing = log->head.bootstrap.count > 0 && store__log_index_last(&log->index) == 0;
+    bool is_missing = log->head.bootstrap.count > 0 && log->head.cut.configuration.count == 0 &&
+                      store__log_index_last(&log->index) == log->head.cut.index;
     return is_missing ? store__log_write_bootstrap(log) : STATUS_OK;
 }
 

@@ -1,0 +1,132 @@
+/* A restored node's way into a cluster (bootstrap/restored.h). It advertises the digest of its state
+ * until that cluster has all its voters. */
+#include "bootstrap/restored.h"
+#include "os/logger.h"
+#include "server/internal.h"
+#include "store/restore.h"
+
+#include <stdio.h>
+
+/* ---- The data directory ---------------------------------------------------------------------- */
+
+static bool has_never_run(const struct store_log_summary *log) {
+    return log->last_index < log->first_index && log->configuration.count == 1 &&
+           log->configuration.index == log->last_index;
+}
+
+enum status restored_node_open(struct server *s) {
+    size_t len = 0;
+    enum status status = store_log_note_read(s->log, bytes_of_text(STORE_RESTORED_NOTE),
+                                             s->profile.restored_digest, SHA256_BYTES, &len);
+    if (status != STATUS_OK)
+        return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+    s->profile.is_restored = true;
+    s->restored.since_at_ms = clock_ms();
+    if (s->settings->bootstrap_expect < 2 || !has_never_run(&s->summary))
+        return STATUS_OK;
+    s->summary.identity.cluster_id = 0;
+    s->summary.configuration = s->summary.configuration_before = (struct raft_configuration){0};
+    s->summary.configuration_term = 0;
+    return store_log_detach(s->log);
+}
+
+bool restored_node_is_waiting(const struct server *s) {
+    return s->profile.is_restored && s->summary.identity.cluster_id == 0;
+}
+
+bool restored_node_has_left(const struct server *s, const struct raft_configuration *members) {
+    return members->count == 1 && members->members[0].id == s->summary.identity.id &&
+           members->index + 1 == s->summary.first_index &&
+           members->index != replica_configuration(s->replica)->index;
+}
+
+static enum status delete_note(struct log_job *job, struct store_log *log) {
+    (void)job;
+    return store_log_note_write(log, bytes_of_text(STORE_RESTORED_NOTE), (struct bytes){0});
+}
+
+/* After a failure, the next start deletes it. */
+static void note_deleted(struct callback *event) {
+    (void)event;
+}
+
+/* Otherwise a later restore of the same file would join this cluster, and so be undone. */
+void restored_node_follow(struct server *s, const struct raft_configuration *members) {
+    size_t voters = 0;
+    for (size_t i = 0; i < members->count; i++)
+        voters += members->members[i].rights != RAFT_LEARNER;
+    if (!s->profile.is_restored || voters < s->settings->bootstrap_expect)
+        return;
+    s->profile.is_restored = false;
+    peers_send_profile(s->peers);
+    s->restored.job.write = delete_note;
+    s->restored.job.done = callback_of(&s->restored.done, note_deleted);
+    log_writer_do(s->log_writer, &s->restored.job);
+}
+
+/* ---- The other nodes ------------------------------------------------------------------------- */
+
+static enum restored_kind kind_of(const struct server *s, raft_id id) {
+    const struct peers_profile *profile = peers_profile(s->peers, id);
+    if (!profile && kv_format_of_version(peers_version(s->peers, id)) >= KV_FORMAT_2_2)
+        return RESTORED_UNSEEN; /* its profile is in flight */
+    if (profile && profile->is_restored)
+        return peers_is_restored_alike(s->peers, id) ? RESTORED_SAME : RESTORED_DIFFERENT;
+    return peers_cluster_of(s->peers, id) == 0 ? RESTORED_BLANK : RESTORED_FOREIGN;
+}
+
+static size_t see_named(const struct server *s, struct restored_node *nodes) {
+    size_t count = 0;
+    for (size_t i = 0; i < s->settings->peer_count; i++) {
+        const char *name = s->settings->peers_list[i].name;
+        raft_id id = peers_find(s->peers, name);
+        if (strcmp(name, s->summary.identity.name) != 0)
+            nodes[count++] =
+                (struct restored_node){name, id != 0 ? kind_of(s, id) : RESTORED_UNSEEN};
+    }
+    return count;
+}
+
+static size_t see_discovered(const struct server *s, struct restored_node *nodes) {
+    raft_id ids[BOOTSTRAP_NODES_MAX];
+    size_t count = peers_connected(s->peers, ids, BOOTSTRAP_NODES_MAX);
+    for (size_t i = 0; i < count; i++)
+        nodes[i] = (struct restored_node){peers_name(s->peers, ids[i]), kind_of(s, ids[i])};
+    return count;
+}
+
+static const char *advice_on(enum restored_kind kind) {
+    if (kind == RESTORED_DIFFERENT)
+        return "was restored from a different snapshot: restore the same file with the same flags "
+               "on every member";
+    if (kind == RESTORED_FOREIGN)
+        return "belongs to another cluster: restore it too, or empty this data directory to join "
+               "it";
+    return "has to start first, restored or blank; to go on without it, start this node without "
+           "PEERS or --initial-cluster";
+}
+
+static void explain(struct server *s, const struct restored_verdict *verdict) {
+    char text[sizeof s->restored.waiting] = "";
+    if (verdict->cause && verdict->cause->kind != RESTORED_SAME)
+        snprintf(text, sizeof text, "this node was restored, and %s %s", verdict->cause->name,
+                 advice_on(verdict->cause->kind));
+    if (verdict->action == RESTORED_REFUSE && strcmp(text, s->restored.waiting) != 0)
+        log_error("refuses to form a cluster", log_text("problem", text));
+    memcpy(s->restored.waiting, text, sizeof text);
+}
+
+bool restored_node_starts_alone(struct server *s) {
+    struct restored_node nodes[BOOTSTRAP_NODES_MAX];
+    struct restored_view view = {.name = s->summary.identity.name,
+                                 .others = nodes,
+                                 .has_names = s->settings->peer_count > 0,
+                                 .expect = s->settings->bootstrap_expect,
+                                 .waited_ms = clock_ms() - s->restored.since_at_ms};
+    view.other_count = view.has_names ? see_named(s, nodes) : see_discovered(s, nodes);
+    struct restored_verdict verdict = restored_decide(&view);
+    explain(s, &verdict);
+    if (verdict.action == RESTORED_REFUSE)
+        s->restored.since_at_ms = clock_ms();
+    return verdict.action == RESTORED_START_ALONE;
+}
