@@ -26,16 +26,18 @@ bool replica__space_is_short(const struct replica *r) {
     return replica__disk_is_tight(r) || r->is_quorum_full;
 }
 
-/* What is older than history_ms goes. While disk space is short all of it goes: deletes could not
- * free any otherwise. */
+/* Deletes free disk space only once they are compacted. So the default retention gives way while
+ * space is short. One that an operator chose never does. */
 static enum status oldest_wanted(struct replica *r, int64_t *ret_revision) {
-    const struct kv_meta *meta = kv_machine_meta(r->machine);
+    const struct replica_config *config = &r->config;
+    int64_t revision = kv_machine_meta(r->machine)->revision;
     *ret_revision = 0;
-    if (replica__space_is_short(r))
-        *ret_revision = meta->revision;
-    else if (r->config.history_ms > 0 && r->logged_ms > r->config.history_ms)
-        return kv_machine_revision_at(r->machine, r->logged_ms - r->config.history_ms,
-                                      ret_revision);
+    if (config->history_revisions > 0)
+        *ret_revision = revision - (int64_t)least(config->history_revisions, (uint64_t)revision);
+    else if (config->history_ms > 0 && !config->is_history_fixed && replica__space_is_short(r))
+        *ret_revision = revision;
+    else if (config->history_ms > 0 && r->logged_ms > config->history_ms)
+        return kv_machine_revision_at(r->machine, r->logged_ms - config->history_ms, ret_revision);
     return STATUS_OK;
 }
 

@@ -331,16 +331,18 @@ struct replica_config {
     struct raft_config raft;
     struct kv_machine_config machine;
     struct kv_identity identity;
-    const char *address;     /* where clients reach this node; borrowed */
-    size_t unapplied_bytes;  /* entries in memory, not yet applied; 0: UNAPPLIED_BYTES_MAX */
-    size_t large_read_bytes; /* held by unfinished reads; 0: LARGE_READ_BYTES_MAX */
-    size_t append_bytes;     /* of an append with several entries; 0: RAFT_APPEND_BYTES_MAX */
-    uint64_t flush_ms;       /* a change is flushed to the state after this time at the latest */
-    uint64_t keep_entries;   /* entries kept in the log below the flushed index, */
-    uint64_t keep_bytes;     /* unless they take more than this */
-    uint64_t hold_bytes;     /* logged during a snapshot transfer: kept for the peer at least */
-    uint64_t history_ms;     /* changes are kept for so long, in logged time; 0: until a client
+    const char *address;        /* where clients reach this node; borrowed */
+    size_t unapplied_bytes;     /* entries in memory, not yet applied; 0: UNAPPLIED_BYTES_MAX */
+    size_t large_read_bytes;    /* held by unfinished reads; 0: LARGE_READ_BYTES_MAX */
+    size_t append_bytes;        /* of an append with several entries; 0: RAFT_APPEND_BYTES_MAX */
+    uint64_t flush_ms;          /* a change is flushed to the state after this time at the latest */
+    uint64_t keep_entries;      /* entries kept in the log below the flushed index, */
+    uint64_t keep_bytes;        /* unless they take more than this */
+    uint64_t hold_bytes;        /* logged during a snapshot transfer: kept for the peer at least */
+    uint64_t history_ms;        /* changes are kept for so long, in logged time; 0: until a client
                                 * compacts them */
+    uint64_t history_revisions; /* or so many revisions are kept; 0: history_ms decides */
+    bool is_history_fixed;      /* an operator chose history_ms: it holds on a full disk too */
     /* A node that starts again first catches up with a leader, so that a stale read shows nothing
      * older than what this node has shown before. If there is no leader for so long, it answers
      * from what it has. */

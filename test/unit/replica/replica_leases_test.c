@@ -285,6 +285,37 @@ static void history_goes_when_it_is_old_enough(void **state) {
     world_free(w);
 }
 
+/* Of a store at revision 21, half a minute later. */
+static int64_t compacted(uint64_t history_ms, uint64_t revisions, bool is_fixed, bool has_room) {
+    struct world *w = world_new();
+    w->config.history_ms = history_ms;
+    w->config.history_revisions = revisions;
+    w->config.is_history_fixed = is_fixed;
+    world_lead(w);
+    for (int i = 0; i < 20; i++)
+        (void)world_put(w, "k", "v");
+    world_settle(w);
+    replica_set_quorum_room(w->replica, has_room);
+    world_elapse_with(w, 30000, 0);
+    int64_t revision = kv_machine_meta(w->replica->machine)->compact_revision;
+    world_free(w);
+    return revision;
+}
+
+static void compaction_by_revision_keeps_that_many(void **state) {
+    (void)state;
+    assert_int_equal(compacted(0, 5, true, true), 16);
+    assert_int_equal(compacted(0, 100, true, true), 0);
+}
+
+static void a_full_disk_shortens_only_the_default_retention(void **state) {
+    (void)state;
+    assert_int_equal(compacted(3600000, 0, false, false), 21);
+    assert_int_equal(compacted(3600000, 0, true, false), 0);
+    assert_int_equal(compacted(0, 0, false, false), 0);
+    assert_int_equal(compacted(0, 5, true, false), 16);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_ends_when_its_time_is_over),
@@ -303,6 +334,8 @@ int main(void) {
         cmocka_unit_test(a_long_lease_keeps_its_remaining_time_over_a_crash),
         cmocka_unit_test(regular_renewals_write_nothing),
         cmocka_unit_test(there_are_no_checkpoints_beside_an_older_member),
+        cmocka_unit_test(compaction_by_revision_keeps_that_many),
+        cmocka_unit_test(a_full_disk_shortens_only_the_default_retention),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
