@@ -255,6 +255,10 @@ bool store__path_exists(const char *path) {
     return stat(path, &info) == 0;
 }
 
+bool store__path_is_missing(const char *path) {
+    return !store__path_exists(path) && (errno == ENOENT || errno == ENOTDIR);
+}
+
 enum status store__directory_sync(const char *path) {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)

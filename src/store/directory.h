@@ -34,6 +34,8 @@ MUST_USE enum status store__directory_join(const struct store_directory *directo
                                            const char *name, char ret_path[PATH_MAX]);
 
 bool store__path_exists(const char *path);
+/* Certainly: not if permissions or an I/O error hide it. */
+bool store__path_is_missing(const char *path);
 
 /* Sync a directory, so that the names in it are durable; and the directory that contains `path`. */
 MUST_USE enum status store__directory_sync(const char *path);

@@ -1,6 +1,7 @@
 /* Gives up a damaged log. The folder that it is set aside in gets a mark, which distinguishes it
- * from data that an operator set aside. The next time, the marked folder is removed, so that a
- * failing disk does not fill up with copies. */
+ * from data that an operator set aside. The directory itself has that mark until the new node is
+ * in sync. Only after that does the next corruption remove the marked folders, so that a failing
+ * disk does not fill up with copies: before, they may hold the only one. */
 #include "kv/record.h"
 #include "store/internal.h"
 
@@ -89,6 +90,7 @@ static void remove_older(const struct store_directory *directory, const char *ke
 enum status store_directory_give_up(struct store_directory *directory,
                                     char ret_name[STORE_ASIDE_NAME_BYTES]) {
     char name[STORE_ASIDE_NAME_BYTES + sizeof "/" MARK];
+    bool was_in_sync = !store_directory_is_given_up(directory);
     enum status status = put_mark(directory, MARK);
     if (status == STATUS_OK)
         status = store_directory_set_aside(directory, ret_name);
@@ -96,7 +98,7 @@ enum status store_directory_give_up(struct store_directory *directory,
         return status;
     (void)snprintf(name, sizeof name, "%s/" MARK, ret_name);
     status = put_mark(directory, name);
-    if (status == STATUS_OK)
+    if (status == STATUS_OK && was_in_sync)
         remove_older(directory, ret_name);
     return status;
 }

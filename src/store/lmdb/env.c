@@ -14,27 +14,6 @@
 /* LMDB's two meta pages, whatever the page size, with a margin for how the kernel groups pages. */
 #define META_CACHE_BYTES ((off_t)MIB)
 
-enum status store__env_status(int result) {
-    switch (result) {
-    case MDB_SUCCESS: return STATUS_OK;
-    case MDB_NOTFOUND: return STATUS_NOT_FOUND;
-    case ENOSPC:
-    case EDQUOT:
-    case EFBIG:
-    case MDB_MAP_FULL: return STATUS_DISK_FULL;
-    case ENOMEM: return STATUS_NO_MEMORY;
-    case MDB_INVALID:
-    case MDB_CORRUPTED:
-    case MDB_PAGE_NOTFOUND:
-    case MDB_PAGE_FULL:
-    case MDB_CURSOR_FULL:
-    case MDB_INCOMPATIBLE:
-    case MDB_BAD_TXN: return STATUS_CORRUPT;
-    case MDB_VERSION_MISMATCH: return STATUS_UNSUPPORTED;
-    default: return STATUS_IO;
-    }
-}
-
 /* After a kill the page cache may show bytes that the disk does not have, so sync the file before
  * using anything in it. After a failed write the cache may even show such bytes as clean: Linux
  * reports a failed writeback once, and then drops the dirty flag. LMDB syncs the pages of a commit
@@ -209,7 +188,9 @@ static enum status open_path(struct store_env *env, struct store_directory *dire
     int lock_len = snprintf(lock_file, sizeof lock_file, "%s/lock.mdb", path);
     if (len < 0 || (size_t)len >= sizeof file || lock_len != len)
         return STATUS_INVALID;
-    enum status status = store__store_make(path);
+    enum status status = store__library_check(directory, store__file_page_bytes(file));
+    if (status == STATUS_OK)
+        status = store__store_make(path);
     if (status == STATUS_OK)
         status = settle_file(file);
     if (status == STATUS_OK)
@@ -222,8 +203,9 @@ static enum status open_path(struct store_env *env, struct store_directory *dire
     if (result == 0)
         result = open_database(env);
     if (result != 0)
-        return store__directory_problem(directory, store__env_status(result), "%s/data.mdb: %s",
-                                        name, mdb_strerror(result));
+        return store__directory_problem(directory, store__env_status(result),
+                                        "%s/data.mdb: %s (%s)", name, mdb_strerror(result),
+                                        mdb_version(NULL, NULL, NULL));
     measure_pages(env);
     status = remove_lock(lock_file);
     return status != STATUS_OK ? status : finish_open(env, directory, name, path);

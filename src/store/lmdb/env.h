@@ -102,6 +102,19 @@ void store__store_leave(void);
 /* Report LMDB's failed assertions from now on: store_on_damage(). */
 void store__store_watch(struct MDB_env *mdb);
 
+/* STATUS_UNSUPPORTED: the LMDB library that was loaded writes another file format, or is unsafe
+ * with pages of this size. */
+MUST_USE enum status store__library_check(struct store_directory *directory, size_t page_bytes);
+/* The page size of an LMDB file; that of the host, which a new file gets, if it has none. */
+size_t store__file_page_bytes(const char *path);
+
+/* Corruption is what this module's own checks find. If they have read the whole file and LMDB still
+ * calls it corrupt, the library is at fault, and nothing may be repaired. Take the count of this
+ * thread before such an opening; afterwards the verdict turns its STATUS_CORRUPT into STATUS_IO. */
+uint64_t store__library_complaints(void);
+MUST_USE enum status store__library_verdict(struct store_directory *directory, enum status status,
+                                            uint64_t complaints_before);
+
 /* Internal: the status for a result of LMDB; and an update of the page counts after a commit. */
 enum status store__env_status(int result);
 void store__env_count_pages(struct store_env *env);

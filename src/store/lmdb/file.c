@@ -20,8 +20,11 @@ static enum status read_through(int fd) {
         return STATUS_NO_MEMORY;
     while (len > 0 || (len < 0 && errno == EINTR))
         len = read(fd, memory, PIECE_BYTES);
+    bool is_lost = len < 0 && (errno == EIO || errno == EBADMSG || errno == EUCLEAN);
     free(memory);
-    return len == 0 ? STATUS_OK : STATUS_CORRUPT;
+    if (len == 0)
+        return STATUS_OK;
+    return is_lost ? STATUS_CORRUPT : STATUS_IO;
 }
 
 /* Whether LMDB has not written its first pages yet: the file was only allocated, or a crash came
@@ -72,13 +75,8 @@ enum status store__env_prove(struct store_directory *directory, const char *name
     return status;
 }
 
-static bool is_known(struct bytes file, const struct store_sums *sums, uint64_t bytes_min) {
-    struct store_pages pages;
-    return store__pages_open(file, &pages) == STATUS_OK &&
-           pages.count * pages.page_bytes >= bytes_min && store__sums_fit(sums, pages.transaction);
-}
-
-bool store__env_is_known(const char *path, const struct store_sums *sums, uint64_t bytes_min) {
+/* What the meta pages say. The file is not mapped any more on return. */
+static bool read_metas(const char *path, struct store_pages *ret_pages) {
     struct stat info;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
@@ -88,7 +86,18 @@ bool store__env_is_known(const char *path, const struct store_sums *sums, uint64
     (void)close(fd); /* only read from */
     if (file == MAP_FAILED)
         return false;
-    bool is_so = is_known(bytes_of(file, len), sums, bytes_min);
+    bool is_valid = store__pages_open(bytes_of(file, len), ret_pages) == STATUS_OK;
     (void)munmap(file, len); /* same address and size as for mmap() */
-    return is_so;
+    return is_valid;
+}
+
+bool store__env_is_known(const char *path, const struct store_sums *sums, uint64_t bytes_min) {
+    struct store_pages pages;
+    return read_metas(path, &pages) && pages.count * pages.page_bytes >= bytes_min &&
+           store__sums_fit(sums, pages.transaction);
+}
+
+size_t store__file_page_bytes(const char *path) {
+    struct store_pages pages;
+    return read_metas(path, &pages) ? pages.page_bytes : (size_t)sysconf(_SC_PAGESIZE);
 }

@@ -94,9 +94,32 @@ static bool are_neighbours(const struct meta metas[2]) {
     return even % 2 == 0 && odd % 2 == 1 && (even + 1 == odd || odd + 1 == even);
 }
 
+static bool has_magic(struct bytes file, size_t offset) {
+    uint32_t word = offset + 8 <= file.len ? u32_at(file.data + offset) : 0;
+    return word == MAGIC || word == __builtin_bswap32(MAGIC);
+}
+
+/* Other versions, word sizes and byte orders of LMDB have other page heads. Corruption would not
+ * move the magic number, or change the version, alike in both meta pages. */
+static bool has_other_format(struct bytes file) {
+    for (size_t at = 8; at <= 2 * STORE_PAGE_HEAD_BYTES; at += 4) {
+        if (!has_magic(file, at))
+            continue;
+        uint64_t format = u64_at(file.data + at);
+        if (at == STORE_PAGE_HEAD_BYTES && format == ((uint64_t)VERSION << 32 | MAGIC))
+            return false;
+        for (size_t page = PAGE_BYTES_MIN; page <= 2 * PAGE_BYTES_MAX; page *= 2)
+            if (has_magic(file, page + at) && u64_at(file.data + page + at) == format)
+                return true;
+    }
+    return false;
+}
+
 static enum status read_metas(struct bytes file, struct meta metas[2]) {
     if (file.len < META_BYTES)
         return STATUS_CORRUPT;
+    if (has_other_format(file))
+        return STATUS_UNSUPPORTED;
     enum status status = read_meta(file.data, 0, &metas[0]);
     if (status != STATUS_OK)
         return status;
@@ -106,8 +129,6 @@ static enum status read_metas(struct bytes file, struct meta metas[2]) {
     status = read_meta(file.data + page_bytes, 1, &metas[1]);
     if (status != STATUS_OK || metas[0].version != metas[1].version)
         return STATUS_CORRUPT; /* if only one of them differs, it is damage, not another format */
-    if (metas[0].version != VERSION)
-        return STATUS_UNSUPPORTED;
     return metas[1].page_bytes == page_bytes && are_neighbours(metas) ? STATUS_OK : STATUS_CORRUPT;
 }
 

@@ -90,6 +90,8 @@ static enum status take_record(struct walk *w, const struct store_node *node, ui
     if (w->is_free_tree)
         return take_free_pages(p, node, page);
     status = w->visit ? w->visit(w->context, node->key, node->value) : STATUS_OK;
+    if (status == STATUS_UNSUPPORTED)
+        return problem(p, status, "a newer version wrote a record", page);
     return status == STATUS_OK ? status : problem(p, status, "a record is damaged", page);
 }
 
@@ -198,6 +200,8 @@ static enum status prove(struct bytes file, struct walk *main, struct store_proo
     struct proof p = {.pages = &pages, .report = ret_proof};
     *ret_proof = (struct store_proof){0};
     enum status status = store__pages_open(file, &pages);
+    if (status == STATUS_UNSUPPORTED)
+        return problem(&p, status, "an LMDB with another file format wrote it", 0);
     if (status != STATUS_OK)
         return problem(&p, status, "its meta pages are invalid, or its end is missing", 0);
     p.taken = calloc(pages.count / 8 + 1, 1);

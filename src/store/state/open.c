@@ -41,11 +41,13 @@ struct content {
 static enum status count_record(void *context, struct bytes key, struct bytes record) {
     struct content *content = context;
     struct bytes body;
-    if (key.data[0] < KV_TABLE_META || key.data[0] > KV_TABLE_LAST)
+    if (key.data[0] < KV_TABLE_META)
         return STATUS_CORRUPT;
     enum status status = kv__record_open(key, record, &body);
     if (status != STATUS_OK || key.data[0] == KV_TABLE_META)
         return status;
+    if (key.data[0] > KV_TABLE_LAST)
+        return STATUS_UNSUPPORTED; /* its checksum is valid */
     content->records++;
     content->hash += kv__record_hash(record);
     return STATUS_OK;
@@ -109,7 +111,7 @@ struct opening {
 static enum status find_path(struct opening *o, uint64_t generation) {
     store__state_name(generation, o->name);
     enum status status = store__directory_join(o->directory, o->name, o->path);
-    if (status != STATUS_OK || generation == 0 || store__path_exists(o->path))
+    if (status != STATUS_OK || generation == 0 || !store__path_is_missing(o->path))
         return status;
     return store__directory_problem(o->directory, STATUS_CORRUPT, "%s: missing", o->name);
 }
@@ -191,6 +193,7 @@ static enum status try_open(struct opening *o, struct store_state **ret_state,
     clock_cond_init(&state->settled);
     state->is_settled = true;
     o->content = (struct content){0};
+    uint64_t complaints = store__library_complaints();
     enum status status = open_files(o, state);
     if (status == STATUS_OK)
         status = load(o->directory, &state->view, o->is_known ? NULL : &o->content, ret_meta);
@@ -200,7 +203,7 @@ static enum status try_open(struct opening *o, struct store_state **ret_state,
         *ret_state = state;
     else
         store_state_close(state);
-    return status;
+    return o->is_known ? status : store__library_verdict(o->directory, status, complaints);
 }
 
 static enum status remove_others(struct store_directory *directory, uint64_t generation) {

@@ -179,6 +179,24 @@ static void give_up(const struct temporary *t, bool *ret_is_marked) {
     store_directory_close(directory);
 }
 
+static void regain(const struct temporary *t) {
+    struct store_directory *directory;
+    assert_int_equal(store_directory_open(temporary_path(t, "data"), &directory), STATUS_OK);
+    assert_int_equal(store_directory_regain(directory), STATUS_OK);
+    store_directory_close(directory);
+}
+
+static void what_was_given_up_stays_until_the_node_is_in_sync(void **state) {
+    bool is_marked;
+    (void)given_a_node(*state);
+    for (int i = 0; i < 3; i++) {
+        give_up(*state, &is_marked);
+        assert_int_equal(try_start(*state), STATUS_OK);
+    }
+    assert_true(has(*state, "data/aside-1/log/data.mdb"));
+    assert_true(has(*state, "data/aside-2/log/data.mdb"));
+}
+
 static void a_given_up_directory_is_marked_until_it_is_regained(void **state) {
     struct store_directory *directory;
     bool is_marked;
@@ -201,6 +219,7 @@ of_what_was_given_up_the_newest_is_kept_and_all_that_an_operator_set_aside(void 
     assert_int_equal(set_aside(*state), STATUS_OK);
     for (int i = 0; i < 3; i++) {
         assert_int_equal(try_start(*state), STATUS_OK);
+        regain(*state);
         give_up(*state, &is_marked);
     }
     assert_true(has(*state, "data/aside-1/log"));
@@ -221,6 +240,7 @@ int main(void) {
         TEST(what_is_in_the_way_is_not_overwritten),
         TEST(a_given_up_directory_is_marked_until_it_is_regained),
         TEST(of_what_was_given_up_the_newest_is_kept_and_all_that_an_operator_set_aside),
+        TEST(what_was_given_up_stays_until_the_node_is_in_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

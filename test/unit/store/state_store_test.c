@@ -80,7 +80,7 @@ static void a_table_that_nobody_knows_is_refused(void **state) {
     state_put_in(&f, KV_TABLE_LAST + 1);
     state_flush(&f);
     state_close(&f);
-    assert_int_equal(state_try_open(&f, *state), STATUS_CORRUPT);
+    assert_int_equal(state_try_open(&f, *state), STATUS_UNSUPPORTED);
     state_close(&f);
 }
 
