@@ -7,7 +7,13 @@ set -euo pipefail
 
 common='src/base/*.h src/node/*.h src/os/*.h'
 
-rpc='src/rpc/rpc.h src/rpc/server/server.h src/rpc/client/client.h src/rpc/nodes.h'
+# The layers of src/rpc. Each may include itself and those before it.
+rpc_transport="$common src/raft/raft.h src/rpc/rpc.h src/rpc/transport/*.h"
+rpc_codec="$rpc_transport src/kv/kv.h src/rpc/codec/*.h"
+rpc_client="$rpc_codec src/rpc/client/*.h"
+rpc_server="$rpc_client src/watch/watch.h src/auth/auth.h src/rpc/nodes.h src/rpc/server/*.h"
+
+rpc='src/rpc/rpc.h src/rpc/services.h src/rpc/server/server.h src/rpc/client/client.h src/rpc/nodes.h'
 
 doors="$common src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/replica.h
     src/watch/watch.h src/store/store.h src/store/restart.h
@@ -43,7 +49,16 @@ own    | src/store/**         | $common src/raft/raft.h src/kv/kv.h src/kv/load.
 own    | src/bootstrap/**     | $common src/raft/raft.h src/bootstrap/** | bootstrap knows the ground floor and the raft door
 own    | src/gossip/**        | $common src/gossip/**                 | gossip knows the ground floor and itself
 own    | src/auth/**          | $common src/kv/kv.h src/auth/**       | who calls is found out without the others
-own    | src/rpc/**           | $common src/raft/raft.h src/kv/kv.h src/watch/watch.h src/auth/auth.h src/rpc/** | rpc knows the ground floor and the doors of what it serves
+own    | src/rpc/transport/** | $rpc_transport                        | the transport knows no message, client or server
+own    | src/rpc/codec/**     | $rpc_codec                            | codecs know no client or server
+own    | src/rpc/client/**    | $rpc_client                           | the client does not link the server
+own    | src/rpc/server/**    | $rpc_server                           | the server knows no service
+own    | src/rpc/etcd/**      | $rpc_server src/rpc/etcd/*.h          | services do not know each other
+own    | src/rpc/native/**    | $rpc_server src/rpc/native/*.h        | services do not know each other
+own    | src/rpc/peer/**      | $rpc_server src/rpc/peer/*.h          | services do not know each other
+own    | src/rpc/standard/**  | $rpc_server src/rpc/standard/*.h      | services do not know each other
+own    | src/rpc/services.c   | src/rpc/**                            | it lists the services
+own    | src/rpc/*.h          | $common src/raft/raft.h src/rpc/rpc.h | public headers include no private ones
 own    | src/gateway/**       | $common $rpc src/rpc/server/json_client.h src/gateway/** | the gateway speaks to rpc alone
 own    | src/runtime/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/write_*.h src/watch/watch.h src/store/store.h src/runtime/** | the threads serve the replica and the stores
 own    | src/peers/**         | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/handshake.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/** | peers are reached through rpc and gossip
@@ -72,7 +87,7 @@ never  | src/watch/**         | src/os/**                             | nor have
 never  | src/series/**        | src/os/**                             | nor have time series
 never  | src/findings/**      | src/os/**                             | nor has the judgement
 never  | src/bootstrap/**     | src/os/**                             | bootstrap does not log; its caller decides
-never  | cmd/phalanx/**       | src/rpc/server/server.h src/rpc/nodes.h      | the command line is a client
+never  | cmd/phalanx/**       | src/rpc/server/** src/rpc/services.h src/rpc/nodes.h | the command line is a client
 
 system | src/raft/**          | $pure                                 | raft is pure: no clock, I/O, thread or socket
 system | src/replica/**       | $pure stdio.h inttypes.h              | a replica has no socket, thread or disk
@@ -94,7 +109,7 @@ only   | lmdb.h               | src/store/lmdb/*.[ch] src/store/state/*.c | LMDB
 only   | phalanx_descriptor_set.h | src/rpc/standard/reflection*.c src/rpc/server/codec_json.c test/**     | descriptors are for reflection and JSON
 only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** etcd_storage/** | src/etcd_data/codec*.[ch] src/rpc/client/codec*.c src/rpc/codec/*.c src/rpc/native/codec*.c src/rpc/peer/codec*.c src/rpc/server/codec*.c src/rpc/standard/codec*.c src/rpc/codec/codec_upb.h src/rpc/etcd/codec*.c src/rpc/standard/reflection*.c test/** | generated code stays in the codec
 only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC name leaves the room
-only   | openssl/**           | src/etcd_data/checksum.c src/rpc/transport/credentials.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
+only   | openssl/**           | src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
 only   | json-c/**            | src/auth/claims.c cmd/phalanx/import/json_items.c | claims and imports are read in one file each
 only   | yaml.h               | cmd/server/settings/etcd/file.c       | YAML is read in one file
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
@@ -189,7 +204,8 @@ self_test() {
     plant src/replica/replica.h '"kv/kv.h"'
     plant src/store/store.h '"kv/kv.h"'
     plant src/store/lmdb/env.c '<lmdb.h>' '"store/store.h"'
-    plant src/rpc/rpc.h '"kv/kv.h"'
+    plant src/rpc/rpc.h '"raft/raft.h"'
+    plant src/rpc/etcd/service.h '"rpc/server/server.h"'
     plant src/rpc/server/server.h '"rpc/rpc.h"'
     plant src/rpc/codec/codec.c '"phalanx/v1/kv.upb.h"' '"upb/upb.h"'
     plant src/debug/http.c '<civetweb.h>' '<pthread.h>'
@@ -214,6 +230,9 @@ self_test() {
     plant src/bootstrap/bad_private.c '"raft/log.h"'
     plant src/gossip/bad_socket.c '  <sys/socket.h>'
     plant src/rpc/bad_upb.c '"phalanx/v1/kv.upb.h"'
+    plant src/rpc/client/bad_server.c '"rpc/server/server.h"'
+    plant src/rpc/server/bad_service.c '"rpc/etcd/service.h"'
+    plant src/rpc/native/bad_sibling.c '"rpc/etcd/service.h"'
     plant src/debug/bad_door.c '"kv/kv.h"'
     plant src/debug/bad_civetweb.c '<civetweb.h>'
     plant src/debug/bad_other.c '<openssl/ssl.h>'

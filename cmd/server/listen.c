@@ -2,6 +2,7 @@
 #include "base/address.h"
 #include "base/text.h"
 #include "os/logger.h"
+#include "rpc/services.h"
 #include "server/internal.h"
 
 #include <errno.h>
@@ -18,7 +19,7 @@
 
 static enum status bind_rpc(struct server *s) {
     struct rpc_server_config config = {
-        .address = s->settings->grpc_addresses,
+        .listeners = {{.address = s->settings->grpc_addresses, .services = rpc_all_services}},
         .threads = (unsigned)s->settings->grpc_threads,
         .memory_bytes = (size_t)s->settings->memory_bytes,
         .user_bytes = sizeof(struct server_call),

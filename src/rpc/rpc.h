@@ -1,9 +1,10 @@
 /* The gRPC room: servers and clients on gRPC's C core, with messages encoded by upb. No gRPC or upb
- * name leaves this room. It has three public headers:
+ * name leaves this room. Its public headers are:
  *
- *   server.h   answers clients
- *   client.h   calls servers
- *   nodes.h    connects nodes to each other
+ *   server/server.h   a server that knows no API
+ *   services.h        the APIs to register on it
+ *   client/client.h   calls servers
+ *   nodes.h           connects nodes to each other
  *
  * This one has what they share. */
 #ifndef PHALANX_RPC_H
@@ -23,6 +24,11 @@
 /* Call each once in a process: before, and after, everything else in this room. */
 void rpc_init(void);
 void rpc_shutdown(void);
+
+struct node_connections;
+
+/* How many connections were closed or refused for lack of slots. Any thread. */
+void rpc_connections_read(struct node_connections *ret_connections);
 
 /* ---- TLS -----------------------------------------------------------------------------------
  *

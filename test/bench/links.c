@@ -1,6 +1,7 @@
 /* What a link costs: messages and entries a second between two servers of this process, and the
  * processor's time for both sides together. Prints a table; no argument. */
 #include "rpc/server/server.h"
+#include "rpc/services.h"
 
 #include <pthread.h>
 #include <sched.h>
@@ -51,7 +52,7 @@ static void on_down(void *context, struct rpc_link *link) {
 
 static struct rpc_server *server_new(void) {
     struct rpc_server_config config = {
-        .address = "127.0.0.1:0",
+        .listeners = {{.address = "127.0.0.1:0", .services = rpc_all_services}},
         .threads = 1,
         .handlers.links = {.on_link_up = on_up,
                            .on_link_hello = on_hello,

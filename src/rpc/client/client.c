@@ -5,7 +5,6 @@
 #include "rpc/transport/credentials.h"
 
 #include <grpc/byte_buffer.h>
-#include <grpc/byte_buffer_reader.h>
 #include <grpc/support/time.h>
 #include <stdlib.h>
 
@@ -15,9 +14,6 @@
 
 #define KEEPALIVE_MS 10000
 #define KEEPALIVE_TIMEOUT_MS 5000
-
-/* Far enough to mean "no limit", near enough that no sum overflows: a year. */
-#define TIMEOUT_MS_MAX ((uint64_t)365 * 24 * 3600 * 1000)
 
 /* ---- Clients ------------------------------------------------------------------------------- */
 
@@ -175,12 +171,6 @@ static void attempt_start(struct rpc__attempt *attempt, grpc_slice body,
     grpc_slice_unref(body);
 }
 
-gpr_timespec rpc__deadline_after(uint64_t timeout_ms) {
-    uint64_t bounded_ms = timeout_ms < TIMEOUT_MS_MAX ? timeout_ms : TIMEOUT_MS_MAX;
-    return gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC),
-                        gpr_time_from_millis((int64_t)bounded_ms, GPR_TIMESPAN));
-}
-
 enum status rpc__client_start(struct rpc_client *client, const char *method, grpc_slice body,
                               uint64_t timeout_ms, const grpc_metadata *metadata, size_t count,
                               void *tag) {
@@ -261,15 +251,6 @@ enum status rpc_queue_new(struct rpc_queue **ret_queue) {
     return STATUS_OK;
 }
 
-void rpc__completions_close(grpc_completion_queue *completions) {
-    grpc_completion_queue_shutdown(completions);
-    grpc_event event;
-    do
-        event = grpc_completion_queue_next(completions, gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
-    while (event.type != GRPC_QUEUE_SHUTDOWN);
-    grpc_completion_queue_destroy(completions);
-}
-
 void rpc_queue_free(struct rpc_queue *queue) {
     if (queue == NULL)
         return;
@@ -286,23 +267,6 @@ void rpc_queue_free(struct rpc_queue *queue) {
     pthread_mutex_destroy(&queue->lock);
     rpc__memory_free(queue->memory);
     free(queue);
-}
-
-struct bytes rpc__buffer_bytes(grpc_byte_buffer *buffer, grpc_slice *joined) {
-    grpc_byte_buffer_reader reader;
-    if (!grpc_byte_buffer_reader_init(&reader, buffer))
-        return bytes_of(NULL, 0);
-    grpc_slice *piece = NULL;
-    bool is_whole = !grpc_byte_buffer_reader_peek(&reader, &piece) ||
-                    GRPC_SLICE_LENGTH(*piece) == grpc_byte_buffer_length(buffer);
-    grpc_byte_buffer_reader_destroy(&reader);
-    if (is_whole)
-        return piece == NULL ? bytes_of(NULL, 0)
-                             : bytes_of(GRPC_SLICE_START_PTR(*piece), GRPC_SLICE_LENGTH(*piece));
-    CHECK(grpc_byte_buffer_reader_init(&reader, buffer));
-    *joined = grpc_byte_buffer_reader_readall(&reader);
-    grpc_byte_buffer_reader_destroy(&reader);
-    return bytes_of(GRPC_SLICE_START_PTR(*joined), GRPC_SLICE_LENGTH(*joined));
 }
 
 static void complete(struct rpc__attempt *attempt, struct rpc_completion *ret_completion) {

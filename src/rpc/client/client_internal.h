@@ -5,7 +5,9 @@
 #include "rpc/client/client.h"
 #include "rpc/client/codec_client.h"
 #include "rpc/rpc.h"
+#include "rpc/transport/buffer.h"
 #include "rpc/transport/channel.h"
+#include "rpc/transport/outcome.h"
 
 #include <grpc/grpc.h>
 #include <pthread.h>
@@ -64,17 +66,6 @@ bool rpc__client_event_take(const grpc_event *event, struct rpc_completion *ret_
  * It borrows from the client. */
 size_t rpc__client_metadata(const struct rpc_client *client, grpc_metadata *ret_metadata);
 
-gpr_timespec rpc__deadline_after(uint64_t timeout_ms);
-
-/* Request metadata of what another node hands on. */
-#define RPC__FORWARDED "phalanx-forwarded"
-/* The same, once authentication is enabled: who sent it (auth_caller_sign). */
-#define RPC__CALLER "phalanx-caller"
-/* Trailing metadata of its answer: the cluster's id, then term and index of the write's entry, in
- * hex. */
-#define RPC__APPLIED "phalanx-applied"
-#define RPC__APPLIED_BYTES (3 * 16 + 3)
-
 /* What another node hands on has two marks. */
 #define RPC__CLIENT_METADATA_MAX 3
 
@@ -97,26 +88,9 @@ void rpc__client_pipeline_leave(struct rpc__client_pipeline *pipeline);
 /* All of this queue, whose clients are gone. */
 void rpc__client_pipelines_free(struct rpc_queue *queue);
 
-/* Nothing is under way on it. */
-void rpc__completions_close(grpc_completion_queue *completions);
-
-/* What became of a call that has ended. */
-void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_outcome);
-
-/* An outcome of our own making. */
-void rpc__outcome_set(struct rpc_outcome *ret_outcome, enum rpc_code code, bool is_not_applied,
-                      const char *detail);
-
-/* Text of another server, cut to fit. */
-void rpc__outcome_set_detail(struct rpc_outcome *ret_outcome, struct bytes detail);
-
 /* Wait until there is a connection; for clients with their own queue, between calls. False: there
  * is none, nothing was sent, and the outcome says why. */
 bool rpc__client_connect(struct rpc_client *client, gpr_timespec deadline,
                          struct rpc_outcome *ret_outcome);
-
-/* A received message as one run of bytes, borrowed from the buffer, or from `joined` when it came
- * in several pieces. `joined` is unreferenced by the caller, whatever it held before is lost. */
-struct bytes rpc__buffer_bytes(grpc_byte_buffer *buffer, grpc_slice *joined);
 
 #endif

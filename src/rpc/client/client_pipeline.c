@@ -2,7 +2,6 @@
 #include "base/container.h"
 #include "rpc/client/client_internal.h"
 #include "rpc/codec/codec_pipeline.h"
-#include "rpc/server/stream.h"
 
 #include <grpc/byte_buffer.h>
 #include <stdlib.h>

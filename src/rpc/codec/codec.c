@@ -10,26 +10,6 @@
 /* Room for any request's own fields; only a client that sends unknown ones makes us allocate. */
 #define BLOCK_BYTES 1024
 
-/* upb parses this much of a message's end in a buffer of its own. */
-#define UPB_TAIL_BYTES ((size_t)16)
-
-/* Where one with the same bytes occurs more than once, any of them will do. */
-struct bytes rpc__bytes_in_body(struct bytes body, const char *data, size_t len) {
-    uintptr_t at = (uintptr_t)data;
-    uintptr_t start = (uintptr_t)body.data;
-    if (len == 0)
-        return bytes_of(NULL, 0);
-    if (at >= start && at < start + body.len)
-        return bytes_of(data, len);
-    CHECK(len <= UPB_TAIL_BYTES && len <= body.len);
-    size_t from = body.len > UPB_TAIL_BYTES ? body.len - UPB_TAIL_BYTES : 0;
-    while (memcmp(body.data + from, data, len) != 0) {
-        from++;
-        CHECK(from + len <= body.len);
-    }
-    return bytes_of(body.data + from, len);
-}
-
 static struct bytes to_bytes(struct bytes body, upb_StringView view) {
     return rpc__bytes_in_body(body, view.data, view.size);
 }

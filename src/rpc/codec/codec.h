@@ -18,6 +18,9 @@ bool rpc__decode_request(enum kv_operation operation, struct bytes body,
  * request is. */
 struct bytes rpc__bytes_in_body(struct bytes body, const char *data, size_t len);
 
+/* A reference to the part of `slice` that was parsed out of its bytes; the caller's. */
+grpc_slice rpc__slice_part(const grpc_slice *slice, struct bytes part);
+
 /* A response's message, for gRPC to send; the caller's. Copies what it needs of `response`. */
 grpc_slice rpc__response_encode(enum kv_operation operation, const struct kv_response *response);
 

@@ -87,21 +87,6 @@ static bool is_short(enum kv_operation operation, const struct kv_response *resp
     return operation != KV_SCAN && response->item.value.len <= SHORT_VALUE_BYTES_MAX;
 }
 
-static void free_arena(void *arena) {
-    upb_Arena_Free(arena);
-}
-
-grpc_slice rpc__slice_of_arena(upb_Arena *arena, char *data, size_t size) {
-    return grpc_slice_new_with_user_data(data, size, free_arena, arena);
-}
-
-grpc_slice rpc__slice_copied(upb_Arena *arena, const char *data, size_t size) {
-    CHECK(data != NULL);
-    grpc_slice slice = grpc_slice_from_copied_buffer(data, size);
-    upb_Arena_Free(arena);
-    return slice;
-}
-
 grpc_slice rpc__response_encode(enum kv_operation operation, const struct kv_response *response) {
     _Alignas(max_align_t) char block[BLOCK_BYTES];
     upb_Arena *arena = upb_Arena_Init(block, sizeof block, &upb_alloc_global);

@@ -1,6 +1,8 @@
 #include "rpc/codec/codec_upb.h"
 
 #include "base/check.h"
+#include "rpc/codec/codec.h"
+#include "rpc/transport/buffer.h"
 
 #include <stdlib.h>
 
@@ -20,4 +22,48 @@ grpc_slice rpc__encode(const void *message, rpc__serializer *serialize, size_t b
     char *data = serialize(message, arena, &size);
     CHECK(data != NULL); /* or the bound is wrong */
     return grpc_slice_new_with_user_data(data, size, free, block);
+}
+
+/* upb parses this much of a message's end in a buffer of its own. */
+#define UPB_TAIL_BYTES ((size_t)16)
+
+/* Where one with the same bytes occurs more than once, any of them will do. */
+struct bytes rpc__bytes_in_body(struct bytes body, const char *data, size_t len) {
+    uintptr_t at = (uintptr_t)data;
+    uintptr_t start = (uintptr_t)body.data;
+    if (len == 0)
+        return bytes_of(NULL, 0);
+    if (at >= start && at < start + body.len)
+        return bytes_of(data, len);
+    CHECK(len <= UPB_TAIL_BYTES && len <= body.len);
+    size_t from = body.len > UPB_TAIL_BYTES ? body.len - UPB_TAIL_BYTES : 0;
+    while (memcmp(body.data + from, data, len) != 0) {
+        from++;
+        CHECK(from + len <= body.len);
+    }
+    return bytes_of(body.data + from, len);
+}
+
+grpc_slice rpc__slice_part(const grpc_slice *slice, struct bytes part) {
+    const struct bytes whole = rpc__slice_bytes(slice);
+    const struct bytes at = rpc__bytes_in_body(whole, (const char *)part.data, part.len);
+    if (at.len == 0)
+        return grpc_empty_slice();
+    size_t begin = (size_t)(at.data - whole.data);
+    return grpc_slice_sub(*slice, begin, begin + at.len);
+}
+
+static void free_arena(void *arena) {
+    upb_Arena_Free(arena);
+}
+
+grpc_slice rpc__slice_of_arena(upb_Arena *arena, char *data, size_t size) {
+    return grpc_slice_new_with_user_data(data, size, free_arena, arena);
+}
+
+grpc_slice rpc__slice_copied(upb_Arena *arena, const char *data, size_t size) {
+    CHECK(data != NULL);
+    grpc_slice slice = grpc_slice_from_copied_buffer(data, size);
+    upb_Arena_Free(arena);
+    return slice;
 }

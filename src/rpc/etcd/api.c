@@ -9,8 +9,9 @@ static struct rpc__etcd_member member_of(struct rpc_server *server) {
 /* Clients see to it that the revisions in a node's headers never go back. The published status is a
  * little behind the answers. */
 static int64_t note_revision(struct rpc_server *server, int64_t revision) {
-    int64_t newest = atomic_load_explicit(&server->revision, memory_order_relaxed);
-    while (newest < revision && !atomic_compare_exchange_weak(&server->revision, &newest, revision))
+    _Atomic int64_t *told = &rpc__etcd_of(server)->revision;
+    int64_t newest = atomic_load_explicit(told, memory_order_relaxed);
+    while (newest < revision && !atomic_compare_exchange_weak(told, &newest, revision))
         ;
     return newest < revision ? revision : newest;
 }
@@ -18,27 +19,13 @@ static int64_t note_revision(struct rpc_server *server, int64_t revision) {
 static const struct rpc__error not_at_learner = {GRPC_STATUS_FAILED_PRECONDITION,
                                                  "etcdserver: rpc not supported for learner"};
 
-/* A range is answered if it asks for no more than what the learner has: decode() looks. */
-bool rpc__etcd_refuse_at_learner(struct rpc_call *call) {
-    bool is_etcds = call->method >= RPC__ETCD_FIRST && call->method <= RPC__ETCD_LAST;
-    bool is_answered = call->method == RPC__ETCD_STATUS || call->method == RPC__ETCD_SNAPSHOT ||
-                       call->method == RPC__ETCD_RANGE;
-    if (!is_etcds || is_answered || !atomic_load(&call->queue->server->is_learner))
-        return false;
-    rpc__call_refuse(call, not_at_learner.code, not_at_learner.detail);
-    return true;
-}
-
-static bool is_auth(enum rpc__method_id method) {
-    return method >= RPC__ETCD_AUTH_ENABLE && method <= RPC__ETCD_ROLE_REVOKE_PERMISSION;
-}
-
 /* Without a leader, operators have to log in all the same. A token tells when its password was
  * right, so it is not valid where a newer one is known. */
 static struct rpc__error decode_auth(struct rpc_call *call, struct bytes body, bool is_leaderless) {
     struct rpc__error error =
         rpc__etcd_auth_decode(call->method, body, &call->request, &call->request_memory);
-    call->request.is_stale = is_leaderless && call->method == RPC__ETCD_AUTHENTICATE;
+    call->request.is_stale = is_leaderless && call->request.operation == KV_AUTH_READ &&
+                             call->request.auth.read == KV_AUTH_LOGIN;
     return error;
 }
 
@@ -47,29 +34,30 @@ static struct rpc__error decode(struct rpc_call *call, struct bytes body) {
     bool is_leaderless = rpc__is_leaderless(server);
     if (rpc__call_needs_leader(call) && is_leaderless)
         return rpc__etcd_error_of(call->method, STATUS_UNAVAILABLE, KV_PROBLEM_NONE, NULL);
-    struct rpc__error error =
-        is_auth(call->method)
-            ? decode_auth(call, body, is_leaderless)
-            : rpc__etcd_decode(call->method, body, &call->request, &call->request_memory);
+    struct rpc__error error = rpc__etcd_codec_of(call->method)->decode_auth != NULL
+                                  ? decode_auth(call, body, is_leaderless)
+                                  : rpc__etcd_decode(call->method, &rpc__etcd_of(server)->limits,
+                                                     body, &call->request, &call->request_memory);
     if (error.code == GRPC_STATUS_OK && !call->request.is_stale && atomic_load(&server->is_learner))
         return not_at_learner;
     return error;
 }
 
-grpc_slice rpc__etcd_encode_for(struct rpc_server *server, enum rpc__method_id method,
+grpc_slice rpc__etcd_encode_for(struct rpc_server *server, const struct rpc__method *method,
                                 const struct kv_response *response) {
     struct rpc__etcd_member member = member_of(server);
     (void)note_revision(server, response->revision);
-    return is_auth(method) ? rpc__etcd_auth_encode(method, &member, response)
-                           : rpc__etcd_encode(method, &member, response);
+    return rpc__etcd_encode(method, &member, response);
 }
 
 static struct rpc__error encode(const struct rpc_call *call, const struct kv_response *response,
                                 grpc_slice *ret_body) {
-    struct rpc__error error = rpc__etcd_refusal_of(call->method, &response->result);
-    if (error.code == GRPC_STATUS_OK)
-        *ret_body = rpc__etcd_encode_for(call->queue->server, call->method, response);
-    return error;
+    rpc__etcd_checker *check = rpc__etcd_codec_of(call->method)->check;
+    const char *refusal = check != NULL ? check(&response->result) : NULL;
+    if (refusal != NULL)
+        return (struct rpc__error){GRPC_STATUS_UNKNOWN, refusal};
+    *ret_body = rpc__etcd_encode_for(call->queue->server, call->method, response);
+    return (struct rpc__error){GRPC_STATUS_OK, NULL};
 }
 
 static struct rpc__error encode_members(struct rpc_call *call, const struct rpc_members *members,
@@ -105,9 +93,12 @@ const struct rpc__api rpc__etcd_api = {
     .encode = encode,
     .decode_change = rpc__etcd_decode_change,
     .encode_members = encode_members,
+    .encode_chunk = rpc__etcd_chunk_encode,
     .relay = relay,
     .error_of = rpc__etcd_error_of,
     .stopping = "etcdserver: server stopped",
+    .learner_refusal = &not_at_learner,
+    .has_bolt_snapshots = true,
 };
 
 /* ---- Maintenance ----------------------------------------------------------------------------- */

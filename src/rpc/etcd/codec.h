@@ -3,7 +3,7 @@
 #ifndef PHALANX_RPC_ETCD_CODEC_H
 #define PHALANX_RPC_ETCD_CODEC_H
 
-#include "rpc/server/internal.h"
+#include "rpc/etcd/service.h"
 
 /* Who answers: part of every answer's header. */
 struct rpc__etcd_member {
@@ -14,18 +14,16 @@ struct rpc__etcd_member {
 /* Read the message of a request that the state machine answers. Strings of `ret_request` lie in
  * `body`, or in `ret_memory`, which is the caller's to free(); NULL: there is none. An error other
  * than OK refuses it; then nothing is to be freed. */
-struct rpc__error rpc__etcd_decode(enum rpc__method_id method, struct bytes body,
+struct rpc__error rpc__etcd_decode(const struct rpc__method *method,
+                                   const struct rpc__etcd_limits *limits, struct bytes body,
                                    struct kv_request *ret_request, void **ret_memory);
 
-/* See rpc_server_config.txn_ops_max. Any thread. */
-void rpc__etcd_limit_txns(size_t ops_max);
-
 /* The answer's message. Copies what it needs of `response`, whose status is STATUS_OK. */
-grpc_slice rpc__etcd_encode(enum rpc__method_id method, const struct rpc__etcd_member *member,
+grpc_slice rpc__etcd_encode(const struct rpc__method *method, const struct rpc__etcd_member *member,
                             const struct kv_response *response);
 
 /* The same, from this server. */
-grpc_slice rpc__etcd_encode_for(struct rpc_server *server, enum rpc__method_id method,
+grpc_slice rpc__etcd_encode_for(struct rpc_server *server, const struct rpc__method *method,
                                 const struct kv_response *response);
 
 /* The same item in answers and watches; borrows from `from` until it is serialized. */
@@ -39,24 +37,23 @@ int64_t rpc__etcd_revision(struct rpc_server *server);
 /* An answer of another node, with `member_id` in its header. */
 grpc_slice rpc__etcd_readdress(struct bytes answer, raft_id member_id);
 
-/* What etcd's clients are told: they know these texts, and act on some. */
-struct rpc__error rpc__etcd_error_of(enum rpc__method_id method, enum status status,
+/* What etcd's clients are told: they know these texts, and act on some. `method` may be
+ * NULL. */
+struct rpc__error rpc__etcd_error_of(const struct rpc__method *method, enum status status,
                                      enum kv_problem problem, const char *detail);
 /* An error of the store, as this method passes it on. */
-struct rpc__error rpc__etcd_error_for(enum rpc__method_id method, struct rpc__error error);
-/* Whether the result means "no" to a client of Lock or Election. */
-struct rpc__error rpc__etcd_refusal_of(enum rpc__method_id method, const struct kv_result *result);
+struct rpc__error rpc__etcd_error_for(const struct rpc__method *method, struct rpc__error error);
 
 /* The message is not what the method takes. */
 extern const struct rpc__error rpc__etcd_malformed;
 
 /* ---- Members, and maintenance ---------------------------------------------------------------- */
 
-struct rpc__error rpc__etcd_decode_change(enum rpc__method_id method, struct bytes body,
+struct rpc__error rpc__etcd_decode_change(const struct rpc__method *method, struct bytes body,
                                           struct rpc_change *ret_change);
 
 /* `body` is the request's message: a change of a member that there is not is an error. */
-struct rpc__error rpc__etcd_encode_members(enum rpc__method_id method, struct bytes body,
+struct rpc__error rpc__etcd_encode_members(const struct rpc__method *method, struct bytes body,
                                            const struct rpc__etcd_member *member,
                                            const struct rpc_members *members, grpc_slice *ret_body);
 
@@ -64,7 +61,7 @@ struct rpc__error rpc__etcd_encode_members(enum rpc__method_id method, struct by
 grpc_slice rpc__etcd_chunk_encode(struct bytes chunk);
 
 /* What a node answers from its own status. */
-struct rpc__error rpc__etcd_maintain(enum rpc__method_id method, struct bytes body,
+struct rpc__error rpc__etcd_maintain(const struct rpc__method *method, struct bytes body,
                                      const struct node_status *status, grpc_slice *ret_body);
 
 #endif

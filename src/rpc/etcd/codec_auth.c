@@ -17,10 +17,6 @@ static const struct rpc__error ok = {GRPC_STATUS_OK, NULL};
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
-/* The fields lie in the body, or the arena, until keep() copies them. False: it is not that
- * message. */
-typedef bool decoder(struct bytes body, upb_Arena *arena, struct kv_request *request);
-
 static bool take_change(struct kv_request *request, enum kv_auth_change_kind change) {
     request->operation = KV_AUTH_CHANGE;
     request->auth.change = change;
@@ -33,29 +29,29 @@ static bool take_read(struct kv_request *request, enum kv_auth_read_kind read) {
     return true;
 }
 
-static bool decode_enable(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_enable(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     uint8_t *key = upb_Arena_Malloc(arena, KV_TOKEN_KEY_BYTES);
     CHECK(key != NULL && getrandom(key, KV_TOKEN_KEY_BYTES, 0) == (ssize_t)KV_TOKEN_KEY_BYTES);
     request->auth.token_key = bytes_of(key, KV_TOKEN_KEY_BYTES);
     return PARSE(AuthEnableRequest, body, arena) && take_change(request, KV_AUTH_ENABLE);
 }
 
-static bool decode_disable(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_disable(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     return PARSE(AuthDisableRequest, body, arena) && take_change(request, KV_AUTH_DISABLE);
 }
 
-static bool decode_status(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_status(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     return PARSE(AuthStatusRequest, body, arena) && take_read(request, KV_AUTH_STATUS);
 }
 
-static bool decode_login(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_login(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthenticateRequest *from = PARSE(AuthenticateRequest, body, arena);
     if (from)
         request->auth.user = rpc__bytes_of(etcdserverpb_AuthenticateRequest_name(from));
     return from && take_read(request, KV_AUTH_LOGIN);
 }
 
-static bool decode_user_add(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_user_add(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthUserAddRequest *from = PARSE(AuthUserAddRequest, body, arena);
     if (!from)
         return false;
@@ -64,7 +60,8 @@ static bool decode_user_add(struct bytes body, upb_Arena *arena, struct kv_reque
     return take_change(request, KV_USER_ADD);
 }
 
-static bool decode_user_password(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_user_password(struct bytes body, upb_Arena *arena,
+                                    struct kv_request *request) {
     const etcdserverpb_AuthUserChangePasswordRequest *from =
         PARSE(AuthUserChangePasswordRequest, body, arena);
     if (!from)
@@ -75,25 +72,25 @@ static bool decode_user_password(struct bytes body, upb_Arena *arena, struct kv_
     return take_change(request, KV_USER_PASSWORD);
 }
 
-static bool decode_user_get(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_user_get(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthUserGetRequest *from = PARSE(AuthUserGetRequest, body, arena);
     if (from)
         request->auth.user = rpc__bytes_of(etcdserverpb_AuthUserGetRequest_name(from));
     return from && take_read(request, KV_AUTH_USER);
 }
 
-static bool decode_user_list(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_user_list(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     return PARSE(AuthUserListRequest, body, arena) && take_read(request, KV_AUTH_USERS);
 }
 
-static bool decode_user_delete(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_user_delete(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthUserDeleteRequest *from = PARSE(AuthUserDeleteRequest, body, arena);
     if (from)
         request->auth.user = rpc__bytes_of(etcdserverpb_AuthUserDeleteRequest_name(from));
     return from && take_change(request, KV_USER_DELETE);
 }
 
-static bool decode_user_grant(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_user_grant(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthUserGrantRoleRequest *from =
         PARSE(AuthUserGrantRoleRequest, body, arena);
     if (!from)
@@ -103,7 +100,7 @@ static bool decode_user_grant(struct bytes body, upb_Arena *arena, struct kv_req
     return take_change(request, KV_USER_GRANT);
 }
 
-static bool decode_user_revoke(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_user_revoke(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthUserRevokeRoleRequest *from =
         PARSE(AuthUserRevokeRoleRequest, body, arena);
     if (!from)
@@ -113,25 +110,25 @@ static bool decode_user_revoke(struct bytes body, upb_Arena *arena, struct kv_re
     return take_change(request, KV_USER_REVOKE);
 }
 
-static bool decode_role_add(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_role_add(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthRoleAddRequest *from = PARSE(AuthRoleAddRequest, body, arena);
     if (from)
         request->auth.role = rpc__bytes_of(etcdserverpb_AuthRoleAddRequest_name(from));
     return from && take_change(request, KV_ROLE_ADD);
 }
 
-static bool decode_role_get(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_role_get(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthRoleGetRequest *from = PARSE(AuthRoleGetRequest, body, arena);
     if (from)
         request->auth.role = rpc__bytes_of(etcdserverpb_AuthRoleGetRequest_role(from));
     return from && take_read(request, KV_AUTH_ROLE);
 }
 
-static bool decode_role_list(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_role_list(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     return PARSE(AuthRoleListRequest, body, arena) && take_read(request, KV_AUTH_ROLES);
 }
 
-static bool decode_role_delete(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_role_delete(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthRoleDeleteRequest *from = PARSE(AuthRoleDeleteRequest, body, arena);
     if (from)
         request->auth.role = rpc__bytes_of(etcdserverpb_AuthRoleDeleteRequest_role(from));
@@ -139,7 +136,7 @@ static bool decode_role_delete(struct bytes body, upb_Arena *arena, struct kv_re
 }
 
 /* Without a permission, there is no data where its key would be. */
-static bool decode_role_grant(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_role_grant(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthRoleGrantPermissionRequest *from =
         PARSE(AuthRoleGrantPermissionRequest, body, arena);
     const authpb_Permission *permission =
@@ -162,7 +159,7 @@ static bool decode_role_grant(struct bytes body, upb_Arena *arena, struct kv_req
     return take_change(request, KV_ROLE_GRANT);
 }
 
-static bool decode_role_revoke(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+bool rpc__etcd_decode_role_revoke(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthRoleRevokePermissionRequest *from =
         PARSE(AuthRoleRevokePermissionRequest, body, arena);
     if (!from)
@@ -174,26 +171,6 @@ static bool decode_role_revoke(struct bytes body, upb_Arena *arena, struct kv_re
                              etcdserverpb_AuthRoleRevokePermissionRequest_range_end(from))};
     return take_change(request, KV_ROLE_REVOKE);
 }
-
-static decoder *const decoders[RPC__METHOD_COUNT] = {
-    [RPC__ETCD_AUTH_ENABLE] = decode_enable,
-    [RPC__ETCD_AUTH_DISABLE] = decode_disable,
-    [RPC__ETCD_AUTH_STATUS] = decode_status,
-    [RPC__ETCD_AUTHENTICATE] = decode_login,
-    [RPC__ETCD_USER_ADD] = decode_user_add,
-    [RPC__ETCD_USER_GET] = decode_user_get,
-    [RPC__ETCD_USER_LIST] = decode_user_list,
-    [RPC__ETCD_USER_DELETE] = decode_user_delete,
-    [RPC__ETCD_USER_CHANGE_PASSWORD] = decode_user_password,
-    [RPC__ETCD_USER_GRANT_ROLE] = decode_user_grant,
-    [RPC__ETCD_USER_REVOKE_ROLE] = decode_user_revoke,
-    [RPC__ETCD_ROLE_ADD] = decode_role_add,
-    [RPC__ETCD_ROLE_GET] = decode_role_get,
-    [RPC__ETCD_ROLE_LIST] = decode_role_list,
-    [RPC__ETCD_ROLE_DELETE] = decode_role_delete,
-    [RPC__ETCD_ROLE_GRANT_PERMISSION] = decode_role_grant,
-    [RPC__ETCD_ROLE_REVOKE_PERMISSION] = decode_role_revoke,
-};
 
 /* Copy the fields into memory that lives as long as the request. */
 static void *keep(struct kv_auth_request *auth) {
@@ -218,15 +195,14 @@ static void *keep(struct kv_auth_request *auth) {
     return memory;
 }
 
-struct rpc__error rpc__etcd_auth_decode(enum rpc__method_id method, struct bytes body,
+struct rpc__error rpc__etcd_auth_decode(const struct rpc__method *method, struct bytes body,
                                         struct kv_request *ret_request, void **ret_memory) {
     upb_Arena *arena = upb_Arena_New();
     struct kv_request request = {0};
     struct rpc__error error = ok;
-    CHECK(decoders[method] != NULL);
-    if (!decoders[method](body, arena, &request))
+    if (!rpc__etcd_codec_of(method)->decode_auth(body, arena, &request))
         error = rpc__etcd_malformed;
-    else if (method == RPC__ETCD_ROLE_GRANT_PERMISSION &&
+    else if (request.operation == KV_AUTH_CHANGE && request.auth.change == KV_ROLE_GRANT &&
              request.auth.permission.span.key.data == NULL)
         error =
             (struct rpc__error){GRPC_STATUS_INVALID_ARGUMENT, "etcdserver: permission not given"};
@@ -246,19 +222,19 @@ struct rpc__error rpc__etcd_auth_decode(enum rpc__method_id method, struct bytes
 
 /* ---- Passwords ------------------------------------------------------------------------------- */
 
-bool rpc__etcd_password_read(enum rpc__method_id method, struct bytes body,
+bool rpc__etcd_password_read(const struct rpc__method *method, struct bytes body,
                              struct auth_password *ret_password, bool *ret_has_password) {
     upb_Arena *arena = upb_Arena_New();
     upb_StringView password = {0};
     *ret_has_password = true;
-    if (method == RPC__ETCD_USER_ADD) {
+    if (rpc__etcd_is(method, RPC__ETCD_USER_ADD)) {
         const etcdserverpb_AuthUserAddRequest *from = PARSE(AuthUserAddRequest, body, arena);
         const authpb_UserAddOptions *options =
             from ? etcdserverpb_AuthUserAddRequest_options(from) : NULL;
         *ret_has_password = !options || !authpb_UserAddOptions_no_password(options);
         if (from)
             password = etcdserverpb_AuthUserAddRequest_password(from);
-    } else if (method == RPC__ETCD_USER_CHANGE_PASSWORD) {
+    } else if (rpc__etcd_is(method, RPC__ETCD_USER_CHANGE_PASSWORD)) {
         const etcdserverpb_AuthUserChangePasswordRequest *from =
             PARSE(AuthUserChangePasswordRequest, body, arena);
         if (from)
@@ -274,13 +250,13 @@ bool rpc__etcd_password_read(enum rpc__method_id method, struct bytes body,
 }
 
 /* A message that cannot be read stays as it is: it will be refused. */
-grpc_slice rpc__etcd_password_replace(enum rpc__method_id method, struct bytes body,
+grpc_slice rpc__etcd_password_replace(const struct rpc__method *method, struct bytes body,
                                       const char *hash) {
     upb_Arena *arena = upb_Arena_New();
     upb_StringView none = {0};
     size_t size = body.len;
     const char *data = (const char *)body.data;
-    if (method == RPC__ETCD_USER_ADD) {
+    if (rpc__etcd_is(method, RPC__ETCD_USER_ADD)) {
         etcdserverpb_AuthUserAddRequest *to = PARSE(AuthUserAddRequest, body, arena);
         if (to) {
             etcdserverpb_AuthUserAddRequest_set_password(to, none);
@@ -303,61 +279,43 @@ grpc_slice rpc__etcd_password_replace(enum rpc__method_id method, struct bytes b
 
 /* ---- Responses ------------------------------------------------------------------------------- */
 
-static const char *encode_status(etcdserverpb_ResponseHeader *header,
-                                 const struct kv_auth_status *status, upb_Arena *arena,
-                                 size_t *ret_size) {
-    etcdserverpb_AuthStatusResponse *to = etcdserverpb_AuthStatusResponse_new(arena);
+char *rpc__etcd_encode_auth_status(struct rpc__encoding *e) {
+    const struct kv_auth_status *status = &e->response->auth.status;
+    etcdserverpb_AuthStatusResponse *to = etcdserverpb_AuthStatusResponse_new(e->arena);
     CHECK(to != NULL);
-    etcdserverpb_AuthStatusResponse_set_header(to, header);
+    etcdserverpb_AuthStatusResponse_set_header(to, rpc__etcd_make_header(e));
     etcdserverpb_AuthStatusResponse_set_enabled(to, status->is_enabled);
     etcdserverpb_AuthStatusResponse_set_authRevision(to, (uint64_t)status->revision);
-    return etcdserverpb_AuthStatusResponse_serialize(to, arena, ret_size);
+    return etcdserverpb_AuthStatusResponse_serialize(to, e->bytes, &e->size);
 }
 
-static const char *encode_permissions(etcdserverpb_ResponseHeader *header,
-                                      const struct kv_auth_response *from, upb_Arena *arena,
-                                      size_t *ret_size) {
-    etcdserverpb_AuthRoleGetResponse *to = etcdserverpb_AuthRoleGetResponse_new(arena);
+char *rpc__etcd_encode_permissions(struct rpc__encoding *e) {
+    const struct kv_auth_response *from = &e->response->auth;
+    etcdserverpb_AuthRoleGetResponse *to = etcdserverpb_AuthRoleGetResponse_new(e->arena);
     CHECK(to != NULL);
-    etcdserverpb_AuthRoleGetResponse_set_header(to, header);
+    etcdserverpb_AuthRoleGetResponse_set_header(to, rpc__etcd_make_header(e));
     for (size_t i = 0; i < from->permission_count; i++) {
         const struct kv_permission *permission = &from->permissions[i];
-        authpb_Permission *each = etcdserverpb_AuthRoleGetResponse_add_perm(to, arena);
+        authpb_Permission *each = etcdserverpb_AuthRoleGetResponse_add_perm(to, e->arena);
         CHECK(each != NULL);
         authpb_Permission_set_permType(each, (int32_t)permission->kind);
         authpb_Permission_set_key(each, rpc__view_of(permission->span.key));
         authpb_Permission_set_range_end(each, rpc__view_of(permission->span.end));
     }
-    return etcdserverpb_AuthRoleGetResponse_serialize(to, arena, ret_size);
+    return etcdserverpb_AuthRoleGetResponse_serialize(to, e->bytes, &e->size);
 }
 
 /* Users, roles, and the roles of a user have the same place in their messages. Messages that only
  * have a header are lists without names. */
-static const char *encode_names(etcdserverpb_ResponseHeader *header,
-                                const struct kv_auth_response *from, upb_Arena *arena,
-                                size_t *ret_size) {
-    etcdserverpb_AuthUserListResponse *to = etcdserverpb_AuthUserListResponse_new(arena);
+char *rpc__etcd_encode_names(struct rpc__encoding *e) {
+    const struct kv_auth_response *from = &e->response->auth;
+    etcdserverpb_AuthUserListResponse *to = etcdserverpb_AuthUserListResponse_new(e->arena);
     CHECK(to != NULL);
-    etcdserverpb_AuthUserListResponse_set_header(to, header);
+    etcdserverpb_AuthUserListResponse_set_header(to, rpc__etcd_make_header(e));
     for (size_t i = 0; i < from->name_count; i++)
-        CHECK(etcdserverpb_AuthUserListResponse_add_users(to, rpc__view_of(from->names[i]), arena));
-    return etcdserverpb_AuthUserListResponse_serialize(to, arena, ret_size);
-}
-
-grpc_slice rpc__etcd_auth_encode(enum rpc__method_id method, const struct rpc__etcd_member *member,
-                                 const struct kv_response *response) {
-    upb_Arena *arena = upb_Arena_New();
-    etcdserverpb_ResponseHeader *header = rpc__etcd_make_header(
-        &(struct rpc__encoding){.member = member, .response = response, .arena = arena});
-    size_t size = 0;
-    const char *data;
-    if (method == RPC__ETCD_AUTH_STATUS)
-        data = encode_status(header, &response->auth.status, arena, &size);
-    else if (method == RPC__ETCD_ROLE_GET)
-        data = encode_permissions(header, &response->auth, arena, &size);
-    else
-        data = encode_names(header, &response->auth, arena, &size);
-    return rpc__slice_copied(arena, data, size);
+        CHECK(etcdserverpb_AuthUserListResponse_add_users(to, rpc__view_of(from->names[i]),
+                                                          e->arena));
+    return etcdserverpb_AuthUserListResponse_serialize(to, e->bytes, &e->size);
 }
 
 grpc_slice rpc__etcd_token_encode(const struct rpc__etcd_member *member,

@@ -5,18 +5,16 @@
 #include "auth/auth.h"
 #include "rpc/etcd/codec.h"
 
-/* As rpc__etcd_decode() and rpc__etcd_encode(), for the methods of this service. */
-struct rpc__error rpc__etcd_auth_decode(enum rpc__method_id method, struct bytes body,
+/* As rpc__etcd_decode() does, for the methods of this service. */
+struct rpc__error rpc__etcd_auth_decode(const struct rpc__method *method, struct bytes body,
                                         struct kv_request *ret_request, void **ret_memory);
-grpc_slice rpc__etcd_auth_encode(enum rpc__method_id method, const struct rpc__etcd_member *member,
-                                 const struct kv_response *response);
 
 /* Copy the password out of a request that has one. False: nobody can have such a password. */
-MUST_USE bool rpc__etcd_password_read(enum rpc__method_id method, struct bytes body,
+MUST_USE bool rpc__etcd_password_read(const struct rpc__method *method, struct bytes body,
                                       struct auth_password *ret_password, bool *ret_has_password);
 
 /* The same request with the hash instead of the password. */
-grpc_slice rpc__etcd_password_replace(enum rpc__method_id method, struct bytes body,
+grpc_slice rpc__etcd_password_replace(const struct rpc__method *method, struct bytes body,
                                       const char *hash);
 
 /* AuthenticateResponse. Of `response`, only what is in the header. */

@@ -86,36 +86,36 @@ static struct rpc__error take_id(bool is_message, uint64_t id, enum rpc_change_k
     return ok;
 }
 
-static struct rpc__error decode_change(enum rpc__method_id method, struct bytes body,
+static struct rpc__error decode_change(const struct rpc__method *method, struct bytes body,
                                        upb_Arena *arena, struct rpc_change *change) {
-    if (method == RPC__ETCD_MEMBER_ADD)
+    if (rpc__etcd_is(method, RPC__ETCD_MEMBER_ADD))
         return take_newcomer(body, arena, change);
-    if (method == RPC__ETCD_MEMBER_UPDATE)
+    if (rpc__etcd_is(method, RPC__ETCD_MEMBER_UPDATE))
         return take_update(body, arena, change);
-    if (method == RPC__ETCD_MEMBER_REMOVE) {
+    if (rpc__etcd_is(method, RPC__ETCD_MEMBER_REMOVE)) {
         const etcdserverpb_MemberRemoveRequest *from = PARSE(MemberRemoveRequest, body, arena);
         return take_id(from != NULL, from ? etcdserverpb_MemberRemoveRequest_ID(from) : 0,
                        RPC_CHANGE_REMOVE, change);
     }
-    if (method == RPC__ETCD_MEMBER_PROMOTE) {
+    if (rpc__etcd_is(method, RPC__ETCD_MEMBER_PROMOTE)) {
         const etcdserverpb_MemberPromoteRequest *from = PARSE(MemberPromoteRequest, body, arena);
         return take_id(from != NULL, from ? etcdserverpb_MemberPromoteRequest_ID(from) : 0,
                        RPC_CHANGE_PROMOTE, change);
     }
-    CHECK(method == RPC__ETCD_MOVE_LEADER);
+    CHECK(rpc__etcd_is(method, RPC__ETCD_MOVE_LEADER));
     const etcdserverpb_MoveLeaderRequest *from = PARSE(MoveLeaderRequest, body, arena);
     return take_id(from != NULL, from ? etcdserverpb_MoveLeaderRequest_targetID(from) : 0,
                    RPC_CHANGE_TRANSFER, change);
 }
 
-struct rpc__error rpc__etcd_decode_change(enum rpc__method_id method, struct bytes body,
+struct rpc__error rpc__etcd_decode_change(const struct rpc__method *method, struct bytes body,
                                           struct rpc_change *ret_change) {
     upb_Arena *arena = upb_Arena_New();
     *ret_change = (struct rpc_change){0};
     struct rpc__error error = decode_change(method, body, arena, ret_change);
     upb_Arena_Free(arena);
     /* Without an identity, somebody else would be chosen. */
-    if (error.code == GRPC_STATUS_OK && method != RPC__ETCD_MEMBER_ADD &&
+    if (error.code == GRPC_STATUS_OK && !rpc__etcd_is(method, RPC__ETCD_MEMBER_ADD) &&
         ret_change->member.id == 0)
         return rpc__etcd_error_of(method, STATUS_NOT_FOUND, KV_PROBLEM_NONE, NULL);
     return error;
@@ -204,7 +204,7 @@ static int compare_ids(const void *left, const void *right) {
     return (a->member_id > b->member_id) - (a->member_id < b->member_id);
 }
 
-struct rpc__error rpc__etcd_encode_members(enum rpc__method_id method, struct bytes body,
+struct rpc__error rpc__etcd_encode_members(const struct rpc__method *method, struct bytes body,
                                            const struct rpc__etcd_member *member,
                                            const struct rpc_members *members,
                                            grpc_slice *ret_body) {
@@ -216,8 +216,9 @@ struct rpc__error rpc__etcd_encode_members(enum rpc__method_id method, struct by
     }
     struct rpc_members sorted = *members;
     qsort(sorted.members, sorted.count, sizeof sorted.members[0], compare_ids);
-    const char *data = method == RPC__ETCD_MEMBER_ADD ? encode_added(member, &sorted, arena, &size)
-                                                      : encode_list(member, &sorted, arena, &size);
+    const char *data = rpc__etcd_is(method, RPC__ETCD_MEMBER_ADD)
+                           ? encode_added(member, &sorted, arena, &size)
+                           : encode_list(member, &sorted, arena, &size);
     *ret_body = rpc__slice_copied(arena, data, size);
     return ok;
 }
@@ -315,21 +316,21 @@ static struct rpc__error refuse_downgrade(struct bytes body, upb_Arena *arena) {
                                "etcdserver: invalid downgrade target version"};
 }
 
-struct rpc__error rpc__etcd_maintain(enum rpc__method_id method, struct bytes body,
+struct rpc__error rpc__etcd_maintain(const struct rpc__method *method, struct bytes body,
                                      const struct node_status *status, grpc_slice *ret_body) {
     if (status->member_id == 0) /* it joins a cluster, and has not learnt its ID yet */
         return rpc__etcd_error_of(method, STATUS_UNAVAILABLE, KV_PROBLEM_NONE, NULL);
     upb_Arena *arena = upb_Arena_New();
     const char *data = ""; /* Defragment: there is nothing to do, and nothing to say */
     size_t size = 0;
-    if (method == RPC__ETCD_DOWNGRADE) {
+    if (rpc__etcd_is(method, RPC__ETCD_DOWNGRADE)) {
         struct rpc__error error = refuse_downgrade(body, arena);
         upb_Arena_Free(arena);
         return error;
     }
-    if (method == RPC__ETCD_STATUS)
+    if (rpc__etcd_is(method, RPC__ETCD_STATUS))
         data = encode_status(status, arena, &size);
-    else if (method == RPC__ETCD_HASH)
+    else if (rpc__etcd_is(method, RPC__ETCD_HASH))
         data = encode_hash(status, arena, &size);
     *ret_body = rpc__slice_copied(arena, data, size);
     return ok;

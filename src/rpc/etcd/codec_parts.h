@@ -12,18 +12,15 @@ struct etcdserverpb_ResponseHeader;
 
 /* A request on its way from its message to the state machine. */
 struct rpc__decoding {
+    const struct rpc__etcd_limits *limits;
     struct bytes body;
     struct upb_Arena *arena;
     struct kv_request *request;
     void *memory; /* malloc'd, for what the request points to; or NULL */
 };
-typedef struct rpc__error rpc__etcd_decoder(struct rpc__decoding *d);
 
 /* The request for a transaction, once it is checked. */
 struct rpc__error rpc__etcd_take_txn(struct rpc__decoding *d, const struct kv_txn *txn);
-
-rpc__etcd_decoder rpc__etcd_decode_unlock, rpc__etcd_decode_proclaim, rpc__etcd_decode_leader,
-    rpc__etcd_decode_resign;
 
 /* A response on its way to its message. */
 struct rpc__encoding {
@@ -33,11 +30,7 @@ struct rpc__encoding {
     struct upb_Arena *bytes; /* of the result, which may live longer */
     size_t size;
 };
-typedef char *rpc__etcd_encoder(struct rpc__encoding *e);
 
 struct etcdserverpb_ResponseHeader *rpc__etcd_make_header(const struct rpc__encoding *e);
-
-rpc__etcd_encoder rpc__etcd_encode_lock, rpc__etcd_encode_unlock, rpc__etcd_encode_campaign,
-    rpc__etcd_encode_proclaim, rpc__etcd_encode_leader, rpc__etcd_encode_resign;
 
 #endif

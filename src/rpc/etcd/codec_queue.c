@@ -108,17 +108,17 @@ size_t rpc__etcd_queue_lease_text(int64_t lease, char text[RPC__LEASE_TEXT_BYTES
     return (size_t)snprintf(text, RPC__LEASE_TEXT_BYTES, "%s%" PRIx64, lease < 0 ? "-" : "", size);
 }
 
-bool rpc__etcd_decode_candidate(enum rpc__method_id method, struct bytes body,
+bool rpc__etcd_decode_candidate(const struct rpc__method *method, struct bytes body,
                                 struct rpc__candidate *ret_candidate) {
     upb_Arena *arena = upb_Arena_New();
     const v3lockpb_LockRequest *lock = NULL;
     const v3electionpb_CampaignRequest *campaign = NULL;
     upb_StringView name = {0}, value = {0};
-    if (method == RPC__ETCD_LOCK &&
+    if (rpc__etcd_is(method, RPC__ETCD_LOCK) &&
         (lock = RPC__PARSE(v3lockpb_LockRequest, body, arena)) != NULL) {
         name = v3lockpb_LockRequest_name(lock);
         ret_candidate->lease = v3lockpb_LockRequest_lease(lock);
-    } else if (method == RPC__ETCD_CAMPAIGN &&
+    } else if (rpc__etcd_is(method, RPC__ETCD_CAMPAIGN) &&
                (campaign = RPC__PARSE(v3electionpb_CampaignRequest, body, arena)) != NULL) {
         name = v3electionpb_CampaignRequest_name(campaign);
         value = v3electionpb_CampaignRequest_value(campaign);

@@ -22,7 +22,7 @@ struct rpc__candidate {
 };
 
 /* A LockRequest or CampaignRequest, by `method`; the bytes lie in `body`. False: it is not. */
-bool rpc__etcd_decode_candidate(enum rpc__method_id method, struct bytes body,
+bool rpc__etcd_decode_candidate(const struct rpc__method *method, struct bytes body,
                                 struct rpc__candidate *ret_candidate);
 
 #endif

@@ -8,18 +8,8 @@
 #include "etcd/lease.upb.h"
 #include "etcd/maintenance.upb.h"
 
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/random.h>
-
-/* A transaction may have so many compares, or operations in a list. */
-#define TXN_OPS_USUAL 128
-static atomic_size_t txn_ops_max = TXN_OPS_USUAL;
-
-void rpc__etcd_limit_txns(size_t ops_max) {
-    atomic_store_explicit(&txn_ops_max, ops_max > 0 ? ops_max : TXN_OPS_USUAL,
-                          memory_order_relaxed);
-}
 
 /* Transactions may be nested so deeply, and take two levels each. */
 #define NESTED_MAX 128
@@ -46,7 +36,7 @@ static void *take(upb_Arena *arena, size_t count, size_t size) {
 }
 
 static struct rpc__error broken(enum kv_problem problem) {
-    return rpc__etcd_error_of(RPC__UNKNOWN, STATUS_INVALID, problem, NULL);
+    return rpc__etcd_error_of(NULL, STATUS_INVALID, problem, NULL);
 }
 
 /* ---- Operations ------------------------------------------------------------------------------ */
@@ -171,7 +161,7 @@ static struct kv_txn to_txn(const etcdserverpb_TxnRequest *from, upb_Arena *aren
 
 /* ---- KV -------------------------------------------------------------------------------------- */
 
-static struct rpc__error decode_range(struct rpc__decoding *d) {
+struct rpc__error rpc__etcd_decode_range(struct rpc__decoding *d) {
     const etcdserverpb_RangeRequest *from = PARSE(RangeRequest, d->body, d->arena);
     if (from == NULL)
         return rpc__etcd_malformed;
@@ -192,13 +182,12 @@ static struct rpc__error decode_range(struct rpc__decoding *d) {
 /* The request for a checked transaction, which its memory holds. */
 struct rpc__error rpc__etcd_take_txn(struct rpc__decoding *d, const struct kv_txn *txn) {
     enum kv_problem problem;
-    size_t ops_max = atomic_load_explicit(&txn_ops_max, memory_order_relaxed);
-    if (kv_txn_check(txn, ops_max, &problem) != STATUS_OK)
-        return rpc__etcd_error_of(RPC__UNKNOWN, STATUS_NO_MEMORY, KV_PROBLEM_NONE, NULL);
+    if (kv_txn_check(txn, d->limits->txn_ops_max, &problem) != STATUS_OK)
+        return rpc__etcd_error_of(NULL, STATUS_NO_MEMORY, KV_PROBLEM_NONE, NULL);
     if (problem != KV_PROBLEM_NONE)
         return broken(problem);
     size_t size = kv_txn_size(txn);
-    if (size > REQUEST_BYTES_MAX)
+    if (size > d->limits->request_bytes_max)
         return too_large;
     d->memory = malloc(size);
     CHECK(d->memory != NULL);
@@ -214,7 +203,7 @@ static struct rpc__error take_op(struct rpc__decoding *d, const struct kv_op *op
     return rpc__etcd_take_txn(d, &(struct kv_txn){.success = op, .success_count = 1});
 }
 
-static struct rpc__error decode_put(struct rpc__decoding *d) {
+struct rpc__error rpc__etcd_decode_put(struct rpc__decoding *d) {
     const etcdserverpb_PutRequest *from = PARSE(PutRequest, d->body, d->arena);
     if (from == NULL)
         return rpc__etcd_malformed;
@@ -223,7 +212,7 @@ static struct rpc__error decode_put(struct rpc__decoding *d) {
     return take_op(d, &put);
 }
 
-static struct rpc__error decode_delete(struct rpc__decoding *d) {
+struct rpc__error rpc__etcd_decode_delete(struct rpc__decoding *d) {
     const etcdserverpb_DeleteRangeRequest *from = PARSE(DeleteRangeRequest, d->body, d->arena);
     if (from == NULL)
         return rpc__etcd_malformed;
@@ -240,7 +229,7 @@ static bool is_serializable(const etcdserverpb_RequestOp *const *ops, size_t cou
     return true;
 }
 
-static struct rpc__error decode_txn(struct rpc__decoding *d) {
+struct rpc__error rpc__etcd_decode_txn(struct rpc__decoding *d) {
     const etcdserverpb_TxnRequest *from = PARSE(TxnRequest, d->body, d->arena);
     if (from == NULL)
         return rpc__etcd_malformed;
@@ -252,7 +241,7 @@ static struct rpc__error decode_txn(struct rpc__decoding *d) {
     return rpc__etcd_take_txn(d, &txn);
 }
 
-static struct rpc__error decode_compact(struct rpc__decoding *d) {
+struct rpc__error rpc__etcd_decode_compact(struct rpc__decoding *d) {
     const etcdserverpb_CompactionRequest *from = PARSE(CompactionRequest, d->body, d->arena);
     if (from == NULL)
         return rpc__etcd_malformed;
@@ -273,7 +262,7 @@ static int64_t choose_lease(void) {
     return (int64_t)random;
 }
 
-static struct rpc__error decode_grant(struct rpc__decoding *d) {
+struct rpc__error rpc__etcd_decode_grant(struct rpc__decoding *d) {
     const etcdserverpb_LeaseGrantRequest *from = PARSE(LeaseGrantRequest, d->body, d->arena);
     if (from == NULL)
         return rpc__etcd_malformed;
@@ -284,7 +273,7 @@ static struct rpc__error decode_grant(struct rpc__decoding *d) {
     return ok;
 }
 
-static struct rpc__error decode_revoke(struct rpc__decoding *d) {
+struct rpc__error rpc__etcd_decode_revoke(struct rpc__decoding *d) {
     const etcdserverpb_LeaseRevokeRequest *from = PARSE(LeaseRevokeRequest, d->body, d->arena);
     if (from == NULL)
         return rpc__etcd_malformed;
@@ -293,7 +282,7 @@ static struct rpc__error decode_revoke(struct rpc__decoding *d) {
     return ok;
 }
 
-static struct rpc__error decode_keep_alive(struct rpc__decoding *d) {
+struct rpc__error rpc__etcd_decode_keep_alive(struct rpc__decoding *d) {
     const etcdserverpb_LeaseKeepAliveRequest *from =
         PARSE(LeaseKeepAliveRequest, d->body, d->arena);
     if (from == NULL)
@@ -303,7 +292,7 @@ static struct rpc__error decode_keep_alive(struct rpc__decoding *d) {
     return ok;
 }
 
-static struct rpc__error decode_time_to_live(struct rpc__decoding *d) {
+struct rpc__error rpc__etcd_decode_time_to_live(struct rpc__decoding *d) {
     const etcdserverpb_LeaseTimeToLiveRequest *from =
         PARSE(LeaseTimeToLiveRequest, d->body, d->arena);
     if (from == NULL)
@@ -314,7 +303,7 @@ static struct rpc__error decode_time_to_live(struct rpc__decoding *d) {
     return ok;
 }
 
-static struct rpc__error decode_leases(struct rpc__decoding *d) {
+struct rpc__error rpc__etcd_decode_leases(struct rpc__decoding *d) {
     if (PARSE(LeaseLeasesRequest, d->body, d->arena) == NULL)
         return rpc__etcd_malformed;
     d->request->operation = KV_LEASE_LIST;
@@ -323,7 +312,7 @@ static struct rpc__error decode_leases(struct rpc__decoding *d) {
 
 /* ---- Maintenance ----------------------------------------------------------------------------- */
 
-static struct rpc__error decode_alarm(struct rpc__decoding *d) {
+struct rpc__error rpc__etcd_decode_alarm(struct rpc__decoding *d) {
     const etcdserverpb_AlarmRequest *from = PARSE(AlarmRequest, d->body, d->arena);
     if (from == NULL)
         return rpc__etcd_malformed;
@@ -340,7 +329,7 @@ static struct rpc__error decode_alarm(struct rpc__decoding *d) {
     return ok;
 }
 
-static struct rpc__error decode_hash(struct rpc__decoding *d) {
+struct rpc__error rpc__etcd_decode_hash(struct rpc__decoding *d) {
     const etcdserverpb_HashKVRequest *from = PARSE(HashKVRequest, d->body, d->arena);
     if (from == NULL)
         return rpc__etcd_malformed;
@@ -353,33 +342,14 @@ static struct rpc__error decode_hash(struct rpc__decoding *d) {
 
 /* ---- All ------------------------------------------------------------------------------------- */
 
-static rpc__etcd_decoder *const decoders[RPC__METHOD_COUNT] = {
-    [RPC__ETCD_RANGE] = decode_range,
-    [RPC__ETCD_PUT] = decode_put,
-    [RPC__ETCD_DELETE_RANGE] = decode_delete,
-    [RPC__ETCD_TXN] = decode_txn,
-    [RPC__ETCD_COMPACT] = decode_compact,
-    [RPC__ETCD_LEASE_GRANT] = decode_grant,
-    [RPC__ETCD_LEASE_REVOKE] = decode_revoke,
-    [RPC__ETCD_LEASE_KEEP_ALIVE] = decode_keep_alive,
-    [RPC__ETCD_LEASE_TIME_TO_LIVE] = decode_time_to_live,
-    [RPC__ETCD_LEASE_LEASES] = decode_leases,
-    [RPC__ETCD_ALARM] = decode_alarm,
-    [RPC__ETCD_HASH_KV] = decode_hash,
-    [RPC__ETCD_UNLOCK] = rpc__etcd_decode_unlock,
-    [RPC__ETCD_PROCLAIM] = rpc__etcd_decode_proclaim,
-    [RPC__ETCD_LEADER] = rpc__etcd_decode_leader,
-    [RPC__ETCD_OBSERVE] = rpc__etcd_decode_leader,
-    [RPC__ETCD_RESIGN] = rpc__etcd_decode_resign,
-};
-
-struct rpc__error rpc__etcd_decode(enum rpc__method_id method, struct bytes body,
+struct rpc__error rpc__etcd_decode(const struct rpc__method *method,
+                                   const struct rpc__etcd_limits *limits, struct bytes body,
                                    struct kv_request *ret_request, void **ret_memory) {
     _Alignas(max_align_t) char block[BLOCK_BYTES];
     struct kv_request request = {0};
-    struct rpc__decoding d = {.body = body, .request = &request};
+    struct rpc__decoding d = {.limits = limits, .body = body, .request = &request};
     d.arena = upb_Arena_Init(block, sizeof block, &upb_alloc_global);
-    struct rpc__error error = decoders[method](&d);
+    struct rpc__error error = rpc__etcd_codec_of(method)->decode(&d);
     upb_Arena_Free(d.arena);
     if (error.code != GRPC_STATUS_OK)
         return rpc__etcd_error_for(method, error);

@@ -140,7 +140,7 @@ static etcdserverpb_TxnResponse *make_txn(const struct rpc__encoding *e,
 
 /* ---- KV -------------------------------------------------------------------------------------- */
 
-static char *encode_range(struct rpc__encoding *e) {
+char *rpc__etcd_encode_range(struct rpc__encoding *e) {
     return SERIALIZE(RangeResponse, e,
                      make_range(e, &e->response->result, rpc__etcd_make_header(e)));
 }
@@ -151,20 +151,20 @@ static const struct kv_result *only_result(const struct rpc__encoding *e) {
     return &e->response->result.results[0];
 }
 
-static char *encode_put(struct rpc__encoding *e) {
+char *rpc__etcd_encode_put(struct rpc__encoding *e) {
     return SERIALIZE(PutResponse, e, make_put(e, only_result(e), rpc__etcd_make_header(e)));
 }
 
-static char *encode_delete(struct rpc__encoding *e) {
+char *rpc__etcd_encode_delete(struct rpc__encoding *e) {
     return SERIALIZE(DeleteRangeResponse, e,
                      make_delete(e, only_result(e), rpc__etcd_make_header(e)));
 }
 
-static char *encode_txn(struct rpc__encoding *e) {
+char *rpc__etcd_encode_txn(struct rpc__encoding *e) {
     return SERIALIZE(TxnResponse, e, make_txn(e, &e->response->result, rpc__etcd_make_header(e)));
 }
 
-static char *encode_compact(struct rpc__encoding *e) {
+char *rpc__etcd_encode_compact(struct rpc__encoding *e) {
     etcdserverpb_CompactionResponse *compact = NEW(CompactionResponse, e);
     CHECK(compact != NULL);
     etcdserverpb_CompactionResponse_set_header(compact, rpc__etcd_make_header(e));
@@ -173,7 +173,7 @@ static char *encode_compact(struct rpc__encoding *e) {
 
 /* ---- Lease ----------------------------------------------------------------------------------- */
 
-static char *encode_grant(struct rpc__encoding *e) {
+char *rpc__etcd_encode_grant(struct rpc__encoding *e) {
     etcdserverpb_LeaseGrantResponse *grant = NEW(LeaseGrantResponse, e);
     CHECK(grant != NULL);
     etcdserverpb_LeaseGrantResponse_set_header(grant, rpc__etcd_make_header(e));
@@ -182,14 +182,14 @@ static char *encode_grant(struct rpc__encoding *e) {
     return SERIALIZE(LeaseGrantResponse, e, grant);
 }
 
-static char *encode_revoke(struct rpc__encoding *e) {
+char *rpc__etcd_encode_revoke(struct rpc__encoding *e) {
     etcdserverpb_LeaseRevokeResponse *revoke = NEW(LeaseRevokeResponse, e);
     CHECK(revoke != NULL);
     etcdserverpb_LeaseRevokeResponse_set_header(revoke, rpc__etcd_make_header(e));
     return SERIALIZE(LeaseRevokeResponse, e, revoke);
 }
 
-static char *encode_keep_alive(struct rpc__encoding *e) {
+char *rpc__etcd_encode_keep_alive(struct rpc__encoding *e) {
     etcdserverpb_LeaseKeepAliveResponse *renewed = NEW(LeaseKeepAliveResponse, e);
     CHECK(renewed != NULL);
     etcdserverpb_LeaseKeepAliveResponse_set_header(renewed, rpc__etcd_make_header(e));
@@ -200,7 +200,7 @@ static char *encode_keep_alive(struct rpc__encoding *e) {
     return SERIALIZE(LeaseKeepAliveResponse, e, renewed);
 }
 
-static char *encode_time_to_live(struct rpc__encoding *e) {
+char *rpc__etcd_encode_time_to_live(struct rpc__encoding *e) {
     const struct kv_response *response = e->response;
     etcdserverpb_LeaseTimeToLiveResponse *lease = NEW(LeaseTimeToLiveResponse, e);
     CHECK(lease != NULL);
@@ -216,7 +216,7 @@ static char *encode_time_to_live(struct rpc__encoding *e) {
     return SERIALIZE(LeaseTimeToLiveResponse, e, lease);
 }
 
-static char *encode_leases(struct rpc__encoding *e) {
+char *rpc__etcd_encode_leases(struct rpc__encoding *e) {
     const struct kv_response *response = e->response;
     etcdserverpb_LeaseLeasesResponse *list = NEW(LeaseLeasesResponse, e);
     CHECK(list != NULL);
@@ -234,7 +234,7 @@ static char *encode_leases(struct rpc__encoding *e) {
 
 /* ---- Maintenance ----------------------------------------------------------------------------- */
 
-static char *encode_alarms(struct rpc__encoding *e) {
+char *rpc__etcd_encode_alarms(struct rpc__encoding *e) {
     const struct kv_response *response = e->response;
     etcdserverpb_AlarmResponse *list = NEW(AlarmResponse, e);
     CHECK(list != NULL);
@@ -248,7 +248,7 @@ static char *encode_alarms(struct rpc__encoding *e) {
     return SERIALIZE(AlarmResponse, e, list);
 }
 
-static char *encode_hash(struct rpc__encoding *e) {
+char *rpc__etcd_encode_hash(struct rpc__encoding *e) {
     const struct kv_response *response = e->response;
     etcdserverpb_HashKVResponse *hash = NEW(HashKVResponse, e);
     CHECK(hash != NULL);
@@ -263,28 +263,6 @@ static char *encode_hash(struct rpc__encoding *e) {
 
 /* ---- All ------------------------------------------------------------------------------------- */
 
-static rpc__etcd_encoder *const encoders[RPC__METHOD_COUNT] = {
-    [RPC__ETCD_RANGE] = encode_range,
-    [RPC__ETCD_PUT] = encode_put,
-    [RPC__ETCD_DELETE_RANGE] = encode_delete,
-    [RPC__ETCD_TXN] = encode_txn,
-    [RPC__ETCD_COMPACT] = encode_compact,
-    [RPC__ETCD_LEASE_GRANT] = encode_grant,
-    [RPC__ETCD_LEASE_REVOKE] = encode_revoke,
-    [RPC__ETCD_LEASE_KEEP_ALIVE] = encode_keep_alive,
-    [RPC__ETCD_LEASE_TIME_TO_LIVE] = encode_time_to_live,
-    [RPC__ETCD_LEASE_LEASES] = encode_leases,
-    [RPC__ETCD_ALARM] = encode_alarms,
-    [RPC__ETCD_HASH_KV] = encode_hash,
-    [RPC__ETCD_LOCK] = rpc__etcd_encode_lock,
-    [RPC__ETCD_UNLOCK] = rpc__etcd_encode_unlock,
-    [RPC__ETCD_CAMPAIGN] = rpc__etcd_encode_campaign,
-    [RPC__ETCD_PROCLAIM] = rpc__etcd_encode_proclaim,
-    [RPC__ETCD_LEADER] = rpc__etcd_encode_leader,
-    [RPC__ETCD_OBSERVE] = rpc__etcd_encode_leader,
-    [RPC__ETCD_RESIGN] = rpc__etcd_encode_resign,
-};
-
 /* Whether the items, nested ones included, have few bytes. */
 static bool is_short(const struct kv_result *result, size_t *bytes) {
     for (size_t i = 0; i < result->item_count && *bytes <= SHORT_BYTES_MAX; i++)
@@ -296,7 +274,7 @@ static bool is_short(const struct kv_result *result, size_t *bytes) {
     return *bytes <= SHORT_BYTES_MAX;
 }
 
-grpc_slice rpc__etcd_encode(enum rpc__method_id method, const struct rpc__etcd_member *member,
+grpc_slice rpc__etcd_encode(const struct rpc__method *method, const struct rpc__etcd_member *member,
                             const struct kv_response *response) {
     _Alignas(max_align_t) char block[BLOCK_BYTES];
     size_t bytes = 0;
@@ -305,7 +283,7 @@ grpc_slice rpc__etcd_encode(enum rpc__method_id method, const struct rpc__etcd_m
     e.arena = upb_Arena_Init(block, sizeof block, &upb_alloc_global);
     e.bytes = is_in_block ? e.arena : upb_Arena_New();
     CHECK(e.bytes != NULL);
-    char *data = encoders[method](&e);
+    char *data = rpc__etcd_codec_of(method)->encode(&e);
     CHECK(data != NULL);
     grpc_slice slice = is_in_block ? grpc_slice_from_copied_buffer(data, e.size)
                                    : rpc__slice_of_arena(e.bytes, data, e.size);

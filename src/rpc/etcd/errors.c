@@ -72,23 +72,23 @@ static const struct rpc__error statuses[STATUS_COUNT] = {
 };
 
 /* What stands in the way of a change of the members. */
-static struct rpc__error member_error(enum rpc__method_id method, enum status status,
+static struct rpc__error member_error(const struct rpc__method *method, enum status status,
                                       const char *detail) {
-    if (method == RPC__ETCD_MOVE_LEADER)
+    if (rpc__etcd_is(method, RPC__ETCD_MOVE_LEADER))
         return (struct rpc__error){GRPC_STATUS_FAILED_PRECONDITION,
                                    "etcdserver: bad leader transferee"};
     if (status == STATUS_NOT_FOUND)
         return (struct rpc__error){GRPC_STATUS_NOT_FOUND, "etcdserver: member not found"};
     if (status == STATUS_EXISTS)
         return (struct rpc__error){GRPC_STATUS_FAILED_PRECONDITION,
-                                   method != RPC__ETCD_MEMBER_PROMOTE
+                                   !rpc__etcd_is(method, RPC__ETCD_MEMBER_PROMOTE)
                                        ? "etcdserver: Peer URLs already exists"
                                        : "etcdserver: can only promote a learner member"};
-    if (method == RPC__ETCD_MEMBER_PROMOTE)
+    if (rpc__etcd_is(method, RPC__ETCD_MEMBER_PROMOTE))
         return (struct rpc__error){
             GRPC_STATUS_FAILED_PRECONDITION,
             "etcdserver: can only promote a learner member which is in sync with leader"};
-    if (method == RPC__ETCD_MEMBER_ADD && detail != NULL)
+    if (rpc__etcd_is(method, RPC__ETCD_MEMBER_ADD) && detail != NULL)
         return (struct rpc__error){GRPC_STATUS_FAILED_PRECONDITION, detail};
     return (
         struct rpc__error){GRPC_STATUS_FAILED_PRECONDITION,
@@ -100,22 +100,22 @@ const struct rpc__error rpc__etcd_malformed = {GRPC_STATUS_INVALID_ARGUMENT,
 
 /* Of Lock and Election etcd passes on the texts alone. But what passes is worth another try, and
  * their clients are told so. */
-struct rpc__error rpc__etcd_error_for(enum rpc__method_id method, struct rpc__error error) {
-    bool is_text_only = method >= RPC__ETCD_LOCK && method <= RPC__ETCD_RESIGN;
+struct rpc__error rpc__etcd_error_for(const struct rpc__method *method, struct rpc__error error) {
+    bool is_text_only = rpc__etcd_codec_of(method)->has_text_errors;
     if (is_text_only && error.code != GRPC_STATUS_OK && error.code != GRPC_STATUS_UNAVAILABLE)
         error.code = GRPC_STATUS_UNKNOWN;
     return error;
 }
 
-struct rpc__error rpc__etcd_refusal_of(enum rpc__method_id method, const struct kv_result *result) {
-    if (method == RPC__ETCD_LEADER && result->item_count == 0)
-        return (struct rpc__error){GRPC_STATUS_UNKNOWN, "election: no leader"};
-    if (method == RPC__ETCD_PROCLAIM && !result->is_success)
-        return (struct rpc__error){GRPC_STATUS_UNKNOWN, "election: not leader"};
-    return (struct rpc__error){GRPC_STATUS_OK, NULL};
+const char *rpc__etcd_check_leader(const struct kv_result *result) {
+    return result->item_count == 0 ? "election: no leader" : NULL;
 }
 
-static struct rpc__error error_of(enum rpc__method_id method, enum status status,
+const char *rpc__etcd_check_proclaim(const struct kv_result *result) {
+    return result->is_success ? NULL : "election: not leader";
+}
+
+static struct rpc__error error_of(const struct rpc__method *method, enum status status,
                                   enum kv_problem problem, const char *detail) {
     if (problem != KV_PROBLEM_NONE)
         return problems[problem];
@@ -126,7 +126,7 @@ static struct rpc__error error_of(enum rpc__method_id method, enum status status
     return (struct rpc__error){rpc__code_of(status), detail != NULL ? detail : status_text(status)};
 }
 
-struct rpc__error rpc__etcd_error_of(enum rpc__method_id method, enum status status,
+struct rpc__error rpc__etcd_error_of(const struct rpc__method *method, enum status status,
                                      enum kv_problem problem, const char *detail) {
     return rpc__etcd_error_for(method, error_of(method, status, problem, detail));
 }

@@ -42,12 +42,12 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
 
 static void on_message(struct rpc__stream *stream, grpc_slice message) {
     struct keep_alive *keep_alive = rpc__stream_user(stream);
-    struct rpc_call *call = rpc__call_inside(rpc__stream_queue(stream), RPC__ETCD_LEASE_KEEP_ALIVE,
+    struct rpc_call *call = rpc__call_inside(rpc__stream_queue(stream), rpc__stream_route(stream),
                                              keep_alive->caller, message, on_answer, stream);
     call->is_forwarded = keep_alive->is_forwarded;
     keep_alive->renewals++;
     rpc__stream_ref(stream);
-    rpc__kv_on_call(call);
+    rpc__call_begin_pipelined(call);
     go_on(stream, keep_alive);
 }
 
@@ -67,7 +67,6 @@ static void on_free(struct rpc__stream *stream) {
 
 static const struct rpc__stream_kind kind = {
     .user_bytes = sizeof(struct keep_alive),
-    .message_bytes_max = 4 * KIB,
     .queue_bytes_max = QUEUE_BYTES_MAX,
     .on_message = on_message,
     .on_half_close = on_half_close,

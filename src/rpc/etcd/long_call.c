@@ -63,18 +63,6 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
     rpc__stream_unref(stream);
 }
 
-static enum rpc__method_id method_of(enum kv_operation operation) {
-    switch ((int)operation) {
-    case KV_TXN: return RPC__ETCD_TXN;
-    case KV_RANGE: return RPC__ETCD_RANGE;
-    case KV_LEASE_GRANT: return RPC__ETCD_LEASE_GRANT;
-    case KV_LEASE_REVOKE: return RPC__ETCD_LEASE_REVOKE;
-    case KV_LEASE_RENEW: return RPC__ETCD_LEASE_KEEP_ALIVE;
-    default: CHECK(!"a request of a long call");
-    }
-    return RPC__UNKNOWN;
-}
-
 void rpc__long_call_ask(struct rpc__long_call *call, const struct kv_request *request,
                         const struct kv_txn *txn, rpc__long_then *then) {
     const char *path;
@@ -85,10 +73,11 @@ void rpc__long_call_ask(struct rpc__long_call *call, const struct kv_request *re
     call->then = then;
     call->operation = request->operation;
     rpc__stream_ref(call->stream);
-    struct rpc_call *inside = rpc__call_inside(call->queue, method_of(request->operation),
-                                               call->watch.caller, message, on_answer, call);
+    struct rpc__route *route = rpc__route_find(call->queue->server, bytes_of_text(path));
+    struct rpc_call *inside =
+        rpc__call_inside(call->queue, route, call->watch.caller, message, on_answer, call);
     grpc_slice_unref(message);
-    rpc__kv_on_call(inside);
+    rpc__call_begin_pipelined(inside);
 }
 
 /* ---- Changes --------------------------------------------------------------------------------- */
@@ -138,7 +127,7 @@ struct rpc__long_call *rpc__long_call_open(struct rpc_call *from,
                                            const struct rpc__stream_kind *kind,
                                            rpc__long_go_on *go_on) {
     struct rpc__queue *queue = from->queue;
-    enum rpc__method_id method = from->method;
+    const struct rpc__method *method = from->method;
     bool needs_leader = rpc__call_needs_leader(from);
     if (rpc__refuse_stream(from) || (needs_leader && rpc__refuse_if_leaderless(from)))
         return NULL;

@@ -26,7 +26,7 @@ struct rpc__long_call {
     struct rpc_watch watch; /* first; its stream is NULL until the call has waited */
     struct rpc__stream *stream;
     struct rpc__queue *queue;
-    enum rpc__method_id method;
+    const struct rpc__method *method;
     rpc__long_go_on *go_on;
     rpc__long_then *then;
     enum kv_operation operation; /* of the request under way */

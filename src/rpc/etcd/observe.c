@@ -67,7 +67,9 @@ static const struct rpc__stream_kind kind = {
 };
 
 static void begin(struct observation *o, struct bytes message) {
-    struct rpc__error error = rpc__etcd_decode(o->call.method, message, &o->request, &o->memory);
+    const struct rpc__etcd_limits *limits = &rpc__etcd_of(o->call.queue->server)->limits;
+    struct rpc__error error =
+        rpc__etcd_decode(o->call.method, limits, message, &o->request, &o->memory);
     if (error.code == GRPC_STATUS_OK)
         go_on(&o->call);
     else

@@ -93,8 +93,9 @@ static void answer(struct place *place, const struct kv_response *response) {
 
 static void lose(struct place *place) {
     rpc__stream_end(place->call.stream, GRPC_STATUS_UNKNOWN,
-                    place->call.method == RPC__ETCD_LOCK ? "mutex: session is expired"
-                                                         : "election: session is expired");
+                    rpc__etcd_is(place->call.method, RPC__ETCD_LOCK)
+                        ? "mutex: session is expired"
+                        : "election: session is expired");
 }
 
 static void wait_for(struct place *place, struct bytes key, int64_t revision) {

@@ -1,6 +1,7 @@
 /* etcd's service Watch: many watchers on one stream. */
 #include "rpc/etcd/codec.h"
 #include "rpc/etcd/codec_watch.h"
+#include "rpc/etcd/service.h"
 #include "rpc/server/caller.h"
 
 #include <stdio.h>
@@ -79,7 +80,7 @@ static void refuse(struct rpc_watch *watch, const struct rpc__answer *answer) {
 static bool permit(struct rpc_watch *watch, const struct watch_wish *wish) {
     if (watch->caller != NULL && watch->caller->has_ended) {
         struct rpc__error error =
-            rpc__etcd_error_of(RPC__ETCD_WATCH, STATUS_INVALID, KV_PROBLEM_LOGIN_ENDED, NULL);
+            rpc__etcd_error_of(NULL, STATUS_INVALID, KV_PROBLEM_LOGIN_ENDED, NULL);
         refuse(watch, &(struct rpc__answer){.code = error.code, .detail = error.detail});
         return false;
     }
@@ -104,13 +105,11 @@ static bool on_message(struct rpc_watch *watch, struct bytes message) {
 }
 
 void rpc__etcd_watch_on_call(struct rpc_call *call) {
-    static const struct rpc__watch_api api = {.kind = RPC__WATCH_ETCD,
-                                              .on_message = on_message,
+    static const struct rpc__watch_api api = {.on_message = on_message,
                                               .encode_events = rpc__etcd_watch_encode_events,
                                               .send = send,
                                               .fail = rpc__etcd_watch_fail,
                                               .create = create,
-                                              .refuse = refuse,
-                                              .method = RPC__ETCD_WATCH};
+                                              .refuse = refuse};
     rpc__watch_open(call, &api);
 }

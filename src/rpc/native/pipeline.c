@@ -1,8 +1,8 @@
 /* KVService.Pipeline: many requests over one stream, each a call inside the server. What is
  * answered while one event is handled leaves as one message. */
-#include "rpc/client/client_internal.h"
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_pipeline.h"
+#include "rpc/native/service.h"
 #include "rpc/server/caller.h"
 #include "rpc/server/stream.h"
 
@@ -23,7 +23,7 @@ struct pipeline {
     struct rpc__caller *caller;
     grpc_slice message;           /* its requests are being begun */
     struct rpc__pipelined *parts; /* of `message`; NULL: there is none */
-    enum rpc__method_id method;   /* of the request before */
+    struct rpc__route *route;     /* of the message's previous request, or NULL */
     size_t unanswered;
     bool has_heard_all;
     grpc_slice_buffer responses; /* since the last message of them */
@@ -91,12 +91,12 @@ static void begin(struct pipeline *pipeline, const struct rpc__pipelined_request
     struct question *question = malloc(sizeof *question);
     CHECK(question != NULL);
     *question = (struct question){.pipeline = pipeline, .id = request->id};
-    if (request->method.len > 0)
-        pipeline->method = rpc__method_find(request->method);
+    if (request->method.len > 0 || pipeline->route == NULL)
+        pipeline->route = rpc__route_find(rpc__stream_server(pipeline->stream), request->method);
     grpc_slice message = rpc__slice_part(&pipeline->message, request->message);
     rpc__stream_ref(pipeline->stream);
     pipeline->unanswered++;
-    struct rpc_call *call = rpc__call_inside(rpc__stream_queue(pipeline->stream), pipeline->method,
+    struct rpc_call *call = rpc__call_inside(rpc__stream_queue(pipeline->stream), pipeline->route,
                                              pipeline->caller, message, on_answer, question);
     grpc_slice_unref(message);
     call->deadline =
@@ -138,7 +138,7 @@ static void go_on(struct rpc__job *job) {
 static void on_message(struct rpc__stream *stream, grpc_slice message) {
     struct pipeline *pipeline = rpc__stream_user(stream);
     pipeline->message = grpc_slice_ref(message);
-    pipeline->method = RPC__UNKNOWN;
+    pipeline->route = NULL;
     pipeline->parts = rpc__pipeline_request_parse(rpc__slice_bytes(&pipeline->message));
     if (pipeline->parts != NULL) {
         go_on_later(pipeline);

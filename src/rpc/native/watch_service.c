@@ -1,5 +1,6 @@
 /* KVService.Watch: one request, then answers for as long as the client likes. */
 #include "rpc/native/codec_watch.h"
+#include "rpc/native/service.h"
 #include "rpc/server/watch.h"
 
 #include <inttypes.h>
@@ -97,13 +98,11 @@ static void fail(struct rpc_watch *watch, enum status status) {
 }
 
 void rpc__watch_on_call(struct rpc_call *call) {
-    static const struct rpc__watch_api api = {.kind = RPC__WATCH_OWN,
-                                              .on_message = on_message,
+    static const struct rpc__watch_api api = {.on_message = on_message,
                                               .encode_events = rpc__watch_encode_events,
                                               .send = send,
                                               .fail = fail,
                                               .create = create,
-                                              .refuse = refuse,
-                                              .method = RPC__WATCH};
+                                              .refuse = refuse};
     rpc__watch_open(call, &api);
 }

@@ -3,7 +3,6 @@
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_upb.h"
 #include "rpc/peer/codec_proof.h"
-#include "rpc/server/internal.h"
 
 #include "phalanx/v1/raft.upb.h"
 

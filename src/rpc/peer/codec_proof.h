@@ -16,4 +16,7 @@ struct phalanx_v1_Proof *rpc__proof_make(const struct rpc_proof *from, struct up
 struct rpc_start rpc__start_of(const struct phalanx_v1_StartPair *start);
 struct rpc_proof rpc__proof_of(const struct phalanx_v1_Proof *proof);
 
+/* Peers' indexes and terms are below it, so that no sum of theirs overflows. */
+#define RPC__NUMBER_MAX ((uint64_t)1 << 62)
+
 #endif

@@ -201,10 +201,11 @@ static void wake_and_unlock(struct rpc_dial *dial) {
 /* ---- The door ------------------------------------------------------------------------------ */
 
 static struct rpc__queue *next_queue(struct rpc_server *server) {
-    pthread_mutex_lock(&server->links.lock);
-    server->links.dial_count++;
-    unsigned replica = server->links.dial_turn++;
-    pthread_mutex_unlock(&server->links.lock);
+    struct rpc__links *links = rpc__links_of(server);
+    pthread_mutex_lock(&links->lock);
+    links->dial_count++;
+    unsigned replica = links->dial_turn++;
+    pthread_mutex_unlock(&links->lock);
     return &server->queues[replica % server->queue_count];
 }
 
@@ -266,9 +267,10 @@ void rpc_dial_free(struct rpc_dial *dial) {
     while (!dial->is_over)
         pthread_cond_wait(&dial->changed, &dial->lock);
     pthread_mutex_unlock(&dial->lock);
-    pthread_mutex_lock(&dial->server->links.lock);
-    dial->server->links.dial_count--;
-    pthread_mutex_unlock(&dial->server->links.lock);
+    struct rpc__links *links = rpc__links_of(dial->server);
+    pthread_mutex_lock(&links->lock);
+    links->dial_count--;
+    pthread_mutex_unlock(&links->lock);
     pthread_cond_destroy(&dial->changed);
     pthread_mutex_destroy(&dial->lock);
     free(dial);

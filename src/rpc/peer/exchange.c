@@ -4,16 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-void rpc__links_init(struct rpc__links *links) {
-    CHECK(pthread_mutex_init(&links->lock, NULL) == 0);
-    LIST_INIT(&links->list);
-}
-
-void rpc__links_close(struct rpc__links *links) {
-    CHECK(LIST_EMPTY(&links->list) && links->dial_count == 0);
-    pthread_mutex_destroy(&links->lock);
-}
-
 /* The newest first. Who has said hello may still be anybody, but is rather kept than who has
  * not. */
 static struct rpc_link *oldest_stranger(struct rpc__links *links) {
@@ -66,7 +56,7 @@ void rpc__exchange_known(struct rpc_link *link) {
 }
 
 void rpc__exchange_over(struct rpc_link *link) {
-    struct rpc__links *links = &link->server->links;
+    struct rpc__links *links = rpc__links_of(link->server);
     if (link->is_kept)
         rpc__connection_keep(port_of(link), false);
     pthread_mutex_lock(&links->lock);
@@ -99,10 +89,10 @@ void rpc__exchange_on_call(struct rpc_call *call) {
         rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, "this server has no peers");
         return;
     }
-    if (rpc__refuse_if_draining(call) || rpc__refuse_if_no_node(call))
+    if (rpc__refuse_if_draining(call))
         return;
     struct rpc_link *link = rpc__link_new(call->queue, call->grpc);
-    if (!enter(&server->links, link)) {
+    if (!enter(rpc__links_of(server), link)) {
         rpc__link_forget(link);
         rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many streams of peers");
         return;

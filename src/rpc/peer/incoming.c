@@ -1,5 +1,6 @@
 /* RaftService.InstallSnapshot, received: a stream of messages that a worker takes one by one. */
 #include "rpc/peer/codec_install.h"
+#include "rpc/peer/service.h"
 #include "rpc/server/blocking.h"
 
 /* A sender that opens the stream and says nothing is given up. */
@@ -62,7 +63,7 @@ static void on_over(struct rpc__stream *stream) {
 static void on_free(struct rpc__stream *stream) {
     struct rpc_incoming *incoming = rpc__stream_user(stream);
     grpc_slice_unref(incoming->current);
-    atomic_fetch_sub(&rpc__stream_server(stream)->installs, 1);
+    atomic_fetch_sub(&rpc__links_of(rpc__stream_server(stream))->installs, 1);
     rpc__blocking_on_free(stream);
 }
 
@@ -87,10 +88,10 @@ void rpc__install_on_call(struct rpc_call *call) {
         rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, "this server has no peers");
         return;
     }
-    if (rpc__refuse_if_draining(call) || rpc__refuse_if_no_node(call))
+    if (rpc__refuse_if_draining(call))
         return;
-    if (atomic_fetch_add(&server->installs, 1) >= RPC__INSTALLS_MAX) {
-        atomic_fetch_sub(&server->installs, 1);
+    if (atomic_fetch_add(&rpc__links_of(server)->installs, 1) >= RPC__INSTALLS_MAX) {
+        atomic_fetch_sub(&rpc__links_of(server)->installs, 1);
         rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many snapshots are arriving");
         return;
     }

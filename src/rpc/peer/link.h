@@ -16,7 +16,7 @@
 #define PHALANX_RPC_LINK_H
 
 #include "rpc/peer/codec_raft.h"
-#include "rpc/server/internal.h"
+#include "rpc/peer/service.h"
 #include "rpc/transport/channel.h"
 
 #include <sys/queue.h>
@@ -115,7 +115,7 @@ struct rpc_link {
     struct rpc__asked_list asked[RPC__ASKED_BUCKETS];
     size_t asked_count;
 
-    /* Accepted ones: in server->links, under its lock. */
+    /* Accepted ones: in rpc__links_of(), under its lock. */
     LIST_ENTRY(rpc_link) place;
     bool has_place;
 };

@@ -3,7 +3,6 @@
  *
  * What waits leaves as one message, and so do the answers that are ready together: a hundred
  * requests cost two packets, not a call each. */
-#include "rpc/client/client_internal.h"
 #include "rpc/codec/codec.h"
 #include "rpc/peer/link.h"
 #include "rpc/server/caller.h"
@@ -41,7 +40,7 @@ static grpc_slice encode_request(struct rpc_call *call, uint64_t id, uint64_t ti
     char caller[AUTH_TOKEN_BYTES_MAX];
     struct rpc__pipelined_request request = {
         .id = id,
-        .method = bytes_of_text(rpc__method(call->method)->path),
+        .method = bytes_of_text(call->method->path),
         .timeout_ms = timeout_ms,
     };
     CHECK(rpc__call_body(call, &request.message));
@@ -52,7 +51,7 @@ static grpc_slice encode_request(struct rpc_call *call, uint64_t id, uint64_t ti
 
 enum status rpc_link_forward(struct rpc_link *link, struct rpc_call *call, uint64_t timeout_ms,
                              void *tag) {
-    if (rpc__method(call->method)->path == NULL)
+    if (call->method->path == NULL)
         return STATUS_INVALID;
     if (!atomic_load(&link->takes_requests))
         return STATUS_UNSUPPORTED;
@@ -262,8 +261,9 @@ void rpc__link_take_request(struct rpc_link *link, const struct rpc__pipelined_r
     *question = (struct question){.link = link, .id = request->id};
     rpc__link_ref(link);
     grpc_slice message = rpc__slice_part(body, request->message);
-    struct rpc_call *call = rpc__call_inside(link->queue, rpc__method_find(request->method), NULL,
-                                             message, on_answer, question);
+    struct rpc_call *call =
+        rpc__call_inside(link->queue, rpc__route_find(link->server, request->method), NULL, message,
+                         on_answer, question);
     grpc_slice_unref(message);
     bool has_room = rpc__receipts_has_room(link->queue);
     call->is_forwarded = true;

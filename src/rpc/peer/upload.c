@@ -1,7 +1,8 @@
 /* RaftService.InstallSnapshot, sent: message by message, by a thread that may wait. */
-#include "rpc/client/client_internal.h"
 #include "rpc/peer/codec_install.h"
+#include "rpc/transport/buffer.h"
 #include "rpc/transport/channel.h"
+#include "rpc/transport/outcome.h"
 
 #include <grpc/byte_buffer.h>
 #include <grpc/support/time.h>

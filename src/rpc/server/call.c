@@ -1,8 +1,6 @@
 #include "rpc/server/internal.h"
 
-#include "rpc/client/client_internal.h"
 #include "rpc/server/caller.h"
-#include "rpc/transport/credentials.h"
 
 #include <grpc/byte_buffer_reader.h>
 #include <grpc/support/alloc.h>
@@ -42,10 +40,13 @@ static void on_arrival(struct rpc__event *event, bool is_ok) {
         rpc__queue_give_back(call->queue, call);
         return;
     }
-    /* One call of each method is awaited. At each event gRPC, as Debian builds it, looks through
-     * all that a queue awaits: for 1,200 calls it took a quarter of a get's instructions. */
-    rpc__call_arm(call->queue, call->method);
-    if (rpc__method(call->method)->has_body) {
+    /* One call is awaited at a time. At each event gRPC, as Debian builds it, looks through all
+     * that a queue awaits: for 1,200 calls it took a quarter of a get's instructions. */
+    rpc__call_arm(call->queue);
+    call->route = rpc__route_find(call->queue->server, rpc__slice_bytes(&call->details.method));
+    call->method = call->route->method;
+    call->deadline = call->details.deadline;
+    if (rpc__method_has_body(call->method)) {
         rpc__receive(call);
         return;
     }
@@ -53,23 +54,13 @@ static void on_arrival(struct rpc__event *event, bool is_ok) {
     rpc__call_begin(call);
 }
 
-static grpc_call_error request(struct rpc_call *call) {
-    struct rpc__queue *queue = call->queue;
-    struct rpc_server *server = queue->server;
-    if (call->method == RPC__UNKNOWN)
-        return grpc_server_request_call(server->grpc, &call->grpc, &call->details, &call->metadata,
-                                        queue->cq, queue->cq, &call->event);
-    return grpc_server_request_registered_call(server->grpc, server->registered[call->method],
-                                               &call->grpc, &call->deadline, &call->metadata, NULL,
-                                               queue->cq, queue->cq, &call->event);
-}
-
-void rpc__call_arm(struct rpc__queue *queue, enum rpc__method_id method) {
+void rpc__call_arm(struct rpc__queue *queue) {
     struct rpc_call *call = rpc__queue_take(queue);
-    call->method = method;
     call->event.run = on_arrival;
     to_phase(call, RPC__PHASE_FREE, RPC__PHASE_ARMED);
-    CHECK(request(call) == GRPC_CALL_OK);
+    CHECK(grpc_server_request_call(queue->server->grpc, &call->grpc, &call->details,
+                                   &call->metadata, queue->cq, queue->cq,
+                                   &call->event) == GRPC_CALL_OK);
 }
 
 /* A message that came in several pieces becomes one, and the pieces go. */
@@ -85,7 +76,7 @@ static void join_pieces(struct rpc_call *call) {
 
 /* gRPC says "ipv4:10.0.0.1:4321". Each connection has another port. */
 void rpc__peer_of(grpc_call *grpc, char ret_peer[static RPC__PEER_BYTES_MAX]) {
-    char *peer = grpc_call_get_peer(grpc);
+    char *peer = grpc != NULL ? grpc_call_get_peer(grpc) : NULL;
     char *port = peer != NULL ? strrchr(peer, ':') : NULL;
     if (port != NULL)
         *port = '\0';
@@ -139,12 +130,13 @@ grpc_call *rpc__call_detach(struct rpc_call *call) {
     return grpc;
 }
 
-struct rpc_call *rpc__call_inside(struct rpc__queue *queue, enum rpc__method_id method,
+struct rpc_call *rpc__call_inside(struct rpc__queue *queue, struct rpc__route *route,
                                   struct rpc__caller *caller, grpc_slice message,
                                   rpc__on_answer *on_answer, void *asker) {
     struct rpc_call *call = rpc__queue_take(queue);
     to_phase(call, RPC__PHASE_FREE, RPC__PHASE_OPEN);
-    call->method = method;
+    call->route = route;
+    call->method = route->method;
     call->caller = rpc__caller_ref(caller);
     call->payload = grpc_raw_byte_buffer_create(&message, 1);
     call->deadline = gpr_inf_future(GPR_CLOCK_MONOTONIC);
@@ -243,7 +235,7 @@ static void send(struct rpc_call *call, const struct rpc__answer *answer) {
     grpc_op ops[4];
     struct rpc__ending ending;
     size_t count = answer_ops(call, answer, ops);
-    bool names_leader = rpc__api(call) == &rpc__own_api || answer->code != GRPC_STATUS_OK;
+    bool names_leader = rpc__api(call)->names_leader || answer->code != GRPC_STATUS_OK;
     ops[count++] = rpc__ending_init(&ending, call->queue->server, answer, names_leader);
     call->event.run = on_away;
     if (!is_write(call))
@@ -294,12 +286,5 @@ bool rpc__refuse_if_draining(struct rpc_call *call) {
     if (!atomic_load_explicit(&call->queue->server->is_draining, memory_order_relaxed))
         return false;
     rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, rpc__api(call)->stopping);
-    return true;
-}
-
-bool rpc__refuse_if_no_node(struct rpc_call *call) {
-    if (rpc__credentials_is_node(call->grpc))
-        return false;
-    rpc__call_refuse(call, GRPC_STATUS_PERMISSION_DENIED, "its certificate does not name a node");
     return true;
 }

@@ -1,9 +1,9 @@
 #include "rpc/server/caller.h"
 
-#include "rpc/client/client_internal.h"
 #include "rpc/server/stream.h"
 #include "rpc/transport/credentials.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -113,7 +113,7 @@ static bool find_caller(struct rpc_call *call, const struct claims *claims) {
     struct auth_login login;
     login.caller = (struct kv_caller){0};
     enum status status = identify(call, claims, &login);
-    bool has_ended = status == STATUS_INVALID && call->method == RPC__ETCD_WATCH;
+    bool has_ended = status == STATUS_INVALID && (call->method->flags & RPC__REPORTS_ENDED_LOGIN);
     if (has_ended)
         login.caller = (struct kv_caller){0};
     if (status != STATUS_OK && !has_ended) {
@@ -175,17 +175,16 @@ void rpc__right_on_response(struct rpc_call *call, const struct kv_response *res
 }
 
 /* The state of this node decides, so that it also can when there is no leader. */
-void rpc__ask_right(struct rpc__queue *queue, enum rpc__method_id method,
+void rpc__ask_right(struct rpc__queue *queue, const struct rpc_service *service,
                     struct rpc__caller *caller, enum kv_right right, const struct kv_span *span,
                     rpc__on_answer *on_verdict, void *asker) {
     static const struct kv_span nothing = {0};
-    bool is_etcd = method >= RPC__ETCD_FIRST && method <= RPC__ETCD_LAST;
     struct kv_request request = {.operation = KV_PERMIT, .is_stale = true, .auth.right = right};
     struct question *question =
         question_new(span != NULL ? span : &nothing, &request.auth.permission.span);
     question->on_verdict = on_verdict;
     question->asker = asker;
-    struct rpc_call *call = rpc__call_inside(queue, is_etcd ? RPC__ETCD_PERMIT : RPC__PERMIT,
+    struct rpc_call *call = rpc__call_inside(queue, rpc__route_of_permit(queue->server, service),
                                              caller, grpc_empty_slice(), on_answer, question);
     call->request = request;
     rpc__kv_hand_over(call);
@@ -193,18 +192,11 @@ void rpc__ask_right(struct rpc__queue *queue, enum rpc__method_id method,
 
 /* What came over a link is one request, also where clients have a stream for them. */
 static void run_method(struct rpc_call *call) {
-    const struct rpc__method *method = rpc__method(call->method);
-    if (call->on_answer != NULL && !method->has_body)
+    const struct rpc__method *method = call->method;
+    if (call->on_answer != NULL && method->shape != RPC__UNARY)
         rpc__kv_on_call(call);
     else
         method->on_call(call);
-}
-
-/* Requests that the state machine answers. All others need a call of their own. */
-static bool is_request(enum rpc__method_id id) {
-    const struct rpc__method *method = rpc__method(id);
-    return method->on_call == rpc__kv_on_call || method->on_call == rpc__etcd_password_on_call ||
-           method->on_call == rpc__etcd_keep_alive_on_call;
 }
 
 static void on_verdict(void *asker, const struct rpc__answer *answer) {
@@ -216,23 +208,59 @@ static void on_verdict(void *asker, const struct rpc__answer *answer) {
 }
 
 static bool is_for_all(const struct rpc_call *call) {
-    enum rpc__access access = rpc__method(call->method)->access;
+    enum rpc__access access = call->method->access;
     return call->queue->server->auth == NULL || access == RPC__FOR_ALL || access == RPC__FOR_NODES;
 }
 
 /* The caller is known, where one is needed. */
 static void ask_right(struct rpc_call *call) {
-    enum rpc__access access = rpc__method(call->method)->access;
+    enum rpc__access access = call->method->access;
     if (is_for_all(call) || access == RPC__BY_REQUEST || !rpc__has_auth(call->queue->server))
         run_method(call);
     else
-        rpc__ask_right(call->queue, call->method, call->caller,
+        rpc__ask_right(call->queue, call->route->service, call->caller,
                        access == RPC__FOR_ROOT ? KV_RIGHT_ADMIN : KV_RIGHT_LOGIN, NULL, on_verdict,
                        call);
 }
 
+/* In gRPC's own words for what is larger than MESSAGE_BYTES_MAX. */
+static bool refuse_if_large(struct rpc_call *call) {
+    size_t bytes = call->payload != NULL ? grpc_byte_buffer_length(call->payload) : 0;
+    if (bytes <= call->route->bytes_max)
+        return false;
+    char detail[100];
+    snprintf(detail, sizeof detail, "Received message larger than max (%zu vs. %zu)", bytes,
+             call->route->bytes_max);
+    rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, detail);
+    return true;
+}
+
+static struct rpc__error check_row(const struct rpc_call *call) {
+    const struct rpc__method *method = call->method;
+    const struct rpc__error *learner_refusal = rpc__api(call)->learner_refusal;
+    if (call->on_answer != NULL && !(method->flags & RPC__PIPELINED))
+        return (struct rpc__error){GRPC_STATUS_UNIMPLEMENTED,
+                                   "no such method can be called over a stream"};
+    if (method->access == RPC__FOR_NODES && !rpc__credentials_is_node(call->grpc))
+        return (struct rpc__error){GRPC_STATUS_PERMISSION_DENIED,
+                                   "its certificate does not name a node"};
+    if (learner_refusal != NULL && !(method->flags & RPC__ON_LEARNERS) &&
+        atomic_load(&call->queue->server->is_learner))
+        return *learner_refusal;
+    return (struct rpc__error){GRPC_STATUS_OK, NULL};
+}
+
+/* Applies the rules of the method's row that do not depend on the user. */
+static bool refuse_by_row(struct rpc_call *call) {
+    struct rpc__error error = check_row(call);
+    if (error.code == GRPC_STATUS_OK)
+        return refuse_if_large(call);
+    rpc__call_refuse(call, error.code, error.detail);
+    return true;
+}
+
 void rpc__call_begin(struct rpc_call *call) {
-    if (rpc__etcd_refuse_at_learner(call))
+    if (refuse_by_row(call))
         return;
     if (!is_for_all(call)) {
         const struct claims claims = read_claims(call);
@@ -242,22 +270,15 @@ void rpc__call_begin(struct rpc_call *call) {
     ask_right(call);
 }
 
-static bool refuse_if_no_request(struct rpc_call *call) {
-    if (is_request(call->method))
-        return rpc__etcd_refuse_at_learner(call);
-    rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, "no such method can be called over a stream");
-    return true;
-}
-
 void rpc__call_begin_forwarded(struct rpc_call *call, struct bytes caller) {
     const struct claims claims = {.member = caller.len > 0 ? caller : bytes_of(NULL, 0),
                                   .is_forwarded = true};
-    if (!refuse_if_no_request(call) && (is_for_all(call) || find_caller(call, &claims)))
+    if (!refuse_by_row(call) && (is_for_all(call) || find_caller(call, &claims)))
         ask_right(call);
 }
 
 void rpc__call_begin_pipelined(struct rpc_call *call) {
-    if (!refuse_if_no_request(call))
+    if (!refuse_by_row(call))
         ask_right(call);
 }
 

@@ -1,7 +1,7 @@
 /* Who sends a call, and whether it may. Private to the room.
  *
- * The state machine checks each request that it answers. For all other methods the table in
- * method.c says what they need, and the machine is asked before the method is called. So nothing is
+ * The state machine checks each request that it answers. For all other methods their row
+ * (service.h) says what they need, and the machine is asked before the method is called. So nothing is
  * decided here. */
 #ifndef PHALANX_RPC_CALLER_H
 #define PHALANX_RPC_CALLER_H
@@ -36,11 +36,13 @@ void rpc__call_begin_pipelined(struct rpc_call *call);
 bool rpc__has_auth(const struct rpc_server *server);
 
 /* Ask the state machine whether the caller has a right. `on_verdict` gets an answer with
- * GRPC_STATUS_OK, or the refusal in the words of the API of `method`. `span` is for KV_RIGHT_READ,
+ * GRPC_STATUS_OK, or the refusal in the words of `service`. `span` is for KV_RIGHT_READ,
  * and is copied; else NULL. Queue's thread. */
-void rpc__ask_right(struct rpc__queue *queue, enum rpc__method_id method,
+void rpc__ask_right(struct rpc__queue *queue, const struct rpc_service *service,
                     struct rpc__caller *caller, enum kv_right right, const struct kv_span *span,
                     rpc__on_answer *on_verdict, void *asker);
+
+rpc__responder rpc__right_on_response;
 
 /* For the queue's start. */
 void rpc__users_init(struct rpc__queue *queue);

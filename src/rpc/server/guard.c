@@ -95,8 +95,8 @@ static void trim(struct rpc__guard *guard, size_t bytes) {
 static uint64_t message_bytes(const struct rpc__guard *guard) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
     uint64_t bytes = 0;
-    for (size_t i = 0; i < RPC__METHOD_COUNT; i++)
-        bytes += atomic_load_explicit(&server->uses[i].received_bytes, memory_order_relaxed);
+    for (size_t i = 0; i < server->route_count; i++)
+        bytes += atomic_load_explicit(&server->routes[i].use.received_bytes, memory_order_relaxed);
     return bytes;
 }
 

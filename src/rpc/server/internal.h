@@ -2,32 +2,22 @@
  *
  *   server.c   lifecycle: bind, start, drain, free
  *   queue.c    completion queues: their threads, answers handed back, call objects to use again
- *   listener.h connections accepted; protocol.h tells what they speak
- *   adopt.c    those that speak HTTP/2, given to gRPC
- *   connections.c  who they are, and who makes room for others
- *   credentials.h  who this process is to others
+ *   adopt.c    connections that speak HTTP/2, given to gRPC
  *   guard.c    memory watched: who eats it is closed, what is free is given back
- *   link.h     streams between nodes
  *   call.c     calls: armed, arrived, answered
- *   burst.h    answers that leave together
  *   receive.c  their messages, as many at a time as there is memory for
  *   caller.h   who sends them, and whether it may
- *   method.c   the methods, by path
+ *   service.h  what a service consists of; method.c registers and finds its methods
  *   use.c      how often they are called, and how long they take
  *   load.c     why they fail, which keys they are about, and who sends them
  *   prefixes.h the prefixes of keys that are asked for the most
- *   kv_service.c, cluster_service.c, health.c, reflection.c   what they do
- *   member_service.c   changes the members, and lists them
- *   etcd/      the same for the methods of etcd's API
+ *   kv_service.c, member_service.c   handlers that the client APIs share
  *   forward.c  requests forwarded to another node, each as a call of its own
- *   link_requests.c  the same over a link, many at a time
  *   stream.h   calls that carry messages both ways, for as long as both sides like
  *   blocking.h the same for a thread that may wait
- *   pipeline.c many requests on one stream
- *   watch.h    streams of watches, of both APIs; watch_service.c
+ *   watch.h    streams of watches, of both APIs
  *   leaderless.c  clients that insist on a leader
  *   save_snapshot.c   a snapshot on its way out
- *   incoming.c a snapshot on its way in
  *
  * Threads: whatever belongs to a queue is touched by that queue's thread only. A call is handed
  * between threads by `phase`. */
@@ -38,7 +28,12 @@
 #include "base/heavy_hitters.h"
 #include "os/worker.h"
 #include "rpc/server/server.h"
+#include "rpc/server/service.h"
+#include "rpc/transport/buffer.h"
 #include "rpc/transport/burst.h"
+#include "rpc/transport/connections.h"
+#include "rpc/transport/metadata.h"
+#include "rpc/transport/outcome.h"
 
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
@@ -52,11 +47,7 @@
 /* Call objects that a queue keeps for later; more are given back to the heap. */
 #define RPC__FREE_CALLS_MAX ((size_t)1024)
 
-/* Peers' indexes and terms are below it, so that no sum of theirs overflows. */
-#define RPC__NUMBER_MAX ((uint64_t)1 << 62)
-
-/* Streams that stay open for as long as their caller likes, each kind. */
-#define RPC__INSTALLS_MAX 4
+/* Snapshots that clients read at a time. */
 #define RPC__SNAPSHOTS_MAX 4
 
 /* What an open stream takes that is silent, with what gRPC keeps for it. */
@@ -66,190 +57,6 @@
 struct rpc__event {
     void (*run)(struct rpc__event *event, bool is_ok);
 };
-
-/* ---- Methods ------------------------------------------------------------------------------- */
-
-enum rpc__method_id {
-    RPC__PUT,
-    RPC__GET,
-    RPC__DELETE,
-    RPC__SCAN,
-    RPC__WATCH,
-    RPC__PIPELINE,
-    RPC__ETCD_RANGE,
-    RPC__ETCD_PUT,
-    RPC__ETCD_DELETE_RANGE,
-    RPC__ETCD_TXN,
-    RPC__ETCD_COMPACT,
-    RPC__ETCD_WATCH,
-    RPC__ETCD_LEASE_GRANT,
-    RPC__ETCD_LEASE_REVOKE,
-    RPC__ETCD_LEASE_KEEP_ALIVE,
-    RPC__ETCD_LEASE_TIME_TO_LIVE,
-    RPC__ETCD_LEASE_LEASES,
-    RPC__ETCD_ALARM,
-    RPC__ETCD_MEMBER_LIST,
-    RPC__ETCD_MEMBER_ADD,
-    RPC__ETCD_MEMBER_REMOVE,
-    RPC__ETCD_MEMBER_UPDATE,
-    RPC__ETCD_MEMBER_PROMOTE,
-    RPC__ETCD_MOVE_LEADER,
-    RPC__ETCD_STATUS,
-    RPC__ETCD_HASH,
-    RPC__ETCD_DEFRAGMENT,
-    RPC__ETCD_DOWNGRADE,
-    RPC__ETCD_SNAPSHOT,
-    RPC__ETCD_HASH_KV,
-    RPC__ETCD_LOCK,
-    RPC__ETCD_UNLOCK,
-    RPC__ETCD_CAMPAIGN,
-    RPC__ETCD_PROCLAIM,
-    RPC__ETCD_LEADER,
-    RPC__ETCD_OBSERVE,
-    RPC__ETCD_RESIGN,
-    RPC__ETCD_AUTH_ENABLE,
-    RPC__ETCD_AUTH_DISABLE,
-    RPC__ETCD_AUTH_STATUS,
-    RPC__ETCD_AUTHENTICATE,
-    RPC__ETCD_USER_ADD,
-    RPC__ETCD_USER_GET,
-    RPC__ETCD_USER_LIST,
-    RPC__ETCD_USER_DELETE,
-    RPC__ETCD_USER_CHANGE_PASSWORD,
-    RPC__ETCD_USER_GRANT_ROLE,
-    RPC__ETCD_USER_REVOKE_ROLE,
-    RPC__ETCD_ROLE_ADD,
-    RPC__ETCD_ROLE_GET,
-    RPC__ETCD_ROLE_LIST,
-    RPC__ETCD_ROLE_DELETE,
-    RPC__ETCD_ROLE_GRANT_PERMISSION,
-    RPC__ETCD_ROLE_REVOKE_PERMISSION,
-    RPC__ETCD_PERMIT, /* no method, but a question of the server itself: caller.h */
-    RPC__PERMIT,
-    RPC__STATUS,
-    RPC__GET_REPORT,
-    RPC__GET_PLACEMENT,
-    RPC__SET_PLACEMENT,
-    RPC__GET_READ_RULES,
-    RPC__SET_READ_RULE,
-    RPC__SAVE_SNAPSHOT,
-    RPC__LIST_MEMBERS,
-    RPC__ADD_MEMBER,
-    RPC__PROMOTE_MEMBER,
-    RPC__REMOVE_MEMBER,
-    RPC__REPLACE_MEMBER,
-    RPC__TRANSFER,
-    RPC__EXCHANGE,
-    RPC__INSTALL,
-    RPC__HEALTH_CHECK,
-    RPC__HEALTH_WATCH,
-    RPC__REFLECT,
-    RPC__REFLECT_ALPHA,
-    RPC__UNKNOWN, /* any other path */
-    RPC__METHOD_COUNT,
-    RPC__ETCD_FIRST = RPC__ETCD_RANGE,
-    RPC__ETCD_LAST = RPC__ETCD_PERMIT,
-};
-
-/* Who may call a method, once authentication is enabled. */
-enum rpc__access {
-    RPC__FOR_ALL = 1,
-    RPC__FOR_NODES,  /* they prove who they are on the stream */
-    RPC__FOR_USERS,  /* who has logged in */
-    RPC__FOR_ROOT,   /* who has the role "root" */
-    RPC__BY_REQUEST, /* the state machine judges what is asked for */
-};
-
-struct rpc__method {
-    const char *path; /* NULL: any other */
-    enum rpc__access access;
-    bool has_body; /* one message, read before on_call() */
-    /* On the queue's thread. Answers, hands over, or detaches. */
-    void (*on_call)(struct rpc_call *call);
-    /* A larger message is refused with RESOURCE_EXHAUSTED. 0: only gRPC's own bound,
-     * MESSAGE_BYTES_MAX. */
-    size_t bytes_max;
-    /* What follows the state machine's answer, before the call's own is sent. On any thread. NULL:
-     * nothing. */
-    void (*on_response)(struct rpc_call *call, const struct kv_response *response);
-};
-
-const struct rpc__method *rpc__method(enum rpc__method_id id);
-/* By its path; RPC__UNKNOWN: there is none. */
-enum rpc__method_id rpc__method_find(struct bytes path);
-
-/* What a client is told instead of an answer. The text is static. */
-struct rpc__error {
-    grpc_status_code code;
-    const char *detail;
-};
-
-struct rpc__answer;
-
-/* How requests, answers and errors look on the wire. There are two: phalanx.v1, and etcd's. */
-struct rpc__api {
-    /* Fill call->request from the call's message. An error other than OK refuses the call. */
-    struct rpc__error (*decode)(struct rpc_call *call, struct bytes body);
-    /* The message for a response with STATUS_OK; or an error, when it means that nothing was done.
-     * Copies what it needs. */
-    struct rpc__error (*encode)(const struct rpc_call *call, const struct kv_response *response,
-                                grpc_slice *ret_body);
-    /* The same for a change of the members, and the list of them. */
-    struct rpc__error (*decode_change)(enum rpc__method_id method, struct bytes body,
-                                       struct rpc_change *ret_change);
-    struct rpc__error (*encode_members)(struct rpc_call *call, const struct rpc_members *members,
-                                        grpc_slice *ret_body);
-    /* Another node's answer, as this node gives it: its own identity, its own words for a lost
-     * connection. NULL: nothing in it depends on who answers. */
-    void (*relay)(const struct rpc_call *call, const struct rpc_outcome *outcome,
-                  struct rpc__answer *answer);
-    /* `detail` may be NULL. What is returned is static, or `detail`. */
-    struct rpc__error (*error_of)(enum rpc__method_id method, enum status status,
-                                  enum kv_problem problem, const char *detail);
-    /* What callers of a server that stops are told, with UNAVAILABLE. */
-    const char *stopping;
-};
-
-const struct rpc__api *rpc__api_of(enum rpc__method_id method);
-const struct rpc__api *rpc__api(const struct rpc_call *call);
-extern const struct rpc__api rpc__own_api;
-struct rpc__error rpc__own_decode_change(enum rpc__method_id method, struct bytes body,
-                                         struct rpc_change *ret_change);
-struct rpc__error rpc__own_encode_members(struct rpc_call *call, const struct rpc_members *members,
-                                          grpc_slice *ret_body);
-extern const struct rpc__api rpc__etcd_api;
-
-/* etcd's learners answer next to nothing, and its clients look for another member then. True: it
- * was refused. */
-bool rpc__etcd_refuse_at_learner(struct rpc_call *call);
-
-void rpc__kv_on_call(struct rpc_call *call);
-/* The same from call->request on, which is decoded. */
-void rpc__kv_hand_over(struct rpc_call *call);
-/* The answer to that, as most methods give it. Any thread. */
-void rpc__kv_reply(struct rpc_call *call, const struct kv_response *response);
-void rpc__etcd_password_on_call(struct rpc_call *call);
-void rpc__right_on_response(struct rpc_call *call, const struct kv_response *response);
-void rpc__etcd_login_on_response(struct rpc_call *call, const struct kv_response *response);
-void rpc__etcd_keep_alive_on_call(struct rpc_call *call);
-void rpc__etcd_move_leader_on_call(struct rpc_call *call);
-void rpc__etcd_maintenance_on_call(struct rpc_call *call);
-void rpc__watch_on_call(struct rpc_call *call);
-void rpc__pipeline_on_call(struct rpc_call *call);
-void rpc__etcd_watch_on_call(struct rpc_call *call);
-void rpc__etcd_place_on_call(struct rpc_call *call);
-void rpc__etcd_observe_on_call(struct rpc_call *call);
-void rpc__status_on_call(struct rpc_call *call);
-void rpc__report_on_call(struct rpc_call *call);
-void rpc__snapshot_on_call(struct rpc_call *call);
-void rpc__members_on_call(struct rpc_call *call);
-void rpc__change_on_call(struct rpc_call *call);
-void rpc__exchange_on_call(struct rpc_call *call);
-void rpc__install_on_call(struct rpc_call *call);
-void rpc__health_on_check(struct rpc_call *call);
-void rpc__health_on_watch(struct rpc_call *call);
-void rpc__reflection_on_call(struct rpc_call *call);
-void rpc__unknown_on_call(struct rpc_call *call);
 
 /* ---- Server -------------------------------------------------------------------------------- */
 
@@ -324,22 +131,6 @@ struct rpc__queue {
     struct rpc__burst burst;
 };
 
-/* Streams to and from other nodes. */
-struct rpc__links {
-    pthread_mutex_t lock;
-    LIST_HEAD(, rpc_link) list; /* accepted ones */
-    size_t count;
-    size_t dial_count;
-    unsigned dial_turn; /* whose queue is next */
-};
-
-/* Who watches this server's health. */
-struct rpc__health {
-    pthread_mutex_t lock;
-    bool is_serving;
-    LIST_HEAD(, rpc__watch) watches;
-};
-
 /* Zeroed at first. The memory's fields are its thread's. */
 struct rpc__guard {
     struct worker worker;
@@ -358,6 +149,22 @@ struct rpc__use {
     _Atomic uint64_t received_bytes;
     _Atomic uint64_t sent_bytes;
     struct durations durations;
+};
+
+/* A method as one server has registered it. */
+struct rpc__route {
+    const struct rpc__method *method;
+    const struct rpc_service *service;
+    struct bytes path; /* empty: it cannot be called by name */
+    size_t bytes_max;  /* of one message */
+    struct rpc__use use;
+};
+
+#define RPC__REGISTRATIONS_MAX 8
+
+struct rpc__registration {
+    const struct rpc_service *service;
+    void *state; /* from its open() */
 };
 
 /* Requests that only the leader can answer, of this node's own clients. By whether they write. */
@@ -404,7 +211,10 @@ struct rpc_server {
     atomic_bool is_draining;
     unsigned queue_count;
     struct rpc__queue queues[RPC__THREADS_MAX];
-    void *registered[RPC__METHOD_COUNT]; /* gRPC's handle; NULL for RPC__UNKNOWN */
+    struct rpc__registration services[RPC__REGISTRATIONS_MAX];
+    size_t service_count;
+    struct rpc__route routes[NODE_METHODS_MAX]; /* the first is that of unknown paths */
+    size_t route_count;
 
     atomic_size_t in_flight; /* KV requests accepted and not yet answered; at most REQUESTS_MAX */
     /* Answers and messages of streams that their callers have not taken; but for small ones,
@@ -412,24 +222,17 @@ struct rpc_server {
     atomic_size_t reply_bytes;
     atomic_size_t http_bytes; /* rpc_server_set_http_bytes() */
     atomic_size_t streams;    /* open ones, of stream.h */
-    struct rpc__use uses[RPC__METHOD_COUNT];
     struct rpc__demand demand;
     struct rpc__load load;
-    atomic_int snapshots; /* open streams of each kind */
-    atomic_int installs;
+    atomic_int snapshots; /* open streams of them */
 
     _Atomic uint64_t cluster_id; /* of this node, once known */
     _Atomic raft_id member_id;
     atomic_bool is_learner;
-    _Atomic int64_t revision;             /* the newest that a client of etcd's API was told */
     uint64_t leaderless_ms;               /* as configured */
     _Atomic uint64_t leaderless_since_ms; /* on clock_ms(); 0: a leader is known */
     pthread_mutex_t leader_lock;          /* held for an instant only */
     grpc_slice leader;                    /* host:port, or empty */
-
-    struct rpc__health health;
-    struct rpc__links links;
-    struct rpc__index *index; /* of the descriptors, for reflection */
 
     struct rpc__guard guard;   /* while is_started */
     struct rpc__event stopped; /* every call and connection is gone */
@@ -449,6 +252,20 @@ size_t rpc__reply_bytes_max(const struct rpc_server *server);
 
 /* A reference of the caller's own. */
 grpc_slice rpc__leader_ref(struct rpc_server *server);
+
+/* ---- Methods: method.c --------------------------------------------------------------------- */
+
+/* Registers the services of all listeners, and opens each once. */
+void rpc__services_open(struct rpc_server *server, const struct rpc_server_config *config);
+void rpc__services_close(struct rpc_server *server);
+
+/* Never NULL: an unknown path has a route that responds with UNIMPLEMENTED. */
+struct rpc__route *rpc__route_find(struct rpc_server *server, struct bytes path);
+/* The route of the server's own permission checks, which fail with this service's errors. */
+struct rpc__route *rpc__route_of_permit(struct rpc_server *server,
+                                        const struct rpc_service *service);
+
+const struct rpc__api *rpc__api(const struct rpc_call *call);
 
 /* ---- Connections --------------------------------------------------------------------------- */
 
@@ -473,29 +290,10 @@ void rpc__guard_stop(struct rpc__guard *guard);
 size_t rpc__guard_note(struct rpc__guard *guard, size_t bytes, uint64_t message_bytes);
 size_t rpc__guard_unexplained(const struct rpc__guard *guard, uint64_t message_bytes);
 
-/* Clients have `count` descriptors at most, and leave a quarter of all there are, up to a bound, to
- * this process. */
-void rpc__connections_bound(size_t count);
-/* A connection was accepted for `owner`. False: there is no place for it, not even that of one that
- * was silent for a while. Any thread, like all of these. */
-MUST_USE bool rpc__connection_enter(const void *owner, int fd);
-/* The descriptor of the connection that brought a call; -1: unknown. gRPC may have closed it, and
- * another connection may have it. */
-int rpc__connection_of(grpc_call *call);
-/* End all of this owner's, as if the process were gone. Who reads from them closes them. */
-void rpc__connections_cut(const void *owner);
-void rpc__connections_refused(void); /* one, for want of a descriptor */
-void rpc__connections_closed(void);  /* one that was silent, to make place for others */
-/* A link of another node goes to this port of its own: its connection is not closed for others. */
-void rpc__connection_keep(uint16_t port, bool is_kept);
-/* The connection that received the most since the last call, and how much. The guard's thread. */
-size_t rpc__connections_mark(uint64_t *ret_bytes);
-void rpc__connection_shed(size_t index);
-
 /* ---- Queues -------------------------------------------------------------------------------- */
 
 void rpc__queue_init(struct rpc__queue *queue, struct rpc_server *server);
-/* Await calls of every method, and run the thread. */
+/* Await calls, and run the thread. */
 void rpc__queue_start(struct rpc__queue *queue);
 /* Once nothing can arrive any more: drains, joins, closes. */
 void rpc__queue_close(struct rpc__queue *queue, bool is_started);
@@ -570,7 +368,8 @@ struct rpc_call {
     struct rpc__event event; /* its arrival, then its answer being away */
     struct rpc__queue *queue;
     struct rpc_call *next; /* in a list of its queue */
-    enum rpc__method_id method;
+    struct rpc__route *route;
+    const struct rpc__method *method; /* the route's */
     _Atomic enum rpc__phase phase;
     bool is_counted;    /* in server->in_flight */
     size_t reply_bytes; /* what it adds to server->reply_bytes */
@@ -579,7 +378,7 @@ struct rpc_call {
     gpr_timespec begun; /* when it had arrived with its message, on GPR_CLOCK_MONOTONIC */
     gpr_timespec deadline;
     grpc_metadata_array metadata;
-    grpc_call_details details;     /* RPC__UNKNOWN only */
+    grpc_call_details details;
     TAILQ_ENTRY(rpc_call) receipt; /* in a list of the queue's, until its message is here */
     struct rpc__event received;
     bool is_receiving;         /* gRPC has `received` */
@@ -607,13 +406,13 @@ struct rpc_call {
     max_align_t user[];        /* server->user_bytes */
 };
 
-/* Await one more call of this method on this queue. */
-void rpc__call_arm(struct rpc__queue *queue, enum rpc__method_id method);
+/* Await one more call on this queue. */
+void rpc__call_arm(struct rpc__queue *queue);
 
 /* A call inside the server, for a question that came in another way: over a stream. It is like one
  * that has just arrived from `caller` with this message, but `on_answer` gets its answer. Takes
  * references of its own to both. Queue's thread. */
-struct rpc_call *rpc__call_inside(struct rpc__queue *queue, enum rpc__method_id method,
+struct rpc_call *rpc__call_inside(struct rpc__queue *queue, struct rpc__route *route,
                                   struct rpc__caller *caller, grpc_slice message,
                                   rpc__on_answer *on_answer, void *asker);
 
@@ -644,14 +443,14 @@ void rpc__use_count(struct rpc_call *call);
 void rpc__use_end(struct rpc_call *call, const struct rpc__answer *answer);
 
 /* A call has ended, or a stream that it became. `detail` may be NULL. Any thread. */
-void rpc__use_ended(struct rpc_server *server, enum rpc__method_id method, grpc_status_code code,
+void rpc__use_ended(struct rpc_server *server, struct rpc__route *route, grpc_status_code code,
                     const char *detail);
 
 /* load.c */
 void rpc__load_init(struct rpc__load *load);
 void rpc__load_close(struct rpc__load *load);
 /* A call has failed. `detail` may be NULL. Any thread. */
-void rpc__load_failed(struct rpc__load *load, enum rpc__method_id method, grpc_status_code code,
+void rpc__load_failed(struct rpc_server *server, struct rpc__route *route, grpc_status_code code,
                       const char *detail);
 
 /* A call is being answered, or a stream moves a message. Looks at some of them. Queue's thread. */
@@ -662,7 +461,7 @@ unsigned rpc__load_stream_begins(struct rpc__load *load, grpc_call *grpc);
 void rpc__load_stream_ends(struct rpc__load *load, unsigned place);
 
 /* "phalanx.v1.KVService/Put" */
-const char *rpc__method_name(enum rpc__method_id method);
+const char *rpc__method_name(const struct rpc__method *method);
 
 /* A copy that lives as long as this use of the call. */
 const char *rpc__call_keep_detail(struct rpc_call *call, const char *detail);
@@ -677,9 +476,6 @@ bool rpc__refuse_if_crowded(struct rpc_call *call);
 
 /* UNAVAILABLE while the server stops; false: it does not. */
 bool rpc__refuse_if_draining(struct rpc_call *call);
-
-/* PERMISSION_DENIED when the caller's certificate is no node's; false: it is, or nobody has one. */
-bool rpc__refuse_if_no_node(struct rpc_call *call);
 
 /* leaderless.c: whether the client insists on a leader. UNAVAILABLE when there is none; false:
  * there is one. */
@@ -703,24 +499,12 @@ grpc_op rpc__ending_init(struct rpc__ending *ending, struct rpc_server *server,
                          const struct rpc__answer *answer, bool names_leader);
 void rpc__ending_close(struct rpc__ending *ending);
 
-/* The gRPC code that says it to clients. */
-grpc_status_code rpc__code_of(enum status status);
-
-/* The address of who sends a call, without the port: "ipv4:10.0.0.1". */
+/* The address of who sends a call, without the port: "ipv4:10.0.0.1". Empty for NULL, which
+ * calls inside the server have. */
 #define RPC__PEER_BYTES_MAX ((size_t)64)
 void rpc__peer_of(grpc_call *grpc, char ret_peer[static RPC__PEER_BYTES_MAX]);
 
 /* Start a batch on a call; a refusal would be our own mistake. */
 void rpc__batch_start(grpc_call *call, const grpc_op *ops, size_t count, struct rpc__event *event);
-
-/* ---- Links --------------------------------------------------------------------------------- */
-
-void rpc__links_init(struct rpc__links *links);
-void rpc__links_close(struct rpc__links *links);
-
-/* ---- Health -------------------------------------------------------------------------------- */
-
-void rpc__health_init(struct rpc__health *health);
-void rpc__health_close(struct rpc__health *health);
 
 #endif

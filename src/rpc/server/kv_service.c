@@ -1,23 +1,5 @@
 /* Requests that the state machine answers, of both APIs. */
-#include "rpc/codec/codec.h"
-#include "rpc/codec/codec_cluster.h"
 #include "rpc/server/caller.h"
-
-#include <stdlib.h>
-#include <string.h>
-
-_Static_assert(RPC__PUT == 0 && RPC__SCAN == 3, "the KV methods come first");
-
-static enum kv_operation operation_of(enum rpc__method_id method) {
-    static const enum kv_operation operations[] = {
-        [RPC__PUT] = KV_PUT,
-        [RPC__GET] = KV_GET,
-        [RPC__DELETE] = KV_DELETE,
-        [RPC__SCAN] = KV_SCAN,
-    };
-    CHECK(method <= RPC__SCAN);
-    return operations[method];
-}
 
 /* Count the call among those in flight, unless there are too many. */
 static bool admit(struct rpc_call *call) {
@@ -37,83 +19,6 @@ bool rpc__refuse_if_crowded(struct rpc_call *call) {
     rpc__call_refuse_status(call, STATUS_OVERLOAD, "too many requests are in flight");
     return true;
 }
-
-/* ---- phalanx.v1 ------------------------------------------------------------------------------ */
-
-/* What operators want of the whole cluster. */
-static void take_setting(struct rpc_call *call, const char *name, const void *value, size_t len) {
-    uint8_t *copy = malloc(len);
-    CHECK(copy != NULL);
-    memcpy(copy, value, len);
-    call->request_memory = copy;
-    call->request = (struct kv_request){.operation = KV_SETTING,
-                                        .key = bytes_of_text(name),
-                                        .value = bytes_of(copy, len)};
-}
-
-static const char *decode_wish(struct rpc_call *call, struct bytes body) {
-    struct placement_wish wish;
-    char text[PLACEMENT_WISH_BYTES_MAX];
-    const char *problem = rpc__wish_decode(body, &wish);
-    if (!problem)
-        take_setting(call, PLACEMENT_SETTING, text, placement_wish_write(&wish, text));
-    return problem;
-}
-
-static const char *decode_read_rule(struct rpc_call *call, struct bytes body) {
-    struct bytes prefix, mode;
-    uint8_t rule[READ_RULE_BYTES_MAX];
-    const char *problem = rpc__read_rule_decode(body, &prefix, &mode);
-    if (!problem)
-        take_setting(call, READ_RULE_SETTING, rule, read_rule_write(prefix, mode, rule));
-    return problem;
-}
-
-static struct rpc__error decode(struct rpc_call *call, struct bytes body) {
-    const char *problem = "the body is not the request's message";
-    if (call->method == RPC__SET_PLACEMENT)
-        problem = decode_wish(call, body);
-    else if (call->method == RPC__SET_READ_RULE)
-        problem = decode_read_rule(call, body);
-    else if (rpc__decode_request(operation_of(call->method), body, &call->request))
-        problem = kv_request_check(&call->request);
-    return (struct rpc__error){problem ? GRPC_STATUS_INVALID_ARGUMENT : GRPC_STATUS_OK, problem};
-}
-
-static struct rpc__error encode(const struct rpc_call *call, const struct kv_response *response,
-                                grpc_slice *ret_body) {
-    bool has_fields = call->request.operation != KV_SETTING;
-    *ret_body = has_fields ? rpc__response_encode(operation_of(call->method), response)
-                           : grpc_empty_slice();
-    return (struct rpc__error){GRPC_STATUS_OK, NULL};
-}
-
-static grpc_status_code code_of(enum status status, enum kv_problem problem) {
-    if (problem == KV_PROBLEM_PERMISSION_DENIED)
-        return GRPC_STATUS_PERMISSION_DENIED;
-    bool needs_login = problem == KV_PROBLEM_NO_LOGIN || problem == KV_PROBLEM_LOGIN_ENDED ||
-                       problem == KV_PROBLEM_LOGIN_OLD;
-    return needs_login ? GRPC_STATUS_UNAUTHENTICATED : rpc__code_of(status);
-}
-
-static struct rpc__error error_of(enum rpc__method_id method, enum status status,
-                                  enum kv_problem problem, const char *detail) {
-    (void)method; /* a status means the same everywhere */
-    if (problem != KV_PROBLEM_NONE)
-        detail = kv_problem_text(problem);
-    return (struct rpc__error){code_of(status, problem), detail ? detail : status_text(status)};
-}
-
-const struct rpc__api rpc__own_api = {
-    .decode = decode,
-    .encode = encode,
-    .decode_change = rpc__own_decode_change,
-    .encode_members = rpc__own_encode_members,
-    .error_of = error_of,
-    .stopping = "the server is stopping",
-};
-
-/* ---- Both ------------------------------------------------------------------------------------ */
 
 void rpc__kv_on_call(struct rpc_call *call) {
     if (rpc__refuse_if_crowded(call) || rpc__refuse_if_draining(call))
@@ -182,8 +87,8 @@ void rpc__call_return_bounded(struct rpc_call *call, const struct rpc__answer *a
 
 void rpc_reply(struct rpc_call *call, const struct kv_response *response) {
     call->is_for_leader = call->is_for_leader && !response->is_local;
-    if (rpc__method(call->method)->on_response != NULL)
-        rpc__method(call->method)->on_response(call, response);
+    if (call->method->on_response != NULL)
+        call->method->on_response(call, response);
     else
         rpc__kv_reply(call, response);
 }

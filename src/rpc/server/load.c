@@ -19,7 +19,7 @@ _Static_assert(NODE_LOAD_WINDOW_MS == HITTERS_WINDOW_MS, "one window");
 #define REASON_AT 2
 _Static_assert(RPC__PEER_BYTES_MAX <= HITTER_KEY_BYTES_MAX, "an address has room");
 _Static_assert(RPC__PEER_BYTES_MAX <= NODE_CLIENT_BYTES_MAX, "and in the report as well");
-_Static_assert((int)RPC__METHOD_COUNT <= UINT8_MAX, "a method is one byte");
+_Static_assert(NODE_METHODS_MAX <= UINT8_MAX, "a method is one byte");
 _Static_assert(REASON_AT + NODE_REASON_BYTES_MAX <= HITTER_KEY_BYTES_MAX, "a reason has room");
 
 void rpc__load_init(struct rpc__load *load) {
@@ -33,9 +33,11 @@ void rpc__load_close(struct rpc__load *load) {
 
 /* ---- Failures ------------------------------------------------------------------------------ */
 
-void rpc__load_failed(struct rpc__load *load, enum rpc__method_id method, grpc_status_code code,
+void rpc__load_failed(struct rpc_server *server, struct rpc__route *route, grpc_status_code code,
                       const char *detail) {
-    uint8_t key[REASON_AT + NODE_REASON_BYTES_MAX] = {(uint8_t)method, (uint8_t)code};
+    struct rpc__load *load = &server->load;
+    uint8_t key[REASON_AT + NODE_REASON_BYTES_MAX] = {(uint8_t)(route - server->routes),
+                                                      (uint8_t)code};
     size_t len = strnlen(detail ? detail : "", NODE_REASON_BYTES_MAX - 1);
     if (len > 0)
         memcpy(key + REASON_AT, detail, len);
@@ -45,9 +47,10 @@ void rpc__load_failed(struct rpc__load *load, enum rpc__method_id method, grpc_s
     pthread_mutex_unlock(&load->lock);
 }
 
-static struct node_failure failure_of(const struct hitter *hitter, uint64_t now_ms) {
+static struct node_failure failure_of(const struct rpc_server *server, const struct hitter *hitter,
+                                      uint64_t now_ms) {
     struct node_failure failure = {
-        .method = rpc__method_name(hitter->key[0]),
+        .method = rpc__method_name(server->routes[hitter->key[0]].method),
         .code = hitter->key[1],
         .recent = hitter->count,
         .total = hitter->total,
@@ -201,12 +204,13 @@ static void read_clients(struct rpc__load *from, uint64_t now_ms, uint64_t span_
 
 /* ---- All of it ----------------------------------------------------------------------------- */
 
-static void read_failures(struct rpc__load *from, uint64_t now_ms, struct node_load *to) {
+static void read_failures(struct rpc_server *server, uint64_t now_ms, struct node_load *to) {
+    struct rpc__load *from = &server->load;
     const struct heavy_hitters *failures = &from->failures;
     heavy_hitters_sort(&from->failures, now_ms);
     to->failure_count = 0;
     for (size_t i = 0; i < failures->count && to->failure_count < NODE_FAILURES_MAX; i++)
-        to->failures[to->failure_count++] = failure_of(&failures->hitters[i], now_ms);
+        to->failures[to->failure_count++] = failure_of(server, &failures->hitters[i], now_ms);
 }
 
 void rpc_server_read_load(struct rpc_server *server, struct node_load *load) {
@@ -214,7 +218,7 @@ void rpc_server_read_load(struct rpc_server *server, struct node_load *load) {
     pthread_mutex_lock(&from->lock);
     uint64_t now_ms = clock_ms(); /* not before what is in the lists */
     uint64_t span_ms = heavy_hitters_span_ms(from->begun_ms, now_ms);
-    read_failures(from, now_ms, load);
+    read_failures(server, now_ms, load);
     load->read_count = rpc__prefixes_read(&from->prefixes[false], now_ms, span_ms, load->reads);
     load->write_count = rpc__prefixes_read(&from->prefixes[true], now_ms, span_ms, load->writes);
     read_clients(from, now_ms, span_ms, load);

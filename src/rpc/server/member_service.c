@@ -1,32 +1,6 @@
 /* What both APIs have about members: changes of them, and the list. */
 #include "rpc/codec/codec.h"
-#include "rpc/codec/codec_cluster.h"
 #include "rpc/server/internal.h"
-
-static enum rpc_change_kind kind_of(enum rpc__method_id method) {
-    static const enum rpc_change_kind kinds[] = {
-        [RPC__ADD_MEMBER - RPC__ADD_MEMBER] = RPC_CHANGE_ADD,
-        [RPC__PROMOTE_MEMBER - RPC__ADD_MEMBER] = RPC_CHANGE_PROMOTE,
-        [RPC__REMOVE_MEMBER - RPC__ADD_MEMBER] = RPC_CHANGE_REMOVE,
-        [RPC__REPLACE_MEMBER - RPC__ADD_MEMBER] = RPC_CHANGE_REPLACE,
-        [RPC__TRANSFER - RPC__ADD_MEMBER] = RPC_CHANGE_TRANSFER,
-    };
-    CHECK(method >= RPC__ADD_MEMBER && method <= RPC__TRANSFER);
-    return kinds[method - RPC__ADD_MEMBER];
-}
-
-struct rpc__error rpc__own_decode_change(enum rpc__method_id method, struct bytes body,
-                                         struct rpc_change *ret_change) {
-    const char *problem = rpc__change_decode(kind_of(method), body, ret_change);
-    return (struct rpc__error){problem ? GRPC_STATUS_INVALID_ARGUMENT : GRPC_STATUS_OK, problem};
-}
-
-struct rpc__error rpc__own_encode_members(struct rpc_call *call, const struct rpc_members *members,
-                                          grpc_slice *ret_body) {
-    CHECK(call->method == RPC__LIST_MEMBERS);
-    *ret_body = rpc__members_encode(members);
-    return (struct rpc__error){GRPC_STATUS_OK, NULL};
-}
 
 /* Whether the call may go on to the holder; else it was answered. */
 static bool is_welcome(struct rpc_call *call, bool has_handler) {
@@ -92,15 +66,14 @@ void rpc_reply_members(struct rpc_call *call, const struct rpc_members *members)
 }
 
 bool rpc_call_wants_members(const struct rpc_call *call) {
-    return call->method >= RPC__ETCD_MEMBER_LIST && call->method <= RPC__ETCD_MEMBER_PROMOTE;
+    return call->method->flags & RPC__LISTS_MEMBERS;
 }
 
 void rpc_reply_status(struct rpc_call *call, enum status status, bool is_not_applied,
                       const char *detail) {
     struct rpc__answer answer = {.code = GRPC_STATUS_OK};
     if (status == STATUS_OK) {
-        CHECK((call->method >= RPC__ADD_MEMBER && call->method <= RPC__TRANSFER) ||
-              call->method == RPC__ETCD_MOVE_LEADER);
+        CHECK(!rpc_call_wants_members(call));
         answer.has_body = true; /* without fields */
         answer.body = grpc_empty_slice();
     } else {

@@ -1,187 +1,126 @@
-#include "rpc/server/internal.h"
+/* Registers services, and finds their methods by path. */
+#include "rpc/server/caller.h"
 
 #include <stdio.h>
 
-/* Far more than what a request about the cluster can say. */
-#define SMALL_BYTES_MAX (64 * KIB)
+/* What a message may have beyond the largest request, as in etcd. */
+#define ENCODING_BYTES (512 * KIB)
 
-/* etcd's own bound: the largest request, and what surrounds it. */
-#define ETCD_BYTES_MAX (REQUEST_BYTES_MAX + 512 * KIB)
+static grpc_status_code code_of(enum status status, enum kv_problem problem) {
+    if (problem == KV_PROBLEM_PERMISSION_DENIED)
+        return GRPC_STATUS_PERMISSION_DENIED;
+    bool needs_login = problem == KV_PROBLEM_NO_LOGIN || problem == KV_PROBLEM_LOGIN_ENDED ||
+                       problem == KV_PROBLEM_LOGIN_OLD;
+    return needs_login ? GRPC_STATUS_UNAUTHENTICATED : rpc__code_of(status);
+}
 
-static const struct rpc__method methods[RPC__METHOD_COUNT] = {
-    [RPC__PUT] = {"/phalanx.v1.KVService/Put", RPC__BY_REQUEST, true, rpc__kv_on_call, 0},
-    [RPC__GET] = {"/phalanx.v1.KVService/Get", RPC__BY_REQUEST, true, rpc__kv_on_call, 0},
-    [RPC__DELETE] = {"/phalanx.v1.KVService/Delete", RPC__BY_REQUEST, true, rpc__kv_on_call, 0},
-    [RPC__SCAN] = {"/phalanx.v1.KVService/Scan", RPC__BY_REQUEST, true, rpc__kv_on_call, 0},
-    [RPC__WATCH] = {"/phalanx.v1.KVService/Watch", RPC__BY_REQUEST, false, rpc__watch_on_call, 0},
-    [RPC__PIPELINE] = {"/phalanx.v1.KVService/Pipeline", RPC__FOR_USERS, false,
-                       rpc__pipeline_on_call, 0},
-    [RPC__ETCD_RANGE] = {"/etcdserverpb.KV/Range", RPC__BY_REQUEST, true, rpc__kv_on_call,
-                         ETCD_BYTES_MAX},
-    [RPC__ETCD_PUT] = {"/etcdserverpb.KV/Put", RPC__BY_REQUEST, true, rpc__kv_on_call,
-                       ETCD_BYTES_MAX},
-    [RPC__ETCD_DELETE_RANGE] = {"/etcdserverpb.KV/DeleteRange", RPC__BY_REQUEST, true,
-                                rpc__kv_on_call, ETCD_BYTES_MAX},
-    [RPC__ETCD_TXN] = {"/etcdserverpb.KV/Txn", RPC__BY_REQUEST, true, rpc__kv_on_call,
-                       ETCD_BYTES_MAX},
-    [RPC__ETCD_COMPACT] = {"/etcdserverpb.KV/Compact", RPC__BY_REQUEST, true, rpc__kv_on_call,
-                           ETCD_BYTES_MAX},
-    [RPC__ETCD_WATCH] = {"/etcdserverpb.Watch/Watch", RPC__BY_REQUEST, false,
-                         rpc__etcd_watch_on_call, 0},
-    [RPC__ETCD_LEASE_GRANT] = {"/etcdserverpb.Lease/LeaseGrant", RPC__BY_REQUEST, true,
-                               rpc__kv_on_call, ETCD_BYTES_MAX},
-    [RPC__ETCD_LEASE_REVOKE] = {"/etcdserverpb.Lease/LeaseRevoke", RPC__BY_REQUEST, true,
-                                rpc__kv_on_call, ETCD_BYTES_MAX},
-    [RPC__ETCD_LEASE_KEEP_ALIVE] = {"/etcdserverpb.Lease/LeaseKeepAlive", RPC__BY_REQUEST, false,
-                                    rpc__etcd_keep_alive_on_call, ETCD_BYTES_MAX},
-    [RPC__ETCD_LEASE_TIME_TO_LIVE] = {"/etcdserverpb.Lease/LeaseTimeToLive", RPC__BY_REQUEST, true,
-                                      rpc__kv_on_call, ETCD_BYTES_MAX},
-    [RPC__ETCD_LEASE_LEASES] = {"/etcdserverpb.Lease/LeaseLeases", RPC__BY_REQUEST, true,
-                                rpc__kv_on_call, ETCD_BYTES_MAX},
-    [RPC__ETCD_MEMBER_LIST] = {"/etcdserverpb.Cluster/MemberList", RPC__FOR_USERS, true,
-                               rpc__members_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_MEMBER_ADD] = {"/etcdserverpb.Cluster/MemberAdd", RPC__FOR_ROOT, true,
-                              rpc__change_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_MEMBER_REMOVE] = {"/etcdserverpb.Cluster/MemberRemove", RPC__FOR_ROOT, true,
-                                 rpc__change_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_MEMBER_UPDATE] = {"/etcdserverpb.Cluster/MemberUpdate", RPC__FOR_ROOT, true,
-                                 rpc__change_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_MEMBER_PROMOTE] = {"/etcdserverpb.Cluster/MemberPromote", RPC__FOR_ROOT, true,
-                                  rpc__change_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_MOVE_LEADER] = {"/etcdserverpb.Maintenance/MoveLeader", RPC__FOR_ROOT, true,
-                               rpc__etcd_move_leader_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_LOCK] = {"/v3lockpb.Lock/Lock", RPC__BY_REQUEST, true, rpc__etcd_place_on_call,
-                        SMALL_BYTES_MAX},
-    [RPC__ETCD_UNLOCK] = {"/v3lockpb.Lock/Unlock", RPC__BY_REQUEST, true, rpc__kv_on_call,
-                          SMALL_BYTES_MAX},
-    [RPC__ETCD_CAMPAIGN] = {"/v3electionpb.Election/Campaign", RPC__BY_REQUEST, true,
-                            rpc__etcd_place_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_PROCLAIM] = {"/v3electionpb.Election/Proclaim", RPC__BY_REQUEST, true,
-                            rpc__kv_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_LEADER] = {"/v3electionpb.Election/Leader", RPC__BY_REQUEST, true, rpc__kv_on_call,
-                          SMALL_BYTES_MAX},
-    [RPC__ETCD_OBSERVE] = {"/v3electionpb.Election/Observe", RPC__BY_REQUEST, true,
-                           rpc__etcd_observe_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_RESIGN] = {"/v3electionpb.Election/Resign", RPC__BY_REQUEST, true, rpc__kv_on_call,
-                          SMALL_BYTES_MAX},
-    [RPC__ETCD_ALARM] = {"/etcdserverpb.Maintenance/Alarm", RPC__BY_REQUEST, true, rpc__kv_on_call,
-                         SMALL_BYTES_MAX},
-    [RPC__ETCD_HASH_KV] = {"/etcdserverpb.Maintenance/HashKV", RPC__BY_REQUEST, true,
-                           rpc__kv_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_SNAPSHOT] = {"/etcdserverpb.Maintenance/Snapshot", RPC__FOR_ROOT, true,
-                            rpc__snapshot_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_STATUS] = {"/etcdserverpb.Maintenance/Status", RPC__FOR_USERS, true,
-                          rpc__etcd_maintenance_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_HASH] = {"/etcdserverpb.Maintenance/Hash", RPC__FOR_ROOT, true,
-                        rpc__etcd_maintenance_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_DEFRAGMENT] = {"/etcdserverpb.Maintenance/Defragment", RPC__FOR_ROOT, true,
-                              rpc__etcd_maintenance_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_DOWNGRADE] = {"/etcdserverpb.Maintenance/Downgrade", RPC__FOR_ROOT, true,
-                             rpc__etcd_maintenance_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_AUTH_ENABLE] = {"/etcdserverpb.Auth/AuthEnable", RPC__BY_REQUEST, true,
-                               rpc__kv_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_AUTH_DISABLE] = {"/etcdserverpb.Auth/AuthDisable", RPC__BY_REQUEST, true,
-                                rpc__kv_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_AUTH_STATUS] = {"/etcdserverpb.Auth/AuthStatus", RPC__BY_REQUEST, true,
-                               rpc__kv_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_AUTHENTICATE] = {"/etcdserverpb.Auth/Authenticate", RPC__FOR_ALL, true,
-                                rpc__kv_on_call, SMALL_BYTES_MAX, rpc__etcd_login_on_response},
-    /* The machine would refuse them too, but nobody else is to make this node hash passwords. */
-    [RPC__ETCD_USER_ADD] = {"/etcdserverpb.Auth/UserAdd", RPC__FOR_ROOT, true,
-                            rpc__etcd_password_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_USER_CHANGE_PASSWORD] = {"/etcdserverpb.Auth/UserChangePassword", RPC__FOR_ROOT,
-                                        true, rpc__etcd_password_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_USER_GET] = {"/etcdserverpb.Auth/UserGet", RPC__BY_REQUEST, true, rpc__kv_on_call,
-                            SMALL_BYTES_MAX},
-    [RPC__ETCD_USER_LIST] = {"/etcdserverpb.Auth/UserList", RPC__BY_REQUEST, true, rpc__kv_on_call,
-                             SMALL_BYTES_MAX},
-    [RPC__ETCD_USER_DELETE] = {"/etcdserverpb.Auth/UserDelete", RPC__BY_REQUEST, true,
-                               rpc__kv_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_USER_GRANT_ROLE] = {"/etcdserverpb.Auth/UserGrantRole", RPC__BY_REQUEST, true,
-                                   rpc__kv_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_USER_REVOKE_ROLE] = {"/etcdserverpb.Auth/UserRevokeRole", RPC__BY_REQUEST, true,
-                                    rpc__kv_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_ROLE_ADD] = {"/etcdserverpb.Auth/RoleAdd", RPC__BY_REQUEST, true, rpc__kv_on_call,
-                            SMALL_BYTES_MAX},
-    [RPC__ETCD_ROLE_GET] = {"/etcdserverpb.Auth/RoleGet", RPC__BY_REQUEST, true, rpc__kv_on_call,
-                            SMALL_BYTES_MAX},
-    [RPC__ETCD_ROLE_LIST] = {"/etcdserverpb.Auth/RoleList", RPC__BY_REQUEST, true, rpc__kv_on_call,
-                             SMALL_BYTES_MAX},
-    [RPC__ETCD_ROLE_DELETE] = {"/etcdserverpb.Auth/RoleDelete", RPC__BY_REQUEST, true,
-                               rpc__kv_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_ROLE_GRANT_PERMISSION] = {"/etcdserverpb.Auth/RoleGrantPermission", RPC__BY_REQUEST,
-                                         true, rpc__kv_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_ROLE_REVOKE_PERMISSION] = {"/etcdserverpb.Auth/RoleRevokePermission",
-                                          RPC__BY_REQUEST, true, rpc__kv_on_call, SMALL_BYTES_MAX},
-    [RPC__ETCD_PERMIT] = {.access = RPC__FOR_ALL, .on_response = rpc__right_on_response},
-    [RPC__PERMIT] = {.access = RPC__FOR_ALL, .on_response = rpc__right_on_response},
-    [RPC__STATUS] = {"/phalanx.v1.ClusterService/Status", RPC__FOR_USERS, true, rpc__status_on_call,
-                     SMALL_BYTES_MAX},
-    [RPC__GET_REPORT] = {"/phalanx.v1.ClusterService/GetReport", RPC__FOR_USERS, true,
-                         rpc__report_on_call, SMALL_BYTES_MAX},
-    [RPC__GET_PLACEMENT] = {"/phalanx.v1.ClusterService/GetPlacement", RPC__FOR_USERS, true,
-                            rpc__report_on_call, SMALL_BYTES_MAX},
-    [RPC__SET_PLACEMENT] = {"/phalanx.v1.ClusterService/SetPlacement", RPC__FOR_ROOT, true,
-                            rpc__kv_on_call, SMALL_BYTES_MAX},
-    [RPC__GET_READ_RULES] = {"/phalanx.v1.ClusterService/GetReadRules", RPC__FOR_USERS, true,
-                             rpc__report_on_call, SMALL_BYTES_MAX},
-    [RPC__SET_READ_RULE] = {"/phalanx.v1.ClusterService/SetReadRule", RPC__FOR_ROOT, true,
-                            rpc__kv_on_call, SMALL_BYTES_MAX},
-    [RPC__SAVE_SNAPSHOT] = {"/phalanx.v1.ClusterService/SaveSnapshot", RPC__FOR_ROOT, true,
-                            rpc__snapshot_on_call, SMALL_BYTES_MAX},
-    [RPC__LIST_MEMBERS] = {"/phalanx.v1.ClusterService/ListMembers", RPC__FOR_USERS, true,
-                           rpc__members_on_call, SMALL_BYTES_MAX},
-    [RPC__ADD_MEMBER] = {"/phalanx.v1.ClusterService/AddMember", RPC__FOR_ROOT, true,
-                         rpc__change_on_call, SMALL_BYTES_MAX},
-    [RPC__PROMOTE_MEMBER] = {"/phalanx.v1.ClusterService/PromoteMember", RPC__FOR_ROOT, true,
-                             rpc__change_on_call, SMALL_BYTES_MAX},
-    [RPC__REMOVE_MEMBER] = {"/phalanx.v1.ClusterService/RemoveMember", RPC__FOR_ROOT, true,
-                            rpc__change_on_call, SMALL_BYTES_MAX},
-    [RPC__REPLACE_MEMBER] = {"/phalanx.v1.ClusterService/ReplaceMember", RPC__FOR_ROOT, true,
-                             rpc__change_on_call, SMALL_BYTES_MAX},
-    [RPC__TRANSFER] = {"/phalanx.v1.ClusterService/TransferLeadership", RPC__FOR_ROOT, true,
-                       rpc__change_on_call, SMALL_BYTES_MAX},
-    [RPC__EXCHANGE] = {"/phalanx.v1.RaftService/Exchange", RPC__FOR_NODES, false,
-                       rpc__exchange_on_call, 0},
-    [RPC__INSTALL] = {"/phalanx.v1.RaftService/InstallSnapshot", RPC__FOR_NODES, false,
-                      rpc__install_on_call, 0},
-    [RPC__HEALTH_CHECK] = {"/grpc.health.v1.Health/Check", RPC__FOR_ALL, true, rpc__health_on_check,
-                           SMALL_BYTES_MAX},
-    [RPC__HEALTH_WATCH] = {"/grpc.health.v1.Health/Watch", RPC__FOR_ALL, true, rpc__health_on_watch,
-                           SMALL_BYTES_MAX},
-    [RPC__REFLECT] = {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", RPC__FOR_ALL,
-                      false, rpc__reflection_on_call, 0},
-    [RPC__REFLECT_ALPHA] = {"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
-                            RPC__FOR_ALL, false, rpc__reflection_on_call, 0},
-    [RPC__UNKNOWN] = {NULL, RPC__FOR_ALL, false, rpc__unknown_on_call, 0},
+struct rpc__error rpc__plain_error_of(const struct rpc__method *method, enum status status,
+                                      enum kv_problem problem, const char *detail) {
+    (void)method; /* a status means the same everywhere */
+    if (problem != KV_PROBLEM_NONE)
+        detail = kv_problem_text(problem);
+    return (struct rpc__error){code_of(status, problem), detail ? detail : status_text(status)};
+}
+
+const struct rpc__api rpc__plain_api = {
+    .error_of = rpc__plain_error_of,
+    .stopping = "the server is stopping",
+    .names_leader = true,
 };
 
-const struct rpc__method *rpc__method(enum rpc__method_id id) {
-    CHECK((int)id >= 0 && id < RPC__METHOD_COUNT && methods[id].access != 0);
-    return &methods[id];
-}
-
-enum rpc__method_id rpc__method_find(struct bytes path) {
-    for (enum rpc__method_id id = 0; id < RPC__METHOD_COUNT; id++)
-        if (methods[id].path != NULL && bytes_equal(bytes_of_text(methods[id].path), path))
-            return id;
-    return RPC__UNKNOWN;
-}
-
-const struct rpc__api *rpc__api_of(enum rpc__method_id method) {
-    bool is_etcd = method >= RPC__ETCD_FIRST && method <= RPC__ETCD_LAST;
-    return is_etcd ? &rpc__etcd_api : &rpc__own_api;
-}
-
-const struct rpc__api *rpc__api(const struct rpc_call *call) {
-    return rpc__api_of(call->method);
-}
-
-void rpc__unknown_on_call(struct rpc_call *call) {
+static void refuse_unknown(struct rpc_call *call) {
     char detail[160];
     grpc_slice path = call->details.method;
     (void)snprintf(detail, sizeof detail, "unknown method %.*s",
                    (int)(GRPC_SLICE_LENGTH(path) < 128 ? GRPC_SLICE_LENGTH(path) : 128),
                    (const char *)GRPC_SLICE_START_PTR(path));
     rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, detail);
+}
+
+static const struct rpc__method unknown_method = {.access = RPC__FOR_ALL,
+                                                  .bytes_max = MESSAGE_BYTES_MAX,
+                                                  .on_call = refuse_unknown,
+                                                  .flags = RPC__RECEIVES_ITSELF};
+static const struct rpc_service no_service = {.api = &rpc__plain_api};
+
+static const struct rpc__method permit_method = {.access = RPC__FOR_ALL,
+                                                 .bytes_max = RPC__SMALL,
+                                                 .on_response = rpc__right_on_response};
+
+static struct rpc__route *add_route(struct rpc_server *server, const struct rpc_service *service,
+                                    const struct rpc__method *method) {
+    CHECK(server->route_count < NODE_METHODS_MAX);
+    CHECK(method->access != 0 && method->bytes_max != 0); /* neither has a default */
+    struct rpc__route *route = &server->routes[server->route_count++];
+    route->method = method;
+    route->service = service;
+    route->path = bytes_of_text(method->path != NULL ? method->path : "");
+    route->bytes_max = method->bytes_max;
+    return route;
+}
+
+static const struct rpc__registration *find_service(const struct rpc_server *server,
+                                                    const struct rpc_service *service) {
+    for (size_t i = 0; i < server->service_count; i++)
+        if (server->services[i].service == service)
+            return &server->services[i];
+    return NULL;
+}
+
+static void add_service(struct rpc_server *server, const struct rpc_service *service,
+                        const struct rpc_server_config *config) {
+    CHECK(server->service_count < RPC__REGISTRATIONS_MAX);
+    server->services[server->service_count++] =
+        (struct rpc__registration){service, service->open != NULL ? service->open(config) : NULL};
+    for (size_t i = 0; i < service->method_count; i++) {
+        struct rpc__route *route = add_route(server, service, &service->methods[i]);
+        if (route->bytes_max == RPC__LARGE)
+            route->bytes_max = config->request_bytes_max + ENCODING_BYTES;
+    }
+    add_route(server, service, &permit_method);
+}
+
+void rpc__services_open(struct rpc_server *server, const struct rpc_server_config *config) {
+    struct rpc_server_config complete = *config;
+    if (complete.request_bytes_max == 0)
+        complete.request_bytes_max = REQUEST_BYTES_MAX;
+    add_route(server, &no_service, &unknown_method);
+    for (size_t i = 0; i < RPC_LISTENERS_MAX; i++) {
+        const struct rpc_service *const *services = config->listeners[i].services;
+        for (; services != NULL && *services != NULL; services++)
+            if (find_service(server, *services) == NULL)
+                add_service(server, *services, &complete);
+    }
+}
+
+void rpc__services_close(struct rpc_server *server) {
+    for (size_t i = 0; i < server->service_count; i++)
+        if (server->services[i].service->close != NULL)
+            server->services[i].service->close(server->services[i].state);
+}
+
+void *rpc__service_state(const struct rpc_server *server, const struct rpc_service *service) {
+    const struct rpc__registration *registration = find_service(server, service);
+    CHECK(registration != NULL);
+    return registration->state;
+}
+
+/* An empty path finds the first route, and so never a permission check. */
+struct rpc__route *rpc__route_find(struct rpc_server *server, struct bytes path) {
+    for (size_t i = 0; i < server->route_count; i++)
+        if (bytes_equal(server->routes[i].path, path))
+            return &server->routes[i];
+    return &server->routes[0];
+}
+
+struct rpc__route *rpc__route_of_permit(struct rpc_server *server,
+                                        const struct rpc_service *service) {
+    for (size_t i = 0; i < server->route_count; i++)
+        if (server->routes[i].service == service && server->routes[i].method == &permit_method)
+            return &server->routes[i];
+    CHECK(!"the service is registered");
+}
+
+const struct rpc__api *rpc__api(const struct rpc_call *call) {
+    return call->route->service->api;
 }

@@ -33,7 +33,7 @@ static void call_clear(struct rpc_call *call) {
         grpc_byte_buffer_destroy(call->payload);
     if (call->grpc != NULL)
         grpc_call_unref(call->grpc);
-    if (call->method == RPC__UNKNOWN) {
+    if (call->on_answer == NULL) {
         grpc_call_details_destroy(&call->details);
         grpc_call_details_init(&call->details);
     }
@@ -291,9 +291,7 @@ void rpc__queue_init(struct rpc__queue *queue, struct rpc_server *server) {
 }
 
 void rpc__queue_start(struct rpc__queue *queue) {
-    for (int id = 0; id < RPC__METHOD_COUNT; id++)
-        if (rpc__method(id)->path != NULL || id == RPC__UNKNOWN)
-            rpc__call_arm(queue, id);
+    rpc__call_arm(queue);
     queue->thread = thread_start("grpc", run, queue);
 }
 

@@ -10,8 +10,6 @@
  * Somebody who sends slowly, or nothing, keeps others waiting. While they wait, he has a moment. */
 #include "rpc/server/caller.h"
 
-#include <stdio.h>
-
 /* How long a message may take while others wait. */
 #define SLOW_MS 2000
 
@@ -20,18 +18,6 @@
 
 static bool has_room(const struct rpc__receipts *receipts) {
     return receipts->receiving_count * EXPECTED_BYTES + receipts->held_bytes < receipts->bytes_max;
-}
-
-/* In gRPC's own words for what is larger than MESSAGE_BYTES_MAX. */
-static bool refuse_if_large(struct rpc_call *call) {
-    size_t bytes_max = rpc__method(call->method)->bytes_max;
-    if (bytes_max == 0 || call->held_bytes <= bytes_max)
-        return false;
-    char detail[100];
-    snprintf(detail, sizeof detail, "Received message larger than max (%zu vs. %zu)",
-             call->held_bytes, bytes_max);
-    rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, detail);
-    return true;
 }
 
 static void on_message(struct rpc__event *event, bool is_ok) {
@@ -51,8 +37,7 @@ static void on_message(struct rpc__event *event, bool is_ok) {
     receipts->held_bytes += call->held_bytes;
     rpc__receive_next(queue);
     rpc__use_begin(call);
-    if (!refuse_if_large(call))
-        rpc__call_begin(call);
+    rpc__call_begin(call);
 }
 
 static void start(struct rpc_call *call) {

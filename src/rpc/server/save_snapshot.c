@@ -1,8 +1,6 @@
-#include "rpc/server/save_snapshot.h"
-
+/* Streams a snapshot to a client. */
 #include "base/sha256.h"
 #include "rpc/codec/codec.h"
-#include "rpc/etcd/codec.h"
 #include "rpc/server/blocking.h"
 
 /* A caller that takes nothing for this long is given up: what it holds open, such as a read
@@ -11,8 +9,8 @@
 
 struct rpc_stream {
     struct rpc__blocking blocking;
-    bool is_etcd;                         /* who asked knows etcd's API */
-    struct sha256 digest;                 /* then: of what was written */
+    const struct rpc__api *api;
+    struct sha256 digest;                 /* with bbolt: of what was written */
     bool (*is_in_the_way)(void *context); /* the writer's own, or NULL */
     void *context;
 };
@@ -29,15 +27,35 @@ static const struct rpc__stream_kind saving = {
     .on_free = on_free,
 };
 
-struct rpc_stream *rpc__save_snapshot_new(struct rpc_call *call) {
-    bool is_etcd = call->method == RPC__ETCD_SNAPSHOT;
+static struct rpc_stream *stream_new(struct rpc_call *call) {
+    const struct rpc__api *api = rpc__api(call);
     struct rpc__stream *stream = rpc__stream_open(call, &saving);
     struct rpc_stream *saved = rpc__stream_user(stream);
-    saved->is_etcd = is_etcd;
+    saved->api = api;
     sha256_init(&saved->digest);
     rpc__blocking_init(&saved->blocking, stream);
     rpc__stream_ref(stream); /* the writer's */
     return saved;
+}
+
+void rpc__snapshot_on_call(struct rpc_call *call) {
+    struct rpc_server *server = call->queue->server;
+    const struct rpc_handlers *handlers = &server->handlers;
+    struct bytes body;
+    if (!rpc__call_body(call, &body) || !rpc__decode_empty(body)) {
+        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT,
+                         "the body is not a SaveSnapshotRequest");
+        return;
+    }
+    if (rpc__refuse_if_draining(call))
+        return;
+    if (atomic_fetch_add(&server->snapshots, 1) >= RPC__SNAPSHOTS_MAX) {
+        atomic_fetch_sub(&server->snapshots, 1);
+        rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many snapshots are being read");
+        return;
+    }
+    struct rpc_stream *stream = stream_new(call);
+    handlers->snapshots.on_save(handlers->snapshots.context, stream);
 }
 
 /* Whether the client has taken nothing for too long, or holds up what the writer does besides. */
@@ -48,7 +66,7 @@ static bool has_to_go(struct rpc__blocking *blocking, uint64_t waited_ms) {
 }
 
 bool rpc_stream_is_etcd(const struct rpc_stream *stream) {
-    return stream->is_etcd;
+    return stream->api->has_bolt_snapshots;
 }
 
 bool rpc_stream_is_over(struct rpc_stream *stream) {
@@ -59,8 +77,8 @@ bool rpc_stream_is_over(struct rpc_stream *stream) {
 }
 
 enum status rpc_stream_write(struct rpc_stream *stream, struct bytes chunk) {
-    grpc_slice message = stream->is_etcd ? rpc__etcd_chunk_encode(chunk) : rpc__chunk_encode(chunk);
-    if (stream->is_etcd)
+    grpc_slice message = stream->api->encode_chunk(chunk);
+    if (stream->api->has_bolt_snapshots)
         sha256_add(&stream->digest, chunk);
     enum status status = rpc__blocking_write(&stream->blocking, message, has_to_go);
     grpc_slice_unref(message);
@@ -81,7 +99,7 @@ static enum status write_digest(struct rpc_stream *stream) {
 }
 
 void rpc_stream_finish(struct rpc_stream *stream, enum status status, const char *detail) {
-    if (status == STATUS_OK && stream->is_etcd)
+    if (status == STATUS_OK && stream->api->has_bolt_snapshots)
         status = write_digest(stream);
     if (status != STATUS_OK && detail == NULL)
         detail = status_text(status);

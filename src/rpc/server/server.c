@@ -1,7 +1,5 @@
 #include "rpc/server/internal.h"
 
-#include "rpc/etcd/codec.h"
-#include "rpc/standard/reflection_index.h"
 #include "rpc/transport/credentials.h"
 #include "rpc/transport/listener.h"
 
@@ -122,7 +120,6 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     server->user_bytes = config->user_bytes;
     server->message_user_bytes = config->message_user_bytes;
     server->leaderless_ms = config->leaderless_ms;
-    rpc__etcd_limit_txns(config->txn_ops_max);
     rpc__leader_changed(server, false);
     server->queue_count = config->threads;
     server->memory_bytes = config->memory_bytes > 0 ? config->memory_bytes : MEMORY_BYTES_UNKNOWN;
@@ -132,21 +129,7 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     pthread_mutex_init(&server->stop_lock, NULL);
     pthread_cond_init(&server->stop_changed, NULL);
     rpc__adoption_init(&server->adoption);
-    rpc__health_init(&server->health);
-    rpc__links_init(&server->links);
     rpc__load_init(&server->load);
-    server->index = rpc__index_new();
-}
-
-static void register_methods(struct rpc_server *server) {
-    for (int id = 0; id < RPC__METHOD_COUNT; id++) {
-        const struct rpc__method *method = rpc__method(id);
-        if (method->path == NULL)
-            continue;
-        server->registered[id] =
-            grpc_server_register_method(server->grpc, method->path, NULL, GRPC_SRM_PAYLOAD_NONE, 0);
-        CHECK(server->registered[id] != NULL);
-    }
 }
 
 static void open_door(struct rpc_server *server) {
@@ -158,7 +141,7 @@ static void open_door(struct rpc_server *server) {
 enum status rpc_server_new(const struct rpc_server_config *config, struct rpc_server **ret_server) {
     CHECK(config->threads >= 1 && config->threads <= RPC__THREADS_MAX);
     struct rpc__listener *listener = NULL;
-    enum status status = rpc__listener_new(config->address, &listener);
+    enum status status = rpc__listener_new(config->listeners[0].address, &listener);
     if (status != STATUS_OK)
         return status;
     struct rpc_server *server = calloc(1, sizeof *server);
@@ -167,7 +150,7 @@ enum status rpc_server_new(const struct rpc_server_config *config, struct rpc_se
     server->listener = listener;
     server->grpc = grpc_new(server);
     rpc__connections_bound(OWN_DESCRIPTORS + server->memory_bytes / 16 / CONNECTION_BYTES);
-    register_methods(server);
+    rpc__services_open(server, config);
     for (unsigned i = 0; i < server->queue_count; i++)
         rpc__queue_init(&server->queues[i], server);
     open_door(server);
@@ -316,7 +299,6 @@ static void wait_until_stopped(struct rpc_server *server) {
 void rpc_server_free(struct rpc_server *server) {
     if (server == NULL)
         return;
-    CHECK(server->links.dial_count == 0);
     rpc_server_drain(server);
     wait_until_sent(server);
     rpc__listener_free(server->listener);
@@ -332,10 +314,8 @@ void rpc_server_free(struct rpc_server *server) {
     for (unsigned i = 0; i < server->queue_count; i++)
         rpc__queue_close(&server->queues[i], server->is_started);
     CHECK(atomic_load(&server->in_flight) == 0);
-    rpc__index_free(server->index);
+    rpc__services_close(server);
     rpc__adoption_close(&server->adoption);
-    rpc__health_close(&server->health);
-    rpc__links_close(&server->links);
     rpc__load_close(&server->load);
     grpc_slice_unref(server->leader);
     pthread_cond_destroy(&server->stop_changed);

@@ -124,11 +124,20 @@ struct rpc_handlers {
     struct rpc_http_handlers http;
 };
 
-struct rpc_server_config {
+struct rpc_service; /* rpc/services.h */
+
+#define RPC_LISTENERS_MAX 32
+
+struct rpc_listener_config {
     /* host:port; "[::]:9000" is dual-stack; port 0: a free one. Several with commas: all are
      * served. */
     const char *address;
-    unsigned threads; /* completion-queue threads, 1 to 16 */
+    const struct rpc_service *const *services; /* static, and ended by NULL */
+};
+
+struct rpc_server_config {
+    struct rpc_listener_config listeners[RPC_LISTENERS_MAX]; /* up to one without an address */
+    unsigned threads;                                        /* completion-queue threads, 1 to 16 */
     /* Memory that this process may use. Requests, answers and connections get a part of it. 0: no
      * limit is known. */
     size_t memory_bytes;
@@ -137,8 +146,9 @@ struct rpc_server_config {
     /* After so long without a known leader, streams end whose clients require one. 0: they stay. */
     uint64_t leaderless_ms;
     /* How many operations each list in a transaction of etcd's API may have, nested ones included.
-     * The newest server's value is that of all servers in the process. 0: 128, etcd's default. */
+     * 0: 128, etcd's default. */
     size_t txn_ops_max;
+    size_t request_bytes_max; /* at most REQUEST_BYTES_MAX, for which 0 stands */
     /* Finds out who calls. Borrowed until rpc_server_free(). NULL: nobody logs in, and everybody
      * may do everything. */
     struct auth *auth;
@@ -184,9 +194,6 @@ size_t rpc_server_read_use(const struct rpc_server *server, struct node_method *
 
 /* What clients did lately, but for `calls`, which stay as they are. Any thread. */
 void rpc_server_read_load(struct rpc_server *server, struct node_load *load);
-
-/* How many connections were closed or refused for lack of slots. Any thread. */
-void rpc_connections_read(struct node_connections *ret_connections);
 
 /* What this node's clients have asked of the leader since the start, by whichever API: writes, and
  * reads that must not be stale, unless members answer them by themselves. Not what other nodes

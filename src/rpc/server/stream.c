@@ -1,9 +1,6 @@
 #include "rpc/server/stream.h"
 
-#include "rpc/codec/codec.h"
-
 #include <grpc/byte_buffer.h>
-#include <grpc/byte_buffer_reader.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,8 +19,8 @@ struct rpc__stream {
     const struct rpc__stream_kind *kind;
     struct rpc_server *server; /* until it is down */
     struct rpc__queue *queue;  /* likewise */
-    enum rpc__method_id method;
-    unsigned client; /* its place in the server's load */
+    struct rpc__route *route;  /* likewise */
+    unsigned client;           /* its place in the server's load */
     grpc_call *grpc;
     atomic_uint refs; /* the room's, and the owner's */
 
@@ -64,28 +61,6 @@ struct rpc__stream {
 
 /* ---- Messages ------------------------------------------------------------------------------ */
 
-grpc_slice rpc__message_take(grpc_byte_buffer *body) {
-    grpc_byte_buffer_reader reader;
-    CHECK(grpc_byte_buffer_reader_init(&reader, body) != 0);
-    grpc_slice slice = grpc_byte_buffer_reader_readall(&reader);
-    grpc_byte_buffer_reader_destroy(&reader);
-    grpc_byte_buffer_destroy(body);
-    return slice;
-}
-
-struct bytes rpc__slice_bytes(const grpc_slice *slice) {
-    return bytes_of(GRPC_SLICE_START_PTR(*slice), GRPC_SLICE_LENGTH(*slice));
-}
-
-grpc_slice rpc__slice_part(const grpc_slice *slice, struct bytes part) {
-    const struct bytes whole = rpc__slice_bytes(slice);
-    const struct bytes at = rpc__bytes_in_body(whole, (const char *)part.data, part.len);
-    if (at.len == 0)
-        return grpc_empty_slice();
-    size_t begin = (size_t)(at.data - whole.data);
-    return grpc_slice_sub(*slice, begin, begin + at.len);
-}
-
 static struct out_message *message_new(const grpc_slice *pieces, size_t count) {
     size_t size = sizeof(struct out_message) + count * sizeof *pieces;
     struct out_message *message = malloc(size);
@@ -106,7 +81,7 @@ static void message_free(struct out_message *message) {
 }
 
 static struct rpc__use *use_of(const struct rpc__stream *stream) {
-    return &stream->server->uses[stream->method];
+    return &stream->route->use;
 }
 
 static void count_message(struct rpc__stream *stream, _Atomic uint64_t *count,
@@ -188,7 +163,7 @@ static void come_down(struct rpc__stream *stream) {
     struct rpc_server *server = stream->server;
     bool is_ended = stream->has_sent_end || stream->was_cancelled; /* by this server */
     /* Otherwise its owner may still be about to end it. */
-    rpc__use_ended(server, stream->method, is_ended ? stream->end_code : GRPC_STATUS_CANCELLED,
+    rpc__use_ended(server, stream->route, is_ended ? stream->end_code : GRPC_STATUS_CANCELLED,
                    is_ended ? stream->end_detail : NULL);
     rpc__load_stream_ends(&server->load, stream->client);
     LIST_REMOVE(stream, place);
@@ -349,8 +324,7 @@ static bool is_ending(struct rpc__stream *stream) {
 
 /* Takes `body`. */
 static void handle_message(struct rpc__stream *stream, grpc_byte_buffer *body) {
-    size_t bytes_max = stream->kind->message_bytes_max;
-    if (bytes_max > 0 && grpc_byte_buffer_length(body) > bytes_max) {
+    if (grpc_byte_buffer_length(body) > stream->route->bytes_max) {
         grpc_byte_buffer_destroy(body);
         rpc__stream_cancel(stream, GRPC_STATUS_RESOURCE_EXHAUSTED, "the message is too large");
         return;
@@ -410,17 +384,19 @@ static void drain(struct rpc__stream *stream) {
     if (stream->kind->on_drain != NULL)
         stream->kind->on_drain(stream);
     else
-        rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, rpc__api_of(stream->method)->stopping);
+        rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, stream->route->service->api->stopping);
 }
 
-struct rpc__stream *rpc__stream_new(struct rpc__queue *queue, grpc_call *grpc,
-                                    const struct rpc__stream_kind *kind) {
+struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__stream_kind *kind) {
+    struct rpc__queue *queue = call->queue;
+    struct rpc__route *route = call->route;
+    grpc_call *grpc = rpc__call_detach(call);
     struct rpc__stream *stream = calloc(1, sizeof *stream + kind->user_bytes);
     CHECK(stream != NULL); /* gRPC itself ends the process when memory is gone */
     stream->kind = kind;
     stream->server = queue->server;
     stream->queue = queue;
-    stream->method = RPC__UNKNOWN;
+    stream->route = route;
     stream->client = rpc__load_stream_begins(&queue->server->load, grpc);
     stream->grpc = grpc;
     stream->refs = 2;
@@ -446,14 +422,6 @@ bool rpc__refuse_stream(struct rpc_call *call) {
         return false;
     rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many streams are open");
     return true;
-}
-
-struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__stream_kind *kind) {
-    struct rpc__queue *queue = call->queue;
-    enum rpc__method_id method = call->method;
-    struct rpc__stream *stream = rpc__stream_new(queue, rpc__call_detach(call), kind);
-    stream->method = method;
-    return stream;
 }
 
 void rpc__streams_drain(struct rpc__queue *queue) {
@@ -493,6 +461,10 @@ struct rpc_server *rpc__stream_server(const struct rpc__stream *stream) {
 
 struct rpc__queue *rpc__stream_queue(const struct rpc__stream *stream) {
     return stream->queue;
+}
+
+struct rpc__route *rpc__stream_route(const struct rpc__stream *stream) {
+    return stream->route;
 }
 
 void *rpc__stream_user(struct rpc__stream *stream) {

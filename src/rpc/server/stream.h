@@ -28,9 +28,6 @@ struct rpc__stream;
 /* What a service does with its streams. Static. */
 struct rpc__stream_kind {
     size_t user_bytes; /* zeroed memory beside each stream: rpc__stream_user() */
-    /* A larger message ends the stream with RESOURCE_EXHAUSTED. 0: only gRPC's own bound,
-     * MESSAGE_BYTES_MAX. */
-    size_t message_bytes_max;
     /* While this much is queued, with what it takes to queue it, no further message is. While half
      * of it is, none is received: a client has to take its answers before it can ask for
      * more. 0: one message at a time, so a handler that answers each with one finds the queue
@@ -68,9 +65,6 @@ bool rpc__refuse_stream(struct rpc_call *call);
  * whatever is needed of its message and metadata was read before. Handlers are called once this
  * function has returned. Receives nothing before it is asked to. */
 struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__stream_kind *kind);
-/* The same for gRPC's call, which it takes over. */
-struct rpc__stream *rpc__stream_new(struct rpc__queue *queue, grpc_call *grpc,
-                                    const struct rpc__stream_kind *kind);
 
 /* A message had one more request in it, for the load of its client. In handlers. */
 void rpc__stream_count_request(struct rpc__stream *stream);
@@ -83,6 +77,7 @@ void *rpc__stream_user(struct rpc__stream *stream);
 
 /* Valid in handlers. */
 struct rpc__queue *rpc__stream_queue(const struct rpc__stream *stream);
+struct rpc__route *rpc__stream_route(const struct rpc__stream *stream);
 
 void rpc__stream_ref(struct rpc__stream *stream);
 void rpc__stream_unref(struct rpc__stream *stream);
@@ -132,12 +127,5 @@ bool rpc__streams_end_leaderless(struct rpc__queue *queue, bool is_to_end, const
 void rpc__streams_drain(struct rpc__queue *queue);
 /* The same when users or roles have changed. */
 void rpc__streams_tell_users_changed(struct rpc__queue *queue);
-
-/* A received message as one slice, the caller's; takes `body`. */
-grpc_slice rpc__message_take(grpc_byte_buffer *body);
-/* Its bytes, valid as long as `slice` stays where it is: short ones lie inside of it. */
-struct bytes rpc__slice_bytes(const grpc_slice *slice);
-/* A reference to a part of it, which was parsed out of those bytes; the caller's. */
-grpc_slice rpc__slice_part(const grpc_slice *slice, struct bytes part);
 
 #endif

@@ -15,14 +15,14 @@ static bool is_inside(const struct rpc_call *call) {
 }
 
 void rpc__use_count(struct rpc_call *call) {
-    struct rpc__use *use = &call->queue->server->uses[call->method];
+    struct rpc__use *use = &call->route->use;
     call->is_pipelined = true;
     add(&use->started, 1);
     add(&use->received_bytes, call->held_bytes);
 }
 
 void rpc__use_begin(struct rpc_call *call) {
-    struct rpc__use *use = &call->queue->server->uses[call->method];
+    struct rpc__use *use = &call->route->use;
     call->begun = gpr_now(GPR_CLOCK_MONOTONIC);
     if (is_inside(call))
         return;
@@ -43,7 +43,7 @@ static void count_demand(const struct rpc_call *call, uint64_t us) {
 }
 
 void rpc__use_end(struct rpc_call *call, const struct rpc__answer *answer) {
-    struct rpc__use *use = &call->queue->server->uses[call->method];
+    struct rpc__use *use = &call->route->use;
     uint64_t us = since_us(call->begun);
     durations_add(&use->durations, us);
     if (call->is_for_leader)
@@ -52,35 +52,30 @@ void rpc__use_end(struct rpc_call *call, const struct rpc__answer *answer) {
     rpc__load_call(call, call->held_bytes + sent_bytes);
     if (is_inside(call))
         return;
-    rpc__use_ended(call->queue->server, call->method, answer->code, answer->detail);
+    rpc__use_ended(call->queue->server, call->route, answer->code, answer->detail);
     add(&use->sent_bytes, sent_bytes);
 }
 
 /* A stream that its client ends has not failed. */
-void rpc__use_ended(struct rpc_server *server, enum rpc__method_id method, grpc_status_code code,
+void rpc__use_ended(struct rpc_server *server, struct rpc__route *route, grpc_status_code code,
                     const char *detail) {
     CHECK((unsigned)code < NODE_CODES);
-    add(&server->uses[method].codes[code], 1);
+    add(&route->use.codes[code], 1);
     if (code != GRPC_STATUS_OK && code != GRPC_STATUS_CANCELLED)
-        rpc__load_failed(&server->load, method, code, detail);
+        rpc__load_failed(server, route, code, detail);
 }
 
-const char *rpc__method_name(enum rpc__method_id method) {
-    const char *path = rpc__method(method)->path;
+const char *rpc__method_name(const struct rpc__method *method) {
+    const char *path = method->path;
     return path ? path + 1 : "unknown";
 }
 
-static const char *type_of(enum rpc__method_id id) {
-    switch ((int)id) {
-    case RPC__WATCH:
-    case RPC__SAVE_SNAPSHOT:
-    case RPC__ETCD_SNAPSHOT:
-    case RPC__ETCD_OBSERVE:
-    case RPC__HEALTH_WATCH: return "server_stream";
-    case RPC__INSTALL: return "client_stream";
-    default: return rpc__method(id)->has_body || id == RPC__UNKNOWN ? "unary" : "bidi_stream";
-    }
-}
+static const char *const shape_names[] = {
+    [RPC__UNARY] = "unary",
+    [RPC__SERVER_STREAM] = "server_stream",
+    [RPC__CLIENT_STREAM] = "client_stream",
+    [RPC__BIDI_STREAM] = "bidi_stream",
+};
 
 static uint64_t read_count(const _Atomic uint64_t *count) {
     return atomic_load_explicit(count, memory_order_relaxed);
@@ -105,13 +100,13 @@ void rpc_server_read_demand(const struct rpc_server *server, struct rpc_demand *
 
 size_t rpc_server_read_use(const struct rpc_server *server, struct node_method *methods,
                            size_t max) {
-    _Static_assert(RPC__METHOD_COUNT <= NODE_METHODS_MAX, "the report has space for all");
     size_t count = 0;
-    for (enum rpc__method_id id = 0; id < RPC__METHOD_COUNT && count < max; id++) {
+    for (size_t i = 0; i < server->route_count && count < max; i++) {
+        const struct rpc__route *route = &server->routes[i];
         struct node_method *method = &methods[count];
-        copy_use(&server->uses[id], method);
-        method->name = rpc__method_name(id);
-        method->type = type_of(id);
+        copy_use(&route->use, method);
+        method->name = rpc__method_name(route->method);
+        method->type = shape_names[route->method->shape];
         count += method->started_total > 0;
     }
     return count;

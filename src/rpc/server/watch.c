@@ -8,9 +8,6 @@
 /* Requests of a stream that are not handled yet; then it receives no more. */
 #define REQUESTS_IN_PROGRESS_MAX 16
 
-/* A request with the longest key. */
-#define REQUEST_MESSAGE_BYTES_MAX (REQUEST_BYTES_MAX + 4 * KIB)
-
 /* What may wait for a client before its watchers fall back to history. */
 #define QUEUE_BYTES_MAX (1 * MIB)
 
@@ -73,8 +70,8 @@ static void on_users_changed(struct rpc__stream *stream) {
     if (watch->is_asking || !watch->is_watching)
         return;
     rpc__stream_ref(stream);
-    rpc__ask_right(rpc__stream_queue(stream), watch->api->method, watch->caller, KV_RIGHT_LOGIN,
-                   NULL, on_rights, watch);
+    rpc__ask_right(rpc__stream_queue(stream), rpc__stream_route(watch->stream)->service,
+                   watch->caller, KV_RIGHT_LOGIN, NULL, on_rights, watch);
 }
 
 static void on_over(struct rpc__stream *stream) {
@@ -88,7 +85,6 @@ static void on_free(struct rpc__stream *stream) {
 
 static const struct rpc__stream_kind kind = {
     .user_bytes = sizeof(struct rpc_watch),
-    .message_bytes_max = REQUEST_MESSAGE_BYTES_MAX,
     .queue_bytes_max = QUEUE_BYTES_MAX,
     .on_message = on_message,
     .on_half_close = on_half_close,
@@ -207,14 +203,14 @@ void rpc__watch_create(struct rpc_watch *watch, const struct watch_wish *wish) {
         span.key = kv_smallest_key();
     watch->is_asking = true;
     rpc__stream_ref(watch->stream);
-    rpc__ask_right(rpc__stream_queue(watch->stream), watch->api->method, watch->caller,
-                   KV_RIGHT_READ, &span, on_verdict, asked);
+    rpc__ask_right(rpc__stream_queue(watch->stream), rpc__stream_route(watch->stream)->service,
+                   watch->caller, KV_RIGHT_READ, &span, on_verdict, asked);
 }
 
 /* ---- Answers --------------------------------------------------------------------------------- */
 
 struct rpc_watch_writer {
-    struct rpc__watch_pieces pieces[RPC__WATCH_APIS];
+    struct rpc__watch_pieces pieces[RPC__REGISTRATIONS_MAX];
     size_t collected_bytes; /* in the parts of all streams */
 };
 
@@ -234,7 +230,7 @@ static void clear(struct rpc__watch_pieces *pieces) {
 void rpc_watch_writer_free(struct rpc_watch_writer *writer) {
     if (writer == NULL)
         return;
-    for (int i = 0; i < RPC__WATCH_APIS; i++) {
+    for (int i = 0; i < RPC__REGISTRATIONS_MAX; i++) {
         clear(&writer->pieces[i]);
         free(writer->pieces[i].pieces);
     }
@@ -279,9 +275,20 @@ static void encode(const struct rpc__watch_api *api, const struct watch_answer *
     pieces->content = answer->content;
 }
 
+static struct rpc__watch_pieces *pieces_of(struct rpc_watch_writer *writer,
+                                           const struct rpc__watch_api *api) {
+    size_t i = 0;
+    while (i < RPC__REGISTRATIONS_MAX && writer->pieces[i].api != NULL &&
+           writer->pieces[i].api != api)
+        i++;
+    CHECK(i < RPC__REGISTRATIONS_MAX);
+    writer->pieces[i].api = api;
+    return &writer->pieces[i];
+}
+
 enum status rpc_watch_send(struct rpc_watch_writer *writer, struct rpc_watch *watch,
                            const struct watch_answer *answer) {
-    struct rpc__watch_pieces *pieces = &writer->pieces[watch->api->kind];
+    struct rpc__watch_pieces *pieces = pieces_of(writer, watch->api);
     bool has_events = answer->kind == WATCH_EVENTS && watch->api->encode_events != NULL;
     if (has_events && pieces->content != answer->content)
         encode(watch->api, answer, pieces);

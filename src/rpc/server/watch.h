@@ -8,8 +8,9 @@
 /* The events of an answer as bytes of its message, cut where an answer may be cut. The first piece
  * is left free for what differs from answer to answer. */
 struct rpc__watch_pieces {
-    uint64_t content; /* as in the answer; 0: none */
-    size_t count;     /* with the free one */
+    const struct rpc__watch_api *api; /* that encoded them; NULL: unused */
+    uint64_t content;                 /* as in the answer; 0: none */
+    size_t count;                     /* with the free one */
     size_t capacity;
     grpc_slice *pieces;
 };
@@ -43,10 +44,7 @@ struct rpc_watch {
     struct rpc__watch_parts parts;
 };
 
-enum rpc__watch_api_kind { RPC__WATCH_OWN, RPC__WATCH_ETCD, RPC__WATCH_APIS };
-
 struct rpc__watch_api {
-    enum rpc__watch_api_kind kind;
     /* A message of the client: hand over what it asks for. True: a request, to be handled. */
     bool (*on_message)(struct rpc_watch *watch, struct bytes message);
     /* NULL: the client is not sent the events themselves. */
@@ -60,7 +58,6 @@ struct rpc__watch_api {
     void (*create)(struct rpc_watch *watch, const struct watch_wish *wish);
     /* It may not, or that cannot be found out. */
     void (*refuse)(struct rpc_watch *watch, const struct rpc__answer *answer);
-    enum rpc__method_id method;
 };
 
 /* For on_message(): create() or refuse() follows, maybe at once. Borrows `wish` for the call. */

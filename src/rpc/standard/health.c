@@ -1,6 +1,7 @@
 /* grpc.health.v1.Health: whether this node serves, asked once or watched. */
 #include "rpc/server/stream.h"
 #include "rpc/standard/codec_health.h"
+#include "rpc/standard/service.h"
 
 /* The user memory of a stream. */
 struct rpc__watch {
@@ -10,16 +11,6 @@ struct rpc__watch {
     bool has_begun;
     enum rpc__health_status last;
 };
-
-void rpc__health_init(struct rpc__health *health) {
-    pthread_mutex_init(&health->lock, NULL);
-    LIST_INIT(&health->watches);
-}
-
-void rpc__health_close(struct rpc__health *health) {
-    CHECK(LIST_EMPTY(&health->watches));
-    pthread_mutex_destroy(&health->lock);
-}
 
 /* ---- Messages ------------------------------------------------------------------------------ */
 
@@ -51,7 +42,7 @@ static grpc_slice encode(enum rpc__health_status status) {
 
 /* A server that is stopping does not serve, whatever it was last told. With the lock. */
 static enum rpc__health_status status_now(const struct rpc_server *server) {
-    return server->health.is_serving && !atomic_load(&server->is_draining)
+    return rpc__standard_of(server)->health.is_serving && !atomic_load(&server->is_draining)
                ? RPC__HEALTH_SERVING
                : RPC__HEALTH_NOT_SERVING;
 }
@@ -70,9 +61,9 @@ void rpc__health_on_check(struct rpc_call *call) {
         return;
     }
     struct rpc_server *server = call->queue->server;
-    pthread_mutex_lock(&server->health.lock);
+    pthread_mutex_lock(&rpc__standard_of(server)->health.lock);
     enum rpc__health_status status = status_now(server);
-    pthread_mutex_unlock(&server->health.lock);
+    pthread_mutex_unlock(&rpc__standard_of(server)->health.lock);
     grpc_slice body = encode(status);
     rpc__call_answer(call,
                      &(struct rpc__answer){.code = GRPC_STATUS_OK, .has_body = true, .body = body});
@@ -95,7 +86,7 @@ static void tell(struct rpc__watch *watch) {
 }
 
 static void on_room(struct rpc__stream *stream) {
-    struct rpc__health *health = &rpc__stream_server(stream)->health;
+    struct rpc__health *health = &rpc__standard_of(rpc__stream_server(stream))->health;
     pthread_mutex_lock(&health->lock);
     tell(rpc__stream_user(stream));
     pthread_mutex_unlock(&health->lock);
@@ -107,7 +98,7 @@ static void on_drain(struct rpc__stream *stream) {
 }
 
 static void on_over(struct rpc__stream *stream) {
-    struct rpc__health *health = &rpc__stream_server(stream)->health;
+    struct rpc__health *health = &rpc__standard_of(rpc__stream_server(stream))->health;
     struct rpc__watch *watch = rpc__stream_user(stream);
     pthread_mutex_lock(&health->lock);
     LIST_REMOVE(watch, link);
@@ -124,7 +115,7 @@ static const struct rpc__stream_kind watching = {
 };
 
 void rpc__health_on_watch(struct rpc_call *call) {
-    struct rpc__health *health = &call->queue->server->health;
+    struct rpc__health *health = &rpc__standard_of(call->queue->server)->health;
     bool is_known = false;
     if (!decode(call, &is_known)) {
         rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT,
@@ -144,7 +135,7 @@ void rpc__health_on_watch(struct rpc_call *call) {
 }
 
 void rpc_server_set_serving(struct rpc_server *server, bool is_serving) {
-    struct rpc__health *health = &server->health;
+    struct rpc__health *health = &rpc__standard_of(server)->health;
     struct rpc__watch *watch;
     pthread_mutex_lock(&health->lock);
     health->is_serving = is_serving;

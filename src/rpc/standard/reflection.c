@@ -2,10 +2,11 @@
  * the next is read. */
 #include "rpc/server/stream.h"
 #include "rpc/standard/reflection_answer.h"
+#include "rpc/standard/service.h"
 
 static void answer(struct rpc__stream *stream, grpc_slice question) {
     grpc_slice reply;
-    const struct rpc__index *index = rpc__stream_server(stream)->index;
+    const struct rpc__index *index = rpc__standard_of(rpc__stream_server(stream))->index;
     if (!rpc__reflection_answer(index, rpc__slice_bytes(&question), &reply)) {
         rpc__stream_end(stream, GRPC_STATUS_INVALID_ARGUMENT,
                         "the body is not a ServerReflectionRequest");

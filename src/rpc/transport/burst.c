@@ -1,6 +1,6 @@
 #include "rpc/transport/burst.h"
 
-#include "rpc/server/internal.h"
+#include "rpc/transport/connections.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>

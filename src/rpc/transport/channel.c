@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "rpc/transport/credentials.h"
 
+#include <grpc/support/time.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -109,4 +110,22 @@ grpc_op rpc__await_end(struct rpc__call_end *end) {
                      .data.recv_status_on_client = {.trailing_metadata = &end->trailing,
                                                     .status = &end->code,
                                                     .status_details = &end->detail}};
+}
+
+/* Far enough to mean "no limit", near enough that no sum overflows: a year. */
+#define TIMEOUT_MS_MAX ((uint64_t)365 * 24 * 3600 * 1000)
+
+gpr_timespec rpc__deadline_after(uint64_t timeout_ms) {
+    uint64_t bounded_ms = timeout_ms < TIMEOUT_MS_MAX ? timeout_ms : TIMEOUT_MS_MAX;
+    return gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC),
+                        gpr_time_from_millis((int64_t)bounded_ms, GPR_TIMESPAN));
+}
+
+void rpc__completions_close(grpc_completion_queue *completions) {
+    grpc_completion_queue_shutdown(completions);
+    grpc_event event;
+    do
+        event = grpc_completion_queue_next(completions, gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
+    while (event.type != GRPC_QUEUE_SHUTDOWN);
+    grpc_completion_queue_destroy(completions);
 }

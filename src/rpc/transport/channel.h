@@ -38,4 +38,9 @@ void rpc__call_end_close(struct rpc__call_end *end);
 grpc_op rpc__await_opening(struct rpc__call_end *end);
 grpc_op rpc__await_end(struct rpc__call_end *end);
 
+gpr_timespec rpc__deadline_after(uint64_t timeout_ms);
+
+/* Nothing is under way on it. */
+void rpc__completions_close(grpc_completion_queue *completions);
+
 #endif

@@ -4,14 +4,16 @@
  * A new descriptor is the lowest number that is free. So the number of a connection that is just
  * accepted tells how many descriptors are open, without counting them: clients have the numbers
  * below a bound, and what is left above it belongs to the log, the state and the other nodes. */
-#include "rpc/server/internal.h"
+#include "rpc/transport/connections.h"
 
+#include "node/node_report.h"
 #include "os/logger.h"
 
 #include <fcntl.h>
 #include <grpc/support/alloc.h>
 #include <linux/tcp.h> /* glibc's own lacks the received bytes */
 #include <netinet/in.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>

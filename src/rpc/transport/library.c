@@ -1,5 +1,5 @@
 /* The gRPC core as a library of this process. */
-#include "rpc/server/internal.h"
+#include "rpc/transport/connections.h"
 #include "rpc/transport/credentials.h"
 
 #include <dlfcn.h>

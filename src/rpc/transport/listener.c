@@ -4,7 +4,7 @@
 #include "os/clock.h"
 #include "os/logger.h"
 #include "os/thread.h"
-#include "rpc/server/internal.h"
+#include "rpc/transport/connections.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,8 +14,10 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/queue.h>
 #include <sys/socket.h>
 #include <unistd.h>
 

@@ -1,5 +1,7 @@
 /* What became of a call: its status and its trailing metadata. */
-#include "rpc/client/client_internal.h"
+#include "rpc/transport/outcome.h"
+
+#include "rpc/transport/metadata.h"
 
 #include <stdio.h>
 #include <stdlib.h>

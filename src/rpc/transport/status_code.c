@@ -1,4 +1,4 @@
-#include "rpc/server/internal.h"
+#include "rpc/transport/outcome.h"
 
 static const grpc_status_code codes[STATUS_COUNT] = {
     [STATUS_OK] = GRPC_STATUS_OK,

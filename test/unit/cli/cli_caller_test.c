@@ -11,6 +11,7 @@
 
 #include "phalanx/client/caller.h"
 #include "rpc/server/server.h"
+#include "rpc/services.h"
 #include "support/listener.h"
 
 #include <pthread.h>
@@ -70,12 +71,12 @@ static enum status take_change(void *context, struct rpc_call *call,
 
 static void node_start(struct node *node) {
     *node = (struct node){.lock = PTHREAD_MUTEX_INITIALIZER};
-    struct rpc_server_config config = {.address = "127.0.0.1:0",
-                                       .threads = 1,
-                                       .handlers = {.context = node,
-                                                    .on_request = take_request,
-                                                    .members = {.context = node,
-                                                                .on_change = take_change}}};
+    struct rpc_server_config config = {
+        .listeners = {{.address = "127.0.0.1:0", .services = rpc_all_services}},
+        .threads = 1,
+        .handlers = {.context = node,
+                     .on_request = take_request,
+                     .members = {.context = node, .on_change = take_change}}};
     assert_int_equal(rpc_server_new(&config, &node->server), STATUS_OK);
     rpc_server_start(node->server);
     snprintf(node->address, sizeof node->address, "127.0.0.1:%d", rpc_server_port(node->server));

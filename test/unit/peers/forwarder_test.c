@@ -11,6 +11,7 @@
 #include "peers/forwarder.h"
 #include "rpc/client/client.h"
 #include "rpc/server/server.h"
+#include "rpc/services.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
@@ -170,7 +171,8 @@ static void connect(void) {
 }
 
 static struct rpc_server *server_new(struct rpc_handlers handlers, char ret_address[64]) {
-    struct rpc_server_config config = {.address = "127.0.0.1:0",
+    struct rpc_server_config config = {.listeners = {{.address = "127.0.0.1:0",
+                                                      .services = rpc_all_services}},
                                        .threads = 1,
                                        .user_bytes = sizeof(struct call),
                                        .handlers = handlers};

@@ -12,6 +12,7 @@
 #include "peers/internal.h"
 #include "peers/peers.h"
 #include "rpc/server/server.h"
+#include "rpc/services.h"
 #include "runtime/callback.h"
 #include "support/log_fixture.h"
 #include "support/peer.h"
@@ -127,7 +128,7 @@ static void on_pause(void *context) {
 
 static void start_server(struct node *n) {
     struct rpc_server_config config = {
-        .address = "127.0.0.1:0",
+        .listeners = {{.address = "127.0.0.1:0", .services = rpc_all_services}},
         .threads = 1,
         .message_user_bytes = peers_message_bytes(),
         .handlers = {.context = n, .on_pause = on_pause, .links = peers_link_handlers(n->peers)},

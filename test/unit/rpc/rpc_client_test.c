@@ -9,6 +9,7 @@
 
 #include "rpc/client/client.h"
 #include "rpc/server/server.h"
+#include "rpc/services.h"
 #include "support/listener.h"
 
 #include <pthread.h>
@@ -96,7 +97,7 @@ struct fixture {
 
 static void serve(struct fixture *f, const char *address) {
     struct rpc_server_config config = {
-        .address = address,
+        .listeners = {{.address = address, .services = rpc_all_services}},
         .threads = 1,
         .handlers = {.on_request = on_request,
                      .snapshots.on_save = hand_over_snapshot,

@@ -20,6 +20,15 @@
 static upb_Arena *arena;
 static struct arena decoded;
 
+static const struct rpc__etcd_limits limits = {128, REQUEST_BYTES_MAX};
+
+static const struct rpc__method *method(const char *name) {
+    for (size_t i = 0; i < rpc__etcd_service.method_count; i++)
+        if (strcmp(strrchr(rpc__etcd_service.methods[i].path, '/') + 1, name) == 0)
+            return &rpc__etcd_service.methods[i];
+    CHECK(!"there is such a method");
+}
+
 static int make_arena(void **state) {
     (void)state;
     arena = upb_Arena_New();
@@ -65,7 +74,8 @@ static void makes_a_transaction_of_a_put(void **state) {
     struct kv_request request;
     struct kv_txn txn;
     void *memory;
-    struct rpc__error error = rpc__etcd_decode(RPC__ETCD_PUT, put_body(), &request, &memory);
+    struct rpc__error error =
+        rpc__etcd_decode(method("Put"), &limits, put_body(), &request, &memory);
     assert_int_equal(error.code, GRPC_STATUS_OK);
     assert_int_equal(request.operation, KV_TXN);
     assert_false(request.is_freeing);
@@ -90,13 +100,13 @@ static void refuses_what_is_too_long_for_the_hash_of_a_password(void **state) {
     etcdserverpb_AuthUserAddRequest_set_name(add, view("ann"));
     etcdserverpb_AuthUserAddRequest_set_hashedPassword(add, view(hash));
     struct bytes body = BODY_OF(AuthUserAddRequest, add);
-    assert_int_equal(rpc__etcd_auth_decode(RPC__ETCD_USER_ADD, body, &request, &memory).code, 0);
+    assert_int_equal(rpc__etcd_auth_decode(method("UserAdd"), body, &request, &memory).code, 0);
     assert_text(request.auth.password, hash);
     free(memory);
     hash[AUTH_HASH_BYTES_MAX - 1] = 'x';
     etcdserverpb_AuthUserAddRequest_set_hashedPassword(add, view(hash));
     body = BODY_OF(AuthUserAddRequest, add);
-    assert_int_equal(rpc__etcd_auth_decode(RPC__ETCD_USER_ADD, body, &request, &memory).code,
+    assert_int_equal(rpc__etcd_auth_decode(method("UserAdd"), body, &request, &memory).code,
                      GRPC_STATUS_INVALID_ARGUMENT);
 }
 
@@ -109,7 +119,7 @@ static void borrows_the_keys_of_a_range_from_its_body(void **state) {
     struct bytes body = BODY_OF(RangeRequest, range);
     struct kv_request request;
     void *memory;
-    assert_int_equal(rpc__etcd_decode(RPC__ETCD_RANGE, body, &request, &memory).code, 0);
+    assert_int_equal(rpc__etcd_decode(method("Range"), &limits, body, &request, &memory).code, 0);
     assert_null(memory);
     assert_int_equal(request.operation, KV_RANGE);
     assert_true(request.is_stale);
@@ -138,13 +148,14 @@ static void reads_transactions_as_deep_as_they_may_be(void **state) {
     (void)state;
     struct kv_request request;
     void *memory;
-    struct rpc__error error = rpc__etcd_decode(RPC__ETCD_TXN, txn_body(128), &request, &memory);
+    struct rpc__error error =
+        rpc__etcd_decode(method("Txn"), &limits, txn_body(128), &request, &memory);
     assert_int_equal(error.code, GRPC_STATUS_OK);
     assert_int_equal(request.operation, KV_READ_TXN);
     free(memory);
-    error = rpc__etcd_decode(RPC__ETCD_TXN, txn_body(129), &request, &memory);
+    error = rpc__etcd_decode(method("Txn"), &limits, txn_body(129), &request, &memory);
     assert_string_equal(error.detail, "etcdserver: too many operations in txn request");
-    error = rpc__etcd_decode(RPC__ETCD_TXN, txn_body(400), &request, &memory);
+    error = rpc__etcd_decode(method("Txn"), &limits, txn_body(400), &request, &memory);
     assert_int_equal(error.code, GRPC_STATUS_INVALID_ARGUMENT);
 }
 
@@ -154,8 +165,10 @@ static void chooses_a_lease_where_none_is_given(void **state) {
     struct bytes body = BODY_OF(LeaseGrantRequest, grant);
     struct kv_request first, second;
     void *memory;
-    assert_int_equal(rpc__etcd_decode(RPC__ETCD_LEASE_GRANT, body, &first, &memory).code, 0);
-    assert_int_equal(rpc__etcd_decode(RPC__ETCD_LEASE_GRANT, body, &second, &memory).code, 0);
+    assert_int_equal(rpc__etcd_decode(method("LeaseGrant"), &limits, body, &first, &memory).code,
+                     0);
+    assert_int_equal(rpc__etcd_decode(method("LeaseGrant"), &limits, body, &second, &memory).code,
+                     0);
     assert_true(first.lease > 0 && second.lease > 0 && first.lease != second.lease);
 }
 
@@ -169,7 +182,7 @@ static void refuses_what_is_too_large(void **state) {
     struct kv_request request;
     void *memory;
     struct rpc__error error =
-        rpc__etcd_decode(RPC__ETCD_PUT, BODY_OF(PutRequest, put), &request, &memory);
+        rpc__etcd_decode(method("Put"), &limits, BODY_OF(PutRequest, put), &request, &memory);
     assert_string_equal(error.detail, "etcdserver: request is too large");
     free(value);
 }
@@ -186,9 +199,9 @@ static void survives_every_cut_and_every_flipped_bit(void **state) {
             uint8_t *copy = malloc(bodies[i].len); /* exactly sized: reading past it is caught */
             memcpy(copy, bodies[i].data, bodies[i].len);
             copy[bit / 8] ^= (uint8_t)(1 << bit % 8);
-            for (enum rpc__method_id id = RPC__ETCD_RANGE; id <= RPC__ETCD_COMPACT; id++)
-                if (rpc__etcd_decode(id, bytes_of(copy, bodies[i].len), &request, &memory).code ==
-                    0)
+            for (const struct rpc__method *id = method("Range"); id <= method("Compact"); id++)
+                if (rpc__etcd_decode(id, &limits, bytes_of(copy, bodies[i].len), &request, &memory)
+                        .code == 0)
                     free(memory);
             free(copy);
         }
@@ -208,7 +221,7 @@ static void gives_every_inner_answer_a_header(void **state) {
         .revision = 9,
         .term = 2,
         .result = {.kind = KV_OP_TXN, .is_success = true, .results = outer, .result_count = 2}};
-    grpc_slice slice = rpc__etcd_encode(RPC__ETCD_TXN, &member, &response);
+    grpc_slice slice = rpc__etcd_encode(method("Txn"), &member, &response);
     const etcdserverpb_TxnResponse *txn =
         etcdserverpb_TxnResponse_parse((const char *)GRPC_SLICE_START_PTR(slice),
                                        GRPC_SLICE_LENGTH(slice), arena);
@@ -233,7 +246,7 @@ static void writes_values_of_any_length(void **state) {
         const struct kv_item item = {.key = bytes_of_text("key"), .value = bytes_of(value, len)};
         const struct kv_response response = {
             .result = {.kind = KV_OP_RANGE, .items = &item, .item_count = 1, .count = 1}};
-        grpc_slice slice = rpc__etcd_encode(RPC__ETCD_RANGE, &member, &response);
+        grpc_slice slice = rpc__etcd_encode(method("Range"), &member, &response);
         const etcdserverpb_RangeResponse *range =
             etcdserverpb_RangeResponse_parse((const char *)GRPC_SLICE_START_PTR(slice),
                                              GRPC_SLICE_LENGTH(slice), arena);
@@ -248,7 +261,7 @@ static void writes_values_of_any_length(void **state) {
 static void puts_its_own_identity_into_another_nodes_answer(void **state) {
     (void)state;
     const struct kv_response response = {.revision = 300, .lease = 8, .granted_ttl_s = 60};
-    grpc_slice theirs = rpc__etcd_encode(RPC__ETCD_LEASE_GRANT, &member, &response);
+    grpc_slice theirs = rpc__etcd_encode(method("LeaseGrant"), &member, &response);
     struct bytes body = bytes_of(GRPC_SLICE_START_PTR(theirs), GRPC_SLICE_LENGTH(theirs));
     grpc_slice ours = rpc__etcd_readdress(body, UINT64_MAX);
     const etcdserverpb_LeaseGrantResponse *grant =
@@ -268,11 +281,11 @@ static void has_a_text_for_everything_that_goes_wrong(void **state) {
     for (enum kv_problem problem = KV_PROBLEM_NONE + 1; problem <= KV_PROBLEM_LONG_KEYS;
          problem++) {
         struct rpc__error error =
-            rpc__etcd_error_of(RPC__ETCD_TXN, STATUS_PRECONDITION, problem, NULL);
+            rpc__etcd_error_of(method("Txn"), STATUS_PRECONDITION, problem, NULL);
         assert_true(error.code != GRPC_STATUS_OK && error.detail != NULL);
     }
     for (enum status status = STATUS_OK + 1; status < STATUS_COUNT; status++) {
-        struct rpc__error error = rpc__etcd_error_of(RPC__ETCD_TXN, status, KV_PROBLEM_NONE, NULL);
+        struct rpc__error error = rpc__etcd_error_of(method("Txn"), status, KV_PROBLEM_NONE, NULL);
         assert_true(error.code != GRPC_STATUS_OK && error.detail != NULL);
     }
 }

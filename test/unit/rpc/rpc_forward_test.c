@@ -10,6 +10,7 @@
 
 #include "rpc/client/client.h"
 #include "rpc/server/server.h"
+#include "rpc/services.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -190,7 +191,8 @@ static struct rpc_server *follows;
 static struct rpc_client *client; /* of the follower */
 
 static struct rpc_server *server_new(struct rpc_handlers handlers) {
-    struct rpc_server_config config = {.address = "127.0.0.1:0",
+    struct rpc_server_config config = {.listeners = {{.address = "127.0.0.1:0",
+                                                      .services = rpc_all_services}},
                                        .threads = 1,
                                        .handlers = handlers};
     struct rpc_server *server = NULL;

@@ -7,8 +7,9 @@
 
 #include <cmocka.h>
 
+#include "rpc/peer/service.h"
 #include "rpc/rpc.h"
-#include "rpc/server/internal.h"
+#include "rpc/services.h"
 #include "support/listener.h"
 #include "support/raw_call.h"
 
@@ -150,7 +151,7 @@ static void start(enum habit is, bool has_peers) {
     receiver.done_count = 0;
     receiver.is_let_go = false;
     struct rpc_server_config config = {
-        .address = "127.0.0.1:0",
+        .listeners = {{.address = "127.0.0.1:0", .services = rpc_all_services}},
         .threads = 2,
         .handlers.snapshots.on_install = has_peers ? on_install : NULL,
     };

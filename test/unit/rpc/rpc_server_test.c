@@ -13,6 +13,7 @@
 #include "phalanx/v1/kv.upb.h"
 #include "rpc/server/internal.h"
 #include "rpc/server/server.h"
+#include "rpc/services.h"
 #include "support/raw_call.h"
 
 #include <netinet/in.h>
@@ -171,7 +172,7 @@ static struct raw_client *client;
 
 static struct rpc_server_config config_of(const char *address) {
     return (struct rpc_server_config){
-        .address = address,
+        .listeners = {{.address = address, .services = rpc_all_services}},
         .threads = 2,
         .user_bytes = sizeof(struct user),
         .handlers = {.on_request = take_request,

@@ -80,7 +80,6 @@ static void note_over(struct rpc__stream *stream) {
 }
 
 static const struct rpc__stream_kind echoing = {
-    .message_bytes_max = ECHO_BYTES_MAX,
     .queue_bytes_max = QUEUE_BYTES_MAX,
     .on_message = echo,
     .on_half_close = note_half_close,
@@ -93,34 +92,11 @@ static const struct rpc__stream_kind echoing = {
 
 #define PATH "/test.Echo/Talk"
 
-/* Awaits the next call, as rpc__call_arm() does for the room's own methods. */
-static struct arrival {
-    struct rpc__event event;
-    void *method;
-    grpc_call *grpc;
-    gpr_timespec deadline;
-    grpc_metadata_array metadata;
-} arrival;
-
 static struct rpc_server *server;
 static struct raw_client *client;
 
-static void await_call(void) {
-    grpc_completion_queue *cq = server->queues[0].cq;
-    grpc_metadata_array_init(&arrival.metadata);
-    assert_int_equal(grpc_server_request_registered_call(server->grpc, arrival.method,
-                                                         &arrival.grpc, &arrival.deadline,
-                                                         &arrival.metadata, NULL, cq, cq,
-                                                         &arrival.event),
-                     GRPC_CALL_OK);
-}
-
-static void on_arrival(struct rpc__event *event, bool is_ok) {
-    (void)event;
-    grpc_metadata_array_destroy(&arrival.metadata);
-    if (!is_ok)
-        return;
-    struct rpc__stream *stream = rpc__stream_new(&server->queues[0], arrival.grpc, &echoing);
+static void on_call(struct rpc_call *call) {
+    struct rpc__stream *stream = rpc__stream_open(call, &echoing);
     rpc__stream_receive(stream);
     rpc__stream_ref(stream);
     pthread_mutex_lock(&seen.lock);
@@ -129,22 +105,24 @@ static void on_arrival(struct rpc__event *event, bool is_ok) {
     pthread_mutex_unlock(&seen.lock);
     if (former != NULL)
         rpc__stream_unref(former);
-    await_call();
     count(&seen.opened);
 }
 
+static const struct rpc__method talk = {PATH, RPC__BIDI_STREAM, RPC__FOR_ALL, ECHO_BYTES_MAX,
+                                        .on_call = on_call};
+static const struct rpc_service service = {&talk, 1, .api = &rpc__plain_api};
+static const struct rpc_service *const services[] = {&service, NULL};
+
 static int start(void **state) {
     (void)state;
-    struct rpc_server_config config = {.address = "127.0.0.1:0", .threads = 1};
+    struct rpc_server_config config = {.listeners = {{.address = "127.0.0.1:0",
+                                                      .services = services}},
+                                       .threads = 1};
     if (rpc_server_new(&config, &server) != STATUS_OK)
         return -1;
     seen.opened = seen.messages = seen.half_closes = seen.rooms = seen.overs = 0;
     seen.wakes = 0;
-    arrival.event.run = on_arrival;
-    arrival.method =
-        grpc_server_register_method(server->grpc, PATH, NULL, GRPC_SRM_PAYLOAD_NONE, 0);
     rpc_server_start(server);
-    await_call();
     rpc_server_set_leader(server, "leader:9000");
     client = raw_client_new(rpc_server_port(server));
     return 0;

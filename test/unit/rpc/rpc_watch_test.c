@@ -10,6 +10,7 @@
 
 #include "auth/auth.h"
 #include "rpc/server/server.h"
+#include "rpc/services.h"
 #include "support/raw_call.h"
 
 #include <pthread.h>
@@ -113,7 +114,8 @@ static struct rpc_call *wait_for_held(void) {
 }
 
 static struct rpc_server *server_new(struct auth *auth) {
-    const struct rpc_server_config config = {.address = "127.0.0.1:0",
+    const struct rpc_server_config config = {.listeners = {{.address = "127.0.0.1:0",
+                                                            .services = rpc_all_services}},
                                              .threads = 1,
                                              .auth = auth,
                                              .handlers = {.on_request = on_request,

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "rpc/rpc.h"
+#include "rpc/services.h"
 #include "snapshots/snapshots.h"
 #include "support/log_fixture.h"
 #include "support/state_fixture.h"
@@ -143,7 +144,7 @@ static struct receiver {
 
 static void start_server(struct receiver *r) {
     struct rpc_server_config config = {
-        .address = "127.0.0.1:0",
+        .listeners = {{.address = "127.0.0.1:0", .services = rpc_all_services}},
         .threads = 1,
         .handlers.snapshots = {.context = r->snapshots, .on_install = snapshots_receive},
     };
@@ -407,7 +408,8 @@ static struct rpc_incoming *wait_for_unread(void) {
 
 /* The peer is a server that takes the stream and then nothing of it. */
 static struct rpc_server *given_a_peer_that_does_not_read(const struct temporary *t) {
-    struct rpc_server_config config = {.address = "127.0.0.1:0",
+    struct rpc_server_config config = {.listeners = {{.address = "127.0.0.1:0",
+                                                      .services = rpc_all_services}},
                                        .threads = 1,
                                        .handlers.snapshots.on_install = leave_unread};
     struct rpc_server *server;

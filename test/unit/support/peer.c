@@ -1,6 +1,7 @@
 #include "support/peer.h"
 
 #include "rpc/server/server.h"
+#include "rpc/services.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -131,7 +132,7 @@ void peer_start(struct peer *peer, raft_id id, int port, bool has_links) {
     pthread_cond_init(&peer->changed, NULL);
     snprintf(peer->address, sizeof peer->address, "127.0.0.1:%d", port);
     struct rpc_server_config config = {
-        .address = peer->address,
+        .listeners = {{.address = peer->address, .services = rpc_all_services}},
         .threads = 2,
         .message_user_bytes = sizeof(uint64_t),
         .handlers = {.context = peer,

@@ -1,0 +1,82 @@
+/* How phalanx.v1 encodes requests and responses. */
+#include "rpc/codec/codec.h"
+#include "rpc/codec/codec_cluster.h"
+#include "rpc/native/service.h"
+#include "rpc/server/internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* What operators want of the whole cluster. */
+static void take_setting(struct rpc_call *call, const char *name, const void *value, size_t len) {
+    uint8_t *copy = malloc(len);
+    CHECK(copy != NULL);
+    memcpy(copy, value, len);
+    call->request_memory = copy;
+    call->request = (struct kv_request){.operation = KV_SETTING,
+                                        .key = bytes_of_text(name),
+                                        .value = bytes_of(copy, len)};
+}
+
+const char *rpc__native_decode_wish(struct rpc_call *call, struct bytes body) {
+    struct placement_wish wish;
+    char text[PLACEMENT_WISH_BYTES_MAX];
+    const char *problem = rpc__wish_decode(body, &wish);
+    if (!problem)
+        take_setting(call, PLACEMENT_SETTING, text, placement_wish_write(&wish, text));
+    return problem;
+}
+
+const char *rpc__native_decode_read_rule(struct rpc_call *call, struct bytes body) {
+    struct bytes prefix, mode;
+    uint8_t rule[READ_RULE_BYTES_MAX];
+    const char *problem = rpc__read_rule_decode(body, &prefix, &mode);
+    if (!problem)
+        take_setting(call, READ_RULE_SETTING, rule, read_rule_write(prefix, mode, rule));
+    return problem;
+}
+
+static struct rpc__error error_of_problem(const char *problem) {
+    return (struct rpc__error){problem ? GRPC_STATUS_INVALID_ARGUMENT : GRPC_STATUS_OK, problem};
+}
+
+static struct rpc__error decode(struct rpc_call *call, struct bytes body) {
+    const struct rpc__native_codec *codec = call->method->codec;
+    if (codec->decode_setting != NULL)
+        return error_of_problem(codec->decode_setting(call, body));
+    if (!rpc__decode_request(codec->operation, body, &call->request))
+        return error_of_problem("the body is not the request's message");
+    return error_of_problem(kv_request_check(&call->request));
+}
+
+static struct rpc__error encode(const struct rpc_call *call, const struct kv_response *response,
+                                grpc_slice *ret_body) {
+    const struct rpc__native_codec *codec = call->method->codec;
+    *ret_body = codec->decode_setting == NULL ? rpc__response_encode(codec->operation, response)
+                                              : grpc_empty_slice();
+    return error_of_problem(NULL);
+}
+
+static struct rpc__error decode_change(const struct rpc__method *method, struct bytes body,
+                                       struct rpc_change *ret_change) {
+    const struct rpc__native_codec *codec = method->codec;
+    return error_of_problem(rpc__change_decode(codec->change, body, ret_change));
+}
+
+static struct rpc__error encode_members(struct rpc_call *call, const struct rpc_members *members,
+                                        grpc_slice *ret_body) {
+    (void)call; /* only ListMembers has such a response */
+    *ret_body = rpc__members_encode(members);
+    return error_of_problem(NULL);
+}
+
+const struct rpc__api rpc__native_api = {
+    .decode = decode,
+    .encode = encode,
+    .decode_change = decode_change,
+    .encode_members = encode_members,
+    .encode_chunk = rpc__chunk_encode,
+    .error_of = rpc__plain_error_of,
+    .stopping = "the server is stopping",
+    .names_leader = true,
+};

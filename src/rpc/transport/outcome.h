@@ -1,0 +1,22 @@
+/* Converts between gRPC's status of a call and this project's. */
+#ifndef PHALANX_RPC_TRANSPORT_OUTCOME_H
+#define PHALANX_RPC_TRANSPORT_OUTCOME_H
+
+#include "base/bytes.h"
+#include "rpc/rpc.h"
+#include "rpc/transport/channel.h"
+
+/* What became of a call that has ended. */
+void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_outcome);
+
+/* An outcome of our own making. */
+void rpc__outcome_set(struct rpc_outcome *ret_outcome, enum rpc_code code, bool is_not_applied,
+                      const char *detail);
+
+/* Text of another server, cut to fit. */
+void rpc__outcome_set_detail(struct rpc_outcome *ret_outcome, struct bytes detail);
+
+/* The gRPC code that says it to clients. */
+grpc_status_code rpc__code_of(enum status status);
+
+#endif
