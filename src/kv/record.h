@@ -55,6 +55,11 @@ uint64_t kv__record_hash(struct bytes record);
 #define KV_VERSIONS_KEY_BYTES ((size_t)9)
 void kv__versions_key(int64_t revision, uint8_t ret_key[KV_VERSIONS_KEY_BYTES]);
 
+/* The newest revision of which a state with this meta has versions. */
+static inline int64_t kv__stored_revision(const struct kv_meta *meta) {
+    return meta->revision + meta->is_partial;
+}
+
 /* Encode struct kv_meta as the body of a record, and decode it. */
 #define KV_META_BYTES ((size_t)144)
 void kv__meta_encode(const struct kv_meta *meta, uint8_t body[KV_META_BYTES]);

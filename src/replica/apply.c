@@ -29,17 +29,48 @@ void replica__tell_auth(struct replica *r) {
     r->ports->auth(r->ports->context, auth);
 }
 
-static void apply_entry(struct replica *r, const struct raft_entry *entry,
-                        struct replica_request *request) {
-    struct kv_response response;
-    bool was_dirty = kv_machine_is_dirty(r->machine);
-    enum status status = kv_machine_apply(r->machine, entry, &response);
-    if (status != STATUS_OK) {
-        r->ports->fail(r->ports->context, status, entry->index);
+static raft_index applied_index(const struct replica *r) {
+    return kv_machine_meta(r->machine)->applied_index;
+}
+
+/* Applies the next entry; NULL: continues the one that has paused. False: it has paused. */
+static bool step_machine(struct replica *r, const struct raft_entry *entry,
+                         struct kv_response *ret_response) {
+    raft_index index = applied_index(r) + 1;
+    if (!kv_machine_is_dirty(r->machine))
+        r->dirty_since_ms = r->now_ms;
+    enum status status = entry ? kv_machine_apply(r->machine, entry, ret_response)
+                               : kv_machine_resume(r->machine, ret_response);
+    if (status != STATUS_OK && status != STATUS_BUSY) {
+        r->ports->fail(r->ports->context, status, index);
         CHECK(!"fail does not return");
     }
-    if (!was_dirty)
-        r->dirty_since_ms = r->now_ms;
+    return status == STATUS_OK;
+}
+
+static void complete(struct replica *r, const struct kv_response *response) {
+    replica__lease_applied(r, response->index, response);
+    if (!pending_holds(&r->pending_log, response->index))
+        return;
+    struct replica_request *request = pending_at(&r->pending_log, response->index)->request;
+    if (request)
+        replica__request_done(r, request, response);
+    pending_pop(&r->pending_log);
+}
+
+/* No entry that pauses changes members, settings or users. */
+static void resume_entry(struct replica *r) {
+    struct kv_response response;
+    if (step_machine(r, NULL, &response))
+        complete(r, &response);
+}
+
+static void apply_entry(struct replica *r, const struct raft_entry *entry) {
+    struct kv_response response;
+    if (!step_machine(r, entry, &response)) {
+        r->paused_at_ms = r->now_ms;
+        return;
+    }
     if (entry->type == RAFT_ENTRY_CONFIGURATION) {
         r->has_new_members = true;
         replica__tell_members(r);
@@ -49,23 +80,32 @@ static void apply_entry(struct replica *r, const struct raft_entry *entry,
         replica__rules_load(r);
     }
     replica__tell_auth(r);
-    replica__lease_applied(r, entry->index, &response);
-    if (request)
-        replica__request_done(r, request, &response);
+    complete(r, &response);
 }
 
-static void apply_pending(struct replica *r) {
-    struct pending_entry *next = pending_at(&r->pending_log, r->pending_log.first);
-    apply_entry(r, &next->entry, next->request);
-    pending_pop(&r->pending_log);
+/* The work of all entries in one run of the replica. */
+#define RUN_WORK (32 * KV_STEP_WORK)
+
+struct run {
+    struct replica *r;
+    uint64_t work_max; /* of the machine */
+};
+
+static bool is_spent(const struct run *run) {
+    const struct kv_machine *machine = run->r->machine;
+    return kv_machine_is_applying(machine) || kv_machine_work(machine) >= run->work_max;
+}
+
+static bool may_continue(const struct run *run) {
+    return !is_spent(run) && kv_machine_has_room(run->r->machine);
 }
 
 /* An entry from before the start, read back from the log. */
 static enum status apply_replayed(void *context, const struct raft_entry *entry) {
-    struct replica *r = context;
-    if (!kv_machine_has_room(r->machine))
+    struct run *run = context;
+    if (!may_continue(run))
         return STATUS_OVERLOAD;
-    apply_entry(r, entry, NULL);
+    apply_entry(run->r, entry);
     return STATUS_OK;
 }
 
@@ -89,28 +129,32 @@ static enum status expect_replayed(void *context, const struct raft_entry *entry
 }
 
 /* Reading the entries twice costs little beside waiting for the disk at each of them. */
-static void apply_from_log(struct replica *r, raft_index first, raft_index last) {
+static void apply_from_log(struct run *run, raft_index first, raft_index last) {
+    struct replica *r = run->r;
     const struct replica_log_ports *log = &r->ports->log;
     struct ahead ahead = {.machine = r->machine};
     enum status status = log->read(log->context, first, last, expect_replayed, &ahead);
     if (status == STATUS_OK || status == STATUS_OVERLOAD)
-        status = log->read(log->context, first, ahead.last, apply_replayed, r);
+        status = log->read(log->context, first, ahead.last, apply_replayed, run);
     if (status != STATUS_OK && status != STATUS_OVERLOAD)
         r->ports->fail(r->ports->context, status, first);
 }
 
-static raft_index applied_index(const struct replica *r) {
-    return kv_machine_meta(r->machine)->applied_index;
-}
-
+/* The run that ends a large entry begins no other, so reads and flushes get their turn. */
 static void apply(struct replica *r) {
+    if (kv_machine_is_applying(r->machine)) {
+        resume_entry(r);
+        return;
+    }
+    struct run run = {.r = r, .work_max = kv_machine_work(r->machine) + RUN_WORK};
     raft_index next = applied_index(r) + 1;
     raft_index last = least(r->commit_to, next - 1 + APPLY_ENTRIES_PER_STEP);
     if (next <= last && next < r->pending_log.first)
-        apply_from_log(r, next, least(last, r->pending_log.first - 1));
-    while (applied_index(r) < last && kv_machine_has_room(r->machine) &&
+        apply_from_log(&run, next, least(last, r->pending_log.first - 1));
+    while (applied_index(r) < last && may_continue(&run) &&
            pending_holds(&r->pending_log, applied_index(r) + 1))
-        apply_pending(r);
+        apply_entry(r, &pending_at(&r->pending_log, applied_index(r) + 1)->entry);
+    r->is_pacing |= is_spent(&run);
 }
 
 /* Once the last flush before a stop has begun, nothing more is applied. What other nodes still
@@ -139,6 +183,8 @@ uint64_t replica__flush_deadline_ms(const struct replica *r) {
      * there may be no other change that leads to it. */
     bool needs_commit = r->has_freed_pages && replica__disk_is_tight(r);
     if (r->is_flushing || r->install || !(kv_machine_is_dirty(r->machine) || needs_commit))
+        return UINT64_MAX;
+    if (kv_machine_is_applying(r->machine)) /* a part of an entry is flushed only to free memory */
         return UINT64_MAX;
     /* If the log gets damaged, the members in the state decide whether the others can do without
      * it. */
@@ -207,7 +253,7 @@ void replica__flush_done(struct replica *r, struct replica_flush *flush) {
 }
 
 void replica__snapshot(struct replica *r, struct replica_snapshot *snapshot) {
-    snapshot->index = applied_index(r);
+    snapshot->index = applied_index(r) + kv_machine_is_applying(r->machine);
     TAILQ_INSERT_TAIL(&r->snapshots, snapshot, link);
     replica__snapshots_serve(r);
 }

@@ -103,7 +103,10 @@ struct replica {
     bool has_told_members;         /* the one that the state held at the start was reported */
 
     /* The state. */
-    raft_index commit_to; /* apply up to here, as the last raft_ready() said */
+    raft_index commit_to;     /* apply up to here, as the last raft_ready() said */
+    uint64_t paused_at_ms;    /* when the entry that is being applied first paused */
+    raft_index stalled_index; /* entries up to here have waited long behind a large one */
+    bool is_pacing; /* committed entries wait only because large ones are applied in steps */
     raft_index flushed_index;
     struct replica_flush flush;
     bool is_flush_stuck;     /* came back with STATUS_DISK_FULL */

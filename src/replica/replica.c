@@ -26,6 +26,8 @@ static void init_fields(struct replica *r, const struct replica_config *config) 
     r->commits.durations = config->commits;
     if (config->large_read_bytes == 0)
         r->config.large_read_bytes = LARGE_READ_BYTES_MAX;
+    if (config->machine.step_work == 0)
+        r->config.machine.step_work = KV_STEP_WORK;
     if (config->append_bytes == 0)
         r->config.append_bytes = RAFT_APPEND_BYTES_MAX;
     CHECK(r->config.append_bytes <= RAFT_APPEND_BYTES_MAX);
@@ -213,10 +215,13 @@ static void advance_logged_time(struct replica *r, uint64_t passed_ms) {
 }
 
 /* A leader runs at every heartbeat, unless it was suspended or busy. Clients may have renewed their
- * leases meanwhile, and this has to count before any of them ends. */
+ * leases meanwhile, and this has to count before any of them ends. The same holds while renewals wait behind a large entry. */
 static void advance_lease_time(struct replica *r, uint64_t passed_ms) {
     uint64_t heartbeat_ms = r->config.raft.heartbeat_ms;
-    r->lease_ms += passed_ms < heartbeat_ms ? passed_ms : heartbeat_ms;
+    if (kv_machine_is_applying(r->machine) && r->now_ms >= r->paused_at_ms + heartbeat_ms)
+        r->stalled_index = r->commit_to;
+    if (kv_machine_meta(r->machine)->applied_index >= r->stalled_index)
+        r->lease_ms += passed_ms < heartbeat_ms ? passed_ms : heartbeat_ms;
 }
 
 /* Whether requests can proceed: this node is a ready leader, or knows another leader. */
@@ -234,7 +239,9 @@ static void watch_leader(struct replica *r) {
         replica__requests_resume(r);
     else
         r->retry_ms = UINT64_MAX; /* a new leader gets them as soon as it is known */
-    r->status.is_ready = is_led && is_caught_up(r);
+    /* All members apply a large entry at the same time: none of them is better to turn to. */
+    r->is_pacing = r->is_pacing && !is_caught_up(r);
+    r->status.is_ready = is_led && (is_caught_up(r) || (r->status.is_ready && r->is_pacing));
 }
 
 /* A stopping leader transfers its leadership, so that the next one begins at once and not after an
@@ -261,6 +268,8 @@ static void approach_end(struct replica *r) {
     if (r->now_ms >= r->stop_deadline_ms)
         replica__requests_abandon(r);
     if (!replica__requests_is_idle(r) || transfers_leadership(r))
+        return;
+    if (kv_machine_is_applying(r->machine) && r->now_ms < r->stop_deadline_ms)
         return;
     r->has_final_flush = true;
     replica__flush(r);

@@ -60,11 +60,25 @@ static bool sweeps_little(const struct replica *r) {
            kv_machine_meta(r->machine)->sweep_revision != 0 && !replica__space_is_short(r);
 }
 
+/* A budget also lifts the limit on deleted keys. Their tombstones take disk space before compaction
+ * frees any, so the limit stays while they might not fit. */
+static bool gets_budget(const struct replica *r, const struct kv_request *request) {
+    return request->may_be_large && replica_all_support(r, KV_FORMAT_2_2) &&
+           (!replica__space_is_short(r) || r->log_free_bytes > r->status.state_file_bytes);
+}
+
+/* Where the command cannot carry a budget, the leader checks it before proposing. */
+static bool is_over_budget(struct replica *r, const struct kv_request *request) {
+    return request->may_be_large && !gets_budget(r, request) &&
+           kv_machine_is_over_budget(r->machine, request);
+}
+
 enum status replica__propose(struct replica *r, const struct kv_request *wanted,
                              struct replica_request *request) {
     struct kv_request proposed = *wanted;
     const struct kv_request *command = &proposed;
     proposed.sweeps_little = sweeps_little(r);
+    proposed.has_budget = gets_budget(r, wanted);
     size_t size = kv_command_size(command);
     if (!pending_has_room(&r->pending_log, size))
         return STATUS_OVERLOAD;
@@ -132,6 +146,13 @@ static void write_request(struct replica *r, struct replica_request *request) {
     }
     if (is_leader(r) && !replica__disk_takes(r, request->request)) {
         refuse(r, request, STATUS_DISK_FULL, "the disk is nearly full");
+        return;
+    }
+    if (is_leader(r) && is_over_budget(r, request->request)) {
+        reply(r, request,
+              (struct kv_response){.status = STATUS_PRECONDITION,
+                                   .problem = KV_PROBLEM_TOO_MANY_KEYS,
+                                   .is_not_applied = true});
         return;
     }
     enum status status = replica__propose(r, request->request, request);
@@ -365,7 +386,8 @@ void replica__reads_answer(struct replica *r) {
         struct replica_request *next = TAILQ_NEXT(request, link);
         if (request->index <= applied && has_large && may_be_large(request->request)) {
             r->has_unread = true;
-        } else if (request->index <= applied && !replica__renewal_waits(r, request->request)) {
+        } else if (request->index <= applied && kv_machine_can_read(r->machine, request->request) &&
+                   !replica__renewal_waits(r, request->request)) {
             struct kv_slices *slices = NULL;
             TAILQ_REMOVE(&r->reading, request, link);
             if (!answer_read(r, request, &slices)) {

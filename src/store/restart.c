@@ -5,8 +5,14 @@
 /* A note: the largest election timeout announced, u64 milliseconds. */
 #define DECLARED_KEY "declared_timeout"
 
+/* An entry that is partly applied is committed. The node finishes it without waiting for a leader,
+ * whose quorum might need a snapshot of this state first. */
+static raft_index last_begun(const struct kv_meta *state) {
+    return state->applied_index + state->is_partial;
+}
+
 bool restart_stores_fit(const struct store_log_summary *log, const struct kv_meta *state) {
-    return state->applied_index <= log->last_index && state->applied_index + 1 >= log->first_index;
+    return last_begun(state) <= log->last_index && state->applied_index + 1 >= log->first_index;
 }
 
 static enum status read_declared(struct store_log *log, uint64_t *ret_declared_ms) {
@@ -49,7 +55,7 @@ struct raft_config restart_config(const struct store_log_summary *log, const str
         .runs = runs,
         .run_count = run_count,
         .last_index = log->last_index,
-        .applied_index = state->applied_index,
+        .applied_index = last_begun(state),
         .configuration = log->configuration,
         .configuration_before = log->configuration_before,
         .configuration_term = log->configuration_term,

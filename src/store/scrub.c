@@ -23,7 +23,7 @@ static enum status end_state_walk(struct store_reader *reader, struct store_scru
     scrub->next_len = 0;
     if (status == STATUS_NOT_FOUND)
         return STATUS_OK;
-    if (status != STATUS_OK || is_mixed || scrub->flush != meta.applied_index)
+    if (status != STATUS_OK || is_mixed || meta.is_partial || scrub->flush != meta.applied_index)
         return status;
     if (scrub->checked == meta.record_count && scrub->hash == meta.hash)
         return STATUS_OK;

@@ -35,6 +35,7 @@ def a_revision_too_large_for_memory_arrives_in_fragments(story):
     server = story.server(MEMORY_MB=128).start()
     client = server.client()
     revision = bulk.fill(client, 40, value) + 1
+    bulk.expect_too_large(bulk.put_all, client, range(40), ignore_value=True)
     stream = bulk.watch(story, server, prev_kv=True)
     bulk.call(client, "DeleteRange", **bulk.PREFIX)
     expect(bulk.expect_deletes(stream, 40, revision, value) > 1)

@@ -357,6 +357,10 @@ static struct replica_config config_of(struct sim_node *node, const struct store
         .flush_seed = node->number + 1,
         .slice_work = 600, /* three keys: so reads are done in slices here too */
     };
+    if (node->sim->weather.has_large_entries) {
+        config.machine.step_work = (size_t)1 << (node->number % 3 * 5);
+        config.machine.memtable_bytes = 8 * KIB;
+    }
     snprintf(config.identity.name, sizeof config.identity.name, "node-%zu", node->number);
     return config;
 }

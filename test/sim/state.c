@@ -43,7 +43,8 @@ void sim_disk_flush_halfway(struct sim_disk *disk) {
 static bool is_of(const struct kv_meta *found, struct memory_base *base) {
     struct kv_meta meta = memory_base_reopen(base);
     return found->applied_index == meta.applied_index && found->applied_term == meta.applied_term &&
-           found->record_count == meta.record_count && found->hash == meta.hash;
+           found->record_count == meta.record_count && found->hash == meta.hash &&
+           found->is_partial == meta.is_partial;
 }
 
 void sim_disk_find_state(struct sim_disk *disk, uint64_t generation) {

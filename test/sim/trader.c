@@ -130,7 +130,9 @@ static void trade(struct sim_trader *trader) {
     size_t len = kv_txn_size(&d.txn);
     CHECK(len <= sizeof data);
     kv_txn_encode(&d.txn, data, len);
-    ask(trader, &(struct kv_request){.operation = KV_TXN, .txn = bytes_of(data, len)});
+    ask(trader, &(struct kv_request){.operation = KV_TXN,
+                                     .txn = bytes_of(data, len),
+                                     .may_be_large = kv_txn_may_be_large(&d.txn)});
 }
 
 /* ---- Reads ----------------------------------------------------------------------------------- */
@@ -185,6 +187,8 @@ static void choose(struct sim_trader *trader) {
     trade->to =
         (trade->from + 1 + (size_t)sim_random_below(random, SIM_ACCOUNTS - 1)) % SIM_ACCOUNTS;
     bool is_there = trader->last.revision > 0 && trader->last.node < SIM_NODES_MAX;
+    if (sim->weather.has_large_entries && sim_random_percent(random, 10))
+        trade->kind = SIM_CLOSE_ALL;
     if (sim_plot_is_lull(sim))
         trade->kind = SIM_READ;
     if (trade->kind == SIM_COMPACT)

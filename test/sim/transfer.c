@@ -127,7 +127,8 @@ static void refuse(void *context, void *data, uint64_t tag) {
 void sim_transfer_begin(struct sim_node *node, struct replica_transfer *transfer) {
     struct sim *sim = node->sim;
     /* Its reader checks what it sends, and waits for the end of a flush. */
-    if (!memory_base_is_sound(node->disk.base) || node->disk.halfway) {
+    if (!memory_base_is_sound(node->disk.base) || node->disk.halfway ||
+        memory_base_is_partial(node->disk.base)) {
         sim_plan(sim, sim->weather.sync_us, refuse, node, transfer, node->disk.life);
         return;
     }

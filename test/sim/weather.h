@@ -20,6 +20,9 @@ struct sim_weather {
     size_t key_count;
     size_t trader_count;
     size_t holder_count;
+    /* Steps and memtables are so small that deletes and revocations pause after each key, and are
+     * flushed in the middle. */
+    bool has_large_entries;
     bool has_users;            /* authentication is enabled */
     uint64_t forwards_percent; /* requests that a follower forwards to the leader, not refuses */
     uint64_t think_us;         /* between two operations of a client */

@@ -176,6 +176,10 @@ static void show_all(struct memory_base *base) {
     }
 }
 
+bool memory_base_is_partial(const struct memory_base *base) {
+    return base->meta.is_partial;
+}
+
 struct kv_meta memory_base_reopen(struct memory_base *base) {
     show_all(base);
     return base->meta;

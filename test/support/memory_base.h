@@ -41,4 +41,7 @@ void memory_base_fail(struct memory_base *base, enum status status);
 uint64_t memory_base_count(const struct memory_base *base); /* records on the disk */
 uint64_t memory_base_reads(const struct memory_base *base); /* calls through the view so far */
 
+/* Whether the newest flush came in the middle of an entry. */
+bool memory_base_is_partial(const struct memory_base *base);
+
 #endif

@@ -16,6 +16,9 @@
  * is the same. A flush that fits into one transaction needs neither journal nor mark, nor does the
  * second half of one.
  *
+ * A flush in the middle of a large entry (kv_meta.is_partial) leaves the state unsettled until the
+ * flush that has the rest.
+ *
  * On a full disk the flush begins again, with all records in the journal and in key order. So the
  * old versions of keys that are deleted make space for the new ones. */
 #include "os/clock.h"
@@ -247,7 +250,7 @@ static enum status begin_versions(struct store_state *state, struct store_flush_
     status = store__state_meta_read(&reader, &meta);
     store__reader_close(&reader);
     part->step = STORE_FLUSH_VERSIONS;
-    kv__versions_key(meta.revision, part->versions);
+    kv__versions_key(kv__stored_revision(&meta), part->versions);
     return status == STATUS_NOT_FOUND ? STATUS_OK : status; /* the first flush */
 }
 
@@ -330,6 +333,8 @@ static enum status go_on(struct store_state *state, const struct kv_flush *flush
 enum status store_state_flush(struct store_state *state, const struct kv_flush *flush,
                               bool *ret_is_done) {
     CHECK(flush->number > 0);
+    if (flush->meta.is_partial)
+        set_settled(state, false);
     enum status status = state->walk.number == flush->number ? STATUS_OK : begin(state, flush);
     if (status == STATUS_OK && has_all_versions(&state->walk))
         status = begin_journaled(state, flush, STORE_FLUSH_REST);
@@ -339,7 +344,7 @@ enum status store_state_flush(struct store_state *state, const struct kv_flush *
         return status;
     *ret_is_done = !state->walk.next.node && !has_all_versions(&state->walk);
     if (*ret_is_done) {
-        set_settled(state, true);
+        set_settled(state, !flush->meta.is_partial);
         store__env_drop_pages(state->env);
     }
     return STATUS_OK;

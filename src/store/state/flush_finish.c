@@ -123,7 +123,7 @@ static enum status remove_versions(struct store_state *state) {
     enum status status = store__state_meta_read(&state->view, &meta);
     if (status == STATUS_NOT_FOUND)
         status = STATUS_OK; /* it was the first flush */
-    kv__versions_key(meta.revision, from);
+    kv__versions_key(kv__stored_revision(&meta), from);
     while (status == STATUS_OK && !is_done) {
         status = remove_some(state, bytes_of(from, sizeof from), max, &is_done);
         max = next_max(max, status);

@@ -197,6 +197,7 @@ static enum status try_open(struct opening *o, struct store_state **ret_state,
     enum status status = open_files(o, state);
     if (status == STATUS_OK)
         status = load(o->directory, &state->view, o->is_known ? NULL : &o->content, ret_meta);
+    state->is_settled = status == STATUS_OK && !ret_meta->is_partial;
     if (status == STATUS_OK)
         status = store__guard_look(state->guard, &state->view);
     if (status == STATUS_OK)

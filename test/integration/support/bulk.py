@@ -1,5 +1,6 @@
 """Fills, deletes and watches very many keys through etcd's API."""
 
+from support.client import CallFailed
 from support.proto import etcd_kv, etcd_lease
 from support.story import expect
 from support.watch import EtcdWatch
@@ -36,8 +37,13 @@ def fill(client, keys, value=b"v", lease=0):
     return response.header.revision
 
 
-def count(client, **fields):
-    return call(client, "Range", count_only=True, **PREFIX, **fields).count
+def expect_too_large(function, *arguments, **fields):
+    try:
+        function(*arguments, **fields)
+    except CallFailed as failed:
+        expect(failed.detail == "etcdserver: request is too large", failed)
+    else:
+        expect(False, "it was served")
 
 
 def watch(story, node, first="k/", end="k0", **fields):

@@ -1,0 +1,145 @@
+/* What a replica does while it applies a large entry. */
+#include "kv/machine.h"
+#include "replica/internal.h"
+#include "support/operations.h"
+#include "support/world_peers.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define KEYS 50
+#define LARGE_LEASE 1
+#define OTHER_LEASE 2
+
+static struct world_client *ask_lease(struct world *w, enum kv_operation operation, int64_t lease,
+                                      int64_t ttl_s) {
+    const struct kv_request request = {.operation = operation, .lease = lease, .ttl_s = ttl_s};
+    return world_ask(w, &request, LARGE_WRITE_WAIT_MS_MAX);
+}
+
+static struct world_client *ask_revoke(struct world *w) {
+    struct world_client *client = ask_lease(w, KV_LEASE_REVOKE, LARGE_LEASE, 0);
+    client->replica.apply_ms = LARGE_WRITE_WAIT_MS_MAX - REQUEST_WAIT_MS_MAX;
+    return client;
+}
+
+static void attach_keys(struct world *w) {
+    static uint8_t data[KEYS * 32];
+    char names[KEYS][8];
+    struct kv_op ops[KEYS];
+    for (unsigned i = 0; i < KEYS; i++) {
+        (void)snprintf(names[i], sizeof names[i], "%u", i);
+        ops[i] = a_put(names[i], "v");
+        ops[i].put.lease = LARGE_LEASE;
+    }
+    const struct kv_txn txn = {SUCCESS(ops)};
+    const struct kv_request request = {.operation = KV_TXN,
+                                       .txn = bytes_of(data, kv_txn_size(&txn)),
+                                       .may_be_large = true};
+    kv_txn_encode(&txn, data, request.txn.len);
+    (void)world_ask(w, &request, REQUEST_WAIT_MS_MAX);
+    world_agree(w, 0);
+}
+
+static struct world *given_a_large_lease(size_t voters) {
+    struct world *w = world_with_peers(voters);
+    world_lead(w);
+    (void)ask_lease(w, KV_LEASE_GRANT, LARGE_LEASE, 60);
+    (void)ask_lease(w, KV_LEASE_GRANT, OTHER_LEASE, 2);
+    attach_keys(w);
+    return w;
+}
+
+static const struct kv_meta *meta_of(const struct world *w) {
+    return kv_machine_meta(w->replica->machine);
+}
+
+/* The revocation fills both memtables, and then waits for the state writer. */
+static const struct world_client *given_a_stalled_revocation(struct world *w) {
+    w->replica->machine->step_work = 1;
+    w->replica->machine->memtable_bytes = 1;
+    world_settle(w);
+    const struct world_client *client = ask_revoke(w);
+    world_run(w);
+    world_log_syncs(w);
+    world_run(w);
+    assert_true(kv_machine_is_applying(w->replica->machine));
+    return client;
+}
+
+static void pass_time(struct world *w, uint64_t ms) {
+    for (uint64_t end_ms = w->now_ms + ms; w->now_ms < end_ms; w->now_ms += 10)
+        world_run(w);
+}
+
+static void a_lease_does_not_expire_while_its_renewal_waits(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(1);
+    const struct world_client *revocation = given_a_stalled_revocation(w);
+    const struct world_client *renewal = ask_lease(w, KV_LEASE_RENEW, OTHER_LEASE, 0);
+    pass_time(w, 10000);
+    assert_true(w->status.is_ready);
+    world_settle(w);
+    assert_int_equal(revocation->response.lease, LARGE_LEASE);
+    assert_int_equal(renewal->response.ttl_s, 2);
+    world_elapse_with(w, 2100, 0);
+    assert_int_equal(meta_of(w)->lease_count, 0);
+    world_free(w);
+}
+
+static void a_restart_finishes_an_entry_that_was_flushed_in_part(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(1);
+    (void)given_a_stalled_revocation(w);
+    for (int i = 0; i < 3; i++) {
+        world_state_syncs(w);
+        world_run(w);
+    }
+    world_power_off(w);
+    assert_true(memory_base_is_partial(w->base));
+    world_boot(w);
+    assert_int_equal(meta_of(w)->key_count, KEYS);
+    world_lead(w);
+    world_settle(w);
+    assert_int_equal(meta_of(w)->key_count, 0);
+    assert_int_equal(meta_of(w)->revision, 3);
+    assert_false(memory_base_is_partial(w->base));
+    world_free(w);
+}
+
+static void only_a_committed_write_waits_longer(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(3);
+    const struct world_client *revocation = ask_revoke(w);
+    pass_time(w, REQUEST_WAIT_MS_MAX + 100);
+    assert_int_equal(revocation->response.status, STATUS_TIMEOUT);
+    world_free(w);
+}
+
+static unsigned format_when(struct world *w, unsigned known, bool is_certain) {
+    replica_set_format(w->replica, known, is_certain);
+    attach_keys(w);
+    return w->entries[w->last_index].entry.payload.data[0];
+}
+
+static void a_budget_needs_all_members_to_support_it(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(3);
+    assert_int_equal(format_when(w, KV_FORMAT_2_1, true), KV_FORMAT_2_0);
+    assert_int_equal(format_when(w, KV_FORMAT_2_2, false), KV_FORMAT_2_0);
+    assert_int_equal(format_when(w, KV_FORMAT_2_2, true), KV_FORMAT_2_2);
+    world_free(w);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_lease_does_not_expire_while_its_renewal_waits),
+        cmocka_unit_test(a_restart_finishes_an_entry_that_was_flushed_in_part),
+        cmocka_unit_test(only_a_committed_write_waits_longer),
+        cmocka_unit_test(a_budget_needs_all_members_to_support_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
