@@ -1,5 +1,6 @@
 #include "phalanx/client/password.h"
 
+#include "os/text_file.h"
 #include "phalanx/output/output.h"
 
 #include <stdio.h>
@@ -64,7 +65,9 @@ bool cli_password_ask(const char *user, char ret_password[static CLI_PASSWORD_BY
 }
 
 static bool read_stdin(char ret_password[static CLI_PASSWORD_BYTES_MAX]) {
-    bool is_read = read_line(stdin, ret_password);
+    FILE *in = text_file_open(STDIN_FILENO);
+    bool is_read = read_line(in, ret_password);
+    (void)fclose(in); /* it was only read */
     if (!is_read)
         cli_error("no password: it is read from the first line of stdin");
     return is_read;

@@ -1,12 +1,18 @@
 /* txn: a transaction from stdin or the arguments. */
+#include "os/text_file.h"
 #include "phalanx/argument.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
 #include "phalanx/keys/txn_parser.h"
 #include "phalanx/output/output.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <unistd.h>
+
+/* The largest request that a server can be set to take, with every byte escaped. */
+#define TEXT_BYTES_MAX (40 * MIB)
 
 struct run {
     const struct cli_invocation *invocation;
@@ -20,7 +26,7 @@ static void print_json_result(struct json *json, const struct cli_flags *flags,
     json_open(json, NULL, '{');
     if (result->kind == KV_OP_DELETE)
         json_i64(json, "deleted", result->count);
-    if (result->kind == KV_OP_RANGE) {
+    if (result->kind == KV_OP_RANGE || result->item_count > 0) {
         json_open(json, "items", '[');
         for (size_t i = 0; i < result->item_count; i++)
             cli_json_item(json, &result->items[i], flags->encoding, true);
@@ -48,7 +54,7 @@ static void print_text(const struct cli_flags *flags, const struct kv_result *tx
         const struct kv_result *result = &txn->results[i];
         if (result->kind == KV_OP_DELETE)
             printf("deleted %" PRId64 "\n", result->count);
-        for (size_t j = 0; result->kind == KV_OP_RANGE && j < result->item_count; j++)
+        for (size_t j = 0; j < result->item_count; j++)
             cli_print_item(stdout, &result->items[j], flags->encoding, true);
     }
 }
@@ -81,14 +87,30 @@ static void join_arguments(const struct cli_invocation *invocation, struct cli_a
     *ret_text = (struct cli_argument){bytes_of(text, size), (uint8_t *)text};
 }
 
+static bool read_stdin(struct cli_argument *ret_text) {
+    FILE *in = text_file_open(STDIN_FILENO);
+    uint8_t *text = malloc(TEXT_BYTES_MAX);
+    CHECK(text != NULL);
+    size_t len = fread(text, 1, TEXT_BYTES_MAX, in);
+    bool is_whole = !ferror(in) && len < TEXT_BYTES_MAX;
+    if (is_whole) {
+        *ret_text = (struct cli_argument){bytes_of(text, len), text};
+    } else {
+        cli_error("txn: cannot read stdin: %s", strerror(ferror(in) ? errno : EFBIG));
+        free(text);
+    }
+    (void)fclose(in); /* it was only read */
+    return is_whole;
+}
+
 enum cli_exit cli_run_txn(const struct cli_invocation *invocation) {
     struct run run = {.invocation = invocation};
     struct cli_argument text = {0};
-    char error[128];
+    char error[192];
     enum cli_exit end = CLI_EXIT_USAGE;
     if (invocation->argument_count > 0)
         join_arguments(invocation, &text);
-    else if (!cli_argument_read_stdin(invocation, &text))
+    else if (!read_stdin(&text))
         return end;
     if (cli_txn_parse(text.bytes, invocation->flags->encoding, &run.txn, error, sizeof error))
         end = cli_caller_run(invocation->flags, run_txn, &run);

@@ -1,10 +1,11 @@
 #include "phalanx/keys/txn_parser.h"
 
-#include "phalanx/flags.h"
+#include "phalanx/keys/txn_words.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#define TOO_MANY_WORDS "there is more on the line than belongs there; quote words with spaces"
 
 enum part { PART_COMPARES, PART_SUCCESS, PART_FAILURE, PART_END };
 
@@ -12,79 +13,12 @@ struct parser {
     struct cli_txn *txn;
     enum cli_encoding encoding;
     enum part part;
-    uint8_t *free_memory; /* of the transaction's */
-    struct bytes line;    /* what is left of it */
+    bool has_keyword[PART_END + 1]; /* `then` or `else` begins this part, so no empty line does */
+    struct cli_words words;
 };
 
 /* What is wrong, in words; NULL: nothing. */
 typedef const char *problem;
-
-/* ---- Words --------------------------------------------------------------------------------- */
-
-static void skip(struct parser *p, size_t len) {
-    p->line = bytes_of(p->line.data + len, p->line.len - len);
-}
-
-static bool is_blank(uint8_t c) {
-    return c == ' ' || c == '\t' || c == '\r';
-}
-
-static void skip_blanks(struct parser *p) {
-    while (p->line.len > 0 && is_blank(p->line.data[0]))
-        skip(p, 1);
-}
-
-/* Up to a blank, or one of `stops`. */
-static struct bytes take_plain(struct parser *p, const char *stops) {
-    const uint8_t *start = p->line.data;
-    while (p->line.len > 0 && !is_blank(p->line.data[0]) && !strchr(stops, p->line.data[0]))
-        skip(p, 1);
-    return bytes_of(start, (size_t)(p->line.data - start));
-}
-
-/* What stands between quotes, the first of which was seen. */
-static problem take_quoted(struct parser *p, struct bytes *ret_text) {
-    size_t len = 1;
-    while (len < p->line.len && p->line.data[len] != '"')
-        len += p->line.data[len] == '\\' ? 2 : 1;
-    if (len >= p->line.len)
-        return "a quote is not closed";
-    *ret_text = bytes_of(p->line.data + 1, len - 1);
-    skip(p, len + 1);
-    return NULL;
-}
-
-/* As bytes of the transaction's. */
-static problem decode(struct parser *p, struct bytes text, bool is_quoted,
-                      struct bytes *ret_bytes) {
-    uint8_t *data = p->free_memory;
-    size_t len = text.len;
-    memcpy(data, text.data, text.len);
-    data[text.len] = '\0';
-    if (is_quoted && !cli_unescape(text, data, &len))
-        return "a backslash must begin \\\\, \\\", \\n, \\t or \\xHH";
-    data[len] = '\0';
-    if (p->encoding != CLI_RAW && !cli_decode(p->encoding, (const char *)data, data, &len))
-        return p->encoding == CLI_HEX ? "not written in hexadecimal digits"
-                                      : "not written in base64";
-    *ret_bytes = bytes_of(data, len);
-    p->free_memory += text.len + 1;
-    return NULL;
-}
-
-static problem take_word(struct parser *p, const char *stops, struct bytes *ret_word) {
-    struct bytes text;
-    skip_blanks(p);
-    if (p->line.len == 0)
-        return "a word is missing";
-    bool is_quoted = p->line.data[0] == '"';
-    problem wrong = NULL;
-    if (is_quoted)
-        wrong = take_quoted(p, &text);
-    else
-        text = take_plain(p, stops);
-    return wrong != NULL ? wrong : decode(p, text, is_quoted, ret_word);
-}
 
 static bool is_word(struct bytes text, const char *word) {
     return text.len == strlen(word) && memcmp(text.data, word, text.len) == 0;
@@ -110,101 +44,177 @@ static bool find_target(struct bytes name, enum kv_compare_target *ret_target) {
     return false;
 }
 
-static problem take_relation(struct parser *p, enum kv_relation *ret_relation) {
-    static const char signs[][3] = {
-        [KV_EQUAL] = "=", [KV_GREATER] = ">", [KV_LESS] = "<", [KV_NOT_EQUAL] = "!="};
-    skip_blanks(p);
+/* The rest of a sign that does not exist, such as >=, must not become part of the value. */
+static problem take_relation(struct cli_words *words, enum kv_relation *ret_relation) {
+    static const struct {
+        const char *sign;
+        enum kv_relation relation;
+    } signs[] = {
+        {"==", KV_EQUAL}, {"=", KV_EQUAL}, {">", KV_GREATER}, {"<", KV_LESS}, {"!=", KV_NOT_EQUAL}};
     for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++) {
-        size_t len = strlen(signs[i]);
-        if (p->line.len < len || memcmp(p->line.data, signs[i], len) != 0)
+        if (!cli_words_skip(words, signs[i].sign))
             continue;
-        skip(p, len);
-        *ret_relation = (enum kv_relation)i;
+        if (words->line.len > 0 && strchr("=<>", words->line.data[0]))
+            break;
+        *ret_relation = signs[i].relation;
         return NULL;
     }
     return "after (KEY) comes one of = != < >";
 }
 
-/* Leases are written in hexadecimal digits. */
-static problem take_number(struct parser *p, int base, int64_t *ret_number) {
-    enum cli_encoding encoding = p->encoding;
-    struct bytes word;
-    p->encoding = CLI_RAW;
-    problem wrong = take_word(p, "", &word);
-    p->encoding = encoding;
-    if (wrong != NULL)
-        return wrong;
-    char *end = NULL;
-    errno = 0;
-    *ret_number = strtoll((const char *)word.data, &end, base); /* it ends with a zero */
-    bool is_number = word.len > 0 && errno == 0 && end == (const char *)word.data + word.len;
-    return is_number ? NULL : "only a value is compared to a text, all else to a number";
-}
-
 static problem parse_compare(struct parser *p) {
-    struct kv_compare compare = {0};
-    if (!find_target(take_plain(p, "("), &compare.target) || p->line.len == 0)
+    struct cli_words *words = &p->words;
+    struct kv_compare *compare = &p->txn->compares[p->txn->txn.compare_count++];
+    if (!find_target(cli_words_take_plain(words, "("), &compare->target) ||
+        !cli_words_skip(words, "("))
         return "a compare begins with value(KEY), version(KEY), create(KEY), mod(KEY) or "
-               "lease(KEY)";
-    skip_blanks(p);
-    skip(p, 1);
-    problem wrong = take_word(p, ")", &compare.span.key);
+               "lease(KEY); an empty line ends the compares";
+    problem wrong = cli_words_take(words, ")", p->encoding, &compare->span.key);
     if (wrong != NULL)
         return wrong;
-    skip_blanks(p);
-    if (p->line.len == 0 || p->line.data[0] != ')')
+    if (!cli_words_skip(words, ")"))
         return "a bracket is not closed";
-    skip(p, 1);
-    wrong = take_relation(p, &compare.relation);
-    if (wrong == NULL && compare.target == KV_COMPARE_VALUE)
-        wrong = take_word(p, "", &compare.value);
-    else if (wrong == NULL)
-        wrong = take_number(p, compare.target == KV_COMPARE_LEASE ? 16 : 10, &compare.number);
-    p->txn->compares[p->txn->txn.compare_count++] = compare;
-    return wrong;
+    wrong = take_relation(words, &compare->relation);
+    if (wrong != NULL)
+        return wrong;
+    if (compare->target == KV_COMPARE_VALUE)
+        return cli_words_take(words, "", p->encoding, &compare->value);
+    return cli_words_take_number(words, compare->target == KV_COMPARE_LEASE ? 16 : 10,
+                                 &compare->number);
 }
 
 /* ---- Operations ---------------------------------------------------------------------------- */
 
-static bool takes(struct parser *p, const char *word) {
-    size_t len = strlen(word);
-    skip_blanks(p);
-    if (p->line.len < len || memcmp(p->line.data, word, len) != 0)
-        return false;
-    skip(p, len);
-    return true;
+/* An option of an operation. A list of them ends with a NULL name. */
+struct option {
+    const char *name;
+    bool *is_on;     /* either this, */
+    int64_t *number; /* or this with its base */
+    int base;
+};
+
+struct operands {
+    struct bytes words[2];
+    size_t count;
+    bool has_doubtful; /* one of them may be an unknown option or a comment */
+};
+
+/* With one dash or two. NULL: the next word is none of them, and stays in the line. */
+static const struct option *take_option(struct cli_words *words, const struct option *options) {
+    struct cli_words rest = *words;
+    if (!cli_words_skip(&rest, "--") && !cli_words_skip(&rest, "-"))
+        return NULL;
+    struct bytes name = cli_words_take_plain(&rest, "=");
+    for (; options->name; options++) {
+        if (is_word(name, options->name)) {
+            *words = rest;
+            return options;
+        }
+    }
+    return NULL;
 }
 
-static problem parse_put(struct parser *p, struct kv_op *op) {
-    op->kind = KV_OP_PUT;
-    problem wrong = take_word(p, "", &op->put.key);
-    if (wrong == NULL)
-        wrong = take_word(p, "", &op->put.value);
-    if (wrong == NULL && (takes(p, "--lease=") || takes(p, "-lease=")))
-        wrong = take_number(p, 16, &op->put.lease);
-    return wrong;
+static problem set_option(struct cli_words *words, const struct option *option) {
+    if (option->number) {
+        (void)cli_words_skip(words, "="); /* or a blank */
+        return cli_words_take_number(words, option->base, option->number)
+                   ? "the option needs a number"
+                   : NULL;
+    }
+    struct bytes value = cli_words_take_plain(words, "");
+    *option->is_on = value.len == 0 || is_word(value, "=true");
+    return *option->is_on || is_word(value, "=false") ? NULL : "the option must be true or false";
 }
 
-static problem parse_span(struct parser *p, struct kv_span *span) {
-    problem wrong = take_word(p, "", &span->key);
-    if (wrong != NULL || !(takes(p, "--prefix") || takes(p, "-prefix")))
+/* Options may stand anywhere before a "--". */
+static problem take_operands(struct parser *p, const struct option *options,
+                             struct operands *operands) {
+    struct cli_words *words = &p->words;
+    bool has_options = true;
+    problem wrong = NULL;
+    for (int next; wrong == NULL && (next = cli_words_peek(words)) >= 0;) {
+        struct cli_words rest = *words;
+        const struct option *option = has_options ? take_option(words, options) : NULL;
+        if (option) {
+            wrong = set_option(words, option);
+        } else if (has_options && is_word(cli_words_take_plain(&rest, ""), "--") &&
+                   cli_words_peek(&rest) >= 0) {
+            has_options = false;
+            *words = rest;
+        } else if (operands->count == 2) {
+            wrong = next == '-' ? "this operation has no such option" : TOO_MANY_WORDS;
+        } else {
+            operands->has_doubtful |= has_options && (next == '-' || next == '#');
+            wrong = cli_words_take(words, "", p->encoding, &operands->words[operands->count++]);
+        }
+    }
+    return wrong == NULL && operands->count == 0 ? "a word is missing" : wrong;
+}
+
+static problem parse_put(struct parser *p, struct kv_put *put) {
+    const struct option options[] = {
+        {"lease", .number = &put->lease, .base = 16},
+        {"prev-kv", .is_on = &put->wants_previous},
+        {"ignore-value", .is_on = &put->keeps_value},
+        {"ignore-lease", .is_on = &put->keeps_lease},
+        {0},
+    };
+    struct operands operands = {0};
+    problem wrong = take_operands(p, options, &operands);
+    put->key = operands.words[0];
+    put->value = operands.words[1];
+    return wrong == NULL && operands.count < 2 && !put->keeps_value ? "a word is missing" : wrong;
+}
+
+/* Of a get or a delete, besides those for the span. */
+#define OPTIONS_MAX 3
+
+static problem parse_span(struct parser *p, const struct option options[static OPTIONS_MAX],
+                          struct kv_span *span) {
+    const struct bytes zero = bytes_of("", 1); /* the first key, and the end that is none */
+    bool is_prefix = false;
+    bool is_from_key = false;
+    struct option all[OPTIONS_MAX + 3] = {{"prefix", .is_on = &is_prefix},
+                                          {"from-key", .is_on = &is_from_key}};
+    struct operands operands = {0};
+    memcpy(&all[2], options, OPTIONS_MAX * sizeof *options);
+    problem wrong = take_operands(p, all, &operands);
+    if (wrong != NULL)
         return wrong;
-    *span = kv_prefix_span(span->key, p->free_memory);
-    p->free_memory += span->key.len;
+    if (operands.count == 2 && operands.has_doubtful)
+        return "this operation has no such option; quote a key that begins with - or #";
+    if (operands.count + is_prefix + is_from_key > 2)
+        return "END, -prefix and -from-key exclude each other";
+    *span = (struct kv_span){operands.words[0], operands.words[1]};
+    if (is_from_key)
+        *span = (struct kv_span){span->key.len > 0 ? span->key : zero, zero};
+    if (is_prefix) {
+        *span = kv_prefix_span(span->key, p->words.free_memory);
+        p->words.free_memory += span->key.len;
+    }
     return NULL;
 }
 
 static problem parse_op(struct parser *p, struct kv_op *op) {
-    struct bytes name = take_plain(p, "");
-    if (is_word(name, "put"))
-        return parse_put(p, op);
+    struct bytes name = cli_words_take_plain(&p->words, "");
+    if (is_word(name, "put")) {
+        op->kind = KV_OP_PUT;
+        return parse_put(p, &op->put);
+    }
     if (is_word(name, "get")) {
+        const struct option options[OPTIONS_MAX] = {
+            {"rev", .number = &op->range.revision, .base = 10},
+            {"limit", .number = &op->range.limit, .base = 10},
+            {"keys-only", .is_on = &op->range.is_keys_only},
+        };
         op->kind = KV_OP_RANGE;
-        return parse_span(p, &op->range.span);
+        return parse_span(p, options, &op->range.span);
     }
     if (is_word(name, "delete") || is_word(name, "del")) {
+        const struct option options[OPTIONS_MAX] = {
+            {"prev-kv", .is_on = &op->delete.wants_previous}};
         op->kind = KV_OP_DELETE;
-        return parse_span(p, &op->delete.span);
+        return parse_span(p, options, &op->delete.span);
     }
     return "an operation begins with put, get or delete";
 }
@@ -220,24 +230,40 @@ static problem parse_content(struct parser *p) {
     case PART_FAILURE: wrong = parse_op(p, &txn->failure[txn->txn.failure_count++]); break;
     case PART_END: return "there are three parts, and this stands behind them";
     }
-    skip_blanks(p);
-    return wrong == NULL && p->line.len > 0 ? "there is more on the line than belongs there"
-                                            : wrong;
+    return wrong == NULL && cli_words_peek(&p->words) >= 0 ? TOO_MANY_WORDS : wrong;
+}
+
+/* The part that this line begins by a keyword. PART_COMPARES: it does not. */
+static enum part keyword_of(struct bytes line) {
+    struct cli_words words = {.line = line};
+    enum part part = PART_COMPARES;
+    if (cli_words_skip(&words, "then"))
+        part = PART_SUCCESS;
+    else if (cli_words_skip(&words, "else"))
+        part = PART_FAILURE;
+    return cli_words_peek(&words) < 0 ? part : PART_COMPARES;
 }
 
 static problem parse_line(struct parser *p) {
-    skip_blanks(p);
-    while (p->line.len > 0 && is_blank(p->line.data[p->line.len - 1]))
-        p->line.len--;
-    if (is_word(p->line, "then"))
-        p->part = PART_SUCCESS;
-    else if (is_word(p->line, "else"))
-        p->part = PART_FAILURE;
-    else if (p->line.len > 0)
-        return parse_content(p);
-    else if (p->part != PART_END)
+    enum part named = keyword_of(p->words.line);
+    int first = cli_words_peek(&p->words);
+    if (memchr(p->words.line.data, '\0', p->words.line.len))
+        return "it has a zero byte: save the file as UTF-8";
+    if (named != PART_COMPARES)
+        p->part = named;
+    else if (first >= 0)
+        return first == '#' ? NULL : parse_content(p);
+    else if (p->part != PART_END && !p->has_keyword[p->part + 1])
         p->part++;
     return NULL;
+}
+
+static struct bytes take_line(struct bytes *text) {
+    const uint8_t *end = memchr(text->data, '\n', text->len);
+    struct bytes line = bytes_of(text->data, end != NULL ? (size_t)(end - text->data) : text->len);
+    size_t taken = line.len + (end != NULL);
+    *text = bytes_of(text->data + taken, text->len - taken);
+    return line;
 }
 
 /* Room for what each line may have at most. A word needs one more byte than the text has, a prefix
@@ -261,18 +287,17 @@ bool cli_txn_parse(struct bytes text, enum cli_encoding encoding, struct cli_txn
                    char *ret_error, size_t error_size) {
     *ret_txn = (struct cli_txn){0};
     make_room(ret_txn, text);
-    struct parser p = {.txn = ret_txn, .encoding = encoding, .free_memory = ret_txn->memory};
+    struct parser p = {.txn = ret_txn, .encoding = encoding, .words.free_memory = ret_txn->memory};
+    for (struct bytes rest = text; rest.len > 0;)
+        p.has_keyword[keyword_of(take_line(&rest))] = true;
+    p.has_keyword[PART_END] = p.has_keyword[PART_FAILURE];
     for (size_t number = 1; text.len > 0; number++) {
-        const uint8_t *end = memchr(text.data, '\n', text.len);
-        size_t len = end != NULL ? (size_t)(end - text.data) : text.len;
-        p.line = bytes_of(text.data, len);
+        p.words.line = take_line(&text);
         problem wrong = parse_line(&p);
         if (wrong != NULL) {
             (void)snprintf(ret_error, error_size, "line %zu: %s", number, wrong);
             return false;
         }
-        len += end != NULL ? 1 : 0;
-        text = bytes_of(text.data + len, text.len - len);
     }
     return true;
 }

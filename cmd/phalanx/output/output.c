@@ -70,7 +70,9 @@ void cli_print_escaped(FILE *out, struct bytes bytes) {
         size_t len = text_utf8_length(bytes);
         /* C1 controls (U+0080 to U+009F) move cursors as well as the old ones do. */
         bool is_control = c < 0x20 || c == 0x7f || (c == 0xc2 && len == 2 && bytes.data[1] < 0xa0);
-        if (len == 0 || is_control || c == '\\') {
+        /* `import` drops a byte order mark at the start of a file. */
+        bool is_mark = bytes_equal(bytes_of(bytes.data, len), bytes_of_text("\xef\xbb\xbf"));
+        if (len == 0 || is_control || is_mark || c == '\\') {
             print_escape(out, c);
             len = 1;
         } else {

@@ -1,9 +1,11 @@
 #include "server/settings/files.h"
 
 #include "auth/auth.h"
+#include "os/text_file.h"
 #include "rpc/rpc.h"
 #include "server/caretaker.h"
 #include "server/settings/rules.h"
+#include "server/settings/tidy.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,21 +15,29 @@
 
 /* ---- Secrets ------------------------------------------------------------------------------- */
 
-/* The whole file, as a text without blanks at its end; false: it cannot be read, errno says why, or
- * is too long. */
-static bool read_text(const char *path, char *text, size_t capacity) {
-    int file = open(path, O_RDONLY | O_CLOEXEC);
-    if (file < 0)
+/* The lines of a file, with commas between them, without empty lines and comments. False: it cannot
+ * be read or is too long, and errno says which. */
+static bool read_list(const char *path, char *text, size_t capacity) {
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
         return false;
-    errno = EFBIG;
-    ssize_t len = read(file, text, capacity);
-    (void)close(file); /* it was only read */
-    if (len < 0 || (size_t)len == capacity)
-        return false;
-    while (len > 0 && strchr(" \t\r\n", text[len - 1]))
-        len--;
-    text[len] = '\0';
-    return true;
+    FILE *file = text_file_open(fd);
+    struct text_writer w = text_writer_of(text, capacity - 1);
+    char line[2 * SETTINGS_KEYS_BYTES_MAX];
+    while (!w.is_cut && fgets(line, sizeof line, file)) {
+        w.is_cut = !strchr(line, '\n') && !feof(file);
+        line[strcspn(line, "#")] = '\0';
+        settings__tidy(line, false);
+        text_put(&w, w.len > 0 && line[0] != '\0' ? "," : "");
+        text_put(&w, line);
+    }
+    text[w.len] = '\0';
+    bool is_read = !w.is_cut && !ferror(file);
+    int error = w.is_cut ? EFBIG : errno;
+    (void)fclose(file); /* both were only read */
+    (void)close(fd);
+    errno = error;
+    return is_read;
 }
 
 enum status settings__read_key_file(struct settings *settings,
@@ -36,13 +46,11 @@ enum status settings__read_key_file(struct settings *settings,
     const char *path = settings->gossip_key_file;
     if (path[0] == '\0')
         return STATUS_OK;
-    if (!read_text(path, keys, sizeof keys)) {
+    if (!read_list(path, keys, sizeof keys)) {
         snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "GOSSIP_KEY_FILE=\"%.400s\": %s", path,
                  strerror(errno));
         return STATUS_INVALID;
     }
-    for (char *line = strchr(keys, '\n'); line; line = strchr(line, '\n'))
-        *line = ',';
     if (!settings__is_key_ring(keys)) {
         snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX,
                  "GOSSIP_KEY_FILE=\"%.400s\": must hold up to 8 keys of 32 bytes, a line each, in "

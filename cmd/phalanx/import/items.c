@@ -1,0 +1,193 @@
+#include "phalanx/import/items.h"
+
+#include "os/text_file.h"
+#include "phalanx/output/output.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define BLANKS " \t\n"
+
+bool cli_items_next_line(struct cli_items *items) {
+    ssize_t len = getline(&items->line, &items->capacity, items->in);
+    if (items->error == 0 && (ferror(items->in) || (len < 0 && !feof(items->in))))
+        items->error = errno;
+    items->len = len > 0 && items->error == 0 ? (size_t)len : 0;
+    items->line_number += items->len > 0;
+    return items->len > 0;
+}
+
+enum cli_exit cli_items_refuse(const struct cli_items *items, const char *problem) {
+    cli_error("import: line %" PRIu64 ": %s", items->line_number, problem);
+    return CLI_EXIT_ERROR;
+}
+
+/* ---- Lines --------------------------------------------------------------------------------- */
+
+static bool is_quoted(const char *text) {
+    size_t len = strlen(text);
+    return len >= 2 && text[0] == '"' && text[len - 1] == '"';
+}
+
+/* What a spreadsheet or an editor may have added. It may be data too, so it is stored as it is. */
+static void warn_of_doubts(struct cli_items *items, const char *key, const char *value) {
+    bool is_first = items->batch->sent + items->batch->op_count == 0;
+    const struct {
+        bool applies;
+        const char *text;
+    } doubts[] = {
+        {strchr(value, '\t') != NULL, "has more than two columns; all but the first are the value"},
+        {is_first && strcasecmp(key, "key") == 0 && strcasecmp(value, "value") == 0,
+         "looks like a header, and is imported as a key"},
+        {is_quoted(key) || (is_quoted(value) && strstr(value + 1, "\"\"")),
+         "has quotes, which are imported as data"},
+        {key[0] == ' ' || key[strlen(key) - 1] == ' ',
+         "has spaces around the key, which are imported with it"},
+        {strstr(key, "\xef\xbb\xbf") == key,
+         "begins with a byte order mark, which is imported with the key"},
+        {!text_is_utf8(bytes_of_text(key)) || !text_is_utf8(bytes_of_text(value)),
+         "is not UTF-8; its bytes are imported unchanged"},
+    };
+    for (unsigned i = 0; i < sizeof doubts / sizeof doubts[0]; i++) {
+        if (!doubts[i].applies || (items->warned & 1U << i))
+            continue;
+        items->warned |= 1U << i;
+        cli_error("import: warning: line %" PRIu64 " %s", items->line_number, doubts[i].text);
+    }
+}
+
+/* In place: a text is never shorter than what it stands for. */
+static bool decode(enum cli_encoding encoding, char *text, struct bytes *ret_bytes) {
+    uint8_t *data = (uint8_t *)text;
+    ret_bytes->data = data;
+    return encoding == CLI_RAW ? cli_unescape(bytes_of_text(text), data, &ret_bytes->len)
+                               : cli_decode(encoding, text, data, &ret_bytes->len);
+}
+
+/* An empty line, an empty row of a spreadsheet, or a comment. A key may be a space or begin with #. */
+static bool has_no_item(const struct cli_items *items) {
+    const char *line = items->line;
+    size_t blanks = strspn(line, BLANKS);
+    if (strchr(line, '\t'))
+        return line[0] == '\t' && blanks == items->len;
+    return blanks == items->len || line[blanks] == '#';
+}
+
+static enum cli_exit take_line(struct cli_items *items) {
+    static const char *const encoding_problems[] = {
+        [CLI_RAW] = "a backslash must begin \\\\, \\n, \\t or \\xHH",
+        [CLI_HEX] = "not written in hexadecimal digits",
+        [CLI_BASE64] = "not written in base64",
+    };
+    struct kv_op op = {.kind = KV_OP_PUT};
+    char *value = items->line;
+    if (strlen(value) != items->len)
+        return cli_items_refuse(items, "has a zero byte: save the file as UTF-8, or write \\x00");
+    if (has_no_item(items))
+        return CLI_EXIT_OK;
+    value[strcspn(value, "\n")] = '\0';
+    char *key = strsep(&value, "\t");
+    if (!value)
+        return cli_items_refuse(
+            items,
+            "must be a key, a tab and a value as `phalanx export` writes them, but has no tab");
+    if (key[0] == '\0')
+        return cli_items_refuse(items, "the key is empty");
+    bool is_exported = strstr(key, "\\x") || strstr(value, "\\x"); /* no spreadsheet escapes so */
+    if (items->encoding == CLI_RAW && !is_exported)
+        warn_of_doubts(items, key, value);
+    if (!decode(items->encoding, key, &op.put.key) ||
+        !decode(items->encoding, value, &op.put.value))
+        return cli_items_refuse(items, encoding_problems[items->encoding]);
+    return cli_batch_add(items->batch, &op, 1);
+}
+
+/* A key may begin with a bracket, but then a tab follows it. */
+static bool is_json(const char *line) {
+    line += strspn(line, " ");
+    return (line[0] == '{' || line[0] == '[') && !strchr(line, '\t');
+}
+
+static enum cli_exit read_items(struct cli_items *items) {
+    while (cli_items_next_line(items) && has_no_item(items))
+        continue;
+    if (items->len > 0 && is_json(items->line))
+        return cli_items_read_json(items);
+    for (; items->len > 0; cli_items_next_line(items)) {
+        enum cli_exit end = take_line(items);
+        if (end != CLI_EXIT_OK)
+            return end;
+    }
+    return CLI_EXIT_OK;
+}
+
+/* ---- The command --------------------------------------------------------------------------- */
+
+struct import {
+    const struct cli_flags *flags;
+    const char *name; /* of the input */
+    int fd;
+};
+
+static enum cli_exit import_items(void *context, struct cli_caller *caller) {
+    const struct import *import = context;
+    struct cli_progress progress;
+    cli_progress_init(&progress, "import", "keys", false);
+    struct cli_items items = {.in = text_file_open(import->fd),
+                              .encoding = import->flags->encoding,
+                              .batch = cli_batch_new(caller, "import", &progress)};
+    enum cli_exit end = read_items(&items);
+    enum cli_exit last =
+        end == CLI_EXIT_OK || end == CLI_EXIT_ERROR ? cli_batch_send(items.batch) : end;
+    cli_progress_close(&progress);
+    if (items.error != 0) {
+        cli_error("import: cannot read %s after line %" PRIu64 ": %s", import->name,
+                  items.line_number, strerror(items.error));
+        end = CLI_EXIT_ERROR;
+    }
+    if (end == CLI_EXIT_OK)
+        end = last;
+    if (end == CLI_EXIT_OK)
+        printf(import->flags->is_json ? "{\"imported\":%" PRIu64 "}\n" : "%" PRIu64 " keys\n",
+               items.batch->sent);
+    cli_batch_free(items.batch);
+    free(items.line);
+    (void)fclose(items.in); /* it was only read */
+    return end;
+}
+
+enum cli_exit cli_import_text(const struct cli_invocation *invocation) {
+    struct import import = {.flags = invocation->flags, .name = "stdin", .fd = STDIN_FILENO};
+    if (invocation->argument_count > 0 && strcmp(invocation->arguments[0], "-") != 0) {
+        import.name = invocation->arguments[0];
+        import.fd = open(import.name, O_RDONLY | O_CLOEXEC);
+    }
+    if (import.fd < 0) {
+        cli_error("import: %s: %s", import.name, strerror(errno));
+        return CLI_EXIT_ERROR;
+    }
+    enum cli_exit end = cli_caller_run(invocation->flags, import_items, &import);
+    if (import.fd != STDIN_FILENO)
+        close(import.fd);
+    return end;
+}
+
+/* Databases and snapshots begin with runs of zeros. An empty file may be a backup that failed. */
+bool cli_import_is_text(const char *path) {
+    static const uint8_t zeros[3];
+    struct stat info;
+    uint8_t head[64];
+    if (strcmp(path, "-") == 0 || (stat(path, &info) == 0 && S_ISFIFO(info.st_mode)))
+        return true;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    ssize_t len = read(fd, head, sizeof head);
+    close(fd);
+    return len > 0 && !memmem(head, (size_t)len, zeros, sizeof zeros);
+}

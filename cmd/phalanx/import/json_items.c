@@ -1,0 +1,171 @@
+/* Reads items from JSON: the output of `export`, `scan` and `etcdctl get`, an array of items, or one
+ * item after another. This file walks the outer brackets, so that an export need not fit in memory;
+ * json-c parses all that is inside. */
+#include "phalanx/import/items.h"
+
+#include <json-c/json.h>
+#include <stdlib.h>
+
+struct reader {
+    struct cli_items *items;
+    size_t at; /* in the current line */
+    struct json_tokener *tokener;
+    enum cli_exit end; /* of the first failure */
+};
+
+static bool fail(struct reader *r, const char *problem) {
+    if (r->end == CLI_EXIT_OK)
+        r->end = cli_items_refuse(r->items, problem);
+    return false;
+}
+
+/* ---- Tokens -------------------------------------------------------------------------------- */
+
+static bool has_input(struct reader *r) {
+    if (r->at < r->items->len)
+        return true;
+    r->at = 0;
+    return cli_items_next_line(r->items);
+}
+
+/* The next character that is no white space, or EOF. */
+static int peek(struct reader *r) {
+    while (has_input(r)) {
+        r->at += strspn(r->items->line + r->at, " \t\n");
+        if (r->at < r->items->len)
+            return (uint8_t)r->items->line[r->at];
+    }
+    return EOF;
+}
+
+static bool takes(struct reader *r, char wanted) {
+    bool is_there = peek(r) == wanted;
+    r->at += is_there;
+    return is_there;
+}
+
+static bool expect(struct reader *r, char wanted) {
+    char problem[48];
+    snprintf(problem, sizeof problem, "invalid JSON: expected %c", wanted);
+    return takes(r, wanted) || fail(r, peek(r) == EOF ? "the JSON is truncated" : problem);
+}
+
+/* The caller owns the value. JSON's null is NULL. */
+static bool take_value(struct reader *r, struct json_object **ret_value) {
+    json_tokener_reset(r->tokener);
+    while (has_input(r)) {
+        int len = (int)least(r->items->len - r->at, MIB);
+        *ret_value = json_tokener_parse_ex(r->tokener, r->items->line + r->at, len);
+        r->at += json_tokener_get_parse_end(r->tokener);
+        enum json_tokener_error error = json_tokener_get_error(r->tokener);
+        if (error != json_tokener_continue)
+            return error == json_tokener_success || fail(r, json_tokener_error_desc(error));
+    }
+    return fail(r, "the JSON is truncated");
+}
+
+/* ---- Items --------------------------------------------------------------------------------- */
+
+/* Decode `name`, `name`_hex or `name`_base64 into memory that the caller frees. Without any of them,
+ * `bytes` stays as it is. */
+static bool take_field(struct reader *r, struct json_object *item, const char *name,
+                       enum cli_encoding plain, struct bytes *bytes) {
+    static const char *const suffixes[] = {
+        [CLI_RAW] = "", [CLI_HEX] = "_hex", [CLI_BASE64] = "_base64"};
+    for (enum cli_encoding form = CLI_RAW; form <= CLI_BASE64; form++) {
+        char full_name[16];
+        struct json_object *field = NULL;
+        snprintf(full_name, sizeof full_name, "%s%s", name, suffixes[form]);
+        if (!json_object_object_get_ex(item, full_name, &field))
+            continue;
+        if (bytes->data || !json_object_is_type(field, json_type_string))
+            return fail(r, "the key and the value must be one string each");
+        enum cli_encoding encoding = form == CLI_RAW ? plain : form;
+        const char *text = json_object_get_string(field);
+        size_t len = (size_t)json_object_get_string_len(field);
+        uint8_t *data = malloc(len + 1);
+        CHECK(data != NULL);
+        memcpy(data, text, len);
+        bool is_decoded = encoding == CLI_RAW || cli_decode(encoding, text, data, &len);
+        *bytes = bytes_of(data, len);
+        if (!is_decoded)
+            return fail(r, encoding == CLI_HEX ? "not written in hexadecimal digits"
+                                               : "not written in base64");
+    }
+    return true;
+}
+
+/* etcd writes base64, and leaves an empty value out. */
+static bool put_item(struct reader *r, struct json_object *item, bool is_etcd) {
+    enum cli_encoding plain = is_etcd ? CLI_BASE64 : r->items->encoding;
+    struct bytes key = {0};
+    struct bytes value = {0};
+    if (take_field(r, item, "key", plain, &key) && take_field(r, item, "value", plain, &value)) {
+        const struct kv_op op = {.kind = KV_OP_PUT, .put = {.key = key, .value = value}};
+        if (key.len > 0 && (value.data || is_etcd))
+            r->end = cli_batch_add(r->items->batch, &op, 1);
+        else
+            fail(r, "an item must have a \"key\" and a \"value\", as `phalanx export -o json` "
+                    "writes them");
+    }
+    free((void *)key.data);
+    free((void *)value.data);
+    return r->end == CLI_EXIT_OK;
+}
+
+/* After its opening bracket. */
+static bool read_array(struct reader *r, bool is_etcd) {
+    while (peek(r) != ']') {
+        struct json_object *item = NULL;
+        bool is_put = take_value(r, &item) && put_item(r, item, is_etcd);
+        json_object_put(item);
+        if (!is_put)
+            return false;
+        if (!takes(r, ','))
+            break;
+    }
+    return expect(r, ']');
+}
+
+/* A list of items is imported at once. Any other member goes into `object`. */
+static bool read_member(struct reader *r, struct json_object *object, bool *has_list) {
+    struct json_object *name = NULL;
+    struct json_object *value = NULL;
+    if (peek(r) != '"')
+        return expect(r, '"');
+    if (take_value(r, &name) && expect(r, ':')) {
+        const char *text = json_object_get_string(name);
+        bool is_etcd = strcmp(text, "kvs") == 0;
+        if ((is_etcd || strcmp(text, "items") == 0) && takes(r, '['))
+            *has_list = read_array(r, is_etcd);
+        else if (take_value(r, &value))
+            CHECK(json_object_object_add(object, text, value) == 0);
+    }
+    json_object_put(name);
+    return r->end == CLI_EXIT_OK;
+}
+
+/* After its opening brace: an object that has a list of items, or is an item. */
+static void read_object(struct reader *r) {
+    struct json_object *object = json_object_new_object();
+    bool has_list = false;
+    CHECK(object != NULL);
+    while (peek(r) != '}' && read_member(r, object, &has_list) && takes(r, ','))
+        continue;
+    if (r->end == CLI_EXIT_OK && expect(r, '}') && !has_list)
+        put_item(r, object, false);
+    json_object_put(object);
+}
+
+enum cli_exit cli_items_read_json(struct cli_items *items) {
+    struct reader r = {.items = items, .tokener = json_tokener_new()};
+    CHECK(r.tokener != NULL);
+    while (r.end == CLI_EXIT_OK && peek(&r) != EOF) {
+        if (takes(&r, '['))
+            read_array(&r, false);
+        else if (expect(&r, '{'))
+            read_object(&r);
+    }
+    json_tokener_free(r.tokener);
+    return r.end;
+}

@@ -1,0 +1,29 @@
+/* Splits a line of a transaction into words, with etcdctl's quoting. No I/O.
+ *
+ * Functions that return a text return what is wrong with the line, or NULL. */
+#ifndef PHALANX_CLI_TXN_WORDS_H
+#define PHALANX_CLI_TXN_WORDS_H
+
+#include "phalanx/output/encoding.h"
+
+struct cli_words {
+    struct bytes line;    /* what is left of it */
+    uint8_t *free_memory; /* for decoded words: each takes its length in the line, and one more */
+};
+
+/* The next character after any blanks, which are skipped. -1: the line has ended. */
+int cli_words_peek(struct cli_words *words);
+
+/* Skip blanks, and `text` if it follows. */
+bool cli_words_skip(struct cli_words *words, const char *text);
+
+/* The characters up to a blank or one of `stops`, as they are in the line. */
+struct bytes cli_words_take_plain(struct cli_words *words, const char *stops);
+
+/* The same, decoded, or a word in quotes: 'literal', or "with Go's escapes". */
+const char *cli_words_take(struct cli_words *words, const char *stops, enum cli_encoding encoding,
+                           struct bytes *ret_word);
+
+const char *cli_words_take_number(struct cli_words *words, int base, int64_t *ret_number);
+
+#endif
