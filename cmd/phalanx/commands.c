@@ -39,7 +39,7 @@ const struct cli_command cli_commands[] = {
      "Prints the revision, and with -prefix how many keys it removed: all under one revision,\n"
      "unless there are more than 131,072. For more the user has to be permitted to read them.\n"
      "Exits with 3 when there was no such key.",
-     1, 1, WRITING | BIT(IS_PREFIX), cli_run_delete},
+     1, 1, WRITING | BIT(IS_PREFIX) | BIT(DRY_RUN), cli_run_delete},
     {"scan", "[START [END]]", NULL, "print keys and values in order",
      "From START, included, to END, excluded. One line each: the key, a tab, the value;\n"
      "what is not printable appears as \\xHH, a backslash as \\\\. The whole is read in\n"
@@ -62,8 +62,8 @@ const struct cli_command cli_commands[] = {
      "`else` may stand in place of the empty lines:\n"
      "  phalanx txn 'mod(a) = 7' then 'put a new' 'delete b' else 'get a'\n"
      "Compares: value, version, create, mod or lease of (KEY), then = != < or >, and a value.\n"
-     "Operations: put KEY VALUE [-lease=ID], get KEY [-prefix], delete KEY [-prefix]. Words with\n"
-     "spaces stand in double quotes; there \\\" \\\\ \\n \\t and \\xHH have their meaning.\n"
+     "Operations: put KEY VALUE [-lease=ID], get KEY [END], delete KEY [END], with -prefix or\n"
+     "-from-key in place of END. Quote words with spaces: 'literally', or \"with \\n escapes\".\n"
      "Exits with 6 when a compare did not hold; what stands after `else` was then carried out.",
      0, SIZE_MAX, ASKING | BIT(HEX) | BIT(BASE64), cli_run_txn},
     {"lock", "NAME [-- CMD...]", NULL, "run a command while holding a lock",
@@ -94,7 +94,7 @@ const struct cli_command cli_commands[] = {
     {"export", "", NULL, "print all keys as they are at one moment",
      "One line each, as `phalanx scan` prints them and `phalanx import` reads them. What a key "
      "has\n"
-     "besides its value, such as a lease, is left out.",
+     "besides its value, such as a lease, is left out. -o json prints one object with all items.",
      0, 0, ASKING | BIT(HEX) | BIT(BASE64) | BIT(PREFIX) | BIT(REV), cli_run_export},
     {"import", "[FILE]", NULL, "put the keys of an etcd, or those that stdin lists",
      "FILE is what `etcdctl snapshot save` has written, or an etcd's member/snap/db. With -source\n"
@@ -103,13 +103,17 @@ const struct cli_command cli_commands[] = {
      "leases. If the cluster has other keys, that needs -merge or -replace. What was cut short "
      "can\n"
      "be run again. As both speak etcd's API, it works in either direction.\n"
-     "Without both: lines of `phalanx export`, the key, a tab, the value. After a failure, those\n"
-     "before the line it names are there.\n"
+     "FILE or stdin may also be the output of `phalanx export`: lines of key, tab and value, or\n"
+     "JSON. After a failure, the keys before the line that it names are stored.\n"
      "A put may be repeated, so that nobody else should write the same keys meanwhile.",
      0, 1,
      ASKING | BIT(HEX) | BIT(BASE64) | BIT(SOURCE) | BIT(SOURCE_USER) | BIT(FOLLOW) | BIT(MERGE) |
          BIT(REPLACE),
      cli_run_import},
+    {"health", "", NULL, "check that each server can serve requests",
+     "Makes a linearizable read at every address given. Exits with 0 when all are healthy, with 4\n"
+     "when one is unreachable or has no quorum, and with 1 for a full disk or an alarm.",
+     0, 0, ASKING, cli_run_health},
     {"status", "", NULL, "print what each server says of itself",
      "Asks every address given. JSON is one object for each, on a line of its own. With -all one\n"
      "server tells what is wrong in its cluster, the worst first, and what every node last said "
@@ -176,8 +180,10 @@ const struct cli_command cli_commands[] = {
     {"snapshot save", "FILE", NULL, "write the whole state of a server to a file",
      "The file appears only once it is complete, checked and synced. It replaces an older\n"
      "snapshot, and nothing else.\n"
-     "-timeout is how long to wait for each next piece.",
-     1, 1, ASKING, cli_run_snapshot_save},
+     "FILE - is standard output. It reads from a server that is confirmed current. If there is\n"
+     "none, it saves the newest state with a warning; -consistency linearizable exits with 4.\n"
+     "-timeout is how long to wait for the confirmation, and for each next piece.",
+     1, 1, ASKING | BIT(CONSISTENCY), cli_run_snapshot_save},
     {"snapshot inspect", "FILE", NULL, "check a snapshot and print what it holds", NULL, 1, 1,
      BIT(OUTPUT), cli_run_snapshot_inspect},
     {"snapshot restore", "FILE", NULL, "make a data directory of a snapshot",

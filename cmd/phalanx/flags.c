@@ -210,6 +210,10 @@ static const char *set_all(struct cli_flags *flags, const char *text) {
     return parse_bool(text, &flags->wants_all) ? NULL : "true or false";
 }
 
+static const char *set_dry_run(struct cli_flags *flags, const char *text) {
+    return parse_bool(text, &flags->is_dry_run) ? NULL : "true or false";
+}
+
 static const char *set_keys_only(struct cli_flags *flags, const char *text) {
     return parse_bool(text, &flags->keys_only) ? NULL : "true or false";
 }
@@ -322,6 +326,8 @@ static const struct {
     [CLI_FLAG_LEASE] = {{"lease", "ID", NULL, "the key ends with this lease"}, set_lease},
     [CLI_FLAG_ALL] = {{"all", NULL, NULL, "every node, as one server sees them"}, set_all},
     [CLI_FLAG_KEYS_ONLY] = {{"keys-only", NULL, NULL, "leave out the values"}, set_keys_only},
+    [CLI_FLAG_DRY_RUN] = {{"dry-run", NULL, NULL, "list the keys, and delete nothing"},
+                          set_dry_run},
     [CLI_FLAG_HEX] = {{"hex", NULL, NULL, "write keys and values as hexadecimal digits"}, set_hex},
     [CLI_FLAG_BASE64] = {{"base64", NULL, NULL, "write keys and values as base64"}, set_base64},
     [CLI_FLAG_SOURCE] = {{"source", "HOST:PORT[,...]", NULL, "the etcd to copy from"}, set_source},
@@ -411,7 +417,10 @@ static bool parse_flag(struct parser *p, const char *word) {
 }
 
 static const char *variable_or(const char *name, const char *fallback) {
-    const char *text = getenv(name);
+    char *text = getenv(name);
+    size_t len = text != NULL ? strlen(text) : 0;
+    if (len > 0 && text[len - 1] == '\r') /* of the file that it was read from */
+        text[len - 1] = '\0';
     return text != NULL && text[0] != '\0' ? text : fallback;
 }
 

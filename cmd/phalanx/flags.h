@@ -30,6 +30,7 @@ enum cli_flag {
     CLI_FLAG_TTL,
     CLI_FLAG_LEASE,
     CLI_FLAG_KEYS_ONLY,
+    CLI_FLAG_DRY_RUN,
     CLI_FLAG_ALL,
     CLI_FLAG_HEX,
     CLI_FLAG_BASE64,
@@ -73,6 +74,7 @@ struct cli_flags {
     int64_t ttl_s;    /* when given */
     int64_t lease;    /* when given */
     bool keys_only;
+    bool is_dry_run;
     bool wants_all;             /* the whole cluster */
     enum cli_encoding encoding; /* of keys and values, in arguments and in text output */
     const char *source;         /* addresses; NULL: none */

@@ -379,6 +379,18 @@ MUST_USE enum status store_log_scrub(struct store_log *log, struct store_scrub *
 /* What each snapshot stream begins with. */
 #define STORE_STREAM_MAGIC "PHLXSNAP"
 
+/* What `phalanx snapshot save` appends to a stream. */
+struct store_stamp {
+    uint64_t taken_at_unix_s; /* 0: the stream has no stamp */
+    bool is_current;          /* its source was confirmed to have all acknowledged writes */
+    uint64_t missing_entries; /* otherwise: the log entries that it is known to lack */
+};
+
+/* The bytes to append to a stream of `stream_bytes`. Returns how many they are. */
+#define STORE_STAMP_BYTES_MAX ((size_t)544)
+size_t store_stamp_encode(const struct store_stamp *stamp, uint64_t stream_bytes,
+                          uint8_t ret_tail[static STORE_STAMP_BYTES_MAX]);
+
 /* What is known about a snapshot stream. */
 struct store_snapshot_info {
     uint32_t version;
@@ -388,6 +400,7 @@ struct store_snapshot_info {
     uint64_t records;                        /* counted */
     uint64_t bytes;                          /* of the stream */
     uint64_t hash; /* computed over the records; equals meta.hash in an intact stream */
+    struct store_stamp stamp;
 };
 
 /* The state as one read transaction sees it. Open, read and close it on one thread; that may be

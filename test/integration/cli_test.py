@@ -20,7 +20,7 @@ from support.story import CLI, is_soon, slowness, wait_until
 
 COMMANDS = ("put", "get", "delete", "scan", "watch", "history", "txn", "lock", "elect", "lease grant",
             "lease revoke", "lease keep-alive", "lease list", "lease show", "compact", "export",
-            "import", "status", "top", "members", "member add", "member promote", "member remove",
+            "import", "health", "status", "top", "members", "member add", "member promote", "member remove",
             "member replace", "transfer-leader", "leader pin", "leader auto", "leader off", "leader",
             "reads set", "reads remove", "reads",
             "snapshot save", "snapshot inspect",

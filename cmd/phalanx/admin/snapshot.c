@@ -9,10 +9,38 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
 /* Read at a time: large enough that the reads cost nothing. */
 #define PIECE_BYTES (256 * KIB)
+
+#define TIME_BYTES ((size_t)32)
+
+static const char *time_of(const struct store_stamp *stamp, char text[static TIME_BYTES]) {
+    time_t unix_s = (time_t)stamp->taken_at_unix_s;
+    struct tm parts;
+    bool is_known =
+        unix_s > 0 && gmtime_r(&unix_s, &parts) && strftime(text, TIME_BYTES, "%FT%TZ", &parts) > 0;
+    return is_known ? text : "not recorded";
+}
+
+static void put_stamp(struct json *json, const struct store_stamp *stamp) {
+    char text[TIME_BYTES];
+    if (stamp->taken_at_unix_s == 0)
+        return;
+    json_text(json, "taken_at", time_of(stamp, text));
+    json_bool(json, "confirmed_current", stamp->is_current);
+    json_u64(json, "missing_entries", stamp->missing_entries);
+}
+
+static void print_stamp(const struct store_stamp *stamp) {
+    char text[TIME_BYTES];
+    printf("  taken     %s", time_of(stamp, text));
+    if (stamp->taken_at_unix_s != 0 && !stamp->is_current)
+        printf(", may be stale: it lacks at least %" PRIu64 " log entries", stamp->missing_entries);
+    putchar('\n');
+}
 
 static void print_json(const char *path, const struct store_snapshot_info *info) {
     struct json json = {.w = cli_stdout()};
@@ -29,6 +57,7 @@ static void print_json(const char *path, const struct store_snapshot_info *info)
     json_u64(&json, "records", info->records);
     json_u64(&json, "bytes", info->bytes);
     json_hex(&json, "state_hash", info->hash);
+    put_stamp(&json, &info->stamp);
     json_close(&json, '}');
     putchar('\n');
 }
@@ -48,6 +77,7 @@ void cli_snapshot_print(const struct cli_flags *flags, const char *path,
            " sessions\n",
            info->meta.key_count, info->meta.key_value_bytes, info->meta.revision,
            info->meta.session_count);
+    print_stamp(&info->stamp);
 }
 
 /* ---- Reading a file ------------------------------------------------------------------------ */

@@ -1,5 +1,6 @@
 /* snapshot save: a server's state into a file that appears only when it is whole. */
 #include "phalanx/admin/snapshot.h"
+#include "phalanx/admin/snapshot_source.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
@@ -7,9 +8,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 /* What Linux takes, with the final zero. */
@@ -19,6 +22,9 @@ struct save {
     const char *path;
     char temporary[PATH_BYTES_MAX]; /* beside `path`, so that it can be renamed */
     int fd;
+    bool is_stdout;
+    struct cli_snapshot_source source;
+    uint64_t taken_at_unix_s;
     bool is_replacing;           /* `path` holds an older snapshot */
     struct store_restore *check; /* reads along, to know that the stream is sound */
     struct cli_progress progress;
@@ -85,7 +91,19 @@ static bool check_old(struct save *save) {
     return true;
 }
 
+static bool open_stdout(struct save *save) {
+    save->is_stdout = true;
+    save->fd = STDOUT_FILENO;
+    snprintf(save->temporary, sizeof save->temporary, "stdout");
+    if (!isatty(STDOUT_FILENO))
+        return true;
+    cli_error("snapshot save: stdout is a terminal: redirect it, or name a file");
+    return false;
+}
+
 static bool save_open(struct save *save) {
+    if (strcmp(save->path, "-") == 0)
+        return open_stdout(save);
     if (!check_old(save))
         return false;
     int len = snprintf(save->temporary, sizeof save->temporary, "%s.%ld.part", save->path,
@@ -169,10 +187,12 @@ static enum cli_exit fail_sink(const struct save *save) {
     return CLI_EXIT_ERROR;
 }
 
-static enum cli_exit receive(const struct cli_invocation *invocation, struct save *save) {
-    struct cli_caller *caller = cli_caller_new(invocation->flags);
+static enum cli_exit download(struct cli_flags flags, struct save *save) {
+    flags.addresses = save->source.address;
+    struct cli_caller *caller = cli_caller_new_beside(&flags);
     if (caller == NULL)
         return CLI_EXIT_USAGE;
+    save->taken_at_unix_s = (uint64_t)time(NULL);
     cli_progress_init(&save->progress, "snapshot save", NULL, false);
     /* Once pieces have arrived, another attempt would begin anew after them. */
     enum cli_exit end = cli_caller_read(caller, "snapshot save", false, attempt_snapshot, save);
@@ -181,13 +201,45 @@ static enum cli_exit receive(const struct cli_invocation *invocation, struct sav
     return save->failed == STATUS_OK ? end : fail_sink(save);
 }
 
+static enum cli_exit receive(const struct cli_invocation *invocation, struct save *save) {
+    struct cli_caller *caller = cli_caller_new(invocation->flags);
+    if (caller == NULL)
+        return CLI_EXIT_USAGE;
+    enum cli_exit end = cli_snapshot_choose(invocation->flags, caller, &save->source);
+    if (end == CLI_EXIT_OK)
+        end = download(*invocation->flags, save);
+    cli_caller_free(caller);
+    return end;
+}
+
+static bool append_stamp(struct save *save, struct store_snapshot_info *info) {
+    const struct cli_snapshot_source *source = &save->source;
+    uint8_t tail[STORE_STAMP_BYTES_MAX];
+    info->stamp = (struct store_stamp){.taken_at_unix_s = save->taken_at_unix_s,
+                                       .is_current = source->is_current};
+    if (!source->is_current && source->last_index > info->meta.applied_index)
+        info->stamp.missing_entries = source->last_index - info->meta.applied_index;
+    size_t len = store_stamp_encode(&info->stamp, info->bytes, tail);
+    info->bytes += len;
+    return write_fully(save->fd, bytes_of(tail, len)) ||
+           save_fail("cannot write", save->temporary, errno);
+}
+
 static enum cli_exit finish(const struct cli_invocation *invocation, struct save *save) {
     struct store_snapshot_info info;
     save->failed = store_restore_finish(save->check, &info);
     if (save->failed != STATUS_OK)
         return fail_sink(save);
-    if (!save_publish(save))
+    if (!append_stamp(save, &info) || !(save->is_stdout || save_publish(save)))
         return CLI_EXIT_ERROR;
+    if (!info.stamp.is_current)
+        cli_error("snapshot save: warning: the snapshot may be stale: no quorum confirmed that %s "
+                  "is current, and it lacks at least %" PRIu64
+                  " log entries. If the majority is lost, `phalanx recover DIR...` keeps the "
+                  "survivors' whole logs",
+                  save->source.address, info.stamp.missing_entries);
+    if (save->is_stdout)
+        return CLI_EXIT_OK;
     cli_snapshot_print(invocation->flags, save->path, &info);
     if (save->is_replacing && !invocation->flags->is_json)
         printf("  replaced  the older snapshot of that name\n");
@@ -209,9 +261,10 @@ enum cli_exit cli_run_snapshot_save(const struct cli_invocation *invocation) {
         rpc_shutdown();
         if (end == CLI_EXIT_OK)
             end = finish(invocation, &save);
-        if (end != CLI_EXIT_OK)
+        if (end != CLI_EXIT_OK && !save.is_stdout)
             (void)unlink(save.temporary);
-        close(save.fd);
+        if (!save.is_stdout)
+            close(save.fd);
     }
     store_restore_free(save.check);
     return end;

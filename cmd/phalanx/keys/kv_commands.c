@@ -392,6 +392,8 @@ static enum cli_exit delete_keys(const struct cli_invocation *invocation, struct
 }
 
 enum cli_exit cli_run_delete(const struct cli_invocation *invocation) {
+    if (invocation->flags->is_dry_run)
+        return cli_run_delete_dry(invocation);
     struct cli_argument key = {0};
     if (!cli_argument_read(invocation, "KEY", invocation->arguments[0], &key))
         return CLI_EXIT_USAGE;

@@ -2,9 +2,6 @@
 
 #include <stdlib.h>
 
-#define ETCD_PAGE_BYTES 512
-#define ETCD_DIGEST_BYTES 32
-
 enum stage { STAGE_PREAMBLE, STAGE_HEAD, STAGE_PAYLOAD, STAGE_DONE };
 
 struct store_stream {
@@ -216,16 +213,18 @@ static enum status take_piece(struct store_stream *s) {
     return STATUS_CORRUPT;
 }
 
-/* A snapshot saved by etcdctl is filled up to whole pages, and a digest follows. Each frame has a
- * checksum already, so neither says anything new. */
+/* No frame follows, so `piece` is free to hold the tail. */
 static enum status take_tail(struct store_stream *s, struct bytes chunk) {
-    s->tail_bytes += chunk.len;
-    return s->tail_bytes < ETCD_PAGE_BYTES + ETCD_DIGEST_BYTES ? STATUS_OK : STATUS_CORRUPT;
+    fill(s->piece, &s->tail_bytes, STORE_TAIL_PAGE_BYTES + STORE_TAIL_END_BYTES - 1, &chunk);
+    return chunk.len == 0 ? STATUS_OK : STATUS_CORRUPT;
 }
 
-static bool has_sound_tail(const struct store_stream *s) {
-    return s->tail_bytes == 0 || (s->tail_bytes >= ETCD_DIGEST_BYTES &&
-                                  s->info.bytes % ETCD_PAGE_BYTES == ETCD_DIGEST_BYTES);
+static bool read_tail(struct store_stream *s) {
+    if (s->tail_bytes == 0)
+        return true;
+    return s->tail_bytes >= STORE_TAIL_END_BYTES &&
+           s->info.bytes % STORE_TAIL_PAGE_BYTES == STORE_TAIL_END_BYTES &&
+           store__stamp_decode(bytes_of(s->piece, s->tail_bytes), &s->info.stamp);
 }
 
 enum status store__stream_write(struct store_stream *s, struct bytes chunk) {
@@ -243,7 +242,7 @@ enum status store__stream_write(struct store_stream *s, struct bytes chunk) {
 }
 
 enum status store__stream_finish(struct store_stream *s) {
-    if (s->failed == STATUS_OK && (s->stage != STAGE_DONE || !has_sound_tail(s)))
+    if (s->failed == STATUS_OK && (s->stage != STAGE_DONE || !read_tail(s)))
         s->failed = STATUS_CORRUPT;
     return s->failed;
 }

@@ -9,7 +9,11 @@
  *     'H'  once, first: u64 cluster id, then the body of the meta record (kv/record.h)
  *     'R'  records, in key order, without the meta record: for each, u16 key length, u32 record
  *          length, the internal key, the sealed record. A record may continue in the next frame.
- *     'E'  once, last: u64 count of records, u64 their hash */
+ *     'E'  once, last: u64 count of records, u64 their hash
+ *
+ * A tail may follow: zeros up to a multiple of 512 bytes, then 32 bytes. These are etcdctl's digest,
+ * or a stamp: "PHLXTIME", u64 seconds since 1970, u64 missing entries, u32 whether it was current,
+ * u32 CRC32C of the tail. Version 2.1 skips the tail, so it restores stamped files too. */
 #ifndef PHALANX_STORE_SNAPSHOT_STREAM_H
 #define PHALANX_STORE_SNAPSHOT_STREAM_H
 
@@ -24,10 +28,15 @@
 #define STORE_FRAME_HEAD_BYTES ((size_t)9)
 #define STORE_FRAME_PAYLOAD_MAX (STORE_FRAME_BYTES_MAX - STORE_FRAME_HEAD_BYTES)
 #define STORE_RECORD_HEAD_BYTES ((size_t)6)
+#define STORE_TAIL_PAGE_BYTES ((size_t)512)
+#define STORE_TAIL_END_BYTES ((size_t)32)
 
 enum store_frame { STORE_FRAME_HEADER = 'H', STORE_FRAME_RECORDS = 'R', STORE_FRAME_END = 'E' };
 
 uint32_t store__frame_crc(uint64_t number, uint8_t type, struct bytes payload);
+
+/* False: the stamp is corrupt. A tail without a stamp leaves `ret_stamp` as it is. */
+MUST_USE bool store__stamp_decode(struct bytes tail, struct store_stamp *ret_stamp);
 
 /* Reads a stream piece by piece and checks its frames, seals, key order, count and hash. */
 struct store_stream;

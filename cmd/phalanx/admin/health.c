@@ -1,0 +1,97 @@
+/* health: whether each server can serve linearizable reads and writes. */
+#include "os/clock.h"
+#include "phalanx/client/probe.h"
+#include "phalanx/commands.h"
+#include "phalanx/output/output.h"
+
+#include <inttypes.h>
+
+struct health {
+    const char *address;
+    enum cli_exit end;
+    uint64_t took_ms;
+    char problem[400]; /* empty: it is healthy */
+};
+
+static void print(const struct cli_flags *flags, const struct health *health) {
+    bool is_healthy = health->end == CLI_EXIT_OK;
+    if (flags->is_json) {
+        struct json json = {.w = cli_stdout()};
+        json_open(&json, NULL, '{');
+        json_text(&json, "address", health->address);
+        json_bool(&json, "healthy", is_healthy);
+        json_u64(&json, "took_ms", health->took_ms);
+        if (!is_healthy)
+            json_text(&json, "error", health->problem);
+        json_close(&json, '}');
+        putchar('\n');
+    } else if (is_healthy) {
+        printf("%s is healthy (%" PRIu64 " ms)\n", health->address, health->took_ms);
+    }
+    (void)cli_output_flush(); /* keeps both outputs in order; a failure shows at the end */
+    if (!is_healthy)
+        cli_error("health: %s is unhealthy: %s", health->address, health->problem);
+}
+
+/* Not for an invalid token, which is refused on arrival. */
+static bool is_denied(const struct rpc_outcome *outcome) {
+    return outcome->code == RPC_PERMISSION_DENIED ||
+           (outcome->code == RPC_UNAUTHENTICATED && strstr(outcome->detail, "log in first"));
+}
+
+/* A read's permissions are checked after the quorum has confirmed it, so a denial is proof enough. */
+static void attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                    struct rpc_outcome *ret_outcome) {
+    const struct kv_request get = {.operation = KV_GET, .key = bytes_of_text("health")};
+    struct kv_response response;
+    cli_probe_attempt(context, client, timeout_ms, ret_outcome);
+    if (is_denied(ret_outcome))
+        rpc_client_kv(client, &get, timeout_ms, &response, ret_outcome);
+    if (is_denied(ret_outcome))
+        ret_outcome->code = RPC_OK;
+}
+
+/* `cluster_id` is that of the servers before this one, or 0. */
+static struct health examine(struct cli_caller *caller, size_t index, uint64_t *cluster_id) {
+    struct health health = {.address = cli_caller_address(caller, index)};
+    struct cli_probe probe = {0};
+    struct rpc_outcome outcome;
+    uint64_t started_at_ms = clock_ms();
+    cli_caller_ask(caller, index, attempt, &probe, &outcome);
+    health.took_ms = clock_ms() - started_at_ms;
+    if (*cluster_id == 0)
+        *cluster_id = probe.status.cluster_id;
+    if (outcome.code != RPC_OK) {
+        health.end = cli_probe_exit(&outcome);
+        snprintf(health.problem, sizeof health.problem, "%s: %s%s", rpc_code_name(outcome.code),
+                 outcome.detail, cli_caller_hint(&outcome));
+    } else if (probe.has_status && probe.status.cluster_id != *cluster_id) {
+        health.end = CLI_EXIT_ERROR;
+        snprintf(health.problem, sizeof health.problem,
+                 "the addresses belong to different clusters");
+    } else if (probe.status.disk_is_full || probe.status.has_space_alarm) {
+        health.end = CLI_EXIT_ERROR;
+        snprintf(health.problem, sizeof health.problem, "NOSPACE: writes are refused");
+    } else if (probe.status.has_corrupt_alarm) {
+        health.end = CLI_EXIT_ERROR;
+        snprintf(health.problem, sizeof health.problem, "the alarm CORRUPT is raised");
+    }
+    return health;
+}
+
+static enum cli_exit examine_all(void *context, struct cli_caller *caller) {
+    enum cli_exit end = CLI_EXIT_OK;
+    uint64_t cluster_id = 0;
+    for (size_t i = 0; i < cli_caller_count(caller); i++) {
+        struct health health = examine(caller, i, &cluster_id);
+        print(context, &health);
+        if (end == CLI_EXIT_OK)
+            end = health.end;
+    }
+    return end;
+}
+
+enum cli_exit cli_run_health(const struct cli_invocation *invocation) {
+    struct cli_flags flags = *invocation->flags;
+    return cli_caller_run(&flags, examine_all, &flags);
+}

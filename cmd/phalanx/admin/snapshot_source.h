@@ -1,0 +1,20 @@
+/* Chooses the server that `snapshot save` reads from. */
+#ifndef PHALANX_CLI_SNAPSHOT_SOURCE_H
+#define PHALANX_CLI_SNAPSHOT_SOURCE_H
+
+#include "phalanx/client/caller.h"
+
+struct cli_snapshot_source {
+    char address[ADDRESS_BYTES_MAX];
+    bool is_current; /* it had every acknowledged write when it was chosen */
+    uint64_t applied_index;
+    uint64_t last_index; /* the end of the longest log among the servers that responded */
+};
+
+/* The first of `caller`'s servers that is confirmed current within the timeout; otherwise the one
+ * that has applied the most. -consistency stale asks for no confirmation, and -consistency
+ * linearizable insists on it. On failure a line on stderr says why. */
+enum cli_exit cli_snapshot_choose(const struct cli_flags *flags, const struct cli_caller *caller,
+                                  struct cli_snapshot_source *ret_source);
+
+#endif

@@ -1,0 +1,21 @@
+/* Finds out whether a server has every write that its cluster has acknowledged. */
+#ifndef PHALANX_CLI_PROBE_H
+#define PHALANX_CLI_PROBE_H
+
+#include "phalanx/client/caller.h"
+
+struct cli_probe {
+    bool is_status_only; /* in: leave the read out */
+    bool has_status;     /* out: the server has responded, with: */
+    struct node_status status;
+};
+
+/* A cli_attempt with a struct cli_probe. RPC_OK: a linearizable read succeeded, and the server itself
+ * has reached its revision. */
+void cli_probe_attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                       struct rpc_outcome *ret_outcome);
+
+/* The exit status for a probe that ended so. */
+enum cli_exit cli_probe_exit(const struct rpc_outcome *outcome);
+
+#endif

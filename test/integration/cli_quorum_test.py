@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+"""`health` and `snapshot save` tell a node that is current from one that only runs."""
+import datetime
+import time
+
+from support import expect, main, test
+from support.cluster import Cluster
+from support.shell import OK, UNAVAILABLE, Shell
+from support.story import wait_until
+
+
+@test
+def a_partitioned_node_is_neither_healthy_nor_saved(story):
+    cluster = Cluster(story, 3, BCRYPT_COST=4).start()
+    first, second, third = cluster
+    everyone = Shell(",".join(node.address for node in cluster))
+    expect(everyone.ok("health", "-timeout", "60s").count(b"is healthy") == 3)
+    cluster.isolate(first)
+    revision = second.put("k", "v").revision
+    Shell(first.address).fails(UNAVAILABLE, "health", "-timeout", "1s", says=[first.address])
+    path = story.directory / "a.snap"
+    before = int(time.time())
+    path.write_bytes(everyone.ok("snapshot", "save", "-", "-timeout", "30s"))
+    saved = everyone.json("snapshot", "inspect", str(path))
+    expect(saved["revision"] == revision and saved["confirmed_current"], saved)
+    expect(before - 1 <= datetime.datetime.fromisoformat(saved["taken_at"]).timestamp() <= time.time(), saved)
+
+    sh = Shell(second.address)
+    sh.ok("user", "add", "root", "-timeout", "60s", stdin=b"secret\n")
+    sh.ok("user", "grant", "root", "root", "-timeout", "60s")
+    sh.ok("auth", "enable", "-timeout", "60s")
+    expect(sh.json("health", "-timeout", "60s")["healthy"], "it needs no login")
+    third.kill()
+    wait_until(lambda: sh("health", "-timeout", "1s")[0] == UNAVAILABLE, 60, "the loss of the quorum")
+
+
+@test
+def a_survivor_says_what_its_snapshot_lacks(story):
+    cluster = Cluster(story, 3, STATE_FLUSH_MS=3600000).start()
+    survivor = cluster.leader()
+    for number in range(20):
+        survivor.put(f"k{number}", "v")
+    survivor.wait_for_status(lambda status: status.key_count == 20)
+    for node in cluster:
+        node.kill()
+    survivor.launch()
+    wait_until(survivor.ask_status, 60, "its start")
+    sh, path = Shell(survivor.address), story.directory / "a.snap"
+    sh.fails(UNAVAILABLE, "snapshot", "save", str(path), "-consistency", "linearizable", "-timeout", "1s")
+    expect(not path.exists())
+    sh.fails(OK, "snapshot", "save", str(path), says=["may be stale", "log entries", "phalanx recover"])
+    saved = sh.json("snapshot", "inspect", str(path))
+    expect(not saved["confirmed_current"] and saved["key_count"] + saved["missing_entries"] >= 20, saved)
+
+
+if __name__ == "__main__":
+    main()
