@@ -382,9 +382,10 @@ static bool is_of_replica(const struct kv_request *request) {
            (request->operation == KV_LEASE_REVOKE && request->lease_index != 0);
 }
 
-/* Whether the request is open to everybody, as the read that begins a login is. */
+/* Whether the request is open to everybody, as the reads are that come before a login. */
 static bool is_open(const struct kv_machine *m, const struct kv_request *request) {
-    bool is_login = request->operation == KV_AUTH_READ && request->auth.read == KV_AUTH_LOGIN;
+    bool is_login = request->operation == KV_AUTH_READ &&
+                    (request->auth.read == KV_AUTH_LOGIN || request->auth.read == KV_AUTH_STATUS);
     return !m->auth.is_enabled || is_of_replica(request) || is_login;
 }
 
