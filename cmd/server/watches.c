@@ -1,9 +1,6 @@
 /* Connects the streams of watches, which rpc has, with the thread that serves them. */
 #include "server/internal.h"
 
-/* How often an idle watcher is told how far it has come, if it asks for that. */
-#define PROGRESS_MS ((uint64_t)10 * 60 * 1000)
-
 /* ---- From clients ---------------------------------------------------------------------------- */
 
 static struct watch_client *on_open(void *context, struct rpc_watch *watch) {
@@ -49,7 +46,7 @@ void server__start_watches(struct server *s) {
         .event_queue = &s->event_queue,
         .ports = {.context = s, .send = send, .handled = handled, .fail = fail},
         .release = release,
-        .progress_ms = PROGRESS_MS,
+        .progress_ms = s->settings->watch_progress_ms,
     });
 }
 

@@ -26,8 +26,9 @@
 #define TXN_OPS_MAX ((size_t)16384)
 
 /* What one read of the history for watchers returns, about. Many small changes make one message; a
- * client that takes none may hold it in memory, so with many of those it is less. */
-#define WATCH_READ_BYTES_MAX (4 * MIB)
+ * client that takes none may hold it in memory, so with many of those it is less. With the
+ * encoding of its events, it stays below the 4 MiB that gRPC clients accept by default. */
+#define WATCH_READ_BYTES_MAX (2 * MIB)
 #define WATCH_READ_BYTES_MIN (64 * KIB)
 #define WATCH_BLOCKED_BYTES_MAX (64 * MIB)
 

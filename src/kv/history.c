@@ -5,6 +5,11 @@
  * does nothing else meanwhile. */
 #define EVENTS_MAX ((size_t)16384)
 
+/* The most that protobuf adds to an event: tags, lengths and numbers of two items. */
+#define EVENT_OVERHEAD_BYTES 120
+_Static_assert(WATCH_READ_BYTES_MAX + EVENTS_MAX * EVENT_OVERHEAD_BYTES < 4 * MIB,
+               "several revisions fit the default message limit of gRPC clients");
+
 /* A revision with more events than that, or more bytes than this, is read in parts. */
 #define REVISION_BYTES_MAX (8 * MIB)
 #define PART_EVENTS_MAX ((size_t)4096)
@@ -55,7 +60,8 @@ static enum status take(struct kv_machine *m, const struct kv_version *version, 
                                .item = kv__version_item(version),
                                .position = version->place.sub};
     enum status status = wants_previous ? read_previous(m, version, event) : STATUS_OK;
-    events->bytes += version->key.len + version->value.len + event->previous.value.len;
+    events->bytes += version->key.len + version->value.len;
+    events->bytes += event->previous.key.len + event->previous.value.len;
     return status;
 }
 
