@@ -11,14 +11,8 @@
  * leader         heard a quorum within the last election timeout */
 #include "raft/internal.h"
 
+#include "base/deadline.h"
 #include "base/mix.h"
-
-/* When its connection to the leader breaks, a follower waits a little longer than its own promise
- * to stay silent lasts, because other voters may have heard the leader a little later:
- * 1/LOST_MARGIN_SHARE of an election timeout. Then the voters campaign one after the other,
- * 1/LOST_TURN_SHARE of an election timeout apart. */
-#define LOST_MARGIN_SHARE 32
-#define LOST_TURN_SHARE 12
 
 uint64_t raft__random(struct raft *r) {
     return mix_next(&r->random);
@@ -34,6 +28,9 @@ void raft__election_timer_reset(struct raft *r) {
     r->has_lost_leader = false;
 }
 
+static void ask_for_votes(struct raft *r, enum raft_message_kind kind, raft_term term,
+                          uint64_t batch);
+
 static void end_leadership(struct raft *r, enum raft_step_down_reason reason) {
     if (r->status.role != RAFT_LEADER)
         return;
@@ -42,7 +39,7 @@ static void end_leadership(struct raft *r, enum raft_step_down_reason reason) {
     raft__grants_leave(r);
     r->transferee = 0;
     r->wants_round = false;
-    r->question = (struct raft_question){0};
+    r->questions.count = 0;
 }
 
 /* The term in `hard` has changed: forget what belongs to the old term. */
@@ -52,6 +49,7 @@ static void begin_term(struct raft *r) {
     if (!PLANTED(keep_match))
         r->matched_index = r->status.commit_index;
     r->acked_index = 0;
+    r->heard_round = 0;
     r->owes_ack = false;
     raft__deferred_drop(r);
 }
@@ -76,10 +74,15 @@ static void to_follower(struct raft *r, raft_term term, raft_id leader) {
     raft__election_timer_reset(r);
 }
 
+/* A pre-vote request announces it (failover.c), unless a read lease may still rest on the voters'
+ * silence. This node stays a follower, and ignores the responses. */
 void raft__step_down(struct raft *r, enum raft_step_down_reason reason) {
     CHECK(r->status.role == RAFT_LEADER);
     end_leadership(r, reason);
     to_follower(r, r->hard.term, 0);
+    r->is_transfer = false;
+    if (reason != RAFT_STEP_DOWN_HANDOVER && r->now_ms >= r->silent_until_ms)
+        ask_for_votes(r, RAFT_PRE_VOTE, r->hard.term + 1, 0);
 }
 
 void raft__become_follower(struct raft *r, raft_term term, raft_id leader) {
@@ -87,37 +90,6 @@ void raft__become_follower(struct raft *r, raft_term term, raft_id leader) {
         r->is_offered ? RAFT_STEP_DOWN_UNFIT : RAFT_STEP_DOWN_HANDOVER;
     end_leadership(r, r->has_sent_timeout_now ? transferred : RAFT_STEP_DOWN_TERM);
     to_follower(r, term, leader);
-}
-
-/* How many of the other voters campaign before this one, without the lost leader. */
-static uint64_t voters_before(const struct raft *r) {
-    uint64_t count = 0;
-    for (size_t i = 0; i < r->configuration.count; i++) {
-        const struct raft_member *member = &r->configuration.members[i];
-        count += member->rights != RAFT_LEARNER && member->id != r->status.leader &&
-                 member->id < r->self;
-    }
-    return count;
-}
-
-/* A leader whose connection broke has most likely stopped. Voters stay silent until its lease has
- * surely ended, and no longer. Usually a follower then waits for a random time, because nobody
- * knows that the leader is gone. Here the voters that lost it know, so they campaign in a fixed
- * order instead. */
-void raft__peer_lost(struct raft *r, raft_id peer) {
-    struct raft_progress *progress = r->status.role == RAFT_LEADER ? raft__peer(r, peer) : NULL;
-    if (progress)
-        progress->is_lost = true;
-    if (r->status.role != RAFT_FOLLOWER || peer != r->status.leader || peer == 0 ||
-        r->has_lost_leader)
-        return;
-    uint64_t timeout_ms = r->election_timeout_ms;
-    r->sticky_until_ms = r->leased_until_ms;
-    uint64_t deadline_ms = r->sticky_until_ms + timeout_ms / LOST_MARGIN_SHARE +
-                           voters_before(r) * timeout_ms / LOST_TURN_SHARE;
-    if (deadline_ms < r->election_deadline_ms)
-        r->election_deadline_ms = deadline_ms;
-    r->has_lost_leader = true;
 }
 
 /* A node that has just started learns from the heartbeat who leads, and how far it is behind. */
@@ -135,6 +107,10 @@ bool raft__is_sticky(const struct raft *r) {
     if (PLANTED(no_stickiness))
         return false;
     return r->now_ms < r->sticky_until_ms;
+}
+
+bool raft_is_silent(const struct raft *r, uint64_t now_ms) {
+    return now_ms < r->silent_until_ms;
 }
 
 /* "A server that is not part of its own latest configuration should still start new elections, as
@@ -234,7 +210,7 @@ static void become_leader(struct raft *r) {
     r->short_timeouts = 0;
     r->lease_floor_round = r->round;
     r->transferee = 0;
-    r->question = (struct raft_question){0};
+    r->asked = (struct raft_asked){0};
     r->peer_count = 0;
     raft__peers_sync(r);
     raft__own_append(r, RAFT_ENTRY_NOOP, 0);
@@ -244,10 +220,17 @@ static void become_leader(struct raft *r) {
     raft__commit_advance(r);
 }
 
+/* Its timer runs on: after a split vote it may be the one to try again early. */
+static void concede(struct raft *r) {
+    uint64_t deadline_ms = r->election_deadline_ms;
+    raft__become_follower(r, r->hard.term, 0);
+    r->election_deadline_ms = deadline_ms;
+}
+
 void raft__votes_count(struct raft *r) {
     switch (raft__quorum_tally(&r->configuration, vote_of, r)) {
     case RAFT_TALLY_OPEN: return;
-    case RAFT_TALLY_LOST: raft__become_follower(r, r->hard.term, 0); return;
+    case RAFT_TALLY_LOST: concede(r); return;
     case RAFT_TALLY_WON:
         if (r->status.role == RAFT_PRE_CANDIDATE)
             raft__campaign(r, false);
@@ -292,7 +275,8 @@ static void leader_timeout(struct raft *r) {
     raft__commit_advance(r); /* a read lease may have ended */
     if (r->status.role != RAFT_LEADER || r->now_ms < r->heartbeat_deadline_ms)
         return;
-    r->heartbeat_deadline_ms = r->now_ms + r->heartbeat_ms;
+    uint64_t unheard_at_ms = raft__quorum_heard_ms(r) + r->election_timeout_ms + 1;
+    r->heartbeat_deadline_ms = earliest(r->now_ms + r->heartbeat_ms, unheard_at_ms);
     r->wants_round = true;
     raft__leadership_offer(r);
 }
@@ -313,10 +297,12 @@ static void other_timeout(struct raft *r) {
     r->status.campaign_reason = r->has_lost_leader ? RAFT_CAMPAIGN_LOST : RAFT_CAMPAIGN_SILENCE;
     r->short_timeouts -= r->short_timeouts > 0;
     raft__election_timer_reset(r);
-    if (raft__can_campaign(r) && !stands_back(r))
-        pre_campaign(r);
-    else
+    if (!raft__can_campaign(r) || stands_back(r)) {
         r->status.leader = 0;
+        return;
+    }
+    raft__turn_taken(r);
+    pre_campaign(r);
 }
 
 void raft__timeout(struct raft *r) {

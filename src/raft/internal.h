@@ -2,6 +2,7 @@
  *
  *   raft.c             the public functions: events in, ready out
  *   election.c         roles and the edges between them; timers
+ *   failover.c         in which order the followers of a failed leader campaign
  *   recv.c             the checks that every message goes through first
  *   recv_vote.c, recv_append.c, recv_append_answer.c, recv_heartbeat.c
  *                      what happens when each kind of message arrives
@@ -60,12 +61,30 @@ struct raft_handed {
     bool is_durable;      /* it is durable, but an older batch is not yet */
 };
 
-/* A request for a read index: this node's own, or a peer's. */
+/* The most open read-index requests of one member, and the most heartbeat rounds that they keep in
+ * flight. The leader must remember when those were sent, to get its lease back. */
+#define QUESTIONS_MAX ((size_t)48)
+_Static_assert(QUESTIONS_MAX < ROUNDS_MAX, "rounds in flight count for the lease");
+
+/* A request for a read index, at a leader without a lease. */
 struct raft_question {
-    uint64_t token; /* 0: none open */
+    uint64_t token;
     uint64_t round; /* the heartbeat round that confirms it; 0: not yet sent */
     raft_index index;
-    raft_id asked; /* a follower's own: the leader that it asked; 0: none yet */
+};
+
+/* Those of one member, oldest first. Only the last one can be without a round. */
+struct raft_questions {
+    struct raft_question items[QUESTIONS_MAX];
+    size_t count;
+};
+
+/* A follower's open requests: the tokens from `first` to `last`. */
+struct raft_asked {
+    raft_id leader; /* 0: none is open */
+    uint64_t first;
+    uint64_t last;
+    uint64_t sent_at_ms; /* of the last */
 };
 
 /* A member's read lease, as the leader remembers it. */
@@ -151,6 +170,7 @@ struct raft {
     /* Follower. */
     raft_index matched_index; /* equal to the leader's log up to here, in this term */
     raft_index acked_index;   /* as last acknowledged to the leader of this term */
+    uint64_t heard_round;     /* the newest heartbeat round of this term */
     bool owes_ack;            /* an acknowledgement waits for the term to be durable */
 
     /* Leader. */
@@ -158,8 +178,8 @@ struct raft {
     uint64_t elected_ms;
     struct raft_progress peers[MEMBERS_MAX];
     size_t peer_count;
-    struct raft_question peer_questions[MEMBERS_MAX]; /* beside peers[] */
-    raft_index told_commit_index[MEMBERS_MAX];        /* beside peers[] */
+    struct raft_questions peer_questions[MEMBERS_MAX]; /* beside peers[] */
+    raft_index told_commit_index[MEMBERS_MAX];         /* beside peers[] */
     raft_index
         known_commit_index;  /* entries up to here are committed, whether they are here or not */
     uint64_t commit_tell_ms; /* of the config */
@@ -189,10 +209,11 @@ struct raft {
     bool is_stopping;
 
     /* Reads. */
-    uint64_t wanted_token; /* the newest requested and not yet confirmed; 0: none */
-    struct raft_question question;
-    uint64_t question_deadline_ms; /* a follower's own: when to send it again */
-    uint64_t read_salt;            /* of its tokens on the wire */
+    uint64_t wanted_token;           /* the newest requested and not yet confirmed; 0: none */
+    bool may_overlap;                /* as the last RAFT_EVENT_READ said */
+    struct raft_questions questions; /* a leader's own */
+    struct raft_asked asked;         /* a follower's */
+    uint64_t read_salt;              /* of its tokens on the wire */
 
     /* Out. */
     bool is_ready_made;
@@ -218,10 +239,19 @@ void raft__vote_record(struct raft *r, raft_id id, bool is_granted);
 void raft__election_timer_reset(struct raft *r);
 uint64_t raft__random(struct raft *r);
 void raft__timeout(struct raft *r);
-void raft__peer_lost(struct raft *r, raft_id peer);
 void raft__peer_found(struct raft *r);
 bool raft__is_sticky(const struct raft *r);
 bool raft__can_campaign(const struct raft *r);
+
+/* ---- failover.c ------------------------------------------------------------------------------ */
+uint64_t raft__turn_at_ms(const struct raft *r);          /* of a follower that knows its leader */
+void raft__turn_taken(struct raft *r);                    /* it is about to ask for pre-votes */
+void raft__turn_yield(struct raft *r, raft_id candidate); /* it has granted a pre-vote */
+void raft__rival_seen(struct raft *r, raft_id rival);
+bool raft__is_unanswered(const struct raft *r); /* of a leader: its lease ran out unanswered */
+void raft__round_heard(struct raft *r, uint64_t round);
+void raft__peer_lost(struct raft *r, raft_id peer);
+void raft__leader_resigns(struct raft *r, const struct raft_message *pre_vote); /* if it says so */
 
 /* ---- recv*.c --------------------------------------------------------------------------------- */
 MUST_USE enum status raft__receive(struct raft *r, const struct raft_message *m);
@@ -272,9 +302,9 @@ bool raft__others_are_fitter(const struct raft *r);
 void raft__leadership_offer(struct raft *r); /* transfers to one of them, if so */
 
 /* ---- read.c, lease.c ------------------------------------------------------------------------- */
-MUST_USE enum status raft__read(struct raft *r, uint64_t token);
+MUST_USE enum status raft__read(struct raft *r, const struct raft_event *event);
+uint64_t raft__reads_deadline_ms(const struct raft *r); /* when raft__reads_pump() has work */
 void raft__reads_pump(struct raft *r);
-bool raft__read_is_due(const struct raft *r);
 void raft__reads_round_sent(struct raft *r);
 void raft__reads_round_answered(struct raft *r);
 void raft__recv_read(struct raft *r, const struct raft_message *m);

@@ -151,7 +151,7 @@ static enum status step(struct raft *r, const struct raft_event *event) {
     case RAFT_EVENT_PROPOSE: return raft__propose(r, event);
     case RAFT_EVENT_CONFIGURE: return raft__configure(r, event->target);
     case RAFT_EVENT_TRANSFER: return raft__transfer(r, event->transferee);
-    case RAFT_EVENT_READ: return raft__read(r, event->read_token);
+    case RAFT_EVENT_READ: return raft__read(r, event);
     case RAFT_EVENT_DURABLE: return raft__batch_durable(r, event);
     case RAFT_EVENT_DELAYED: raft__batch_delayed(r, event); return STATUS_OK;
     case RAFT_EVENT_FITNESS: take_fitness(r, event); return STATUS_OK;
@@ -241,8 +241,8 @@ bool raft_has_work(const struct raft *r) {
     struct raft_batch batch;
     if (r->out_count > 0 || r->read_count > 0 || r->snapshot_count > 0 || r->wants_round)
         return true;
-    return raft__next_batch(r, &batch) || raft__replication_is_due(r) || raft__read_is_due(r) ||
-           raft__timeout_now_is_due(r);
+    return raft__next_batch(r, &batch) || raft__replication_is_due(r) ||
+           raft__reads_deadline_ms(r) <= r->now_ms || raft__timeout_now_is_due(r);
 }
 
 uint64_t raft_deadline_ms(const struct raft *r) {
@@ -253,10 +253,7 @@ uint64_t raft_deadline_ms(const struct raft *r) {
     deadline = earliest(deadline, raft__lease_ask_ms(r));
     if (r->transferee != 0)
         deadline = earliest(deadline, r->transfer_deadline_ms);
-    bool is_asking = r->question.token != 0 && r->question.asked == r->status.leader;
-    if (is_asking && r->status.role != RAFT_LEADER)
-        deadline = earliest(deadline, r->question_deadline_ms);
-    return deadline;
+    return earliest(deadline, raft__reads_deadline_ms(r));
 }
 
 const struct raft_status *raft_status(const struct raft *r) {

@@ -291,7 +291,12 @@ struct raft_event {
         } propose;
         const struct raft_configuration *target; /* not joint: its voters are RAFT_VOTER_NEW */
         raft_id transferee;
-        uint64_t read_token; /* increasing; reads that arrive together share one */
+        struct {
+            uint64_t read_token; /* increasing; reads that arrive together share one */
+            /* Do not wait for earlier requests. A leader of 2.1 without a lease forgets a request
+             * when the next one arrives, and might never respond. */
+            bool may_overlap;
+        };
         struct {
             uint64_t batch;
             raft_term term; /* the batch's, as it was handed out */
@@ -470,6 +475,8 @@ uint64_t raft_deadline_ms(const struct raft *r);
 const struct raft_status *raft_status(const struct raft *r);
 const struct raft_configuration *raft_configuration(const struct raft *r); /* the newest */
 bool raft_peer_status(const struct raft *r, raft_id id, struct raft_peer_status *ret_status);
+/* Whether this node may not vote yet: after its start, or while read leases that it granted last. */
+bool raft_is_silent(const struct raft *r, uint64_t now_ms);
 bool raft_has_lease(const struct raft *r, uint64_t now_ms);
 
 /* The sets that this member may answer linearizable reads of, now: from its own state, once every

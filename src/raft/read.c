@@ -1,11 +1,17 @@
 /* Linearizable reads (thesis 6.4). The caller asks for a read index with one token for all reads
- * that arrived together. A confirmed token covers all older ones. Only one request is open at any
- * time; reads that arrive meanwhile share the next one. A read never uses a heartbeat round that
- * was sent before the read arrived.
+ * that arrived together. A confirmed token covers all older ones. Requests overlap, so a read takes one
+ * round trip, not the rest of an earlier one as well. A read never uses a heartbeat round that was
+ * sent before the read arrived.
  *
  *     leader      has a lease: confirmed at once; else once a quorum answers the next round
- *     follower    sends one request to the leader, which treats it like its own */
+ *     follower    sends a request to the leader, which treats it like its own */
+#include "base/deadline.h"
 #include "raft/internal.h"
+
+/* While one is open, the next request or round follows after this time at the earliest. In one data
+ * centre the response comes sooner, so reads share requests as much as they can. */
+#define REQUEST_GAP_MS 2
+#define ROUND_GAP_MS 4
 
 static void confirm(struct raft *r, uint64_t token, raft_index index) {
     if (r->read_count == READS_MAX) /* the newest covers the others */
@@ -15,42 +21,104 @@ static void confirm(struct raft *r, uint64_t token, raft_index index) {
         r->wanted_token = 0;
 }
 
-enum status raft__read(struct raft *r, uint64_t token) {
+enum status raft__read(struct raft *r, const struct raft_event *event) {
     bool is_leader = r->status.role == RAFT_LEADER;
     if (r->status.leader == 0 || (is_leader && !r->status.is_leader_ready))
         return STATUS_NOT_LEADER;
-    CHECK(token > r->wanted_token);
-    r->wanted_token = token;
+    CHECK(event->read_token > r->wanted_token);
+    r->wanted_token = event->read_token;
+    r->may_overlap = event->may_overlap;
     return STATUS_OK;
 }
 
 /* ---- Leader ---------------------------------------------------------------------------------- */
 
-static void stamp(struct raft *r, struct raft_question *question) {
-    if (question->token == 0 || question->round != 0)
-        return;
-    question->round = r->round;
-    question->index = r->status.commit_index;
+static bool lacks_round(const struct raft_questions *questions) {
+    return questions->count > 0 && questions->items[questions->count - 1].round == 0;
 }
 
-static void pump_leader(struct raft *r) {
-    if (r->wanted_token == 0 || r->question.token != 0 || !r->status.is_leader_ready)
+static bool is_open(const struct raft_questions *questions, uint64_t token) {
+    for (size_t i = questions->count; i-- > 0;)
+        if (questions->items[i].token == token)
+            return true;
+    return false;
+}
+
+/* A request can replace the one before it, as its response covers that too. */
+static void add(struct raft_questions *questions, uint64_t token) {
+    if (!lacks_round(questions) && questions->count < QUESTIONS_MAX)
+        questions->count++;
+    questions->items[questions->count - 1] = (struct raft_question){.token = token};
+}
+
+static void stamp(const struct raft *r, struct raft_questions *questions) {
+    if (!lacks_round(questions))
         return;
+    questions->items[questions->count - 1].round = r->round;
+    questions->items[questions->count - 1].index = r->status.commit_index;
+}
+
+/* Removes the requests up to this round, and returns the newest of them. False: there is none. */
+static bool take_confirmed(struct raft_questions *questions, uint64_t round,
+                           struct raft_question *ret_newest) {
+    struct raft_question *items = questions->items;
+    size_t count = 0;
+    while (count < questions->count && items[count].round != 0 && items[count].round <= round)
+        count++;
+    if (count == 0)
+        return false;
+    *ret_newest = items[count - 1];
+    questions->count -= count;
+    memmove(items, items + count, questions->count * sizeof *items);
+    return true;
+}
+
+static uint64_t round_due_ms(const struct raft *r, const struct raft_questions *questions) {
+    if (!lacks_round(questions))
+        return UINT64_MAX;
+    if (questions->count == 1)
+        return r->now_ms;
+    bool is_full = r->round - questions->items[0].round >= QUESTIONS_MAX;
+    return is_full ? UINT64_MAX : r->rounds_sent_ms[r->round % ROUNDS_MAX] + ROUND_GAP_MS;
+}
+
+static uint64_t next_round_ms(const struct raft *r) {
+    uint64_t due_ms = round_due_ms(r, &r->questions);
+    for (size_t i = 0; i < r->peer_count; i++)
+        due_ms = earliest(due_ms, round_due_ms(r, &r->peer_questions[i]));
+    return due_ms != UINT64_MAX && raft__is_unanswered(r) ? UINT64_MAX : due_ms;
+}
+
+static bool has_own_request(const struct raft *r) {
+    return r->wanted_token != 0 && r->status.is_leader_ready &&
+           (r->questions.count == 0 || r->may_overlap) && !is_open(&r->questions, r->wanted_token);
+}
+
+static void take_own_request(struct raft *r) {
     if (raft_has_lease(r, r->now_ms)) {
+        r->questions.count = 0;
         confirm(r, r->wanted_token, r->status.commit_index);
         return;
     }
-    r->question = (struct raft_question){.token = r->wanted_token};
-    if (PLANTED(read_joins_round))
-        stamp(r, &r->question);
-    r->wants_round = true;
+    add(&r->questions, r->wanted_token);
+    if (PLANTED(read_joins_round)) {
+        stamp(r, &r->questions);
+        r->wants_round = true;
+    }
+}
+
+static void pump_leader(struct raft *r) {
+    if (has_own_request(r))
+        take_own_request(r);
+    if (next_round_ms(r) <= r->now_ms)
+        r->wants_round = true;
 }
 
 /* This round confirms all requests that arrived before it was sent. */
 void raft__reads_round_sent(struct raft *r) {
     if (!r->status.is_leader_ready)
         return;
-    stamp(r, &r->question);
+    stamp(r, &r->questions);
     for (size_t i = 0; i < r->peer_count; i++)
         stamp(r, &r->peer_questions[i]);
 }
@@ -65,77 +133,84 @@ static uint64_t round_of(const void *context, raft_id id) {
     return 0;
 }
 
-static void answer_peer(struct raft *r, size_t at) {
-    struct raft_message m = raft__message(r, RAFT_READ_ANSWER, r->peers[at].id);
-    m.read.token = r->peer_questions[at].token;
-    m.read.index = r->peer_questions[at].index;
-    r->peer_questions[at] = (struct raft_question){0};
+static void answer_peer(struct raft *r, raft_id peer, uint64_t token, raft_index index) {
+    struct raft_message m = raft__message(r, RAFT_READ_ANSWER, peer);
+    m.read.token = token;
+    m.read.index = index;
     raft__send(r, &m);
 }
 
 void raft__reads_round_answered(struct raft *r) {
-    uint64_t confirmed = raft__quorum_value(&r->configuration, round_of, r);
-    if (r->question.round != 0 && r->question.round <= confirmed) {
-        confirm(r, r->question.token, r->question.index);
-        r->question = (struct raft_question){0};
-    }
+    uint64_t round = raft__quorum_value(&r->configuration, round_of, r);
+    struct raft_question newest;
+    if (take_confirmed(&r->questions, round, &newest))
+        confirm(r, newest.token, newest.index);
     for (size_t i = 0; i < r->peer_count; i++)
-        if (r->peer_questions[i].round != 0 && r->peer_questions[i].round <= confirmed)
-            answer_peer(r, i);
+        if (take_confirmed(&r->peer_questions[i], round, &newest))
+            answer_peer(r, r->peers[i].id, newest.token, newest.index);
 }
 
 void raft__recv_read(struct raft *r, const struct raft_message *m) {
     struct raft_progress *peer = raft__peer(r, m->from);
     if (r->status.role != RAFT_LEADER || !r->status.is_leader_ready || !peer)
         return; /* it will ask again */
-    size_t at = (size_t)(peer - r->peers);
-    if (r->peer_questions[at].token == m->read.token)
+    struct raft_questions *questions = &r->peer_questions[peer - r->peers];
+    if (is_open(questions, m->read.token))
         return; /* a repeated request: the first is under way */
-    r->peer_questions[at] = (struct raft_question){.token = m->read.token};
-    if (raft_has_lease(r, r->now_ms)) {
-        r->peer_questions[at].index = r->status.commit_index;
-        answer_peer(r, at);
-        return;
-    }
-    r->wants_round = true;
+    if (raft_has_lease(r, r->now_ms))
+        answer_peer(r, m->from, m->read.token, r->status.commit_index);
+    else
+        add(questions, m->read.token);
 }
 
 /* ---- Follower -------------------------------------------------------------------------------- */
 
+static bool overlaps(const struct raft *r) {
+    return r->may_overlap && r->wanted_token > r->asked.last;
+}
+
+/* The last open request is repeated unchanged, since the answer may only be slow. */
+static uint64_t next_request_ms(const struct raft *r) {
+    if (r->status.leader == 0 || r->wanted_token == 0)
+        return UINT64_MAX;
+    if (r->asked.leader != r->status.leader)
+        return r->now_ms;
+    return r->asked.sent_at_ms + (overlaps(r) ? REQUEST_GAP_MS : r->heartbeat_ms);
+}
+
 /* Tokens on the wire carry a random part that changes with each start. So an answer to a request
  * from before a restart, in the same term, does not match any request of this start. */
-static void ask(struct raft *r) {
-    r->question_deadline_ms = r->now_ms + r->heartbeat_ms;
-    struct raft_message m = raft__message(r, RAFT_READ, r->status.leader);
-    m.read.token = r->question.token ^ r->read_salt;
+static void pump_follower(struct raft *r) {
+    struct raft_asked *asked = &r->asked;
+    if (asked->leader != r->status.leader)
+        *asked = (struct raft_asked){0};
+    if (r->now_ms < next_request_ms(r))
+        return;
+    if (asked->leader == 0)
+        asked->first = r->wanted_token;
+    if (asked->leader == 0 || overlaps(r))
+        asked->last = r->wanted_token;
+    asked->leader = r->status.leader;
+    asked->sent_at_ms = r->now_ms;
+    struct raft_message m = raft__message(r, RAFT_READ, asked->leader);
+    m.read.token = asked->last ^ r->read_salt;
     raft__send(r, &m);
 }
 
-/* An open request is repeated unchanged, since the answer may only be slow. */
-static void pump_follower(struct raft *r) {
-    if (r->question.asked != r->status.leader)
-        r->question = (struct raft_question){0};
-    if (r->status.leader == 0)
-        return;
-    if (r->question.token == 0 && r->wanted_token != 0) {
-        r->question = (struct raft_question){.token = r->wanted_token, .asked = r->status.leader};
-        ask(r);
-    } else if (r->question.token != 0 && r->now_ms >= r->question_deadline_ms) {
-        ask(r);
-    }
-}
-
-/* A late answer to an earlier request has another token. */
+/* An answer confirms its own token and older ones, never a read that arrived after its request. */
 void raft__recv_read_answer(struct raft *r, const struct raft_message *m) {
-    if (r->status.role == RAFT_LEADER || r->question.token == 0 || m->from != r->question.asked ||
-        m->read.token != (r->question.token ^ r->read_salt))
+    struct raft_asked *asked = &r->asked;
+    uint64_t token = m->read.token ^ r->read_salt;
+    if (m->from != asked->leader || token < asked->first || token > asked->last)
         return;
-    raft_index index = m->read.index;
-    uint64_t token = r->question.token;
-    r->question = (struct raft_question){0};
+    if (PLANTED(answer_covers_later))
+        token = asked->last;
+    asked->first = token + 1;
+    if (token == asked->last)
+        *asked = (struct raft_asked){0};
     if (m->from == r->status.leader)
-        raft__committed(r, index);
-    confirm(r, token, index);
+        raft__committed(r, m->read.index);
+    confirm(r, token, m->read.index);
 }
 
 void raft__reads_pump(struct raft *r) {
@@ -145,11 +220,8 @@ void raft__reads_pump(struct raft *r) {
         pump_follower(r);
 }
 
-bool raft__read_is_due(const struct raft *r) {
-    bool is_new = r->wanted_token != 0 && r->question.token == 0;
-    if (r->status.role == RAFT_LEADER)
-        return is_new && r->status.is_leader_ready;
-    bool is_again = r->question.token != 0 &&
-                    (r->question.asked != r->status.leader || r->now_ms >= r->question_deadline_ms);
-    return r->status.leader != 0 && (is_new || is_again);
+uint64_t raft__reads_deadline_ms(const struct raft *r) {
+    if (r->status.role != RAFT_LEADER)
+        return next_request_ms(r);
+    return has_own_request(r) ? r->now_ms : next_round_ms(r);
 }

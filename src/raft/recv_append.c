@@ -8,9 +8,9 @@ void raft__follow(struct raft *r, raft_id leader) {
     CHECK(r->status.leader == 0 || r->status.leader == leader);
     r->status.leader = leader;
     r->sticky_until_ms = r->now_ms + r->election_timeout_ms;
-    r->leased_until_ms = r->now_ms + RAFT_LEASE_ROOM * raft__lease_ms(r->election_timeout_ms);
     r->short_timeouts = 0;
-    raft__election_timer_reset(r);
+    r->has_lost_leader = false;
+    r->election_deadline_ms = raft__turn_at_ms(r);
 }
 
 /* Tells the leader up to where this log is durable and equal to its own, but only once the term is

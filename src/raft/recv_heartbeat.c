@@ -6,6 +6,7 @@ enum status raft__recv_heartbeat(struct raft *r, const struct raft_message *m) {
     if (r->status.role == RAFT_LEADER)
         return STATUS_INVALID;
     raft__follow(r, m->from);
+    raft__round_heard(r, m->heartbeat.round);
     raft__lease_offered(r, m);
     struct raft_message answer = raft__message(r, RAFT_HEARTBEAT_ANSWER, m->from);
     answer.heartbeat_answer.round = m->heartbeat.round;

@@ -13,12 +13,15 @@ static bool is_up_to_date(const struct raft *r, const struct raft_message *m) {
 
 /* "[A server] would be willing to grant the candidate its vote" (9.6): nothing is promised. */
 void raft__recv_pre_vote(struct raft *r, const struct raft_message *m) {
+    raft__leader_resigns(r, m);
     if (raft__is_sticky(r) || r->now_ms < r->silent_until_ms)
         return;
     struct raft_message answer = raft__message(r, RAFT_PRE_VOTE_ANSWER, m->from);
     answer.vote_answer.is_granted = m->term > r->hard.term && is_up_to_date(r, m);
-    if (answer.vote_answer.is_granted)
+    if (answer.vote_answer.is_granted) {
         answer.term = m->term;
+        raft__turn_yield(r, m->from);
+    }
     raft__send(r, &answer);
 }
 
@@ -52,6 +55,7 @@ void raft__recv_vote(struct raft *r, const struct raft_message *m) {
         grant(r, m);
         return;
     }
+    raft__rival_seen(r, m->from);
     struct raft_message answer = raft__message(r, RAFT_VOTE_ANSWER, m->from);
     raft__send(r, &answer);
 }

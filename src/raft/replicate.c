@@ -32,9 +32,11 @@ struct raft_progress *raft__peer(struct raft *r, raft_id id) {
 void raft__round_send(struct raft *r) {
     CHECK(r->status.role == RAFT_LEADER);
     r->wants_round = false;
-    r->round++;
-    r->rounds_sent_ms[r->round % ROUNDS_MAX] = r->now_ms;
-    raft__reads_round_sent(r);
+    if (!raft__is_unanswered(r)) {
+        r->round++;
+        r->rounds_sent_ms[r->round % ROUNDS_MAX] = r->now_ms;
+        raft__reads_round_sent(r);
+    }
     for (size_t i = 0; i < r->peer_count; i++) {
         const struct raft_progress *peer = &r->peers[i];
         struct raft_message m = raft__message(r, RAFT_HEARTBEAT, peer->id);

@@ -48,6 +48,7 @@ static const struct plant plants[] = {
     {"jump_too_far", "an old version is passed by"},
     {"repeat_revision", "a restart forgets the last revision"},
     {"keep_checkpoint", "a renewal leaves the checkpoint of its lease in place"},
+    {"answer_covers_later", "a read index also confirms requests that were sent later"},
     {"keep_lease_times", "a leader that is elected again counts leases from before"},
     {"renew_alone", "a leader renews leases without asking whether it still leads"},
     {"old_after_restart", "a stale read after a restart shows less than one before it"},

@@ -203,7 +203,7 @@ static void a_followers_next_question_waits_for_a_round_of_its_own(void **state)
     assert_int_equal(solo_receive(s, question(3, 78)), STATUS_OK);
     s->now_ms += SOLO_TIMEOUT_MS;
     assert_int_equal(answer(s, 2, round), STATUS_OK);
-    assert_null(solo_sent(s, RAFT_READ_ANSWER, 0));
+    assert_int_equal(solo_sent(s, RAFT_READ_ANSWER, 3)->read.token, 77);
     assert_int_equal(answer(s, 2, last_round(s)), STATUS_OK);
     assert_int_equal(solo_sent(s, RAFT_READ_ANSWER, 3)->read.token, 78);
     solo_stop(s);

@@ -1,0 +1,99 @@
+/* When the followers of a failed leader campaign. Random timeouts (thesis 3.4) take up to two
+ * election timeouts, and as long again after a split vote. So the first attempts are ranked: the
+ * voters take turns in the order of their identities, from the moment at which they may vote.
+ *
+ *     the leader                       the turns begin
+ *     is not heard                     an election timeout after its last message
+ *     has lost its connection          when its lease is surely over
+ *     announces that it stepped down   at once
+ *
+ * If that elects nobody, the timeouts are random again. */
+#include "base/deadline.h"
+#include "raft/internal.h"
+
+/* As shares of an election timeout: a margin for voters that heard the leader a little later, one
+ * turn, and the pauses before a voter repeats its first pre-vote, or a split vote. */
+#define MARGIN_SHARE 32
+#define TURN_SHARE 12
+#define REPEAT_SHARE 3
+#define SPLIT_SHARE 6
+
+/* How many of the other voters campaign before this one, without the leader. */
+static uint64_t voters_before(const struct raft *r) {
+    uint64_t count = 0;
+    for (size_t i = 0; i < r->configuration.count; i++) {
+        const struct raft_member *member = &r->configuration.members[i];
+        count += member->rights != RAFT_LEARNER && member->id != r->status.leader &&
+                 member->id < r->self;
+    }
+    return count;
+}
+
+uint64_t raft__turn_at_ms(const struct raft *r) {
+    uint64_t timeout_ms = r->election_timeout_ms;
+    return r->sticky_until_ms + timeout_ms / MARGIN_SHARE +
+           voters_before(r) * timeout_ms / TURN_SHARE;
+}
+
+/* Voters that heard the leader later ignore the first request. */
+void raft__turn_taken(struct raft *r) {
+    if (r->status.leader != 0)
+        r->election_deadline_ms = r->now_ms + r->election_timeout_ms / REPEAT_SHARE + 1;
+}
+
+/* The candidate needs a round trip and a sync before it asks for the vote. */
+void raft__turn_yield(struct raft *r, raft_id candidate) {
+    uint64_t until_ms = r->now_ms + r->election_timeout_ms / TURN_SHARE;
+    if (r->status.leader != 0 && r->status.leader != candidate &&
+        r->election_deadline_ms < until_ms)
+        r->election_deadline_ms = until_ms;
+}
+
+/* Of two candidates of one term, one tries again early if neither wins. */
+void raft__rival_seen(struct raft *r, raft_id rival) {
+    uint64_t again_at_ms = r->now_ms + r->election_timeout_ms / SPLIT_SHARE;
+    if (r->status.role == RAFT_CANDIDATE && r->self < rival)
+        r->election_deadline_ms = earliest(r->election_deadline_ms, again_at_ms);
+}
+
+/* A leader that cannot receive loses its connections before it can announce anything. Its followers
+ * then wait for the lease of the last round. So it begins no new round, and repeats the last one. */
+bool raft__is_unanswered(const struct raft *r) {
+    uint64_t heard_at_ms = raft__quorum_heard_ms(r);
+    return r->now_ms > heard_at_ms + raft__lease_ms(r->election_timeout_ms) &&
+           r->rounds_sent_ms[r->round % ROUNDS_MAX] > heard_at_ms;
+}
+
+/* The leader's lease counts from when it first sent a round, and from no other message. */
+void raft__round_heard(struct raft *r, uint64_t round) {
+    if (round <= r->heard_round)
+        return;
+    r->heard_round = round;
+    r->leased_until_ms = r->now_ms + RAFT_LEASE_ROOM * raft__lease_ms(r->election_timeout_ms);
+}
+
+static void begin_turns(struct raft *r, uint64_t at_ms) {
+    r->sticky_until_ms = earliest(r->sticky_until_ms, at_ms);
+    r->election_deadline_ms = earliest(r->election_deadline_ms, raft__turn_at_ms(r));
+}
+
+/* A leader whose connection broke has most likely stopped. Voters stay silent until its lease has
+ * surely ended, and no longer. */
+void raft__peer_lost(struct raft *r, raft_id peer) {
+    struct raft_progress *progress = r->status.role == RAFT_LEADER ? raft__peer(r, peer) : NULL;
+    if (progress)
+        progress->is_lost = true;
+    if (r->status.role != RAFT_FOLLOWER || peer != r->status.leader || peer == 0 ||
+        r->has_lost_leader)
+        return;
+    begin_turns(r, r->leased_until_ms > r->now_ms ? r->leased_until_ms : r->now_ms);
+    r->has_lost_leader = true;
+}
+
+/* A node never leads a term again once it has asked for pre-votes for the next one, and it asks only
+ * when the read leases that it granted are over. So no lease rests on this node's silence any more.
+ * That holds for leaders of all versions. */
+void raft__leader_resigns(struct raft *r, const struct raft_message *pre_vote) {
+    if (pre_vote->from == r->status.leader && pre_vote->term == r->hard.term + 1)
+        begin_turns(r, r->now_ms);
+}

@@ -1,0 +1,187 @@
+/* Failover time and read latency in five cities, with the default timings, in simulated time. */
+#include "support/cities.h"
+#include "support/net.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define TIMEOUT_MS 4000
+#define HEARTBEAT_MS 1000
+#define FAILOVER_MS_MAX 6500 /* 7 s, less a client's round trip to the new leader */
+#define SEEDS 100
+#define STEP_MS 50
+
+static struct net *given_the_mesh(raft_id leader, uint64_t seed, bool has_lease_reads) {
+    struct net *net = net_unstarted(CITIES, CITIES, seed);
+    for (raft_id id = 1; id <= CITIES; id++) {
+        net_node(net, id)->election_timeout_ms = TIMEOUT_MS;
+        net_node(net, id)->heartbeat_ms = HEARTBEAT_MS;
+        net_node(net, id)->has_lease_reads = has_lease_reads;
+    }
+    net_start_all(net);
+    net_elect(net, leader);
+    for (raft_id from = 1; from <= CITIES; from++) {
+        net_node(net, from)->disk_ms = 5;
+        for (raft_id to = 1; to <= CITIES; to++)
+            net->delay_ms[from][to] = cities_trips_ms[from - 1][to - 1] / 2;
+    }
+    net_elapse(net, TIMEOUT_MS);
+    assert_int_equal(net_leader(net), leader);
+    return net;
+}
+
+/* ---- Failover -------------------------------------------------------------------------------- */
+
+typedef void failure(struct net *net, raft_id leader);
+
+static void cut_incoming(struct net *net, raft_id leader) {
+    for (raft_id id = 1; id <= CITIES; id++)
+        net_cut_way(net, id, leader);
+}
+
+/* Unanswered keepalives close the connections before the leader steps down. */
+static void cut_incoming_then_close(struct net *net, raft_id leader) {
+    cut_incoming(net, leader);
+    net_elapse(net, TIMEOUT_MS / 2 + net_chance(net, TIMEOUT_MS / 2));
+    net_isolate(net, leader);
+    for (raft_id id = 1; id <= CITIES; id++) {
+        struct raft_event lost = {.kind = RAFT_EVENT_PEER_LOST, .lost_peer = leader};
+        net_drop(net, leader, id);
+        assert_int_equal(net_step(net, id, &lost), STATUS_OK);
+    }
+}
+
+static void cut_outgoing(struct net *net, raft_id leader) {
+    for (raft_id id = 1; id <= CITIES; id++)
+        net_cut_way(net, leader, id);
+}
+
+/* Only some followers get its last messages. */
+static void lose_power(struct net *net, raft_id leader) {
+    for (raft_id id = 1; id <= CITIES; id++)
+        if (net_chance(net, 2))
+            net_drop(net, leader, id);
+    net_crash(net, leader);
+}
+
+static void hang_disk(struct net *net, raft_id leader) {
+    net_disk_hold(net, leader);
+    assert_int_equal(net_propose(net, leader, "a"), STATUS_OK);
+}
+
+static bool has_successor(struct net *net, raft_id former) {
+    raft_id leader = net_leader(net);
+    return leader != 0 && leader != former && net_status(net, leader)->is_leader_ready;
+}
+
+static uint64_t failover_ms(failure *strike, uint64_t seed) {
+    raft_id leader = 1 + seed % CITIES;
+    struct net *net = given_the_mesh(leader, seed, true);
+    net->jitter_ms = 10;
+    for (raft_id id = 1; id <= CITIES && seed % 2 == 0; id++)
+        net_allow_lease(net, id, RAFT_SETS_ALL);
+    net_elapse(net, TIMEOUT_MS + net_chance(net, HEARTBEAT_MS));
+    if (net_chance(net, 2))
+        assert_int_equal(net_propose(net, leader, "a"), STATUS_OK);
+    net_elapse(net, net_chance(net, STEP_MS));
+    uint64_t struck_at_ms = net->now_ms;
+    strike(net, leader);
+    while (!has_successor(net, leader) && net->now_ms <= struck_at_ms + FAILOVER_MS_MAX)
+        net_elapse(net, STEP_MS);
+    uint64_t waited_ms = net->now_ms - struck_at_ms;
+    net_free(net);
+    return waited_ms;
+}
+
+static void expect_failover(failure *strike) {
+    uint64_t longest_ms = 0;
+    for (unsigned seed = 1; seed <= SEEDS; seed++) {
+        uint64_t waited_ms = failover_ms(strike, seed);
+        if (waited_ms > FAILOVER_MS_MAX)
+            fail_msg("seed %u: no new leader in time", seed);
+        longest_ms = waited_ms > longest_ms ? waited_ms : longest_ms;
+    }
+    print_message("longest failover: %u ms\n", (unsigned)longest_ms);
+}
+
+static void a_leader_that_cannot_receive_is_replaced_in_time(void **state) {
+    (void)state;
+    expect_failover(cut_incoming);
+    expect_failover(cut_incoming_then_close);
+}
+
+static void a_leader_that_cannot_send_is_replaced_in_time(void **state) {
+    (void)state;
+    expect_failover(cut_outgoing);
+}
+
+static void a_leader_that_loses_power_is_replaced_in_time(void **state) {
+    (void)state;
+    expect_failover(lose_power);
+}
+
+static void a_leader_whose_disk_hangs_is_replaced_in_time(void **state) {
+    (void)state;
+    expect_failover(hang_disk);
+}
+
+/* Its lease rests on the followers' silence. */
+static void a_late_pre_vote_of_the_leader_is_no_resignation(void **state) {
+    (void)state;
+    struct net *net = given_the_mesh(1, 1, true);
+    raft_term term = net_status(net, 1)->term;
+    net_isolate(net, 1);
+    for (raft_id id = 2; id <= CITIES; id++) {
+        struct raft_message late = {.kind = RAFT_PRE_VOTE, .from = 1, .to = id, .term = term};
+        struct raft_event event = {.kind = RAFT_EVENT_RECEIVE, .message = &late};
+        assert_int_equal(net_step(net, id, &event), STATUS_OK);
+    }
+    net_elapse(net, TIMEOUT_MS / 2);
+    assert_int_equal(net_leader(net), 1);
+    net_free(net);
+}
+
+/* ---- Reads ----------------------------------------------------------------------------------- */
+
+#define READ_EVERY_MS 5
+#define READS 200
+
+/* London leads. No read takes more than 1.1 times the round trips that it needs. */
+static void expect_read_latency(enum city city, bool has_lease_reads, uint64_t trips_ms) {
+    struct net *net = given_the_mesh(city_id(LHR), 1, has_lease_reads);
+    const struct net_node *node = net_node(net, city_id(city));
+    net->has_overlapping_reads = true;
+    for (int i = 0; i < READS; i++) {
+        assert_int_equal(net_read(net, node->id), STATUS_OK);
+        net_elapse(net, READ_EVERY_MS);
+        assert_in_range((node->token - node->confirmed_token) * READ_EVERY_MS, 1,
+                        trips_ms * 11 / 10);
+    }
+    net_free(net);
+}
+
+static void overlapping_reads_take_one_round_trip(void **state) {
+    (void)state;
+    expect_read_latency(JNB, true, cities_trips_ms[JNB][LHR]);
+}
+
+static void without_leases_they_take_one_more_to_the_quorum(void **state) {
+    (void)state;
+    expect_read_latency(LHR, false, cities_trips_ms[LHR][ORD]);
+    expect_read_latency(JNB, false, cities_trips_ms[JNB][LHR] + cities_trips_ms[LHR][ORD]);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_leader_that_cannot_receive_is_replaced_in_time),
+        cmocka_unit_test(a_leader_that_cannot_send_is_replaced_in_time),
+        cmocka_unit_test(a_leader_that_loses_power_is_replaced_in_time),
+        cmocka_unit_test(a_leader_whose_disk_hangs_is_replaced_in_time),
+        cmocka_unit_test(a_late_pre_vote_of_the_leader_is_no_resignation),
+        cmocka_unit_test(overlapping_reads_take_one_round_trip),
+        cmocka_unit_test(without_leases_they_take_one_more_to_the_quorum),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
