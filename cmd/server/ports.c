@@ -57,6 +57,9 @@ static void become_member(struct server *s) {
     s->has_been_member = true;
     s->outside_index = 0;
     note_membership(s, &s->member_note, 0);
+    enum status status = store_directory_regain(s->directory);
+    if (status != STATUS_OK)
+        log_warn("cannot mark the data directory as in sync", log_status("status", status));
 }
 
 /* Only the newest configuration can remove this node: one that it replays from its log may be older

@@ -172,6 +172,7 @@ static void write_request(struct replica *r, struct replica_request *request) {
 bool replica__ask_for_index(struct replica *r) {
     struct raft_event event = {.kind = RAFT_EVENT_READ, .now_ms = r->now_ms};
     event.read_token = ++r->read_token;
+    event.may_overlap = r->format >= KV_FORMAT_2_2;
     r->has_asked = replica__step(r, &event) == STATUS_OK;
     return r->has_asked;
 }

@@ -53,15 +53,15 @@ MUST_USE enum status store_directory_set_aside(struct store_directory *directory
 
 /* Give up the data of this directory because its log is damaged: mark the directory, then set
  * everything aside as above. The node that starts in it afterwards may only join the cluster that
- * it was in before; it must not help to bootstrap a new one. Of all data that was given up, only
- * the newest is kept, in `ret_name`.
+ * it was in before; it must not help to bootstrap a new one. The data goes to `ret_name`. What
+ * was given up earlier is removed only if store_directory_regain() was called since.
  *
  * If a crash interrupts this, the next start calls it again: store_log_open() returns STATUS_BUSY,
  * and store_directory_is_given_up() is true. */
 MUST_USE enum status store_directory_give_up(struct store_directory *directory,
                                              char ret_name[STORE_ASIDE_NAME_BYTES]);
 bool store_directory_is_given_up(const struct store_directory *directory);
-/* Remove the mark, because the new node belongs to a cluster. */
+/* Remove the mark, because the new node is in sync: it has applied the entry that admitted it. */
 MUST_USE enum status store_directory_regain(struct store_directory *directory);
 
 /* The members according to the newest state in the directory, for when the log is damaged. Opens no

@@ -25,7 +25,8 @@ enum status store__random_id(uint64_t *ret_id) {
 
 static bool exists(const struct store_directory *directory, const char *name) {
     char path[PATH_MAX];
-    return store__directory_join(directory, name, path) == STATUS_OK && store__path_exists(path);
+    return store__directory_join(directory, name, path) == STATUS_OK &&
+           !store__path_is_missing(path);
 }
 
 /* If there is a state but no log, the log was lost. If there is an unfinished restore, an operator
@@ -253,6 +254,7 @@ enum status store_log_open(struct store_directory *directory,
                            struct store_log_summary *ret_summary) {
     struct store_log_summary summary = {0};
     struct store_log *log = NULL;
+    uint64_t complaints = store__library_complaints();
     enum status status = store__aside_check(directory);
     if (status == STATUS_OK &&
         !exists(directory, "log/data.mdb")) /* do not create what would then be refused */
@@ -260,8 +262,9 @@ enum status store_log_open(struct store_directory *directory,
     if (status == STATUS_OK)
         status = make_log(directory, options, &log);
     if (status != STATUS_OK)
-        return status;
+        return store__library_verdict(directory, status, complaints);
     status = open_log(log, directory, options, &summary);
+    status = store__library_verdict(directory, status, complaints);
     if (status == STATUS_OK || status == STATUS_INVALID || status == STATUS_CORRUPT)
         *ret_summary = summary;
     if (status == STATUS_OK) {
