@@ -12,7 +12,7 @@
 static bool is_at(const struct members *m, raft_id id, const char *address) {
     const struct peers *peers = m->config.peers;
     const struct peers_profile *profile = peers_profile(peers, id);
-    const char *claimed = peers_address(peers, id);
+    const char *claimed = peers_client_address(peers, id);
     if (peers_is_reached_at(peers, id, address))
         return true;
     if (m->is_guarded && !raft_configuration_find(replica_configuration(m->replica), id))

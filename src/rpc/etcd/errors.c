@@ -90,6 +90,8 @@ static struct rpc__error member_error(const struct rpc__method *method, enum sta
             "etcdserver: can only promote a learner member which is in sync with leader"};
     if (rpc__etcd_is(method, RPC__ETCD_MEMBER_ADD) && detail != NULL)
         return (struct rpc__error){GRPC_STATUS_FAILED_PRECONDITION, detail};
+    if (detail != NULL && strstr(detail, "no quorum") != NULL)
+        return (struct rpc__error){GRPC_STATUS_UNAVAILABLE, "etcdserver: unhealthy cluster"};
     return (
         struct rpc__error){GRPC_STATUS_FAILED_PRECONDITION,
                            "etcdserver: re-configuration failed due to not enough started members"};
