@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the server of the version before this one from the repository's history, and runs
-# upgrade_test.py with both. What is built stays in build/previous.
+# the tests here with both. What is built stays in build/previous.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
@@ -23,5 +23,7 @@ if [ ! -x "$folder/build/bin/phalanx-server" ]; then
         cmake --build --preset release --target phalanx-server
     )
 fi
-PHALANX_PREVIOUS=$PWD/$folder/build/bin/phalanx-server PYTHONDONTWRITEBYTECODE=1 \
-    /usr/bin/python3 test/upgrade/upgrade_test.py "$@"
+cp "$folder/cmd/phalanx-etcd" "$folder/build/bin/"
+export PHALANX_PREVIOUS=$PWD/$folder/build/bin/phalanx-server PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=test/integration
+/usr/bin/python3 test/upgrade/upgrade_test.py "$@"
+[ $# -gt 0 ] || /usr/bin/python3 test/upgrade/members_test.py

@@ -13,6 +13,7 @@ from support.client import insist  # noqa: E402
 from support.history import Clients, History  # noqa: E402
 from support.mesh import Mesh  # noqa: E402
 from support.proto import cluster as messages  # noqa: E402
+from support.proto import etcd_cluster  # noqa: E402
 from support.story import SERVER, wait_until  # noqa: E402
 
 PREVIOUS = os.environ["PHALANX_PREVIOUS"]
@@ -36,6 +37,12 @@ def change_version(cluster, node, program):
     node.launch()
     cluster.wait_until_all_follow()
     wait_until(lambda: node.http("/ready")[0] == 200, 60, f"that {node.name} is ready")
+
+
+def etcd_members(node):
+    listed = node.client().call("etcdserverpb.Cluster/MemberList", etcd_cluster.MemberListRequest(),
+                                etcd_cluster.MemberListResponse, timeout=30)
+    return {member.ID: member for member in listed.members}
 
 
 # The first one, as it makes a network before there are threads (support/mesh.py).
@@ -84,6 +91,7 @@ def clients_do_not_notice_an_upgrade(story):
     clients = Clients(history, cluster).start()
     clients.wait_for(written=100)
     order = story.random.sample(list(cluster), 5)
+    members = insist(lambda: etcd_members(order[0]))
     for node in order:
         change_version(cluster, node, SERVER)
         clients.wait_for(written=100)
@@ -92,6 +100,7 @@ def clients_do_not_notice_an_upgrade(story):
             clients.wait_for(written=100)
             change_version(cluster, node, SERVER)
     clients.stop()
+    expect(insist(lambda: etcd_members(order[0])) == members, "IDs or URLs have changed")
     story.say(history)
     history.expect_all_well(cluster)
 

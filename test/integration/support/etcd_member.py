@@ -4,6 +4,8 @@ With ETCD_CONTROL set to the path of etcd, the same tests run on etcd."""
 
 import os
 
+import grpc
+
 from support.client import CallFailed, Client
 from support.cluster import Port
 from support.scene import ask
@@ -13,6 +15,7 @@ from support.story import ROOT, SERVER, Skip, expect, tick_ms, wait_until
 from support import proto
 
 CONTROL = os.environ.get("ETCD_CONTROL")
+PROGRAM = CONTROL or str(ROOT / "cmd/phalanx-etcd")
 
 # etcd refuses changes until its members have been connected for five seconds.
 TRANSIENT = ("unhealthy cluster", "no leader", "leader changed")
@@ -29,7 +32,8 @@ class Member(Server):
         story.servers.append(self)
         story.at_end(self.end)
         self.name = name
-        self.program = CONTROL or str(ROOT / "cmd/phalanx-etcd")
+        self.credentials = None
+        self.program = PROGRAM
         self.settings = {"PHALANX_SERVER": os.path.abspath(SERVER)}
         self.client_url, self.peer_url = self.new_url(), self.new_url()
         self.address = self.client_url.removeprefix("http://")
@@ -44,6 +48,21 @@ class Member(Server):
         self.story.at_end(port.end)
         return f"http://127.0.0.1:{port.number}"
 
+    def use_tls(self, client_authority, peer_authority):
+        """Mutual TLS on both listeners."""
+        for prefix, authority in (("peer_", peer_authority), ("", client_authority)):
+            own = authority.issue(prefix + self.name, "IP:127.0.0.1", "DNS:localhost")
+            self.flags.update({f"{prefix}cert_file": own.cert, f"{prefix}key_file": own.key,
+                               f"{prefix}trusted_ca_file": own.ca, f"{prefix}client_cert_auth": "true"})
+        self.credentials = grpc.ssl_channel_credentials(*(path.read_bytes() for path in (own.ca, own.key, own.cert)))
+        self.flags = {name: str(value).replace("http://", "https://") for name, value in self.flags.items()}
+        self.client_url, self.peer_url = self.flags["listen_client_urls"], self.flags["listen_peer_urls"]
+        return self
+
+    def client(self):
+        self._clients.append(Client(self.address, self.credentials, "localhost"))
+        return self._clients[-1]
+
     def peer_urls(self):
         return self.flags["initial_advertise_peer_urls"].split(",")
 
@@ -57,7 +76,7 @@ class Member(Server):
         return self.run(initial_cluster=initial_cluster(*members, self), initial_cluster_state="existing")
 
     def call(self, method, request, response, timeout=30):
-        client = Client(self.address)
+        client = Client(self.address, self.credentials, "localhost")
         try:
             return client.call(f"etcdserverpb.{method}", request, response, timeout=timeout)
         finally:
