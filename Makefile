@@ -1,7 +1,7 @@
 # Names for the common commands; CMakeLists.txt and CMakePresets.json do the work.
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build programs run cluster install package lint test sim plants model soak mesh accidents upgrade kubernetes patroni \
+.PHONY: help setup build programs run cluster install package lint test sim plants model soak mesh accidents upgrade kubeadm kubernetes patroni \
   etcd-tests same-as-etcd python-clients prometheus board asan tsan fuzz bench format clean
 
 # `make install` and `make package`; DESTDIR= is put before every path that is installed to.
@@ -86,6 +86,10 @@ accidents: build ## six accidents in five emulated regions, and what the dashboa
 upgrade: build ## upgrade clusters from the version before, which it builds, while clients work
 	scripts/setup.sh test
 	test/upgrade/run.sh
+
+kubeadm: programs ## let kubeadm install, grow and shrink a control plane, on Phalanx and on etcd; needs root
+	scripts/setup.sh test
+	test/foreign/kubeadm/run.sh
 
 kubernetes: programs ## run Kubernetes' API servers on three nodes that die; needs Go
 	scripts/setup.sh test

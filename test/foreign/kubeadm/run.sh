@@ -1,0 +1,26 @@
+#!/usr/bin/env bash
+# Runs kubeadm_test.py on Phalanx, and then on etcd as its control. Needs root, for namespaces.
+#
+#   run.sh [phalanx|etcd]   only one of the two
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
+
+only=${1:-}
+if [[ ! $only =~ ^(phalanx|etcd|)$ ]]; then
+    echo "usage: $0 [phalanx|etcd]" >&2
+    exit 2
+fi
+etcd=$(test/foreign/tools.sh etcd)
+kubernetes=$(test/foreign/tools.sh kubernetes)
+export PATH=$kubernetes:$etcd:$PATH PYTHONPATH=test/integration PYTHONDONTWRITEBYTECODE=1
+
+if [ "$only" != etcd ]; then
+    echo "kubeadm: on Phalanx"
+    ETCD_CONTROL='' /usr/bin/python3 test/foreign/kubeadm/kubeadm_test.py
+fi
+if [ "$only" != phalanx ]; then
+    echo "kubeadm: on etcd"
+    export ETCD_CONTROL=$etcd/etcd
+    /usr/bin/python3 test/foreign/kubeadm/kubeadm_test.py
+    /usr/bin/python3 test/integration/member_lifecycle_test.py
+fi
