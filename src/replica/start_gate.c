@@ -20,13 +20,12 @@ void replica__gate_confirmed(struct replica *r, raft_index read_index) {
         r->gate.index = read_index;
 }
 
+/* The node asks even if nothing waits: by the time that a backup is needed, the quorum may be lost. */
 bool replica__gate_opens(struct replica *r) {
     struct replica_gate *gate = &r->gate;
-    if (STAILQ_EMPTY(&gate->events))
-        return false;
     if (gate->index != 0 && kv_machine_meta(r->machine)->applied_index >= gate->index)
         r->has_past = true;
     if (!is_open(r) && !gate->has_asked)
         gate->has_asked = replica__ask_for_index(r);
-    return is_open(r);
+    return is_open(r) && !STAILQ_EMPTY(&gate->events);
 }

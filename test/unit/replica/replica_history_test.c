@@ -233,6 +233,26 @@ static void another_cluster_says_nothing_about_this_log(void **state) {
     world_free(w);
 }
 
+static void a_node_that_has_joined_gives_a_backup_without_a_quorum(void **state) {
+    (void)state;
+    struct world *w = given_a_follower();
+    struct replica_snapshot backup = {.event.kind = REPLICA_SNAPSHOT};
+    world_receive_entries(w, 0, 2, 0);
+    world_settle(w);
+    world_power_off(w); /* before its first flush */
+    world_follow(w);
+    world_receive_entries(w, 2, 0, 2);
+    struct raft_message answer = {.kind = RAFT_READ_ANSWER, .from = 8, .term = 3, .read.index = 2};
+    answer.read.token = world_sent(w, RAFT_READ, 8)->read.token;
+    world_receive(w, answer);
+    world_settle(w);
+    world_elapse(w, 10000);
+    STAILQ_INSERT_TAIL(&w->event_queue, &backup.event, link);
+    world_settle(w);
+    assert_int_equal(w->snapshots, 1);
+    world_free(w);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_members_that_know_of_it_sweep_little),
@@ -247,6 +267,7 @@ int main(void) {
         cmocka_unit_test(it_does_not_wait_longer_than_its_client),
         cmocka_unit_test(another_cluster_says_nothing_about_this_log),
         cmocka_unit_test(after_a_crash_watches_and_backups_wait_for_the_replay),
+        cmocka_unit_test(a_node_that_has_joined_gives_a_backup_without_a_quorum),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -417,7 +417,10 @@ static void puts_are_refused_while_too_many_others_are_full(void **state) {
 /* Their deletes free space only once the history is gone. */
 static void history_goes_while_too_many_others_are_full(void **state) {
     (void)state;
-    struct world *w = given_a_leader();
+    struct world *w = world_new();
+    w->config.history_ms = 3600000;
+    world_boot(w);
+    world_settle(w);
     world_put(w, "a", "1");
     world_settle(w);
     world_elapse(w, 10001);
