@@ -42,8 +42,12 @@ foreach(proto IN LISTS protos)
 endforeach()
 list(REMOVE_DUPLICATES well_known)
 
+# Read from etcd's files and never served, so it is not among the descriptors.
+set(stored etcd_storage/storage.proto)
+list(APPEND proto_files ${CMAKE_CURRENT_SOURCE_DIR}/${stored})
+
 set(sources)
-foreach(proto IN LISTS protos well_known)
+foreach(proto IN LISTS protos stored well_known)
   string(REGEX REPLACE "\\.proto$" ".upb" stem ${generated}/${proto})
   # Other protos are dependencies too: what is imported shapes what is made.
   add_custom_command(

@@ -2,6 +2,6 @@
 version: v2
 lint:
   use: [STANDARD]
-  ignore: [etcd] # its names are those of etcd's API
+  ignore: [etcd, etcd_storage] # they follow etcd
 breaking:
   use: [FILE]

@@ -2,7 +2,7 @@
 # all rooms and with test/support/*.c and test/<kind>/support/*.c. The label in
 # ctest is the kind: `ctest -L unit`. Exit status 77 means skipped.
 
-set(rooms server cli etcd_data debug findings series gateway members snapshots peers runtime rpc auth gossip bootstrap replica store watch kv raft ground)
+set(rooms server cli recovery etcd_data debug findings series gateway members snapshots peers runtime rpc auth gossip bootstrap replica store watch kv raft ground)
 
 function(phalanx_test_support name)
   file(GLOB sources CONFIGURE_DEPENDS ${ARGN})
@@ -89,7 +89,7 @@ if(PHALANX_FUZZ)
     phalanx_include(fuzz_${name} PRIVATE src cmd test)
     phalanx_link_rooms(fuzz_${name} ${rooms})
     target_link_libraries(fuzz_${name} PRIVATE
-      phalanx_flags phalanx_proto upb Threads::Threads -fsanitize=fuzzer)
+      phalanx_test_support phalanx_flags phalanx_proto upb Threads::Threads -fsanitize=fuzzer)
     set(grown ${CMAKE_BINARY_DIR}/test/fuzz/corpus/${name})
     file(MAKE_DIRECTORY ${grown})
     set(seeds ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name})

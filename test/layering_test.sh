@@ -23,7 +23,7 @@ doors="$common src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/repl
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
     src/peers/forwarder.h src/peers/proof.h src/members/members.h
     src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
-    src/debug/debug.h src/etcd_data/bolt/bolt.h src/etcd_data/etcd_file.h"
+    src/debug/debug.h src/etcd_data/bolt/bolt.h src/etcd_data/wal.h"
 
 pure='assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h stdlib.h
     string.h bsd/sys/** sys/queue.h'

@@ -23,6 +23,12 @@
 
 #define READING (ASKING | BIT(CONSISTENCY) | BIT(HEX) | BIT(BASE64))
 
+/* Of commands that read snapshots and data directories, and of those that build one. */
+#define OFFLINE (BIT(ACCEPT_LOSS) | BIT(WAL_DIR))
+#define BUILDING \
+    (OFFLINE | BIT(OUTPUT) | BIT(DATA_DIR) | BIT(NODE_ID) | BIT(BUMP_REVISION) | \
+     BIT(MARK_COMPACTED))
+
 const struct cli_command cli_commands[] = {
     {"put", "KEY VALUE", NULL, "set a key",
      "VALUE - takes the value from stdin, any bytes. Prints the new revision.\n"
@@ -97,7 +103,7 @@ const struct cli_command cli_commands[] = {
      "besides its value, such as a lease, is left out. -o json prints one object with all items.",
      0, 0, ASKING | BIT(HEX) | BIT(BASE64) | BIT(PREFIX) | BIT(REV), cli_run_export},
     {"import", "[FILE]", NULL, "put the keys of an etcd, or those that stdin lists",
-     "FILE is what `etcdctl snapshot save` has written, or an etcd's member/snap/db. With -source\n"
+     "FILE is a snapshot or a stopped member's data directory, of etcd or Phalanx. With -source\n"
      "the keys come from a living etcd, and with -follow each of its changes, too, until Ctrl-C:\n"
      "that is the moment to switch. Keys are put as they are at the newest revision, with their\n"
      "leases. If the cluster has other keys, that needs -merge or -replace. What was cut short "
@@ -108,7 +114,7 @@ const struct cli_command cli_commands[] = {
      "A put may be repeated, so that nobody else should write the same keys meanwhile.",
      0, 1,
      ASKING | BIT(HEX) | BIT(BASE64) | BIT(SOURCE) | BIT(SOURCE_USER) | BIT(FOLLOW) | BIT(MERGE) |
-         BIT(REPLACE),
+         BIT(REPLACE) | OFFLINE,
      cli_run_import},
     {"health", "", NULL, "check that each server can serve requests",
      "Makes a linearizable read at every address given. Exits with 0 when all are healthy, with 4\n"
@@ -184,11 +190,23 @@ const struct cli_command cli_commands[] = {
      "none, it saves the newest state with a warning; -consistency linearizable exits with 4.\n"
      "-timeout is how long to wait for the confirmation, and for each next piece.",
      1, 1, ASKING | BIT(CONSISTENCY), cli_run_snapshot_save},
-    {"snapshot inspect", "FILE", NULL, "check a snapshot and print what it holds", NULL, 1, 1,
-     BIT(OUTPUT), cli_run_snapshot_inspect},
-    {"snapshot restore", "FILE", NULL, "make a data directory of a snapshot",
-     "For a new cluster of one server, with the snapshot's keys; others then join it.", 1, 1,
-     BIT(OUTPUT) | BIT(DATA_DIR) | BIT(NODE_ID), cli_run_snapshot_restore},
+    {"snapshot inspect", "FILE | DIR...", NULL, "check a snapshot and print what it holds",
+     "It takes the same sources as `snapshot restore`. All but a snapshot of Phalanx need space "
+     "for\n"
+     "a temporary copy in TMPDIR.",
+     1, SIZE_MAX, BIT(OUTPUT) | OFFLINE, cli_run_snapshot_inspect},
+    {"snapshot restore", "FILE | DIR...", NULL, "make a data directory of a snapshot",
+     "The source is a snapshot, or the data directories of a majority of stopped members, of\n"
+     "Phalanx since 1.0 or of etcd 3.4 to 3.7. History, leases and users are kept. If the old "
+     "cluster\n"
+     "went on after the snapshot, add -bump-revision 1000000000 -mark-compacted.\n"
+     "Restore the same source on every member, or on one that the others then join.",
+     1, SIZE_MAX, BUILDING, cli_run_snapshot_restore},
+    {"recover", "DIR...", NULL, "make a new cluster from the survivors of a lost majority",
+     "Reads the data directories of stopped members and applies the newest log to its end. Writes\n"
+     "that only the lost members had are gone, so the revision is bumped and watchers list again.\n"
+     "-data-dir is a new directory, or one of the DIRs, whose data is then set aside.",
+     1, SIZE_MAX, BUILDING | BIT(NO_BUMP), cli_run_recover},
     {"login", "USER", NULL, "log in, and print a token for further commands",
      "  export PHALANX_TOKEN=$(phalanx login ann)\n"
      "Every server of the cluster takes the token, until 5 minutes after its last use there. "

@@ -79,6 +79,7 @@ enum cli_exit cli_run_reads_set(const struct cli_invocation *invocation);
 enum cli_exit cli_run_reads_remove(const struct cli_invocation *invocation);
 enum cli_exit cli_run_snapshot_save(const struct cli_invocation *invocation);
 enum cli_exit cli_run_snapshot_inspect(const struct cli_invocation *invocation);
+enum cli_exit cli_run_recover(const struct cli_invocation *invocation);
 enum cli_exit cli_run_snapshot_restore(const struct cli_invocation *invocation);
 enum cli_exit cli_run_login(const struct cli_invocation *invocation);
 enum cli_exit cli_run_auth_enable(const struct cli_invocation *invocation);

@@ -265,6 +265,26 @@ static const char *set_data_dir(struct cli_flags *flags, const char *text) {
     return text[0] != '\0' ? NULL : "a directory";
 }
 
+static const char *set_bump_revision(struct cli_flags *flags, const char *text) {
+    return take_number(text, &flags->bump_revision, "a number of revisions");
+}
+
+static const char *set_wal_dir(struct cli_flags *flags, const char *text) {
+    return set_path(&flags->wal_dir, text);
+}
+
+static const char *set_mark_compacted(struct cli_flags *flags, const char *text) {
+    return parse_bool(text, &flags->marks_compacted) ? NULL : "true or false";
+}
+
+static const char *set_no_bump(struct cli_flags *flags, const char *text) {
+    return parse_bool(text, &flags->has_no_bump) ? NULL : "true or false";
+}
+
+static const char *set_accept_loss(struct cli_flags *flags, const char *text) {
+    return parse_bool(text, &flags->accepts_loss) ? NULL : "true or false";
+}
+
 static const char *set_node_id(struct cli_flags *flags, const char *text) {
     flags->node_id = text;
     return text[0] != '\0' ? NULL : "a name";
@@ -344,6 +364,19 @@ static const struct {
     [CLI_FLAG_NODE_ID] = {{"node-id", "NAME", NULL,
                            "the new node's name; without it, NODE_ID of its first start"},
                           set_node_id},
+    [CLI_FLAG_BUMP_REVISION] = {{"bump-revision", "N", NULL, "add N to the revision"},
+                                set_bump_revision},
+    [CLI_FLAG_MARK_COMPACTED] = {{"mark-compacted", NULL, NULL,
+                                  "compact at the bumped revision, so that watchers list again"},
+                                 set_mark_compacted},
+    [CLI_FLAG_NO_BUMP] = {{"no-bump", NULL, NULL,
+                           "keep the revision and the history; revisions may repeat"},
+                          set_no_bump},
+    [CLI_FLAG_ACCEPT_LOSS] = {{"accept-loss", NULL, NULL,
+                               "continue although acknowledged writes may be missing"},
+                              set_accept_loss},
+    [CLI_FLAG_WAL_DIR] = {{"wal-dir", "DIR", NULL, "the WAL of an etcd that ran with --wal-dir"},
+                          set_wal_dir},
     [CLI_FLAG_HELP] = {{"help", NULL, NULL, "print this help"}, set_help},
     [CLI_FLAG_VERSION] = {{"version", NULL, NULL, "print the program's version"}, set_version},
 };

@@ -42,6 +42,11 @@ enum cli_flag {
     CLI_FLAG_NO_PASSWORD,
     CLI_FLAG_DATA_DIR,
     CLI_FLAG_NODE_ID,
+    CLI_FLAG_BUMP_REVISION,
+    CLI_FLAG_MARK_COMPACTED,
+    CLI_FLAG_NO_BUMP,
+    CLI_FLAG_ACCEPT_LOSS,
+    CLI_FLAG_WAL_DIR,
     CLI_FLAG_HELP,
     CLI_FLAG_VERSION,
     CLI_FLAG_COUNT,
@@ -85,6 +90,11 @@ struct cli_flags {
     bool has_no_password; /* user add */
     const char *data_dir;
     const char *node_id;
+    int64_t bump_revision; /* 0: not given */
+    bool marks_compacted;
+    bool has_no_bump;
+    bool accepts_loss;
+    const char *wal_dir; /* NULL: not given */
     bool wants_help;
     bool wants_version;
 };

@@ -2,6 +2,7 @@
 #include "base/wire.h"
 #include "os/logger.h"
 #include "os/process.h"
+#include "recovery/recovery.h"
 #include "server/internal.h"
 #include "store/restart.h"
 
@@ -223,10 +224,29 @@ static enum status open_state(struct server *s) {
     return STATUS_NO_MEMORY;
 }
 
+/* --rejoin sets aside a directory of any version, so the format is checked after it. */
+static enum status prepare_directory(struct server *s) {
+    struct failure failure = {0};
+    enum recovery_wish wish = s->settings->is_forcing_new_cluster ? RECOVERY_FORCE : RECOVERY_SERVE;
+    enum status status =
+        recovery_at_start(s->directory, s->settings->is_rejoining ? RECOVERY_REJOIN : wish,
+                          &failure);
+    if (status == STATUS_OK)
+        status = set_aside(s);
+    if (status == STATUS_OK)
+        status = recovery_check_format(s->directory, &failure);
+    if (status == STATUS_PRECONDITION)
+        s->exit_status = SERVER_EXIT_SETTINGS;
+    if (status != STATUS_OK)
+        log_error("cannot use the data directory", log_status("status", status),
+                  log_text("problem", failure.text));
+    return status;
+}
+
 static enum status open_both(struct server *s) {
     enum status status = open_directory(s);
     if (status == STATUS_OK)
-        status = set_aside(s);
+        status = prepare_directory(s);
     if (status == STATUS_OK)
         status = open_log(s);
     return status == STATUS_OK ? open_state(s) : status;

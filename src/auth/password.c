@@ -14,9 +14,6 @@
 #define PREFIX "$2b$"
 #define COST 10
 
-/* What is kept may be somebody else's hash, and each step doubles the work: 31 takes days. */
-#define COST_MAX 12
-
 /* That wait. The last of them is done within a few seconds, as long as a request waits at most. */
 #define WAITING_MAX ((size_t)32)
 
@@ -39,7 +36,7 @@ bool auth_password_set(struct auth_password *password, struct bytes text) {
 static bool is_affordable(struct bytes hash) {
     const uint8_t *text = hash.data;
     return hash.len > 7 && memcmp(text, PREFIX, 2) == 0 && text[3] == '$' && text[6] == '$' &&
-           (text[4] - '0') * 10 + (text[5] - '0') <= COST_MAX;
+           (text[4] - '0') * 10 + (text[5] - '0') <= BCRYPT_COST_MAX;
 }
 
 bool auth_password_set_hash(struct auth_password *password, struct bytes hash) {

@@ -108,6 +108,8 @@ void auth_caller_sign(struct auth *auth, const struct kv_caller *caller,
 static bool is_signed(struct auth *auth, const struct content *content) {
     uint8_t key[KV_TOKEN_KEY_BYTES];
     copy_key(auth, key);
+    if (sodium_is_zero(key, sizeof key)) /* after a restore, until the leader has chosen one */
+        return false;
     return crypto_auth_hmacsha256_verify(content->data, content->data + SIGNATURE_BYTES,
                                          content->len - SIGNATURE_BYTES, key) == 0;
 }

@@ -106,6 +106,10 @@
 #define NAME_BYTES_MAX ((size_t)64)
 #define ADDRESS_BYTES_MAX ((size_t)264)
 
+/* The highest cost of a password hash that a login checks. Each step doubles the work: 31 takes
+ * days. */
+#define BCRYPT_COST_MAX 12
+
 /* Members of one configuration, learners included. */
 #define MEMBERS_MAX ((size_t)16)
 

@@ -1,1 +1,1 @@
-phalanx_room(etcd_data FOLDERS bolt ROOMS kv raft ground)
+phalanx_room(etcd_data FOLDERS bolt ROOMS kv raft ground PRIVATE phalanx_proto upb crypto sodium)

@@ -86,6 +86,23 @@ enum status kv_load_version(struct kv_machine *m, const struct kv_loaded_version
     return status == STATUS_OK ? kv__lease_move(m, &old, &entry) : status;
 }
 
+enum status kv_load_next_item(struct kv_machine *m, struct kv_item *item) {
+    const struct kv_span rest = {item->key.len > 0 ? item->key : kv_smallest_key(),
+                                 kv_smallest_key()};
+    struct kv_key_cursor cursor;
+    struct kv_version version;
+    arena_clear(&m->scratch);
+    enum status status = kv__key_seek(&cursor, m, KV_TABLE_KEY, &rest);
+    if (status == STATUS_OK && bytes_equal(cursor.key, item->key))
+        status = kv__key_next(&cursor);
+    if (status != STATUS_OK)
+        return status;
+    status = kv__version_get(m, cursor.entry.place, &version);
+    if (status == STATUS_OK)
+        *item = kv__version_item(&version);
+    return status == STATUS_NOT_FOUND ? STATUS_CORRUPT : status;
+}
+
 /* ---- Users and roles ----------------------------------------------------------------------- */
 
 enum status kv_load_user(struct kv_machine *m, struct bytes name, struct bytes password,

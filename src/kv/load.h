@@ -11,6 +11,9 @@
 /* Leaves half of the range of a revision for writes. */
 #define KV_LOAD_REVISION_MAX (INT64_MAX / 2)
 
+/* The smallest amount by which a recovery or an import raises the revision on its own. */
+#define KV_REVISION_JUMP INT64_C(1000000000)
+
 /* ---- Data of another store ----------------------------------------------------------------- */
 
 /* One change of a key. Of a delete, the item has only its key and modification revision. */
@@ -44,6 +47,10 @@ MUST_USE enum status kv_load_auth(struct kv_machine *m, bool is_enabled, int64_t
  * time. */
 MUST_USE enum status kv_load_run(struct kv_machine *m, const struct kv_request *request,
                                  struct kv_response *ret_response);
+
+/* Replace `item` by the next key after it, at the newest revision. Begin with zeros. It is borrowed
+ * until the machine changes. STATUS_NOT_FOUND: there is no further key. */
+MUST_USE enum status kv_load_next_item(struct kv_machine *m, struct kv_item *item);
 
 /* ---- Where the history continues ----------------------------------------------------------- */
 

@@ -86,6 +86,7 @@ static void sweep(struct replica *r) {
 void replica__housekeep(struct replica *r) {
     if (!replica_leads(r) || r->is_stopping)
         return;
+    replica__choose_token_key(r);
     compact(r);
     sweep(r);
 }

@@ -115,6 +115,7 @@ struct replica {
     uint64_t dirty_since_ms; /* valid while the machine is dirty */
     uint64_t appended_at_ms; /* the last entry */
     struct kv_auth_status told_auth;
+    raft_term token_key_term;           /* in which this leader proposed a missing token key */
     bool has_new_members;               /* a configuration was applied that no flush has yet */
     struct replica_snapshots snapshots; /* waiting for a flush */
 
@@ -197,6 +198,7 @@ struct kv_request replica__own_command(const struct replica *r, enum kv_operatio
 /* Of a leader: its own command. If it fails, nothing happens. */
 void replica__try_propose(struct replica *r, const struct kv_request *request);
 void replica__housekeep(struct replica *r);
+void replica__choose_token_key(struct replica *r); /* token_key.c */
 uint64_t replica__housekeeping_deadline_ms(const struct replica *r);
 
 /* lease_keeper.c */

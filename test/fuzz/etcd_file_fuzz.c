@@ -1,27 +1,23 @@
-/* Any bytes as a database file of etcd: what is read of it lies inside of them, and reading
- * ends. */
-#include "etcd_data/etcd_file.h"
+/* Any bytes as a database of etcd: it gives a consistent state or a named error. */
+#include "support/etcd_reading.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 
-/* Looks at every byte, so that the sanitizer sees what lies outside. */
-static unsigned add(struct bytes bytes) {
-    unsigned sum = 0;
-    for (size_t i = 0; i < bytes.len; i++)
-        sum += bytes.data[i];
-    return sum;
+static void check_keys(struct kv_machine *machine) {
+    struct kv_item item = {0};
+    uint64_t count = 0;
+    enum status status;
+    while ((status = kv_load_next_item(machine, &item)) == STATUS_OK)
+        count++;
+    CHECK(status == STATUS_NOT_FOUND && count == kv_machine_meta(machine)->key_count);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
-    struct cli_etcd_file file;
-    const char *problem = NULL;
-    static volatile unsigned sum;
-    if (cli_etcd_file_read(bytes_of(data, len), &file, &problem) != STATUS_OK) {
-        CHECK(problem != NULL);
-        return 0;
-    }
-    for (size_t i = 0; i < file.item_count; i++)
-        sum = sum + add(file.items[i].key) + add(file.items[i].value);
-    cli_etcd_file_free(&file);
+    struct etcd_reading reading;
+    if (etcd_reading_load(&reading, bytes_of(data, len)) == STATUS_OK)
+        check_keys(reading.target.machine);
+    else
+        CHECK(*reading.failure.text);
+    etcd_reading_close(&reading);
     return 0;
 }

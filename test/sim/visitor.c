@@ -8,7 +8,7 @@
 #define TEXT(text) \
     { .data = (const uint8_t *)(text), .len = sizeof(text) - 1 }
 
-static const uint8_t token_key[KV_TOKEN_KEY_BYTES];
+static const uint8_t token_key[KV_TOKEN_KEY_BYTES] = {1};
 
 static const struct kv_auth_request steps[] = {
     {.change = KV_USER_ADD, .user = TEXT("root")},

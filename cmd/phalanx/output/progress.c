@@ -52,6 +52,19 @@ void cli_progress_add(struct cli_progress *progress, uint64_t count, uint64_t by
         show(progress);
 }
 
+void cli_progress_bar(struct cli_progress *progress, uint64_t done_bytes, uint64_t total_bytes) {
+    static const char full[] = "##############################";
+    const int width = sizeof full - 1;
+    if (total_bytes == 0) {
+        cli_progress_add(progress, 0, done_bytes - progress->bytes);
+    } else if (is_due(progress)) {
+        int percent = done_bytes < total_bytes ? (int)(100 * done_bytes / total_bytes) : 99;
+        fprintf(stderr, "\r\033[K%s: [%-*.*s] %d %%", progress->what, width, percent * width / 100,
+                full, percent);
+        fflush(stderr);
+    }
+}
+
 void cli_progress_close(struct cli_progress *progress) {
     if (progress->is_shown)
         fprintf(stderr, "\r\033[K");

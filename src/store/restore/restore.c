@@ -121,12 +121,20 @@ static enum status copy_record(void *context, struct bytes key, struct bytes rec
     return status == STATUS_OK ? copy->progress(copy->context, record) : status;
 }
 
+/* The survivor may have been killed in the middle of a large entry. */
+static enum status finish_entry(struct kv_machine *machine) {
+    struct kv_response response;
+    return kv_machine_is_applying(machine) ? kv_machine_resume(machine, &response) : STATUS_OK;
+}
+
 enum status store_restore_copy(struct store_restore *restore, struct store_survivor *survivor,
                                kv_sink *progress, void *context) {
     struct copy copy = {&restore->build, &survivor->state, progress, context};
     enum status status = store__survivor_records(survivor, copy_record, &copy);
     if (status == STATUS_OK)
         status = store__build_start(&restore->build, copy.origin);
+    if (status == STATUS_OK)
+        status = finish_entry(store_restore_machine(restore));
     restore->has_entries_1 = survivor->info.is_version_1;
     /* An empty store of version 1.0 had revision 0, and conditional writes in its log count so. */
     if (status == STATUS_OK && restore->has_entries_1)

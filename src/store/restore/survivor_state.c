@@ -70,7 +70,7 @@ static enum status take_mark(struct walk *walk, struct bytes body) {
     if (mark != STORE_VERSIONS_AHEAD)
         return read_journal(walk, mark);
     walk->has_versions_ahead = true;
-    kv__versions_key(walk->survivor->state.meta.revision, walk->first_ahead);
+    kv__versions_key(kv__stored_revision(&walk->survivor->state.meta), walk->first_ahead);
     return STATUS_OK;
 }
 

@@ -10,7 +10,7 @@
 
 #include "base/sha256.h"
 #include "base/wire.h"
-#include "etcd_data/etcd_file.h"
+#include "support/etcd_reading.h"
 
 #include <stdlib.h>
 
@@ -137,17 +137,29 @@ static void make(struct image *image) {
     put_leaf(image, LEASES, &lease, 1);
 }
 
-static enum status read_image(const struct image *image, size_t len, struct cli_etcd_file *file) {
-    const char *problem = NULL;
+static enum status read_image(const struct image *image, size_t len, struct etcd_reading *file) {
     uint8_t *exact = malloc(len + 1); /* so that a sanitizer sees a read behind it */
     assert_non_null(exact);
     memcpy(exact, image->bytes, len);
-    enum status status = cli_etcd_file_read(bytes_of(exact, len), file, &problem);
-    assert_true(status == STATUS_OK || problem != NULL);
-    if (status == STATUS_OK)
-        cli_etcd_file_free(file);
+    enum status status = etcd_reading_load(file, bytes_of(exact, len));
+    assert_true(status == STATUS_OK || *file->failure.text);
+    etcd_reading_close(file);
     free(exact);
     return status;
+}
+
+static struct kv_item item_at(struct etcd_reading *file, size_t index) {
+    struct kv_item item = {0};
+    for (size_t i = 0; i <= index; i++)
+        assert_int_equal(kv_load_next_item(file->target.machine, &item), STATUS_OK);
+    return item;
+}
+
+static struct kv_response ask(struct etcd_reading *file, struct kv_request request) {
+    struct kv_response response;
+    kv_machine_read(file->target.machine, &request, &response);
+    assert_int_equal(response.status, STATUS_OK);
+    return response;
 }
 
 static void assert_text(struct bytes bytes, const char *text) {
@@ -160,26 +172,26 @@ static void assert_text(struct bytes bytes, const char *text) {
 static void keys_are_what_their_newest_versions_say(void **state) {
     (void)state;
     struct image image;
-    struct cli_etcd_file file;
-    const char *problem = NULL;
+    struct etcd_reading file;
     make(&image);
-    assert_int_equal(cli_etcd_file_read(bytes_of(image.bytes, PAGES * PAGE), &file, &problem),
-                     STATUS_OK);
-    assert_int_equal(file.revision, 6);
-    assert_int_equal(file.version_count, 6);
-    assert_int_equal(file.item_count, 2);
-    assert_text(file.items[0].key, "j");
-    assert_text(file.items[0].value, "");
-    assert_int_equal(file.items[0].lease, 7);
-    assert_text(file.items[1].key, "k");
-    assert_text(file.items[1].value, "new");
-    assert_int_equal(file.items[1].create_revision, 4);
-    assert_int_equal(file.lease_count, 1);
-    assert_int_equal(file.leases[0].id, 7);
-    assert_int_equal(file.leases[0].ttl_s, 60);
-    assert_int_equal(file.user_count, 2);
-    assert_int_equal(file.role_count, 0);
-    cli_etcd_file_free(&file);
+    assert_int_equal(etcd_reading_load(&file, bytes_of(image.bytes, PAGES * PAGE)), STATUS_OK);
+    assert_int_equal(kv_machine_meta(file.target.machine)->revision, 6);
+    assert_int_equal(kv_machine_meta(file.target.machine)->version_count, 6);
+    assert_int_equal(kv_machine_meta(file.target.machine)->key_count, 2);
+    assert_text(item_at(&file, 0).key, "j");
+    assert_text(item_at(&file, 0).value, "");
+    assert_int_equal(item_at(&file, 0).lease, 7);
+    assert_text(item_at(&file, 1).key, "k");
+    assert_text(item_at(&file, 1).value, "new");
+    assert_int_equal(item_at(&file, 1).create_revision, 4);
+    assert_int_equal(kv_machine_meta(file.target.machine)->lease_count, 1);
+    struct kv_request request = {.operation = KV_LEASE_READ, .lease = 7};
+    assert_int_equal(ask(&file, request).granted_ttl_s, 60);
+    request = (struct kv_request){.operation = KV_AUTH_READ, .auth.read = KV_AUTH_USERS};
+    assert_int_equal(ask(&file, request).auth.name_count, 2);
+    request.auth.read = KV_AUTH_ROLES;
+    assert_int_equal(ask(&file, request).auth.name_count, 0);
+    etcd_reading_close(&file);
 }
 
 static void a_tree_has_branches_and_values_larger_than_a_page(void **state) {
@@ -188,25 +200,23 @@ static void a_tree_has_branches_and_values_larger_than_a_page(void **state) {
     const struct entry large = {false, TEXT(REVISION("\7", "\0")), bytes_of(record, sizeof record)};
     const uint64_t children[] = {FREE, FREE + 1};
     struct image image;
-    struct cli_etcd_file file;
-    const char *problem = NULL;
+    struct etcd_reading file;
     struct wire_writer w = wire_writer_of(record + 10, 2);
     wire_put_varint(&w, sizeof record - 12);
     make(&image);
     put_leaf(&image, FREE, versions, sizeof versions / sizeof versions[0]);
     put_leaf(&image, FREE + 1, &large, 1);
     put_branch(&image, KEYS, children, 2);
-    assert_int_equal(cli_etcd_file_read(bytes_of(image.bytes, PAGES * PAGE), &file, &problem),
-                     STATUS_OK);
-    assert_int_equal(file.item_count, 3);
-    assert_int_equal(file.items[2].value.len, sizeof record - 12);
-    cli_etcd_file_free(&file);
+    assert_int_equal(etcd_reading_load(&file, bytes_of(image.bytes, PAGES * PAGE)), STATUS_OK);
+    assert_int_equal(kv_machine_meta(file.target.machine)->key_count, 3);
+    assert_int_equal(item_at(&file, 2).value.len, sizeof record - 12);
+    etcd_reading_close(&file);
 }
 
 static void the_newer_head_counts_unless_it_is_damaged(void **state) {
     (void)state;
     struct image image;
-    struct cli_etcd_file file;
+    struct etcd_reading file;
     make(&image);
     put_meta(&image, 1, FREE, 9); /* where nothing is */
     assert_int_equal(read_image(&image, PAGES * PAGE, &file), STATUS_CORRUPT);
@@ -223,16 +233,40 @@ static void pages_that_lead_in_a_circle_are_refused(void **state) {
     (void)state;
     const uint64_t children[] = {KEYS, KEYS, KEYS, KEYS};
     struct image image;
-    struct cli_etcd_file file;
+    struct etcd_reading file;
     make(&image);
     put_branch(&image, KEYS, children, 4);
     assert_int_equal(read_image(&image, PAGES * PAGE, &file), STATUS_CORRUPT);
 }
 
+static void a_lost_version_is_named(void **state) {
+    (void)state;
+    struct image image;
+    struct etcd_reading file;
+    make(&image);
+    put_leaf(&image, KEYS, (struct entry[]){versions[0], versions[2]}, 2);
+    assert_int_equal(read_image(&image, PAGES * PAGE, &file), STATUS_CORRUPT);
+    assert_non_null(strstr(file.failure.text, "missing before revision 4"));
+}
+
+static void a_newer_storage_version_is_refused(void **state) {
+    (void)state;
+    static const uint8_t keys[16] = {KEYS}, meta[16] = {FREE};
+    struct image image;
+    struct etcd_reading file;
+    make(&image);
+    put_leaf(&image, ROOT,
+             (struct entry[]){{true, TEXT("key"), {keys, 16}}, {true, TEXT("meta"), {meta, 16}}},
+             2);
+    put_leaf(&image, FREE, &(struct entry){false, TEXT("storageVersion"), TEXT("3.10.0")}, 1);
+    assert_int_equal(read_image(&image, PAGES * PAGE, &file), STATUS_UNSUPPORTED);
+    assert_non_null(strstr(file.failure.text, "3.10.0"));
+}
+
 static void a_file_that_is_cut_short_is_refused(void **state) {
     (void)state;
     struct image image;
-    struct cli_etcd_file file;
+    struct etcd_reading file;
     make(&image);
     for (size_t len = 0; len < PAGES * PAGE; len += 13)
         assert_int_not_equal(read_image(&image, len, &file), STATUS_OK);
@@ -241,7 +275,7 @@ static void a_file_that_is_cut_short_is_refused(void **state) {
 static void a_snapshot_must_fit_its_checksum(void **state) {
     (void)state;
     struct image image;
-    struct cli_etcd_file file;
+    struct etcd_reading file;
     struct sha256 hash;
     make(&image);
     sha256_init(&hash);
@@ -256,7 +290,7 @@ static void a_snapshot_must_fit_its_checksum(void **state) {
 static void any_byte_may_be_wrong(void **state) {
     (void)state;
     struct image image;
-    struct cli_etcd_file file;
+    struct etcd_reading file;
     make(&image);
     for (size_t at = ROOT * PAGE; at < FREE * PAGE; at++) {
         uint8_t byte = image.bytes[at];
@@ -275,6 +309,8 @@ int main(void) {
         cmocka_unit_test(a_tree_has_branches_and_values_larger_than_a_page),
         cmocka_unit_test(the_newer_head_counts_unless_it_is_damaged),
         cmocka_unit_test(pages_that_lead_in_a_circle_are_refused),
+        cmocka_unit_test(a_lost_version_is_named),
+        cmocka_unit_test(a_newer_storage_version_is_refused),
         cmocka_unit_test(a_file_that_is_cut_short_is_refused),
         cmocka_unit_test(a_snapshot_must_fit_its_checksum),
         cmocka_unit_test(any_byte_may_be_wrong),

@@ -1,0 +1,163 @@
+/* snapshot inspect, snapshot restore and recover. They need no server. */
+#include "phalanx/admin/snapshot.h"
+#include "phalanx/admin/sources.h"
+#include "phalanx/output/output.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+/* ---- Output -------------------------------------------------------------------------------- */
+
+static const char *const kinds[] = {
+    [RECOVERY_SNAPSHOT] = "snapshot",
+    [RECOVERY_DIRECTORY] = "data directory",
+    [RECOVERY_ETCD_SNAPSHOT] = "etcd snapshot",
+    [RECOVERY_ETCD_DIRECTORY] = "etcd data directory",
+};
+
+static void print_json(const struct recovery_result *result) {
+    struct json json = {.w = cli_stdout()};
+    json_open(&json, NULL, '{');
+    cli_snapshot_json(&json, result->path, &result->info);
+    if (result->kind != RECOVERY_SNAPSHOT) {
+        json_text(&json, "source", kinds[result->kind]);
+        json_i64(&json, "compact_revision", result->info.meta.compact_revision);
+        json_u64(&json, "lease_count", result->info.meta.lease_count);
+        json_u64(&json, "user_count", result->user_count);
+        json_u64(&json, "role_count", result->role_count);
+        json_u64(&json, "log_entries", result->entry_count);
+        json_bool(&json, "complete", result->is_complete);
+    }
+    if (result->bump > 0)
+        json_i64(&json, "bumped_revision", result->info.meta.revision + result->bump);
+    json_close(&json, '}');
+    putchar('\n');
+}
+
+static void print_text(const struct recovery_result *result) {
+    const struct kv_meta *meta = &result->info.meta;
+    printf("%s: valid %s, %" PRIu64 " bytes\n", result->path, kinds[result->kind],
+           result->info.bytes);
+    if (result->info.cluster_id != 0)
+        printf("  cluster   %016" PRIx64 "\n", result->info.cluster_id);
+    printf("  applied   index %" PRIu64 " of term %" PRIu64 ", %" PRIu64 " entries from its log\n",
+           meta->applied_index, meta->applied_term, result->entry_count);
+    printf("  keys      %" PRIu64 " with %" PRIu64 " bytes, revision %" PRId64
+           ", compacted at %" PRId64 "\n",
+           meta->key_count, meta->key_value_bytes, meta->revision, meta->compact_revision);
+    printf("  also      %" PRIu64 " leases, %zu users, %zu roles\n", meta->lease_count,
+           result->user_count, result->role_count);
+}
+
+static void print_source(const struct cli_flags *flags, const struct recovery_result *result) {
+    if (flags->is_json)
+        print_json(result);
+    else if (result->kind == RECOVERY_SNAPSHOT)
+        cli_snapshot_print(flags, result->path, &result->info);
+    else
+        print_text(result);
+}
+
+static void print_history(const struct recovery_result *result) {
+    int64_t revision = result->info.meta.revision;
+    if (result->bump > 0) {
+        printf("  revision  bumped to %" PRId64 " and compacted: watchers will list again\n",
+               revision + result->bump);
+        if (!result->is_complete)
+            printf("  note      locks, leases and passwords are back as they were in the source\n");
+        return;
+    }
+    if (result->is_complete)
+        printf("  revision  continues from %" PRId64 ", with every acknowledged write\n", revision);
+    else
+        printf("  warning   if the old cluster went past revision %" PRId64 ", revisions will "
+               "repeat and its\n"
+               "            watchers will miss changes: then use -bump-revision 1000000000 "
+               "-mark-compacted\n",
+               revision);
+    if (result->kind == RECOVERY_ETCD_SNAPSHOT || result->kind == RECOVERY_ETCD_DIRECTORY)
+        printf("  note      phalanx-server compacts the history after HISTORY_MINUTES\n");
+}
+
+static void print_target(const char *path, const struct recovery_target *target,
+                         const struct recovery_result *result) {
+    const char *name = target->name;
+    printf("%s: made of it, the first node of a new cluster%s%s\n", path, name ? ": " : "",
+           name ? name : "");
+    if (*result->aside)
+        printf("  old data  %s/%s\n", path, result->aside);
+    print_history(result);
+    printf("  start it  DATA_DIR=%s%s%s phalanx-server\n", path, name ? " NODE_ID=" : "",
+           name ? name : "");
+    printf("  add more  start others on empty directories with this node's address in PEERS, then\n"
+           "            `phalanx member add` and `phalanx member promote` each of them\n");
+    if (target->role == STORE_RESTORE_SHARED)
+        printf("  or        restore the same source on every member, then start all with PEERS\n");
+    else
+        printf("  caution   keep the old members stopped: a majority of them would serve again\n");
+}
+
+/* ---- Commands ------------------------------------------------------------------------------ */
+
+enum cli_exit cli_run_snapshot_inspect(const struct cli_invocation *invocation) {
+    struct cli_sources s;
+    cli_sources_init(&s, invocation);
+    s.sources.accepts_minority = true;
+    if (!cli_sources_finish(&s, recovery_inspect(&s.sources, &s.result, &s.failure)))
+        return CLI_EXIT_ERROR;
+    print_source(invocation->flags, &s.result);
+    return CLI_EXIT_OK;
+}
+
+static enum cli_exit usage(const struct cli_invocation *invocation, const char *problem) {
+    cli_error("%s: %s", invocation->command->name, problem);
+    return CLI_EXIT_USAGE;
+}
+
+static enum cli_exit build(const struct cli_invocation *invocation, struct cli_sources *s,
+                           struct recovery_target *target) {
+    const struct cli_flags *flags = invocation->flags;
+    if (flags->data_dir == NULL)
+        return usage(invocation, "-data-dir DIR is missing: where to make the new directory");
+    if (flags->node_id != NULL && strlen(flags->node_id) >= NAME_BYTES_MAX) {
+        cli_error("%s: -node-id: at most %zu bytes", invocation->command->name, NAME_BYTES_MAX - 1);
+        return CLI_EXIT_USAGE;
+    }
+    target->name = flags->node_id;
+    enum status status = store_restore_open(flags->data_dir, &target->directory);
+    if (status == STATUS_OK)
+        status = recovery_build(&s->sources, target, &s->result, &s->failure);
+    else
+        failure_print(&s->failure, "%s: %s", flags->data_dir,
+                      status == STATUS_BUSY ? "a server has it open" : strerror(errno));
+    store_directory_close(target->directory);
+    if (!cli_sources_finish(s, status))
+        return CLI_EXIT_ERROR;
+    print_source(flags, &s->result);
+    if (!flags->is_json)
+        print_target(flags->data_dir, target, &s->result);
+    return CLI_EXIT_OK;
+}
+
+enum cli_exit cli_run_snapshot_restore(const struct cli_invocation *invocation) {
+    const struct cli_flags *flags = invocation->flags;
+    struct recovery_target target = {.bump = flags->bump_revision, .role = STORE_RESTORE_SHARED};
+    struct cli_sources s;
+    if ((flags->bump_revision > 0) != flags->marks_compacted)
+        return usage(invocation, "-bump-revision N and -mark-compacted require each other");
+    cli_sources_init(&s, invocation);
+    return build(invocation, &s, &target);
+}
+
+enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
+    const struct cli_flags *flags = invocation->flags;
+    struct recovery_target target = {.bump = flags->bump_revision, .role = STORE_RESTORE_ALONE};
+    struct cli_sources s;
+    if (flags->has_no_bump && (flags->bump_revision > 0 || flags->marks_compacted))
+        return usage(invocation, "-no-bump excludes -bump-revision and -mark-compacted");
+    if (!flags->has_no_bump && target.bump == 0)
+        target.bump = RECOVERY_BUMP_SAFE;
+    cli_sources_init(&s, invocation);
+    s.sources.accepts_minority = true;
+    return build(invocation, &s, &target);
+}

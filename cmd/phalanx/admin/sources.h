@@ -1,0 +1,22 @@
+/* The snapshot or the data directories that a command's arguments name. */
+#ifndef PHALANX_CLI_SOURCES_H
+#define PHALANX_CLI_SOURCES_H
+
+#include "phalanx/commands.h"
+#include "phalanx/output/progress.h"
+#include "recovery/recovery.h"
+
+struct cli_sources {
+    struct recovery_sources sources; /* prints warnings and progress on stderr */
+    struct cli_progress progress;
+    struct recovery_result result;
+    struct failure failure;
+};
+
+/* `s` must stay at its address. */
+void cli_sources_init(struct cli_sources *s, const struct cli_invocation *invocation);
+
+/* Reading them has ended with `status`. False: it failed, and a line on stderr says why. */
+MUST_USE bool cli_sources_finish(struct cli_sources *s, enum status status);
+
+#endif

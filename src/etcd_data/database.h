@@ -1,0 +1,66 @@
+/* Reads a database of etcd 3.4 to 3.7: what `etcdctl snapshot save` writes, or a member's
+ * member/snap/db. The inverse of etcd_record.h. No I/O, and the file is not trusted.
+ *
+ * Unless a function says otherwise, it returns the status of a callback or of the machine, or:
+ *
+ * STATUS_CORRUPT      the file is corrupt or truncated.
+ * STATUS_UNSUPPORTED  it is no such database, or holds something that cannot be kept.
+ *
+ * For these two, `failure` names the cause. */
+#ifndef PHALANX_ETCD_DATA_DATABASE_H
+#define PHALANX_ETCD_DATA_DATABASE_H
+
+#include "base/failure.h"
+#include "etcd_data/bolt/bolt.h"
+#include "kv/load.h"
+
+#define ETCD_VOTERS_MAX ((size_t)64)
+
+struct etcd_voters {
+    uint64_t ids[ETCD_VOTERS_MAX];
+    size_t count;
+};
+
+bool etcd_voters_have(const struct etcd_voters *voters, uint64_t id);
+void etcd_voters_set(struct etcd_voters *voters, uint64_t id, bool is_voter);
+
+struct etcd_database {
+    struct bolt_file bolt;
+    const uint8_t *checksum;  /* the SHA-256 that ends a snapshot; NULL: a member's own file */
+    raft_index applied_index; /* etcd's consistent index */
+    raft_term applied_term;   /* 0: unknown */
+    int64_t compact_revision;
+    bool has_auth;
+    int64_t auth_revision;
+    struct etcd_voters voters;
+};
+
+/* Borrows `file` for as long as the database is used. */
+MUST_USE enum status etcd_database_open(struct bytes file, struct etcd_database *ret_database,
+                                        struct failure *failure);
+
+/* Compare the checksum, if there is one. `progress` receives what was read. */
+MUST_USE enum status etcd_database_verify(const struct etcd_database *database, kv_sink *progress,
+                                          void *context, struct failure *failure);
+
+/* Where a database is loaded to: an empty machine, and the hooks of its base. */
+struct etcd_target {
+    struct kv_machine *machine;
+    void *context;
+    enum status (*version)(void *context, const struct kv_loaded_version *version);
+    enum status (*end_versions)(void *context);
+    enum status (*make_room)(void *context); /* after any other change */
+    bool ignores_passwords;                  /* nobody will log in */
+};
+
+/* Load the history, the revision, leases, users, roles and alarms. */
+MUST_USE enum status etcd_database_load(const struct etcd_database *database,
+                                        const struct etcd_target *target, struct failure *failure);
+
+/* Internal: visit a bucket. One that is missing is empty. */
+MUST_USE enum status etcd__bucket_each(const struct etcd_database *database, const char *name,
+                                       bolt_visit *visit, void *context, struct failure *failure);
+/* Internal: a revision as etcd stores it. False: it is none. */
+bool etcd__revision_decode(struct bytes bytes, struct kv_loaded_version *version);
+
+#endif

@@ -1,0 +1,53 @@
+/* Reads etcd's write-ahead log and applies it. No I/O, and the files are not trusted.
+ *
+ * etcd commits its database every 100 ms and does not sync a mere change of the commit index. So
+ * acknowledged writes may lie beyond both, and every entry of the log counts.
+ *
+ * Statuses and `failure` as in database.h. */
+#ifndef PHALANX_ETCD_DATA_WAL_H
+#define PHALANX_ETCD_DATA_WAL_H
+
+#include "etcd_data/database.h"
+
+struct etcd_entry {
+    raft_index index;
+    raft_term term;
+    bool is_member_change;
+    struct bytes data; /* borrowed from its file */
+};
+
+/* Begin with zeros and `first_wanted`. */
+struct etcd_wal {
+    raft_index first_wanted;    /* earlier entries are checked, and not kept */
+    struct etcd_entry *entries; /* in order, with a gap where a snapshot was received */
+    size_t count;
+    size_t capacity;
+    uint64_t member_id;
+    uint64_t cluster_id;
+    raft_index last_index;
+    raft_term last_term;
+    raft_index commit_index;
+    struct etcd_entry snapshot;      /* index and term of the newest committed one */
+    struct etcd_entry next_snapshot; /* one that no commit index has reached yet */
+    bool has_requests;               /* it holds more than the member changes of a new directory */
+    bool has_v2_keys;
+    bool is_torn; /* the last write was interrupted, so it was never acknowledged */
+    uint32_t crc; /* over the data of all records */
+};
+
+/* Read the next file, which is borrowed until the WAL is closed. Only the last one may end in an
+ * interrupted write. After STATUS_CORRUPT the WAL has what came before the corruption. */
+MUST_USE enum status etcd_wal_read(struct etcd_wal *wal, struct bytes file, bool is_last,
+                                   struct failure *failure);
+void etcd_wal_close(struct etcd_wal *wal);
+
+/* Apply the member changes after entry `applied_index`. */
+void etcd_wal_voters(const struct etcd_wal *wal, raft_index applied_index,
+                     struct etcd_voters *voters);
+
+/* Give the entry the effect that it has in etcd. Requests that etcd denied are in the log too, and
+ * have none. STATUS_UNSUPPORTED: the effect cannot be reproduced exactly. */
+MUST_USE enum status etcd_entry_apply(const struct etcd_entry *entry,
+                                      const struct etcd_target *target, struct failure *failure);
+
+#endif

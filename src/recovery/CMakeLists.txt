@@ -1,0 +1,1 @@
+phalanx_room(recovery ROOMS etcd_data store kv raft ground)

@@ -1,0 +1,160 @@
+/* The sources are of etcd: the database of the member with the newest log, then the rest of that
+ * log. Members and alarms belong to the old cluster and are dropped. */
+#include "recovery/etcd_member.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* ---- Choosing a member --------------------------------------------------------------------- */
+
+static enum status open_all(struct recovery *r, struct etcd_member *all,
+                            const struct etcd_member **ret_newest) {
+    const struct etcd_member *newest = all;
+    for (size_t i = 0; i < r->sources->count; i++) {
+        const struct etcd_wal *wal = &all[i].wal;
+        enum status status = recovery__etcd_open(r, r->sources->paths[i], &all[i]);
+        if (status != STATUS_OK)
+            return status;
+        if (wal->cluster_id != all->wal.cluster_id)
+            return FAILURE(r->failure, STATUS_INVALID, "%s and %s belong to different clusters",
+                           all->path, all[i].path);
+        if (recovery__is_newer(wal->last_term, wal->last_index, newest->wal.last_term,
+                               newest->wal.last_index))
+            newest = &all[i];
+    }
+    *ret_newest = newest;
+    return STATUS_OK;
+}
+
+/* What `etcdutl snapshot restore` has made, and no etcd has served, counts as that snapshot. */
+static bool is_snapshot(const struct etcd_member *member) {
+    const struct etcd_wal *wal = &member->wal;
+    return member->wal_file_count == 0 || (!wal->has_requests && wal->snapshot.term == 1);
+}
+
+static enum status check_quorum(struct recovery *r, const struct etcd_member *all,
+                                const struct etcd_member *newest) {
+    struct etcd_voters voters = newest->database.voters;
+    struct etcd_voters given = {0};
+    if (is_snapshot(newest)) {
+        r->result.is_complete = false;
+        return STATUS_OK;
+    }
+    etcd_wal_voters(&newest->wal, newest->database.applied_index, &voters);
+    if (voters.count == 0)
+        return FAILURE(r->failure, STATUS_PRECONDITION,
+                       "%s: this member has received no data from its cluster", newest->path);
+    for (size_t i = 0; i < r->sources->count; i++)
+        etcd_voters_set(&given, all[i].wal.member_id,
+                        etcd_voters_have(&voters, all[i].wal.member_id));
+    return recovery__check_quorum(r, given.count, voters.count);
+}
+
+/* ---- Converting it ------------------------------------------------------------------------- */
+
+static enum status take_version(void *context, const struct kv_loaded_version *version) {
+    struct recovery *r = context;
+    (void)recovery__progress(r, version->item.key);
+    (void)recovery__progress(r, version->item.value);
+    return store_restore_version(r->restore, version);
+}
+
+static enum status end_versions(void *context) {
+    return store_restore_end_versions(((struct recovery *)context)->restore);
+}
+
+static enum status make_room(void *context) {
+    return store_restore_make_room(((struct recovery *)context)->restore);
+}
+
+static enum status replay(struct recovery *r, const struct etcd_member *member,
+                          const struct etcd_target *target) {
+    for (size_t i = 0; i < member->wal.count; i++) {
+        const struct etcd_entry *entry = &member->wal.entries[i];
+        if (entry->index <= member->database.applied_index)
+            continue;
+        enum status status = etcd_entry_apply(entry, target, r->failure);
+        if (status == STATUS_UNSUPPORTED)
+            failure_print(r->failure,
+                          "cannot apply WAL entry %" PRIu64 ": %s. " RECOVERY_ETCD_WAY_OUT,
+                          entry->index, r->failure->text);
+        if (status != STATUS_OK)
+            return status;
+        r->result.entry_count++;
+    }
+    return STATUS_OK;
+}
+
+static enum status drop_alarms(struct recovery *r, struct kv_machine *machine) {
+    const struct kv_meta *meta = kv_machine_meta(machine);
+    enum status status = STATUS_OK;
+    if (meta->alarms & KV_ALARM_BIT(KV_ALARM_NOSPACE))
+        recovery__warn(r, "etcd's alarm NOSPACE is not carried over");
+    if (meta->alarms & KV_ALARM_BIT(KV_ALARM_CORRUPT)) {
+        failure_print(r->failure, "etcd has raised the alarm CORRUPT, so this data may be wrong");
+        status = recovery__loss(r, STATUS_CORRUPT, false, "Use a snapshot from before the alarm");
+    }
+    while (status == STATUS_OK && meta->alarms != 0) {
+        struct kv_request request = {.operation = KV_ALARM_LIST, .caller.is_replica = true};
+        struct kv_response response;
+        kv_machine_read(machine, &request, &response);
+        if (response.status != STATUS_OK)
+            return response.status;
+        CHECK(response.alarm_count > 0);
+        request.operation = KV_ALARM;
+        request.alarm = response.alarms[0];
+        status = kv_load_run(machine, &request, &response);
+    }
+    return status;
+}
+
+static enum status convert(struct recovery *r, const struct etcd_member *member) {
+    const struct etcd_database *database = &member->database;
+    enum status status = etcd_database_verify(database, recovery__progress, r, r->failure);
+    if (status == STATUS_OK)
+        status = store_restore_empty(r->restore);
+    if (status != STATUS_OK)
+        return status;
+    const struct etcd_target target = {.machine = store_restore_machine(r->restore),
+                                       .context = r,
+                                       .version = take_version,
+                                       .end_versions = end_versions,
+                                       .make_room = make_room,
+                                       .ignores_passwords = r->sources->ignores_passwords};
+    status = etcd_database_load(database, &target, r->failure);
+    if (status == STATUS_OK)
+        status = replay(r, member, &target);
+    if (status == STATUS_OK)
+        status = drop_alarms(r, target.machine);
+    kv_load_position(target.machine, member->wal.last_index,
+                     member->wal.last_term > 0 ? member->wal.last_term : 1);
+    return status;
+}
+
+static enum status read_newest(struct recovery *r, const struct etcd_member *member) {
+    const struct bolt_file *bolt = &member->database.bolt;
+    r->result.path = member->path;
+    r->result.info.cluster_id = member->wal.cluster_id;
+    r->result.info.bytes = member->file.bytes.len;
+    r->result.written_at_ms = member->written_at_ms;
+    r->total_bytes = bolt->page_count * bolt->page_bytes * (member->database.checksum ? 2 : 1);
+    if (member->has_v2_keys)
+        recovery__warn(r, "%s: keys of etcd's v2 API are not carried over", member->path);
+    return recovery__blame(r, member->path, convert(r, member));
+}
+
+enum status recovery__read_etcd(struct recovery *r) {
+    struct etcd_member *all = calloc(r->sources->count, sizeof *all);
+    const struct etcd_member *newest = all;
+    if (!all)
+        return STATUS_NO_MEMORY;
+    enum status status = open_all(r, all, &newest);
+    if (status == STATUS_OK)
+        status = check_quorum(r, all, newest);
+    if (status == STATUS_OK)
+        status = read_newest(r, newest);
+    for (size_t i = 0; i < r->sources->count; i++)
+        recovery__etcd_close(&all[i]);
+    free(all);
+    return status;
+}

@@ -1,0 +1,28 @@
+/* The files of one stopped etcd member, or a database file alone. */
+#ifndef PHALANX_RECOVERY_ETCD_MEMBER_H
+#define PHALANX_RECOVERY_ETCD_MEMBER_H
+
+#include "etcd_data/wal.h"
+#include "os/mapped_file.h"
+#include "recovery/internal.h"
+
+#define RECOVERY_ETCD_WAY_OUT "Start etcd and use `etcdctl snapshot save`"
+
+struct etcd_member {
+    const char *path;
+    struct mapped_file file;     /* locked against etcd */
+    struct mapped_file received; /* a newer database from the leader, not yet moved into place */
+    struct etcd_database database;
+    struct mapped_file *wal_files;
+    size_t wal_file_count;
+    struct etcd_wal wal; /* its entries after database.applied_index follow that without a gap */
+    uint64_t written_at_ms;
+    bool has_v2_keys;
+};
+
+/* `member` is zeros, and is closed in any case. */
+MUST_USE enum status recovery__etcd_open(struct recovery *r, const char *path,
+                                         struct etcd_member *member);
+void recovery__etcd_close(struct etcd_member *member);
+
+#endif

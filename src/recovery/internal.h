@@ -1,0 +1,71 @@
+/* What the files of this module share. */
+#ifndef PHALANX_RECOVERY_INTERNAL_H
+#define PHALANX_RECOVERY_INTERNAL_H
+
+#include "recovery/recovery.h"
+
+#include <limits.h>
+
+/* One reading of the sources. */
+struct recovery {
+    const struct recovery_sources *sources;
+    const char *target_path; /* this process has its lock; NULL: there is none */
+    struct store_restore *restore;
+    struct recovery_result result;
+    struct failure *failure;
+    uint64_t done_bytes;
+    uint64_t total_bytes;
+};
+
+/* Each gives r->restore its base and applies the log. */
+MUST_USE enum status recovery__read_snapshot(struct recovery *r);
+MUST_USE enum status recovery__read_survivors(struct recovery *r);
+MUST_USE enum status recovery__read_etcd(struct recovery *r);
+
+/* ---- Reporting (report.c) ------------------------------------------------------------------ */
+
+/* A kv_sink that counts progress. */
+enum status recovery__progress(void *recovery, struct bytes done);
+
+__attribute__((format(printf, 2, 3))) void recovery__warn(const struct recovery *r,
+                                                          const char *format, ...);
+
+/* Put `path` in front of the failure's text, if it has one. Returns `status`. */
+static inline enum status recovery__blame(struct recovery *r, const char *path,
+                                          enum status status) {
+    if (status != STATUS_OK && *r->failure->text)
+        failure_print(r->failure, "%s: %s", path, r->failure->text);
+    return status;
+}
+
+/* The failure's text describes a possible loss. Make it a warning if the loss is accepted, by
+ * `is_accepted` or by the operator. Otherwise add the way out and return `status`. */
+MUST_USE enum status recovery__loss(struct recovery *r, enum status status, bool is_accepted,
+                                    const char *way_out);
+
+/* Every acknowledged write is on a majority, so half of the voters have each of them. */
+MUST_USE enum status recovery__check_quorum(struct recovery *r, size_t given, size_t voters);
+
+/* Raft's order of logs: the newest one has every committed entry that any other has. */
+static inline bool recovery__is_newer(raft_term term, raft_index index, raft_term other_term,
+                                      raft_index other_index) {
+    return term > other_term || (term == other_term && index > other_index);
+}
+
+/* ---- Paths (paths.c) ----------------------------------------------------------------------- */
+
+/* `<folder>/<name>` in `ret_path`, which is returned. It is empty if that would be too long. */
+const char *recovery__join(const char *folder, const char *name, char ret_path[PATH_MAX]);
+bool recovery__has(const char *folder, const char *name);
+bool recovery__is_same_file(const char *path, const char *other);
+
+/* etcd's folder member/, given the data directory, that folder, or the database in it. */
+bool recovery__find_member(const char *path, char ret_member[PATH_MAX]);
+
+MUST_USE enum status recovery__kind_of(const char *path, enum recovery_kind *ret_kind,
+                                       struct failure *failure);
+
+/* If the directory has data of an etcd, record that Phalanx's data supersedes it (start.c). */
+MUST_USE enum status recovery__supersede_etcd(const char *directory);
+
+#endif

@@ -1,0 +1,162 @@
+#include "os/clock.h"
+#include "recovery/internal.h"
+
+#include <stdio.h>
+
+/* More than any cluster writes. */
+#define REVISIONS_PER_MS 1000
+
+int64_t recovery_safe_bump(uint64_t written_at_ms) {
+    uint64_t now_ms = clock_unix_ms();
+    uint64_t age_ms = written_at_ms > 0 && written_at_ms < now_ms ? now_ms - written_at_ms : 0;
+    return KV_REVISION_JUMP + (int64_t)age_ms * REVISIONS_PER_MS;
+}
+
+/* ---- Reading ------------------------------------------------------------------------------- */
+
+static enum status find_kind(struct recovery *r) {
+    const struct recovery_sources *sources = r->sources;
+    enum recovery_kind *kind = &r->result.kind;
+    CHECK(sources->count > 0);
+    *r->failure->text = '\0';
+    r->result.path = sources->paths[0];
+    enum status status = recovery__kind_of(r->result.path, kind, r->failure);
+    bool is_directory = *kind == RECOVERY_DIRECTORY || *kind == RECOVERY_ETCD_DIRECTORY;
+    bool is_etcd = *kind == RECOVERY_ETCD_SNAPSHOT || *kind == RECOVERY_ETCD_DIRECTORY;
+    r->result.is_complete = is_directory;
+    for (size_t i = 1; i < sources->count && status == STATUS_OK; i++) {
+        enum recovery_kind other;
+        status = recovery__kind_of(sources->paths[i], &other, r->failure);
+        if (status == STATUS_OK && (other != *kind || !is_directory))
+            return FAILURE(r->failure, STATUS_INVALID,
+                           "%s and %s: give one snapshot, or data directories of one cluster",
+                           r->result.path, sources->paths[i]);
+    }
+    if (status == STATUS_OK && sources->wal_dir && (!is_etcd || sources->count > 1))
+        return FAILURE(r->failure, STATUS_INVALID,
+                       "-wal-dir is for one data directory of etcd; with several, make member/wal "
+                       "in each a symbolic link");
+    return status;
+}
+
+static enum status count_names(struct kv_machine *machine, enum kv_auth_read_kind kind,
+                               size_t *ret_count) {
+    const struct kv_request request = {.operation = KV_AUTH_READ,
+                                       .caller.is_replica = true,
+                                       .auth.read = kind};
+    struct kv_response response;
+    kv_machine_read(machine, &request, &response);
+    *ret_count = response.auth.name_count;
+    return response.status;
+}
+
+static enum status describe(struct recovery *r) {
+    struct kv_machine *machine = store_restore_machine(r->restore);
+    struct store_snapshot_info *info = &r->result.info;
+    if (r->result.kind != RECOVERY_SNAPSHOT) {
+        info->meta = *kv_machine_meta(machine);
+        info->records = info->meta.record_count;
+        info->hash = info->meta.hash;
+    }
+    enum status status = count_names(machine, KV_AUTH_USERS, &r->result.user_count);
+    return status == STATUS_OK ? count_names(machine, KV_AUTH_ROLES, &r->result.role_count)
+                               : status;
+}
+
+static enum status read_sources(struct recovery *r) {
+    enum status status = STATUS_OK;
+    switch (r->result.kind) {
+    case RECOVERY_SNAPSHOT: status = recovery__read_snapshot(r); break;
+    case RECOVERY_DIRECTORY: status = recovery__read_survivors(r); break;
+    case RECOVERY_ETCD_SNAPSHOT:
+    case RECOVERY_ETCD_DIRECTORY: status = recovery__read_etcd(r); break;
+    }
+    return status == STATUS_OK ? describe(r) : status;
+}
+
+/* A failure without a text is one of the place that was written to. */
+static enum status finish(struct recovery *r, enum status status,
+                          struct recovery_result *ret_result) {
+    store_restore_free(r->restore);
+    if (status == STATUS_OK)
+        *ret_result = r->result;
+    else if (!*r->failure->text)
+        failure_print(r->failure, "%s: %s",
+                      r->target_path ? r->target_path : "the temporary directory (TMPDIR)",
+                      status == STATUS_BUSY ? "holds data already: name a new directory"
+                                            : status_text(status));
+    return status;
+}
+
+enum status recovery_read(const struct recovery_sources *sources,
+                          struct store_restore **ret_scratch, struct recovery_result *ret_result,
+                          struct failure *failure) {
+    struct recovery r = {.sources = sources, .failure = failure};
+    enum status status = find_kind(&r);
+    if (status == STATUS_OK)
+        status = store_restore_new_scratch(&r.restore);
+    if (status == STATUS_OK)
+        status = read_sources(&r);
+    if (status == STATUS_OK) {
+        *ret_scratch = r.restore;
+        r.restore = NULL;
+    }
+    return finish(&r, status, ret_result);
+}
+
+/* A stream describes itself, so it needs no scratch state. */
+enum status recovery_inspect(const struct recovery_sources *sources,
+                             struct recovery_result *ret_result, struct failure *failure) {
+    struct recovery r = {.sources = sources, .failure = failure};
+    enum status status = find_kind(&r);
+    bool is_stream = r.result.kind == RECOVERY_SNAPSHOT;
+    if (status == STATUS_OK)
+        status = is_stream ? store_restore_new(NULL, NULL, &r.restore)
+                           : store_restore_new_scratch(&r.restore);
+    if (status == STATUS_OK)
+        status = is_stream ? recovery__read_snapshot(&r) : read_sources(&r);
+    return finish(&r, status, ret_result);
+}
+
+/* ---- Building ------------------------------------------------------------------------------ */
+
+static enum status begin(struct recovery *r, const struct recovery_target *target) {
+    for (size_t i = 0; i < r->sources->count && r->result.kind == RECOVERY_DIRECTORY; i++)
+        if (recovery__is_same_file(r->sources->paths[i], r->target_path))
+            return store_restore_new_replacing(target->directory, target->name, &r->restore);
+    return store_restore_new(target->directory, target->name, &r->restore);
+}
+
+static enum status bump(struct recovery *r, int64_t amount) {
+    r->result.bump =
+        amount == RECOVERY_BUMP_SAFE ? recovery_safe_bump(r->result.written_at_ms) : amount;
+    enum status status = store_restore_bump(r->restore, r->result.bump);
+    if (status == STATUS_INVALID)
+        return FAILURE(r->failure, status, "the bumped revision would exceed 2^62");
+    return status;
+}
+
+enum status recovery_build(const struct recovery_sources *sources,
+                           const struct recovery_target *target, struct recovery_result *ret_result,
+                           struct failure *failure) {
+    struct recovery r = {.sources = sources,
+                         .target_path = store_directory_path(target->directory),
+                         .failure = failure};
+    *failure->text = '\0';
+    enum status status = store_restore_resume(target->directory);
+    if (status == STATUS_OK)
+        status = find_kind(&r);
+    if (status == STATUS_OK)
+        status = begin(&r, target);
+    if (status == STATUS_OK)
+        status = read_sources(&r);
+    if (status == STATUS_OK && target->bump != 0)
+        status = bump(&r, target->bump);
+    if (status == STATUS_OK)
+        status = recovery__supersede_etcd(r.target_path);
+    if (status == STATUS_OK)
+        status = store_restore_install(r.restore, target->role);
+    if (status == STATUS_OK)
+        (void)snprintf(r.result.aside, sizeof r.result.aside, "%s", store_restore_aside(r.restore));
+    return finish(&r, status, ret_result);
+}

@@ -1,0 +1,96 @@
+/* Builds a new cluster from what is left of another one, offline. The sources are one snapshot
+ * file, or the data directories of stopped members; each of Phalanx (since 1.0) or of etcd (3.4 to
+ * 3.7). This module chooses what to read and judges whether anything may be missing. The builder
+ * (store/restore.h) does the writing. Sources are never changed.
+ *
+ * The rule: either the history continues exactly, or the revision jumps and every watcher is told.
+ *
+ * After a failure, `failure` says what is wrong and what to do. */
+#ifndef PHALANX_RECOVERY_H
+#define PHALANX_RECOVERY_H
+
+#include "base/failure.h"
+#include "store/restore.h"
+
+struct recovery_sources {
+    const char *const *paths; /* a snapshot of Phalanx may be a pipe, or "-" for standard input */
+    size_t count;
+    const char *wal_dir;    /* etcd's --wal-dir, for one source; NULL: member/wal */
+    bool accepts_minority;  /* warn if acknowledged writes may be in files that are not given */
+    bool accepts_loss;      /* the same, and also if a log is corrupt or etcd reported corruption */
+    bool ignores_passwords; /* do not refuse hashes that cannot be used */
+    void *context;
+    void (*warn)(void *context, const char *text);
+    void (*progress)(void *context, uint64_t done_bytes,
+                     uint64_t total_bytes); /* total 0: unknown */
+};
+
+enum recovery_kind {
+    RECOVERY_SNAPSHOT,
+    RECOVERY_DIRECTORY,
+    RECOVERY_ETCD_SNAPSHOT,
+    RECOVERY_ETCD_DIRECTORY,
+};
+
+struct recovery_result {
+    enum recovery_kind kind;
+    const char *path; /* of the source with the newest data */
+    /* Of a RECOVERY_SNAPSHOT, what the file says. Otherwise the same for the state that was read,
+     * with version 0. Both before any bump. */
+    struct store_snapshot_info info;
+    uint64_t entry_count; /* applied from a log */
+    size_t user_count;
+    size_t role_count;
+    bool is_complete;       /* the sources hold every write that their cluster acknowledged */
+    uint64_t written_at_ms; /* when the source was last written; 0: unknown */
+    int64_t bump;           /* added to the revision */
+    char aside[STORE_ASIDE_NAME_BYTES]; /* the folder with the data that was replaced, or empty */
+};
+
+/* Check the sources completely and describe them. */
+MUST_USE enum status recovery_inspect(const struct recovery_sources *sources,
+                                      struct recovery_result *ret_result, struct failure *failure);
+
+/* Read the sources into a scratch state, which the caller reads and frees. */
+MUST_USE enum status recovery_read(const struct recovery_sources *sources,
+                                   struct store_restore **ret_scratch,
+                                   struct recovery_result *ret_result, struct failure *failure);
+
+/* For recovery_target.bump: recovery_safe_bump(). */
+#define RECOVERY_BUMP_SAFE ((int64_t)-1)
+
+/* More revisions than a cluster can have made since the wall time `written_at_ms` (0: unknown). It
+ * grows with time, so a second recovery from the same source also passes the first one. */
+int64_t recovery_safe_bump(uint64_t written_at_ms);
+
+struct recovery_target {
+    /* Without data; or one of the sources, whose data is then set aside. */
+    struct store_directory *directory;
+    const char *name; /* NULL: the first start names the node */
+    int64_t bump;     /* 0: none */
+    enum store_restore_role role;
+};
+
+/* Make the target a node of a new cluster, completely or not at all. */
+MUST_USE enum status recovery_build(const struct recovery_sources *sources,
+                                    const struct recovery_target *target,
+                                    struct recovery_result *ret_result, struct failure *failure);
+
+enum recovery_wish {
+    RECOVERY_SERVE,
+    RECOVERY_FORCE,  /* --force-new-cluster */
+    RECOVERY_REJOIN, /* --rejoin: the directory's data is not wanted */
+};
+
+/* What a server does before it opens its stores: finish an interrupted replacement, convert the
+ * data of an etcd in the directory, and carry out --force-new-cluster. Logs what it does.
+ *
+ * STATUS_PRECONDITION  only the operator can decide which data to serve. */
+MUST_USE enum status recovery_at_start(struct store_directory *directory, enum recovery_wish wish,
+                                       struct failure *failure);
+
+/* STATUS_UNSUPPORTED: another version wrote the directory, which is left unchanged. */
+MUST_USE enum status recovery_check_format(struct store_directory *directory,
+                                           struct failure *failure);
+
+#endif

@@ -1,0 +1,203 @@
+/* What a server rebuilds in its own data directory before it starts. Small files there keep it from
+ * doing so twice:
+ *
+ *     etcd-converting  a start began to convert member/, and the next one may try again
+ *     etcd-superseded  size and time of member/snap/db when Phalanx's data took its place
+ *     forced           the previous start had --force-new-cluster */
+#include "os/logger.h"
+#include "os/mapped_file.h"
+#include "recovery/internal.h"
+#include "store/survivor.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define CONVERTING "etcd-converting"
+#define SUPERSEDED "etcd-superseded"
+#define FORCED "forced"
+#define ETCD_DATABASE "member/snap/db"
+#define STAMP_BYTES ((size_t)48)
+
+/* ---- Marks --------------------------------------------------------------------------------- */
+
+/* The name becomes durable when the stores are opened, which syncs the directory. */
+static enum status put_mark(const char *directory, const char *name, const char *text) {
+    char path[PATH_MAX];
+    int fd =
+        open(recovery__join(directory, name, path), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
+    bool is_written = fd >= 0 && dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
+    enum status failed = errno == ENOSPC || errno == EDQUOT ? STATUS_DISK_FULL : STATUS_IO;
+    if (fd >= 0)
+        (void)close(fd); /* it was synced */
+    return is_written ? STATUS_OK : failed;
+}
+
+static enum status remove_mark(const char *directory, const char *name) {
+    char path[PATH_MAX];
+    return !recovery__has(directory, name) || unlink(recovery__join(directory, name, path)) == 0
+               ? STATUS_OK
+               : STATUS_IO;
+}
+
+static bool etcd_stamp(const char *directory, char ret_stamp[STAMP_BYTES]) {
+    char path[PATH_MAX];
+    struct stat info;
+    if (stat(recovery__join(directory, ETCD_DATABASE, path), &info) != 0)
+        return false;
+    (void)snprintf(ret_stamp, STAMP_BYTES, "%lld %lld\n", (long long)info.st_size,
+                   (long long)info.st_mtime);
+    return true;
+}
+
+static bool is_superseded(const char *directory) {
+    char path[PATH_MAX];
+    char stamp[STAMP_BYTES];
+    struct mapped_file mark = {0};
+    bool is_same =
+        etcd_stamp(directory, stamp) &&
+        mapped_file_open(recovery__join(directory, SUPERSEDED, path), &mark) == STATUS_OK &&
+        bytes_equal(mark.bytes, bytes_of_text(stamp));
+    mapped_file_close(&mark);
+    return is_same;
+}
+
+enum status recovery__supersede_etcd(const char *directory) {
+    char stamp[STAMP_BYTES];
+    return etcd_stamp(directory, stamp) && !is_superseded(directory)
+               ? put_mark(directory, SUPERSEDED, stamp)
+               : STATUS_OK;
+}
+
+/* ---- Building in place --------------------------------------------------------------------- */
+
+static void log_warning(void *context, const char *text) {
+    (void)context;
+    log_warn("rebuilding the data directory", log_text("warning", text));
+}
+
+static void log_progress(void *context, uint64_t done_bytes, uint64_t total_bytes) {
+    (void)context;
+    log_every(5000, LOG_LEVEL_INFO, "rebuilding the data directory",
+              log_u64("done_bytes", done_bytes), log_u64("total_bytes", total_bytes));
+}
+
+static enum status rebuild(struct store_directory *directory, const char *source, const char *name,
+                           bool is_forced, struct failure *failure) {
+    const struct recovery_sources sources = {.paths = &source,
+                                             .count = 1,
+                                             .accepts_minority = is_forced,
+                                             .warn = log_warning,
+                                             .progress = log_progress};
+    const struct recovery_target target = {
+        .directory = directory,
+        .name = name,
+        .bump = is_forced ? RECOVERY_BUMP_SAFE : 0,
+        .role = is_forced ? STORE_RESTORE_ALONE : STORE_RESTORE_SHARED,
+    };
+    struct recovery_result result;
+    enum status status = recovery_build(&sources, &target, &result, failure);
+    if (status == STATUS_OK)
+        log_warn(is_forced ? "forced a new cluster: start the other members with --rejoin"
+                           : "converted the data of etcd",
+                 log_u64("keys", result.info.meta.key_count),
+                 log_i64("old_revision", result.info.meta.revision),
+                 log_i64("revision", result.info.meta.revision + result.bump),
+                 log_text("old_data", *result.aside ? result.aside : "member"));
+    return status;
+}
+
+/* ---- Data of etcd -------------------------------------------------------------------------- */
+
+/* A node that has set its data aside joins its cluster again, and must not go back to etcd's. */
+static bool has_own_data(const char *directory) {
+    bool has_data = recovery__has(directory, "log");
+    DIR *listing = opendir(directory);
+    for (struct dirent *entry; listing && (entry = readdir(listing)) != NULL;)
+        has_data |= strncmp(entry->d_name, "aside-", strlen("aside-")) == 0;
+    if (listing)
+        (void)closedir(listing); /* only read from */
+    return has_data;
+}
+
+static enum status convert_etcd(struct store_directory *directory, bool is_forced,
+                                struct failure *failure) {
+    const char *path = store_directory_path(directory);
+    char member[PATH_MAX];
+    if (access(recovery__join(path, ETCD_DATABASE, member), F_OK) != 0)
+        return errno == EACCES ? FAILURE(failure, STATUS_IO, "%s: %s", member, strerror(errno))
+                               : STATUS_OK;
+    if (has_own_data(path) && !is_superseded(path))
+        return FAILURE(failure, STATUS_PRECONDITION,
+                       "%s holds data of Phalanx, and other data of etcd in member/. Move member/ "
+                       "away to serve the former, or everything else to convert the latter",
+                       path);
+    /* store_log_open() refuses a restore that an operator began, from whatever source. */
+    if (has_own_data(path) || (recovery__has(path, "restore") && !recovery__has(path, CONVERTING)))
+        return remove_mark(path, CONVERTING);
+    enum status status = put_mark(path, CONVERTING, "");
+    if (status == STATUS_OK)
+        status =
+            rebuild(directory, recovery__join(path, "member", member), NULL, is_forced, failure);
+    return status == STATUS_OK ? remove_mark(path, CONVERTING) : status;
+}
+
+/* A conversion that a start refused has left the empty folder of a restore. */
+static enum status ignore_etcd(const char *directory) {
+    char path[PATH_MAX];
+    if (recovery__has(directory, CONVERTING))
+        (void)rmdir(recovery__join(directory, "restore", path)); /* else the log's store names it */
+    return recovery__supersede_etcd(directory);
+}
+
+/* ---- --force-new-cluster ------------------------------------------------------------------- */
+
+static enum status force_new_cluster(struct store_directory *directory, struct failure *failure) {
+    const char *path = store_directory_path(directory);
+    struct store_survivor *survivor;
+    enum status status = store_survivor_open(path, true, &survivor);
+    const struct store_survivor_info info = *store_survivor_info(survivor);
+    store_survivor_close(survivor);
+    bool is_alone = info.configuration.count == 1 && info.configuration.members[0].id == info.id;
+    if (status == STATUS_NOT_FOUND || (is_alone && !info.is_version_1 && !info.is_log_corrupt))
+        return STATUS_OK;
+    if (!recovery__has(path, FORCED))
+        return rebuild(directory, path, info.name, true, failure);
+    log_warn("--force-new-cluster is ignored, because the previous start had it too",
+             log_text("to_force_again", "remove the file `" FORCED "` from the data directory"));
+    return STATUS_OK;
+}
+
+enum status recovery_at_start(struct store_directory *directory, enum recovery_wish wish,
+                              struct failure *failure) {
+    const char *path = store_directory_path(directory);
+    bool forces_new_cluster = wish == RECOVERY_FORCE;
+    enum status status = store_restore_resume(directory);
+    if (status == STATUS_OK)
+        status = wish == RECOVERY_REJOIN ? ignore_etcd(path)
+                                         : convert_etcd(directory, forces_new_cluster, failure);
+    if (status == STATUS_OK && forces_new_cluster)
+        status = force_new_cluster(directory, failure);
+    if (status == STATUS_OK)
+        status = forces_new_cluster ? put_mark(path, FORCED, "") : remove_mark(path, FORCED);
+    return status;
+}
+
+enum status recovery_check_format(struct store_directory *directory, struct failure *failure) {
+    const char *path = store_directory_path(directory);
+    switch (store_directory_format(directory)) {
+    case STORE_FORMAT_NONE:
+    case STORE_FORMAT_CURRENT: break;
+    case STORE_FORMAT_1:
+        return FAILURE(failure, STATUS_UNSUPPORTED,
+                       "version 1.0 wrote this directory. Stop all members, then migrate it: "
+                       "phalanx snapshot restore %s -data-dir %s",
+                       path, path);
+    case STORE_FORMAT_UNKNOWN:
+        return FAILURE(failure, STATUS_UNSUPPORTED, "a newer version wrote this directory");
+    }
+    return STATUS_OK;
+}
