@@ -13,17 +13,18 @@
 /* Time between two checks of the directory. What is acknowledged in between may be lost. */
 #define DIRECTORY_MS 1000
 
-/* How often certificates are checked, for the metric. Renewed ones are used at once (rpc.h). */
-#define CERTIFICATES_MS 60000
+/* How often the log repeats that TLS files are invalid. */
+#define INVALID_MS 60000
 
 #define DAY_S ((uint64_t)86400)
 
 struct caretaker {
-    const struct settings *settings;
+    const struct credentials *credentials;
     struct store_directory *directory;
     struct worker worker;
-    uint64_t warned_ms; /* when the log last told of certificates; 0: never */
-    uint64_t looked_ms; /* when they were last looked at */
+    uint64_t warned_ms;     /* when the log last told of certificates; 0: never */
+    uint64_t invalid_at_ms; /* when it last told of invalid files */
+    _Atomic bool has_invalid_certificates;
     _Atomic bool is_hurried;
     _Atomic uint64_t certificates_end_s; /* 0: there are none */
     struct disk_trend disk_trend;
@@ -33,17 +34,9 @@ struct caretaker {
     _Atomic bool misses_directory;
 };
 
-struct rpc_tls server__tls(const struct settings *settings) {
-    return (struct rpc_tls){.certificate_path = settings->tls_certificate,
-                            .key_path = settings->tls_key,
-                            .ca_path = settings->tls_ca,
-                            .server_name = settings->tls_name,
-                            .admits_uncertified = !settings->tls_client_auth};
-}
-
 /* ---- Certificates -------------------------------------------------------------------------- */
 
-static void warn(struct caretaker *c, uint64_t end_s) {
+static void warn(struct caretaker *c, const struct rpc_tls *tls, uint64_t end_s) {
     uint64_t now_s = clock_unix_ms() / 1000;
     uint64_t left_s = end_s > now_s ? end_s - now_s : 0;
     if (left_s >= CARETAKER_WARN_DAYS * DAY_S)
@@ -51,27 +44,43 @@ static void warn(struct caretaker *c, uint64_t end_s) {
     c->warned_ms = clock_ms();
     if (left_s == 0)
         log_error("a certificate has expired: no new connection succeeds",
-                  log_text("tls_cert", c->settings->tls_certificate));
+                  log_text("tls_cert", tls->certificate_path));
     else
         log_warn("a certificate expires soon: renew it in its place",
-                 log_u64("days_left", left_s / DAY_S),
-                 log_text("tls_cert", c->settings->tls_certificate),
-                 log_text("tls_ca", c->settings->tls_ca));
+                 log_u64("days_left", left_s / DAY_S), log_text("tls_cert", tls->certificate_path),
+                 log_text("tls_ca", tls->ca_path));
 }
 
-/* While files are being renewed they may not match. The old date stays until they can be read. */
-static void look_at_certificates(struct caretaker *c) {
-    struct rpc_tls tls = server__tls(c->settings);
-    uint64_t end_s;
-    c->looked_ms = clock_ms();
-    if (rpc_tls_end(&tls, &end_s) != STATUS_OK) {
-        log_warn("the certificates cannot be read", log_text("tls_cert", tls.certificate_path),
-                 log_text("tls_ca", tls.ca_path));
+static void report_problem(struct caretaker *c, const char *problem, bool is_hurried) {
+    bool is_invalid = problem[0] != '\0';
+    bool was_invalid = atomic_exchange(&c->has_invalid_certificates, is_invalid);
+    if (was_invalid && !is_invalid)
+        log_info("the certificates can be read again");
+    if (!is_invalid || (was_invalid && !is_hurried && clock_ms() < c->invalid_at_ms + INVALID_MS))
         return;
+    c->invalid_at_ms = clock_ms();
+    log_warn("the certificates cannot be read: the last valid ones stay in use",
+             log_text("problem", problem));
+}
+
+static void look_at_certificates(struct caretaker *c) {
+    struct rpc_credentials_status status, first = {0}, invalid = {0};
+    for (size_t i = 0; i < CREDENTIALS_USES; i++) {
+        if (c->credentials->of[i] == NULL)
+            continue;
+        rpc_credentials_read(c->credentials->of[i], &status);
+        if (first.tls == NULL || status.expires_at_s < first.expires_at_s)
+            first = status;
+        if (status.problem[0] != '\0')
+            invalid = status;
     }
-    bool is_renewed = end_s != atomic_exchange(&c->certificates_end_s, end_s);
-    if (is_renewed || c->warned_ms + DAY_S * 1000 <= c->looked_ms)
-        warn(c, end_s);
+    if (first.tls == NULL)
+        return;
+    report_problem(c, invalid.problem, atomic_exchange(&c->is_hurried, false));
+    bool is_renewed =
+        first.expires_at_s != atomic_exchange(&c->certificates_end_s, first.expires_at_s);
+    if (is_renewed || c->warned_ms + DAY_S * 1000 <= clock_ms())
+        warn(c, first.tls, first.expires_at_s);
 }
 
 /* ---- The directory ------------------------------------------------------------------------- */
@@ -101,25 +110,21 @@ static void look_at_disk(struct caretaker *c) {
 static void *run(void *context) {
     struct caretaker *c = context;
     do {
-        bool is_due =
-            atomic_exchange(&c->is_hurried, false) || clock_ms() >= c->looked_ms + CERTIFICATES_MS;
-        if (settings_has_tls(c->settings) && is_due)
-            look_at_certificates(c);
+        look_at_certificates(c);
         look_at_directory(c);
         look_at_disk(c);
     } while (worker_sleep(&c->worker, DIRECTORY_MS));
     return NULL;
 }
 
-enum status caretaker_new(const struct settings *settings, struct store_directory *directory,
+enum status caretaker_new(const struct credentials *credentials, struct store_directory *directory,
                           struct caretaker **ret_caretaker) {
     struct caretaker *c = calloc(1, sizeof *c);
     if (!c)
         return STATUS_NO_MEMORY;
-    c->settings = settings;
+    c->credentials = credentials;
     c->directory = directory;
-    if (settings_has_tls(settings)) /* before anybody asks */
-        look_at_certificates(c);
+    look_at_certificates(c); /* before anybody asks */
     look_at_disk(c);
     worker_start(&c->worker, "caretaker", run, c);
     *ret_caretaker = c;
@@ -148,4 +153,8 @@ void caretaker_read(const struct caretaker *c, struct node_resources *resources)
 
 bool caretaker_misses_directory(const struct caretaker *c) {
     return c && atomic_load(&c->misses_directory);
+}
+
+bool caretaker_has_invalid_certificates(const struct caretaker *c) {
+    return c && atomic_load(&c->has_invalid_certificates);
 }

@@ -4,14 +4,13 @@
  * - The data directory must stay in its place. If it was moved, removed or replaced, the next
  *   start would not find what is written now, so the server stops.
  * - Certificates expire. When less than CARETAKER_WARN_DAYS are left, the log warns at the start
- *   and once a day.
+ *   and once a day. It also warns while their files cannot be reloaded.
  * - The disk fills up. */
 #ifndef PHALANX_SERVER_CARETAKER_H
 #define PHALANX_SERVER_CARETAKER_H
 
 #include "node/node_report.h"
-#include "rpc/rpc.h"
-#include "server/settings/settings.h"
+#include "server/credentials.h"
 #include "store/store.h"
 
 #define CARETAKER_WARN_DAYS 30
@@ -19,21 +18,21 @@
 struct caretaker;
 
 /* Borrows both until caretaker_free(). */
-MUST_USE enum status caretaker_new(const struct settings *settings,
+MUST_USE enum status caretaker_new(const struct credentials *credentials,
                                    struct store_directory *directory,
                                    struct caretaker **ret_caretaker);
 void caretaker_free(struct caretaker *caretaker);
 
-/* Look at the certificates now. Any thread; does not wait. */
+/* Repeat the warnings about certificates now. Any thread; does not wait. */
 void caretaker_hurry(struct caretaker *caretaker);
 
 /* Fill in what was found last of the disk and the certificates. Any thread; does not wait. */
 void caretaker_read(const struct caretaker *caretaker, struct node_resources *resources);
 
+/* Whether TLS files are invalid, so that their last valid content is in use. Any thread. */
+bool caretaker_has_invalid_certificates(const struct caretaker *caretaker);
+
 /* Whether the data directory is not where it was. Any thread. */
 bool caretaker_misses_directory(const struct caretaker *caretaker);
-
-/* The settings' files, borrowed from them. */
-struct rpc_tls server__tls(const struct settings *settings);
 
 #endif

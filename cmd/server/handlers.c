@@ -63,6 +63,5 @@ struct rpc_handlers server__handlers(struct server *s) {
                                                .on_install = snapshots_receive},
                                  .watches = server__watch_handlers(s),
                                  .links = peers_link_handlers(s->peers),
-                                 .answers = forwarder_answer_handlers(s->forwarder),
-                                 .http = {.context = s->gateway, .on_connection = gateway_take}};
+                                 .answers = forwarder_answer_handlers(s->forwarder)};
 }

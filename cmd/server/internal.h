@@ -4,6 +4,8 @@
  *   open.c               open the data directory, and make a replica of what it holds
  *   rebuild.c            replace a damaged state by another node's
  *   listen.c             open the ports
+ *   listener_upgrade.c   keeps the ports open to 2.1 during a rolling upgrade
+ *   credentials.c        TLS for the ports, and for connections to peers
  *   ports.c              carry out what the replica asks for; pass on what peers and gossip report
  *   handlers.c           calls of clients and nodes, on gRPC's threads
  *   bootstrap_node.c     a blank node's way into a cluster
@@ -81,8 +83,16 @@ struct restored_start {
     struct callback done;
 };
 
+struct listener_upgrade {
+    bool is_running;
+    struct log_job job; /* records its end */
+    struct callback done;
+};
+
 struct server {
     const struct settings *settings;
+    const struct credentials *credentials;
+    struct listener_upgrade listener_upgrade;
     struct store_directory *directory;
     struct store_log *log;
     struct state_refs *states;
@@ -202,6 +212,10 @@ MUST_USE enum status server__listen(struct server *s);
 void server__make_profile(struct server *s); /* once the ports are open */
 const char *server__peer_address(const struct server *s);
 void server__fill_etcd_member(const struct server *s, struct node_status *status);
+
+/* listener_upgrade.c */
+MUST_USE enum status listener_upgrade_begin(struct server *s); /* before the log writer starts */
+void listener_upgrade_tend(struct server *s);                  /* once a second */
 
 /* bootstrap_node.c */
 MUST_USE enum status bootstrap_node_new(struct server *s);

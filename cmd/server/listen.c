@@ -17,9 +17,32 @@
 /* How many election timeouts a stream goes on without a leader, if its client insists on one. */
 #define LEADERLESS_ELECTIONS 3
 
+_Static_assert(SETTINGS_LISTENERS_MAX <= RPC_LISTENERS_MAX, "the server takes every listener");
+
+static struct rpc_listener_config listener_config(const struct server *s,
+                                                  const struct settings_listener *listener) {
+    enum credentials_use use =
+        listener->services == SETTINGS_SERVES_PEERS ? CREDENTIALS_PEERS : CREDENTIALS_CLIENTS;
+    struct rpc_listener_config config = {
+        .address = listener->address,
+        .credentials = listener->has_tls ? s->credentials->of[use] : NULL,
+        .has_plaintext = listener->has_plaintext,
+    };
+    CHECK(config.credentials != NULL || !listener->has_tls); /* by the settings' rules */
+    bool has_peers = listener->services & SETTINGS_SERVES_PEERS;
+    if (listener->services & SETTINGS_SERVES_GRPC)
+        config.services = has_peers ? rpc_all_services : rpc_client_services;
+    else if (has_peers)
+        config.services = rpc_peer_services;
+    return config;
+}
+
 static enum status bind_rpc(struct server *s) {
     struct rpc_server_config config = {
-        .listeners = {{.address = s->settings->grpc_addresses, .services = rpc_all_services}},
+        .dial_credentials = s->credentials->of[CREDENTIALS_DIAL],
+        .is_upgrading = s->listener_upgrade.is_running,
+        .upgrade_credentials = s->credentials->of[CREDENTIALS_CLIENTS],
+        .streams_max = (size_t)s->settings->grpc_streams_max,
         .threads = (unsigned)s->settings->grpc_threads,
         .memory_bytes = (size_t)s->settings->memory_bytes,
         .user_bytes = sizeof(struct server_call),
@@ -28,11 +51,18 @@ static enum status bind_rpc(struct server *s) {
         .auth = s->auth,
         .leaderless_ms = LEADERLESS_ELECTIONS * settings_election_ms(s->settings),
     };
+    char addresses[LOG_VALUE_BYTES_MAX] = "";
+    struct text_writer w = text_writer_of(addresses, sizeof addresses - 1);
+    for (size_t i = 0; i < s->settings->listener_count; i++) {
+        config.listeners[i] = listener_config(s, &s->settings->listeners[i]);
+        text_put(&w, i > 0 ? "," : "");
+        text_put(&w, config.listeners[i].address);
+    }
     enum status status = rpc_server_new(&config, &s->rpc);
     if (status == STATUS_BUSY)
-        log_error("the gRPC port is taken", log_text("grpc_addr", s->settings->grpc_addresses));
+        log_error("the gRPC port is taken", log_text("grpc_addr", addresses));
     else if (status != STATUS_OK)
-        log_error("cannot listen for gRPC", log_text("grpc_addr", s->settings->grpc_addresses),
+        log_error("cannot listen for gRPC", log_text("grpc_addr", addresses),
                   log_status("status", status));
     return status;
 }
@@ -78,16 +108,26 @@ static char *print_metrics(void *context, size_t *ret_len) {
     return debug_print_metrics(((struct server *)context)->debug, ret_len);
 }
 
+static void take_http(void *context, int fd, bool has_tls) {
+    struct server *s = context;
+    if (has_tls == settings_has_tls(s->settings))
+        gateway_take(s->gateway, fd);
+    else
+        close(fd);
+}
+
 static enum status make_gateway(struct server *s) {
     struct gateway_config config = {
         .server = s->rpc,
         .memory_bytes = (size_t)s->settings->memory_bytes,
-        .has_tls = settings_has_tls(s->settings),
-        .tls = server__tls(s->settings),
         .context = s,
         .read_status = server__read_status,
         .print_metrics = print_metrics,
     };
+    config.has_tls = credentials_describe(s->settings, CREDENTIALS_CLIENTS, &config.tls);
+    for (size_t i = 0; i < s->settings->listener_count; i++)
+        if (s->settings->listeners[i].services & SETTINGS_SERVES_HTTP)
+            rpc_server_handle_http(s->rpc, i, &(struct rpc_http_handlers){s, take_http});
     return gateway_new(&config, &s->gateway);
 }
 
@@ -110,6 +150,17 @@ static void find_address(const char *configured, int port, bool is_found_out,
     snprintf(address, ADDRESS_BYTES_MAX, "%s:%d", host, port);
 }
 
+/* It stays empty if peers share the first listener with clients. */
+static void find_peer_address(struct server *s) {
+    const struct settings *settings = s->settings;
+    size_t i = 0;
+    while (!(settings->listeners[i].services & SETTINGS_SERVES_PEERS))
+        i++;
+    if (i > 0)
+        find_address(settings->listeners[i].address, rpc_server_listener_port(s->rpc, i),
+                     settings_has_gossip(settings), s->peer_address);
+}
+
 static void find_addresses(struct server *s) {
     const struct settings *settings = s->settings;
     bool has_gossip = settings_has_gossip(settings);
@@ -117,11 +168,14 @@ static void find_addresses(struct server *s) {
         snprintf(s->address, sizeof s->address, "%s", settings->advertise_address);
     else
         find_address(settings->grpc_address, rpc_server_port(s->rpc), has_gossip, s->address);
+    find_peer_address(s);
     find_address(settings->debug_address, debug_server_port(s->debug), has_gossip, s->http_address);
 }
 
 enum status server__listen(struct server *s) {
-    enum status status = bind_rpc(s);
+    enum status status = listener_upgrade_begin(s);
+    if (status == STATUS_OK)
+        status = bind_rpc(s);
     if (status == STATUS_OK)
         status = bind_debug(s);
     if (status == STATUS_OK)

@@ -45,7 +45,7 @@ static enum status start_writers(struct server *s) {
     if (status == STATUS_OK && s->settings->scrub_per_second > 0 && !s->is_rebuilding)
         status = start_scrubber(s);
     if (status == STATUS_OK)
-        status = caretaker_new(s->settings, s->directory, &s->caretaker);
+        status = caretaker_new(s->credentials, s->directory, &s->caretaker);
     return status;
 }
 
@@ -59,6 +59,7 @@ static enum status start_snapshots(struct server *s) {
         .state = server__state_options(s->settings),
         .log_writer = s->log_writer,
         .event_queue = &s->event_queue,
+        .server = s->rpc,
     };
     return snapshots_new(&config, &s->snapshots);
 }
@@ -360,6 +361,7 @@ static void tend(struct server *s) {
     discovery_tell(s->discovery, peers_label(s->peers));
     bootstrap_node_tend(s);
     rebuild_tend(s);
+    listener_upgrade_tend(s);
     look_for_damage(s);
 }
 
@@ -503,8 +505,12 @@ static bool begin_anew(struct server *s) {
     return status == STATUS_OK;
 }
 
-static bool run_once(const struct settings *settings, int *ret_exit_status) {
-    struct server s = {.settings = settings, .stop.kind = REPLICA_STOP, .started_ms = clock_ms()};
+static bool run_once(const struct settings *settings, const struct credentials *credentials,
+                     int *ret_exit_status) {
+    struct server s = {.settings = settings,
+                       .credentials = credentials,
+                       .stop.kind = REPLICA_STOP,
+                       .started_ms = clock_ms()};
     event_queue_init(&s.event_queue);
     early_requests_init(&s.early_requests);
     CHECK(pthread_mutex_init(&s.status_mutex, NULL) == 0);
@@ -528,26 +534,17 @@ static bool run_once(const struct settings *settings, int *ret_exit_status) {
     return is_to_repeat;
 }
 
-static enum status use_tls(const struct settings *settings) {
-    const struct rpc_tls tls = server__tls(settings);
-    char problem[RPC_PROBLEM_BYTES_MAX];
-    if (!settings_has_tls(settings))
-        return STATUS_OK;
-    enum status status = rpc_use_tls(&tls, problem);
-    if (status != STATUS_OK)
-        log_error("cannot use TLS", log_text("problem", problem));
-    return status;
-}
-
 int server_run(const struct settings *settings) {
     int exit_status = SERVER_EXIT_PASSING;
     signals_start();
     (void)process_raise_files(OPEN_FILES_MAX); /* if it fails, the old limit stays */
     damage_watch();
     rpc_init();
-    if (use_tls(settings) == STATUS_OK)
-        while (run_once(settings, &exit_status))
+    struct credentials credentials;
+    if (credentials_init(&credentials, settings) == STATUS_OK)
+        while (run_once(settings, &credentials, &exit_status))
             continue;
     rpc_shutdown();
+    credentials_close(&credentials);
     return exit_status;
 }

@@ -203,7 +203,7 @@ static struct target *make_place(struct forwarder *f) {
 }
 
 /* NULL: no slot is free, or the client could not be made. */
-static struct target *target_for(struct forwarder *f, const char *address) {
+static struct target *find_or_add(struct forwarder *f, const char *address) {
     struct target *target = find(f, address);
     struct rpc_client *client;
     if (target)
@@ -216,6 +216,15 @@ static struct target *target_for(struct forwarder *f, const char *address) {
         return NULL;
     target->client = client;
     snprintf(target->address, sizeof target->address, "%s", address);
+    return target;
+}
+
+static struct target *target_for(struct forwarder *f, const struct rpc_call *call,
+                                 const char *address) {
+    struct target *target = find_or_add(f, address);
+    if (target)
+        rpc_client_set_credentials(target->client,
+                                   rpc_server_dial_credentials(rpc_call_server(call)));
     return target;
 }
 
@@ -255,7 +264,7 @@ static enum status send_request(struct forwarder *f, struct rpc_link *link, cons
     }
     if (status != STATUS_UNSUPPORTED)
         return status;
-    struct target *target = address ? target_for(f, address) : NULL;
+    struct target *target = address ? target_for(f, forwarded->call, address) : NULL;
     return target && rpc_client_is_connected(target->client)
                ? send_by_call(f, target, timeout_ms, forwarded)
                : STATUS_UNAVAILABLE;
@@ -284,7 +293,7 @@ void forwarder_flush(struct forwarder *f) {
 void forwarder_send_call(struct forwarder *f, struct rpc_call *call, uint64_t deadline_ms,
                          const char *address) {
     uint64_t now_ms = clock_ms();
-    struct target *target = address && deadline_ms > now_ms ? target_for(f, address) : NULL;
+    struct target *target = address && deadline_ms > now_ms ? target_for(f, call, address) : NULL;
     struct forwarded *forwarded = target ? forwarded_new(f, call, NULL) : NULL;
     if (forwarded && send_by_call(f, target, deadline_ms - now_ms, forwarded) == STATUS_OK)
         return;

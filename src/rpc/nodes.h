@@ -229,7 +229,8 @@ struct rpc_install_head {
 
 struct rpc_upload;
 struct rpc_upload_config {
-    const char *address; /* host:port; copied */
+    const char *address;                 /* host:port; copied */
+    struct rpc_credentials *credentials; /* NULL: plaintext */
     struct rpc_install_head head;
     /* Gives up a receiver that takes nothing for so long, or has everything and does not answer for
      * so long. To install a snapshot, it syncs all of it twice. */

@@ -32,43 +32,63 @@ void rpc_connections_read(struct node_connections *ret_connections);
 
 /* ---- TLS -----------------------------------------------------------------------------------
  *
- * Nothing is encrypted before rpc_use_tls(). After it, all servers and clients of this process
- * speak TLS 1.2 or later, and both sides have to show a certificate of the same authority. Whoever
- * has none is refused before any call. `server_name` tells the certificates of nodes from those of
- * clients. */
+ * Each listener and each outgoing connection has credentials, or NULL for plaintext. */
 
 #define RPC_PROBLEM_BYTES_MAX ((size_t)512)
 
-/* Paths of PEM files. When a file changes, new connections use the new one. */
+struct ssl_ctx_st; /* OpenSSL's SSL_CTX */
+
+/* PEM files, and whom a listener accepts. A text is unset if it is NULL or empty. */
 struct rpc_tls {
-    /* This process's certificate, and any intermediate ones; and its key. Both may be empty in a
-     * process that only calls servers which let it in without. */
+    /* The certificate with any intermediate ones, and its key. A client may have neither. */
     const char *certificate_path;
     const char *key_path;
-    const char *ca_path; /* the authority that signs certificates of nodes and clients */
+    const char *ca_path; /* verifies the other side */
     /* A DNS name that is in the certificate of every node, whatever the node's address. Clients
-     * expect it of servers, and only its holders may join or speak as nodes. Empty: clients expect
-     * the host that they have dialled, and every certificate may be a node's. */
+     * expect it of servers, and only its holders may act as nodes. Unset: clients expect the host
+     * that they have dialled, and every certificate may be a node's. */
     const char *server_name;
-    /* A server also lets in clients without a certificate. Nodes still need theirs. */
-    bool admits_uncertified;
+
+    /* The rest applies to listeners. Lists have commas. */
+    bool admits_uncertified;       /* a client needs no certificate */
+    bool admits_uncertified_nodes; /* nor does a node, unless there is a `server_name` */
+    const char *common_names;      /* a certificate needs one of them as its CN */
+    const char *hosts;    /* a certificate must be valid for one of these names or IP addresses */
+    const char *crl_path; /* revoked certificates, PEM or DER */
+    const char *ciphers;  /* of TLS 1.2, by their IANA names */
+    bool refuses_tls_1_2;
+    bool refuses_tls_1_3;
 };
 
-/* After rpc_init(), before the first server and channel.
+/* The last valid content of the files. A thread reloads them every second, for new connections.
+ * All functions may be called on any thread. */
+struct rpc_credentials;
+
+/* Borrows the texts of `tls` until rpc_credentials_free().
  *
  * STATUS_INVALID  a file is missing or wrong; `ret_problem` says what, in one line. */
-MUST_USE enum status rpc_use_tls(const struct rpc_tls *tls,
-                                 char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
+MUST_USE enum status rpc_credentials_new(const struct rpc_tls *tls,
+                                         char ret_problem[static RPC_PROBLEM_BYTES_MAX],
+                                         struct rpc_credentials **ret_credentials);
+/* After the servers and clients that use them. */
+void rpc_credentials_free(struct rpc_credentials *credentials);
 
-/* Checks the files in the same way, and does nothing else. At any time. */
+/* Checks the files in the same way, and does nothing else. */
 MUST_USE enum status rpc_check_tls(const struct rpc_tls *tls,
                                    char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
 
-/* When TLS stops working unless a file is renewed, in seconds since 1970: the first of this
- * process's certificates expires, or the last one of an authority. At any time.
- *
- * STATUS_INVALID  a file has no certificate, or cannot be read. */
-MUST_USE enum status rpc_tls_end(const struct rpc_tls *tls, uint64_t *ret_unix_s);
+struct rpc_credentials_status {
+    const struct rpc_tls *tls;
+    /* Since 1970: when the first certificate of the chain in use expires, or the last CA. */
+    uint64_t expires_at_s;
+    char problem[RPC_PROBLEM_BYTES_MAX]; /* why the files cannot be reloaded; empty: they can */
+};
+void rpc_credentials_read(struct rpc_credentials *credentials,
+                          struct rpc_credentials_status *ret_status);
+
+/* A server context that enforces all of rpc_tls, for one connection. It has no ALPN callback.
+ * The caller frees its reference. */
+struct ssl_ctx_st *rpc_credentials_ssl_context(struct rpc_credentials *credentials);
 
 /* ---- Outcomes ------------------------------------------------------------------------------ */
 

@@ -104,6 +104,7 @@ static struct rpc_upload *begin_upload(struct snapshots *t, const struct replica
     struct rpc_upload *upload = NULL;
     struct rpc_upload_config config = {
         .address = address,
+        .credentials = t->config.server ? rpc_server_dial_credentials(t->config.server) : NULL,
         .head = {.cluster_id = snapshots__cluster(t),
                  .from = t->config.identity->id,
                  .to = transfer->peer,

@@ -26,6 +26,7 @@ struct snapshots_config {
     struct store_state_options state;
     struct log_writer *log_writer;
     struct event_queue *event_queue;
+    const struct rpc_server *server; /* has the credentials for sending; NULL: plaintext */
 };
 
 MUST_USE enum status snapshots_new(const struct snapshots_config *config,

@@ -187,9 +187,10 @@ static enum cli_exit fail_sink(const struct save *save) {
     return CLI_EXIT_ERROR;
 }
 
-static enum cli_exit download(struct cli_flags flags, struct save *save) {
+static enum cli_exit download(const struct cli_caller *first, struct cli_flags flags,
+                              struct save *save) {
     flags.addresses = save->source.address;
-    struct cli_caller *caller = cli_caller_new_beside(&flags);
+    struct cli_caller *caller = cli_caller_new_beside(first, &flags);
     if (caller == NULL)
         return CLI_EXIT_USAGE;
     save->taken_at_unix_s = (uint64_t)time(NULL);
@@ -207,7 +208,7 @@ static enum cli_exit receive(const struct cli_invocation *invocation, struct sav
         return CLI_EXIT_USAGE;
     enum cli_exit end = cli_snapshot_choose(invocation->flags, caller, &save->source);
     if (end == CLI_EXIT_OK)
-        end = download(*invocation->flags, save);
+        end = download(caller, *invocation->flags, save);
     cli_caller_free(caller);
     return end;
 }

@@ -30,7 +30,7 @@ static void note(struct search *search, const struct node_status *status) {
 }
 
 static void ask_each(struct search *search, const struct cli_caller *addresses) {
-    struct cli_caller *caller = cli_caller_new_beside(&search->flags);
+    struct cli_caller *caller = cli_caller_new_beside(addresses, &search->flags);
     CHECK(caller != NULL); /* the same addresses were valid before */
     search->may_improve = false;
     for (size_t i = 0; i < cli_caller_count(caller) && !search->best.is_current; i++) {

@@ -28,6 +28,8 @@ struct server {
 
 struct cli_caller {
     uint64_t timeout_ms;
+    struct rpc_credentials *credentials; /* NULL: plaintext */
+    bool owns_credentials;
     struct cli_login login;
     size_t count;
     size_t current;         /* where the next request starts: where the last one ended */
@@ -44,13 +46,17 @@ static void pause_ms(uint64_t ms) {
 
 /* ---- Servers ------------------------------------------------------------------------------- */
 
-static bool server_open(struct server *server, const char *address, size_t len) {
+static bool server_open(const struct cli_caller *caller, struct server *server, const char *address,
+                        size_t len) {
     if (len >= sizeof server->address)
         return false;
     memcpy(server->address, address, len);
     server->address[len] = '\0';
     server->was_in_vain = false;
-    return rpc_client_new(server->address, &server->client) == STATUS_OK;
+    if (rpc_client_new(server->address, &server->client) != STATUS_OK)
+        return false;
+    rpc_client_set_credentials(server->client, caller->credentials);
+    return true;
 }
 
 static void server_close(struct server *server) {
@@ -72,7 +78,7 @@ static bool add_server(struct cli_caller *caller, const char *address, size_t le
         cli_error("-addr: at most %zu addresses", SERVERS_MAX);
         return false;
     }
-    if (server_open(&caller->servers[caller->count], address, len)) {
+    if (server_open(caller, &caller->servers[caller->count], address, len)) {
         caller->count++;
         return true;
     }
@@ -89,7 +95,7 @@ static bool refuse_half_tls(const char *missing, const char *variable) {
 }
 
 /* False: a line on stderr says why not. */
-static bool use_tls(const struct cli_flags *flags) {
+static bool use_tls(const struct cli_flags *flags, struct rpc_credentials **ret_credentials) {
     const struct rpc_tls tls = {
         .certificate_path = flags->tls_cert,
         .key_path = flags->tls_key,
@@ -105,20 +111,19 @@ static bool use_tls(const struct cli_flags *flags) {
     if (has_cert != has_key)
         return has_cert ? refuse_half_tls("key", "KEY") : refuse_half_tls("cert", "CERT");
     char problem[RPC_PROBLEM_BYTES_MAX];
-    bool is_used = rpc_use_tls(&tls, problem) == STATUS_OK;
+    bool is_used = rpc_credentials_new(&tls, problem, ret_credentials) == STATUS_OK;
     if (!is_used)
         cli_error("TLS: %s", problem);
     return is_used;
 }
 
-struct cli_caller *cli_caller_new(const struct cli_flags *flags) {
-    return use_tls(flags) ? cli_caller_new_beside(flags) : NULL;
-}
-
-struct cli_caller *cli_caller_new_beside(const struct cli_flags *flags) {
+static struct cli_caller *caller_new(const struct cli_flags *flags,
+                                     struct rpc_credentials *credentials, bool owns_credentials) {
     struct cli_caller *caller = calloc(1, sizeof *caller);
     CHECK(caller != NULL);
     caller->timeout_ms = flags->timeout_ms;
+    caller->credentials = credentials;
+    caller->owns_credentials = owns_credentials;
     caller->login = cli_login_of(flags);
     for (const char *address = flags->addresses;; address++) {
         address += scheme_len(address);
@@ -133,6 +138,16 @@ struct cli_caller *cli_caller_new_beside(const struct cli_flags *flags) {
     }
 }
 
+struct cli_caller *cli_caller_new(const struct cli_flags *flags) {
+    struct rpc_credentials *credentials = NULL;
+    return use_tls(flags, &credentials) ? caller_new(flags, credentials, true) : NULL;
+}
+
+struct cli_caller *cli_caller_new_beside(const struct cli_caller *first,
+                                         const struct cli_flags *flags) {
+    return caller_new(flags, first->credentials, false);
+}
+
 void cli_caller_expect(struct cli_caller *caller, enum rpc_code code) {
     caller->expected = code;
 }
@@ -142,6 +157,8 @@ void cli_caller_free(struct cli_caller *caller) {
         return;
     for (size_t i = 0; i <= SERVERS_MAX; i++)
         rpc_client_free(caller->servers[i].client);
+    if (caller->owns_credentials)
+        rpc_credentials_free(caller->credentials);
     free(caller);
 }
 
@@ -197,7 +214,7 @@ static size_t find_leader(struct cli_caller *caller, const char *address) {
     if (guest->client != NULL && strcmp(guest->address, address) == 0)
         return guest->was_in_vain ? SERVERS_MAX + 1 : SERVERS_MAX;
     server_close(guest);
-    return server_open(guest, address, strlen(address)) ? SERVERS_MAX : SERVERS_MAX + 1;
+    return server_open(caller, guest, address, strlen(address)) ? SERVERS_MAX : SERVERS_MAX + 1;
 }
 
 /* ---- Attempts ------------------------------------------------------------------------------ */

@@ -9,11 +9,12 @@
 
 struct cli_caller;
 
-/* Call it once in a process. NULL: an address is invalid, or TLS cannot be used; a line on stderr
+/* NULL: an address is invalid, or TLS cannot be used; a line on stderr
  * says why. */
 struct cli_caller *cli_caller_new(const struct cli_flags *flags);
-/* Another one for the same servers, for another thread. There is one already. */
-struct cli_caller *cli_caller_new_beside(const struct cli_flags *flags);
+/* Another one for another thread. It borrows the TLS credentials of `first`. */
+struct cli_caller *cli_caller_new_beside(const struct cli_caller *first,
+                                         const struct cli_flags *flags);
 void cli_caller_free(struct cli_caller *caller);
 
 /* Run the body of a command with a caller of its own. */

@@ -34,7 +34,7 @@ enum cli_exit cli_copy_init(struct cli_copy *copy, const struct cli_flags *flags
                                 : CLI_COPY_ALONE,
     };
     copy->batch = cli_batch_new(caller, command, &copy->progress);
-    copy->reader = cli_caller_new_beside(flags);
+    copy->reader = cli_caller_new_beside(caller, flags);
     CHECK(copy->reader != NULL); /* the addresses are those of `caller` */
     return cli_leases_init(&copy->leases, caller, command);
 }

@@ -326,10 +326,10 @@ static enum cli_exit import_into(void *context, struct cli_caller *caller) {
     source.addresses = source.source;
     source.user = source.source_user;
     source.token = "";
-    mirror->source = cli_caller_new_beside(&source);
+    mirror->source = cli_caller_new_beside(caller, &source);
     if (mirror->source == NULL)
         return CLI_EXIT_USAGE;
-    mirror->asker = cli_caller_new_beside(&source);
+    mirror->asker = cli_caller_new_beside(caller, &source);
     enum cli_exit end = cli_copy_init(&mirror->copy, mirror->invocation->flags, caller, "import");
     if (end == CLI_EXIT_OK)
         end = run(mirror);

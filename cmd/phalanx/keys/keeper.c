@@ -113,8 +113,9 @@ static void *keep(void *context) {
     return NULL;
 }
 
-struct cli_keeper *cli_keeper_new(const struct cli_invocation *invocation, int64_t lease,
-                                  int64_t ttl_s, uint64_t granted_ms) {
+struct cli_keeper *cli_keeper_new(const struct cli_invocation *invocation,
+                                  const struct cli_caller *caller, int64_t lease, int64_t ttl_s,
+                                  uint64_t granted_ms) {
     struct cli_keeper *keeper = calloc(1, sizeof *keeper);
     CHECK(keeper != NULL);
     uint64_t ttl_ms = (uint64_t)ttl_s * 1000;
@@ -122,7 +123,7 @@ struct cli_keeper *cli_keeper_new(const struct cli_invocation *invocation, int64
     if (flags.timeout_ms > ttl_ms / 3)
         flags.timeout_ms = ttl_ms / 3;
     keeper->command = invocation->command->name;
-    keeper->caller = cli_caller_new_beside(&flags);
+    keeper->caller = cli_caller_new_beside(caller, &flags);
     CHECK(keeper->caller != NULL); /* the same addresses were taken before */
     keeper->lease = lease;
     keeper->ttl_ms = ttl_ms;

@@ -8,6 +8,8 @@
 
 #include <signal.h>
 
+#include "phalanx/client/caller.h"
+
 struct cli_keeper;
 
 /* Hold the signals back until there is a keeper; before any other thread is started. Returns those
@@ -15,8 +17,9 @@ struct cli_keeper;
 sigset_t cli_keeper_hold_signals(void);
 
 /* The lease was granted for `ttl_s` after `granted_ms`. There is a caller already. */
-struct cli_keeper *cli_keeper_new(const struct cli_invocation *invocation, int64_t lease,
-                                  int64_t ttl_s, uint64_t granted_ms);
+struct cli_keeper *cli_keeper_new(const struct cli_invocation *invocation,
+                                  const struct cli_caller *caller, int64_t lease, int64_t ttl_s,
+                                  uint64_t granted_ms);
 
 /* Run a program to its end, and return its exit status; that of a shell when a signal ended it or
  * it could not be started. It gets SIGTERM once the lease is lost. */

@@ -180,7 +180,7 @@ static enum cli_exit run_place(void *context, struct cli_caller *caller) {
     place->lease = response.lease;
     (void)snprintf(place->key, sizeof place->key, "%.*s%" PRIx64, (int)place->prefix.len,
                    (const char *)place->prefix.data, (uint64_t)place->lease); /* it was checked */
-    place->keeper = cli_keeper_new(invocation, response.lease, response.ttl_s, asked_ms);
+    place->keeper = cli_keeper_new(invocation, caller, response.lease, response.ttl_s, asked_ms);
     end = queue_and_hold(place);
     if (!cli_keeper_free(place->keeper))
         return end == CLI_EXIT_OK ? CLI_EXIT_ERROR : end;

@@ -3,7 +3,7 @@
 #include "auth/auth.h"
 #include "os/text_file.h"
 #include "rpc/rpc.h"
-#include "server/caretaker.h"
+#include "server/credentials.h"
 #include "server/settings/rules.h"
 #include "server/settings/tidy.h"
 
@@ -80,11 +80,15 @@ bool settings__hide_secrets(const struct settings *settings, int argc, char *con
 
 static enum status check_tls(const struct settings *settings, char *ret_error) {
     char problem[RPC_PROBLEM_BYTES_MAX];
-    struct rpc_tls tls = server__tls(settings);
-    if (!settings_has_tls(settings) || rpc_check_tls(&tls, problem) == STATUS_OK)
-        return STATUS_OK;
-    snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "TLS: %s", problem);
-    return STATUS_INVALID;
+    struct rpc_tls tls;
+    for (enum credentials_use use = 0; use < CREDENTIALS_USES; use++) {
+        if (credentials_describe(settings, use, &tls) &&
+            rpc_check_tls(&tls, problem) != STATUS_OK) {
+            snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "TLS: %s", problem);
+            return STATUS_INVALID;
+        }
+    }
+    return STATUS_OK;
 }
 
 static enum status check_jwt(const struct settings *settings, char *ret_error) {

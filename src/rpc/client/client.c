@@ -17,20 +17,22 @@
 
 /* ---- Clients ------------------------------------------------------------------------------- */
 
+static const struct rpc__channel_config channel_config = {
+    .keepalive_ms = KEEPALIVE_MS,
+    .keepalive_timeout_ms = KEEPALIVE_TIMEOUT_MS,
+    .receive_bytes_max = ANSWER_BYTES_MAX,
+};
+
 enum status rpc_client_new_on(struct rpc_queue *queue, const char *address,
                               struct rpc_client **ret_client) {
-    static const struct rpc__channel_config config = {
-        .keepalive_ms = KEEPALIVE_MS,
-        .keepalive_timeout_ms = KEEPALIVE_TIMEOUT_MS,
-        .receive_bytes_max = ANSWER_BYTES_MAX,
-    };
     if (!rpc__address_is_valid(address))
         return STATUS_INVALID;
     struct rpc_client *client = calloc(1, sizeof *client);
     if (client == NULL)
         return STATUS_NO_MEMORY;
     client->queue = queue;
-    client->channel = rpc__channel_new(address, &config);
+    memcpy(client->address, address, strlen(address) + 1);
+    client->channel = rpc__channel_new(address, NULL, &channel_config);
     client->token = grpc_empty_slice();
     LIST_INIT(&client->underway);
     pthread_mutex_lock(&queue->lock);
@@ -68,6 +70,18 @@ void rpc_client_free(struct rpc_client *client) {
     if (client->owns_queue)
         rpc_queue_free(queue);
     free(client);
+}
+
+void rpc_client_set_credentials(struct rpc_client *client, struct rpc_credentials *credentials) {
+    uint64_t generation = rpc__credentials_generation(credentials);
+    if (credentials == client->credentials &&
+        (generation == client->generation ||
+         grpc_channel_check_connectivity_state(client->channel, 0) == GRPC_CHANNEL_READY))
+        return;
+    grpc_channel_destroy(client->channel); /* its calls keep what they need */
+    client->channel = rpc__channel_new(client->address, credentials, &channel_config);
+    client->credentials = credentials;
+    client->generation = generation;
 }
 
 bool rpc_client_is_connected(struct rpc_client *client) {

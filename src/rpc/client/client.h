@@ -31,6 +31,11 @@ MUST_USE enum status rpc_client_new(const char *address, struct rpc_client **ret
 /* After every call has come out of its queue. */
 void rpc_client_free(struct rpc_client *client);
 
+/* Uses TLS from the next call on; NULL, as at first: plaintext. Borrows the credentials. Renewed
+ * files take effect when this is called again, which blocking calls do by themselves. Not while
+ * another thread starts a call. */
+void rpc_client_set_credentials(struct rpc_client *client, struct rpc_credentials *credentials);
+
 /* Waits up to timeout_ms until a failed connection is there again: gRPC tries only while somebody
  * waits. True: it has come. False: not in time, or it was there already. */
 bool rpc_client_connects(struct rpc_client *client, uint64_t timeout_ms);

@@ -51,6 +51,7 @@ static void explain(struct rpc_client *client, struct rpc_outcome *ret_outcome) 
  * again and again without a pause. */
 static grpc_connectivity_state connect_until(struct rpc_client *client, gpr_timespec deadline,
                                              bool is_patient) {
+    rpc_client_set_credentials(client, client->credentials);
     grpc_connectivity_state state = grpc_channel_check_connectivity_state(client->channel, 1);
     if (state == GRPC_CHANNEL_IDLE)
         state = wait_for_change(client, state, deadline);

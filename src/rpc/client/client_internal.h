@@ -50,6 +50,9 @@ struct rpc_queue {
 struct rpc_client {
     struct rpc_queue *queue;
     bool owns_queue; /* for blocking calls */
+    char address[ADDRESS_BYTES_MAX];
+    struct rpc_credentials *credentials;
+    uint64_t generation; /* of the credentials, when the channel was made */
     grpc_channel *channel;
     grpc_slice token; /* of a login; empty: none */
     struct rpc__attempts underway;

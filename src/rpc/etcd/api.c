@@ -3,7 +3,8 @@
 
 static struct rpc__etcd_member member_of(struct rpc_server *server) {
     return (struct rpc__etcd_member){atomic_load(&server->cluster_id),
-                                     atomic_load(&server->member_id)};
+                                     atomic_load(&server->member_id),
+                                     server->ports[0].has_scheme[true]};
 }
 
 /* Clients see to it that the revisions in a node's headers never go back. The published status is a

@@ -105,8 +105,8 @@ static void answer_error(struct rpc_call *call, const struct rpc__error *error) 
 
 static void answer_token(const struct work *work) {
     struct rpc_server *server = work->call->queue->server;
-    const struct rpc__etcd_member member = {atomic_load(&server->cluster_id),
-                                            atomic_load(&server->member_id)};
+    const struct rpc__etcd_member member = {.cluster_id = atomic_load(&server->cluster_id),
+                                            .id = atomic_load(&server->member_id)};
     char token[AUTH_TOKEN_BYTES_MAX];
     auth_token_make(server->auth, bytes_of(work->user, work->user_len), work->revision, token);
     rpc__call_return(work->call,

@@ -9,6 +9,7 @@
 struct rpc__etcd_member {
     uint64_t cluster_id;
     raft_id id;
+    bool has_tls; /* on its first listener: the scheme for members that advertise no URL */
 };
 
 /* Read the message of a request that the state machine answers. Strings of `ret_request` lie in

@@ -4,7 +4,6 @@
 #include "rpc/codec/codec_upb.h"
 #include "rpc/etcd/codec.h"
 #include "rpc/transport/channel.h"
-#include "rpc/transport/credentials.h"
 
 #include "etcd/cluster.upb.h"
 #include "etcd/header.upb.h"
@@ -124,7 +123,8 @@ struct rpc__error rpc__etcd_decode_change(const struct rpc__method *method, stru
 /* ---- The members ----------------------------------------------------------------------------- */
 
 /* A member that advertises no URLs serves clients and peers at its one address, if that is known. */
-static const char *urls_or_address(const char *urls, const char *address, upb_Arena *arena) {
+static const char *urls_or_address(const char *urls, const char *address, bool has_tls,
+                                   upb_Arena *arena) {
     if (urls != NULL && urls[0] != '\0')
         return urls;
     if (address[0] == '\0')
@@ -132,7 +132,7 @@ static const char *urls_or_address(const char *urls, const char *address, upb_Ar
     size_t capacity = strlen(address) + sizeof "https://";
     char *url = upb_Arena_Malloc(arena, capacity);
     CHECK(url != NULL);
-    snprintf(url, capacity, "http%s://%s", rpc__credentials_has_tls() ? "s" : "", address);
+    snprintf(url, capacity, "http%s://%s", has_tls ? "s" : "", address);
     return url;
 }
 
@@ -144,17 +144,18 @@ static upb_StringView take_item(const char **list) {
 
 /* A member without a name has not started. One that was added as a voter is listed like that until
  * it votes, so that nobody counts on its vote too early. */
-static void fill_member(etcdserverpb_Member *to, const struct rpc_member *from, upb_Arena *arena) {
+static void fill_member(etcdserverpb_Member *to, const struct rpc_member *from, bool has_tls,
+                        upb_Arena *arena) {
     CHECK(to != NULL);
     etcdserverpb_Member_set_ID(to, from->member_id);
     etcdserverpb_Member_set_isLearner(to, !from->is_voter && !from->is_to_vote);
-    const char *urls = urls_or_address(from->peer_urls, from->address, arena);
+    const char *urls = urls_or_address(from->peer_urls, from->address, has_tls, arena);
     while (*urls != '\0')
         CHECK(etcdserverpb_Member_add_peerURLs(to, take_item(&urls), arena));
     if (from->is_invited || from->is_to_vote)
         return;
     etcdserverpb_Member_set_name(to, upb_StringView_FromString(from->name));
-    urls = urls_or_address(from->client_urls, from->address, arena);
+    urls = urls_or_address(from->client_urls, from->address, has_tls, arena);
     while (*urls != '\0')
         CHECK(etcdserverpb_Member_add_clientURLs(to, take_item(&urls), arena));
 }
@@ -176,7 +177,7 @@ static const char *encode_list(const struct rpc__etcd_member *member,
     fill_header_of(etcdserverpb_MemberListResponse_mutable_header(list, arena), member, members);
     for (size_t i = 0; i < members->count; i++)
         fill_member(etcdserverpb_MemberListResponse_add_members(list, arena), &members->members[i],
-                    arena);
+                    member->has_tls, arena);
     return etcdserverpb_MemberListResponse_serialize(list, arena, ret_size);
 }
 
@@ -188,8 +189,10 @@ static const char *encode_added(const struct rpc__etcd_member *member,
     for (size_t i = 0; i < members->count; i++) {
         const struct rpc_member *from = &members->members[i];
         if (from->member_id == members->added_id)
-            fill_member(etcdserverpb_MemberAddResponse_mutable_member(added, arena), from, arena);
-        fill_member(etcdserverpb_MemberAddResponse_add_members(added, arena), from, arena);
+            fill_member(etcdserverpb_MemberAddResponse_mutable_member(added, arena), from,
+                        member->has_tls, arena);
+        fill_member(etcdserverpb_MemberAddResponse_add_members(added, arena), from, member->has_tls,
+                    arena);
     }
     return etcdserverpb_MemberAddResponse_serialize(added, arena, ret_size);
 }

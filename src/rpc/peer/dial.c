@@ -13,6 +13,9 @@
 #define PAUSE_MS_MIN 20
 #define PAUSE_MS_MAX 400
 
+/* How often a link that cannot connect checks for other credentials. */
+#define CREDENTIALS_MS 500
+
 /*   idle -- woken or the pause is over --> linked -- the link is over --> pausing
  *                                                                            |
  *   over <-- rpc_dial_free(), in any state once the link is over            --+--> linked ...
@@ -26,6 +29,8 @@ struct rpc_dial {
     /* The thread's own. */
     struct rpc__job woken;
     struct rpc__timer timer;
+    struct rpc_credentials *credentials; /* of the channel */
+    uint64_t generation;                 /* of those, when it was made */
     grpc_channel *channel;
     char channel_address[ADDRESS_BYTES_MAX];
     struct rpc_link *link; /* NULL: pausing */
@@ -55,7 +60,7 @@ static bool has_mark(const grpc_metadata_array *metadata) {
 
 /* False: it ends. */
 static bool is_with_node(struct rpc_link *link) {
-    bool is_node = rpc__credentials_is_node(link->grpc);
+    bool is_node = rpc__credentials_is_node(link->dial->credentials, link->grpc);
     if (!is_node)
         (void)grpc_call_cancel_with_status(link->grpc, GRPC_STATUS_PERMISSION_DENIED,
                                            "the certificate there does not name a node", NULL);
@@ -131,17 +136,12 @@ void rpc__dial_over(struct rpc_link *link) {
     go_on(dial);
 }
 
-static void on_timer(struct rpc__timer *timer) {
-    struct rpc_dial *dial = CONTAINER_OF(timer, struct rpc_dial, timer);
-    if (dial->link == NULL)
-        open_link(dial);
-}
-
 /* ---- What other threads ask for -------------------------------------------------------------- */
 
 static void move(struct rpc_dial *dial, const char *address) {
     grpc_channel *old = dial->channel;
-    dial->channel = rpc__channel_new(address, &dial->config);
+    dial->generation = rpc__credentials_generation(dial->credentials);
+    dial->channel = rpc__channel_new(address, dial->credentials, &dial->config);
     snprintf(dial->channel_address, sizeof dial->channel_address, "%s", address);
     if (old != NULL)
         grpc_channel_destroy(old); /* its calls keep what they need */
@@ -149,6 +149,35 @@ static void move(struct rpc_dial *dial, const char *address) {
         rpc_link_cancel(dial->link);
     else
         rpc__timer_set(dial->queue, &dial->timer, 0);
+}
+
+/* During an upgrade the peer may have finished it already, so the two credentials take turns. */
+static struct rpc_credentials *next_credentials(const struct rpc_dial *dial) {
+    struct rpc_credentials *preferred = rpc_server_dial_credentials(dial->server);
+    grpc_connectivity_state state = grpc_channel_check_connectivity_state(dial->channel, 0);
+    if (!atomic_load(&dial->server->is_upgrading))
+        return preferred;
+    if (dial->link == NULL || state != GRPC_CHANNEL_TRANSIENT_FAILURE)
+        return dial->credentials;
+    return dial->credentials == preferred ? dial->server->dial_credentials : preferred;
+}
+
+/* A link that is up keeps the credentials that it was opened with. */
+static void on_timer(struct rpc__timer *timer) {
+    struct rpc_dial *dial = CONTAINER_OF(timer, struct rpc_dial, timer);
+    if (dial->link != NULL && !dial->link->is_opening)
+        return;
+    struct rpc_credentials *next = next_credentials(dial);
+    if (next != dial->credentials || rpc__credentials_generation(next) != dial->generation) {
+        char address[ADDRESS_BYTES_MAX];
+        memcpy(address, dial->channel_address, sizeof address);
+        dial->credentials = next;
+        move(dial, address);
+        return;
+    }
+    if (dial->link == NULL)
+        open_link(dial);
+    rpc__timer_set(dial->queue, timer, CREDENTIALS_MS);
 }
 
 /* The end of everything, unless a link or a wake is still on its way. */
@@ -221,6 +250,7 @@ enum status rpc_dial_new(struct rpc_server *server, const struct rpc_dial_config
     dial->server = server;
     dial->queue = next_queue(server);
     dial->user = config->user;
+    dial->credentials = rpc_server_dial_credentials(server);
     dial->config =
         (struct rpc__channel_config){.keepalive_ms = config->keepalive_ms,
                                      .keepalive_timeout_ms = config->keepalive_timeout_ms,

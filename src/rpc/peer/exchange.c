@@ -92,6 +92,7 @@ void rpc__exchange_on_call(struct rpc_call *call) {
     if (rpc__refuse_if_draining(call))
         return;
     struct rpc_link *link = rpc__link_new(call->queue, call->grpc);
+    link->endpoint = call->endpoint;
     if (!enter(rpc__links_of(server), link)) {
         rpc__link_forget(link);
         rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many streams of peers");

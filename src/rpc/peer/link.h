@@ -69,7 +69,8 @@ LIST_HEAD(rpc__asked_list, rpc__asked);
 struct rpc_link {
     struct rpc_server *server; /* until it is down */
     struct rpc__queue *queue;
-    struct rpc_dial *dial; /* NULL: it was accepted */
+    struct rpc_dial *dial;                /* NULL: it was accepted */
+    const struct rpc__endpoint *endpoint; /* NULL: it was dialled */
     grpc_call *grpc;
     char remote[80];
     char dialled[ADDRESS_BYTES_MAX]; /* empty: it was accepted */

@@ -254,6 +254,12 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
     free(question);
 }
 
+/* A port that is only for peers must not become a way around the client port's authentication. */
+static bool may_forward(struct rpc_link *link, const struct rpc_call *call) {
+    return link->endpoint == NULL || atomic_load(&link->is_trusted) || call->method->path == NULL ||
+           rpc__endpoint_serves(link->endpoint, call->route);
+}
+
 void rpc__link_take_request(struct rpc_link *link, const struct rpc__pipelined_request *request,
                             const grpc_slice *body) {
     struct question *question = malloc(sizeof *question);
@@ -270,7 +276,9 @@ void rpc__link_take_request(struct rpc_link *link, const struct rpc__pipelined_r
     call->deadline = rpc__deadline_after(request->timeout_ms);
     rpc__receipt_enter(call, request->message.len);
     rpc__use_count(call);
-    if (has_room)
+    if (!may_forward(link, call))
+        rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, "the sender is not known as a member");
+    else if (has_room)
         rpc__call_begin_forwarded(call, request->caller);
     else
         rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, "the leader has no memory for it now");

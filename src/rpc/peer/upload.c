@@ -126,7 +126,7 @@ enum status rpc_upload_new(const struct rpc_upload_config *config, struct rpc_up
     upload->bytes_per_second = config->bytes_per_second;
     rpc__call_end_init(&upload->end);
     upload->completions = grpc_completion_queue_create_for_next(NULL);
-    upload->channel = rpc__channel_new(config->address, &channel);
+    upload->channel = rpc__channel_new(config->address, config->credentials, &channel);
     upload->call = grpc_channel_create_call(upload->channel, NULL, GRPC_PROPAGATE_DEFAULTS,
                                             upload->completions,
                                             grpc_slice_from_static_string(

@@ -10,6 +10,7 @@
  * comes: a flood would keep the listener from everybody else. So the threads of the queues do it,
  * and the first that has time takes a connection. */
 #include "rpc/server/internal.h"
+#include "rpc/transport/credentials.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -41,29 +42,32 @@ static int compare_places(void *a, void *b) {
     return ((uintptr_t)a > (uintptr_t)b) - ((uintptr_t)a < (uintptr_t)b);
 }
 
-grpc_arg rpc__adoption_arg(struct rpc__adoption *adoption) {
+grpc_arg rpc__adoption_arg(struct rpc__endpoint *endpoint) {
     static const grpc_arg_pointer_vtable vtable = {copy_place, forget_place, compare_places};
     return (grpc_arg){.type = GRPC_ARG_POINTER,
                       .key = (char *)(uintptr_t)ADDRESS,
-                      .value.pointer = {.p = &adoption->taker, .vtable = &vtable}};
+                      .value.pointer = {.p = &endpoint->taker, .vtable = &vtable}};
 }
 
 static void adopt(struct rpc__job *job);
 
-void rpc__adoption_open(struct rpc_server *server, grpc_server_credentials *credentials) {
-    (void)grpc_server_add_http2_port(server->grpc, ADDRESS, credentials); /* has no port: 0 */
-    CHECK(server->adoption.taker != NULL);
+void rpc__adoption_open(struct rpc__endpoint *endpoint) {
+    struct rpc_server *server = endpoint->server;
+    rpc__credentials_add_port(endpoint->credentials, endpoint->grpc, ADDRESS);
+    CHECK(endpoint->taker != NULL);
     for (unsigned i = 0; i < server->queue_count; i++)
         server->queues[i].adopt.run = adopt;
 }
 
-/* -1: none waits. */
-static int begin_one(struct rpc__adoption *adoption) {
+/* False: none waits. */
+static bool begin_one(struct rpc__adoption *adoption, struct rpc__accepted *ret_accepted) {
     pthread_mutex_lock(&adoption->lock);
-    int fd = adoption->count == 0 ? -1 : adoption->waiting[--adoption->count];
-    adoption->under_way += fd >= 0;
+    bool has_one = adoption->count > 0;
+    if (has_one)
+        *ret_accepted = adoption->waiting[--adoption->count];
+    adoption->under_way += has_one;
     pthread_mutex_unlock(&adoption->lock);
-    return fd;
+    return has_one;
 }
 
 static void end_one(struct rpc__adoption *adoption) {
@@ -76,15 +80,16 @@ static void end_one(struct rpc__adoption *adoption) {
 static void adopt(struct rpc__job *job) {
     struct rpc__queue *queue = CONTAINER_OF(job, struct rpc__queue, adopt);
     struct rpc__adoption *adoption = &queue->server->adoption;
-    int fd;
+    struct rpc__accepted accepted;
     atomic_store(&queue->is_to_adopt, false);
-    while ((fd = begin_one(adoption)) >= 0) {
-        adoption->taker->table->take(adoption->taker, -1, fd, NULL);
+    while (begin_one(adoption, &accepted)) {
+        struct taker *taker = accepted.endpoint->taker;
+        taker->table->take(taker, -1, accepted.fd, NULL);
         end_one(adoption);
     }
 }
 
-static void add(struct rpc__adoption *adoption, int fd) {
+static void add(struct rpc__adoption *adoption, struct rpc__accepted accepted) {
     pthread_mutex_lock(&adoption->lock);
     if (adoption->count == adoption->capacity) {
         adoption->capacity = 2 * adoption->capacity + 16;
@@ -92,12 +97,13 @@ static void add(struct rpc__adoption *adoption, int fd) {
             realloc(adoption->waiting, adoption->capacity * sizeof *adoption->waiting);
         CHECK(adoption->waiting != NULL);
     }
-    adoption->waiting[adoption->count++] = fd;
+    adoption->waiting[adoption->count++] = accepted;
     pthread_mutex_unlock(&adoption->lock);
 }
 
-void rpc__adopt(struct rpc_server *server, int fd) {
-    add(&server->adoption, fd);
+void rpc__adopt(struct rpc__endpoint *endpoint, int fd) {
+    struct rpc_server *server = endpoint->server;
+    add(&server->adoption, (struct rpc__accepted){endpoint, fd});
     for (unsigned i = 0; i < server->queue_count; i++) {
         struct rpc__queue *queue = &server->queues[i];
         if (!atomic_exchange(&queue->is_to_adopt, true))
@@ -113,7 +119,7 @@ void rpc__adoption_init(struct rpc__adoption *adoption) {
 void rpc__adoption_end(struct rpc__adoption *adoption) {
     pthread_mutex_lock(&adoption->lock);
     while (adoption->count > 0)
-        close(adoption->waiting[--adoption->count]);
+        close(adoption->waiting[--adoption->count].fd);
     while (adoption->under_way > 0)
         pthread_cond_wait(&adoption->changed, &adoption->lock);
     pthread_mutex_unlock(&adoption->lock);

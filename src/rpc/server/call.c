@@ -42,7 +42,7 @@ static void on_arrival(struct rpc__event *event, bool is_ok) {
     }
     /* One call is awaited at a time. At each event gRPC, as Debian builds it, looks through all
      * that a queue awaits: for 1,200 calls it took a quarter of a get's instructions. */
-    rpc__call_arm(call->queue);
+    rpc__call_arm(call->queue, call->endpoint);
     call->route = rpc__route_find(call->queue->server, rpc__slice_bytes(&call->details.method));
     call->method = call->route->method;
     call->deadline = call->details.deadline;
@@ -54,13 +54,13 @@ static void on_arrival(struct rpc__event *event, bool is_ok) {
     rpc__call_begin(call);
 }
 
-void rpc__call_arm(struct rpc__queue *queue) {
+void rpc__call_arm(struct rpc__queue *queue, struct rpc__endpoint *endpoint) {
     struct rpc_call *call = rpc__queue_take(queue);
+    call->endpoint = endpoint;
     call->event.run = on_arrival;
     to_phase(call, RPC__PHASE_FREE, RPC__PHASE_ARMED);
-    CHECK(grpc_server_request_call(queue->server->grpc, &call->grpc, &call->details,
-                                   &call->metadata, queue->cq, queue->cq,
-                                   &call->event) == GRPC_CALL_OK);
+    CHECK(grpc_server_request_call(endpoint->grpc, &call->grpc, &call->details, &call->metadata,
+                                   queue->cq, queue->cq, &call->event) == GRPC_CALL_OK);
 }
 
 /* A message that came in several pieces becomes one, and the pieces go. */
@@ -121,6 +121,10 @@ uint64_t rpc__call_wait_ms(const struct rpc_call *call) {
         return 0;
     left_ms -= left_ms / 8 < RETURN_MS_MAX ? left_ms / 8 : RETURN_MS_MAX;
     return least((uint64_t)left_ms, wait_ms_max(call));
+}
+
+struct rpc_server *rpc_call_server(const struct rpc_call *call) {
+    return call->queue->server;
 }
 
 grpc_call *rpc__call_detach(struct rpc_call *call) {

@@ -241,13 +241,11 @@ static struct rpc__error check_row(const struct rpc_call *call) {
     if (call->on_answer != NULL && !(method->flags & RPC__PIPELINED))
         return (struct rpc__error){GRPC_STATUS_UNIMPLEMENTED,
                                    "no such method can be called over a stream"};
-    if (method->access == RPC__FOR_NODES && !rpc__credentials_is_node(call->grpc))
-        return (struct rpc__error){GRPC_STATUS_PERMISSION_DENIED,
-                                   "its certificate does not name a node"};
     if (learner_refusal != NULL && !(method->flags & RPC__ON_LEARNERS) &&
         atomic_load(&call->queue->server->is_learner))
         return *learner_refusal;
-    return (struct rpc__error){GRPC_STATUS_OK, NULL};
+    return call->endpoint != NULL ? rpc__endpoint_check(call)
+                                  : (struct rpc__error){GRPC_STATUS_OK, NULL};
 }
 
 /* Applies the rules of the method's row that do not depend on the user. */

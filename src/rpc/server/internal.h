@@ -2,6 +2,7 @@
  *
  *   server.c   lifecycle: bind, start, drain, free
  *   queue.c    completion queues: their threads, answers handed back, call objects to use again
+ *   endpoint.c listeners, and which services and credentials a connection gets
  *   adopt.c    connections that speak HTTP/2, given to gRPC
  *   guard.c    memory watched: who eats it is closed, what is free is given back
  *   call.c     calls: armed, arrived, answered
@@ -187,12 +188,38 @@ struct rpc__load {
     atomic_uint streams[RPC__CLIENT_PLACES];
 };
 
+/* A gRPC server for one scheme of one listener. gRPC does not tell on which port a call arrived, so
+ * this is how a call knows which credentials have verified it. All share the queues. */
+struct rpc__endpoint {
+    struct rpc_server *server;
+    grpc_server *grpc;
+    struct taker *taker; /* gRPC's: adopt.c */
+    struct rpc_credentials *credentials;
+    const struct rpc_service *const *services;
+    bool is_in_process;        /* the gateway's; it serves every method that is not for nodes */
+    struct rpc__event stopped; /* every call and connection is gone */
+};
+
+/* A listener, with the endpoints that get its connections. */
+struct rpc__port {
+    struct rpc_server *server;
+    struct rpc__listener *listener;
+    struct rpc_http_handlers http;
+    bool has_scheme[2]; /* these two by whether the connection has TLS */
+    struct rpc__endpoint *endpoints[2];
+    struct rpc__endpoint *upgrade; /* takes precedence during an upgrade; or NULL */
+};
+
+struct rpc__accepted {
+    struct rpc__endpoint *endpoint;
+    int fd;
+};
+
 /* Connections on their way to gRPC. */
 struct rpc__adoption {
-    struct taker *taker; /* gRPC's */
     pthread_mutex_t lock;
     pthread_cond_t changed;
-    int *waiting;
+    struct rpc__accepted *waiting;
     size_t count;
     size_t capacity;
     size_t under_way; /* taken from there, and not given yet */
@@ -204,8 +231,16 @@ struct rpc_server {
     size_t user_bytes;
     size_t message_user_bytes;
     size_t memory_bytes; /* of the process, for all that it does */
-    grpc_server *grpc;
-    struct rpc__listener *listener;
+    size_t streams_max;
+    grpc_resource_quota *quota;
+    grpc_server *grpc; /* of the endpoint for connections within the process */
+    struct rpc__port ports[RPC_LISTENERS_MAX];
+    size_t port_count;
+    struct rpc__endpoint endpoints[1 + 3 * RPC_LISTENERS_MAX];
+    size_t endpoint_count;
+    struct rpc_credentials *dial_credentials;
+    struct rpc_credentials *upgrade_credentials;
+    atomic_bool is_upgrading;
     struct rpc__adoption adoption;
     bool is_started;
     atomic_bool is_draining;
@@ -234,13 +269,12 @@ struct rpc_server {
     pthread_mutex_t leader_lock;          /* held for an instant only */
     grpc_slice leader;                    /* host:port, or empty */
 
-    struct rpc__guard guard;   /* while is_started */
-    struct rpc__event stopped; /* every call and connection is gone */
+    struct rpc__guard guard; /* while is_started */
     pthread_mutex_t stop_lock;
     pthread_cond_t stop_changed;
-    bool has_stopped;
-    size_t stream_count; /* whose events may start further batches */
-    size_t fence_count;  /* on their way */
+    size_t stopped_count; /* of the endpoints */
+    size_t stream_count;  /* whose events may start further batches */
+    size_t fence_count;   /* on their way */
 };
 
 /* Around the life of a stream that answers its events by batches: the queues stay until the last
@@ -269,13 +303,24 @@ const struct rpc__api *rpc__api(const struct rpc_call *call);
 
 /* ---- Connections --------------------------------------------------------------------------- */
 
+/* endpoint.c. Binds the listeners; on failure, as rpc_server_new(), none stays bound. */
+MUST_USE enum status rpc__ports_bind(struct rpc_server *server,
+                                     const struct rpc_server_config *config);
+void rpc__ports_start(struct rpc_server *server);
+void rpc__ports_close(struct rpc_server *server);
+/* After the queues are made. */
+void rpc__endpoints_open(struct rpc_server *server, const struct rpc_server_config *config);
+bool rpc__endpoint_serves(const struct rpc__endpoint *endpoint, const struct rpc__route *route);
+/* Whether the listener on which a call arrived lets this caller use the method. */
+struct rpc__error rpc__endpoint_check(const struct rpc_call *call);
+
 /* adopt.c */
 void rpc__adoption_init(struct rpc__adoption *adoption);
 /* For gRPC's server when it is made, and once it is. */
-grpc_arg rpc__adoption_arg(struct rpc__adoption *adoption);
-void rpc__adoption_open(struct rpc_server *server, grpc_server_credentials *credentials);
+grpc_arg rpc__adoption_arg(struct rpc__endpoint *endpoint);
+void rpc__adoption_open(struct rpc__endpoint *endpoint);
 /* The listener's thread, while the server runs. Takes the descriptor over. */
-void rpc__adopt(struct rpc_server *server, int fd);
+void rpc__adopt(struct rpc__endpoint *endpoint, int fd);
 /* None comes any more: before gRPC's server is shut down. */
 void rpc__adoption_end(struct rpc__adoption *adoption);
 void rpc__adoption_close(struct rpc__adoption *adoption);
@@ -367,7 +412,8 @@ typedef void rpc__on_answer(void *asker, const struct rpc__answer *answer);
 struct rpc_call {
     struct rpc__event event; /* its arrival, then its answer being away */
     struct rpc__queue *queue;
-    struct rpc_call *next; /* in a list of its queue */
+    struct rpc_call *next;          /* in a list of its queue */
+    struct rpc__endpoint *endpoint; /* NULL: it is a call inside the server */
     struct rpc__route *route;
     const struct rpc__method *method; /* the route's */
     _Atomic enum rpc__phase phase;
@@ -407,7 +453,7 @@ struct rpc_call {
 };
 
 /* Await one more call on this queue. */
-void rpc__call_arm(struct rpc__queue *queue);
+void rpc__call_arm(struct rpc__queue *queue, struct rpc__endpoint *endpoint);
 
 /* A call inside the server, for a question that came in another way: over a stream. It is like one
  * that has just arrived from `caller` with this message, but `on_answer` gets its answer. Takes

@@ -46,6 +46,7 @@ static void call_clear(struct rpc_call *call) {
     call->detail = NULL;
     call->request_memory = NULL;
     call->caller = NULL;
+    call->endpoint = NULL;
     call->on_answer = NULL;
     call->is_forwarded = false;
     call->is_pipelined = false;
@@ -280,7 +281,6 @@ static void on_drain(struct rpc__job *job) {
 void rpc__queue_init(struct rpc__queue *queue, struct rpc_server *server) {
     queue->server = server;
     queue->cq = grpc_completion_queue_create_for_next(NULL);
-    grpc_server_register_completion_queue(server->grpc, queue->cq, NULL);
     queue->woken.run = on_woken;
     queue->drain.run = on_drain;
     rpc__users_init(queue);
@@ -291,7 +291,8 @@ void rpc__queue_init(struct rpc__queue *queue, struct rpc_server *server) {
 }
 
 void rpc__queue_start(struct rpc__queue *queue) {
-    rpc__call_arm(queue);
+    for (size_t i = 0; i < queue->server->endpoint_count; i++)
+        rpc__call_arm(queue, &queue->server->endpoints[i]);
     queue->thread = thread_start("grpc", run, queue);
 }
 

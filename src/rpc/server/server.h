@@ -93,9 +93,9 @@ struct rpc_snapshot_handlers {
 /* Connections of clients that speak HTTP/1.1, on the same ports. */
 struct rpc_http_handlers {
     void *context;
-    /* Nothing has been read from `fd`: with rpc_use_tls(), the TLS handshake comes first. The
-     * handler owns it. On the thread that accepts: hand over and return. NULL: they are closed. */
-    void (*on_connection)(void *context, int fd);
+    /* Nothing has been read from `fd`: with `has_tls`, the TLS handshake comes first. The handler
+     * owns it. On the thread that accepts: hand over and return. NULL: they are closed. */
+    void (*on_connection)(void *context, int fd, bool has_tls);
 };
 
 /* Each group has a context of its own, so that it can be another room's. */
@@ -121,7 +121,6 @@ struct rpc_handlers {
     /* Streams from and to other nodes; without an on_link_up() there are none. */
     struct rpc_link_handlers links;
     struct rpc_answer_handlers answers;
-    struct rpc_http_handlers http;
 };
 
 struct rpc_service; /* rpc/services.h */
@@ -132,12 +131,21 @@ struct rpc_listener_config {
     /* host:port; "[::]:9000" is dual-stack; port 0: a free one. Several with commas: all are
      * served. */
     const char *address;
-    const struct rpc_service *const *services; /* static, and ended by NULL */
+    /* Static, and ended by NULL. NULL: every connection goes to rpc_server_handle_http(). */
+    const struct rpc_service *const *services;
+    struct rpc_credentials *credentials; /* borrowed; NULL: plaintext only */
+    bool has_plaintext;                  /* beside TLS, on the same port */
 };
 
 struct rpc_server_config {
     struct rpc_listener_config listeners[RPC_LISTENERS_MAX]; /* up to one without an address */
-    unsigned threads;                                        /* completion-queue threads, 1 to 16 */
+    struct rpc_credentials *dial_credentials; /* for connections to other nodes; borrowed */
+    /* Until rpc_server_end_upgrade(), nodes may connect as version 2.1 does: to any gRPC listener,
+ * with `upgrade_credentials` on both sides. */
+    bool is_upgrading;
+    struct rpc_credentials *upgrade_credentials;
+    size_t streams_max; /* concurrent calls on one connection; 0: derived from the memory */
+    unsigned threads;   /* completion-queue threads, 1 to 16 */
     /* Memory that this process may use. Requests, answers and connections get a part of it. 0: no
      * limit is known. */
     size_t memory_bytes;
@@ -168,6 +176,23 @@ void rpc_server_handle(struct rpc_server *server, const struct rpc_handlers *han
 
 /* The bound port of the first address, which may have been given as 0. */
 int rpc_server_port(const struct rpc_server *server);
+/* The same for a listener, by its index in the config. */
+int rpc_server_listener_port(const struct rpc_server *server, size_t listener);
+
+/* Sets who serves a listener's HTTP connections. Before rpc_server_start(). */
+void rpc_server_handle_http(struct rpc_server *server, size_t listener,
+                            const struct rpc_http_handlers *handlers);
+
+/* Opens an HTTP/2 connection from within the process, with a client's rights. Returns its
+ * non-blocking descriptor, or -1 if none is free. Any thread, while the server runs. */
+int rpc_server_connect(struct rpc_server *server);
+
+/* From now on each listener has only its own credentials and services. Any thread. */
+void rpc_server_end_upgrade(struct rpc_server *server);
+
+/* The credentials with which this node connects to other nodes at present. Any thread. */
+struct rpc_credentials *rpc_server_dial_credentials(const struct rpc_server *server);
+struct rpc_server *rpc_call_server(const struct rpc_call *call);
 
 /* Memory that HTTP/1.1 connections take, so that no gRPC client is closed for it. Any thread. */
 void rpc_server_set_http_bytes(struct rpc_server *server, size_t bytes);

@@ -41,7 +41,8 @@ static grpc_arg integer_arg(const char *key, int value) {
     };
 }
 
-grpc_channel *rpc__channel_new(const char *address, const struct rpc__channel_config *config) {
+grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *credentials,
+                               const struct rpc__channel_config *config) {
     CHECK(rpc__address_is_valid(address));
     grpc_arg args[] = {
         /* After an outage the first attempt should find the server soon; the core adds a fifth. */
@@ -67,14 +68,14 @@ grpc_channel *rpc__channel_new(const char *address, const struct rpc__channel_co
         {.type = GRPC_ARG_STRING, .key = (char *)GRPC_SSL_TARGET_NAME_OVERRIDE_ARG},
     };
     size_t count = sizeof args / sizeof args[0];
-    const char *name = rpc__credentials_server_name();
+    const char *name = rpc__credentials_server_name(credentials);
     args[count - 1].value.string = (char *)name;
     grpc_channel_args channel_args = {.num_args = name != NULL ? count : count - 1, .args = args};
     char target[3 * ADDRESS_BYTES_MAX + 8];
     target_of(address, target);
-    grpc_channel_credentials *credentials = rpc__channel_credentials_new();
-    grpc_channel *channel = grpc_channel_create(target, credentials, &channel_args);
-    grpc_channel_credentials_release(credentials);
+    grpc_channel_credentials *tls = rpc__channel_credentials_new(credentials);
+    grpc_channel *channel = grpc_channel_create(target, tls, &channel_args);
+    grpc_channel_credentials_release(tls);
     CHECK(channel != NULL);
     return channel;
 }

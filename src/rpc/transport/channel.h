@@ -7,6 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct rpc_credentials;
+
 struct rpc__channel_config {
     /* A connection that was silent this long is asked whether it is there, and has so long to say
      * so. */
@@ -20,7 +22,8 @@ bool rpc__address_is_valid(const char *address);
 
 /* One TCP connection of its own to a valid address. Connects when first used, and after a failure
  * again within 0.5 s. Never fails. */
-grpc_channel *rpc__channel_new(const char *address, const struct rpc__channel_config *config);
+grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *credentials,
+                               const struct rpc__channel_config *config);
 
 /* What gRPC writes of a call of ours: at its opening, and at its end. */
 struct rpc__call_end {

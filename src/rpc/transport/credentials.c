@@ -1,130 +1,246 @@
-/* TLS by the core's own credentials, which watch the files: certificates are renewed without a
- * restart. One identity for the whole process, as server and as client alike. */
 #include "rpc/transport/credentials.h"
 
-#include "rpc/rpc.h"
+#include "os/worker.h"
+#include "rpc/transport/tls_context.h"
 
 #include <grpc/grpc_security_constants.h>
-#include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
-#include <stdio.h>
+#include <stdatomic.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <time.h>
-#include <unistd.h>
 
-/* How often the files are looked at. */
-#define REFRESH_S 1
+#define RELOAD_MS 1000
 
-static grpc_tls_certificate_provider *provider; /* NULL: everything is in the clear */
-static char server_name[ADDRESS_BYTES_MAX];     /* empty: the host's */
-static bool has_certificate;                    /* this process */
-static bool admits_uncertified;                 /* clients need none */
-
-/* ---- Taking the files ---------------------------------------------------------------------- */
-
-static bool has_expired(const SSL_CTX *context) {
-    const X509 *certificate = SSL_CTX_get0_certificate(context);
-    return X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0;
-}
-
-static const char *problem_with_certificate(SSL_CTX *context, const char *path) {
-    if (SSL_CTX_use_certificate_chain_file(context, path) != 1)
-        return "holds no certificate in PEM";
-    return has_expired(context) ? "holds a certificate that has expired" : NULL;
-}
-
-static const char *problem_with_key(SSL_CTX *context, const char *path) {
-    bool is_its = SSL_CTX_use_PrivateKey_file(context, path, SSL_FILETYPE_PEM) == 1;
-    return is_its ? NULL : "holds no private key in PEM that belongs to the certificate";
-}
-
-static const char *problem_with_ca(SSL_CTX *context, const char *path) {
-    return SSL_CTX_load_verify_file(context, path) == 1 ? NULL : "holds no certificate in PEM";
-}
-
-/* The core would take anything, and then never connect. */
-enum status rpc_check_tls(const struct rpc_tls *tls,
-                          char ret_problem[static RPC_PROBLEM_BYTES_MAX]) {
-    const struct {
-        const char *path;
-        const char *(*problem_with)(SSL_CTX *context, const char *path);
-    } files[] = {{tls->certificate_path, problem_with_certificate},
-                 {tls->key_path, problem_with_key},
-                 {tls->ca_path, problem_with_ca}};
-    bool is_anonymous = tls->certificate_path[0] == '\0' && tls->key_path[0] == '\0';
-    SSL_CTX *context = SSL_CTX_new(TLS_method());
-    CHECK(context != NULL);
-    /* A key that needs a passphrase fails: without one here, OpenSSL would ask the terminal. */
-    static char passphrase[] = "";
-    SSL_CTX_set_default_passwd_cb_userdata(context, passphrase);
-    const char *problem = NULL;
-    for (size_t i = 0; i < sizeof files / sizeof files[0] && problem == NULL; i++) {
-        const char *path = files[i].path;
-        if (path[0] == '\0' && is_anonymous)
-            continue;
-        problem = access(path, R_OK) != 0 ? "cannot be read" : files[i].problem_with(context, path);
-        if (problem != NULL)
-            snprintf(ret_problem, RPC_PROBLEM_BYTES_MAX, "%.400s %s", path, problem);
-    }
-    SSL_CTX_free(context);
-    ERR_clear_error();
-    return problem == NULL ? STATUS_OK : STATUS_INVALID;
-}
-
-static uint64_t end_of(const X509 *certificate) {
-    struct tm end = {0};
-    if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1)
-        return 0;
-    time_t unix_s = timegm(&end);
-    return unix_s > 0 ? (uint64_t)unix_s : 0;
-}
-
-struct ends {
-    uint64_t first;
-    uint64_t last;
-    size_t count;
+/* One valid state of the files. */
+struct loaded {
+    struct rpc__tls_files files;
+    SSL_CTX *grpc;
+    SSL_CTX *http;
+    uint64_t expires_at_s;
 };
 
-/* Of all certificates in a file. */
-static struct ends find_ends(const char *path) {
-    struct ends ends = {.first = UINT64_MAX};
-    BIO *file = BIO_new_file(path, "r");
-    X509 *certificate;
-    while (file && (certificate = PEM_read_bio_X509(file, NULL, NULL, NULL)) != NULL) {
-        uint64_t end = end_of(certificate);
-        ends.first = end < ends.first ? end : ends.first;
-        ends.last = end > ends.last ? end : ends.last;
-        ends.count++;
-        X509_free(certificate);
+struct rpc_credentials {
+    struct rpc_tls tls;
+    _Atomic uint64_t generation;
+    struct worker worker; /* writes the fields below, under its mutex */
+    struct loaded loaded;
+    char problem[RPC_PROBLEM_BYTES_MAX];
+};
+
+/* ---- Loading ------------------------------------------------------------------------------- */
+
+static int select_h2(SSL *ssl, const uint8_t **ret_name, uint8_t *ret_len, const uint8_t *offered,
+                     unsigned offered_len, void *argument) {
+    static const uint8_t h2[] = {2, 'h', '2'};
+    (void)ssl;
+    (void)argument;
+    int found =
+        SSL_select_next_proto((uint8_t **)ret_name, ret_len, h2, sizeof h2, offered, offered_len);
+    return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+}
+
+/* Takes the place of gRPC's SNI callback, which would switch back to gRPC's own context. */
+static int ignore_server_name(SSL *ssl, int *alert, void *argument) {
+    (void)ssl;
+    (void)alert;
+    (void)argument;
+    return SSL_TLSEXT_ERR_NOACK;
+}
+
+static void unload(struct loaded *loaded) {
+    rpc__tls_files_close(&loaded->files);
+    SSL_CTX_free(loaded->grpc);
+    SSL_CTX_free(loaded->http);
+}
+
+static bool make_contexts(const struct rpc_tls *tls, struct loaded *loaded,
+                          char ret_problem[static RPC_PROBLEM_BYTES_MAX]) {
+    loaded->grpc = rpc__tls_context_new(tls, &loaded->files, ret_problem);
+    loaded->http = rpc__tls_context_new(tls, &loaded->files, ret_problem);
+    if (loaded->grpc == NULL || loaded->http == NULL)
+        return false;
+    SSL_CTX_set_alpn_select_cb(loaded->grpc, select_h2, NULL);
+    SSL_CTX_set_tlsext_servername_callback(loaded->grpc, ignore_server_name);
+    loaded->expires_at_s = rpc__tls_expires_at_s(&loaded->files);
+    return true;
+}
+
+static void reload(struct rpc_credentials *c) {
+    char problem[RPC_PROBLEM_BYTES_MAX] = "";
+    struct loaded other = {0};
+    bool is_renewed = rpc__tls_files_read(&c->tls, problem, &other.files) &&
+                      !rpc__tls_files_equal(&other.files, &c->loaded.files) &&
+                      make_contexts(&c->tls, &other, problem);
+    worker_lock(&c->worker);
+    memcpy(c->problem, problem, sizeof problem);
+    if (is_renewed) {
+        struct loaded old = c->loaded;
+        c->loaded = other;
+        other = old;
+        atomic_fetch_add(&c->generation, 1);
     }
-    BIO_free(file);
-    ERR_clear_error(); /* the end of the file is one */
-    return ends;
+    worker_unlock(&c->worker);
+    unload(&other);
 }
 
-enum status rpc_tls_end(const struct rpc_tls *tls, uint64_t *ret_unix_s) {
-    struct ends own = find_ends(tls->certificate_path);
-    struct ends authorities = find_ends(tls->ca_path);
-    if (own.count == 0 || authorities.count == 0)
+static void *run(void *context) {
+    struct rpc_credentials *c = context;
+    while (worker_sleep(&c->worker, RELOAD_MS))
+        reload(c);
+    return NULL;
+}
+
+enum status rpc_credentials_new(const struct rpc_tls *tls,
+                                char ret_problem[static RPC_PROBLEM_BYTES_MAX],
+                                struct rpc_credentials **ret_credentials) {
+    struct rpc_credentials *c = calloc(1, sizeof *c);
+    CHECK(c != NULL);
+    c->tls = *tls;
+    if (!rpc__tls_files_read(tls, ret_problem, &c->loaded.files) ||
+        !make_contexts(&c->tls, &c->loaded, ret_problem)) {
+        unload(&c->loaded);
+        free(c);
         return STATUS_INVALID;
-    *ret_unix_s = own.first < authorities.last ? own.first : authorities.last;
+    }
+    worker_start(&c->worker, "certificates", run, c);
+    *ret_credentials = c;
     return STATUS_OK;
 }
 
-enum status rpc_use_tls(const struct rpc_tls *tls, char ret_problem[static RPC_PROBLEM_BYTES_MAX]) {
-    CHECK(provider == NULL);
-    enum status status = rpc_check_tls(tls, ret_problem);
-    if (status != STATUS_OK)
-        return status;
-    provider =
-        grpc_tls_certificate_provider_file_watcher_create(tls->key_path, tls->certificate_path,
-                                                          tls->ca_path, REFRESH_S);
-    snprintf(server_name, sizeof server_name, "%s", tls->server_name);
-    has_certificate = tls->certificate_path[0] != '\0';
-    admits_uncertified = tls->admits_uncertified;
-    return STATUS_OK;
+void rpc_credentials_free(struct rpc_credentials *c) {
+    if (c == NULL)
+        return;
+    worker_stop(&c->worker);
+    unload(&c->loaded);
+    free(c);
+}
+
+enum status rpc_check_tls(const struct rpc_tls *tls,
+                          char ret_problem[static RPC_PROBLEM_BYTES_MAX]) {
+    struct loaded loaded = {0};
+    bool is_valid = rpc__tls_files_read(tls, ret_problem, &loaded.files) &&
+                    make_contexts(tls, &loaded, ret_problem);
+    unload(&loaded);
+    return is_valid ? STATUS_OK : STATUS_INVALID;
+}
+
+void rpc_credentials_read(struct rpc_credentials *c, struct rpc_credentials_status *ret_status) {
+    worker_lock(&c->worker);
+    ret_status->tls = &c->tls;
+    ret_status->expires_at_s = c->loaded.expires_at_s;
+    memcpy(ret_status->problem, c->problem, sizeof c->problem);
+    worker_unlock(&c->worker);
+}
+
+uint64_t rpc__credentials_generation(const struct rpc_credentials *c) {
+    return c != NULL ? atomic_load(&c->generation) : 0;
+}
+
+/* ---- Listeners -----------------------------------------------------------------------------
+ *
+ * gRPC's own TLS cannot limit versions, cipher suites or names per listener, and its file watcher
+ * aborts on an empty file. So each handshake switches to our context when the ClientHello arrives.
+ * gRPC does not expose the context that needs this callback, but OpenSSL announces each new one. */
+
+SSL_CTX *rpc_credentials_ssl_context(struct rpc_credentials *c) {
+    worker_lock(&c->worker);
+    SSL_CTX *context = c->loaded.http;
+    CHECK(SSL_CTX_up_ref(context) == 1);
+    worker_unlock(&c->worker);
+    return context;
+}
+
+static int on_client_hello(SSL *ssl, int *ret_alert, void *argument) {
+    struct rpc_credentials *c = argument;
+    worker_lock(&c->worker);
+    SSL_CTX *context = SSL_set_SSL_CTX(ssl, c->loaded.grpc);
+    worker_unlock(&c->worker);
+    if (context == NULL ||
+        !SSL_set_min_proto_version(ssl, SSL_CTX_get_min_proto_version(context)) ||
+        !SSL_set_max_proto_version(ssl, SSL_CTX_get_max_proto_version(context))) {
+        *ret_alert = SSL_AD_INTERNAL_ERROR;
+        return SSL_CLIENT_HELLO_ERROR;
+    }
+    SSL_set_verify(ssl, SSL_CTX_get_verify_mode(context), NULL);
+    return SSL_CLIENT_HELLO_SUCCESS;
+}
+
+/* Set while gRPC makes the context for a listener with these credentials. */
+static _Thread_local struct rpc_credentials *awaiting_context;
+
+static void note_context(void *context, void *value, CRYPTO_EX_DATA *data, int index, long number,
+                         void *pointer) {
+    (void)value, (void)data, (void)index, (void)number, (void)pointer;
+    if (awaiting_context != NULL)
+        SSL_CTX_set_client_hello_cb(context, on_client_hello, awaiting_context);
+    awaiting_context = NULL;
+}
+
+static void follow_contexts(void) {
+    CHECK(SSL_CTX_get_ex_new_index(0, NULL, note_context, NULL, NULL) >= 0);
+}
+
+/* With the lock. */
+static grpc_ssl_pem_key_cert_pair pair_of(const struct rpc_credentials *c) {
+    return (grpc_ssl_pem_key_cert_pair){.private_key = c->loaded.files.data[RPC__TLS_KEY],
+                                        .cert_chain = c->loaded.files.data[RPC__TLS_CERTIFICATE]};
+}
+
+static grpc_server_credentials *server_credentials_new(struct rpc_credentials *c) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    if (c == NULL)
+        return grpc_insecure_server_credentials_create();
+    CHECK(pthread_once(&once, follow_contexts) == 0);
+    worker_lock(&c->worker);
+    grpc_ssl_pem_key_cert_pair pair = pair_of(c);
+    grpc_server_credentials *made = grpc_ssl_server_credentials_create_ex(
+        c->loaded.files.data[RPC__TLS_CA], &pair, 1,
+        GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY, NULL);
+    worker_unlock(&c->worker);
+    return made;
+}
+
+void rpc__credentials_add_port(struct rpc_credentials *c, grpc_server *server,
+                               const char *address) {
+    grpc_server_credentials *made = server_credentials_new(c);
+    awaiting_context = c;
+    (void)grpc_server_add_http2_port(server, address,
+                                     made); /* returns the port, and there is none */
+    CHECK(awaiting_context == NULL);        /* or the listener would not enforce its policy */
+    grpc_server_credentials_release(made);
+}
+
+/* ---- Outgoing connections ------------------------------------------------------------------ */
+
+static grpc_tls_certificate_provider *provider_new(struct rpc_credentials *c) {
+    grpc_tls_identity_pairs *pairs = grpc_tls_identity_pairs_create(); /* the provider takes them */
+    worker_lock(&c->worker);
+    grpc_ssl_pem_key_cert_pair pair = pair_of(c);
+    if (pair.cert_chain != NULL)
+        grpc_tls_identity_pairs_add_pair(pairs, pair.private_key, pair.cert_chain);
+    grpc_tls_certificate_provider *provider =
+        grpc_tls_certificate_provider_static_data_create(c->loaded.files.data[RPC__TLS_CA], pairs);
+    worker_unlock(&c->worker);
+    return provider;
+}
+
+/* grpc_ssl_credentials_create() would refuse wildcards and subject names that 2.1 accepts. */
+grpc_channel_credentials *rpc__channel_credentials_new(struct rpc_credentials *c) {
+    if (c == NULL)
+        return grpc_insecure_credentials_create();
+    grpc_tls_credentials_options *options = grpc_tls_credentials_options_create();
+    grpc_tls_certificate_provider *provider = provider_new(c);
+    grpc_tls_credentials_options_set_certificate_provider(options, provider);
+    grpc_tls_certificate_provider_release(provider);
+    grpc_tls_credentials_options_watch_root_certs(options);
+    if (rpc__tls_is_set(c->tls.certificate_path))
+        grpc_tls_credentials_options_watch_identity_key_cert_pairs(options);
+    return grpc_tls_credentials_create(options);
+}
+
+const char *rpc__credentials_server_name(const struct rpc_credentials *c) {
+    return c != NULL && rpc__tls_is_set(c->tls.server_name) ? c->tls.server_name : NULL;
 }
 
 grpc_slice rpc__credentials_token(const char *token) {
@@ -135,48 +251,7 @@ grpc_slice rpc__credentials_token(const char *token) {
     return grpc_slice_from_static_string("not-a-token");
 }
 
-void rpc__credentials_close(void) {
-    if (provider != NULL)
-        grpc_tls_certificate_provider_release(provider);
-    provider = NULL;
-    server_name[0] = '\0';
-}
-
-/* ---- Giving them out ----------------------------------------------------------------------- */
-
-static grpc_tls_credentials_options *options_new(void) {
-    grpc_tls_credentials_options *options = grpc_tls_credentials_options_create();
-    grpc_tls_credentials_options_set_certificate_provider(options, provider);
-    grpc_tls_credentials_options_watch_root_certs(options);
-    if (has_certificate)
-        grpc_tls_credentials_options_watch_identity_key_cert_pairs(options);
-    return options;
-}
-
-grpc_channel_credentials *rpc__channel_credentials_new(void) {
-    if (provider == NULL)
-        return grpc_insecure_credentials_create();
-    return grpc_tls_credentials_create(options_new());
-}
-
-/* A certificate of another authority is refused, whether one is needed or not. */
-grpc_server_credentials *rpc__server_credentials_new(void) {
-    if (provider == NULL)
-        return grpc_insecure_server_credentials_create();
-    grpc_tls_credentials_options *options = options_new();
-    grpc_tls_credentials_options_set_cert_request_type(
-        options, admits_uncertified ? GRPC_SSL_REQUEST_CLIENT_CERTIFICATE_AND_VERIFY
-                                    : GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY);
-    return grpc_tls_server_credentials_create(options);
-}
-
-bool rpc__credentials_has_tls(void) {
-    return provider != NULL;
-}
-
-const char *rpc__credentials_server_name(void) {
-    return server_name[0] != '\0' ? server_name : NULL;
-}
+/* ---- The other side of a call -------------------------------------------------------------- */
 
 static bool has_shown_one(grpc_auth_context *context) {
     grpc_auth_property_iterator certificates =
@@ -196,12 +271,13 @@ static bool has_name(grpc_auth_context *context, const char *name) {
     return false;
 }
 
-bool rpc__credentials_is_node(grpc_call *call) {
-    if (provider == NULL)
+bool rpc__credentials_is_node(const struct rpc_credentials *c, grpc_call *call) {
+    const char *name = rpc__credentials_server_name(c);
+    if (c == NULL || (name == NULL && c->tls.admits_uncertified_nodes))
         return true;
     grpc_auth_context *context = grpc_call_auth_context(call);
-    bool is_node = context != NULL && (server_name[0] != '\0' ? has_name(context, server_name)
-                                                              : has_shown_one(context));
+    bool is_node =
+        context != NULL && (name != NULL ? has_name(context, name) : has_shown_one(context));
     grpc_auth_context_release(context);
     return is_node;
 }
@@ -217,7 +293,7 @@ static size_t copy_common_name(grpc_auth_context *context, uint8_t *name, size_t
 }
 
 size_t rpc__credentials_common_name(grpc_call *call, uint8_t *name, size_t capacity) {
-    grpc_auth_context *context = provider != NULL ? grpc_call_auth_context(call) : NULL;
+    grpc_auth_context *context = grpc_call_auth_context(call);
     size_t len = context != NULL ? copy_common_name(context, name, capacity) : 0;
     grpc_auth_context_release(context);
     return len;

@@ -1,25 +1,29 @@
-/* Who this process is to others, and whom it believes. Private to the room. */
+/* Applies struct rpc_credentials to gRPC. NULL stands for plaintext throughout. */
 #ifndef PHALANX_RPC_CREDENTIALS_H
 #define PHALANX_RPC_CREDENTIALS_H
+
+#include "rpc/rpc.h"
 
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
 #include <stdbool.h>
 
-/* For one channel or server; the caller's to release. In the clear without rpc_use_tls(). */
-grpc_channel_credentials *rpc__channel_credentials_new(void);
-grpc_server_credentials *rpc__server_credentials_new(void);
+/* Adds a port to a server that has not started. Each handshake uses the newest valid files. */
+void rpc__credentials_add_port(struct rpc_credentials *credentials, grpc_server *server,
+                               const char *address);
 
-/* Whether everything goes over TLS. */
-bool rpc__credentials_has_tls(void);
+/* For one channel; the caller's to release. They keep the files as they are now, so the channel has
+ * to be replaced before it reconnects if the generation has changed. */
+grpc_channel_credentials *rpc__channel_credentials_new(struct rpc_credentials *credentials);
+uint64_t rpc__credentials_generation(const struct rpc_credentials *credentials);
 
 /* The name that every server's certificate carries; NULL: that of the host dialled. */
-const char *rpc__credentials_server_name(void);
+const char *rpc__credentials_server_name(const struct rpc_credentials *credentials);
 
 /* Whether the other side, caller or called, may speak as a node. With TLS it needs a certificate,
  * and the name in it if there is one. The core would also take a wildcard's server for it, or a
  * subject's. */
-bool rpc__credentials_is_node(grpc_call *call);
+bool rpc__credentials_is_node(const struct rpc_credentials *credentials, grpc_call *call);
 
 /* The common name in the certificate of who calls; returns its length. 0: there is none, or it is
  * longer than `capacity`. */
@@ -28,8 +32,5 @@ size_t rpc__credentials_common_name(grpc_call *call, uint8_t *name, size_t capac
 /* A token as the value of metadata; the caller's. gRPC sends printable ASCII only. Any other text
  * is no token, and becomes one that no server takes. */
 grpc_slice rpc__credentials_token(const char *token);
-
-/* Before the library is shut down. */
-void rpc__credentials_close(void);
 
 #endif

@@ -1,6 +1,5 @@
 /* The gRPC core as a library of this process. */
 #include "rpc/transport/connections.h"
-#include "rpc/transport/credentials.h"
 
 #include <dlfcn.h>
 #include <grpc/grpc.h>
@@ -42,6 +41,5 @@ void rpc_init(void) {
 }
 
 void rpc_shutdown(void) {
-    rpc__credentials_close();
     grpc_shutdown_blocking(); /* so that nothing of it runs while the process ends */
 }

@@ -51,7 +51,6 @@ struct rpc__listener {
     int stop;  /* an eventfd */
     int spare; /* a descriptor kept for what cannot be accepted otherwise */
     bool is_started;
-    bool has_tls;
     bool is_blocked; /* a connection waits that can be neither accepted nor refused */
     rpc__listener_take *take;
     void *context;
@@ -166,6 +165,11 @@ static enum status listen_at_each(struct rpc__listener *listener, const char *ad
 
 /* ---- First bytes ----------------------------------------------------------------------------- */
 
+/* Whether the connection that was last looked at begins with a TLS handshake record. */
+static bool is_tls(const struct rpc__listener *listener) {
+    return listener->first[0] == 22;
+}
+
 /* What the connection speaks; RPC__PROTOCOL_OPEN: it has not said it yet. False: it has ended. */
 static bool look(struct rpc__listener *listener, int fd, enum rpc__protocol *ret_protocol) {
     ssize_t len = recv(fd, listener->first, sizeof listener->first, MSG_PEEK | MSG_DONTWAIT);
@@ -173,7 +177,7 @@ static bool look(struct rpc__listener *listener, int fd, enum rpc__protocol *ret
     if (len <= 0)
         return len < 0 && (errno == EAGAIN || errno == EINTR);
     struct bytes first = bytes_of(listener->first, (size_t)len);
-    *ret_protocol = listener->has_tls ? rpc__protocol_of_tls(first) : rpc__protocol_of(first);
+    *ret_protocol = is_tls(listener) ? rpc__protocol_of_tls(first) : rpc__protocol_of(first);
     return true;
 }
 
@@ -202,7 +206,7 @@ static void listen_to(struct rpc__listener *listener, struct newcomer *newcomer,
         return;
     CHECK(epoll_ctl(listener->epoll, EPOLL_CTL_DEL, fd, NULL) == 0);
     forget(listener, newcomer);
-    listener->take(listener->context, protocol, fd);
+    listener->take(listener->context, protocol, is_tls(listener), fd);
 }
 
 /* Each change of what it has said is one event, so that half a word does not wake us all the
@@ -309,9 +313,7 @@ static void watch(struct rpc__listener *listener, int *fd) {
     CHECK(epoll_ctl(listener->epoll, EPOLL_CTL_ADD, *fd, &event) == 0);
 }
 
-void rpc__listener_start(struct rpc__listener *listener, bool has_tls, rpc__listener_take *take,
-                         void *context) {
-    listener->has_tls = has_tls;
+void rpc__listener_start(struct rpc__listener *listener, rpc__listener_take *take, void *context) {
     listener->take = take;
     listener->context = context;
     listener->epoll = epoll_create1(EPOLL_CLOEXEC);

@@ -26,9 +26,8 @@ int rpc__listener_port(const struct rpc__listener *listener);
 
 /* `take` gets each connection, which nobody has read from, and owns its descriptor. On the
  * listener's own thread: it must not wait. */
-typedef void rpc__listener_take(void *context, enum rpc__protocol protocol, int fd);
-void rpc__listener_start(struct rpc__listener *listener, bool has_tls, rpc__listener_take *take,
-                         void *context);
+typedef void rpc__listener_take(void *context, enum rpc__protocol protocol, bool has_tls, int fd);
+void rpc__listener_start(struct rpc__listener *listener, rpc__listener_take *take, void *context);
 
 /* Closes the ports and what waits here. Nothing is taken any more. NULL is fine. */
 void rpc__listener_free(struct rpc__listener *listener);

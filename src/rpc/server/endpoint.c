@@ -1,0 +1,234 @@
+/* Listeners, and which credentials and services each of their connections gets. */
+#include "rpc/server/internal.h"
+#include "rpc/transport/credentials.h"
+#include "rpc/transport/listener.h"
+
+#include <grpc/grpc_posix.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* What a client may send of a message before anybody asks for the rest; a part of the memory,
+ * within these. Small messages need no question, and a long way to a node no more of them. */
+#define WINDOW_BYTES_MIN (64 * KIB)
+#define WINDOW_BYTES_MAX (512 * KIB)
+#define WINDOW_PART 2048
+
+/* Calls that one connection may have open at a time; its client holds back the rest, and reports no
+ * error. The windows of all of them take a quarter of the memory. But there are never fewer than a
+ * client needs that has a watch for each of its users: most windows are empty, and the guard closes
+ * a connection that fills them all. */
+#define STREAMS_MIN ((size_t)2048)
+#define STREAMS_MAX ((size_t)16384)
+
+#define HANDSHAKE_MS_MAX 10000
+
+/* A silent connection is asked this often whether it is there, and has this long to say so. */
+#define KEEPALIVE_MS 30000
+#define KEEPALIVE_TIMEOUT_MS 10000
+
+/* So much of a stream's messages is kept back, to be written together. RPC__STREAM_BYTES has room
+ * for it. */
+#define TOGETHER_BYTES_MAX 4096
+
+/* Clients may ping this often, with or without calls. gRPC's own bound of 5 minutes cuts off those
+ * of etcd, which ping every 2 or 30 seconds, and our own peers. */
+#define CLIENT_PING_MS_MIN 5
+
+/* ---- Settings ------------------------------------------------------------------------------ */
+
+static grpc_arg integer_arg(const char *key, int value) {
+    return (grpc_arg){.type = GRPC_ARG_INTEGER, .key = (char *)key, .value.integer = value};
+}
+
+static grpc_arg quota_arg(grpc_resource_quota *quota) {
+    return (grpc_arg){.type = GRPC_ARG_POINTER,
+                      .key = (char *)GRPC_ARG_RESOURCE_QUOTA,
+                      .value.pointer = {.p = quota, .vtable = grpc_resource_quota_arg_vtable()}};
+}
+
+static size_t within(size_t value, size_t min, size_t max) {
+    if (value < min)
+        return min;
+    return value < max ? value : max;
+}
+
+static grpc_server *grpc_new(struct rpc__endpoint *endpoint) {
+    const struct rpc_server *server = endpoint->server;
+    size_t memory_bytes = server->memory_bytes;
+    size_t window_bytes = within(memory_bytes / WINDOW_PART, WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
+    size_t streams = within(memory_bytes / 4 / window_bytes, STREAMS_MIN, STREAMS_MAX);
+    if (server->streams_max > 0 && server->streams_max < streams && endpoint != server->endpoints)
+        streams = server->streams_max; /* not for the gateway, whose connections serve many */
+    grpc_arg list[] = {
+        quota_arg(server->quota),
+        rpc__adoption_arg(endpoint),
+        integer_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, MESSAGE_BYTES_MAX),
+        integer_arg(GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, -1),
+        integer_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, (int)streams),
+        /* gRPC's own estimate gives each call a window of 4 MiB and more, wanted or not. */
+        integer_arg(GRPC_ARG_HTTP2_BDP_PROBE, 0),
+        integer_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, (int)window_bytes),
+        integer_arg(GRPC_ARG_HTTP2_WRITE_BUFFER_SIZE, TOGETHER_BYTES_MAX),
+        integer_arg(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, HANDSHAKE_MS_MAX),
+        integer_arg(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),
+        integer_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),
+        integer_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
+        integer_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
+        integer_arg(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, CLIENT_PING_MS_MIN),
+        /* No compression: a small message must not unpack into a huge one. */
+        integer_arg(GRPC_COMPRESSION_CHANNEL_ENABLED_ALGORITHMS_BITSET, 1),
+        integer_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
+        integer_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
+    };
+    grpc_channel_args args = {.num_args = sizeof list / sizeof list[0], .args = list};
+    return grpc_server_create(&args, NULL);
+}
+
+/* ---- Endpoints ----------------------------------------------------------------------------- */
+
+static const struct rpc_service *const no_services[] = {NULL};
+
+static struct rpc__endpoint *add_endpoint(struct rpc_server *server) {
+    struct rpc__endpoint *endpoint = &server->endpoints[server->endpoint_count++];
+    endpoint->server = server;
+    endpoint->grpc = grpc_new(endpoint);
+    for (unsigned i = 0; i < server->queue_count; i++)
+        grpc_server_register_completion_queue(endpoint->grpc, server->queues[i].cq, NULL);
+    return endpoint;
+}
+
+static struct rpc__endpoint *add_acceptor(struct rpc_server *server,
+                                          const struct rpc_service *const *services,
+                                          struct rpc_credentials *credentials) {
+    struct rpc__endpoint *endpoint = add_endpoint(server);
+    endpoint->services = services;
+    endpoint->credentials = credentials;
+    rpc__adoption_open(endpoint);
+    return endpoint;
+}
+
+static void open_port(struct rpc__port *port, const struct rpc_listener_config *config) {
+    struct rpc_server *server = port->server;
+    if (port->has_scheme[false])
+        port->endpoints[false] = add_acceptor(server, config->services, NULL);
+    if (port->has_scheme[true])
+        port->endpoints[true] = add_acceptor(server, config->services, config->credentials);
+    if (server->is_upgrading && server->upgrade_credentials != NULL &&
+        server->upgrade_credentials != config->credentials)
+        port->upgrade = add_acceptor(server, no_services, server->upgrade_credentials);
+}
+
+void rpc__endpoints_open(struct rpc_server *server, const struct rpc_server_config *config) {
+    struct rpc__endpoint *in_process = add_endpoint(server);
+    in_process->is_in_process = true;
+    server->grpc = in_process->grpc;
+    for (size_t i = 0; i < server->port_count; i++)
+        if (config->listeners[i].services != NULL)
+            open_port(&server->ports[i], &config->listeners[i]);
+}
+
+bool rpc__endpoint_serves(const struct rpc__endpoint *endpoint, const struct rpc__route *route) {
+    const struct rpc_server *server = endpoint->server;
+    if (endpoint->is_in_process)
+        return route->method->access != RPC__FOR_NODES;
+    for (size_t i = 0; endpoint->services[i] != NULL; i++)
+        if (endpoint->services[i] == route->service)
+            return true;
+    return atomic_load(&server->is_upgrading) &&
+           endpoint->credentials == server->upgrade_credentials;
+}
+
+struct rpc__error rpc__endpoint_check(const struct rpc_call *call) {
+    const struct rpc__endpoint *endpoint = call->endpoint;
+    bool is_for_nodes = call->method->access == RPC__FOR_NODES;
+    bool is_served = call->method->path == NULL || rpc__endpoint_serves(endpoint, call->route);
+    bool is_forwarded = !is_served && endpoint->services != no_services &&
+                        (call->method->flags & RPC__FORWARDED_AS_CALL) &&
+                        rpc_call_is_forwarded(call);
+    if (!is_served && !is_forwarded)
+        return (struct rpc__error){GRPC_STATUS_PERMISSION_DENIED,
+                                   is_for_nodes ? "this port serves clients, not peers"
+                                                : "this port serves peers, not clients"};
+    if ((is_for_nodes || is_forwarded) &&
+        !rpc__credentials_is_node(endpoint->credentials, call->grpc))
+        return (struct rpc__error){GRPC_STATUS_PERMISSION_DENIED,
+                                   "its certificate does not name a node"};
+    return (struct rpc__error){GRPC_STATUS_OK, NULL};
+}
+
+int rpc_server_connect(struct rpc_server *server) {
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) != 0)
+        return -1;
+    grpc_server_credentials *credentials = grpc_insecure_server_credentials_create();
+    grpc_server_add_channel_from_fd(server->grpc, ends[1], credentials);
+    grpc_server_credentials_release(credentials);
+    return ends[0];
+}
+
+void rpc_server_end_upgrade(struct rpc_server *server) {
+    atomic_store(&server->is_upgrading, false);
+}
+
+struct rpc_credentials *rpc_server_dial_credentials(const struct rpc_server *server) {
+    return atomic_load(&server->is_upgrading) ? server->upgrade_credentials
+                                              : server->dial_credentials;
+}
+
+/* ---- Ports --------------------------------------------------------------------------------- */
+
+enum status rpc__ports_bind(struct rpc_server *server, const struct rpc_server_config *config) {
+    for (size_t i = 0; i < RPC_LISTENERS_MAX && config->listeners[i].address != NULL; i++) {
+        const struct rpc_listener_config *listener = &config->listeners[i];
+        struct rpc__port *port = &server->ports[server->port_count++];
+        port->server = server;
+        port->has_scheme[true] = listener->credentials != NULL;
+        port->has_scheme[false] = listener->credentials == NULL || listener->has_plaintext;
+        enum status status = rpc__listener_new(listener->address, &port->listener);
+        if (status != STATUS_OK) {
+            rpc__ports_close(server);
+            return status;
+        }
+    }
+    return STATUS_OK;
+}
+
+/* On the listener's thread. */
+static void take_connection(void *context, enum rpc__protocol protocol, bool has_tls, int fd) {
+    struct rpc__port *port = context;
+    struct rpc__endpoint *endpoint = port->endpoints[has_tls];
+    if (has_tls && port->upgrade != NULL && atomic_load(&port->server->is_upgrading))
+        endpoint = port->upgrade;
+    bool has_http = port->has_scheme[has_tls] && port->http.on_connection != NULL;
+    if (has_http && (protocol != RPC__PROTOCOL_GRPC || endpoint == NULL))
+        port->http.on_connection(port->http.context, fd, has_tls);
+    else if (endpoint != NULL && (protocol == RPC__PROTOCOL_GRPC || has_tls))
+        rpc__adopt(endpoint, fd);
+    else
+        close(fd);
+}
+
+void rpc__ports_start(struct rpc_server *server) {
+    for (size_t i = 0; i < server->port_count; i++)
+        rpc__listener_start(server->ports[i].listener, take_connection, &server->ports[i]);
+}
+
+void rpc__ports_close(struct rpc_server *server) {
+    for (size_t i = 0; i < server->port_count; i++)
+        rpc__listener_free(server->ports[i].listener);
+}
+
+void rpc_server_handle_http(struct rpc_server *server, size_t listener,
+                            const struct rpc_http_handlers *handlers) {
+    CHECK(!server->is_started && listener < server->port_count);
+    server->ports[listener].http = *handlers;
+}
+
+int rpc_server_listener_port(const struct rpc_server *server, size_t listener) {
+    CHECK(listener < server->port_count);
+    return rpc__listener_port(server->ports[listener].listener);
+}
+
+int rpc_server_port(const struct rpc_server *server) {
+    return rpc_server_listener_port(server, 0);
+}
