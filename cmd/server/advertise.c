@@ -1,11 +1,10 @@
 /* The URLs, addresses and IDs under which others know this node. */
 #include "server/internal.h"
 
-_Static_assert(SETTINGS_LIST_BYTES_MAX <= URLS_BYTES_MAX, "the advertised URLs fit a profile");
-
 void server__make_profile(struct server *s) {
     const struct settings *settings = s->settings;
     struct peers_profile *profile = &s->profile;
+    _Static_assert(sizeof settings->advertise_peer_urls <= sizeof profile->peer_urls, "they fit");
     if (settings->advertise_peer_address[0] != '\0')
         memcpy(s->peer_address, settings->advertise_peer_address, sizeof s->peer_address);
     if (s->peer_address[0] != '\0' && s->address[0] != ':')

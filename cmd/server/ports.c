@@ -245,10 +245,14 @@ static void on_disconnected(void *context, raft_id id) {
         replica_peer_lost(s->replica, id);
 }
 
-/* This node was removed if it is a member by its own log, and is none by a later configuration. */
+/* This node was removed if it is a member by its own log, and is none by a later configuration.
+ * Like etcd, phalanx-etcd stops at every start at which the members confirm that. */
 static void on_outside(void *context, raft_index index) {
     struct server *s = context;
-    if (s->replica && s->outside_index == 0 && replica_was_member_before(s->replica, index))
+    bool is_removed = s->outside_index == 0
+                          ? s->replica && replica_was_member_before(s->replica, index)
+                          : s->settings->is_etcd && index >= s->outside_index;
+    if (is_removed)
         leave(s, index);
 }
 

@@ -213,7 +213,7 @@ struct rpc__error rpc__etcd_encode_members(const struct rpc__method *method, str
                                            grpc_slice *ret_body) {
     upb_Arena *arena = upb_Arena_New();
     size_t size = 0;
-    if (members->is_stale && is_linearizable(body, arena)) {
+    if (members->count == 0 || (members->is_stale && is_linearizable(body, arena))) {
         upb_Arena_Free(arena);
         return rpc__etcd_error_of(method, STATUS_UNAVAILABLE, KV_PROBLEM_NONE, NULL);
     }

@@ -18,6 +18,7 @@ from support.story import ROOT, SERVER, wait_until
 SUBNET = "10.77.0"
 ENDPOINT = "control-plane"
 PODS = ("etcd", "kube-apiserver", "kube-controller-manager")
+CRI_SOCKET = "unix:///run/none.sock"
 ETCD_PKI = "/etc/kubernetes/pki/etcd"
 
 
@@ -128,7 +129,8 @@ class Host:
 
     def register(self):
         """The Node and the mirror pods, in whose annotations kubeadm finds the endpoints."""
-        items = [{"apiVersion": "v1", "kind": "Node", "metadata": {"name": self.name}}]
+        runtime = {"kubeadm.alpha.kubernetes.io/cri-socket": CRI_SOCKET}
+        items = [{"apiVersion": "v1", "kind": "Node", "metadata": {"name": self.name, "annotations": runtime}}]
         for pod in ("etcd", "kube-apiserver"):
             mirror = self.manifest(pod)
             mirror["metadata"]["name"] += f"-{self.name}"

@@ -5,7 +5,7 @@ import secrets
 import time
 
 import yaml
-from host import ENDPOINT, ETCD_PKI, PODS, Host, make_bridge
+from host import CRI_SOCKET, ENDPOINT, ETCD_PKI, PODS, Host, make_bridge
 from support import expect, main, test
 from support.etcd_member import CONTROL
 from support.story import CLI, ROOT, wait_until
@@ -32,7 +32,7 @@ def write_patch(host):
 def write_configurations(host):
     write_patch(host)
     node = {"apiVersion": API, "patches": {"directory": "/etc/patches"},
-            "nodeRegistration": {"name": host.name, "criSocket": "unix:///run/none.sock"}}
+            "nodeRegistration": {"name": host.name, "criSocket": CRI_SOCKET}}
     local = {"localAPIEndpoint": {"advertiseAddress": host.ip}, "certificateKey": CERTIFICATE_KEY}
     discovery = {"apiServerEndpoint": f"{ENDPOINT}:6443", "token": TOKEN, "unsafeSkipCAVerification": True}
     (host.root / "etc/init.yaml").write_text(yaml.safe_dump_all([
