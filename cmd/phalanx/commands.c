@@ -42,8 +42,9 @@ const struct cli_command cli_commands[] = {
      "Exits with 3 when there is no such key.",
      1, 1, READING | BIT(REV), cli_run_get},
     {"delete", "KEY", NULL, "remove a key",
-     "Prints the revision, and with -prefix how many keys it removed: all under one revision,\n"
-     "unless there are more than 131,072. For more the user has to be permitted to read them.\n"
+     "Prints the revision, and with -prefix how many keys it removed: all under one revision.\n"
+     "During an upgrade from 2.1, or on a full disk, more than 131,072 are removed in parts;\n"
+     "the user then has to be permitted to read them.\n"
      "Exits with 3 when there was no such key.",
      1, 1, WRITING | BIT(IS_PREFIX) | BIT(DRY_RUN), cli_run_delete},
     {"scan", "[START [END]]", NULL, "print keys and values in order",
