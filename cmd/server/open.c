@@ -280,12 +280,12 @@ static enum status find_label(struct server *s) {
     return STATUS_OK;
 }
 
-/* A node that gave up its log must not bootstrap a cluster. Once it has joined one, the mark can
- * go. */
+/* A node that gave up its log must not bootstrap a cluster. The mark stays until it has been a
+ * member again. */
 static enum status find_mark(struct server *s) {
     bool is_blank = s->summary.identity.cluster_id == 0;
     s->joins_only = is_blank && !s->profile.is_restored && !may_create_cluster(s);
-    return is_blank ? STATUS_OK : store_directory_regain(s->directory);
+    return s->has_been_member ? store_directory_regain(s->directory) : STATUS_OK;
 }
 
 /* Counted over all starts, since damage makes the process start again. */
@@ -403,6 +403,8 @@ static struct replica_config replica_config(struct server *s, const struct raft_
         .address = s->address,
         .flush_ms = settings->state_flush_ms,
         .history_ms = settings->history_ms,
+        .history_revisions = settings->history_revisions,
+        .is_history_fixed = settings->is_history_fixed,
         .keep_entries = settings->log_keep_entries,
         .keep_bytes = settings->log_keep_bytes,
         .hold_bytes = settings->log_hold_bytes,
