@@ -33,8 +33,10 @@ struct replica_outgoing {
 /* What waits until this node has caught up after its start. */
 struct replica_gate {
     struct replica_events events;
-    bool has_asked;
-    raft_index index; /* the first read index; 0: none yet */
+    uint64_t token;          /* of its open request for a read index; 0: none */
+    raft_index index;        /* the response; 0: none yet */
+    uint64_t shown_until_ms; /* the last deadline of the reads that it forwarded; 0: caught up */
+    bool covers_shown;       /* the request was made after that */
 };
 
 struct replica {
@@ -217,7 +219,9 @@ uint64_t replica__leases_deadline_ms(const struct replica *r);
 
 /* start_gate.c */
 bool replica__gate_holds(struct replica *r, struct replica_event *event); /* true: it keeps it */
-void replica__gate_confirmed(struct replica *r, raft_index read_index);
+void replica__gate_confirmed(struct replica *r, const struct raft_read *read);
+void replica__gate_forwarded(struct replica *r, const struct replica_request *read);
+bool replica__may_read_stale(const struct replica *r);
 bool replica__gate_opens(struct replica *r); /* true: step the events that it kept */
 
 /* messages.c */

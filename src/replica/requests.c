@@ -108,6 +108,12 @@ enum status replica__propose(struct replica *r, const struct kv_request *wanted,
     return STATUS_OK;
 }
 
+static bool reads_keys(const struct kv_request *request) {
+    enum kv_operation operation = request->operation;
+    return operation == KV_GET || operation == KV_SCAN || operation == KV_RANGE ||
+           operation == KV_READ_TXN;
+}
+
 /* Forwards to the leader what this node cannot answer. The request waits if there is no leader, or
  * if the leader has just sent it back: there may soon be a new one. */
 static void go_to_leader(struct replica *r, struct replica_request *request) {
@@ -116,6 +122,8 @@ static void go_to_leader(struct replica *r, struct replica_request *request) {
     if (is_away && request->is_forwarded) {
         refuse(r, request, STATUS_NOT_LEADER, NULL);
     } else if (is_away && r->now_ms >= request->not_before_ms) {
+        if (reads_keys(request->request))
+            replica__gate_forwarded(r, request);
         r->ports->forward(r->ports->context, request, leader);
     } else {
         if (request->not_before_ms > r->now_ms && request->not_before_ms < r->retry_ms)
@@ -204,7 +212,7 @@ static bool is_far_behind(const struct replica *r) {
 static void read_request(struct replica *r, struct replica_request *request) {
     r->status.reads_total++;
     bool is_alone = PLANTED(renew_alone) && is_leader(r) && is_of_leader(request->request);
-    bool may_be_old = (request->request->is_stale && r->has_past) || is_alone;
+    bool may_be_old = (request->request->is_stale && replica__may_read_stale(r)) || is_alone;
     request->local_index = NEVER;
     bool is_held =
         !may_be_old && replica__reads_locally(r, request->request, &request->local_index);
@@ -256,7 +264,7 @@ static bool may_lack_for_long(const struct replica *r, raft_index index) {
 }
 
 void replica__read_confirmed(struct replica *r, const struct raft_read *read) {
-    replica__gate_confirmed(r, read->index);
+    replica__gate_confirmed(r, read);
     struct replica_request *request = TAILQ_FIRST(&r->asking);
     while (request && request->token <= read->token) {
         TAILQ_REMOVE(&r->asking, request, link);

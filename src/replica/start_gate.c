@@ -1,6 +1,9 @@
 /* After a start, the state may be older than what this node has shown before, or empty. A watch
  * from now would replay old changes, and a backup would lack acknowledged writes. So both wait, as
- * stale reads do, until the node has applied a read index or has given up looking for a leader. */
+ * stale reads do, until the node has applied a read index or has given up looking for a leader.
+ *
+ * A read that the node forwards shows a newer state than its own too. Stale reads then count as
+ * linearizable, until it has applied a read index from after that read's deadline. */
 #include "replica/internal.h"
 
 static bool is_open(const struct replica *r) {
@@ -14,18 +17,35 @@ bool replica__gate_holds(struct replica *r, struct replica_event *event) {
     return true;
 }
 
-/* Every read index of this process was asked for after its start. */
-void replica__gate_confirmed(struct replica *r, raft_index read_index) {
-    if (r->gate.index == 0)
-        r->gate.index = read_index;
+void replica__gate_forwarded(struct replica *r, const struct replica_request *read) {
+    struct replica_gate *gate = &r->gate;
+    if (gate->shown_until_ms < read->deadline_ms)
+        gate->shown_until_ms = read->deadline_ms;
+    gate->covers_shown = false;
+}
+
+bool replica__may_read_stale(const struct replica *r) {
+    return r->has_past && (r->gate.shown_until_ms == 0 || raft_status(r->raft)->leader == 0);
+}
+
+void replica__gate_confirmed(struct replica *r, const struct raft_read *read) {
+    if (r->gate.token != 0 && r->gate.index == 0 && read->token >= r->gate.token)
+        r->gate.index = read->index;
 }
 
 /* The node asks even if nothing waits: by the time that a backup is needed, the quorum may be lost. */
 bool replica__gate_opens(struct replica *r) {
     struct replica_gate *gate = &r->gate;
-    if (gate->index != 0 && kv_machine_meta(r->machine)->applied_index >= gate->index)
+    if (gate->index != 0 && kv_machine_meta(r->machine)->applied_index >= gate->index) {
         r->has_past = true;
-    if (!is_open(r) && !gate->has_asked)
-        gate->has_asked = replica__ask_for_index(r);
+        gate->token = gate->index = 0;
+        if (gate->covers_shown)
+            gate->shown_until_ms = 0;
+    }
+    bool is_shown = gate->shown_until_ms != 0 && r->now_ms >= gate->shown_until_ms;
+    if ((!is_open(r) || is_shown) && gate->token == 0 && replica__ask_for_index(r)) {
+        gate->token = r->read_token;
+        gate->covers_shown = is_shown;
+    }
     return is_open(r) && !STAILQ_EMPTY(&gate->events);
 }

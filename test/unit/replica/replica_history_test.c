@@ -233,6 +233,47 @@ static void another_cluster_says_nothing_about_this_log(void **state) {
     world_free(w);
 }
 
+static void confirm_read(struct world *w, raft_index index) {
+    struct raft_message answer = {.kind = RAFT_READ_ANSWER,
+                                  .from = 8,
+                                  .term = 3,
+                                  .read.index = index};
+    world_settle(w);
+    answer.read.token = world_sent(w, RAFT_READ, 8)->read.token;
+    world_receive(w, answer);
+    world_settle(w);
+}
+
+static bool reads_stale_at_once(struct world *w) {
+    const struct kv_request get = {.operation = KV_GET,
+                                   .key = bytes_of_text("a"),
+                                   .is_stale = true};
+    const struct world_client *client = world_ask(w, &get, 100);
+    world_run(w);
+    return client->is_answered;
+}
+
+static void stale_reads_are_not_older_than_a_forwarded_read(void **state) {
+    (void)state;
+    struct world *w = given_a_follower();
+    world_receive_entries(w, 0, 1, 1);
+    world_settle(w);
+    assert_true(reads_stale_at_once(w));
+    world_elapse(w, 1000);
+    const struct kv_request get = {.operation = KV_GET, .key = bytes_of_text("a")};
+    const struct world_client *client = world_ask(w, &get, 100);
+    confirm_read(w, 2);
+    assert_true(client->is_forwarded);
+    assert_false(reads_stale_at_once(w));
+    world_receive_entries(w, 1, 1, 2);
+    confirm_read(w, 2);
+    world_elapse(w, 100);
+    world_run(w);
+    confirm_read(w, 2);
+    assert_true(reads_stale_at_once(w));
+    world_free(w);
+}
+
 static void a_node_that_has_joined_gives_a_backup_without_a_quorum(void **state) {
     (void)state;
     struct world *w = given_a_follower();
@@ -242,10 +283,7 @@ static void a_node_that_has_joined_gives_a_backup_without_a_quorum(void **state)
     world_power_off(w); /* before its first flush */
     world_follow(w);
     world_receive_entries(w, 2, 0, 2);
-    struct raft_message answer = {.kind = RAFT_READ_ANSWER, .from = 8, .term = 3, .read.index = 2};
-    answer.read.token = world_sent(w, RAFT_READ, 8)->read.token;
-    world_receive(w, answer);
-    world_settle(w);
+    confirm_read(w, 2);
     world_elapse(w, 10000);
     STAILQ_INSERT_TAIL(&w->event_queue, &backup.event, link);
     world_settle(w);
@@ -268,6 +306,7 @@ int main(void) {
         cmocka_unit_test(another_cluster_says_nothing_about_this_log),
         cmocka_unit_test(after_a_crash_watches_and_backups_wait_for_the_replay),
         cmocka_unit_test(a_node_that_has_joined_gives_a_backup_without_a_quorum),
+        cmocka_unit_test(stale_reads_are_not_older_than_a_forwarded_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
