@@ -1,5 +1,6 @@
 #include "rpc/server/caller.h"
 
+#include "rpc/server/in_process.h"
 #include "rpc/server/stream.h"
 #include "rpc/transport/credentials.h"
 
@@ -72,11 +73,15 @@ static struct bytes token_of(const struct claims *claims) {
     return token;
 }
 
+static size_t copy_common_name(const struct rpc_call *call, struct auth_login *login) {
+    size_t len = rpc__in_process_metadata(call, RPC_CLIENT_NAME, login->user, sizeof login->user);
+    return len > 0 ? len
+                   : rpc__credentials_common_name(call->grpc, login->user, sizeof login->user);
+}
+
 static void take_certificate(const struct rpc_call *call, const struct claims *claims,
                              struct auth_login *login) {
-    size_t len = claims->is_forwarded || claims->is_gateway
-                     ? 0
-                     : rpc__credentials_common_name(call->grpc, login->user, sizeof login->user);
+    size_t len = claims->is_forwarded || claims->is_gateway ? 0 : copy_common_name(call, login);
     login->caller = (struct kv_caller){.user = bytes_of(login->user, len)};
 }
 

@@ -1,7 +1,7 @@
 #include "rpc/server/watch.h"
 
 #include "rpc/server/caller.h"
-#include "rpc/server/json_client.h"
+#include "rpc/server/in_process.h"
 
 #include <stdlib.h>
 

@@ -69,6 +69,8 @@ static bool make_contexts(const struct rpc_tls *tls, struct loaded *loaded,
 static void reload(struct rpc_credentials *c) {
     char problem[RPC_PROBLEM_BYTES_MAX] = "";
     struct loaded other = {0};
+    static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER;
+    pthread_mutex_lock(&one_at_a_time);
     bool is_renewed = rpc__tls_files_read(&c->tls, problem, &other.files) &&
                       !rpc__tls_files_equal(&other.files, &c->loaded.files) &&
                       make_contexts(&c->tls, &other, problem);
@@ -81,6 +83,7 @@ static void reload(struct rpc_credentials *c) {
         atomic_fetch_add(&c->generation, 1);
     }
     worker_unlock(&c->worker);
+    pthread_mutex_unlock(&one_at_a_time);
     unload(&other);
 }
 
@@ -144,6 +147,7 @@ uint64_t rpc__credentials_generation(const struct rpc_credentials *c) {
  * gRPC does not expose the context that needs this callback, but OpenSSL announces each new one. */
 
 SSL_CTX *rpc_credentials_ssl_context(struct rpc_credentials *c) {
+    reload(c); /* a probe right after a renewal sees the new certificate */
     worker_lock(&c->worker);
     SSL_CTX *context = c->loaded.http;
     CHECK(SSL_CTX_up_ref(context) == 1);

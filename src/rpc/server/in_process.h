@@ -1,0 +1,22 @@
+/* What the HTTP gateway says about its clients, on the connections of rpc_server_connect(). */
+#ifndef PHALANX_RPC_SERVER_IN_PROCESS_H
+#define PHALANX_RPC_SERVER_IN_PROCESS_H
+
+#include <stddef.h>
+
+struct rpc_call;
+
+/* Metadata about the real client, which the server trusts on these connections only: its address,
+ * and the common name of its verified certificate. */
+#define RPC_CLIENT_HOST "phalanx-client-host"
+#define RPC_CLIENT_NAME "phalanx-client-name-bin"
+
+/* The user agent of calls whose responses become JSON. */
+#define RPC_JSON_USER_AGENT "phalanx-gateway"
+
+/* For the server: copy the value of one of those keys, and return its length. 0: the call came
+ * another way, or has no such value that fits. */
+size_t rpc__in_process_metadata(const struct rpc_call *call, const char *key, void *value,
+                                size_t capacity);
+
+#endif
