@@ -85,10 +85,14 @@ MUST_USE enum status auth_caller_read(struct auth *auth, struct bytes text,
 /* Longer names of peers are cut. */
 #define AUTH_PEER_BYTES_MAX ((size_t)64)
 
+/* Passwords that wait, of all peers. One peer gets half of the places that others leave free. */
+#define AUTH_WAITING_MAX ((size_t)2048)
+
 /* Something to be done with a password, which takes a good part of a tenth of a second. The memory
  * is the caller's until done() has begun. */
 struct auth_password {
     STAILQ_ENTRY(auth_password) link;
+    uint64_t round;                 /* its turn in the queue */
     char peer[AUTH_PEER_BYTES_MAX]; /* whose request it is: a host's address, or any other text */
     char password[AUTH_PASSWORD_BYTES_MAX + 1]; /* ends with a zero; erased afterwards */
     /* To compare with; empty: the user has none, or there is no such user, and `is_right` will be
@@ -96,7 +100,9 @@ struct auth_password {
     bool is_comparison;
     char hash[AUTH_HASH_BYTES_MAX]; /* otherwise the result, a text */
     bool is_right;
-    void (*done)(struct auth_password *password); /* on the thread of the passwords */
+    bool is_skipped; /* there is no result, as it was not wanted any more */
+    bool (*is_wanted)(struct auth_password *password); /* optional; asked when its turn comes */
+    void (*done)(struct auth_password *password);      /* on the thread of the passwords */
 };
 
 /* Copy a password. False: it is too long, or has a zero inside. */

@@ -44,6 +44,7 @@ struct auth__hasher {
     struct worker worker;
     struct auth__passwords waiting; /* these fields are under the worker's mutex */
     size_t count;
+    uint64_t round; /* of the password that was taken last */
 };
 
 void auth__hasher_start(struct auth__hasher *hasher);

@@ -1,7 +1,7 @@
 /* Passwords are hashed by bcrypt, as etcd's are: users can come from there with their passwords,
  * and go back. That is slow on purpose. So it is done one after the other on a thread that takes
  * the processor from nobody: a flood of logins, which anybody can send, delays other logins, and no
- * other request. Only one from many hosts, or from the same host, makes other logins fail. */
+ * other request. Hosts take turns, so a flood delays mostly the logins of its own host. */
 #include "auth/internal.h"
 
 #include <crypt.h>
@@ -13,9 +13,6 @@
 /* As etcd has them. */
 #define PREFIX "$2b$"
 #define COST 10
-
-/* That wait. The last of them is done within a few seconds, as long as a request waits at most. */
-#define WAITING_MAX ((size_t)32)
 
 /* Below all other threads of the process. */
 #define NICENESS 5
@@ -84,7 +81,10 @@ static void compare(struct auth_password *password, struct crypt_data *memory) {
 }
 
 static void handle(struct auth_password *password, struct crypt_data *memory) {
-    if (password->is_comparison)
+    password->is_skipped = password->is_wanted != NULL && !password->is_wanted(password);
+    if (password->is_skipped)
+        password->is_right = false;
+    else if (password->is_comparison)
         compare(password, memory);
     else
         make(password, memory);
@@ -102,6 +102,7 @@ static struct auth_password *take(struct auth__hasher *hasher) {
     if (password != NULL) {
         STAILQ_REMOVE_HEAD(&hasher->waiting, link);
         hasher->count--;
+        hasher->round = password->round;
     }
     worker_unlock(&hasher->worker);
     return password;
@@ -127,17 +128,33 @@ static bool has_room(const struct auth__hasher *hasher, const char *peer) {
     size_t own = 0;
     STAILQ_FOREACH (password, &hasher->waiting, link)
         own += strcmp(password->peer, peer) == 0;
-    return own < WAITING_MAX - hasher->count;
+    return own < AUTH_WAITING_MAX - hasher->count;
+}
+
+/* The queue is ordered by rounds, and each peer has one place in a round. */
+static void enqueue(struct auth__hasher *hasher, struct auth_password *password) {
+    struct auth_password *other;
+    struct auth_password *before = NULL;
+    password->round = hasher->round + 1;
+    STAILQ_FOREACH (other, &hasher->waiting, link) {
+        if (strcmp(other->peer, password->peer) == 0)
+            password->round = other->round + 1;
+        if (other->round <= password->round)
+            before = other;
+    }
+    if (before == NULL)
+        STAILQ_INSERT_HEAD(&hasher->waiting, password, link);
+    else
+        STAILQ_INSERT_AFTER(&hasher->waiting, before, password, link);
+    hasher->count++;
 }
 
 enum status auth_password_post(struct auth *auth, struct auth_password *password) {
     struct auth__hasher *hasher = &auth->hasher;
     worker_lock(&hasher->worker);
     bool is_taken = has_room(hasher, password->peer);
-    if (is_taken) {
-        STAILQ_INSERT_TAIL(&hasher->waiting, password, link);
-        hasher->count++;
-    }
+    if (is_taken)
+        enqueue(hasher, password);
     worker_unlock_and_wake(&hasher->worker);
     return is_taken ? STATUS_OK : STATUS_OVERLOAD;
 }

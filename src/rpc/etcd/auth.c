@@ -2,6 +2,7 @@
  * of the passwords; all else is a request as any other. */
 #include "rpc/etcd/codec_auth.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/in_process.h"
 
 #include <grpc/byte_buffer.h>
 #include <stdio.h>
@@ -21,11 +22,24 @@ struct work {
     uint8_t user[KEY_BYTES_MAX];
 };
 
+static bool is_wanted(struct auth_password *password) {
+    const struct rpc_call *call = CONTAINER_OF(password, struct work, password)->call;
+    return !atomic_load(&call->queue->server->is_draining) &&
+           gpr_time_cmp(gpr_now(call->deadline.clock_type), call->deadline) < 0;
+}
+
+/* For a password that was skipped. */
+static const struct rpc__error too_late = {GRPC_STATUS_UNAVAILABLE,
+                                           "etcdserver: request timed out"};
+
 static struct work *work_new(struct rpc_call *call) {
     struct work *work = calloc(1, sizeof *work);
     CHECK(work != NULL);
     work->call = call;
-    rpc__peer_of(call->grpc, work->password.peer);
+    work->password.is_wanted = is_wanted;
+    if (rpc__in_process_metadata(call, RPC_CLIENT_HOST, work->password.peer,
+                                 AUTH_PEER_BYTES_MAX - 1) == 0)
+        rpc__peer_of(call->grpc, work->password.peer);
     rpc__server_hold(call->queue->server);
     return work;
 }
@@ -52,7 +66,10 @@ static void go_on(struct rpc_call *call, const char *hash) {
 static void on_hashed_here(struct rpc__job *job) {
     struct work *work = CONTAINER_OF(job, struct work, job);
     struct rpc_server *server = work->call->queue->server;
-    go_on(work->call, work->password.hash);
+    if (work->password.is_skipped)
+        rpc__call_refuse(work->call, too_late.code, too_late.detail);
+    else
+        go_on(work->call, work->password.hash);
     work_free(work, server);
 }
 
@@ -119,7 +136,9 @@ static void answer_token(const struct work *work) {
 static void on_compared(struct auth_password *password) {
     struct work *work = CONTAINER_OF(password, struct work, password);
     struct rpc_server *server = work->call->queue->server;
-    if (password->is_right)
+    if (password->is_skipped)
+        answer_error(work->call, &too_late);
+    else if (password->is_right)
         answer_token(work);
     else
         answer_error(work->call, work->has_password ? &wrong : &no_password);

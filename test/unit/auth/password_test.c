@@ -148,28 +148,40 @@ static void wait_at_gate(struct auth_password *password) {
         continue;
 }
 
+static size_t served_count;
+static size_t other_place;
+
+static void note_place(struct auth_password *password) {
+    served_count++;
+    if (strcmp(password->peer, "b") == 0)
+        other_place = served_count;
+}
+
 static void a_flood_from_one_peer_leaves_room_for_others(void **state) {
     (void)state;
     struct auth *auth = auth_new();
     struct gate gate = {.password = {.is_comparison = true, .done = wait_at_gate}};
-    static struct work works[100], other = {.password = {.is_comparison = true, .peer = "b"}};
+    static struct work works[AUTH_WAITING_MAX],
+        other = {.password = {.is_comparison = true, .peer = "b"}};
     size_t taken = 0;
     sem_init(&gate.is_reached, 0, 0);
     sem_init(&gate.is_open, 0, 0);
     assert_int_equal(auth_password_post(auth, &gate.password), STATUS_OK);
     while (sem_wait(&gate.is_reached) != 0)
         continue;
-    for (size_t i = 0; i < 100; i++) {
+    for (size_t i = 0; i < AUTH_WAITING_MAX; i++) {
         works[i].password =
             (struct auth_password){.is_comparison = true, .peer = "a", .hash = "not a hash"};
-        prepare(&works[i], "x");
+        works[i].password.done = note_place;
         taken += auth_password_post(auth, &works[i].password) == STATUS_OK;
     }
-    assert_in_range(taken, 1, 99);
-    prepare(&other, "x");
+    assert_int_equal(taken, AUTH_WAITING_MAX / 2);
+    other.password.done = note_place;
     assert_int_equal(auth_password_post(auth, &other.password), STATUS_OK);
     sem_post(&gate.is_open);
     auth_free(auth);
+    assert_int_equal(other_place, 2);
+    assert_int_equal(served_count, taken + 1);
 }
 
 int main(void) {
