@@ -4,6 +4,7 @@
 #include "os/logger.h"
 #include "runtime/damage.h"
 #include "server/internal.h"
+#include "server/readiness.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -155,6 +156,8 @@ static void port_publish(void *context, const struct node_status *status) {
     struct node_status is = *status;
     const char *leader = peers_client_address(s->peers, status->leader);
     server__fill_etcd_member(s, &is);
+    store_state_size(s->replica_state->store, &is.state_bytes, &is.state_used_bytes);
+    is.cannot_vote_yet |= readiness_awaits_promotion(s, &is);
     is.refused_messages_total += peers_refused_total(s->peers); /* by handshakes */
     is.refused_nodes_total =
         peers_crowded_out_total(s->peers) + discovery_refused_total(s->discovery);
@@ -166,7 +169,8 @@ static void port_publish(void *context, const struct node_status *status) {
     s->status = is;
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
     server__events(s, &was, &is);
-    if (was.leader != is.leader || was.role != is.role || was.setting_index != is.setting_index)
+    if (was.leader != is.leader || was.role != is.role || was.setting_index != is.setting_index ||
+        was.cannot_vote_yet != is.cannot_vote_yet)
         s->reporter.due_ms = 0;
     s->leader_changes_total += is.leader != 0 && is.leader != s->last_leader;
     if (is.leader != 0)

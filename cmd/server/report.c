@@ -3,6 +3,7 @@
 #include "os/process.h"
 #include "raft/tolerance.h"
 #include "server/internal.h"
+#include "server/readiness.h"
 #include "version.h"
 
 #include <stdio.h>
@@ -126,6 +127,7 @@ static void fill_rates(struct server *s, const struct node_status *status, uint6
 
 static void fill_calls(struct server *s, uint64_t now_ms) {
     struct node_report *report = &s->reporter.report;
+    report->etcd_version = RPC_ETCD_VERSION;
     report->method_count = rpc_server_read_use(s->rpc, report->methods, NODE_METHODS_MAX);
     call_rates_fill(&s->reporter.call_rates, now_ms, report);
     rpc_server_read_load(s->rpc, &report->load);
@@ -198,6 +200,7 @@ static uint64_t reach_ms(const struct server *s) {
 static void add_peer(struct server *s, raft_id id, const char *name, bool is_voter) {
     struct node_member *member = add_member(&s->reporter.report, id, name);
     member->is_voter = is_voter;
+    member->member_id = members_etcd_id(s->members, id);
     peers_describe(s->peers, id, member);
     member->is_connected = member->is_connected && member->silent_ms <= reach_ms(s);
     if (!member->is_connected)
@@ -417,6 +420,7 @@ void reporter_tend(struct server *s, uint64_t now_ms) {
     server__events_syncs(s);
     fill(s, &status, now_ms);
     server__events_findings(s, &reporter->published, &reporter->report);
+    readiness_notify(s, &status);
     reporter->reports++;
     CHECK(pthread_mutex_lock(&reporter->mutex) == 0);
     reporter->published = reporter->report;

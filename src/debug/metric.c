@@ -46,12 +46,13 @@ void debug__print_seconds(uint64_t us, char text[static 32]) {
 
 /* The buckets of one histogram, or of one of several that a label tells apart: every second bound,
  * the powers of two. */
-static void put_buckets(struct text_writer *w, const char *name, const char *label,
-                        const char *label_value, const struct durations_copy *copy) {
+static void put_buckets(struct text_writer *w, const char *name, const struct debug_label *own,
+                        size_t own_count, const struct durations_copy *copy) {
     char bucket[96];
     char bound[32] = "";
-    struct debug_label labels[] = {{"le", bound}, {label, label_value}};
-    size_t count = label ? 2 : 1;
+    struct debug_label labels[1 + DEBUG_LABELS_MAX] = {{"le", bound}};
+    size_t count = 1 + own_count;
+    memcpy(labels + 1, own, own_count * sizeof *own);
     uint64_t sum = 0;
     snprintf(bucket, sizeof bucket, "%s_bucket", name);
     for (unsigned i = 0; i < DURATIONS_BUCKETS; i++) {
@@ -69,18 +70,26 @@ static void put_buckets(struct text_writer *w, const char *name, const char *lab
     }
 }
 
-void debug__durations(struct text_writer *w, const char *name, const char *label,
-                      const char *label_value, const struct durations_copy *copy) {
+void debug__labelled_durations(struct text_writer *w, const char *name,
+                               const struct debug_label *labels, size_t count,
+                               const struct durations_copy *copy) {
     char text[96];
-    const struct debug_label labels[] = {{label, label_value}};
-    put_buckets(w, name, label, label_value, copy);
+    put_buckets(w, name, labels, count, copy);
     snprintf(text, sizeof text, "%s_sum", name);
-    debug__labelled(w, text, labels, label ? 1 : 0);
+    debug__labelled(w, text, labels, count);
     debug__print_seconds(copy->sum_us, text);
     text_put(w, text);
     text_put(w, "\n");
     snprintf(text, sizeof text, "%s_count", name);
-    debug__sample(w, text, label, label_value, durations_count(copy));
+    debug__labelled(w, text, labels, count);
+    text_put_u64(w, durations_count(copy));
+    text_put(w, "\n");
+}
+
+void debug__durations(struct text_writer *w, const char *name, const char *label,
+                      const char *label_value, const struct durations_copy *copy) {
+    debug__labelled_durations(w, name, &(struct debug_label){label, label_value}, label ? 1 : 0,
+                              copy);
 }
 
 void debug__histogram(struct text_writer *w, const char *name, const char *help,

@@ -21,6 +21,11 @@ void debug__sample(struct text_writer *w, const char *name, const char *label,
 /* Likewise; one histogram, or one of several that the label tells apart. */
 void debug__durations(struct text_writer *w, const char *name, const char *label,
                       const char *label_value, const struct durations_copy *copy);
+/* The same with up to DEBUG_LABELS_MAX labels. */
+#define DEBUG_LABELS_MAX 3
+void debug__labelled_durations(struct text_writer *w, const char *name,
+                               const struct debug_label *labels, size_t count,
+                               const struct durations_copy *copy);
 
 /* Metrics with a single sample. */
 void debug__gauge(struct text_writer *w, const char *name, const char *help, uint64_t value);

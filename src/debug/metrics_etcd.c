@@ -17,7 +17,7 @@ static void put_server(struct text_writer *w, const struct debug_view *view) {
     debug__gauge(w, "etcd_server_has_leader", "1 while a leader is known.",
                  s->leader_name[0] != '\0');
     debug__gauge(w, "etcd_server_is_leader", "1 on the leader.", s->role == NODE_LEADER);
-    debug__gauge(w, "etcd_server_is_learner", "1 on a learner.", s->role == NODE_LEARNER);
+    debug__gauge(w, "etcd_server_is_learner", "1 on a learner.", s->is_etcd_learner);
     debug__counter(w, "etcd_server_leader_changes_seen_total",
                    "Leaders that this node has seen come.", view->report.leader_changes_total);
     debug__counter(w, "etcd_server_proposals_failed_total",
@@ -32,6 +32,16 @@ static void put_server(struct text_writer *w, const struct debug_view *view) {
                    s->applied_index);
     debug__gauge(w, "etcd_server_quota_backend_bytes", "With more in the state, puts are refused.",
                  s->state_bytes_max);
+}
+
+static void put_identity(struct text_writer *w, const struct debug_view *view) {
+    char id[17];
+    snprintf(id, sizeof id, "%" PRIx64, view->status.member_id);
+    debug__head(w, "etcd_server_id", "gauge", "Always 1; the label is this member's ID.");
+    debug__sample(w, "etcd_server_id", "server_id", id, 1);
+    debug__head(w, "etcd_server_version", "gauge", "Always 1; the label is the API's version.");
+    if (view->report.etcd_version != NULL)
+        debug__sample(w, "etcd_server_version", "server_version", view->report.etcd_version, 1);
 }
 
 static void put_disk(struct text_writer *w, const struct debug_view *view) {
@@ -51,13 +61,11 @@ static void put_number(struct text_writer *w, const char *name, const char *help
     debug__sample(w, name, NULL, NULL, value);
 }
 
-/* What is free within the file is used again, and nothing has to be run for that: all of it is in
- * use. */
 static void put_store(struct text_writer *w, const struct node_status *s) {
-    debug__gauge(w, "etcd_mvcc_db_total_size_in_bytes", "Size of the state's file.",
-                 s->state_file_bytes);
-    debug__gauge(w, "etcd_mvcc_db_total_size_in_use_in_bytes",
-                 "The same: nothing is to defragment.", s->state_file_bytes);
+    debug__gauge(w, "etcd_mvcc_db_total_size_in_bytes",
+                 "Size of the state's file, without its reserve.", s->state_bytes);
+    debug__gauge(w, "etcd_mvcc_db_total_size_in_use_in_bytes", "The same without its free pages.",
+                 s->state_used_bytes);
     put_number(w, "etcd_debugging_mvcc_keys_total", "Keys in the store.", s->key_count);
     debug__gauge(w, "etcd_debugging_mvcc_current_revision", "The store's revision.",
                  count_of(s->revision));
@@ -75,15 +83,56 @@ static void put_store(struct text_writer *w, const struct node_status *s) {
 
 /* ---- The network ----------------------------------------------------------------------------- */
 
+static const char *print_id(const struct node_member *peer, char id[static 17]) {
+    snprintf(id, 17, "%" PRIx64, peer->member_id != 0 ? peer->member_id : peer->identity);
+    return id;
+}
+
+/* A node that lost its data shares its member ID with its former self for a while. The one that is
+ * connected counts, as a series must not appear twice. */
+static bool is_superseded(const struct node_report *report, const struct node_member *peer) {
+    for (size_t i = 1; i < report->member_count && peer->member_id != 0; i++) {
+        const struct node_member *other = &report->members[i];
+        if (other->member_id == peer->member_id &&
+            (other->is_connected != peer->is_connected ? other->is_connected : other < peer))
+            return true;
+    }
+    return false;
+}
+
 static void put_trips(struct text_writer *w, const struct node_report *report) {
     static const char name[] = "etcd_network_peer_round_trip_time_seconds";
     char id[17];
     debug__head(w, name, "histogram", "To a peer and back, by its id.");
     for (size_t i = 1; i < report->member_count; i++) {
         const struct node_member *peer = &report->members[i];
-        snprintf(id, sizeof id, "%" PRIx64, peer->identity);
-        if (durations_count(&peer->trips) > 0)
-            debug__durations(w, name, "To", id, &peer->trips);
+        if (!is_superseded(report, peer))
+            debug__durations(w, name, "To", print_id(peer, id), &peer->trips);
+    }
+}
+
+static void put_peer_traffic(struct text_writer *w, const struct node_report *report) {
+    static const struct {
+        const char *name;
+        const char *label;
+        const char *help;
+    } counters[] = {
+        {"etcd_network_peer_sent_bytes_total", "To", "Messages sent to a peer."},
+        {"etcd_network_peer_received_bytes_total", "From", "Messages received from a peer."},
+        {"etcd_network_peer_sent_failures_total", "To", "Messages that could not be sent."},
+    };
+    char id[17];
+    for (size_t c = 0; c < sizeof counters / sizeof counters[0]; c++) {
+        debug__head(w, counters[c].name, "counter", counters[c].help);
+        for (size_t i = 1; i < report->member_count; i++) {
+            const struct node_member *peer = &report->members[i];
+            const uint64_t values[] = {peer->traffic.sent_bytes_total,
+                                       peer->traffic.received_bytes_total,
+                                       peer->traffic.sent_failures_total};
+            if (!is_superseded(report, peer))
+                debug__sample(w, counters[c].name, counters[c].label, print_id(peer, id),
+                              values[c]);
+        }
     }
 }
 
@@ -116,42 +165,71 @@ static const char *const codes[NODE_CODES] = {
     "DataLoss", "Unauthenticated",
 };
 
-/* `code`: NODE_CODES for the calls that were started. Those, and the first code, are there from the
- * start, so that a rate has something to count from. */
-static void put_calls(struct text_writer *w, const struct node_method *method, size_t code,
-                      uint64_t count) {
-    char service[96];
-    const char *slash = strchr(method->name, '/');
-    if ((count == 0 && code > 0 && code < NODE_CODES) || slash == NULL || !is_for_clients(method))
-        return;
-    snprintf(service, sizeof service, "%.*s", (int)(slash - method->name), method->name);
-    const struct debug_label labels[] = {{"grpc_service", service},
-                                         {"grpc_method", slash + 1},
-                                         {"grpc_type", method->type},
-                                         {"grpc_code", code < NODE_CODES ? codes[code] : NULL}};
-    if (code < NODE_CODES)
-        debug__labelled(w, "grpc_server_handled_total", labels, 4);
-    else
-        debug__labelled(w, "grpc_server_started_total", labels, 3);
-    text_put_u64(w, count);
+/* Writes the samples of one method. `labels` has its three, and room for a fourth. */
+typedef void put_samples(struct text_writer *w, const char *name, const struct node_method *method,
+                         struct debug_label *labels);
+
+static void put_started(struct text_writer *w, const char *name, const struct node_method *method,
+                        struct debug_label *labels) {
+    debug__labelled(w, name, labels, 3);
+    text_put_u64(w, method->started_total);
     text_put(w, "\n");
 }
 
+/* etcd's methods have every code from the start, so that a rate counts the first failure. */
+static void put_handled(struct text_writer *w, const char *name, const struct node_method *method,
+                        struct debug_label *labels) {
+    bool is_etcd = strncmp(method->name, "etcdserverpb.", 13) == 0;
+    for (size_t code = 0; code < NODE_CODES; code++) {
+        if (code > 0 && method->codes[code] == 0 && !is_etcd)
+            continue;
+        labels[3] = (struct debug_label){"grpc_code", codes[code]};
+        debug__labelled(w, name, labels, 4);
+        text_put_u64(w, method->codes[code]);
+        text_put(w, "\n");
+    }
+}
+
+static void put_latency(struct text_writer *w, const char *name, const struct node_method *method,
+                        struct debug_label *labels) {
+    bool is_kv = strcmp(labels[0].value, "etcdserverpb.KV") == 0;
+    if (strcmp(method->type, "unary") == 0 && (is_kv || durations_count(&method->durations) > 0))
+        debug__labelled_durations(w, name, labels, 3, &method->durations);
+}
+
+static void put_each(struct text_writer *w, const struct node_report *report, const char *name,
+                     const char *type, const char *help, put_samples *put) {
+    char service[96];
+    debug__head(w, name, type, help);
+    for (size_t i = 0; i < report->method_count; i++) {
+        const struct node_method *method = &report->methods[i];
+        const char *slash = strchr(method->name, '/');
+        if (slash == NULL || !is_for_clients(method))
+            continue;
+        snprintf(service, sizeof service, "%.*s", (int)(slash - method->name), method->name);
+        struct debug_label labels[4] = {{"grpc_service", service},
+                                        {"grpc_method", slash + 1},
+                                        {"grpc_type", method->type}};
+        put(w, name, method, labels);
+    }
+}
+
 static void put_methods(struct text_writer *w, const struct node_report *report) {
-    debug__head(w, "grpc_server_started_total", "counter", "Calls and streams begun by clients.");
-    for (size_t i = 0; i < report->method_count; i++)
-        put_calls(w, &report->methods[i], NODE_CODES, report->methods[i].started_total);
-    debug__head(w, "grpc_server_handled_total", "counter", "Calls and streams that have ended.");
-    for (size_t i = 0; i < report->method_count; i++)
-        for (size_t code = 0; code < NODE_CODES; code++)
-            put_calls(w, &report->methods[i], code, report->methods[i].codes[code]);
+    put_each(w, report, "grpc_server_started_total", "counter",
+             "Calls and streams begun by clients.", put_started);
+    put_each(w, report, "grpc_server_handled_total", "counter",
+             "Calls and streams that have ended.", put_handled);
+    put_each(w, report, "grpc_server_handling_seconds", "histogram", "Latency of unary calls.",
+             put_latency);
 }
 
 void debug__put_etcd_metrics(struct text_writer *w, const struct debug_view *view) {
     put_server(w, view);
+    put_identity(w, view);
     put_disk(w, view);
     put_store(w, &view->status);
     put_trips(w, &view->report);
+    put_peer_traffic(w, &view->report);
     put_traffic(w, &view->report);
     put_methods(w, &view->report);
 }

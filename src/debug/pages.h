@@ -11,8 +11,8 @@
 #include "series/series.h"
 
 /* The largest page: mostly names of members in rows and columns, each byte of them escaped. What a
- * cluster of five needs is a fiftieth. */
-#define DEBUG_PAGE_BYTES_MAX (1024 * KIB)
+ * cluster of five needs is a tenth. */
+#define DEBUG_PAGE_BYTES_MAX (2 * MIB)
 
 /* What one request sees. */
 struct debug_view {

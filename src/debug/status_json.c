@@ -6,7 +6,7 @@ bool debug__is_sound(const struct debug_view *view) {
 }
 
 bool debug__is_ready(const struct debug_view *view) {
-    return debug__is_sound(view) && view->status.is_ready;
+    return debug__is_sound(view) && view->status.is_ready && !view->status.cannot_vote_yet;
 }
 
 static uint64_t log_length(const struct node_status *s) {
@@ -28,6 +28,8 @@ static void put_waiting_for(struct json *j, const struct debug_view *view) {
         json_text(j, NULL, "a leader");
     else if (!s->is_ready)
         json_text(j, NULL, "the state to catch up");
+    else if (s->cannot_vote_yet)
+        json_text(j, NULL, "the right to vote");
     if (s->disk_is_full)
         json_text(j, NULL, "room on the disk");
     json_close(j, ']');

@@ -77,9 +77,17 @@ struct node_digest {
     uint64_t errors_per_1000s;
 };
 
+/* Between this node and another, since the start. */
+struct node_traffic {
+    uint64_t sent_bytes_total;
+    uint64_t received_bytes_total;
+    uint64_t sent_failures_total; /* messages and pings that found no connection, or no room */
+};
+
 /* A member of the cluster, as this node sees it. */
 struct node_member {
     uint64_t identity;
+    uint64_t member_id; /* in etcd's API; 0: the identity */
     char name[NAME_BYTES_MAX];
     char address[ADDRESS_BYTES_MAX]; /* empty: not known */
     bool is_self;
@@ -90,6 +98,7 @@ struct node_member {
     uint64_t trip_us;            /* round-trip time */
     int64_t clock_ahead_ms;      /* its wall clock, of this node's; 0: not known, too */
     struct durations_copy trips; /* all since it was first connected */
+    struct node_traffic traffic;
     /* Known to the leader only. */
     const char *progress; /* PROBE, REPLICATE or SNAPSHOT, in static memory; NULL: not known */
     uint64_t match_index;
@@ -277,7 +286,8 @@ struct node_findings {
 bool node_findings_have(const struct node_findings *findings, const struct node_finding *finding);
 
 struct node_report {
-    uint64_t unix_ms; /* when this report was made; 0: never */
+    uint64_t unix_ms;         /* when this report was made; 0: never */
+    const char *etcd_version; /* constant: of etcd's API */
     char label[NAME_BYTES_MAX];
     char address[ADDRESS_BYTES_MAX]; /* of this node, for clients and for other nodes */
     uint64_t election_timeout_ms;
@@ -298,7 +308,7 @@ struct node_report {
     struct durations_copy syncs;   /* of the log */
     struct durations_copy flushes; /* synced writes of the state */
     struct durations_copy applies; /* the entries that one step of the replica applies */
-    size_t method_count;           /* methods that were called at least once */
+    size_t method_count;
     struct node_method methods[NODE_METHODS_MAX];
     struct node_load load;
     struct node_connections connections;

@@ -57,12 +57,15 @@ struct node_status {
     struct node_watches watches;
     uint64_t log_file_bytes;
     uint64_t state_file_bytes;
-    uint64_t state_bytes_max; /* with more in the state, puts are refused */
-    char waiting[512];        /* what a node without a cluster waits for; empty: it has one */
-    bool is_ready;            /* a leader is known and the state has caught up */
-    bool disk_is_full;        /* writes are refused because the disk is full */
-    bool has_space_alarm;     /* clients raised the alarm NOSPACE, and none has lifted it */
-    bool has_corrupt_alarm;   /* the same for CORRUPT */
+    uint64_t state_bytes; /* of that file, without the space that is reserved for a full disk */
+    uint64_t state_used_bytes; /* and without its free pages */
+    uint64_t state_bytes_max;  /* with more in the state, puts are refused */
+    char waiting[512];         /* what a node without a cluster waits for; empty: it has one */
+    bool is_ready;             /* a leader is known and the state has caught up */
+    bool cannot_vote_yet;      /* it has just started, or is about to be promoted */
+    bool disk_is_full;         /* writes are refused because the disk is full */
+    bool has_space_alarm;      /* clients raised the alarm NOSPACE, and none has lifted it */
+    bool has_corrupt_alarm;    /* the same for CORRUPT */
     uint64_t damaged_records;
     uint64_t uptime_ms;
     /* Totals since the start. */

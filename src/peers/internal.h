@@ -52,6 +52,7 @@ struct peers_peer {
     struct node_digest digest; /* the newest one received */
     uint64_t digest_ms;        /* when it came, on clock_ms(); 0: none yet */
     struct peers_told told;
+    struct node_traffic traffic;
     bool has_profile;
     struct peers_profile profile;
 };

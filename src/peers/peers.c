@@ -185,8 +185,11 @@ void peers_send(void *context, const struct raft_message *message, const struct 
     if (!link || !may_speak(peers) || !handshake_lets_out(&link->handshake, message->to))
         return;
     /* The Raft engine sends again what does not fit; a broken connection is dialled again. */
-    if (rpc_link_send_message(link->rpc, message, entries, count) != STATUS_OK)
-        peers->dropped_total++;
+    if (rpc_link_send_message(link->rpc, message, entries, count) == STATUS_OK)
+        return;
+    peers->dropped_total++;
+    if (link->peer)
+        link->peer->traffic.sent_failures_total++;
 }
 
 void peers_send_bootstrap(struct peers *peers, raft_id to, struct bytes bytes) {

@@ -14,11 +14,20 @@ void peers__link_heard(struct peers_link *link) {
 
 /* ---- Sent ------------------------------------------------------------------------------------ */
 
+static void count_traffic(struct peers *peers) {
+    struct peers_link *link;
+    LIST_FOREACH (link, &peers->links, link)
+        if (link->peer)
+            rpc_link_take_traffic(link->rpc, &link->peer->traffic);
+}
+
 void peers_tell(struct peers *peers, const struct node_digest *digest) {
     uint8_t bytes[1 + DIGEST_BYTES_MAX] = {PEERS_DIGEST};
     size_t len = 1 + digest_encode(digest, bytes + 1, DIGEST_BYTES_MAX);
+    count_traffic(peers);
     for (size_t i = 0; i < peers->peer_count; i++) {
         struct peers_link *link = peers__link_seen(peers, peers->peers[i].id);
+        peers->peers[i].traffic.sent_failures_total += link == NULL;
         if (!link)
             continue;
         peers__link_note(link, bytes_of(bytes, len));
@@ -93,6 +102,7 @@ void peers_describe(const struct peers *peers, raft_id id, struct node_member *m
     member->trip_us = trip_us(peers, peer);
     durations_read(&peer->trips, &member->trips);
     member->digest_age_ms = since_ms(peer->digest_ms, now_ms);
+    member->traffic = peer->traffic;
     member->digest = peer->digest;
     member->clock_ahead_ms = peers__told(peer) ? peers__told(peer)->clock_ahead_ms : 0;
 }

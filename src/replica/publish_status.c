@@ -28,6 +28,7 @@ static void fill_raft(struct replica *r, struct node_status *status) {
     const struct raft_member *leader =
         raft_configuration_find(raft_configuration(r->raft), raft->leader);
     status->role = role_of(r);
+    status->cannot_vote_yet = status->role == NODE_FOLLOWER && raft_is_silent(r->raft, r->now_ms);
     status->term = raft->term;
     status->elections_total = raft->elections_total;
     status->first_index = r->first_index;

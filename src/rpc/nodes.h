@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/status.h"
+#include "node/node_report.h"
 #include "raft/raft.h"
 #include "rpc/rpc.h"
 
@@ -170,6 +171,8 @@ void rpc_link_trust(struct rpc_link *link, bool is_trusted);
 /* At first a dialled link's is that of its dialer's config, an accepted one's is NULL. */
 void *rpc_link_user(const struct rpc_link *link);
 void rpc_link_set_user(struct rpc_link *link, void *user);
+/* Add the bytes that the link has carried since the last call. */
+void rpc_link_take_traffic(struct rpc_link *link, struct node_traffic *traffic);
 bool rpc_link_is_incoming(const struct rpc_link *link);
 /* The host:port that this node has dialled; empty: the link is incoming. */
 const char *rpc_link_dialled(const struct rpc_link *link);

@@ -332,6 +332,8 @@ MUST_USE enum status store_state_flush(struct store_state *state, const struct k
 bool store_state_has_room(struct store_state *state);
 struct kv_room store_state_room(struct store_state *state);
 uint64_t store_state_file_bytes(struct store_state *state);
+/* The pages that were ever written, and those that hold records now. From any thread. */
+void store_state_size(struct store_state *state, uint64_t *ret_bytes, uint64_t *ret_used_bytes);
 
 /* How much the file may grow while a snapshot stream keeps old pages from being reused: half of
  * what the disk has left. */

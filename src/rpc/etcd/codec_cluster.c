@@ -262,8 +262,8 @@ static const char *encode_status(const struct node_status *status, upb_Arena *ar
     etcdserverpb_StatusResponse *to = etcdserverpb_StatusResponse_new(arena);
     fill_header(etcdserverpb_StatusResponse_mutable_header(to, arena), status);
     etcdserverpb_StatusResponse_set_version(to, upb_StringView_FromString(RPC_ETCD_VERSION));
-    etcdserverpb_StatusResponse_set_dbSize(to, (int64_t)status->state_file_bytes);
-    etcdserverpb_StatusResponse_set_dbSizeInUse(to, (int64_t)status->state_file_bytes);
+    etcdserverpb_StatusResponse_set_dbSize(to, (int64_t)status->state_bytes);
+    etcdserverpb_StatusResponse_set_dbSizeInUse(to, (int64_t)status->state_used_bytes);
     etcdserverpb_StatusResponse_set_dbSizeQuota(to, (int64_t)status->state_bytes_max);
     etcdserverpb_StatusResponse_set_leader(to, status->leader_member_id);
     etcdserverpb_StatusResponse_set_raftIndex(to, status->commit_index);

@@ -80,6 +80,8 @@ struct rpc_link {
     atomic_bool is_trusted;     /* rpc_link_trust() */
     atomic_bool takes_requests; /* as its hello says */
     _Atomic uint64_t asked_total;
+    _Atomic uint64_t sent_bytes; /* since rpc_link_take_traffic(), like the next */
+    _Atomic uint64_t received_bytes;
 
     /* Batches. The thread's own. */
     struct rpc__event opened; /* initial metadata has come and gone */

@@ -150,7 +150,13 @@ grpc_byte_buffer *rpc__link_take_frames(struct rpc_link *link) {
         free(frame);
         queue = next_queue(link);
     } while (queue != NULL && fits(queue, slices));
+    atomic_fetch_add_explicit(&link->sent_bytes, slices->length, memory_order_relaxed);
     return body;
+}
+
+void rpc_link_take_traffic(struct rpc_link *link, struct node_traffic *traffic) {
+    traffic->sent_bytes_total += atomic_exchange(&link->sent_bytes, 0);
+    traffic->received_bytes_total += atomic_exchange(&link->received_bytes, 0);
 }
 
 void rpc__link_answers_away(struct rpc_link *link) {

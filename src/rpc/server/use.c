@@ -107,7 +107,7 @@ size_t rpc_server_read_use(const struct rpc_server *server, struct node_method *
         copy_use(&route->use, method);
         method->name = rpc__method_name(route->method);
         method->type = shape_names[route->method->shape];
-        count += method->started_total > 0;
+        count += route->method->path != NULL || method->started_total > 0;
     }
     return count;
 }

@@ -79,6 +79,7 @@ void store__env_count_pages(struct store_env *env) {
     CHECK(mdb_env_stat(env->mdb, &stat) == 0);
     atomic_store(&env->used_pages, (uint64_t)info.me_last_pgno + 1);
     atomic_store(&env->record_pages, (uint64_t)(stat.ms_leaf_pages + stat.ms_overflow_pages));
+    atomic_store(&env->live_pages, atomic_load(&env->record_pages) + stat.ms_branch_pages + 2);
 }
 
 static void measure_pages(struct store_env *env) {

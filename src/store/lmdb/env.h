@@ -33,6 +33,7 @@ struct store_env {
     uint64_t reserve_bytes;        /* allocated beyond the pages in use */
     _Atomic uint64_t used_pages;   /* of the file; the writing thread sets it */
     _Atomic uint64_t record_pages; /* leaf and overflow pages */
+    _Atomic uint64_t live_pages;   /* with the branch pages and the two meta pages */
     struct store_reserve reserve;
     /* While the disk is full: pages that could be reused if no old read transaction were open. */
     _Atomic uint64_t held_pages;
