@@ -52,6 +52,13 @@ struct kv_range {
     bool is_count_only;
 };
 
+static inline bool kv_range_is_in_key_order(const struct kv_range *range) {
+    return range->target == KV_SORT_BY_KEY && range->order != KV_SORT_DESCENDING;
+}
+
+/* Whether it filters by revisions. */
+bool kv_range_has_filter(const struct kv_range *range);
+
 struct kv_put {
     struct bytes key;
     struct bytes value;
@@ -257,6 +264,8 @@ struct kv_request {
     uint64_t sequence;
     int64_t limit;         /* scan: the most items; 0: as many as fit */
     struct kv_range range; /* range */
+    size_t page_bytes;     /* range in key order: may end early after this much; 0: never */
+    bool skips_count;      /* range: its count is not needed */
     struct bytes txn;      /* txn, read txn: made by kv_txn_encode() */
     bool is_freeing;       /* txn: it has no puts */
     bool may_be_large;     /* txn: kv_txn_may_be_large(); not part of the command */
@@ -489,6 +498,8 @@ struct kv_meta {
 _Static_assert(sizeof(struct kv_meta) == offsetof(struct kv_meta, is_partial) + sizeof(uint32_t),
                "no padding: metas are compared as bytes");
 
+struct kv_base;
+
 /* An ordered, read-only map: the state on the disk, as the machine sees it. The simulator has an
  * implementation of its own. */
 struct kv_base_ops {
@@ -503,6 +514,13 @@ struct kv_base_ops {
     /* `key` will soon be asked for: begin to read it from the disk, without waiting. NULL: there is
      * no disk. */
     void (*expect)(void *context, struct bytes key);
+    /* Optional: moves from a record that `seek` or `next` returned to the following one, if that is
+     * cheap. False: nothing changed, use `seek`. */
+    bool (*next)(void *context, struct bytes *key, struct bytes *record);
+    /* For pin.h: a base that keeps the current records until its `unpin`. One other thread may read
+     * it. STATUS_NO_MEMORY. */
+    enum status (*pin)(void *context, struct kv_base *ret_base);
+    void (*unpin)(void *context);
 };
 
 struct kv_base {

@@ -54,6 +54,8 @@ void kv_machine_free(struct kv_machine *m) {
     kv__memtable_free(m->view.active);
     kv__memtable_free(m->view.frozen);
     free(m->items);
+    free(m->counts);
+    free(m->lease_checks);
     kv__task_free(m->task);
     arena_close(&m->results);
     arena_close(&m->scratch);

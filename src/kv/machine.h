@@ -19,14 +19,16 @@ struct kv_machine {
     struct kv_auth_status auth; /* revision 0: not read yet */
     size_t memtable_bytes;
     uint64_t flush_seed;
-    size_t slice_work;            /* of a large read */
-    raft_index frozen_index;      /* applied index when the last memtable was frozen */
-    uint64_t unflushed_log_bytes; /* log bytes of the entries applied since then */
-    struct kv_flush flush;        /* the flush under way; valid while view.frozen is set */
-    struct kv_item *items;        /* SCAN_ITEMS_MAX of them, for the response to a scan */
-    struct arena results;         /* what the last response points to */
-    struct arena scratch;         /* for the command or the read at hand */
-    uint64_t sessions_retired;    /* since this machine was made */
+    size_t slice_work;                    /* of a large read */
+    raft_index frozen_index;              /* applied index when the last memtable was frozen */
+    uint64_t unflushed_log_bytes;         /* log bytes of the entries applied since then */
+    struct kv_flush flush;                /* the flush under way; valid while view.frozen is set */
+    struct kv_item *items;                /* SCAN_ITEMS_MAX of them, for the response to a scan */
+    struct arena results;                 /* what the last response points to */
+    struct arena scratch;                 /* for the command or the read at hand */
+    uint64_t sessions_retired;            /* since this machine was made */
+    struct kv_counts *counts;             /* NULL until the first is known */
+    struct kv_lease_checks *lease_checks; /* likewise */
     /* Entries that are applied in steps (task.h). */
     struct kv_task *task;
     size_t step_work;

@@ -8,6 +8,10 @@ struct kv_memtable {
     struct kv_memtable_order order;
     struct kv_memtable_index index; /* by key */
     struct kv_memtable_memory memory;
+    size_t pins;
+    size_t pinned_changes; /* of the order, at the last pin */
+    bool is_freed;
+    struct kv_memtable *original; /* of a pinned one, which has nothing else but `order` */
 };
 
 enum status kv__memtable_new(struct kv_memtable **ret_memtable) {
@@ -22,8 +26,41 @@ void kv__memtable_free(struct kv_memtable *memtable) {
     if (!memtable)
         return;
     kv__memtable_index_free(&memtable->index);
+    memtable->is_freed = true;
+    if (memtable->pins > 0)
+        return;
     kv__memtable_memory_free(&memtable->memory);
     free(memtable);
+}
+
+enum status kv__memtable_pin(struct kv_memtable *memtable, struct kv_memtable **ret_pinned) {
+    struct kv_memtable_order *order = &memtable->order;
+    enum status status = kv__memtable_new(ret_pinned);
+    if (status != STATUS_OK)
+        return status;
+    /* Pins without a change between them share an epoch, so it cannot overflow. */
+    order->epoch += order->changes != memtable->pinned_changes;
+    order->shared_epoch = order->epoch;
+    memtable->pinned_changes = order->changes;
+    memtable->pins++;
+    **ret_pinned = (struct kv_memtable){.order = *order, .original = memtable};
+    return STATUS_OK;
+}
+
+void kv__memtable_unpin(struct kv_memtable *pinned) {
+    struct kv_memtable *memtable = pinned ? pinned->original : NULL;
+    free(pinned);
+    if (!memtable || --memtable->pins > 0)
+        return;
+    memtable->order.shared_epoch = 0;
+    if (memtable->is_freed)
+        kv__memtable_free(memtable);
+}
+
+size_t kv__memtable_retained_bytes(const struct kv_memtable *pinned) {
+    if (!pinned || !pinned->original->is_freed)
+        return 0;
+    return pinned->original->memory.bytes / pinned->original->pins;
 }
 
 static struct kv_memtable_node *node_new(struct kv_memtable *memtable, struct bytes key,
@@ -34,21 +71,36 @@ static struct kv_memtable_node *node_new(struct kv_memtable *memtable, struct by
         return NULL;
     node->record = node->key + key.len;
     node->capacity = (uint32_t)record_len;
-    node->key_len = (uint32_t)key.len;
+    node->key_len = (uint16_t)key.len;
+    node->epoch = memtable->order.epoch;
     node->is_deleted = true;
     memcpy(node->key, key.data, key.len);
     return node;
 }
 
-/* NULL: no memory. */
+static bool is_shared(const struct kv_memtable *memtable, const struct kv_memtable_node *node) {
+    return node->epoch < memtable->order.shared_epoch;
+}
+
+static struct kv_memtable_node *replace(struct kv_memtable *memtable, struct kv_memtable_slot *slot,
+                                        size_t record_len) {
+    struct kv_memtable_node *node = node_new(memtable, kv__memtable_key(slot->node), record_len);
+    if (!node || kv__memtable_order_replace(&memtable->order, &memtable->memory, node) != STATUS_OK)
+        return NULL;
+    slot->node = node;
+    return node;
+}
+
+/* A node that no pin sees. NULL: no memory. */
 static struct kv_memtable_node *find_or_add(struct kv_memtable *memtable, struct bytes key,
                                             size_t record_len) {
-    CHECK(key.len > 0 && key.len <= UINT32_MAX && record_len <= UINT32_MAX);
-    if (kv__memtable_index_reserve(&memtable->index) != STATUS_OK)
-        return kv__memtable_index_find(&memtable->index, key);
+    CHECK(key.len > 0 && key.len <= UINT16_MAX && record_len <= UINT32_MAX);
+    if (kv__memtable_index_reserve(&memtable->index) != STATUS_OK &&
+        !kv__memtable_index_find(&memtable->index, key))
+        return NULL;
     struct kv_memtable_slot *slot = kv__memtable_index_slot(&memtable->index, key);
     if (slot->node)
-        return slot->node;
+        return is_shared(memtable, slot->node) ? replace(memtable, slot, record_len) : slot->node;
     struct kv_memtable_node *node = node_new(memtable, key, record_len);
     if (!node || kv__memtable_order_add(&memtable->order, &memtable->memory, node) != STATUS_OK)
         return NULL;
@@ -92,7 +144,10 @@ enum status kv__memtable_delete(struct kv_memtable *memtable, struct bytes key) 
 
 const struct kv_memtable_node *kv__memtable_find(const struct kv_memtable *memtable,
                                                  struct bytes key) {
-    return kv__memtable_index_find(&memtable->index, key);
+    if (!memtable->original)
+        return kv__memtable_index_find(&memtable->index, key);
+    const struct kv_memtable_node *node = kv__memtable_seek(memtable, key).node;
+    return node && bytes_equal(kv__memtable_key(node), key) ? node : NULL;
 }
 
 struct kv_memtable_place kv__memtable_seek(const struct kv_memtable *memtable, struct bytes key) {

@@ -10,13 +10,22 @@ struct kv_memtable_node {
     uint8_t *record;   /* sealed */
     uint32_t capacity; /* allocated bytes at `record` */
     uint32_t record_len;
-    uint32_t key_len;
+    uint32_t epoch; /* as in struct kv_memtable_order */
+    uint16_t key_len;
     bool is_deleted; /* a tombstone: hides the key in the layers below */
     uint8_t key[];
 };
 
 MUST_USE enum status kv__memtable_new(struct kv_memtable **ret_memtable);
-void kv__memtable_free(struct kv_memtable *memtable);
+void kv__memtable_free(struct kv_memtable *memtable); /* its memory stays until the last pin ends */
+
+/* A read-only memtable with the current records, made in constant time. Any thread may read it, but
+ * these three functions belong to the thread that writes. The last two accept NULL. */
+MUST_USE enum status kv__memtable_pin(struct kv_memtable *memtable,
+                                      struct kv_memtable **ret_pinned);
+void kv__memtable_unpin(struct kv_memtable *pinned);
+/* Its share of the memory, once the original was freed. */
+size_t kv__memtable_retained_bytes(const struct kv_memtable *pinned);
 
 /* Reserve memory for a sealed record of `len` bytes under `key`; it replaces the older record. The
  * caller fills it before anyone reads. If the new record fits, it overwrites the older one in

@@ -15,7 +15,7 @@ struct kv_memtable_page {
     uint64_t heads[PAGE_ENTRIES]; /* the eight bytes that follow them, as a number */
     struct kv_memtable_node *nodes[PAGE_ENTRIES];
     struct kv_memtable_page **children; /* NULL: a leaf */
-    struct kv_memtable_page *next;      /* on the same level; NULL: this is the last */
+    uint32_t epoch;
 };
 
 /* The keys below a page are at or after `low`, and before `high`. NULL: there is no bound. */
@@ -79,46 +79,76 @@ static void expect_node(const struct kv_memtable_place *place) {
     __builtin_prefetch(node + 64);
 }
 
-/* The node at the index, which may be behind the last one of its leaf. */
-static struct kv_memtable_place settle(struct kv_memtable_place place) {
-    if (place.leaf && place.index == place.leaf->count) {
-        place.leaf = place.leaf->next;
-        place.index = 0;
+/* The first node after `key`, or at it. Leaves are not linked, as copying one would then change its
+ * neighbor. */
+static struct kv_memtable_place descend(const struct kv_memtable_order *order, struct bytes key,
+                                        bool is_included) {
+    const struct kv_memtable_page *page = order->root;
+    const struct kv_memtable_page *following = NULL;
+    if (!page)
+        return (struct kv_memtable_place){.order = order};
+    while (page->children) {
+        size_t child = child_of(page, key);
+        if (child + 1 < page->count)
+            following = page->children[child + 1];
+        page = page->children[child];
     }
-    place.node = place.leaf ? place.leaf->nodes[place.index] : NULL;
-    return place;
+    size_t index = count_until(page, key);
+    if (is_included && index > 0 && bytes_equal(kv__memtable_key(page->nodes[index - 1]), key))
+        index--;
+    if (index == page->count) {
+        index = 0;
+        page = following;
+        while (page && page->children)
+            page = page->children[0];
+    }
+    return (struct kv_memtable_place){.node = page ? page->nodes[index] : NULL,
+                                      .order = order,
+                                      .leaf = page,
+                                      .index = index,
+                                      .changes = order->changes};
 }
 
 struct kv_memtable_place kv__memtable_order_seek(const struct kv_memtable_order *order,
                                                  struct bytes key) {
-    const struct kv_memtable_page *page = order->root;
-    if (!page)
-        return (struct kv_memtable_place){.order = order};
-    while (page->children)
-        page = page->children[child_of(page, key)];
-    size_t index = count_until(page, key);
-    if (index > 0 && bytes_equal(kv__memtable_key(page->nodes[index - 1]), key))
-        index--;
-    return settle((struct kv_memtable_place){
-        .order = order, .leaf = page, .index = index, .count = order->count});
+    return descend(order, key, true);
 }
 
 struct kv_memtable_place kv__memtable_order_next(struct kv_memtable_place place) {
-    if (place.count != place.order->count)
-        place = kv__memtable_order_seek(place.order, kv__memtable_key(place.node));
-    place.index++;
+    if (place.changes != place.order->changes || place.index + 1 >= place.leaf->count)
+        return descend(place.order, kv__memtable_key(place.node), false);
+    place.node = place.leaf->nodes[++place.index];
     expect_node(&place);
-    return settle(place);
+    return place;
 }
 
 /* ---- Pages --------------------------------------------------------------------------------- */
 
-static struct kv_memtable_page *page_new(struct kv_memtable_memory *memory, bool is_leaf) {
+static struct kv_memtable_page *page_new(struct kv_memtable_memory *memory, bool is_leaf,
+                                         uint32_t epoch) {
     size_t children = is_leaf ? 0 : PAGE_ENTRIES * sizeof(struct kv_memtable_page *);
     struct kv_memtable_page *page = kv__memtable_take(memory, sizeof *page + children);
     if (page && !is_leaf)
         page->children = (struct kv_memtable_page **)(page + 1);
+    if (page)
+        page->epoch = epoch;
     return page;
+}
+
+/* Makes a page writable: one that a snapshot may see is replaced by a copy. */
+static enum status unshare(const struct kv_memtable_order *order, struct kv_memtable_memory *memory,
+                           struct kv_memtable_page **link) {
+    const struct kv_memtable_page *page = *link;
+    if (order->shared_epoch == 0 || page->epoch >= order->shared_epoch)
+        return STATUS_OK;
+    struct kv_memtable_page *copy = page_new(memory, !page->children, order->epoch);
+    if (!copy)
+        return STATUS_NO_MEMORY;
+    memcpy(copy, page, offsetof(struct kv_memtable_page, children));
+    if (page->children)
+        memcpy(copy->children, page->children, page->count * sizeof page->children[0]);
+    *link = copy;
+    return STATUS_OK;
 }
 
 static void insert(struct kv_memtable_page *page, size_t at, struct kv_memtable_node *node,
@@ -182,14 +212,12 @@ static struct bounds bounds_of_child(const struct kv_memtable_page *page, size_t
 static enum status split_child(struct kv_memtable_page *page, size_t index, struct bounds bounds,
                                struct bytes key, struct kv_memtable_memory *memory) {
     struct kv_memtable_page *left = page->children[index];
-    struct kv_memtable_page *right = page_new(memory, !left->children);
+    struct kv_memtable_page *right = page_new(memory, !left->children, left->epoch);
     if (!right)
         return STATUS_NO_MEMORY;
     bool is_ascending = count_until(left, key) == PAGE_ENTRIES;
     move_end(left, is_ascending ? PAGE_ENTRIES - 1 : PAGE_ENTRIES / 2, right);
     insert(page, index + 1, right->nodes[0], right);
-    right->next = left->next;
-    left->next = right;
     set_bounds(left, bounds_of_child(page, index, bounds));
     set_bounds(right, bounds_of_child(page, index + 1, bounds));
     return STATUS_OK;
@@ -199,8 +227,8 @@ static enum status split_child(struct kv_memtable_page *page, size_t index, stru
 static enum status open_root(struct kv_memtable_order *order, struct kv_memtable_memory *memory) {
     struct kv_memtable_page *root = order->root;
     if (root && root->count < PAGE_ENTRIES)
-        return STATUS_OK;
-    struct kv_memtable_page *above = page_new(memory, !root);
+        return unshare(order, memory, &order->root);
+    struct kv_memtable_page *above = page_new(memory, !root, order->epoch);
     if (!above)
         return STATUS_NO_MEMORY;
     if (root)
@@ -214,10 +242,12 @@ static enum status open_leaf(struct kv_memtable_order *order, struct kv_memtable
                              struct bytes key, struct kv_memtable_page **ret_leaf) {
     struct bounds bounds = {0};
     enum status status = open_root(order, memory);
+    order->changes++;
     struct kv_memtable_page *page = order->root;
     while (status == STATUS_OK && page->children) {
         size_t index = child_of(page, key);
-        if (page->children[index]->count == PAGE_ENTRIES) {
+        status = unshare(order, memory, &page->children[index]);
+        if (status == STATUS_OK && page->children[index]->count == PAGE_ENTRIES) {
             status = split_child(page, index, bounds, key, memory);
             index = child_of(page, key);
         }
@@ -239,4 +269,16 @@ enum status kv__memtable_order_add(struct kv_memtable_order *order,
     insert(leaf, leaf->count > 0 ? count_until(leaf, key) : 0, node, NULL);
     order->count++;
     return STATUS_OK;
+}
+
+/* Branches may keep the old node, as they use only its key. */
+enum status kv__memtable_order_replace(struct kv_memtable_order *order,
+                                       struct kv_memtable_memory *memory,
+                                       struct kv_memtable_node *node) {
+    struct kv_memtable_page *leaf;
+    struct bytes key = kv__memtable_key(node);
+    enum status status = open_leaf(order, memory, key, &leaf);
+    if (status == STATUS_OK)
+        leaf->nodes[count_until(leaf, key) - 1] = node;
+    return status;
 }

@@ -4,12 +4,14 @@
 #include "base/plant.h"
 #include "kv/auth.h"
 #include "kv/lease.h"
+#include "kv/lease_checks.h"
 #include "kv/range.h"
 #include "kv/txn.h"
 
 /* What the caller may do: collected once for a request, in the scratch memory. */
 struct rights {
     struct kv_machine *m;
+    struct bytes user;
     bool is_admin;
     struct kv_permission *permissions; /* of all the user's roles */
     size_t count;
@@ -67,6 +69,7 @@ static enum status identify(struct rights *rights, const struct kv_caller *calle
     }
     if (status != STATUS_OK)
         return status;
+    rights->user = caller->user;
     rights->is_admin = kv__user_has_role(&user, kv__root());
     *ret_problem = check_login(rights->m, caller, &user, rights->is_admin);
     for (size_t i = 0; status == STATUS_OK && !rights->is_admin && i < user.role_count; i++)
@@ -159,14 +162,19 @@ static enum status check_key(const struct rights *rights, enum kv_permission_kin
     return check_span(rights, kind, &span, ret_problem);
 }
 
+/* A check of fewer keys is not worth remembering. */
+#define REMEMBERED_KEYS_MIN 16
+
 struct key_check {
+    size_t keys;
     const struct rights *rights;
     enum kv_permission_kind kind;
     enum kv_problem *problem;
 };
 
 static enum status check_leased_key(void *context, struct bytes key) {
-    const struct key_check *check = context;
+    struct key_check *check = context;
+    check->keys++;
     for (size_t i = 0; i < check->rights->count; i++) {
         const struct kv_permission *permission = &check->rights->permissions[i];
         if (is_of_kind(permission, check->kind) && kv_span_contains(&permission->span, key))
@@ -183,9 +191,17 @@ static enum status check_lease(const struct rights *rights, enum kv_permission_k
     struct key_check check = {.rights = rights, .kind = kind, .problem = ret_problem};
     if (rights->is_admin || lease == 0 || rights->lease_count < progress->leases)
         return STATUS_OK;
+    const struct kv_lease_check known = {.user = rights->user, .lease = lease, .kind = kind};
     progress->leases = rights->lease_count;
+    if (progress->next.revision == 0)
+        progress->next = kv__lease_checked_until(rights->m, &known);
     enum status status =
         kv__lease_each_key(rights->m, lease, &progress->next, check_leased_key, &check);
+    if ((status == STATUS_OK || status == STATUS_BUSY) && check.keys >= REMEMBERED_KEYS_MIN) {
+        /* The last key that was visited may have been denied. */
+        const struct kv_place last = {progress->next.revision, progress->next.sub - 1};
+        kv__lease_note_checked(rights->m, &known, last);
+    }
     if (status != STATUS_BUSY)
         progress->next = (struct kv_place){0};
     return status;

@@ -45,6 +45,7 @@ static enum status visit_newest(struct walking *w, struct bytes key, const struc
                            .version = entry->version,
                            .lease = entry->lease};
     w->walk->value_bytes = entry->value_bytes;
+    w->walk->place = entry->place;
     struct kv_version version;
     enum status status =
         w->walk->wants_values ? kv__version_get(w->m, entry->place, &version) : STATUS_OK;
@@ -63,12 +64,15 @@ static enum status visit_key(struct walking *w, struct bytes key, const struct k
         w->walk->history_bytes += KV_BUDGET_CHANGED_KEY_BYTES + entry->value_bytes;
     if (entry->place.revision <= w->walk->revision)
         return entry->version > 0 ? visit_newest(w, key, entry) : STATUS_OK;
+    if (w->walk->is_counting && entry->version > 0 && entry->create_revision <= w->walk->revision)
+        return hand_over(w, &(struct kv_item){.key = key});
     enum status status = kv__version_at(w->m, entry->place, w->walk->revision, &version);
     w->work += KV_VERSION_WORK;
     if (status != STATUS_OK)
         return status == STATUS_NOT_FOUND ? STATUS_OK : status;
     struct kv_item item = kv__version_item(&version);
     item.key = key;
+    w->walk->place = version.place;
     w->walk->value_bytes = item.value.len;
     w->walk->history_bytes += item.value.len;
     if (!w->walk->wants_values)
@@ -135,7 +139,7 @@ enum status kv__range_each(struct kv_machine *m, struct kv_walk *walk, kv_item_v
 
 /* ---- Hashes -------------------------------------------------------------------------------- */
 
-static enum status hash_item(void *context, const struct kv_item *item) {
+enum status kv__hash_item(void *context, const struct kv_item *item) {
     struct kv_reading *reading = context;
     uint8_t numbers[4 * sizeof(uint64_t)];
     struct wire_writer w = wire_writer_of(numbers, sizeof numbers);
@@ -169,7 +173,7 @@ void kv__range_hash(struct kv_machine *m, const struct kv_range *range,
 
 /* ---- Ranges -------------------------------------------------------------------------------- */
 
-bool kv__range_has_filter(const struct kv_range *range) {
+bool kv_range_has_filter(const struct kv_range *range) {
     return range->min_mod_revision != 0 || range->max_mod_revision != 0 ||
            range->min_create_revision != 0 || range->max_create_revision != 0;
 }
@@ -232,8 +236,7 @@ static void sort(struct kv_item *items, size_t count, struct kv_item *copy,
 /* The items come in the order of their keys. */
 static enum status order_items(struct kv_machine *m, const struct kv_range *range,
                                struct kv_items *items) {
-    bool is_ordered = range->target == KV_SORT_BY_KEY && range->order != KV_SORT_DESCENDING;
-    if (is_ordered || items->count < 2)
+    if (kv_range_is_in_key_order(range) || items->count < 2)
         return STATUS_OK;
     struct kv_item *copy = arena_take(&m->scratch, items->count * sizeof *copy);
     if (!copy)
@@ -244,10 +247,10 @@ static enum status order_items(struct kv_machine *m, const struct kv_range *rang
 
 /* The limit counts after filtering and sorting. But with a sort target alone, without an order, it
  * first cuts by key, and leaves one item more to sort. This is how etcd does it. */
-static uint64_t items_max(const struct kv_range *range) {
-    bool is_cut_later =
-        range->order != KV_SORT_NONE || kv__range_has_filter(range) || range->limit <= 0;
-    return is_cut_later ? UINT64_MAX : (uint64_t)range->limit + 1;
+uint64_t kv__range_items_max(const struct kv_range *range) {
+    bool is_cut_later = !kv_range_is_in_key_order(range) &&
+                        (range->order != KV_SORT_NONE || kv_range_has_filter(range));
+    return is_cut_later || range->limit <= 0 ? UINT64_MAX : (uint64_t)range->limit + 1;
 }
 
 void kv__reading_begin(struct kv_reading *reading, struct kv_machine *m,
@@ -255,7 +258,7 @@ void kv__reading_begin(struct kv_reading *reading, struct kv_machine *m,
     *reading = (struct kv_reading){.m = m,
                                    .range = range,
                                    .newest = newest,
-                                   .items_max = items_max(range)};
+                                   .items_max = kv__range_items_max(range)};
     int64_t revision = range->revision > 0 ? range->revision : newest;
     reading->walk = (struct kv_walk){
         .span = range->span,
@@ -267,7 +270,7 @@ void kv__reading_begin(struct kv_reading *reading, struct kv_machine *m,
 }
 
 enum status kv__reading_walk(struct kv_reading *reading) {
-    return kv__range_each(reading->m, &reading->walk, reading->is_hashed ? hash_item : take,
+    return kv__range_each(reading->m, &reading->walk, reading->is_hashed ? kv__hash_item : take,
                           reading);
 }
 

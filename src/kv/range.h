@@ -10,10 +10,12 @@ struct kv_walk {
     int64_t revision;
     bool is_old;       /* keys may have been deleted since */
     bool wants_values; /* else items have none */
+    bool is_counting;  /* items need only their key */
     size_t work_max;   /* stop after about so much (KV_KEY_WORK); 0: never */
     /* Filled in: where it has stopped. data NULL: it has visited all. Borrowed like a cursor's
      * key. */
     struct bytes next;
+    struct kv_place place; /* filled in: of the item that is being visited */
     /* Filled in for the budget of transactions, so the same on all replicas and in all versions. */
     size_t value_bytes;   /* of the item that is being visited, also without `wants_values` */
     size_t history_bytes; /* the cost of keys that have changed since `revision`, or are deleted */
@@ -48,8 +50,14 @@ typedef enum status kv_item_visit(void *context, const struct kv_item *item);
 MUST_USE enum status kv__range_each(struct kv_machine *m, struct kv_walk *walk,
                                     kv_item_visit *visit, void *context);
 
-/* Whether a range filters by revisions, and whether an item passes its filters. */
-bool kv__range_has_filter(const struct kv_range *range);
+static inline int64_t kv__range_revision(const struct kv_machine *m, const struct kv_range *range) {
+    return range->revision > 0 ? range->revision : m->meta.revision;
+}
+
+/* How many items, in key order, a range considers for its result. */
+uint64_t kv__range_items_max(const struct kv_range *range);
+
+/* Whether an item passes the range's filters. */
 bool kv__range_passes(const struct kv_range *range, const struct kv_item *item);
 
 /* A list of items in m->results that grows. */
@@ -96,6 +104,7 @@ enum kv_problem kv__range_problem(const struct kv_machine *m, int64_t revision);
  * the history before. The other one does so when a reading has visited all. */
 void kv__range_hash(struct kv_machine *m, const struct kv_range *range,
                     struct kv_response *response);
+kv_item_visit kv__hash_item; /* its context is the reading */
 void kv__reading_hash(const struct kv_reading *reading, struct kv_response *response);
 
 #endif

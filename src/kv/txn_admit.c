@@ -83,7 +83,7 @@ static enum status measure_key(void *context, const struct kv_item *item) {
  * these may be any of those that were measured. */
 static uint64_t collected_bytes(const struct kv_plan *plan, const struct kv_range *range) {
     const struct kv_node_progress *progress = &plan->progress;
-    if (range->limit <= 0 || kv__needed_order(range) != KV_SORT_NONE || kv__range_has_filter(range))
+    if (range->limit <= 0 || kv__needed_order(range) != KV_SORT_NONE || kv_range_has_filter(range))
         return progress->bytes;
     uint64_t items = least(progress->items, (uint64_t)range->limit + 1);
     return plan->has_deletes ? least(progress->bytes, items * progress->largest_bytes)

@@ -46,7 +46,6 @@ static enum status read_slice(struct kv_plan *plan, const struct kv_range *range
 
 static enum status read_range(struct kv_plan *plan, struct kv_range range,
                               struct kv_result *ret_result) {
-    range.order = kv__needed_order(&range);
     if (plan->skips_reads)
         return STATUS_OK;
     if (plan->m->pause_at_work != 0)

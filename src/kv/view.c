@@ -10,6 +10,8 @@ static bool key_is_ours(struct bytes key) {
 static enum status check_seal(struct kv_view *view, struct bytes key, struct bytes record) {
     struct bytes body;
     view->work += record.len;
+    if (kv__view_is_exhausted(view))
+        return STATUS_OVERLOAD;
     enum status status = key_is_ours(key) ? kv__record_open(key, record, &body) : STATUS_CORRUPT;
     if (status == STATUS_CORRUPT)
         view->damaged++;
@@ -26,6 +28,8 @@ static const struct kv_memtable_node *find_in_tables(const struct kv_view *view,
 enum status kv__view_get(struct kv_view *view, struct bytes key, struct bytes *ret_record) {
     const struct kv_memtable_node *node = find_in_tables(view, key);
     view->work += KV_RECORD_WORK + (node ? kv__memtable_record(node).len : 0);
+    if (kv__view_is_exhausted(view))
+        return STATUS_OVERLOAD;
     if (node && node->is_deleted)
         return STATUS_NOT_FOUND;
     if (node) {
@@ -58,6 +62,9 @@ static enum status base_next(struct kv_cursor *cursor) {
         cursor->base_key = (struct bytes){0}; /* the next key cannot be computed */
         return STATUS_OK;
     }
+    const struct kv_base *base = &cursor->view->base;
+    if (base->ops->next && base->ops->next(base->context, &cursor->base_key, &cursor->base_record))
+        return STATUS_OK;
     CHECK(len < sizeof cursor->base_next);
     memcpy(cursor->base_next, cursor->base_key.data, len);
     cursor->base_next[len] = 0;
@@ -91,6 +98,8 @@ static enum status look(struct kv_cursor *cursor, struct bytes key, bool *ret_is
     cursor->key = key;
     *ret_is_deleted = node && node->is_deleted;
     cursor->record = node ? kv__memtable_record(node) : cursor->base_record;
+    bool holds_long_keys = node && key.len == KV_INTERNAL_KEY_BYTES_MAX;
+    cursor->view->work += key.len + (holds_long_keys ? cursor->record.len : 0);
     enum status status = node ? STATUS_OK : check_seal(cursor->view, key, cursor->record);
     if (status != STATUS_OK)
         cursor->record = (struct bytes){0};
@@ -114,6 +123,8 @@ static enum status settle(struct kv_cursor *cursor) {
             return STATUS_NOT_FOUND;
         bool is_deleted;
         cursor->view->work += KV_RECORD_WORK;
+        if (kv__view_is_exhausted(cursor->view))
+            return STATUS_OVERLOAD;
         enum status status = look(cursor, key, &is_deleted);
         if (status != STATUS_OK || !is_deleted)
             return status;

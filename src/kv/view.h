@@ -12,10 +12,15 @@ struct kv_view {
     struct kv_memtable *active;
     struct kv_memtable *frozen; /* the immutable memtable; NULL while no flush is under way */
     struct kv_base base;
-    uint64_t damaged; /* damaged records found in the base */
-    uint64_t work;    /* done so far; differs between replicas */
-    uint64_t skipped; /* tombstones that cursors have stepped over; likewise */
+    uint64_t damaged;      /* damaged records found in the base */
+    uint64_t work;         /* done so far; differs between replicas */
+    uint64_t skipped;      /* tombstones that cursors have stepped over; likewise */
+    uint64_t stop_at_work; /* beyond this, reads fail with STATUS_OVERLOAD; 0: never */
 };
+
+static inline bool kv__view_is_exhausted(const struct kv_view *view) {
+    return view->stop_at_work != 0 && view->work > view->stop_at_work;
+}
 
 /* The sealed record under an internal key. Its seal was checked when it was read from the base. */
 MUST_USE enum status kv__view_get(struct kv_view *view, struct bytes key, struct bytes *ret_record);

@@ -250,11 +250,30 @@ static enum status view_renew(void *context) {
     return base->failure;
 }
 
+static enum status view_pin(void *context, struct kv_base *ret_base) {
+    struct memory_base *base = context;
+    struct memory_base *copy = memory_base_new();
+    struct node *node;
+    RB_FOREACH (node, tree, &base->tree)
+        if (node->seen)
+            memory_base_write(copy, key_of(node), bytes_of(node->seen, node->seen_len));
+    show_all(copy);
+    copy->failure = base->failure;
+    *ret_base = memory_base_view(copy);
+    return STATUS_OK;
+}
+
+static void view_unpin(void *context) {
+    memory_base_free(context);
+}
+
 struct kv_base memory_base_view(struct memory_base *base) {
     static const struct kv_base_ops ops = {
         .get = view_get,
         .seek = view_seek,
         .renew = view_renew,
+        .pin = view_pin,
+        .unpin = view_unpin,
     };
     return (struct kv_base){.ops = &ops, .context = base};
 }

@@ -17,7 +17,7 @@
 #ifndef PHALANX_STORE_LMDB_GUARD_H
 #define PHALANX_STORE_LMDB_GUARD_H
 
-#include "store/lmdb/env.h"
+#include "store/lmdb/lookup.h"
 
 struct store_guard;
 
@@ -36,15 +36,7 @@ MUST_USE enum status store__guard_follow(struct store_guard *guard);
  * is missing. */
 MUST_USE enum status store__guard_look(struct store_guard *guard, struct store_reader *reader);
 
-/* `key` will soon be looked up: find its leaf page, and begin to read it from the disk if it may
- * not be in memory. store__guard_get() then begins at the leaf. */
-void store__guard_expect(struct store_guard *guard, struct bytes key);
-
-/* Like store__reader_get() and store__reader_seek(). STATUS_CORRUPT: a page on the way does not
- * match its checksum. */
-MUST_USE enum status store__guard_get(struct store_guard *guard, struct bytes key,
-                                      struct bytes *ret_record);
-MUST_USE enum status store__guard_seek(struct store_guard *guard, struct bytes key,
-                                       struct bytes *ret_key, struct bytes *ret_record);
+/* Valid after store__guard_look(). */
+struct store_lookup *store__guard_lookup(struct store_guard *guard);
 
 #endif

@@ -227,7 +227,7 @@ void store__sums_clear(struct store_sums *sums) {
 /* ---- The checksums ------------------------------------------------------------------------- */
 
 static void set_value(struct store_sums *sums, uint64_t page, uint32_t sum) {
-    sums->values[page] = sum;
+    __atomic_store_n(&sums->values[page], sum, __ATOMIC_RELAXED); /* pinned lookups read it */
     if (sum != 0 && page >= sums->used_pages)
         sums->used_pages = page + 1;
 }

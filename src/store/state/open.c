@@ -151,7 +151,7 @@ static enum status check_mark(struct store_state *state) {
     struct bytes record;
     enum status status = store__guard_look(state->guard, &state->view);
     if (status == STATUS_OK)
-        status = store__guard_get(state->guard, store__mark_key(), &record);
+        status = store__lookup_get(store__guard_lookup(state->guard), store__mark_key(), &record);
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
@@ -255,40 +255,6 @@ void store_state_close(struct store_state *state) {
     CHECK(pthread_cond_destroy(&state->settled) == 0);
     CHECK(pthread_mutex_destroy(&state->mutex) == 0);
     free(state);
-}
-
-/* ---- The replica's view -------------------------------------------------------------------- */
-
-static enum status base_get(void *context, struct bytes key, struct bytes *ret_record) {
-    struct store_state *state = context;
-    return store__guard_get(state->guard, key, ret_record);
-}
-
-static enum status base_seek(void *context, struct bytes key, struct bytes *ret_key,
-                             struct bytes *ret_record) {
-    struct store_state *state = context;
-    return store__guard_seek(state->guard, key, ret_key, ret_record);
-}
-
-static void base_expect(void *context, struct bytes key) {
-    struct store_state *state = context;
-    store__guard_expect(state->guard, key);
-}
-
-static enum status base_renew(void *context) {
-    struct store_state *state = context;
-    enum status status = store__reader_renew(&state->view);
-    return status == STATUS_OK ? store__guard_look(state->guard, &state->view) : status;
-}
-
-struct kv_base store_state_base(struct store_state *state) {
-    static const struct kv_base_ops ops = {
-        .get = base_get,
-        .seek = base_seek,
-        .renew = base_renew,
-        .expect = base_expect,
-    };
-    return (struct kv_base){.ops = &ops, .context = state};
 }
 
 /* ---- Disk space ---------------------------------------------------------------------------- */

@@ -224,8 +224,7 @@ static uint64_t reads_to_attach(struct applier *r, size_t count) {
     return memory_base_reads(r->base) - before;
 }
 
-static void a_transaction_looks_at_the_keys_of_a_lease_once(void **state) {
-    struct applier *r = *state;
+static void given_a_lease_with_100_keys(struct applier *r) {
     assert_string_equal(of_role(r, KV_ROLE_GRANT, "reader", KV_WRITE, "box/", "box0"), OK);
     const struct kv_request grant = {.operation = KV_LEASE_GRANT,
                                      .caller = as(r, "root"),
@@ -240,9 +239,38 @@ static void a_transaction_looks_at_the_keys_of_a_lease_once(void **state) {
         assert_string_equal(txn_as(r, "root", &(struct kv_txn){SUCCESS(ops)}), OK);
     }
     applier_flush(r);
+}
+
+static void a_transaction_looks_at_the_keys_of_a_lease_once(void **state) {
+    struct applier *r = *state;
+    given_a_lease_with_100_keys(r);
     uint64_t one = reads_to_attach(r, 1);
     assert_true(one > 100);
     assert_true(reads_to_attach(r, 8) < 2 * one);
+}
+
+static const char *lease_put_as(struct applier *r, const char *user, const char *key,
+                                int64_t lease) {
+    struct kv_op ops[] = {a_put(key, "")};
+    ops[0].put.lease = lease;
+    return txn_as(r, user, &(struct kv_txn){SUCCESS(ops)});
+}
+
+static void later_puts_check_only_what_has_changed_in_a_lease(void **state) {
+    struct applier *r = *state;
+    given_a_lease_with_100_keys(r);
+    assert_string_equal(lease_put_as(r, "root", "secret", 7), OK);
+    assert_string_equal(lease_put_as(r, "ann", "w", 7), DENIED);
+    assert_string_equal(lease_put_as(r, "ann", "w", 7), DENIED);
+    assert_string_equal(lease_put_as(r, "root", "secret", 0), OK);
+    assert_true(reads_to_attach(r, 1) < 20);
+    assert_string_equal(lease_put_as(r, "root", "secret", 7), OK);
+    assert_string_equal(lease_put_as(r, "ann", "w", 7), DENIED);
+    assert_string_equal(lease_put_as(r, "root", "secret", 0), OK);
+    assert_string_equal(lease_put_as(r, "root", "box/0", 0), OK);
+    assert_string_equal(lease_put_as(r, "ann", "w", 7), OK);
+    assert_string_equal(of_role(r, KV_ROLE_REVOKE, "reader", KV_WRITE, "box/", "box0"), OK);
+    assert_string_equal(lease_put_as(r, "ann", "w", 7), DENIED);
 }
 
 static void only_administrators_compact_and_change_users(void **state) {
@@ -526,6 +554,7 @@ int main(void) {
         TEST(a_condition_on_a_revision_needs_the_permission_to_read),
         TEST(a_lease_with_foreign_keys_cannot_be_ended_or_joined),
         TEST(a_transaction_looks_at_the_keys_of_a_lease_once),
+        TEST(later_puts_check_only_what_has_changed_in_a_lease),
         TEST(only_administrators_compact_and_change_users),
         TEST(a_refused_retry_may_have_been_applied),
         TEST(a_login_ends_with_the_password_and_the_user),

@@ -97,6 +97,32 @@ static void base_sees_a_flush_only_once_renewed(void **state) {
     state_close(&f);
 }
 
+static void a_pin_keeps_its_records_over_many_flushes(void **state) {
+    struct state_fixture f = {0};
+    struct kv_base pins[2];
+    struct bytes key, record, body;
+    state_open(&f, *state);
+    state_put_many(&f, 1, 1000);
+    state_flush(&f);
+    struct kv_base base = store_state_base(f.state);
+    for (size_t i = 0; i < 2; i++)
+        assert_int_equal(base.ops->pin(base.context, &pins[i]), STATUS_OK);
+    for (size_t i = 0; i < 2; i++) {
+        for (int flush = 0; flush < 5; flush++) {
+            state_put_text(&f, "key-000500", "changed");
+            state_flush(&f);
+        }
+        assert_int_equal(pins[i].ops->seek(pins[i].context, bytes_of_text("\3key-000500"), &key,
+                                           &record),
+                         STATUS_OK);
+        assert_int_equal(kv__record_open(key, record, &body), STATUS_OK);
+        assert_true(bytes_equal(body, bytes_of_text("body of number 000500.")));
+        pins[i].ops->unpin(pins[i].context);
+    }
+    assert_body(&f, "key-000500", "changed");
+    state_close(&f);
+}
+
 /* A lookup begins in the page where its key was expected, unless a flush has replaced that page. */
 static void an_expected_key_is_found_where_it_is_now(void **state) {
     struct state_fixture f = {0};
@@ -383,6 +409,7 @@ int main(void) {
         TEST(a_state_with_records_of_all_tables_opens_again),
         TEST(a_table_that_nobody_knows_is_refused),
         TEST(base_sees_a_flush_only_once_renewed),
+        TEST(a_pin_keeps_its_records_over_many_flushes),
         TEST(an_expected_key_is_found_where_it_is_now),
         TEST(base_seeks_in_key_order),
         TEST(keeps_the_largest_key_and_value),

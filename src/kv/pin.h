@@ -1,0 +1,55 @@
+/* Large reads. A pin is an immutable view of the state that one other thread may read while the
+ * machine applies entries, flushes, compacts, or is replaced by a snapshot. Taking one costs a
+ * constant time. It keeps memtables and disk pages from being reused, so it must never wait for a
+ * client. */
+#ifndef PHALANX_KV_PIN_H
+#define PHALANX_KV_PIN_H
+
+#include "kv/kv.h"
+
+struct kv_pin;
+
+/* ---- On the machine's thread ----------------------------------------------------------------- */
+
+/* Like kv_machine_read(), but gives up after `work_max` (as KV_STEP_WORK counts; at least the bytes
+ * returned). False: there is no response, and the read needs a pin. */
+MUST_USE bool kv_machine_try_read(struct kv_machine *m, const struct kv_request *request,
+                                  size_t work_max, struct kv_response *ret_response);
+
+/* Pins the current state for a request that kv_machine_can_read(). The request is borrowed until
+ * kv_pin_read() returns, and the store behind the base until kv_pin_free(). STATUS_NO_MEMORY. */
+MUST_USE enum status kv_pin_new(struct kv_machine *m, const struct kv_request *request,
+                                struct kv_pin **ret_pin);
+
+/* The remaining time that a KV_LEASE_READ reports, which the state does not hold. */
+void kv_pin_set_ttl(struct kv_pin *pin, int64_t ttl_s);
+
+/* `m` is the current machine, which learns of key counts and corruption that the read found. */
+void kv_pin_free(struct kv_machine *m, struct kv_pin *pin);
+
+/* This pin's share of the memory that only pins still use. */
+size_t kv_pin_retained_bytes(const struct kv_pin *pin);
+
+/* ---- On any thread --------------------------------------------------------------------------- */
+
+/* Receives the items of a KV_RANGE one by one, so that they are in memory only once. A status other
+ * than STATUS_OK ends the read and becomes that of its response. */
+struct kv_output {
+    void *context;
+    /* Called every few milliseconds of a range or a hash. */
+    enum status (*check)(void *context);
+    /* The encoded size of an item. Only the length of its value may be used. */
+    size_t (*measure)(const struct kv_item *item);
+    /* The read is about to allocate this much for sorting. At most once, before begin(). */
+    enum status (*reserve)(void *context, size_t bytes);
+    /* Items of exactly `bytes` follow. The response is complete except for them. */
+    enum status (*begin)(void *context, const struct kv_response *response, size_t bytes);
+    void (*add)(void *context, const struct kv_item *item);
+};
+
+/* Gives the response that kv_machine_read() would have given when the pin was taken, permission
+ * check included. It borrows from the pin. Call it once. */
+void kv_pin_read(struct kv_pin *pin, const struct kv_output *output,
+                 struct kv_response *ret_response);
+
+#endif
