@@ -2,7 +2,7 @@
 
 .DEFAULT_GOAL := help
 .PHONY: help setup build programs run cluster install package lint test sim plants model soak mesh accidents upgrade kubeadm kubernetes patroni \
-  etcd-tests same-as-etcd python-clients prometheus board asan tsan fuzz bench format clean
+  etcd-tests same-as-etcd python-clients proxies prometheus board asan tsan fuzz bench format clean
 
 # `make install` and `make package`; DESTDIR= is put before every path that is installed to.
 prefix ?= /usr/local
@@ -108,6 +108,11 @@ python-clients: programs ## run the own tests of etcd's Python clients on Phalan
 	scripts/setup.sh test
 	scripts/setup.sh python-clients
 	test/foreign/python/run.sh
+
+proxies: programs ## try haproxy, curl and etcd3gw on a node, and on etcd as the control
+	scripts/setup.sh test
+	scripts/setup.sh proxies
+	test/foreign/proxies/run.sh
 
 patroni: programs ## let Patroni run PostgreSQL on three nodes, and break both
 	scripts/setup.sh test

@@ -28,16 +28,16 @@ build_packages=(
     libc6-dev
     libcmocka-dev
     libcrypt-dev
-    libgnutls28-dev
     libgrpc-dev
     libisal-dev
     libjson-c-dev
     liblmdb-dev
-    libmicrohttpd-dev
+    libnghttp2-dev
     libprotobuf-dev
     libprotoc-dev
     libsodium-dev
     libssl-dev
+    libwslay-dev
     libyaml-dev
     make
     ninja-build
@@ -56,6 +56,7 @@ test_packages=(
     python3
     python3-grpcio
     python3-protobuf
+    python3-websocket
     python3-yaml
     strace
 )
@@ -64,6 +65,9 @@ test_packages=(
 # and skips the format test.
 if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
     test_packages+=(clang-format-14)
+    build_packages+=(node-llhttp) # llhttp's C files; it needs no Node.js
+else
+    build_packages+=(libllhttp-dev)
 fi
 
 lint_packages=(
@@ -91,14 +95,14 @@ model_packages=(
 runtime_packages=(
     libc-ares2
     libcrypt1
-    libgnutls30
     libgrpc29
     libisal2
     libjson-c5
     liblmdb0
-    libmicrohttpd12
+    libnghttp2-14
     libsodium23
     libssl3
+    libwslay1
     libyaml-0-2
     tini
 )
@@ -120,7 +124,7 @@ package_packages=(
 )
 
 usage() {
-    echo "usage: scripts/setup.sh [build|test|lint|go|node|fuzz|browser|model|runtime|package|patroni|python-clients]" >&2
+    echo "usage: scripts/setup.sh [build|test|lint|go|node|fuzz|browser|model|runtime|package|patroni|proxies|python-clients]" >&2
     exit 2
 }
 
@@ -136,6 +140,7 @@ case "${1:-all}" in
     model) wanted=("${model_packages[@]}") ;;
     runtime) wanted=("${runtime_packages[@]}") ;;
     package) wanted=("${package_packages[@]}") ;;
+    proxies) wanted=(haproxy python3-venv) ;;
     patroni) wanted=("${patroni_packages[@]}") ;;
     python-clients) wanted=("${python_clients_packages[@]}") ;;
     all) wanted=("${build_packages[@]}" "${test_packages[@]}") ;;

@@ -20,7 +20,7 @@ doors="$common src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/repl
     src/kv/pin.h src/reads/readers.h src/rpc/server/large_reply.h
     src/kv/load.h src/store/restore.h src/store/survivor.h src/recovery/recovery.h
     src/bootstrap/bootstrap.h src/bootstrap/restored.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
-    src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/json_client.h
+    src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/codec_json.h src/rpc/server/in_process.h
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
     src/peers/forwarder.h src/peers/proof.h src/members/members.h
     src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
@@ -60,7 +60,7 @@ own    | src/rpc/peer/**      | $rpc_server src/rpc/peer/*.h          | services
 own    | src/rpc/standard/**  | $rpc_server src/rpc/standard/*.h      | services do not know each other
 own    | src/rpc/services.c   | src/rpc/**                            | it lists the services
 own    | src/rpc/*.h          | $common src/raft/raft.h src/rpc/rpc.h | public headers include no private ones
-own    | src/gateway/**       | $common $rpc src/rpc/server/json_client.h src/gateway/** | the gateway speaks to rpc alone
+own    | src/gateway/**       | $common $rpc src/rpc/server/codec_json.h src/rpc/server/in_process.h src/gateway/** | the gateway speaks to rpc alone
 own    | src/runtime/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/write_*.h src/watch/watch.h src/store/store.h src/runtime/** | the threads serve the replica and the stores
 own    | src/peers/**         | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/handshake.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/** | peers are reached through rpc and gossip
 own    | src/members/autopilot.* | $common src/raft/raft.h src/members/autopilot.h src/members/invitation.h | the autopilot decides by what it is shown
@@ -111,14 +111,15 @@ only   | lmdb.h               | src/store/lmdb/*.[ch] src/store/state/*.c | LMDB
 only   | phalanx_descriptor_set.h | src/rpc/standard/reflection*.c src/rpc/server/codec_json.c test/**     | descriptors are for reflection and JSON
 only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** etcd_storage/** | src/etcd_data/codec*.[ch] src/rpc/client/codec*.c src/rpc/codec/*.c src/rpc/native/codec*.c src/rpc/peer/codec*.c src/rpc/server/codec*.c src/rpc/standard/codec*.c src/rpc/codec/codec_upb.h src/rpc/etcd/codec*.c src/rpc/standard/reflection*.c test/** | generated code stays in the codec
 only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC name leaves the room
-only   | openssl/**           | src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
+only   | openssl/**           | src/gateway/tls.c src/gateway/fields.c src/gateway/websocket.c src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
 only   | json-c/**            | src/auth/claims.c cmd/phalanx/import/json_items.c | claims and imports are read in one file each
 only   | yaml.h               | cmd/server/settings/etcd/file.c       | YAML is read in one file
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
 only   | sodium.h             | src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
 only   | ares.h               | src/gossip/dns.c                      | name servers are asked in one file
-only   | microhttpd.h         | src/gateway/http*.c                   | libmicrohttpd stays in its files
-only   | gnutls/**            | src/gateway/http_tls.c                | GnuTLS serves HTTP alone
+only   | llhttp.h             | src/gateway/http1.c                   | HTTP/1.1 is parsed in one file
+only   | nghttp2/**           | src/gateway/session.h                 | nghttp2 stays in the gateway
+only   | wslay/**             | src/gateway/websocket.c               | WebSocket is spoken in one file
 only   | zlib.h               | src/debug/gzip.c                      | answers are compressed in one file
 only   | civetweb.h           | src/debug/http*.c                     | civetweb stays in its files
 only   | version.h            | **                                    |

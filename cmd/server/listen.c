@@ -108,27 +108,41 @@ static char *print_metrics(void *context, size_t *ret_len) {
     return debug_print_metrics(((struct server *)context)->debug, ret_len);
 }
 
-static void take_http(void *context, int fd, bool has_tls) {
-    struct server *s = context;
-    if (has_tls == settings_has_tls(s->settings))
-        gateway_take(s->gateway, fd);
-    else
-        close(fd);
+/* phalanx-etcd has no fixed debug port unless one is set, and shows its pages on the metrics URL. */
+static bool has_debug_pages(const struct settings *settings, unsigned services) {
+    return services == SETTINGS_SERVES_METRICS && settings->is_etcd &&
+           strcmp(settings->debug_address, "localhost:0") == 0;
 }
 
-static enum status make_gateway(struct server *s) {
-    struct gateway_config config = {
+static void serve_http(struct server *s, size_t index) {
+    const struct settings_listener *listener = &s->settings->listeners[index];
+    bool has_clients = listener->services & SETTINGS_SERVES_HTTP;
+    const struct gateway_listener_config config = {
+        .credentials = listener_config(s, listener).credentials,
+        .has_json = has_clients && s->settings->has_gateway,
+        .has_grpc = listener->services & SETTINGS_SERVES_GRPC,
+        .has_debug_pages = has_debug_pages(s->settings, listener->services),
+        .hosts = has_clients ? s->settings->http_hosts : "",
+    };
+    const struct rpc_http_handlers handlers = {gateway_add_listener(s->gateway, &config),
+                                               gateway_take};
+    rpc_server_handle_http(s->rpc, index, &handlers);
+}
+
+static void make_gateway(struct server *s) {
+    s->gateway = gateway_new(&(struct gateway_config){
         .server = s->rpc,
         .memory_bytes = (size_t)s->settings->memory_bytes,
+        .request_bytes_max = (size_t)s->settings->request_bytes_max,
+        .streams_max = (uint32_t)s->settings->grpc_streams_max,
+        .debug_port = (uint16_t)debug_server_port(s->debug),
         .context = s,
         .read_status = server__read_status,
         .print_metrics = print_metrics,
-    };
-    config.has_tls = credentials_describe(s->settings, CREDENTIALS_CLIENTS, &config.tls);
+    });
     for (size_t i = 0; i < s->settings->listener_count; i++)
-        if (s->settings->listeners[i].services & SETTINGS_SERVES_HTTP)
-            rpc_server_handle_http(s->rpc, i, &(struct rpc_http_handlers){s, take_http});
-    return gateway_new(&config, &s->gateway);
+        if (s->settings->listeners[i].services & (SETTINGS_SERVES_HTTP | SETTINGS_SERVES_METRICS))
+            serve_http(s, i);
 }
 
 /* The address at which others reach what listens at `configured`, with the port that was bound. For
@@ -178,9 +192,9 @@ enum status server__listen(struct server *s) {
         status = bind_rpc(s);
     if (status == STATUS_OK)
         status = bind_debug(s);
-    if (status == STATUS_OK)
-        status = make_gateway(s);
-    if (status == STATUS_OK)
-        find_addresses(s);
-    return status;
+    if (status != STATUS_OK)
+        return status;
+    make_gateway(s);
+    find_addresses(s);
+    return STATUS_OK;
 }

@@ -1,1 +1,1 @@
-phalanx_room(gateway ROOMS ground rpc PRIVATE microhttpd gnutls)
+phalanx_room(gateway ROOMS ground rpc PRIVATE llhttp nghttp2 wslay ssl crypto)

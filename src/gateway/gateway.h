@@ -1,18 +1,21 @@
-/* The gateway room: etcd's API for programs that speak HTTP/1.1 and JSON, on the ports of gRPC.
+/* The HTTP side of the listeners: etcd's JSON API, probes and metrics, over HTTP/1.1 and HTTP/2.
  *
- *     POST /v3/...           each method of etcd's services: {"key":"Zm9v"} and the like. Streams
- *                            answer with a line for each message, {"result":{...}}, and stay open
+ *     POST /v3/...           each method of etcd's services: {"key":"Zm9v"} and the like. A stream
+ *                            has one JSON object per message, in both directions at once
+ *     GET  /v3/...           the same over WebSocket
  *     GET  /version          the version of etcd's API
  *     GET  /health           {"health":"true","reason":""}, or 503; ?serializable=true asks this
- *                            node alone, ?exclude=NOSPACE forgives an alarm
+ *                            node alone, ?exclude=NOSPACE ignores an alarm
  *     GET  /livez, /readyz   ok, or 503 with the checks that failed; ?verbose names all, ?exclude=C
- *                            leaves one out; /livez/C does one
+ *                            leaves one out; /livez/C runs one
  *     GET  /metrics          for Prometheus
  *
- * Nothing is decided here. A method is called over gRPC, within the process, with the token of the
- * Authorization header: whatever is refused there is refused here. A client's certificate lets it
- * in, and makes it no user. Requests with an Origin header are refused, because a browser sends
- * them for any page. */
+ * A TLS client that offers both HTTP versions may be curl or a proxy of gRPC clients. Its
+ * connection comes here, and each gRPC call on it is relayed unchanged.
+ *
+ * Nothing is authorized here: methods are called over gRPC within the process, where every check
+ * and limit applies. A client certificate names the user of a relayed gRPC call, but never of a
+ * JSON request, as a browser would present it for any page. */
 #ifndef PHALANX_GATEWAY_H
 #define PHALANX_GATEWAY_H
 
@@ -20,13 +23,15 @@
 #include "rpc/rpc.h"
 
 struct gateway;
+struct gateway_listener;
 
-/* `context` is used until gateway_stop(). */
+/* Everything that it points to is used until gateway_stop(). */
 struct gateway_config {
-    struct rpc_server *server; /* bound; started before the first connection comes */
-    size_t memory_bytes;       /* of the process; bodies and answers take a part. 0: plenty */
-    bool has_tls;
-    struct rpc_tls tls; /* what rpc_use_tls() was given; its texts are used until gateway_free() */
+    struct rpc_server *server; /* started before the first connection comes */
+    size_t memory_bytes;       /* of the process; requests and responses take a part. 0: plenty */
+    size_t request_bytes_max;  /* of one request in protobuf */
+    uint32_t streams_max;      /* on one HTTP/2 connection; 0: the default */
+    uint16_t debug_port;       /* of the debug server on 127.0.0.1, for `has_debug_pages` */
     void *context;
     /* Copy what is published. Must not wait, like the next. */
     void (*read_status)(void *context, struct node_status *ret_status);
@@ -34,15 +39,28 @@ struct gateway_config {
     char *(*print_metrics)(void *context, size_t *ret_len);
 };
 
-/* STATUS_NO_MEMORY  nothing was made. */
-MUST_USE enum status gateway_new(const struct gateway_config *config, struct gateway **ret_gateway);
+/* Every listener serves the probes, /metrics and /version. */
+struct gateway_listener_config {
+    struct rpc_credentials *credentials; /* NULL: it has no TLS */
+    bool has_json;
+    bool has_grpc;
+    bool has_debug_pages; /* all other paths go to the debug server */
+    const char *hosts;    /* Host headers allowed without TLS, with commas; empty: all */
+};
 
-/* Serve a connection: the on_connection() of rpc_http_handlers, whose context is the gateway. Any
+/* Starts the gateway's thread. Never NULL. */
+struct gateway *gateway_new(const struct gateway_config *config);
+
+/* The result is the gateway's. What `config` points to is used until gateway_stop(). */
+struct gateway_listener *gateway_add_listener(struct gateway *gateway,
+                                              const struct gateway_listener_config *config);
+
+/* Serve a connection: the on_connection() of rpc_http_handlers, whose context is a listener. Any
  * thread, until gateway_free(). */
-void gateway_take(void *gateway, int fd);
+void gateway_take(void *listener, int fd, bool has_tls);
 
-/* Lets requests end, for a moment, and closes all connections. Those that still come are closed.
- * Before the server is freed. */
+/* Gives requests a moment to end, and closes all connections, also those that come later. Call it
+ * before the server is freed. NULL is fine. */
 void gateway_stop(struct gateway *gateway);
 /* After the server was freed. NULL is fine. */
 void gateway_free(struct gateway *gateway);

@@ -1,35 +1,53 @@
 /* How this node is, as etcd's probes ask for it. What the published status cannot tell, a read
  * does. */
 #include "base/text.h"
-#include "gateway/internal.h"
+#include "gateway/request.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
+
+#define PROBLEM_BYTES_MAX (GATEWAY__DETAIL_BYTES_MAX + 16)
 
 /* ---- Reads ----------------------------------------------------------------------------------- */
 
+/* With the native API: learners serve it, and probes stay out of the metrics of etcd's methods. */
 static void start_read(struct gateway__request *request, bool is_serializable) {
-    static const char here[] = "{\"key\":\"AA==\",\"count_only\":true,\"serializable\":true}";
-    static const char everywhere[] = "{\"key\":\"AA==\",\"count_only\":true}";
+    static const char path[] = "/phalanx.v1.KVService/Get";
+    static const char here[] = "{\"key\":\"AA==\",\"consistency\":\"CONSISTENCY_STALE\"}";
+    static const char everywhere[] = "{\"key\":\"AA==\"}";
     char problem[RPC_JSON_PROBLEM_BYTES_MAX];
-    const char *body = is_serializable ? here : everywhere;
-    if (gateway__call(request, "/etcdserverpb.KV/Range", bytes_of_text(body), NULL, problem) !=
-        STATUS_OK)
-        gateway__answer_text(request, 503, GATEWAY__TEXT, "no call is possible\n");
-}
-
-/* True: it is over. The answer itself is of no interest. */
-static bool has_read(struct rpc_json_event *event) {
-    bool is_over = event->text == NULL;
-    free(event->text);
-    return is_over;
+    size_t len = 0;
+    CHECK(rpc_json_find(request->gateway->json, path, &request->method));
+    uint8_t *message =
+        rpc_json_read(request->gateway->json, &request->method,
+                      bytes_of_text(is_serializable ? here : everywhere), &len, problem);
+    CHECK(message != NULL);
+    gateway__call_put_message(&request->call, bytes_of(message, len));
+    free(message);
+    request->call.is_out_complete = true;
+    gateway__call_start(&request->call, path, &(struct gateway__buffer){0});
 }
 
 /* Where users have to log in, a probe may not read, but the server was able to say so. */
-static bool is_served(const struct rpc_json_event *event) {
-    return event->code == RPC_OK || event->code == RPC_UNAUTHENTICATED ||
-           event->code == RPC_PERMISSION_DENIED || event->code == RPC_INVALID_ARGUMENT;
+static bool is_served(enum rpc_code code) {
+    return code == RPC_OK || code == RPC_UNAUTHENTICATED || code == RPC_PERMISSION_DENIED;
+}
+
+/* False: the read is in flight. Otherwise `problem` is set if it has failed. */
+static bool try_read(struct gateway__request *request, bool is_serializable,
+                     char problem[static PROBLEM_BYTES_MAX]) {
+    struct gateway__call *call = &request->call;
+    char detail[GATEWAY__DETAIL_BYTES_MAX];
+    if (!call->has_started)
+        start_read(request, is_serializable);
+    gateway__buffer_clear(&call->in);
+    gateway__call_allow(call, GATEWAY__WINDOW_BYTES);
+    if (!call->has_ended)
+        return false;
+    if (!is_served(gateway__call_status(call, detail)))
+        snprintf(problem, PROBLEM_BYTES_MAX, "etcdserver: %s", detail);
+    gateway__call_clear(call);
+    return true;
 }
 
 static struct node_status status_of(const struct gateway__request *request) {
@@ -39,47 +57,40 @@ static struct node_status status_of(const struct gateway__request *request) {
     return status;
 }
 
+static bool has_argument(const struct gateway__request *request, const char *name,
+                         const char *value) {
+    return gateway__fields_count(&request->query, name, value) > 0;
+}
+
 /* ---- /health --------------------------------------------------------------------------------- */
 
-static void answer_health(struct gateway__request *request, const char *reason) {
-    char text[2048];
+static void respond_health(struct gateway__request *request, const char *reason,
+                           const char *detail) {
+    char text[2 * PROBLEM_BYTES_MAX];
     struct text_writer w = text_writer_of(text, sizeof text - 1);
     bool is_healthy = reason[0] == '\0';
     text_put(&w, is_healthy ? "{\"health\":\"true\"" : "{\"health\":\"false\"");
-    text_put(&w, ",\"reason\":");
-    text_put_quoted(&w, bytes_of_text(reason));
-    text_put(&w, "}");
+    text_put(&w, ",\"reason\":\"");
+    text_put(&w, reason);
+    text_put_escaped(&w, bytes_of_text(detail), PROBLEM_BYTES_MAX);
+    text_put(&w, "\"}");
     text[w.len] = '\0';
-    gateway__answer_text(request, is_healthy ? 200 : 503, GATEWAY__TEXT, text);
+    gateway__respond_text(request, is_healthy ? 200 : 503, text);
 }
 
-static void begin_health(struct gateway__request *request) {
-    struct node_status status = status_of(request);
-    bool is_serializable = gateway__has_argument(request, "serializable", "true");
-    if (status.has_space_alarm && !gateway__has_argument(request, "exclude", "NOSPACE"))
-        answer_health(request, "ALARM NOSPACE");
-    else if (status.has_corrupt_alarm && !gateway__has_argument(request, "exclude", "CORRUPT"))
-        answer_health(request, "ALARM CORRUPT");
+void gateway__serve_health(struct gateway__request *request) {
+    const struct node_status status = status_of(request);
+    bool is_serializable = has_argument(request, "serializable", "true");
+    char problem[PROBLEM_BYTES_MAX] = "";
+    if (status.has_space_alarm && !has_argument(request, "exclude", "NOSPACE"))
+        respond_health(request, "ALARM NOSPACE", "");
+    else if (status.has_corrupt_alarm && !has_argument(request, "exclude", "CORRUPT"))
+        respond_health(request, "ALARM CORRUPT", "");
     else if (!is_serializable && status.leader == 0)
-        answer_health(request, "RAFT NO LEADER");
-    else
-        start_read(request, is_serializable);
+        respond_health(request, "RAFT NO LEADER", "");
+    else if (try_read(request, is_serializable, problem))
+        respond_health(request, problem[0] == '\0' ? "" : "RANGE ERROR:", problem);
 }
-
-static void on_health_event(struct gateway__request *request, struct rpc_json_event *event) {
-    char reason[sizeof event->detail + 16] = "";
-    if (!has_read(event))
-        return;
-    if (!is_served(event))
-        snprintf(reason, sizeof reason, "RANGE ERROR:%s", event->detail);
-    answer_health(request, reason);
-}
-
-const struct gateway__handler gateway__health_handler = {
-    .verb = "GET",
-    .begin = begin_health,
-    .on_event = on_health_event,
-};
 
 /* ---- /livez and /readyz ---------------------------------------------------------------------- */
 
@@ -98,26 +109,19 @@ static const struct check {
 
 #define CHECK_COUNT (sizeof checks / sizeof checks[0])
 
-/* They are made one after the other. */
-struct gateway__checks {
-    size_t next;
-    bool has_failed;
-    struct text_writer report;
-    char text[CHECK_COUNT * 1200]; /* a line for each */
-};
-
+/* A check that the path names cannot be excluded. */
 static bool is_wanted(const struct gateway__request *request, const struct check *check) {
-    bool is_livez = strncmp(request->path, "/livez", 6) == 0;
+    bool is_livez = gateway__after(request->path, "/livez") != NULL;
     const char *name = strchr(request->path + 1, '/');
-    return (check->is_for_livez || !is_livez) &&
-           (name == NULL || strcmp(name + 1, check->name) == 0) &&
-           !gateway__has_argument(request, "exclude", check->name);
+    if (name != NULL)
+        return strcmp(name + 1, check->name) == 0;
+    return (check->is_for_livez || !is_livez) && !has_argument(request, "exclude", check->name);
 }
 
 bool gateway__has_check(const char *path) {
-    bool is_livez = strncmp(path, "/livez", 6) == 0;
-    const char *name = is_livez ? path + 6 : path + 7;
-    if (!is_livez && strncmp(path, "/readyz", 7) != 0)
+    bool is_livez = gateway__after(path, "/livez") != NULL;
+    const char *name = gateway__after(path, is_livez ? "/livez" : "/readyz");
+    if (name == NULL)
         return false;
     for (size_t i = 0; i < CHECK_COUNT && name[0] == '/'; i++)
         if (strcmp(name + 1, checks[i].name) == 0)
@@ -126,70 +130,50 @@ bool gateway__has_check(const char *path) {
 }
 
 /* `problem` is empty when all is well. */
-static void note(struct gateway__checks *state, const struct check *check, const char *problem) {
+static void note(struct gateway__request *request, const struct check *check, const char *problem) {
+    struct gateway__buffer *report = &request->response.body;
     bool is_fine = problem[0] == '\0';
-    text_put(&state->report, is_fine ? "[+]" : "[-]");
-    text_put(&state->report, check->name);
-    text_put(&state->report, is_fine ? " ok" : " failed: ");
-    text_put(&state->report, problem);
-    text_put(&state->report, "\n");
-    state->has_failed |= !is_fine;
-    state->next++;
+    gateway__buffer_put_text(report, is_fine ? "[+]" : "[-]");
+    gateway__buffer_put_text(report, check->name);
+    gateway__buffer_put_text(report, is_fine ? " ok" : " failed: ");
+    gateway__buffer_put_text(report, problem);
+    gateway__buffer_put_text(report, "\n");
+    request->has_failed_check |= !is_fine;
 }
 
-static void answer_checks(struct gateway__request *request) {
-    struct gateway__checks *state = request->checks;
-    bool is_told = state->has_failed || gateway__has_argument(request, "verbose", NULL);
-    if (!is_told)
-        state->report.len = 0;
-    if (!state->has_failed)
-        text_put(&state->report, "ok\n");
-    state->text[state->report.len] = '\0';
-    gateway__answer_text(request, state->has_failed ? 503 : 200, GATEWAY__TEXT, state->text);
-}
-
-/* Until a read has to be waited for, or all are made. */
-static void go_on(struct gateway__request *request) {
-    struct gateway__checks *state = request->checks;
-    const struct node_status status = status_of(request);
-    for (; state->next < CHECK_COUNT;) {
-        const struct check *check = &checks[state->next];
-        if (!is_wanted(request, check)) {
-            state->next++;
-            continue;
-        }
-        switch (check->kind) {
-        case IS_SOUND:
-            note(state, check, status.has_corrupt_alarm ? "alarm activated: CORRUPT" : "");
-            continue;
-        case IS_NO_LEARNER:
-            note(state, check,
-                 status.role == NODE_LEARNER ? "not ready for traffic: a learner" : "");
-            continue;
-        case READS_HERE:
-        case READS_EVERYWHERE: start_read(request, check->kind == READS_HERE); return;
-        }
+/* False: it waits for a read. */
+static bool try_check(struct gateway__request *request, const struct check *check) {
+    char problem[PROBLEM_BYTES_MAX] = "";
+    switch (check->kind) {
+    case IS_SOUND:
+        note(request, check,
+             status_of(request).has_corrupt_alarm ? "alarm activated: CORRUPT" : "");
+        break;
+    case IS_NO_LEARNER:
+        note(request, check,
+             status_of(request).role == NODE_LEARNER ? "not supported for learner" : "");
+        break;
+    case READS_HERE:
+    case READS_EVERYWHERE:
+        if (!try_read(request, check->kind == READS_HERE, problem))
+            return false;
+        note(request, check, problem);
+        break;
     }
-    answer_checks(request);
+    return true;
 }
 
-static void begin_checks(struct gateway__request *request) {
-    struct gateway__checks *state = calloc(1, sizeof *state);
-    CHECK(state != NULL);
-    state->report = text_writer_of(state->text, sizeof state->text - 1);
-    request->checks = state;
-    go_on(request);
-}
-
-static void on_check_event(struct gateway__request *request, struct rpc_json_event *event) {
-    if (!has_read(event))
+void gateway__serve_checks(struct gateway__request *request) {
+    for (; request->next_check < CHECK_COUNT; request->next_check++) {
+        const struct check *check = &checks[request->next_check];
+        if (is_wanted(request, check) && !try_check(request, check))
+            return;
+    }
+    if (request->has_failed_check) {
+        gateway__respond(request, 503, GATEWAY__TEXT);
         return;
-    note(request->checks, &checks[request->checks->next], is_served(event) ? "" : event->detail);
-    go_on(request);
+    }
+    if (!has_argument(request, "verbose", NULL))
+        gateway__buffer_clear(&request->response.body);
+    gateway__respond_text(request, 200, "ok\n");
 }
-
-const struct gateway__handler gateway__checks_handler = {
-    .verb = "GET",
-    .begin = begin_checks,
-    .on_event = on_check_event,
-};

@@ -1,5 +1,7 @@
 #include "gateway/routes.h"
 
+#include "gateway/fields.h"
+
 #include <string.h>
 
 /* etcd's paths follow no rule. Some methods have two. */
@@ -63,17 +65,11 @@ static const struct {
 /* What stands in front of them, today and in etcd 3.3. */
 static const char *const roots[] = {"/v3/", "/v3beta/"};
 
-/* What follows `beginning` in `text`; NULL: it begins otherwise. */
-static const char *after(const char *text, const char *beginning) {
-    size_t len = strlen(beginning);
-    return strncmp(text, beginning, len) == 0 ? text + len : NULL;
-}
-
 /* NULL: the path is none of the API's. */
 static const char *name_of(const char *path) {
     const char *name = NULL;
     for (size_t i = 0; i < sizeof roots / sizeof roots[0] && name == NULL; i++)
-        name = after(path, roots[i]);
+        name = gateway__after(path, roots[i]);
     return name;
 }
 
@@ -110,4 +106,24 @@ int gateway__http_status(enum rpc_code code) {
     case RPC_DATA_LOSS: return 500;
     }
     return 500; /* a code of a later gRPC */
+}
+
+const char *gateway__http_reason(int status) {
+    switch (status) {
+    case 200: return "OK";
+    case 400: return "Bad Request";
+    case 401: return "Unauthorized";
+    case 403: return "Forbidden";
+    case 404: return "Not Found";
+    case 405: return "Method Not Allowed";
+    case 409: return "Conflict";
+    case 421: return "Misdirected Request";
+    case 429: return "Too Many Requests";
+    case 431: return "Request Header Fields Too Large";
+    case 500: return "Internal Server Error";
+    case 501: return "Not Implemented";
+    case 503: return "Service Unavailable";
+    case 504: return "Gateway Timeout";
+    default: return "Error";
+    }
 }

@@ -11,5 +11,7 @@ bool gateway__is_api(const char *path);
 const char *gateway__method_of(const char *path);
 
 int gateway__http_status(enum rpc_code code);
+/* "OK" for 200. */
+const char *gateway__http_reason(int status);
 
 #endif

@@ -18,7 +18,7 @@
 /* ---- Descriptors ----------------------------------------------------------------------------- */
 
 /* A file comes after those that it imports: protoc wrote them. */
-struct rpc__json *rpc__json_new(void) {
+struct rpc_json *rpc_json_new(void) {
     upb_DefPool *pool = upb_DefPool_New();
     upb_Arena *arena = upb_Arena_New();
     CHECK(pool != NULL && arena != NULL);
@@ -34,20 +34,20 @@ struct rpc__json *rpc__json_new(void) {
     for (size_t i = 0; i < count; i++)
         CHECK(upb_DefPool_AddFile(pool, files[i], &problem) != NULL);
     upb_Arena_Free(arena);
-    return (struct rpc__json *)pool;
+    return (struct rpc_json *)pool;
 }
 
-void rpc__json_free(struct rpc__json *json) {
+void rpc_json_free(struct rpc_json *json) {
     if (json != NULL)
         upb_DefPool_Free((upb_DefPool *)json);
 }
 
-static const upb_DefPool *pool_of(const struct rpc__json *json) {
+static const upb_DefPool *pool_of(const struct rpc_json *json) {
     return (const upb_DefPool *)json;
 }
 
-bool rpc__json_find(const struct rpc__json *json, const char *path,
-                    struct rpc__json_method *ret_method) {
+bool rpc_json_find(const struct rpc_json *json, const char *path,
+                   struct rpc_json_method *ret_method) {
     const char *slash = path[0] == '/' ? strchr(path + 1, '/') : NULL;
     if (slash == NULL)
         return false;
@@ -57,7 +57,7 @@ bool rpc__json_find(const struct rpc__json *json, const char *path,
         service == NULL ? NULL : upb_ServiceDef_FindMethodByName(service, slash + 1);
     if (method == NULL)
         return false;
-    *ret_method = (struct rpc__json_method){
+    *ret_method = (struct rpc_json_method){
         .request = upb_MethodDef_InputType(method),
         .response = upb_MethodDef_OutputType(method),
         .sends_many = upb_MethodDef_ClientStreaming(method),
@@ -68,37 +68,11 @@ bool rpc__json_find(const struct rpc__json *json, const char *path,
 
 /* ---- JSON in --------------------------------------------------------------------------------- */
 
-static size_t skip_space(struct bytes text, size_t at) {
-    while (at < text.len && memchr(" \t\r\n", text.data[at], 4) != NULL)
-        at++;
-    return at;
-}
-
 /* The end of the text whose opening quote is at `at`. */
 static size_t skip_quoted(struct bytes text, size_t at) {
     for (at++; at < text.len && text.data[at] != '"'; at++)
         at += text.data[at] == '\\';
     return at + 1;
-}
-
-size_t rpc__json_measure(struct bytes text) {
-    size_t at = skip_space(text, 0);
-    size_t depth = 0;
-    if (at == text.len)
-        return 0;
-    while (at < text.len) {
-        uint8_t c = text.data[at];
-        if (c == '"') {
-            at = skip_quoted(text, at);
-            continue;
-        }
-        at++;
-        if (c == '{')
-            depth++;
-        else if (c == '}' && depth > 0 && --depth == 0)
-            return skip_space(text, at);
-    }
-    return text.len;
 }
 
 /* The end of the number at `at`; `at` itself: there is none. */
@@ -148,9 +122,9 @@ static struct bytes copy_for_upb(struct bytes text, upb_Arena *arena) {
     return bytes_of(copy, len);
 }
 
-enum status rpc__json_read(const struct rpc__json *json, const struct rpc__json_method *method,
-                           struct bytes text, grpc_slice *ret_message,
-                           char ret_problem[static RPC__JSON_PROBLEM_BYTES_MAX]) {
+uint8_t *rpc_json_read(const struct rpc_json *json, const struct rpc_json_method *method,
+                       struct bytes text, size_t *ret_len,
+                       char ret_problem[static RPC_JSON_PROBLEM_BYTES_MAX]) {
     upb_Status problem;
     upb_Status_Clear(&problem);
     upb_Arena *arena = upb_Arena_New();
@@ -163,20 +137,24 @@ enum status rpc__json_read(const struct rpc__json *json, const struct rpc__json_
     bool is_read = text.len == 0 ||
                    upb_JsonDecode((const char *)copy.data, copy.len, message, method->request,
                                   pool_of(json), upb_JsonDecode_IgnoreUnknown, arena, &problem);
-    if (is_read)
-        CHECK(upb_Encode(message, table, 0, arena, &data, &len) == kUpb_EncodeStatus_Ok);
-    else
-        snprintf(ret_problem, RPC__JSON_PROBLEM_BYTES_MAX, "%s", upb_Status_ErrorMessage(&problem));
-    if (is_read)
-        *ret_message = grpc_slice_from_copied_buffer(data, len);
+    uint8_t *result = NULL;
+    if (is_read && upb_Encode(message, table, 0, arena, &data, &len) == kUpb_EncodeStatus_Ok) {
+        result = malloc(len + 1);
+        CHECK(result != NULL);
+        memcpy(result, data, len);
+        *ret_len = len;
+    } else {
+        snprintf(ret_problem, RPC_JSON_PROBLEM_BYTES_MAX, "%s",
+                 is_read ? "the message is nested too deeply" : upb_Status_ErrorMessage(&problem));
+    }
     upb_Arena_Free(arena);
-    return is_read ? STATUS_OK : STATUS_INVALID;
+    return result;
 }
 
 /* ---- JSON out -------------------------------------------------------------------------------- */
 
 /* Room for a guess first: what does not fit is printed once more. */
-static char *print(const struct rpc__json *json, const upb_Message *message,
+static char *print(const struct rpc_json *json, const upb_Message *message,
                    const upb_MessageDef *type, size_t guess, const char *before, const char *after,
                    size_t *ret_len) {
     size_t before_len = strlen(before);
@@ -198,9 +176,8 @@ static char *print(const struct rpc__json *json, const upb_Message *message,
     return text;
 }
 
-char *rpc__json_write(const struct rpc__json *json, const struct rpc__json_method *method,
-                      struct bytes message, const char *before, const char *after,
-                      size_t *ret_len) {
+char *rpc_json_write(const struct rpc_json *json, const struct rpc_json_method *method,
+                     struct bytes message, const char *before, const char *after, size_t *ret_len) {
     upb_Arena *arena = upb_Arena_New();
     CHECK(arena != NULL);
     upb_Message *decoded = upb_Message_New(method->response, arena);

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "gateway/routes.h"
+#include "gateway/splitter.h"
 #include "rpc/server/codec_json.h"
 
 #include <stdlib.h>
@@ -33,36 +34,35 @@ static void has_a_status_for_each_code(void **state) {
 
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
-static struct rpc__json *json;
-static struct rpc__json_method method;
-static char problem[RPC__JSON_PROBLEM_BYTES_MAX];
+static struct rpc_json *json;
+static struct rpc_json_method method;
+static char problem[RPC_JSON_PROBLEM_BYTES_MAX];
 
 static int make(void **state) {
     (void)state;
-    json = rpc__json_new();
+    json = rpc_json_new();
     return 0;
 }
 
 static int forget(void **state) {
     (void)state;
-    rpc__json_free(json);
+    rpc_json_free(json);
     return 0;
 }
 
 /* What the request says once it has been a message: the same type is written. */
 static void expect_request(const char *path, const char *text, const char *right) {
-    grpc_slice message;
     size_t len = 0;
-    assert_true(rpc__json_find(json, path, &method));
-    assert_int_equal(rpc__json_read(json, &method, bytes_of_text(text), &message, problem),
-                     STATUS_OK);
-    struct rpc__json_method same = {.response = method.request};
-    struct bytes bytes = bytes_of(GRPC_SLICE_START_PTR(message), GRPC_SLICE_LENGTH(message));
-    char *said = rpc__json_write(json, &same, bytes, "<", ">", &len);
+    assert_true(rpc_json_find(json, path, &method));
+    uint8_t *message = rpc_json_read(json, &method, bytes_of_text(text), &len, problem);
+    assert_non_null(message);
+    struct rpc_json_method same = {.response = method.request};
+    struct bytes bytes = bytes_of(message, len);
+    char *said = rpc_json_write(json, &same, bytes, "<", ">", &len);
     assert_int_equal(len, strlen(right));
     assert_memory_equal(said, right, len);
     free(said);
-    grpc_slice_unref(message);
+    free(message);
 }
 
 static void reads_and_writes_as_etcd_does(void **state) {
@@ -88,35 +88,43 @@ static void says_what_is_wrong_with_json(void **state) {
                                         "{\"key\":\"Zm9v\"",
                                         "\"{}"};
     (void)state;
-    grpc_slice message;
-    assert_true(rpc__json_find(json, "/etcdserverpb.KV/Range", &method));
+    size_t len = 0;
+    assert_true(rpc_json_find(json, "/etcdserverpb.KV/Range", &method));
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         problem[0] = '\0';
-        assert_int_equal(rpc__json_read(json, &method, bytes_of_text(texts[i]), &message, problem),
-                         STATUS_INVALID);
+        assert_null(rpc_json_read(json, &method, bytes_of_text(texts[i]), &len, problem));
         assert_true(problem[0] != '\0');
     }
 }
 
+/* As it arrives byte by byte. */
+static size_t first_message(const char *text) {
+    struct gateway__splitter splitter = {0};
+    size_t len = 0;
+    for (size_t arrived = 0; len == 0 && arrived <= strlen(text); arrived++)
+        len = gateway__split(&splitter, bytes_of(text, arrived), arrived == strlen(text));
+    return len;
+}
+
 static void finds_where_a_message_of_many_ends(void **state) {
     (void)state;
-    assert_int_equal(rpc__json_measure(bytes_of_text(" {\"a\":{}} \n{}")), 11);
-    assert_int_equal(rpc__json_measure(bytes_of_text("{\"a\":\"}\\\"}\"}{}")), 12);
-    assert_int_equal(rpc__json_measure(bytes_of_text(" \r\n")), 0);
-    assert_int_equal(rpc__json_measure(bytes_of_text("")), 0);
-    assert_int_equal(rpc__json_measure(bytes_of_text("{\"a\\")), 4);
-    assert_int_equal(rpc__json_measure(bytes_of_text("}{}")), 3);
+    assert_int_equal(first_message(" {\"a\":{}} \n{}"), 9);
+    assert_int_equal(first_message("{\"a\":\"}\\\"}\"}{}"), 12);
+    assert_int_equal(first_message(" \r\n"), 0);
+    assert_int_equal(first_message(""), 0);
+    assert_int_equal(first_message("{\"a\\"), 4);
+    assert_int_equal(first_message("}{}"), 1);
 }
 
 static void knows_which_methods_are_streams(void **state) {
     (void)state;
-    assert_true(rpc__json_find(json, "/etcdserverpb.Watch/Watch", &method));
+    assert_true(rpc_json_find(json, "/etcdserverpb.Watch/Watch", &method));
     assert_true(method.sends_many && method.answers_many);
-    assert_true(rpc__json_find(json, "/etcdserverpb.Maintenance/Snapshot", &method));
+    assert_true(rpc_json_find(json, "/etcdserverpb.Maintenance/Snapshot", &method));
     assert_true(!method.sends_many && method.answers_many);
-    assert_false(rpc__json_find(json, "/etcdserverpb.KV/Nothing", &method));
-    assert_false(rpc__json_find(json, "/nobody.Nothing/Nothing", &method));
-    assert_false(rpc__json_find(json, "", &method));
+    assert_false(rpc_json_find(json, "/etcdserverpb.KV/Nothing", &method));
+    assert_false(rpc_json_find(json, "/nobody.Nothing/Nothing", &method));
+    assert_false(rpc_json_find(json, "", &method));
 }
 
 int main(void) {

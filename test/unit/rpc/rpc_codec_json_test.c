@@ -4,35 +4,36 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
 #include "rpc/server/codec_json.h"
 
-static struct rpc__json *json;
-static struct rpc__json_method put;
+static struct rpc_json *json;
+static struct rpc_json_method put;
 
 static int load(void **state) {
     (void)state;
-    json = rpc__json_new();
-    return rpc__json_find(json, "/etcdserverpb.KV/Put", &put) ? 0 : -1;
+    json = rpc_json_new();
+    return rpc_json_find(json, "/etcdserverpb.KV/Put", &put) ? 0 : -1;
 }
 
 static int unload(void **state) {
     (void)state;
-    rpc__json_free(json);
+    rpc_json_free(json);
     return 0;
 }
 
 static bool is_taken(const char *text) {
-    char problem[RPC__JSON_PROBLEM_BYTES_MAX] = "";
-    grpc_slice message;
-    enum status status = rpc__json_read(json, &put, bytes_of_text(text), &message, problem);
-    if (status == STATUS_OK)
-        grpc_slice_unref(message);
-    else
+    char problem[RPC_JSON_PROBLEM_BYTES_MAX] = "";
+    size_t len = 0;
+    uint8_t *message = rpc_json_read(json, &put, bytes_of_text(text), &len, problem);
+    bool is_read = message != NULL;
+    free(message);
+    if (!is_read)
         assert_string_not_equal(problem, "");
-    return status == STATUS_OK;
+    return is_read;
 }
 
 static void bytes_are_base64(void **state) {
@@ -58,17 +59,17 @@ static void letters_beyond_ascii_are_no_base64(void **state) {
 
 /* The message that a lease of this number makes: a put of nothing else. */
 static void expect_lease(const char *number, uint64_t lease) {
-    char text[64], problem[RPC__JSON_PROBLEM_BYTES_MAX] = "";
+    char text[64], problem[RPC_JSON_PROBLEM_BYTES_MAX] = "";
     snprintf(text, sizeof text, "{\"lease\":%s}", number);
-    grpc_slice message;
-    assert_int_equal(rpc__json_read(json, &put, bytes_of_text(text), &message, problem), STATUS_OK);
-    const uint8_t *data = GRPC_SLICE_START_PTR(message);
+    size_t len = 0;
+    uint8_t *data = rpc_json_read(json, &put, bytes_of_text(text), &len, problem);
+    assert_non_null(data);
     assert_int_equal(data[0], 3 << 3);
     uint64_t value = 0;
-    for (size_t i = 1; i < GRPC_SLICE_LENGTH(message); i++)
+    for (size_t i = 1; i < len; i++)
         value |= (uint64_t)(data[i] & 0x7F) << (7 * (i - 1));
     assert_true(value == lease);
-    grpc_slice_unref(message);
+    free(data);
 }
 
 static void whole_numbers_keep_every_digit(void **state) {

@@ -1,0 +1,180 @@
+/* Chooses a request's handler by its path and its listener, and serves the pages that need none. */
+#include "gateway/request.h"
+#include "gateway/routes.h"
+#include "rpc/server/server.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+/* All requests in flight may take this part of the memory. */
+#define MEMORY_PART 2
+
+/* The page for Prometheus, about. */
+#define METRICS_BYTES (256 * KIB)
+
+/* ---- Browsers -------------------------------------------------------------------------------- */
+
+static const char *authority_of(const struct gateway__request *request) {
+    const char *authority = gateway__header(request, ":authority");
+    if (authority == NULL)
+        authority = gateway__header(request, "host");
+    return authority != NULL ? authority : "";
+}
+
+/* Without the port and the brackets. */
+static void copy_host(const struct gateway__request *request, char host[ADDRESS_BYTES_MAX]) {
+    const char *authority = authority_of(request);
+    bool has_brackets = authority[0] == '[';
+    const char *start = authority + has_brackets;
+    snprintf(host, ADDRESS_BYTES_MAX, "%.*s", (int)strcspn(start, has_brackets ? "]" : ":"), start);
+}
+
+static bool is_listed(const char *list, const char *name) {
+    while (*(list += strspn(list, ", ")) != '\0') {
+        size_t len = strcspn(list, ", ");
+        if (len == strlen(name) && strncasecmp(list, name, len) == 0)
+            return true;
+        list += len;
+    }
+    return false;
+}
+
+/* Against DNS rebinding, which TLS prevents by itself. */
+static bool has_allowed_host(const struct gateway__request *request) {
+    const char *hosts = request->connection->listener->hosts;
+    char host[ADDRESS_BYTES_MAX];
+    if (request->connection->tls != NULL || hosts[0] == '\0')
+        return true;
+    copy_host(request, host);
+    return is_listed(hosts, "*") || is_listed(hosts, host);
+}
+
+/* Whether nobody else can serve a web page under the name that the client has used. */
+static bool has_own_host(const struct gateway__request *request) {
+    char host[ADDRESS_BYTES_MAX];
+    struct in6_addr address;
+    copy_host(request, host);
+    return request->connection->tls != NULL || strcmp(host, "localhost") == 0 ||
+           inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1 ||
+           is_listed(request->connection->listener->hosts, host);
+}
+
+/* Browsers send an Origin for any page. WebSocket libraries send the server's own. */
+static bool is_from_web_page(const struct gateway__request *request) {
+    const char *origin = gateway__header(request, "origin");
+    if (origin == NULL)
+        return false;
+    const char *authority =
+        gateway__after(origin, request->connection->tls != NULL ? "https://" : "http://");
+    return !request->is_websocket || authority == NULL ||
+           strcasecmp(authority, authority_of(request)) != 0 || !has_own_host(request);
+}
+
+/* ---- Pages ----------------------------------------------------------------------------------- */
+
+static void serve_version(struct gateway__request *request) {
+    gateway__buffer_put_text(&request->response.body,
+                             "{\"etcdserver\":\"" RPC_ETCD_VERSION "\","
+                             "\"etcdcluster\":\"" RPC_ETCD_STORAGE_VERSION "\","
+                             "\"storage\":\"" RPC_ETCD_STORAGE_VERSION "\"}");
+    gateway__respond(request, 200, GATEWAY__JSON);
+}
+
+static void serve_metrics(struct gateway__request *request) {
+    struct gateway *gateway = request->gateway;
+    size_t len = 0;
+    if (!gateway__budget_claim(&gateway->budget, &request->claim, METRICS_BYTES))
+        return;
+    char *text = gateway->config.print_metrics(gateway->config.context, &len);
+    if (text == NULL) {
+        gateway__respond_text(request, 503, "no memory\n");
+        return;
+    }
+    gateway__buffer_adopt(&request->response.body, text, len);
+    request->claim.blocked_at_ms = gateway->now_ms;
+    gateway__respond(request, 200, "text/plain; version=0.0.4; charset=utf-8");
+}
+
+static void choose_page(struct gateway__request *request) {
+    if (strcmp(request->path, "/version") == 0)
+        request->handler = serve_version;
+    else if (strcmp(request->path, "/metrics") == 0)
+        request->handler = serve_metrics;
+    else if (strcmp(request->path, "/health") == 0)
+        request->handler = gateway__serve_health;
+    else if (gateway__has_check(request->path))
+        request->handler = gateway__serve_checks;
+}
+
+static void dispatch_page(struct gateway__request *request) {
+    bool is_read = gateway__has_verb(request, "GET") || gateway__has_verb(request, "HEAD");
+    choose_page(request);
+    request->is_websocket = false;
+    request->is_tunnel = request->handler == NULL && is_read && request->stream_id == 0 &&
+                         request->connection->listener->has_debug_pages;
+    if (request->handler == NULL && !request->is_tunnel) {
+        gateway__respond_text(request, 404, "404 page not found\n");
+    } else if (!is_read) {
+        gateway__fields_add(&request->response.headers, "Allow", "GET");
+        gateway__respond_text(request, 405, "Method Not Allowed\n");
+    }
+}
+
+/* ---- Methods --------------------------------------------------------------------------------- */
+
+static void dispatch_method(struct gateway__request *request) {
+    request->method_path = gateway__method_of(request->path);
+    if (request->method_path == NULL)
+        gateway__respond_error(request, RPC_NOT_FOUND, "Not Found");
+    else if (!gateway__has_verb(request, "POST") && !request->is_websocket)
+        gateway__respond_error(request, RPC_UNIMPLEMENTED, "Method Not Allowed");
+    else if (is_from_web_page(request))
+        gateway__respond_error(request, RPC_PERMISSION_DENIED,
+                               "web pages may not call this API: there is an Origin header");
+    else if (!rpc_json_find(request->gateway->json, request->method_path, &request->method))
+        gateway__respond_error(request, RPC_UNIMPLEMENTED, "this server has no such method");
+    else
+        request->handler = gateway__serve_method;
+}
+
+static bool is_grpc(const struct gateway__request *request) {
+    const char *rest = gateway__after(gateway__header(request, "content-type"), GATEWAY__GRPC);
+    return request->stream_id != 0 && gateway__has_verb(request, "POST") && rest != NULL &&
+           (rest[0] == '\0' || rest[0] == '+' || rest[0] == ';');
+}
+
+/* A proxy may send the whole URL. */
+static void parse_target(struct gateway__request *request) {
+    const char *target = gateway__header(request, ":path");
+    if (target == NULL)
+        target = "";
+    const char *scheme_end = target[0] == '/' ? NULL : strstr(target, "://");
+    char *query = strdup(scheme_end == NULL ? target : strchrnul(scheme_end + 3, '/'));
+    CHECK(query != NULL);
+    request->path = strsep(&query, "?");
+    gateway__percent_decode(request->path);
+    gateway__fields_add_query(&request->query, query);
+}
+
+void gateway__dispatch(struct gateway__request *request) {
+    const struct gateway_listener_config *listener = request->connection->listener;
+    const struct gateway *gateway = request->gateway;
+    parse_target(request);
+    gateway__request_schedule(request);
+    if (gateway->request_count >
+            gateway->config.memory_bytes / MEMORY_PART / GATEWAY__REQUEST_BYTES &&
+        request->stream_id != 0)
+        request->is_aborted = true; /* the number of connections bounds the other protocols */
+    else if (listener->has_grpc && is_grpc(request))
+        request->handler = gateway__serve_grpc;
+    else if (!has_allowed_host(request))
+        gateway__respond_text(
+            request, 421,
+            "this Host is not allowed without TLS: add it to HTTP_HOSTS (--host-whitelist)\n");
+    else if (listener->has_json && gateway__is_api(request->path))
+        dispatch_method(request);
+    else
+        dispatch_page(request);
+}

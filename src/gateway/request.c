@@ -1,0 +1,213 @@
+#include "gateway/request.h"
+
+#include "base/container.h"
+#include "base/text.h"
+#include "gateway/routes.h"
+#include "os/clock.h"
+#include "os/logger.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+/* For the headers, and for a body that is no stream. */
+#define BODY_MS_MAX 60000
+
+/* A body of this size is never refused for lack of memory. */
+#define SMALL_BYTES_MAX (4 * KIB)
+
+/* What a request may take in JSON beyond its size in base64. */
+#define JSON_OVERHEAD_BYTES (2 * MIB)
+
+/* Of a request stream, on their way to the server. */
+#define PENDING_BYTES_MAX (128 * KIB)
+
+/* ---- Life cycle ------------------------------------------------------------------------------ */
+
+static void charge(struct gateway__request *request) {
+    request->gateway->body_bytes -= request->charged_bytes;
+    request->charged_bytes = request->body.len + request->call.out.len;
+    request->gateway->body_bytes += request->charged_bytes;
+}
+
+static void end_input(struct gateway__request *request) {
+    gateway__call_clear(&request->call);
+    gateway__buffer_clear(&request->body);
+    charge(request);
+}
+
+static void run(struct gateway__task *task) {
+    struct gateway__request *request = CONTAINER_OF(task, struct gateway__request, task);
+    struct gateway__connection *connection = request->connection;
+    if (request->handler != NULL && !request->response.is_complete)
+        request->handler(request);
+    if (request->response.is_complete)
+        end_input(request);
+    charge(request);
+    if (connection->protocol->update != NULL)
+        connection->protocol->update(request);
+    else if (request->is_aborted)
+        gateway__connection_break(connection);
+    gateway__connection_schedule(connection);
+}
+
+struct gateway__request *gateway__request_new(struct gateway__connection *connection) {
+    struct gateway__request *request = calloc(1, sizeof *request);
+    CHECK(request != NULL);
+    request->task.run = run;
+    request->gateway = connection->gateway;
+    request->connection = connection;
+    request->body_due_at_ms = request->gateway->now_ms + BODY_MS_MAX;
+    LIST_INSERT_HEAD(&connection->requests, request, link);
+    request->gateway->request_count++;
+    return request;
+}
+
+void gateway__request_free(struct gateway__request *request) {
+    end_input(request);
+    gateway__budget_release(&request->gateway->budget, &request->claim);
+    gateway__unschedule(request->gateway, &request->task);
+    LIST_REMOVE(request, link);
+    request->gateway->request_count--;
+    gateway__buffer_clear(&request->headers);
+    gateway__buffer_clear(&request->query);
+    gateway__buffer_clear(&request->response.headers);
+    gateway__buffer_clear(&request->response.body);
+    gateway__buffer_clear(&request->response.trailers);
+    free(request->path);
+    free(request);
+}
+
+void gateway__request_schedule(struct gateway__request *request) {
+    gateway__schedule(request->gateway, &request->task);
+}
+
+static void abort_request(struct gateway__request *request) {
+    request->is_aborted = true;
+    request->handler = NULL;
+    gateway__request_schedule(request);
+    gateway__budget_release(&request->gateway->budget, &request->claim);
+}
+
+void gateway__request_check_timeout(struct gateway__request *request) {
+    if (!request->is_body_complete && request->gateway->now_ms >= request->body_due_at_ms)
+        abort_request(request);
+}
+
+void gateway__request_evict(struct gateway__request *request) {
+    if (request->connection->task.is_scheduled && request->stream_id == 0) {
+        /* The delay may be this thread's: look again when the connection has had its turn. */
+        request->claim.blocked_at_ms = request->gateway->now_ms - GATEWAY__STALL_MS + 1;
+        return;
+    }
+    log_every(10000, LOG_LEVEL_WARN,
+              "an HTTP client does not read, and others need its memory: its request is ended",
+              log_text("client", request->connection->host), log_text("path", request->path));
+    abort_request(request);
+}
+
+/* ---- The request ----------------------------------------------------------------------------- */
+
+const char *gateway__header(const struct gateway__request *request, const char *name) {
+    return gateway__fields_find(&request->headers, name);
+}
+
+bool gateway__has_verb(const struct gateway__request *request, const char *verb) {
+    return gateway__fields_count(&request->headers, ":method", verb) > 0;
+}
+
+bool gateway__request_wants_body(const struct gateway__request *request) {
+    return request->call.out.len < PENDING_BYTES_MAX;
+}
+
+/* Why the body cannot grow by `len`, or NULL. One that is alone always has room. */
+static const char *find_refusal(const struct gateway__request *request, size_t len) {
+    const struct gateway *gateway = request->gateway;
+    if (request->body.len + len > gateway->config.request_bytes_max / 3 * 4 + JSON_OVERHEAD_BYTES)
+        return "etcdserver: request is too large";
+    bool has_room = request->charged_bytes + len <= SMALL_BYTES_MAX ||
+                    request->charged_bytes == gateway->body_bytes ||
+                    gateway->body_bytes + len <= gateway->budget.pool_bytes_max;
+    return has_room ? NULL : GATEWAY__TOO_MANY;
+}
+
+/* The rest of a refused body is read and dropped, as many clients do not listen before its end. */
+void gateway__request_put_body(struct gateway__request *request, struct bytes data) {
+    const struct gateway__call *call = &request->call;
+    gateway__request_schedule(request);
+    if (request->response.is_complete || call->has_ended || call->is_out_complete)
+        return;
+    const char *refusal = find_refusal(request, data.len);
+    if (refusal == NULL) {
+        gateway__buffer_put(&request->body, data);
+    } else {
+        gateway__buffer_clear(&request->body);
+        gateway__call_fail(&request->call, RPC_RESOURCE_EXHAUSTED, refusal);
+    }
+    charge(request);
+}
+
+void gateway__request_end_body(struct gateway__request *request) {
+    request->is_body_complete = true;
+    gateway__request_schedule(request);
+}
+
+/* ---- The response ---------------------------------------------------------------------------- */
+
+void gateway__request_on_sent(struct gateway__request *request) {
+    if (request->response.body.len > 0) {
+        request->claim.blocked_at_ms = clock_ms();
+        return;
+    }
+    gateway__budget_release(&request->gateway->budget, &request->claim);
+    gateway__request_schedule(request);
+}
+
+static void begin_response(struct gateway__request *request, int status, const char *type) {
+    struct gateway__response *response = &request->response;
+    char date[64] = "";
+    struct tm utc;
+    time_t now = time(NULL);
+    if (gmtime_r(&now, &utc) != NULL)
+        (void)strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", &utc); /* it fits */
+    response->status = status;
+    gateway__fields_add(&response->headers, "Content-Type", type);
+    gateway__fields_add(&response->headers, "Date", date);
+    gateway__fields_add(&response->headers, "X-Content-Type-Options", "nosniff");
+    gateway__request_schedule(request);
+}
+
+void gateway__begin_stream(struct gateway__request *request, int status, const char *type) {
+    begin_response(request, status, type);
+    request->response.is_stream = true;
+}
+
+void gateway__respond(struct gateway__request *request, int status, const char *type) {
+    struct gateway__response *response = &request->response;
+    begin_response(request, status, type);
+    gateway__fields_add_number(&response->headers, "Content-Length", response->body.len);
+    response->is_complete = true;
+    if (gateway__has_verb(request, "HEAD"))
+        gateway__buffer_clear(&response->body);
+}
+
+void gateway__respond_text(struct gateway__request *request, int status, const char *text) {
+    gateway__buffer_put_text(&request->response.body, text);
+    gateway__respond(request, status, GATEWAY__TEXT);
+}
+
+void gateway__put_error(struct gateway__request *request, enum rpc_code code, const char *message) {
+    char text[6 * GATEWAY__DETAIL_BYTES_MAX + 64]; /* each byte escaped */
+    struct text_writer w = text_writer_of(text, sizeof text);
+    text_put(&w, "{\"code\":");
+    text_put_u64(&w, (uint64_t)code);
+    text_put(&w, ",\"message\":");
+    text_put_quoted(&w, bytes_of_text(message));
+    text_put(&w, "}");
+    gateway__buffer_put(&request->response.body, bytes_of(text, w.len));
+}
+
+void gateway__respond_error(struct gateway__request *request, enum rpc_code code,
+                            const char *message) {
+    gateway__put_error(request, code, message);
+    gateway__respond(request, gateway__http_status(code), GATEWAY__JSON);
+}

@@ -1,0 +1,113 @@
+/* A request and its response, whatever the protocol. The protocol owns it: it fills `headers` and
+ * `body`, and drains `response`. The handler does the opposite. */
+#ifndef PHALANX_GATEWAY_REQUEST_H
+#define PHALANX_GATEWAY_REQUEST_H
+
+#include "gateway/call.h"
+#include "gateway/connection.h"
+#include "gateway/fields.h"
+#include "gateway/splitter.h"
+#include "rpc/server/codec_json.h"
+
+#define GATEWAY__TEXT "text/plain; charset=utf-8"
+#define GATEWAY__JSON "application/json"
+#define GATEWAY__GRPC "application/grpc"
+#define GATEWAY__TOO_MANY "etcdserver: too many requests"
+
+/* Of a request's path and headers together. */
+#define GATEWAY__HEAD_BYTES_MAX (16 * KIB)
+
+struct gateway__response {
+    int status; /* 0: there is none yet */
+    struct gateway__buffer headers;
+    struct gateway__buffer body; /* of a JSON stream: one message at a time */
+    struct gateway__buffer trailers;
+    bool is_stream;   /* its length is not known */
+    bool is_complete; /* nothing is added any more */
+    bool has_begun;   /* the protocol has sent the headers */
+};
+
+struct gateway__request {
+    struct gateway__task task;
+    LIST_ENTRY(gateway__request) link;
+    struct gateway *gateway;
+    struct gateway__connection *connection;
+    int32_t stream_id;       /* HTTP/2; otherwise 0 */
+    size_t unconsumed_bytes; /* HTTP/2: received, and not yet returned to the client's window */
+    bool is_websocket;
+    bool is_tunnel;  /* the debug server responds */
+    bool is_aborted; /* the protocol has to end it with an error */
+
+    struct gateway__buffer headers;
+    char *path; /* decoded, without the query; NULL until the headers are complete */
+    struct gateway__buffer query;
+    struct gateway__buffer body;
+    bool is_body_complete;
+    uint64_t body_due_at_ms; /* UINT64_MAX: the body is a stream */
+    size_t charged_bytes;    /* its part of the gateway's `body_bytes` */
+
+    /* Runs after each change, until the response is complete. */
+    void (*handler)(struct gateway__request *request);
+    struct gateway__call call;
+    struct gateway__response response;
+    struct gateway__claim claim;
+
+    /* methods.c */
+    const char *method_path;
+    struct rpc_json_method method;
+    struct gateway__splitter splitter;
+    /* health.c */
+    size_t next_check;
+    bool has_failed_check;
+};
+
+/* ---- For protocols --------------------------------------------------------------------------- */
+
+struct gateway__request *gateway__request_new(struct gateway__connection *connection);
+/* Cancels its call. */
+void gateway__request_free(struct gateway__request *request);
+
+/* The headers are complete: choose the handler, or refuse the request. */
+void gateway__dispatch(struct gateway__request *request);
+
+/* False: the server is behind, and the client should wait. */
+bool gateway__request_wants_body(const struct gateway__request *request);
+void gateway__request_put_body(struct gateway__request *request, struct bytes data);
+void gateway__request_end_body(struct gateway__request *request);
+/* Some of the response's body was taken. */
+void gateway__request_on_sent(struct gateway__request *request);
+
+/* ---- For the loop ---------------------------------------------------------------------------- */
+
+void gateway__request_schedule(struct gateway__request *request);
+void gateway__request_check_timeout(struct gateway__request *request);
+/* Its claim is stalled. Afterwards it is not. */
+void gateway__request_evict(struct gateway__request *request);
+
+/* ---- For handlers ---------------------------------------------------------------------------- */
+
+/* `name` is in lower case. NULL: there is no such header. */
+const char *gateway__header(const struct gateway__request *request, const char *name);
+bool gateway__has_verb(const struct gateway__request *request, const char *verb);
+
+/* The whole response is what `response.body` holds. */
+void gateway__respond(struct gateway__request *request, int status, const char *type);
+void gateway__respond_text(struct gateway__request *request, int status, const char *text);
+/* {"code":5,"message":"..."} with the status that belongs to the code. */
+void gateway__respond_error(struct gateway__request *request, enum rpc_code code,
+                            const char *message);
+/* Add the same object to the response's body. */
+void gateway__put_error(struct gateway__request *request, enum rpc_code code, const char *message);
+/* The body follows until `response.is_complete`. */
+void gateway__begin_stream(struct gateway__request *request, int status, const char *type);
+
+/* ---- The handlers ---------------------------------------------------------------------------- */
+
+void gateway__serve_method(struct gateway__request *request);
+void gateway__serve_grpc(struct gateway__request *request);
+void gateway__serve_health(struct gateway__request *request);
+void gateway__serve_checks(struct gateway__request *request);
+/* Whether it is /livez, /readyz, or one of their checks. */
+bool gateway__has_check(const char *path);
+
+#endif

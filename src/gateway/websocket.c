@@ -1,0 +1,162 @@
+/* WebSocket (RFC 6455), by wslay: the client's messages are the body of one request, and each
+ * message of the response is a text message. */
+#include "gateway/request.h"
+
+#include <openssl/sha.h>
+#include <wslay/wslay.h>
+
+#include <stdlib.h>
+
+/* RFC 6455, section 1.3. */
+#define ACCEPT_SUFFIX "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+
+struct websocket {
+    wslay_event_context_ptr events;
+    struct gateway__connection *connection;
+    struct gateway__request *request;
+    bool is_in_data_frame;
+    bool is_sending; /* wslay is reading the response's body */
+};
+
+/* ---- From the client ------------------------------------------------------------------------- */
+
+static ssize_t would_block(wslay_event_context_ptr events) {
+    wslay_event_set_error(events, WSLAY_ERR_WOULDBLOCK);
+    return -1;
+}
+
+/* While the client does not read, its pings would pile up pongs. */
+static ssize_t receive(wslay_event_context_ptr events, uint8_t *data, size_t capacity, int flags,
+                       void *context) {
+    (void)flags;
+    struct websocket *socket = context;
+    struct gateway__connection *connection = socket->connection;
+    if (connection->in.len == 0 || connection->out.len >= GATEWAY__BUFFER_BYTES ||
+        !gateway__request_wants_body(socket->request))
+        return would_block(events);
+    return (ssize_t)gateway__buffer_read(&connection->in, data, capacity);
+}
+
+static void on_frame(wslay_event_context_ptr events,
+                     const struct wslay_event_on_frame_recv_start_arg *frame, void *context) {
+    (void)events;
+    ((struct websocket *)context)->is_in_data_frame = !wslay_is_ctrl_frame(frame->opcode);
+}
+
+static void on_chunk(wslay_event_context_ptr events,
+                     const struct wslay_event_on_frame_recv_chunk_arg *chunk, void *context) {
+    (void)events;
+    struct websocket *socket = context;
+    if (socket->is_in_data_frame && !socket->request->is_body_complete)
+        gateway__request_put_body(socket->request, bytes_of(chunk->data, chunk->data_length));
+}
+
+static void on_message(wslay_event_context_ptr events,
+                       const struct wslay_event_on_msg_recv_arg *message, void *context) {
+    (void)events;
+    struct gateway__request *request = ((struct websocket *)context)->request;
+    if (!wslay_is_ctrl_frame(message->opcode) && !request->method.sends_many)
+        gateway__request_end_body(request);
+}
+
+/* ---- To the client --------------------------------------------------------------------------- */
+
+static ssize_t send_bytes(wslay_event_context_ptr events, const uint8_t *data, size_t len,
+                          int flags, void *context) {
+    (void)flags;
+    struct gateway__buffer *out = &((struct websocket *)context)->connection->out;
+    if (out->len >= GATEWAY__BUFFER_BYTES)
+        return would_block(events);
+    gateway__buffer_put(out, bytes_of(data, len));
+    return (ssize_t)len;
+}
+
+static ssize_t read_body(wslay_event_context_ptr events, uint8_t *data, size_t capacity,
+                         const union wslay_event_msg_source *source, int *ret_is_end,
+                         void *context) {
+    (void)events, (void)source;
+    struct websocket *socket = context;
+    struct gateway__buffer *body = &socket->request->response.body;
+    size_t len = gateway__buffer_read(body, data, capacity);
+    socket->is_sending = body->len > 0;
+    *ret_is_end = !socket->is_sending;
+    gateway__request_on_sent(socket->request);
+    return (ssize_t)len;
+}
+
+/* Queueing fails once the connection is closing. */
+static void queue_next(struct websocket *socket) {
+    static const struct wslay_event_fragmented_msg message = {.opcode = WSLAY_TEXT_FRAME,
+                                                              .read_callback = read_body};
+    struct gateway__response *response = &socket->request->response;
+    const struct bytes text = gateway__buffer_bytes(&response->body);
+    if (text.len > 0) {
+        response->body.len -= text.data[text.len - 1] == '\n';
+        socket->is_sending = wslay_event_queue_fragmented_msg(socket->events, &message) == 0;
+    } else if (response->is_complete && !wslay_event_want_write(socket->events)) {
+        (void)wslay_event_queue_close(socket->events, WSLAY_CODE_NORMAL_CLOSURE, NULL, 0);
+    }
+}
+
+/* ---- The protocol ---------------------------------------------------------------------------- */
+
+static bool step(struct gateway__connection *connection) {
+    struct websocket *socket = connection->state;
+    if (wslay_event_recv(socket->events) != 0)
+        return false;
+    if (socket->request->response.status != 0 && !socket->is_sending)
+        queue_next(socket);
+    return wslay_event_send(socket->events) == 0 && !wslay_event_get_close_sent(socket->events) &&
+           !connection->has_hung_up;
+}
+
+static void close_protocol(struct gateway__connection *connection) {
+    struct websocket *socket = connection->state;
+    wslay_event_context_free(socket->events);
+    free(socket);
+}
+
+static void add_accept(struct gateway__request *request) {
+    uint8_t digest[SHA_DIGEST_LENGTH] = {0};
+    struct gateway__buffer text = {0};
+    gateway__buffer_put_text(&text, gateway__header(request, "sec-websocket-key"));
+    gateway__buffer_put_text(&text, ACCEPT_SUFFIX);
+    SHA1(gateway__buffer_bytes(&text).data, text.len, digest);
+    gateway__buffer_clear(&text);
+    gateway__fields_add_binary(&request->response.headers, "Sec-WebSocket-Accept",
+                               bytes_of(digest, sizeof digest));
+}
+
+/* For clients that cannot set headers, etcd takes the token as the subprotocols "Bearer, TOKEN". */
+static void take_token(struct gateway__request *request) {
+    const char *rest = gateway__after(gateway__header(request, "sec-websocket-protocol"), "Bearer");
+    if (rest == NULL)
+        return;
+    struct gateway__buffer field = {0};
+    gateway__fields_add(&field, "authorization", rest + strspn(rest, ", "));
+    gateway__buffer_move(&field, &request->headers, SIZE_MAX);
+    gateway__fields_add(&request->response.headers, "Sec-WebSocket-Protocol", "Bearer");
+}
+
+void gateway__websocket_begin(struct gateway__request *request) {
+    static const struct gateway__protocol protocol = {.step = step, .close = close_protocol};
+    static const struct wslay_event_callbacks callbacks = {
+        .recv_callback = receive,
+        .send_callback = send_bytes,
+        .on_frame_recv_start_callback = on_frame,
+        .on_frame_recv_chunk_callback = on_chunk,
+        .on_msg_recv_callback = on_message,
+    };
+    struct gateway__connection *connection = request->connection;
+    add_accept(request);
+    take_token(request);
+    gateway__buffer_put_text(&connection->out, "HTTP/1.1 101 Switching Protocols\r\n"
+                                               "Upgrade: websocket\r\nConnection: Upgrade\r\n");
+    gateway__http1_put_headers(&connection->out, &request->response.headers);
+    struct websocket *socket = malloc(sizeof *socket);
+    CHECK(socket != NULL);
+    *socket = (struct websocket){.connection = connection, .request = request};
+    CHECK(wslay_event_context_server_init(&socket->events, &callbacks, socket) == 0);
+    wslay_event_config_set_no_buffering(socket->events, 1);
+    gateway__connection_switch(connection, &protocol, socket);
+}
