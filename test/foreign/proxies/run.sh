@@ -1,0 +1,16 @@
+#!/usr/bin/env bash
+# Runs the transport tests with real proxies and clients: on etcd as the control, then on Phalanx.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+etcd=$(foreign/tools.sh etcd)
+environment=../build/proxies
+/usr/bin/python3 -m venv --system-site-packages "$environment"
+"$environment/bin/pip" install --quiet etcd3gw==2.8.0
+export PATH="$etcd:$PATH:/usr/sbin"
+for control in "$etcd/etcd" ""; do
+    echo "== ${control:-Phalanx}"
+    for script in integration/etcd_transport_test.py foreign/proxies/proxies_test.py; do
+        PHALANX_CONTROL=$control "$environment/bin/python" "$script"
+    done
+done

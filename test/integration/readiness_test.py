@@ -1,0 +1,71 @@
+#!/usr/bin/env python3
+"""What probes, systemd and alerts learn about a cluster whose members come and go."""
+
+import re
+import socket
+
+from support import expect, main, test
+from support.as_etcd import request
+from support.story import patient, wait_until
+
+
+@test
+def a_restarted_node_is_ready_once_it_can_vote(story):
+    cluster = story.cluster(3, TICK_MS=100, ELECTION=20).start()
+    node = cluster.others(cluster.leader())[0]
+
+    def restart():
+        expect(node.terminate() == 0)
+        node.launch().wait_for_log("msg=serving")
+
+    restart()
+    wait_until(lambda: node.http("/ready")[0] == 200, 30, "/ready")
+    expect(node.status().uptime_ms >= 2000, "ready within the election timeout")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        node.settings["NOTIFY_SOCKET"] = str(story.directory / "notify")
+        manager.bind(node.settings["NOTIFY_SOCKET"])
+        manager.settimeout(patient(30))
+        restart()
+        expect(b"READY=1" in manager.recv(4096).split())
+    expect(node.status().uptime_ms >= 2000, "READY=1 within the election timeout")
+
+
+@test
+def the_first_node_of_a_cluster_does_not_block_systemctl(story):
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(str(story.directory / "notify"))
+        manager.settimeout(patient(30))
+        story.cluster(3, NOTIFY_SOCKET=story.directory / "notify")["a"].launch()
+        expect(b"READY=1" in manager.recv(4096).split())
+
+
+@test
+def metrics_and_probes_show_lost_members(story):
+    cluster = story.cluster(3).start()
+    leader = cluster.leader()
+    port = leader.port.number
+
+    def samples(name):
+        text = leader.http("/metrics")[1]
+        return {peer: int(value) for peer, value in
+                re.findall(rf'^etcd_network_peer_{name}_total{{\w+="(\w+)"}} (\d+)', text, re.M)}
+
+    leader.put("a", "x" * 100000)
+    wait_until(lambda: sum(sent > 100000 for sent in samples("sent_bytes").values()) == 2, 20,
+               "that the bytes to both peers are counted")
+    expect(all(samples("received_bytes").values()))
+    request(port, "/v3/auth/user/add", {"name": "root", "options": {"no_password": True}})
+    request(port, "/v3/auth/user/grant", {"user": "root", "role": "root"})
+    expect(request(port, "/v3/auth/enable", {})[0] == 200)
+    before = samples("sent_failures")
+    for node in cluster.others(leader):
+        member = re.search(r'server_id="(\w+)"', node.http("/metrics")[1])[1]
+        node.kill()
+        wait_until(lambda member=member: samples("sent_failures")[member] > before[member], 20,
+                   "failures to the member that is down")
+    wait_until(lambda: request(port, "/readyz")[0] == 503, 30, "that the lost quorum shows")
+    expect(request(port, "/livez")[0] == 200)
+
+
+if __name__ == "__main__":
+    main()
