@@ -51,8 +51,9 @@ static bool all_are_upgraded(const struct server *s) {
     const struct raft_configuration *members = replica_configuration(s->replica);
     for (size_t i = 0; i < members->count; i++) {
         raft_id id = members->members[i].id;
+        const char *version = peers_version(s->peers, id); /* empty: not seen yet */
         if (id != s->summary.identity.id &&
-            kv_format_of_version(peers_version(s->peers, id)) < KV_FORMAT_2_2)
+            (version[0] == '\0' || kv_format_of_version(version) < KV_FORMAT_2_2))
             return false;
     }
     return members->count > 0;

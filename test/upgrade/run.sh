@@ -27,3 +27,4 @@ cp "$folder/cmd/phalanx-etcd" "$folder/build/bin/"
 export PHALANX_PREVIOUS=$PWD/$folder/build/bin/phalanx-server PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=test/integration
 /usr/bin/python3 test/upgrade/upgrade_test.py "$@"
 [ $# -gt 0 ] || /usr/bin/python3 test/upgrade/members_test.py
+[ $# -gt 0 ] || /usr/bin/python3 test/upgrade/listeners_test.py

@@ -204,6 +204,8 @@ static void take_connection(void *context, enum rpc__protocol protocol, bool has
         port->http.on_connection(port->http.context, fd, has_tls);
     else if (endpoint != NULL && (protocol == RPC__PROTOCOL_GRPC || has_tls))
         rpc__adopt(endpoint, fd);
+    else if (!port->has_scheme[has_tls] && port->endpoints[!has_tls] != NULL)
+        rpc__adopt(port->endpoints[!has_tls], fd); /* fails in a way that clients recognise */
     else
         close(fd);
 }
