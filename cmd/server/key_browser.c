@@ -51,6 +51,7 @@ static enum status ask(struct server *s, struct question *question) {
 /* ---- Who looks ------------------------------------------------------------------------------- */
 
 struct check {
+    const struct auth *auth;
     struct auth_password password;
     struct auth_login *login;
     sem_t compared;
@@ -58,7 +59,7 @@ struct check {
 
 static void take_hash(void *context, const struct kv_response *response) {
     struct check *check = context;
-    (void)auth_password_set_hash(&check->password, response->auth.password);
+    (void)auth_password_set_hash(check->auth, &check->password, response->auth.password);
     check->login->caller.login_revision = response->auth.status.revision;
 }
 
@@ -89,7 +90,7 @@ static enum status check_password(struct server *s, struct check *check) {
 
 static enum status identify(struct server *s, const char *authorization,
                             struct auth_login *ret_login) {
-    struct check check = {.login = ret_login};
+    struct check check = {.auth = s->auth, .login = ret_login};
     struct bytes token;
     ret_login->caller = (struct kv_caller){0};
     if (!auth_is_enabled(s->auth))

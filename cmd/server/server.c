@@ -516,6 +516,7 @@ static bool run_once(const struct settings *settings, const struct credentials *
     CHECK(pthread_mutex_init(&s.status_mutex, NULL) == 0);
     reporter_init(&s.reporter);
     s.auth = auth_new();
+    auth_configure(s.auth, settings->auth_token_s, (unsigned)settings->bcrypt_cost);
     bool is_started = has_started(&s);
     if (is_started)
         serve(&s);

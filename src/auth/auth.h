@@ -26,6 +26,10 @@ struct auth *auth_new(void);
 /* Every password was answered. */
 void auth_free(struct auth *auth);
 
+/* Replace AUTH_TOKEN_S, and the bcrypt cost of new password hashes, from 4 to 31. Before anybody logs
+ * in. */
+void auth_configure(struct auth *auth, uint64_t token_s, unsigned bcrypt_cost);
+
 /* Take JSON Web Tokens that the key in this file has signed; if it is a private one, logins get
  * such tokens, too. Before anybody logs in.
  *
@@ -111,7 +115,8 @@ MUST_USE bool auth_password_set(struct auth_password *password, struct bytes tex
 /* Copy the hash that a user's password is to be compared with. False: the user has no password, as
  * the hash is none of bcrypt's, or one that takes far longer than those that auth_password_post()
  * makes. */
-bool auth_password_set_hash(struct auth_password *password, struct bytes hash);
+bool auth_password_set_hash(const struct auth *auth, struct auth_password *password,
+                            struct bytes hash);
 
 /* STATUS_OVERLOAD  too many wait already, of all peers or of this one; done() is not called. */
 MUST_USE enum status auth_password_post(struct auth *auth, struct auth_password *password);

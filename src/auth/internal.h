@@ -22,6 +22,7 @@ struct auth__use {
 
 struct auth__uses {
     pthread_mutex_t lock;
+    uint64_t token_s; /* a token expires after this time without use */
     struct auth__use sets[AUTH__USE_SETS][AUTH__USES_A_SET];
 };
 
@@ -42,6 +43,7 @@ STAILQ_HEAD(auth__passwords, auth_password);
 /* Hashes passwords on a thread. */
 struct auth__hasher {
     struct worker worker;
+    unsigned cost;                  /* of new hashes */
     struct auth__passwords waiting; /* these fields are under the worker's mutex */
     size_t count;
     uint64_t round; /* of the password that was taken last */

@@ -30,14 +30,17 @@ bool auth_password_set(struct auth_password *password, struct bytes text) {
 }
 
 /* Such as $2b$10$, with 53 letters behind it. */
-static bool is_affordable(struct bytes hash) {
+static bool is_affordable(const struct auth *auth, struct bytes hash) {
     const uint8_t *text = hash.data;
-    return hash.len > 7 && memcmp(text, PREFIX, 2) == 0 && text[3] == '$' && text[6] == '$' &&
-           (text[4] - '0') * 10 + (text[5] - '0') <= BCRYPT_COST_MAX;
+    if (hash.len <= 7 || memcmp(text, PREFIX, 2) != 0 || text[3] != '$' || text[6] != '$')
+        return false;
+    int cost = (text[4] - '0') * 10 + (text[5] - '0');
+    return cost <= BCRYPT_COST_MAX || cost <= (int)auth->hasher.cost;
 }
 
-bool auth_password_set_hash(struct auth_password *password, struct bytes hash) {
-    bool has_hash = hash.len < sizeof password->hash && is_affordable(hash);
+bool auth_password_set_hash(const struct auth *auth, struct auth_password *password,
+                            struct bytes hash) {
+    bool has_hash = hash.len < sizeof password->hash && is_affordable(auth, hash);
     memset(password->hash, 0, sizeof password->hash);
     if (has_hash)
         memcpy(password->hash, hash.data, hash.len);
@@ -52,9 +55,7 @@ static const char *hash(const char *password, const char *setting, struct crypt_
     return crypt_rn(password, setting, memory, sizeof *memory);
 }
 
-static void make(struct auth_password *password, struct crypt_data *memory) {
-    char setting[CRYPT_GENSALT_OUTPUT_SIZE];
-    CHECK(crypt_gensalt_rn(PREFIX, COST, NULL, 0, setting, sizeof setting) != NULL);
+static void make(struct auth_password *password, const char *setting, struct crypt_data *memory) {
     const char *hashed = hash(password->password, setting, memory);
     CHECK(hashed != NULL && strlen(hashed) < sizeof password->hash);
     memcpy(password->hash, hashed, strlen(hashed) + 1);
@@ -68,26 +69,27 @@ static bool is_same(const char *a, const char *b, size_t len) {
     return difference == 0;
 }
 
-/* Who has no password is compared with this one, so that nobody learns from the time who exists. */
-#define NOBODYS_HASH "$2b$10$......................9QwgxdCSIZplt0nTx5f9817ZVQJBLYy"
-
-static void compare(struct auth_password *password, struct crypt_data *memory) {
+/* Who has no password is hashed all the same, so that nobody learns from the time who exists. */
+static void compare(struct auth_password *password, const char *setting,
+                    struct crypt_data *memory) {
     bool has_hash = password->hash[0] != '\0';
-    const char *wanted = has_hash ? password->hash : NOBODYS_HASH;
+    const char *wanted = has_hash ? password->hash : setting;
     const char *hashed = hash(password->password, wanted, memory);
     size_t len = strlen(wanted);
     password->is_right =
         hashed != NULL && strlen(hashed) == len && is_same(hashed, wanted, len) && has_hash;
 }
 
-static void handle(struct auth_password *password, struct crypt_data *memory) {
+static void handle(struct auth_password *password, unsigned cost, struct crypt_data *memory) {
+    char setting[CRYPT_GENSALT_OUTPUT_SIZE];
+    CHECK(crypt_gensalt_rn(PREFIX, cost, NULL, 0, setting, sizeof setting) != NULL);
     password->is_skipped = password->is_wanted != NULL && !password->is_wanted(password);
     if (password->is_skipped)
         password->is_right = false;
     else if (password->is_comparison)
-        compare(password, memory);
+        compare(password, setting, memory);
     else
-        make(password, memory);
+        make(password, setting, memory);
     explicit_bzero(password->password, sizeof password->password);
     explicit_bzero(memory, sizeof *memory);
     password->done(password);
@@ -115,7 +117,7 @@ static void *run(void *context) {
     (void)setpriority(PRIO_PROCESS, (id_t)syscall(SYS_gettid), NICENESS);
     struct auth_password *password;
     while ((password = take(hasher)) != NULL)
-        handle(password, &memory);
+        handle(password, hasher->cost, &memory);
     return NULL;
 }
 
@@ -160,6 +162,7 @@ enum status auth_password_post(struct auth *auth, struct auth_password *password
 }
 
 void auth__hasher_start(struct auth__hasher *hasher) {
+    hasher->cost = COST;
     STAILQ_INIT(&hasher->waiting);
     worker_start(&hasher->worker, "passwords", run, hasher);
 }

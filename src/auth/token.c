@@ -80,13 +80,16 @@ void auth_token_make(struct auth *auth, struct bytes user, int64_t revision,
     struct content content;
     uint64_t random;
     if (auth->jwt != NULL &&
-        auth__jwt_make(auth->jwt, user, revision, now_s() + AUTH_TOKEN_S, ret_token))
+        auth__jwt_make(auth->jwt, user, revision, now_s() + auth->uses.token_s, ret_token))
         return;
     randombytes_buf(&random, sizeof random); /* no two logins have the same token */
     struct wire_writer w = begin(&content, KIND_LOGIN, revision, now_s());
     wire_put_u64(&w, random);
     wire_put(&w, user.data, user.len);
     finish(auth, &content, &w, ret_token);
+    uint64_t name;
+    memcpy(&name, content.data, sizeof name);
+    CHECK(auth__use(&auth->uses, name, true, clock_ms())); /* here its lifetime is exact */
 }
 
 void auth__caller_sign_at(struct auth *auth, const struct kv_caller *caller, uint64_t signed_s,
@@ -145,6 +148,11 @@ static bool is_fresh(uint64_t signed_s, uint64_t lasts_s) {
     return signed_s <= now + CLOCKS_DIFFER_S && now <= signed_s + lasts_s + CLOCKS_DIFFER_S;
 }
 
+/* The allowance for the members' clocks at most doubles a short lifetime. */
+static bool is_recent(const struct auth *auth, uint64_t login_s) {
+    return is_fresh(login_s, auth->uses.token_s) && now_s() <= login_s + 2 * auth->uses.token_s;
+}
+
 /* Whether the token was made later than what this node knows of users: elsewhere, authentication is
  * enabled already. A login here waits until this node knows it too. */
 static bool is_ahead(struct auth *auth, struct bytes token) {
@@ -175,7 +183,7 @@ enum status auth_token_read(struct auth *auth, struct bytes token, struct auth_l
     uint64_t login_s = wire_get_u64(&r);
     (void)wire_get_u64(&r);
     memcpy(&name, content.data, sizeof name); /* of the signature, which is another each time */
-    if (!auth__use(&auth->uses, name, is_fresh(login_s, AUTH_TOKEN_S), clock_ms()))
+    if (!auth__use(&auth->uses, name, is_recent(auth, login_s), clock_ms()))
         return STATUS_INVALID;
     ret_login->caller = (struct kv_caller){.login_revision = revision};
     take_user(&r, ret_login);
@@ -212,8 +220,14 @@ struct auth *auth_new(void) {
     CHECK(auth != NULL && sodium_init() >= 0);
     CHECK(pthread_mutex_init(&auth->lock, NULL) == 0);
     CHECK(pthread_mutex_init(&auth->uses.lock, NULL) == 0);
+    auth->uses.token_s = AUTH_TOKEN_S;
     auth__hasher_start(&auth->hasher);
     return auth;
+}
+
+void auth_configure(struct auth *auth, uint64_t token_s, unsigned bcrypt_cost) {
+    auth->uses.token_s = token_s;
+    auth->hasher.cost = bcrypt_cost;
 }
 
 void auth_free(struct auth *auth) {

@@ -2,8 +2,6 @@
  * the other members. */
 #include "auth/internal.h"
 
-#define TOKEN_MS (AUTH_TOKEN_S * 1000)
-
 /* Its place, or the one that it may have. */
 static struct auth__use *find(struct auth__uses *uses, uint64_t token) {
     struct auth__use *set = uses->sets[token % AUTH__USE_SETS];
@@ -21,7 +19,7 @@ bool auth__use(struct auth__uses *uses, uint64_t token, bool is_fresh, uint64_t 
     CHECK(pthread_mutex_lock(&uses->lock) == 0);
     struct auth__use *use = find(uses, token);
     bool is_known = use->token == token;
-    bool is_valid = is_known ? now_ms - use->last_ms <= TOKEN_MS : is_fresh;
+    bool is_valid = is_known ? now_ms - use->last_ms <= uses->token_s * 1000 : is_fresh;
     if (is_valid)
         *use = (struct auth__use){token, now_ms};
     CHECK(pthread_mutex_unlock(&uses->lock) == 0);

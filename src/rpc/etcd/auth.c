@@ -153,7 +153,8 @@ static void take_user(struct work *work, const struct kv_response *response) {
     memcpy(work->user, request->user.data, request->user.len);
     work->user_len = request->user.len;
     work->has_password =
-        !is_user || auth_password_set_hash(&work->password, response->auth.password);
+        !is_user || auth_password_set_hash(work->call->queue->server->auth, &work->password,
+                                           response->auth.password);
     work->revision = response->auth.status.revision;
     work->response = (struct kv_response){.revision = response->revision, .term = response->term};
 }

@@ -106,19 +106,23 @@ static void a_password_that_would_be_cut_is_refused(void **state) {
 /* Whoever can change users may have put anything there. */
 static void what_is_no_hash_of_ours_is_no_password(void **state) {
     (void)state;
+    struct auth *auth = auth_new();
     struct auth_password password = {.hash = "of another user"};
     char text[AUTH_HASH_BYTES_MAX];
     memset(text, 'x', sizeof text);
     memcpy(text, "$2a$12$", 7);
-    assert_false(auth_password_set_hash(&password, bytes_of(text, sizeof text)));
+    assert_false(auth_password_set_hash(auth, &password, bytes_of(text, sizeof text)));
     assert_string_equal(password.hash, "");
-    assert_true(auth_password_set_hash(&password, bytes_of(text, sizeof text - 1)));
+    assert_true(auth_password_set_hash(auth, &password, bytes_of(text, sizeof text - 1)));
     assert_int_equal(strlen(password.hash), sizeof text - 1);
     const char *others[] = {"",         "$2b$",     "$2b$13$x",
                             "$2b$31$x", "$y$j9T$x", "$6$rounds=999999999$x"};
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
-        assert_false(auth_password_set_hash(&password, bytes_of_text(others[i])));
+        assert_false(auth_password_set_hash(auth, &password, bytes_of_text(others[i])));
     assert_string_equal(password.hash, "");
+    auth_configure(auth, AUTH_TOKEN_S, 13);
+    assert_true(auth_password_set_hash(auth, &password, bytes_of_text("$2b$13$x")));
+    auth_free(auth);
 }
 
 static void a_flood_of_logins_is_refused_and_leaves_nothing(void **state) {

@@ -192,6 +192,7 @@ static struct auth__uses *given_uses(void) {
     struct auth__uses *uses = calloc(1, sizeof *uses);
     assert_non_null(uses);
     assert_int_equal(pthread_mutex_init(&uses->lock, NULL), 0);
+    uses->token_s = AUTH_TOKEN_S;
     return uses;
 }
 
