@@ -461,6 +461,8 @@ unsigned kv_command_format(const struct kv_request *request);
 unsigned kv_format_of_version(const char *version);
 /* kv_request_is_freeing() of an entry's command. */
 bool kv_command_is_freeing(struct bytes payload);
+/* Whether it revokes this lease, or changes users or roles. */
+bool kv_command_may_prevent_renewal(struct bytes payload, int64_t lease);
 /* Whether it sets a setting of the cluster. */
 bool kv_command_is_setting(struct bytes payload);
 void kv_command_encode(const struct kv_request *request, uint64_t logged_ms, uint8_t *data,

@@ -108,6 +108,15 @@ static enum status delete_keys(struct kv_revocation *r, struct kv_changes *chang
 
 /* ---- The command --------------------------------------------------------------------------- */
 
+bool kv_command_may_prevent_renewal(struct bytes payload, int64_t lease) {
+    struct kv_command command;
+    if (kv__command_decode(payload, &command) != STATUS_OK)
+        return true;
+    const struct kv_request *request = &command.request;
+    return request->operation == KV_AUTH_CHANGE ||
+           (request->operation == KV_LEASE_REVOKE && request->lease == lease);
+}
+
 /* STATUS_NOT_FOUND: the lease is gone, or was granted again since. */
 static enum status begin(struct kv_machine *m, struct kv_task *task) {
     const struct kv_request *request = &task->command.request;

@@ -212,6 +212,8 @@ MUST_USE bool replica__leases_answer(struct replica *r, const struct kv_request 
                                      struct kv_response *response);
 /* Whether this is a renewal whose response has to wait until an entry is applied. */
 bool replica__renewal_waits(struct replica *r, const struct kv_request *request);
+/* Whether a confirmed read is a renewal that need not wait for the large entries before it. */
+bool replica__renewal_overtakes(struct replica *r, const struct replica_request *request);
 /* If a transfer has just begun, checkpoint the leases. Before raft_ready(). */
 void replica__leases_hand_over(struct replica *r);
 void replica__leases_keep(struct replica *r);

@@ -78,6 +78,24 @@ bool replica__renewal_waits(struct replica *r, const struct kv_request *request)
            (timer->is_ending || timer->ends_ms <= r->lease_ms || is_being_renewed(r, timer));
 }
 
+/* Clients give a lease up when its renewals get no response for its TTL. */
+bool replica__renewal_overtakes(struct replica *r, const struct replica_request *request) {
+    raft_index next = kv_machine_meta(r->machine)->applied_index + 1;
+    int64_t lease = request->request->lease;
+    if (!r->is_pacing || request->request->operation != KV_LEASE_RENEW || !replica_leads(r) ||
+        !leases_find(&r->leases, lease) || request->index > next + APPLY_ENTRIES_PER_STEP)
+        return false;
+    do { /* the next entry may be partly applied, even if the read index is before it */
+        if (!pending_holds(&r->pending_log, next))
+            return false;
+        const struct raft_entry *entry = &pending_at(&r->pending_log, next)->entry;
+        if (entry->type == RAFT_ENTRY_COMMAND &&
+            kv_command_may_prevent_renewal(entry->payload, lease))
+            return false;
+    } while (++next <= request->index);
+    return true;
+}
+
 bool replica__leases_answer(struct replica *r, const struct kv_request *request,
                             struct kv_response *response) {
     if (!replica_leads(r))

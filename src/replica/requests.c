@@ -383,6 +383,14 @@ static bool may_be_large(const struct kv_request *request) {
     return request->operation == KV_RANGE || request->operation == KV_HASH;
 }
 
+static bool can_answer(struct replica *r, const struct replica_request *request,
+                       raft_index applied) {
+    bool is_readable =
+        request->index <= applied && kv_machine_can_read(r->machine, request->request);
+    return (is_readable || replica__renewal_overtakes(r, request)) &&
+           !replica__renewal_waits(r, request->request);
+}
+
 /* Once a new read has turned out to be large, others that may be large wait for the next run. */
 void replica__reads_answer(struct replica *r) {
     raft_index applied = kv_machine_meta(r->machine)->applied_index;
@@ -395,8 +403,7 @@ void replica__reads_answer(struct replica *r) {
         struct replica_request *next = TAILQ_NEXT(request, link);
         if (request->index <= applied && has_large && may_be_large(request->request)) {
             r->has_unread = true;
-        } else if (request->index <= applied && kv_machine_can_read(r->machine, request->request) &&
-                   !replica__renewal_waits(r, request->request)) {
+        } else if (can_answer(r, request, applied)) {
             struct kv_slices *slices = NULL;
             TAILQ_REMOVE(&r->reading, request, link);
             if (!answer_read(r, request, &slices)) {

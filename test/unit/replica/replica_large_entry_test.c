@@ -75,16 +75,21 @@ static void pass_time(struct world *w, uint64_t ms) {
         world_run(w);
 }
 
-static void a_lease_does_not_expire_while_its_renewal_waits(void **state) {
+static void other_leases_are_renewed_and_do_not_run_down(void **state) {
     (void)state;
     struct world *w = given_a_large_lease(1);
     const struct world_client *revocation = given_a_stalled_revocation(w);
     const struct world_client *renewal = ask_lease(w, KV_LEASE_RENEW, OTHER_LEASE, 0);
+    const struct world_client *too_late = ask_lease(w, KV_LEASE_RENEW, LARGE_LEASE, 0);
     pass_time(w, 10000);
+    assert_int_equal(renewal->response.ttl_s, 2);
+    assert_false(too_late->is_answered);
     assert_true(w->status.is_ready);
     world_settle(w);
     assert_int_equal(revocation->response.lease, LARGE_LEASE);
-    assert_int_equal(renewal->response.ttl_s, 2);
+    assert_true(too_late->is_answered);
+    assert_int_equal(too_late->response.ttl_s, 0);
+    assert_int_equal(meta_of(w)->lease_count, 1);
     world_elapse_with(w, 2100, 0);
     assert_int_equal(meta_of(w)->lease_count, 0);
     world_free(w);
@@ -136,7 +141,7 @@ static void a_budget_needs_all_members_to_support_it(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_lease_does_not_expire_while_its_renewal_waits),
+        cmocka_unit_test(other_leases_are_renewed_and_do_not_run_down),
         cmocka_unit_test(a_restart_finishes_an_entry_that_was_flushed_in_part),
         cmocka_unit_test(only_a_committed_write_waits_longer),
         cmocka_unit_test(a_budget_needs_all_members_to_support_it),
