@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Revisions that change more keys or bytes than a node handles in one step."""
 from support import bulk, expect, main, test
+from support.proto import etcd_watch
 from support.watch import Watch
 
 
@@ -39,6 +40,25 @@ def a_revision_too_large_for_memory_arrives_in_fragments(story):
     stream = bulk.watch(story, server, prev_kv=True)
     bulk.call(client, "DeleteRange", **bulk.PREFIX)
     expect(bulk.expect_deletes(stream, 40, revision, value) > 1)
+
+
+@test
+def nothing_comes_between_fragments_until_compaction_ends_them(story):
+    client = story.server().start().client()
+    bulk.fill(client, 48, b"v" * bulk.MIB)
+    wishes = [{**bulk.PREFIX, "prev_kv": True, "fragment": True}, {"key": b"other"}]
+    stream = client.channel.stream_stream(
+        "/etcdserverpb.Watch/Watch", etcd_watch.WatchRequest.SerializeToString,
+        etcd_watch.WatchResponse.FromString,
+    )((etcd_watch.WatchRequest(create_request=wish) for wish in wishes), timeout=bulk.TIMEOUT_S)
+    expect(next(stream).created and next(stream).created)
+    bulk.call(client, "DeleteRange", **bulk.PREFIX)
+    expect(next(stream).fragment)
+    revision = client.put("other", "").revision
+    bulk.call(client, "Compact", revision=revision)
+    end = next(response for response in stream if not response.fragment)
+    expect((end.watch_id, end.canceled, end.compact_revision) == (0, True, revision))
+    expect(next(stream).events[0].kv.key == b"other")
 
 
 if __name__ == "__main__":
