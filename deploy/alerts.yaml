@@ -85,6 +85,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} has no place for further connections."}
+      - alert: PhalanxCertificateFiles
+        expr: phalanx_certificates_invalid == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} cannot reload its TLS files and would not restart."}
       - alert: PhalanxCertificates
         expr: phalanx_certificates_end_timestamp_seconds > 0 and (phalanx_certificates_end_timestamp_seconds - time()) / 86400 < 14  # LIMIT_CERTIFICATE_DAYS
         labels: {severity: warning}

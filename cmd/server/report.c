@@ -403,6 +403,7 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     tell_format(s);
     fill_gossip(s, now_ms);
     rpc_connections_read(&report->connections);
+    report->has_invalid_certificates = caretaker_has_invalid_certificates(s->caretaker);
     if (s->replica)
         report->step_downs_total = replica_raft(s->replica)->step_downs_total;
     report->leader_changes_total = s->leader_changes_total;

@@ -61,6 +61,9 @@ static void put_process(struct text_writer *w, const struct debug_view *view) {
     debug__seconds(w, "phalanx_status_age_seconds", "Since these values were published.",
                    view->age_ms);
     put_resources(w, &view->report.members[0].digest.resources);
+    debug__gauge(w, "phalanx_certificates_invalid",
+                 "1 while TLS files cannot be reloaded and the last valid ones are in use.",
+                 view->report.has_invalid_certificates);
     debug__gauge(w, "phalanx_ready", "1 while the node is ready to serve.", debug__is_ready(view));
 }
 

@@ -120,6 +120,12 @@ static void tell_certificates(struct findings_look *look, uint64_t left_s) {
                        text_print_duration(in, left_s * 1000));
 }
 
+void findings__certificate_files(struct findings_look *look) {
+    const struct node_member *self = findings__self(look);
+    if (self && look->view->report->has_invalid_certificates)
+        findings__find(look, self, 0, "%s {cannot|could not} reload its TLS files", self->name);
+}
+
 void findings__certificates_end(struct findings_look *look) {
     uint64_t left_s = certificates_left_s(look);
     if (left_s < (uint64_t)LIMIT_CERTIFICATE_HOURS * 3600)

@@ -29,6 +29,7 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxElections",          WARNING,  LEADER, EFFECT,   0,   0, "timeline", "",                    findings__elections},
     {"PhalanxLateReader",         WARNING,  LEADER, EFFECT,   0,  60, "reads",    "",                    findings__late_reader},
     {"PhalanxConnectionsRefused", WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__refused_connections},
+    {"PhalanxCertificateFiles",   WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__certificate_files},
     {"PhalanxCertificates",       WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "certificates_end_ms", findings__certificates},
     {"PhalanxManySessions",       WARNING,  LEADER, CAUSE,   60,   0, "peers",    "",                    findings__sessions},
     {"PhalanxRefusedNodes",       WARNING,  ITSELF, CAUSE,    0,   0, "gossip",   "",                    findings__refused_nodes},

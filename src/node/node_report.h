@@ -312,7 +312,9 @@ struct node_report {
     struct node_method methods[NODE_METHODS_MAX];
     struct node_load load;
     struct node_connections connections;
-    size_t member_count; /* this node first, the others by name */
+    bool
+        has_invalid_certificates; /* TLS files cannot be reloaded; the last valid ones are in use */
+    size_t member_count;          /* this node first, the others by name */
     struct node_member members[MEMBERS_MAX + 1];
     struct node_placement placement;
     struct node_reads reads;

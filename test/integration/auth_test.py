@@ -2,7 +2,6 @@
 """Users and roles: nothing is open to strangers, whatever the way in, and a login holds everywhere."""
 
 import base64
-import json
 import subprocess
 import threading
 import time
@@ -16,6 +15,7 @@ from support.cluster import STEADY
 from support.reflection import methods
 from support.scene import ask, enable, is_same, login, read, stream
 from support.story import patient, wait_until
+from support.users import READER, web_token
 
 import grpc
 
@@ -29,11 +29,6 @@ STRANGER = ("UNAUTHENTICATED authentication is enabled: log in first",
 # Open to everybody. Nodes prove who they are.
 OPEN = ("grpc.health.v1.Health/", "grpc.reflection.", "phalanx.v1.RaftService/",
         "etcdserverpb.Auth/Authenticate")
-
-
-READER = ('Auth/RoleAdd name:"reader"',
-          'Auth/RoleGrantPermission name:"reader" perm:{key:"p/" range_end:"p0"}',
-          'Auth/UserAdd name:"ann" password:"a"', 'Auth/UserGrantRole user:"ann" role:"reader"')
 
 
 @test
@@ -225,20 +220,6 @@ def a_new_password_ends_the_logins_of_its_user(story):
         said = ask(client, 'KV/Range key:"p/1"', token=root)
         expect(said.startswith("header"), said)
     login(clients[2], "ann", "b")
-
-
-def base64_url(data):
-    return base64.urlsafe_b64encode(data).decode().rstrip("=")
-
-
-def web_token(key, claims):
-    """Signed by openssl, as others than this server would."""
-    content = base64_url(b'{"alg":"EdDSA","typ":"JWT"}') + "." + base64_url(json.dumps(claims).encode())
-    (key.parent / "content").write_text(content)
-    signature = subprocess.run(
-        ["openssl", "pkeyutl", "-sign", "-rawin", "-inkey", key, "-in", key.parent / "content"],
-        capture_output=True, check=True).stdout
-    return content + "." + base64_url(signature)
 
 
 @test

@@ -145,6 +145,7 @@ def the_last_valid_files_stay_in_use(story):
         path.write_bytes(content)
         member.wait_for_log(f"the last valid ones stay in use.*{path.name}")
         expect(session_at(member.client_url, context), path)
+        wait_until(lambda: member.is_serving() and member.metric("phalanx_certificates_invalid"), 30, "the metric")
         path.write_bytes(valid)
         wait_until(lambda n=count: member.log().count("can be read again") == n, 30, "the reload")
 

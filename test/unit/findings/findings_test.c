@@ -529,6 +529,13 @@ static void says_that_connections_are_refused(void **state) {
     finds_nothing();
 }
 
+static void says_that_tls_files_are_invalid(void **state) {
+    (void)state;
+    report.has_invalid_certificates = true;
+    pass(1);
+    finds("PhalanxCertificateFiles", "node-0", "node-0 cannot reload its TLS files");
+}
+
 static void says_that_nodes_are_refused(void **state) {
     (void)state;
     status.refused_nodes_total = 9;
@@ -642,6 +649,7 @@ int main(void) {
         TEST(says_that_requests_are_refused),
         TEST(says_which_client_floods_a_node),
         TEST(says_that_connections_are_refused),
+        TEST(says_that_tls_files_are_invalid),
         TEST(says_that_nodes_are_refused),
         TEST(says_that_messages_are_refused),
         TEST(has_what_others_tell_once_and_the_worst_first),
