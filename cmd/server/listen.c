@@ -108,7 +108,7 @@ static char *print_metrics(void *context, size_t *ret_len) {
     return debug_print_metrics(((struct server *)context)->debug, ret_len);
 }
 
-/* phalanx-etcd has no fixed debug port unless one is set, and shows its pages on the metrics URL. */
+/* phalanx-etcd has no fixed debug port unless one is set, so the metrics URL has those pages. */
 static bool has_debug_pages(const struct settings *settings, unsigned services) {
     return services == SETTINGS_SERVES_METRICS && settings->is_etcd &&
            strcmp(settings->debug_address, "localhost:0") == 0;

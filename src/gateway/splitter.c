@@ -1,5 +1,9 @@
 #include "gateway/splitter.h"
 
+static bool is_space(uint8_t byte) {
+    return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n';
+}
+
 /* True: the byte ends the outermost object. */
 static bool advance(struct gateway__splitter *splitter, uint8_t byte) {
     if (splitter->is_escaped)
@@ -19,7 +23,7 @@ size_t gateway__split(struct gateway__splitter *splitter, struct bytes text, boo
     size_t len = 0;
     while (len == 0 && splitter->seen_bytes < text.len) {
         uint8_t byte = text.data[splitter->seen_bytes++];
-        if (splitter->depth == 0 && memchr("{ \t\r\n", byte, 5) == NULL)
+        if (splitter->depth == 0 && byte != '{' && !is_space(byte))
             len = text.len;
         else if (advance(splitter, byte))
             len = splitter->seen_bytes;

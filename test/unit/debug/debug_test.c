@@ -42,6 +42,8 @@ static const struct node_status leading = {
     .session_count = 2,
     .log_file_bytes = 1048576,
     .state_file_bytes = 2097152,
+    .state_bytes = 1048576,
+    .state_used_bytes = 524288,
     .state_bytes_max = STORE_FILE_BYTES_MAX,
     .is_ready = true,
     .uptime_ms = 64988,
@@ -498,7 +500,8 @@ static void gives_each_metric_help_and_type(void **state) {
     contains("\nphalanx_leader_misplaced 0\n");
     contains("\netcd_server_has_leader 1\n");
     contains("\netcd_server_quota_backend_bytes 68719476736\n");
-    contains("\netcd_mvcc_db_total_size_in_bytes 2097152\n");
+    contains("\netcd_mvcc_db_total_size_in_bytes 1048576\n");
+    contains("\netcd_mvcc_db_total_size_in_use_in_bytes 524288\n");
     contains("\netcd_debugging_mvcc_compact_revision 900\n");
 }
 
