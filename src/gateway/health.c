@@ -8,6 +8,13 @@
 
 #define PROBLEM_BYTES_MAX (GATEWAY__DETAIL_BYTES_MAX + 16)
 
+static struct node_status status_of(const struct gateway__request *request) {
+    const struct gateway_config *config = &request->gateway->config;
+    struct node_status status;
+    config->read_status(config->context, &status);
+    return status;
+}
+
 /* ---- Reads ----------------------------------------------------------------------------------- */
 
 /* With the native API: learners serve it, and probes stay out of the metrics of etcd's methods. */
@@ -38,6 +45,9 @@ static bool try_read(struct gateway__request *request, bool is_serializable,
                      char problem[static PROBLEM_BYTES_MAX]) {
     struct gateway__call *call = &request->call;
     char detail[GATEWAY__DETAIL_BYTES_MAX];
+    /* Even a local read may wait for the cluster then, and a restart would not help. */
+    if (is_serializable && !call->has_started && !status_of(request).is_ready)
+        return true;
     if (!call->has_started)
         start_read(request, is_serializable);
     gateway__buffer_clear(&call->in);
@@ -48,13 +58,6 @@ static bool try_read(struct gateway__request *request, bool is_serializable,
         snprintf(problem, PROBLEM_BYTES_MAX, "etcdserver: %s", detail);
     gateway__call_clear(call);
     return true;
-}
-
-static struct node_status status_of(const struct gateway__request *request) {
-    const struct gateway_config *config = &request->gateway->config;
-    struct node_status status;
-    config->read_status(config->context, &status);
-    return status;
 }
 
 static bool has_argument(const struct gateway__request *request, const char *name,

@@ -136,6 +136,15 @@ def the_metrics_url_serves_probes_and_no_data(story):
 
 
 @test
+def a_node_that_waits_for_its_peers_is_alive(story):
+    port = Node(story, lacks_quorum=True).metrics_port
+    expect(request(port, "/livez") == (200, "ok\n"))
+    expect(request(port, "/health?serializable=true")[0] == 200)
+    status, text = request(port, "/health")
+    expect(status == 503 and json.loads(text)["reason"] == "RAFT NO LEADER", text)
+
+
+@test
 def the_gateway_can_be_switched_off(story):
     node = Node(story, "--enable-grpc-gateway=false")
     for path in ("/v3/kv/put", "/v3beta/kv/put", "/%763/kv/put"):

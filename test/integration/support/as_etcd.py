@@ -33,6 +33,13 @@ def request(port, path, body=None, **headers):
         connection.close()
 
 
+def _succeeds(port, path):
+    try:
+        return request(port, path)[0] == 200
+    except OSError:
+        return False
+
+
 class Stream:
     """A chunked HTTP/1.1 request that stays open while its response is read."""
 
@@ -68,11 +75,11 @@ class Stream:
 class Node:
     """It serves clients on `port`, with mutual TLS on `tls_port` if asked, and `metrics_port`."""
 
-    def __init__(self, story, *flags, has_tls=False, **environment):
-        ports = [Port() for _ in range(4)]
+    def __init__(self, story, *flags, has_tls=False, lacks_quorum=False, **environment):
+        ports = [Port() for _ in range(5)]
         for port in ports:
             story.at_end(port.end)
-        self.port, self.tls_port, self.metrics_port, peer = (port.number for port in ports)
+        self.port, self.tls_port, self.metrics_port, peer, absent = (it.number for it in ports)
         self.server = story.server()
         self.server.settings = environment
         self.server.program = CONTROL or pathlib.Path(SERVER).with_name("phalanx-etcd")
@@ -84,18 +91,14 @@ class Node:
             flags += (f"--cert-file={own.cert}", f"--key-file={own.key}",
                       f"--trusted-ca-file={own.ca}", "--client-cert-auth")
         peer_url = f"http://127.0.0.1:{peer}"
+        cluster = f"default={peer_url}" + f",absent=http://127.0.0.1:{absent}" * lacks_quorum
         self.server.launch(
             f"--data-dir={self.server.data_dir}", f"--listen-client-urls={urls}",
             f"--advertise-client-urls={urls}", f"--listen-peer-urls={peer_url}",
-            f"--initial-advertise-peer-urls={peer_url}", f"--initial-cluster=default={peer_url}",
+            f"--initial-advertise-peer-urls={peer_url}", f"--initial-cluster={cluster}",
             f"--listen-metrics-urls=http://127.0.0.1:{self.metrics_port}", *flags)
-        wait_until(self._is_ready, 20, "that the node is ready")
-
-    def _is_ready(self):
-        try:
-            return request(self.port, "/readyz")[0] == 200
-        except OSError:
-            return False
+        probe = (self.metrics_port, "/metrics") if lacks_quorum else (self.port, "/readyz")
+        wait_until(lambda: _succeeds(*probe), 20, "that the node has started")
 
     def client(self):
         return Client(f"127.0.0.1:{self.port}")
