@@ -2,6 +2,7 @@
 """The gateway's streams, its fairness between clients, and the corners of HTTP."""
 
 import concurrent.futures
+import http.client
 import json
 import socket
 
@@ -49,12 +50,16 @@ def hasleader_ends_a_watch_without_a_leader(story):
 @test
 def stalled_watchers_do_not_get_a_healthy_one_cancelled(story):
     node = Node(story, MEMORY_MB=512)
-    watches = [Stream(story, node.port, "/v3/watch").send(WATCH_A).send(b"") for _ in range(41)]
+    watches = [Stream(story, node.port, "/v3/watch").send(WATCH_A).send(b"") for _ in range(40)]
     for watch in watches:
         expect(watch.receive()["result"]["created"])
+    connection = http.client.HTTPConnection("127.0.0.1", node.port, timeout=patient(30))
+    connection.request("POST", "/v3/watch", json.dumps(WATCH_A))
+    healthy = connection.getresponse()
+    expect(json.loads(healthy.readline())["result"]["created"])
     for number in range(8):
         revision = node.put("a", str(number) * MIB)
-        message = watches[20].receive()
+        message = json.loads(healthy.readline())
         expect("result" in message, message)
         expect(int(message["result"]["events"][0]["kv"]["mod_revision"]) == revision)
 
