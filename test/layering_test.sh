@@ -15,7 +15,7 @@ rpc_server="$rpc_client src/kv/pin.h src/watch/watch.h src/auth/auth.h src/rpc/n
 
 rpc='src/rpc/rpc.h src/rpc/services.h src/rpc/server/server.h src/rpc/client/client.h src/rpc/nodes.h'
 
-doors="$common src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/replica.h
+doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/replica.h
     src/watch/watch.h src/store/store.h src/store/restart.h
     src/kv/pin.h src/reads/readers.h src/rpc/server/large_reply.h
     src/kv/load.h src/store/restore.h src/store/survivor.h src/recovery/recovery.h
@@ -42,6 +42,7 @@ rules=$(cat <<EOT
 own    | src/base/**          | src/base/*.h                          | base depends on nothing
 own    | src/os/**            | src/base/*.h src/os/*.h               | os depends on base alone
 own    | src/node/**          | src/base/*.h src/node/*.h             | node depends on base alone
+own    | src/about/**         | src/about/**                          | about depends on no module
 own    | src/raft/**          | $common src/raft/**                   | raft knows the ground floor and itself
 own    | src/kv/**            | $common src/raft/raft.h src/kv/**     | the data model knows raft's types
 own    | src/replica/**       | $common src/raft/raft.h src/kv/kv.h src/kv/pin.h src/replica/** | a replica knows raft and the data model
@@ -80,6 +81,7 @@ own    | test/unit/**         | **                                    |
 own    | test/fuzz/**         | **                                    |
 own    | test/sim/**          | src/** test/**                        | the simulator runs the real thing, inside as well
 own    | test/bootstrap/duel.c | $doors src/bootstrap/internal.h test/** | an adversary tells messages apart
+own    | test/bench/**        | $doors src/rpc/transport/grpc_release.h cmd/** test/** | some benchmarks call gRPC directly
 own    | test/**              | $doors cmd/** test/**                 | of tests, only some see private headers
 
 never  | src/raft/**          | src/os/**                             | raft does not log; its caller decides
@@ -107,11 +109,11 @@ system | cmd/**               | $libc                                 | others' 
 system | test/**              | **                                    |
 
 only   | crc32c/** isa-l.h isa-l/** immintrin.h nmmintrin.h arm_acle.h | src/kv/checksum.c | CRC32C is made in one file
-only   | lmdb.h               | src/store/lmdb/*.[ch] src/store/state/*.c | LMDB stays in the store files
+only   | lmdb.h               | src/about/about.c src/store/lmdb/*.[ch] src/store/state/*.c | LMDB stays in the store files
 only   | phalanx_descriptor_set.h | src/rpc/standard/reflection*.c src/rpc/server/codec_json.c test/**     | descriptors are for reflection and JSON
 only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** etcd_storage/** | src/etcd_data/codec*.[ch] src/rpc/client/codec*.c src/rpc/codec/*.c src/rpc/native/codec*.c src/rpc/peer/codec*.c src/rpc/server/codec*.c src/rpc/standard/codec*.c src/rpc/codec/codec_upb.h src/rpc/etcd/codec*.c src/rpc/standard/reflection*.c test/** | generated code stays in the codec
 only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC name leaves the room
-only   | openssl/**           | src/gateway/tls.c src/gateway/fields.c src/gateway/websocket.c src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
+only   | openssl/**           | src/about/about.c src/gateway/tls.c src/gateway/fields.c src/gateway/websocket.c src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
 only   | json-c/**            | src/auth/claims.c cmd/phalanx/import/json_items.c | claims and imports are read in one file each
 only   | yaml.h               | cmd/server/settings/etcd/file.c       | YAML is read in one file
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file

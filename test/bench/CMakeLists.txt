@@ -15,5 +15,5 @@ phalanx_bench(watchers watchers.c)
 target_link_libraries(watchers PRIVATE grpc)
 phalanx_bench(consensus consensus.c)
 
-add_executable(echo_server echo_server.c)
-target_link_libraries(echo_server PRIVATE phalanx_flags grpc)
+phalanx_bench(echo_server echo_server.c)
+target_link_libraries(echo_server PRIVATE grpc)

@@ -4,8 +4,9 @@
  *   echo_server 127.0.0.1:9000
  *
  * The figures of the real server are read against this one's, on the same machine. */
+#include "rpc/transport/grpc_release.h"
+
 #include <grpc/grpc.h>
-#include <grpc/grpc_security.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -75,7 +76,7 @@ static void finish(struct call *call) {
 }
 
 static void start(const char *address) {
-    grpc_init();
+    rpc__grpc_init();
     server = grpc_server_create(NULL, NULL);
     queue = grpc_completion_queue_create_for_next(NULL);
     grpc_server_register_completion_queue(server, queue, NULL);

@@ -9,10 +9,10 @@
  * share connections, as those of etcd's own clients do. */
 #include "histogram.h"
 #include "rpc/client/client.h"
+#include "rpc/transport/grpc_release.h"
 
 #include <grpc/byte_buffer_reader.h>
 #include <grpc/grpc.h>
-#include <grpc/grpc_security.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -217,29 +217,14 @@ void rpc__credentials_add_port(struct rpc_credentials *c, grpc_server *server,
 
 /* ---- Outgoing connections ------------------------------------------------------------------ */
 
-static grpc_tls_certificate_provider *provider_new(struct rpc_credentials *c) {
-    grpc_tls_identity_pairs *pairs = grpc_tls_identity_pairs_create(); /* the provider takes them */
-    worker_lock(&c->worker);
-    grpc_ssl_pem_key_cert_pair pair = pair_of(c);
-    if (pair.cert_chain != NULL)
-        grpc_tls_identity_pairs_add_pair(pairs, pair.private_key, pair.cert_chain);
-    grpc_tls_certificate_provider *provider =
-        grpc_tls_certificate_provider_static_data_create(c->loaded.files.data[RPC__TLS_CA], pairs);
-    worker_unlock(&c->worker);
-    return provider;
-}
-
 /* grpc_ssl_credentials_create() would refuse wildcards and subject names that 2.1 accepts. */
 grpc_channel_credentials *rpc__channel_credentials_new(struct rpc_credentials *c) {
     if (c == NULL)
         return grpc_insecure_credentials_create();
     grpc_tls_credentials_options *options = grpc_tls_credentials_options_create();
-    grpc_tls_certificate_provider *provider = provider_new(c);
-    grpc_tls_credentials_options_set_certificate_provider(options, provider);
-    grpc_tls_certificate_provider_release(provider);
-    grpc_tls_credentials_options_watch_root_certs(options);
-    if (rpc__tls_is_set(c->tls.certificate_path))
-        grpc_tls_credentials_options_watch_identity_key_cert_pairs(options);
+    worker_lock(&c->worker);
+    rpc__grpc_use_certificates(options, c->loaded.files.data[RPC__TLS_CA], pair_of(c));
+    worker_unlock(&c->worker);
     return grpc_tls_credentials_create(options);
 }
 

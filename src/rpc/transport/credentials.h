@@ -3,9 +3,9 @@
 #define PHALANX_RPC_CREDENTIALS_H
 
 #include "rpc/rpc.h"
+#include "rpc/transport/grpc_release.h"
 
 #include <grpc/grpc.h>
-#include <grpc/grpc_security.h>
 #include <stdbool.h>
 
 /* Adds a port to a server that has not started. Each handshake uses the newest valid files. */

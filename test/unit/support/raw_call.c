@@ -2,9 +2,10 @@
 
 #include "base/check.h"
 
+#include "rpc/transport/grpc_release.h"
+
 #include <grpc/byte_buffer_reader.h>
 #include <grpc/grpc.h>
-#include <grpc/grpc_security.h>
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,0 +1,114 @@
+#include "rpc/transport/grpc_release.h"
+
+#include <dlfcn.h>
+#include <grpc/grpc.h>
+#include <grpc/support/log.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+
+/* The core logs every failed connection to stderr, although callers get the same as a status. */
+static bool is_quiet(void) {
+    return getenv("GRPC_VERBOSITY") == NULL && getenv("GRPC_TRACE") == NULL;
+}
+
+/* For a provider, which takes ownership. */
+static grpc_tls_identity_pairs *pairs_new(grpc_ssl_pem_key_cert_pair pair) {
+    grpc_tls_identity_pairs *pairs = grpc_tls_identity_pairs_create();
+    if (pair.cert_chain != NULL)
+        grpc_tls_identity_pairs_add_pair(pairs, pair.private_key, pair.cert_chain);
+    return pairs;
+}
+
+#if PHALANX_GRPC_MINOR >= 83
+
+/* The event engine passes each read to a thread pool, which doubles the CPU time of a call. */
+#define EXPERIMENTS \
+    "-event_engine_listener,-event_engine_client,-event_engine_for_all_other_endpoints"
+
+/* The release's Abseil seeds itself from /dev/urandom, and aborts in a root without /dev. This
+ * replaces its ReadSeedMaterialFromOSEntropy(Span<uint32_t>). No other Abseil version calls it. */
+bool rpc__abseil_seed(uint32_t *words,
+                      size_t count) __asm__("_ZN4absl12lts_2026052615random_internal2"
+                                            "9ReadSeedMaterialFromOSEntropyENS0_4SpanIjEE");
+
+bool rpc__abseil_seed(uint32_t *words, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        if (getentropy(&words[i], sizeof words[i]) != 0)
+            return false;
+    }
+    return true;
+}
+
+/* The core reads its settings only from the environment, once. Child processes must not inherit
+ * ours. */
+void rpc__grpc_init(void) {
+    bool has_set_verbosity = is_quiet() && setenv("GRPC_VERBOSITY", "NONE", false) == 0;
+    bool has_set_experiments =
+        getenv("GRPC_EXPERIMENTS") == NULL && setenv("GRPC_EXPERIMENTS", EXPERIMENTS, false) == 0;
+    grpc_init();
+    if (has_set_verbosity)
+        unsetenv("GRPC_VERBOSITY");
+    if (has_set_experiments)
+        unsetenv("GRPC_EXPERIMENTS");
+}
+
+void rpc__grpc_use_certificates(grpc_tls_credentials_options *options, const char *ca,
+                                grpc_ssl_pem_key_cert_pair pair) {
+    grpc_tls_certificate_provider *provider = grpc_tls_certificate_provider_in_memory_create();
+    /* A text that the provider rejects makes the handshake fail. */
+    (void)grpc_tls_certificate_provider_in_memory_set_root_certificate(provider, ca);
+    grpc_tls_credentials_options_set_root_certificate_provider(options, provider);
+    if (pair.cert_chain != NULL) {
+        (void)grpc_tls_certificate_provider_in_memory_set_identity_certificate(provider,
+                                                                               pairs_new(pair));
+        grpc_tls_credentials_options_set_identity_certificate_provider(options, provider);
+    }
+    grpc_tls_certificate_provider_release(provider);
+}
+
+#else
+
+static void log_assertions_only(gpr_log_func_args *args) {
+    static const char prefix[] = "assertion failed";
+    if (strncmp(args->message, prefix, sizeof prefix - 1) == 0)
+        fprintf(stderr, "%s:%d: %s\n", args->file, args->line, args->message);
+}
+
+/* Debian builds Abseil without NDEBUG, so it tracks each mutex in a deadlock graph: 5 % of a put's
+ * CPU time. The switch has only a C++ name, which differs between Debian 12 and 13. */
+static void stop_deadlock_detection(void) {
+    enum { IGNORE = 0 };
+    static const char *const names[] = {
+        "_ZN4absl7debian329SetMutexDeadlockDetectionModeENS0_15OnDeadlockCycleE",
+        "_ZN4absl7debian729SetMutexDeadlockDetectionModeENS0_15OnDeadlockCycleE",
+    };
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        void (*set_mode)(int mode) = NULL;
+        void *symbol = dlsym(RTLD_DEFAULT, names[i]);
+        memcpy(&set_mode, &symbol, sizeof set_mode);
+        if (set_mode)
+            set_mode(IGNORE);
+    }
+}
+
+void rpc__grpc_init(void) {
+    stop_deadlock_detection();
+    if (is_quiet())
+        gpr_set_log_function(log_assertions_only);
+    grpc_init();
+}
+
+void rpc__grpc_use_certificates(grpc_tls_credentials_options *options, const char *ca,
+                                grpc_ssl_pem_key_cert_pair pair) {
+    grpc_tls_certificate_provider *provider =
+        grpc_tls_certificate_provider_static_data_create(ca, pairs_new(pair));
+    grpc_tls_credentials_options_set_certificate_provider(options, provider);
+    grpc_tls_credentials_options_watch_root_certs(options);
+    if (pair.cert_chain != NULL)
+        grpc_tls_credentials_options_watch_identity_key_cert_pairs(options);
+    grpc_tls_certificate_provider_release(provider);
+}
+
+#endif
