@@ -1,5 +1,6 @@
 #include "phalanx/commands.h"
 
+#include "about/about.h"
 #include "phalanx/output/output.h"
 #include "phalanx/suggest.h"
 #include "version.h"
@@ -74,7 +75,7 @@ enum cli_exit cli_run_help(const struct cli_invocation *invocation) {
 
 enum cli_exit cli_run_version(const struct cli_invocation *invocation) {
     if (!invocation->flags->is_json) {
-        printf("phalanx %s (%s)\n", PHALANX_VERSION, PHALANX_COMMIT);
+        about_print_version("phalanx");
         return CLI_EXIT_OK;
     }
     struct json json = {.w = cli_stdout()};

@@ -5,9 +5,9 @@
 #include "server/settings/settings.h"
 #include "server/settings/table.h"
 
+#include "about/about.h"
 #include "os/memory.h"
 #include "os/process.h"
-#include "version.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -152,7 +152,7 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
     case SETTINGS_CHECK: *ret_exit_status = check(ret_settings); break;
     case SETTINGS_HELP: print_help(); break;
     case SETTINGS_HELP_ETCD: settings_help_etcd(stdout); break;
-    case SETTINGS_VERSION: puts(PROGRAM " " PHALANX_VERSION " (" PHALANX_COMMIT ")"); break;
+    case SETTINGS_VERSION: about_print_version(PROGRAM); break;
     }
     return false;
 }

@@ -1,0 +1,1 @@
+phalanx_room(about PRIVATE lmdb crypto)
