@@ -77,6 +77,16 @@ foreach(file IN LISTS files)
     ENVIRONMENT "PHALANX_SERVER=${CMAKE_BINARY_DIR}/bin/phalanx-server;PHALANX_CLI=${CMAKE_BINARY_DIR}/bin/phalanx;PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
+# The longest tests start first, so that none of them runs alone at the end.
+set_tests_properties(integration/mesh_test integration/crash_test integration/discovery_test
+  sim/sim_test PROPERTIES COST 100)
+
+# It makes a sanitizer build of its own, so the other presets leave it out.
+if(CMAKE_BINARY_DIR STREQUAL ${CMAKE_SOURCE_DIR}/build)
+  add_test(NAME stress/api COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/stress/run.sh --seconds 60 --seed 1)
+  set_tests_properties(stress/api PROPERTIES LABELS stress TIMEOUT 1500 COST 200)
+endif()
+
 # test/fuzz/<name>_fuzz.c with its seeds in test/fuzz/corpus/<name>; a short
 # run each, new inputs stay in the build folder.
 if(PHALANX_FUZZ)
