@@ -2,29 +2,22 @@
 # docker build --target test -t phalanx-test .   stops where a test fails
 #
 # PHALANX_COMMIT is told by `phalanx version`, since the context has no .git.
-ARG BASE=debian:bookworm-slim
+ARG BASE=debian:trixie-slim
 
 FROM ${BASE} AS build
 WORKDIR /src
 # What seldom changes first: packages, then the sources of third parties.
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
 COPY scripts/setup.sh scripts/
-RUN scripts/setup.sh build
+RUN scripts/setup.sh build && scripts/setup.sh package
 COPY third_party/ third_party/
 RUN third_party/fetch.sh
-COPY CMakeLists.txt CMakePresets.json ./
-COPY cmake/ cmake/
-COPY proto/ proto/
-COPY src/ src/
-COPY cmd/ cmd/
-COPY test/ test/
+COPY . .
 ARG PHALANX_COMMIT=unknown
-RUN cmake --preset release -DPHALANX_COMMIT=${PHALANX_COMMIT} && \
-    cmake --build --preset release --target phalanx-server phalanx && \
-    install -D -s -t /out build/bin/phalanx-server build/bin/phalanx
+RUN make archive DIST_OPTIONS=-DPHALANX_COMMIT=${PHALANX_COMMIT}
 
 FROM build AS test
 RUN scripts/setup.sh test
-COPY . .
 RUN cmake --build --preset release && \
     ctest --test-dir build -j2 --output-on-failure -L 'unit|paper|script|sim'
 
@@ -33,8 +26,9 @@ COPY scripts/setup.sh /tmp/
 RUN /tmp/setup.sh runtime && rm -rf /tmp/setup.sh /var/lib/apt/lists/* /var/cache/apt/* && \
     useradd --system --home-dir /data --shell /usr/sbin/nologin phalanx && \
     install -d -o phalanx -g phalanx -m 0750 /data
-COPY --from=build /out/ /usr/local/bin/
-COPY deploy/start.sh deploy/health.sh cmd/phalanx-etcd /usr/local/bin/
+# The release archive's content: the programs bring their own libraries.
+COPY --from=build /src/build/dist/root/ /usr/local/
+COPY deploy/start.sh deploy/health.sh /usr/local/bin/
 # All start, so no library is missing.
 RUN phalanx-etcd --version && phalanx version
 LABEL org.opencontainers.image.title="phalanx" \

@@ -2,7 +2,7 @@
 
 .DEFAULT_GOAL := help
 .PHONY: help setup build programs run cluster install package lint test sim plants model soak mesh accidents upgrade kubeadm kubernetes patroni \
-  etcd-tests same-as-etcd python-clients proxies prometheus board asan tsan fuzz bench format clean
+  archive dist dist-test etcd-tests same-as-etcd python-clients proxies prometheus board asan tsan fuzz bench format clean
 
 # `make install` and `make package`; DESTDIR= is put before every path that is installed to.
 prefix ?= /usr/local
@@ -42,6 +42,20 @@ package: programs ## make a Debian package of the same, in build/
 	@cmake --build --preset release --target manual
 	scripts/package.sh
 
+archive: setup ## build the release archive on pinned, current libraries; needs micromamba
+	scripts/setup.sh package
+	cmake --preset release >/dev/null 2>&1 || cmake --preset release
+	cmake --build --preset release --target protoc-gen-upb
+	scripts/dist/archive.py $(DIST_OPTIONS)
+
+dist: archive ## the release archive, and a Debian package of it, in build/
+	PACKAGE_TREE=build/dist/root PACKAGE_DIR=build scripts/package.sh
+
+dist-test: build dist ## test both in empty and bare Debian roots, then run the integration tests on them
+	scripts/setup.sh test
+	scripts/setup.sh debootstrap
+	test/dist/run.sh
+
 lint: build ## run the linters and the type checker on files added after 2.1.0
 	scripts/setup.sh lint
 	scripts/lint.py
@@ -63,8 +77,9 @@ model: ## search a model of the read leases for a stale read, with spin
 	scripts/setup.sh model
 	test/model/check.sh
 
-soak: build ## long runs: crashes, power cuts, damage, rude clients, clusters of five and three
+soak: build ## long runs: API stress, crashes, power cuts, damage, rude clients, clusters of five and three
 	scripts/setup.sh test
+	test/stress/run.sh --seconds 3600 --seed $$(date +%s)
 	PHALANX_ROUNDS=200 /usr/bin/python3 test/integration/crash_test.py
 	PHALANX_ROUNDS=50 /usr/bin/python3 test/integration/powercut_test.py
 	PHALANX_ROUNDS=500 /usr/bin/python3 test/integration/pause_test.py

@@ -1,2 +1,3 @@
 add_subdirectory(server)
 add_subdirectory(phalanx)
+add_subdirectory(launcher)

@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
 # Make a Debian package of what `make install` installs: phalanx_VERSION_ARCH.deb, in
-# build/ or PACKAGE_DIR.
+# build/ or PACKAGE_DIR. With PACKAGE_TREE, an unpacked release archive, it packs that instead;
+# such a package brings its own libraries.
 #
 # The service is not started by its installation: look at /etc/phalanx/phalanx.env,
 # then `systemctl enable --now phalanx`. An upgrade restarts it where it runs.
 set -euo pipefail
 
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-build=${PHALANX_BUILD:-build}
+tree=${PACKAGE_TREE:-}
+build=${tree:-${PHALANX_BUILD:-build}}
 maintainer="The Phalanx authors <authors@phalanx.invalid>"
 version=$("$build/bin/phalanx" version | cut -d' ' -f2)
 architecture=$(dpkg --print-architecture)
@@ -26,9 +28,15 @@ move() { # from to
 }
 
 install_files() {
-    DESTDIR=$root cmake --install "$build" --prefix /usr --strip >/dev/null
+    if [ -n "$tree" ]; then
+        mkdir "$root"
+        cp -a "$tree" "$root/usr"
+        sed -i 's|/usr/local/|/usr/|' "$root/usr/lib/systemd/system/phalanx.service"
+    else
+        DESTDIR=$root cmake --install "$build" --prefix /usr --strip >/dev/null
+    fi
     move usr/lib/systemd lib/systemd
-    rmdir "$root/usr/lib"
+    rmdir --ignore-fail-on-non-empty "$root/usr/lib"
     move usr/share/zsh/site-functions usr/share/zsh/vendor-completions
     move usr/share/doc/phalanx/phalanx.env etc/phalanx/phalanx.env
     gzip -9n "$root"/usr/share/man/man*/*
@@ -63,7 +71,7 @@ Version: $version
 Architecture: $architecture
 Maintainer: $maintainer
 Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f1)
-Depends: $(depends)
+$(if [ -n "$tree" ]; then echo "Recommends: ca-certificates"; else echo "Depends: $(depends)"; fi)
 Section: database
 Priority: optional
 Description: replicated key-value store on Raft

@@ -7,7 +7,7 @@
 #   scripts/setup.sh fuzz     what the fuzz preset needs on top
 #   scripts/setup.sh browser  what the dashboard's test needs on top; it skips without
 #   scripts/setup.sh model    what `make model` needs; a test skips without
-#   scripts/setup.sh runtime  what the built programs need, in an image
+#   scripts/setup.sh runtime  what the image needs beside the release archive
 #   scripts/setup.sh package  what `make package` needs on top
 #   scripts/setup.sh          build and test
 #
@@ -93,17 +93,7 @@ model_packages=(
 )
 
 runtime_packages=(
-    libc-ares2
-    libcrypt1
-    libgrpc29
-    libisal2
-    libjson-c5
-    liblmdb0
-    libnghttp2-14
-    libsodium23
-    libssl3
-    libwslay1
-    libyaml-0-2
+    ca-certificates
     tini
 )
 
@@ -124,7 +114,7 @@ package_packages=(
 )
 
 usage() {
-    echo "usage: scripts/setup.sh [build|test|lint|go|node|fuzz|browser|model|runtime|package|patroni|proxies|python-clients]" >&2
+    echo "usage: scripts/setup.sh [build|test|lint|debootstrap|go|node|fuzz|browser|model|runtime|package|patroni|proxies|python-clients]" >&2
     exit 2
 }
 
@@ -133,6 +123,7 @@ case "${1:-all}" in
     build) wanted=("${build_packages[@]}") ;;
     test) wanted=("${test_packages[@]}") ;;
     lint) wanted=("${lint_packages[@]}") ;;
+    debootstrap) wanted=(debootstrap) ;;
     go) wanted=(golang-go) ;;
     node) wanted=(npm) ;;
     fuzz) wanted=("${fuzz_packages[@]}") ;;

@@ -234,7 +234,10 @@ static bool tell(struct dns *dns) {
 static void pause_for(struct dns *dns, uint64_t wait_ms) {
     struct pollfd fd = {.fd = dns->wake_fd, .events = POLLIN};
     uint32_t quarter_ms = (uint32_t)wait_ms / 4;
-    (void)poll(&fd, 1, (int)(wait_ms - arc4random_uniform(quarter_ms + 1))); /* early is fine */
+    uint32_t chance = 0;
+    if (getentropy(&chance, sizeof chance) == 0)
+        wait_ms -= chance % (quarter_ms + 1);
+    (void)poll(&fd, 1, (int)wait_ms); /* early is fine */
 }
 
 static void *run(void *context) {

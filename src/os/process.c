@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
@@ -174,7 +175,9 @@ void process_start_again(void) {
     /* The new program must not inherit open files. An older kernel relies on each file's own
      * close-on-exec flag instead. */
     (void)close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
-    if (remembered[0])
-        (void)execv("/proc/self/exe", remembered); /* returns only when it failed */
+    /* A launcher (cmd/launcher) runs the loader as the executable, and names itself in argv[0]. */
+    bool is_launched = getauxval(AT_BASE) == 0;
+    if (remembered[0]) /* execv returns only when it failed */
+        (void)execv(is_launched ? remembered[0] : "/proc/self/exe", remembered);
     _exit(EXIT_FAILURE);
 }

@@ -89,7 +89,7 @@ def the_image_agrees_with_the_server(story):
     expect('"/usr/bin/tini"' in last["ENTRYPOINT"] and "start.sh" in last["ENTRYPOINT"])
     expect("health.sh" in last["HEALTHCHECK"])
     copied = " ".join(rest for word, rest in said if word == "COPY" or word == "RUN")
-    for program in ("build/bin/phalanx-server", "build/bin/phalanx ", "cmd/phalanx-etcd /usr/local/bin/"):
+    for program in ("make archive", "build/dist/root/ /usr/local/", "phalanx-etcd --version"):
         expect(program in copied, program, "is not in the image")
     expect("version" not in last["LABEL"], "CMakeLists.txt has it; `phalanx version` tells it")
 

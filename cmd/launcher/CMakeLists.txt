@@ -1,0 +1,18 @@
+# The commands in bin/ of the release archive. Only `make dist` builds them.
+add_custom_target(launchers)
+
+function(phalanx_launcher command program flag)
+  add_executable(launcher-${command} EXCLUDE_FROM_ALL main.c)
+  set_target_properties(launcher-${command} PROPERTIES
+    RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/launchers OUTPUT_NAME ${command})
+  target_compile_definitions(launcher-${command} PRIVATE
+    LAUNCHED_PROGRAM="${program}" LAUNCHED_FLAG="${flag}")
+  target_link_libraries(launcher-${command} PRIVATE phalanx_flags -static -s)
+  # The host compiler's unwinder names a function of a later glibc. A launcher never unwinds.
+  target_link_options(launcher-${command} PRIVATE LINKER:--defsym=_dl_find_object=abort)
+  add_dependencies(launchers launcher-${command})
+endfunction()
+
+phalanx_launcher(phalanx phalanx "")
+phalanx_launcher(phalanx-server phalanx-server "")
+phalanx_launcher(phalanx-etcd phalanx-server --etcd)

@@ -1,0 +1,106 @@
+#!/usr/bin/python3
+"""Builds build/phalanx-VERSION-linux-ARCH.tar.gz, and leaves it unpacked in build/dist/root.
+
+Arguments go to CMake. The upb generator comes from the ordinary build in build/.
+cmd/launcher/main.c explains the layout.
+"""
+
+import os
+import platform
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import dependencies
+import notices
+from dependencies import ROOT
+
+WORK = ROOT / "build/dist"
+PREFIX = WORK / "dependencies"
+SYSROOT = PREFIX / f"{platform.machine()}-conda-linux-gnu/sysroot"
+BUILD = WORK / "cmake"
+STAGE = WORK / "root"
+BUNDLE = STAGE / "lib/phalanx"
+PROGRAMS = ["phalanx", "phalanx-server"]
+LIBRARY_FOLDERS = [PREFIX / "lib", SYSROOT / "lib64"]
+
+
+def run(*command: str | Path) -> None:
+    subprocess.run(command, check=True)
+
+
+def output_of(*command: str | Path) -> str:
+    return subprocess.check_output(command, text=True, env=os.environ | {"LC_ALL": "C"})
+
+
+def compile_programs(options: list[str]) -> None:
+    """With the host's compiler, against the pinned C library. Of the host's headers only libbsd's
+    container macros are visible."""
+    headers = WORK / "include"
+    shutil.copytree(next(Path("/usr/include").glob("**/bsd/sys/tree.h")).parents[1],
+                    headers / "bsd", dirs_exist_ok=True)
+    search = ":".join(map(str, LIBRARY_FOLDERS))
+    run("cmake", "-S", ROOT, "-B", BUILD, "-GNinja", "-DPHALANX_TESTS=OFF",
+        f"-DCMAKE_PREFIX_PATH={PREFIX}", f"-DPROTOC={shutil.which('protoc')}",
+        "-DPROTOBUF_PROTOS=/usr/include",
+        f"-DPHALANX_UPB_GENERATOR={ROOT}/build/third_party/protoc-gen-upb",
+        f"-DCMAKE_C_FLAGS=--sysroot={SYSROOT} -B{SYSROOT}/usr/lib64 -Wl,-rpath-link,{search}"
+        f" -isystem {headers} -idirafter {PREFIX}/include -ffile-prefix-map={ROOT}/=", *options)
+    run("cmake", "--build", BUILD, "--target", "manual", "launchers")
+
+
+def bundle_libraries() -> set[Path]:
+    """Copies all that the programs need, directly or not. Returns the originals."""
+    originals = set()
+    pending = [BUNDLE / program for program in PROGRAMS]
+    while pending:
+        for name in re.findall(r"\(NEEDED\).*\[(.+)\]", output_of("readelf", "-d", pending.pop())):
+            if (BUNDLE / name).exists():
+                continue
+            found = [folder / name for folder in LIBRARY_FOLDERS if (folder / name).exists()]
+            if not found:
+                sys.exit(f"dist: no pinned package has {name}; see scripts/dist/dependencies.py")
+            run("strip", "--strip-unneeded", "-o", BUNDLE / name, found[0])
+            originals.add(found[0].resolve())
+            pending.append(BUNDLE / name)
+    return originals
+
+
+def stage() -> set[Path]:
+    """Lays out the archive. Returns the originals of the bundled libraries."""
+    shutil.rmtree(STAGE, ignore_errors=True)
+    output_of("cmake", "--install", BUILD, "--prefix", STAGE, "--strip")
+    # The archive is meant for /usr/local, which the unit in the repository names.
+    shutil.copy(ROOT / "deploy/phalanx.service", STAGE / "lib/systemd/system")
+    (BUNDLE / "loader").mkdir(parents=True)
+    for program in PROGRAMS:
+        (STAGE / "bin" / program).rename(BUNDLE / program)
+    shutil.copytree(BUILD / "launchers", STAGE / "bin", dirs_exist_ok=True)
+    originals = bundle_libraries()
+    loader = next(BUNDLE.glob("ld-linux*"))
+    for program in PROGRAMS:
+        (BUNDLE / "loader" / program).symlink_to(f"../{loader.name}")
+    return originals
+
+
+def main() -> None:
+    packages = dependencies.install(PREFIX)
+    compile_programs(sys.argv[1:])
+    originals = stage()
+    version = output_of(STAGE / "bin/phalanx", "version").split()[1]
+    notices.write(STAGE / "share/doc/phalanx", version,
+                  [package for package in packages if originals.intersection(package.files)])
+    name = f"phalanx-{version}-linux-{output_of('dpkg', '--print-architecture').strip()}"
+    archive = ROOT / f"build/{name}.tar.gz"
+    run("tar", "--create", "--gzip", "--file", archive, "--sort=name", "--owner=0", "--group=0",
+        "--mode=go=rX", f"--transform=s/^{STAGE.name}/{name}/S", "-C", WORK, STAGE.name)
+    print(f"dist: {archive.relative_to(ROOT)}")
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except subprocess.CalledProcessError as error:
+        sys.exit(f"dist: {error.cmd[0]} failed with status {error.returncode}")
