@@ -1,7 +1,7 @@
 # Names for the common commands; CMakeLists.txt and CMakePresets.json do the work.
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build programs run cluster install package lint test sim plants model soak mesh accidents upgrade kubeadm kubernetes patroni \
+.PHONY: help setup build programs run cluster install package lint test sim plants model soak large-entries mesh accidents upgrade kubeadm kubernetes patroni \
   archive dist dist-test etcd-tests same-as-etcd python-clients proxies prometheus board asan tsan fuzz bench format clean
 
 # `make install` and `make package`; DESTDIR= is put before every path that is installed to.
@@ -88,6 +88,10 @@ soak: build ## long runs: API stress, crashes, power cuts, damage, rude clients,
 	  test/integration/rude_client_test.py survives_all_of_them_at_once_and_can_be_emptied
 	/usr/bin/python3 test/integration/soak.py --runs 20 --seconds 300
 	/usr/bin/python3 test/integration/soak.py --holders --runs 10 --seconds 300
+
+large-entries: programs ## delete millions of keys on three nodes in 512 MB cgroups; needs root
+	scripts/setup.sh test
+	$(UNDER) /usr/bin/python3 test/large/large_entries_test.py
 
 mesh: build ## ten rounds of chaos in five emulated regions; needs root
 	scripts/setup.sh test
