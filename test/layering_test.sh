@@ -24,7 +24,7 @@ doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
     src/peers/forwarder.h src/peers/proof.h src/members/members.h
     src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
-    src/debug/debug.h src/etcd_data/bolt/bolt.h src/etcd_data/wal.h"
+    src/debug/debug.h src/etcd_data/bolt/bolt.h src/etcd_data/database.h src/etcd_data/wal.h"
 
 pure='assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h stdlib.h
     string.h bsd/sys/** sys/queue.h'
@@ -115,7 +115,7 @@ only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflec
 only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC name leaves the room
 only   | openssl/**           | src/about/about.c src/gateway/tls.c src/gateway/fields.c src/gateway/websocket.c src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
 only   | json-c/**            | src/auth/claims.c cmd/phalanx/import/json_items.c | claims and imports are read in one file each
-only   | yaml.h               | cmd/server/settings/etcd/file.c       | YAML is read in one file
+only   | yaml.h               | cmd/server/settings/etcd/file.c cmd/server/settings/etcd/stored_members.c | only etcd's settings are YAML or JSON
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
 only   | sodium.h             | src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
 only   | ares.h               | src/gossip/dns.c                      | name servers are asked in one file

@@ -77,6 +77,7 @@ struct bootstrap_node_write {
 };
 
 struct restored_start {
+    struct settings settings;               /* with the members that etcd has stored */
     uint64_t since_at_ms;                   /* when it began to wait for the others */
     char waiting[BOOTSTRAP_TEXT_BYTES_MAX]; /* what an operator has to do; empty: nothing */
     struct log_job job;

@@ -3,6 +3,7 @@
 #include "bootstrap/restored.h"
 #include "os/logger.h"
 #include "server/internal.h"
+#include "server/settings/etcd/stored_members.h"
 #include "store/restore.h"
 
 #include <stdio.h>
@@ -22,7 +23,11 @@ enum status restored_node_open(struct server *s) {
         return status == STATUS_NOT_FOUND ? STATUS_OK : status;
     s->profile.is_restored = true;
     s->restored.since_at_ms = clock_ms();
-    if (s->settings->bootstrap_expect < 2 || !has_never_run(&s->summary))
+    s->restored.settings = *s->settings;
+    settings_take_stored_members(&s->restored.settings);
+    s->settings = &s->restored.settings;
+    if (s->settings->bootstrap_expect < 2 || s->settings->is_forcing_new_cluster ||
+        !has_never_run(&s->summary))
         return STATUS_OK;
     s->summary.identity.cluster_id = 0;
     s->summary.configuration = s->summary.configuration_before = (struct raft_configuration){0};
@@ -102,8 +107,8 @@ static const char *advice_on(enum restored_kind kind) {
     if (kind == RESTORED_FOREIGN)
         return "belongs to another cluster: restore it too, or empty this data directory to join "
                "it";
-    return "has to start first, restored or blank; to go on without it, start this node without "
-           "PEERS or --initial-cluster";
+    return "has to start first, restored or blank; to go on without it, start this node once with "
+           "--force-new-cluster";
 }
 
 static void explain(struct server *s, const struct restored_verdict *verdict) {

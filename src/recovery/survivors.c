@@ -25,7 +25,7 @@ static enum status open_one(struct recovery *r, struct survivor *s) {
     s->info = store_survivor_info(s->store);
     if (status != STATUS_OK)
         return fail(r, s, status);
-    if (s->info->cluster_id == 0)
+    if (s->info->cluster_id == 0 && s->info->last_index == 0) /* a restored node has data */
         return FAILURE(
             r->failure, STATUS_PRECONDITION,
             "%s: this node has not joined a cluster and has no data; earlier data may be "
@@ -116,7 +116,7 @@ static enum status read_newest(struct recovery *r, const struct survivor *all) {
     r->result.path = all->path;
     r->result.info.cluster_id = all->info->cluster_id;
     r->result.written_at_ms = all->info->written_at_ms;
-    if (all->info->configuration.count == 0 && !all->info->is_log_corrupt)
+    if (all->info->last_index == 0 && !all->info->is_log_corrupt)
         return FAILURE(r->failure, STATUS_PRECONDITION,
                        "%s: this node has received no data from its cluster", all->path);
     enum status status = check_quorum(r, all, RAFT_VOTER_NEW);

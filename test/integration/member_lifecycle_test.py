@@ -30,6 +30,8 @@ def a_member_keeps_the_id_that_member_add_returned(story):
     put = c.wait_for_writes().call("KV/Put", proto.etcd_kv.PutRequest(key=b"k"), proto.etcd_kv.PutResponse)
     expect(put.header.member_id == c_id, put)
     leader, next_id = {b_id: (b, c_id), c_id: (c, b_id)}[c.etcd_status().leader]
+    refused = "UNAVAILABLE etcdserver: unhealthy cluster"
+    expect(ask(leader.client(), f"Cluster/MemberRemove ID:{next_id}") == refused)
     ask(leader.client(), f"Maintenance/MoveLeader targetID:{next_id}")
     wait_until(lambda: c.etcd_status().leader == next_id, 60, "the leadership transfer")
     b.kill()
@@ -40,6 +42,7 @@ def a_member_keeps_the_id_that_member_add_returned(story):
     a.run().wait_for_writes()
     a.member("Remove", ID=c_id)
     expect(c.exit_status(60) == 0)
+    expect(c.run().exit_status(60) == 0, "it stays out")
     expect(a.wait_for_writes().refusal("Remove", ID=c_id) == "member not found")
     c.flags["data_dir"] = story.directory / "replacement"
     expect(grow([a, b], c) != c_id, "an ID is used once")
@@ -111,6 +114,15 @@ def blank_members_wait_for_the_existing_cluster(story):
         member.wait_for_log('msg="peer found"')
         member.wait_for_log("waiting for a member of the existing cluster")
     expect(ask(a.client(), 'KV/Put key:"k"') == "UNAVAILABLE etcdserver: no leader")
+
+
+@test
+def a_member_that_was_not_added_serves_nothing(story):
+    skip_on_etcd("etcd exits instead")
+    b = Member(story, "b").join(*bootstrap(Member(story, "a")))
+    b.wait_for_log("joining a cluster")
+    for step in ("Cluster/MemberList", "Maintenance/Status"):
+        expect(ask(b.client(), step).startswith("UNAVAILABLE"), step)
 
 
 @test

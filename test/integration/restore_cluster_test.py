@@ -105,6 +105,17 @@ def restored_members_ignore_the_initial_cluster_state(story):
 
 
 @test
+def an_operator_can_force_a_waiting_node_to_serve(story):
+    _, fresh, last = story.cluster(3)
+    restore(*backups(story, "saved"), fresh, last)
+    last.launch().wait_for_log("a has to start first.*--force-new-cluster")
+    last.terminate()
+    for node in (last, fresh):
+        expect(node.start("--force-new-cluster").get("key").value == b"saved")
+        node.kill()
+
+
+@test
 def addresses_of_different_clusters_are_critical(story):
     a, b = (story.server().start().address for _ in range(2))
     text = story.cli("status", "-all", "-addr", f"{a},{b}").out

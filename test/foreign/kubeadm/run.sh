@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs kubeadm_test.py on Phalanx, and then on etcd as its control. Needs root, for namespaces.
+# Runs the tests here on Phalanx, and then on etcd as their control. Needs root, for namespaces.
 #
 #   run.sh [phalanx|etcd]   only one of the two
 set -euo pipefail
@@ -16,11 +16,14 @@ export PATH=$kubernetes:$etcd:$PATH PYTHONPATH=test/integration PYTHONDONTWRITEB
 
 if [ "$only" != etcd ]; then
     echo "kubeadm: on Phalanx"
-    ETCD_CONTROL='' /usr/bin/python3 test/foreign/kubeadm/kubeadm_test.py
+    unset ETCD_CONTROL
+    /usr/bin/python3 test/foreign/kubeadm/runbook_test.py
+    /usr/bin/python3 test/foreign/kubeadm/kubeadm_test.py
 fi
 if [ "$only" != phalanx ]; then
     echo "kubeadm: on etcd"
     export ETCD_CONTROL=$etcd/etcd
+    /usr/bin/python3 test/foreign/kubeadm/runbook_test.py
     /usr/bin/python3 test/foreign/kubeadm/kubeadm_test.py
     /usr/bin/python3 test/integration/member_lifecycle_test.py
 fi

@@ -1,0 +1,124 @@
+#include "server/settings/etcd/stored_members.h"
+
+#include "base/text.h"
+#include "base/url.h"
+#include "etcd_data/database.h"
+#include "os/mapped_file.h"
+#include "server/settings/peer_list.h"
+
+#include <limits.h>
+#include <yaml.h>
+
+/* ---- One member: a JSON object, which is also YAML ------------------------------------------- */
+
+static const char *text_of(const yaml_node_t *node) {
+    return node && node->type == YAML_SCALAR_NODE ? (const char *)node->data.scalar.value : "";
+}
+
+static const yaml_node_t *field_of(yaml_document_t *member, const char *name) {
+    const yaml_node_t *root = yaml_document_get_root_node(member);
+    if (!root || root->type != YAML_MAPPING_NODE)
+        return NULL;
+    for (const yaml_node_pair_t *pair = root->data.mapping.pairs.start;
+         pair < root->data.mapping.pairs.top; pair++)
+        if (strcmp(text_of(yaml_document_get_node(member, pair->key)), name) == 0)
+            return yaml_document_get_node(member, pair->value);
+    return NULL;
+}
+
+static bool join_peer_urls(yaml_document_t *member, char urls[static SETTINGS_LIST_BYTES_MAX]) {
+    const yaml_node_t *list = field_of(member, "peerURLs");
+    struct text_writer w = text_writer_of(urls, SETTINGS_LIST_BYTES_MAX - 1);
+    if (!list || list->type != YAML_SEQUENCE_NODE)
+        return false;
+    for (const yaml_node_item_t *item = list->data.sequence.items.start;
+         item < list->data.sequence.items.top; item++) {
+        text_put(&w, w.len > 0 ? "," : "");
+        text_put(&w, text_of(yaml_document_get_node(member, *item)));
+    }
+    urls[w.len] = '\0';
+    return !w.is_cut;
+}
+
+/* Learners and unstarted members are left out. */
+static bool add_voter(struct settings *settings, yaml_document_t *member) {
+    const char *name = text_of(field_of(member, "name"));
+    char urls[SETTINGS_LIST_BYTES_MAX] = "";
+    const char *rest = urls;
+    struct url first;
+    if (name[0] == '\0' || strcmp(text_of(field_of(member, "isLearner")), "true") == 0)
+        return true;
+    if (settings->peer_count == MEMBERS_MAX || strlen(name) >= NAME_BYTES_MAX ||
+        settings__peer_find(settings, name) || !join_peer_urls(member, urls) ||
+        !url_take(&rest, &first))
+        return false;
+    struct settings_peer *peer = &settings->peers_list[settings->peer_count++];
+    memcpy(peer->name, name, strlen(name) + 1);
+    memcpy(peer->address, first.address, sizeof peer->address);
+    if (strcmp(name, settings->node_id) == 0) {
+        memcpy(settings->advertise_peer_urls, urls, sizeof urls);
+        memcpy(settings->advertise_peer_address, first.address, sizeof first.address);
+    }
+    return true;
+}
+
+static enum status take_member(void *settings, struct bytes id, struct bytes json) {
+    yaml_parser_t parser;
+    yaml_document_t member;
+    bool is_taken = false;
+    (void)id;
+    if (json.len == 0 || !yaml_parser_initialize(&parser))
+        return STATUS_CORRUPT;
+    yaml_parser_set_input_string(&parser, json.data, json.len);
+    if (yaml_parser_load(&parser, &member)) {
+        is_taken = add_voter(settings, &member);
+        yaml_document_delete(&member);
+    }
+    yaml_parser_delete(&parser);
+    return is_taken ? STATUS_OK : STATUS_CORRUPT;
+}
+
+/* ---- All of them ----------------------------------------------------------------------------- */
+
+static bool names_a_part_of(const struct settings *given, const struct settings *stored) {
+    for (size_t i = 0; i < given->peer_count; i++)
+        if (!settings__peer_find(stored, given->peers_list[i].name))
+            return false;
+    return given->peer_count < stored->peer_count;
+}
+
+static void take_voters(struct settings *settings, const struct etcd_database *database) {
+    struct settings stored = *settings;
+    struct bolt_bucket bucket;
+    stored.peer_count = 0;
+    bool is_usable =
+        bolt_bucket_find(&database->bolt, "members", &bucket) == STATUS_OK &&
+        bolt_bucket_each(&database->bolt, &bucket, take_member, &stored) == STATUS_OK &&
+        settings__peer_find(&stored, settings->node_id);
+    if (is_usable && names_a_part_of(settings, &stored)) {
+        *settings = stored;
+        settings->bootstrap_expect = settings->peer_count;
+        settings->bootstrap_problem[0] = '\0';
+        if (!settings->has_cluster)
+            settings__label(settings, settings->cluster);
+    } else if (!is_usable && settings_is_alone(settings)) {
+        settings->bootstrap_expect = database->voters.count;
+        snprintf(settings->bootstrap_problem, sizeof settings->bootstrap_problem,
+                 "the data of etcd has %zu voters: give this member's --name, and all of them in "
+                 "--initial-cluster",
+                 database->voters.count);
+    }
+}
+
+void settings_take_stored_members(struct settings *settings) {
+    char path[PATH_MAX];
+    struct mapped_file file = {0};
+    struct etcd_database database;
+    struct failure failure = {0};
+    snprintf(path, sizeof path, "%s/member/snap/db", settings->data_dir);
+    if (!settings_has_gossip(settings) && mapped_file_open(path, &file) == STATUS_OK &&
+        etcd_database_open(file.bytes, &database, &failure) == STATUS_OK &&
+        database.voters.count > 1)
+        take_voters(settings, &database);
+    mapped_file_close(&file);
+}
