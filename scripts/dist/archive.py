@@ -25,6 +25,8 @@ STAGE = WORK / "root"
 BUNDLE = STAGE / "lib/phalanx"
 PROGRAMS = ["phalanx", "phalanx-server"]
 LIBRARY_FOLDERS = [PREFIX / "lib", SYSROOT / "lib64"]
+# conda-forge lacks wslay. Debian's build needs nothing but an old glibc.
+HOST_LIBRARIES = {"libwslay.so.1": Path(f"/usr/lib/{platform.machine()}-linux-gnu")}
 
 
 def run(*command: str | Path) -> None:
@@ -36,15 +38,15 @@ def output_of(*command: str | Path) -> str:
 
 
 def compile_programs(options: list[str]) -> None:
-    """With the host's compiler, against the pinned C library. Of the host's headers only libbsd's
-    container macros are visible."""
+    """With the host's compiler, against the pinned C library. The host's headers are hidden, so
+    libbsd's container macros are copied."""
     headers = WORK / "include"
     shutil.copytree(next(Path("/usr/include").glob("**/bsd/sys/tree.h")).parents[1],
                     headers / "bsd", dirs_exist_ok=True)
     search = ":".join(map(str, LIBRARY_FOLDERS))
     run("cmake", "-S", ROOT, "-B", BUILD, "-GNinja", "-DPHALANX_TESTS=OFF",
         f"-DCMAKE_PREFIX_PATH={PREFIX}", f"-DPROTOC={shutil.which('protoc')}",
-        "-DPROTOBUF_PROTOS=/usr/include",
+        "-DPROTOBUF_PROTOS=/usr/include", f"-DCMAKE_LIBRARY_ARCHITECTURE={platform.machine()}-linux-gnu",
         f"-DPHALANX_UPB_GENERATOR={ROOT}/build/third_party/protoc-gen-upb",
         f"-DCMAKE_C_FLAGS=--sysroot={SYSROOT} -B{SYSROOT}/usr/lib64 -Wl,-rpath-link,{search}"
         f" -isystem {headers} -idirafter {PREFIX}/include -ffile-prefix-map={ROOT}/=", *options)
@@ -59,7 +61,8 @@ def bundle_libraries() -> set[Path]:
         for name in re.findall(r"\(NEEDED\).*\[(.+)\]", output_of("readelf", "-d", pending.pop())):
             if (BUNDLE / name).exists():
                 continue
-            found = [folder / name for folder in LIBRARY_FOLDERS if (folder / name).exists()]
+            folders = [HOST_LIBRARIES[name]] if name in HOST_LIBRARIES else LIBRARY_FOLDERS
+            found = [folder / name for folder in folders if (folder / name).exists()]
             if not found:
                 sys.exit(f"dist: no pinned package has {name}; see scripts/dist/dependencies.py")
             run("strip", "--strip-unneeded", "-o", BUNDLE / name, found[0])

@@ -18,7 +18,7 @@ PIN = "{name}={version}={build} {sha256}"
 
 GLIBC = "2.34"  # the first that resolves names without loading modules
 WANTED = [
-    "expat", "gnutls", "isa-l", "json-c", "libcurl", "libgrpc=1.83", "libmicrohttpd", "libsodium",
+    "expat", "isa-l", "json-c", "libcurl", "libgrpc=1.83", "libnghttp2", "libsodium",
     "libxcrypt", "lmdb=0.9", "yaml", "zlib", "zstd",
 ]
 

@@ -43,18 +43,21 @@ def add_package(package: Package, licenses: Path) -> dict[str, object]:
     return component(name, package.version, package.license, package.sha256) | {"purl": purl}
 
 
-def add_compiled_sources(licenses: Path) -> list[dict[str, object]]:
-    """The code of others that is inside the programs."""
+def add_other_components(licenses: Path) -> list[dict[str, object]]:
+    """The code of others that does not come from conda-forge."""
     rows = (line.split() for line in (FETCHED / "sources").read_text().splitlines())
     fetched = {name: (version, sha256) for name, version, sha256 in rows}
-    libbsd = subprocess.check_output(["dpkg-query", "-Wf", "${Version}", "libbsd-dev"], text=True)
     sources = [
         ("upb", fetched["grpc"], "BSD-3-Clause", FETCHED / "upb/LICENSE"),
         ("utf8_range", fetched["grpc"], "MIT", FETCHED / "upb/third_party/utf8_range/LICENSE"),
         ("civetweb", fetched["civetweb"], "MIT", FETCHED / "civetweb/LICENSE.md"),
         ("uplot", ("1.6.32", ""), "MIT", ROOT / "third_party/uplot/LICENSE"),
-        ("libbsd", (libbsd, ""), "BSD-3-Clause", Path("/usr/share/doc/libbsd-dev/copyright")),
     ]
+    llhttp = "node-llhttp" if Path("/usr/share/llhttp/llhttp.c").exists() else "libllhttp-dev"
+    for name, package, license_name in [("libbsd", "libbsd-dev", "BSD-3-Clause"),
+                                        ("llhttp", llhttp, "MIT"), ("wslay", "libwslay-dev", "MIT")]:
+        version = subprocess.check_output(["dpkg-query", "-Wf", "${Version}", package], text=True)
+        sources.append((name, (version, ""), license_name, Path(f"/usr/share/doc/{package}/copyright")))
     components = []
     for name, (version, sha256), license_name, text in sources:
         (licenses / name).mkdir()
@@ -73,5 +76,5 @@ def write(doc: Path, version: str, packages: list[Package]) -> None:
     components = [add_package(package, licenses) for package in packages]
     bill = {"bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1,
             "metadata": {"component": component("phalanx", version, "MIT") | {"type": "application"}},
-            "components": components + add_compiled_sources(licenses)}
+            "components": components + add_other_components(licenses)}
     (doc / "sbom.cdx.json").write_text(json.dumps(bill, indent=1) + "\n")
