@@ -421,7 +421,7 @@ def says_unimplemented_at_once(story):
     client = story.server().start().client()
     body = kv.PutRequest(key=b"k", value=b"v").SerializeToString()
     for path in (KV + "Nothing", KV + "put", "/phalanx.v1.Nobody/Put", "/phalanx.v2.KVService/Put",
-                 "/etcdserverpb.KV/RangeStream", "/phalanx.v1.RaftService/Append", "/" + "x" * 300 + "/y"):
+                 "/etcdserverpb.KV/Nothing", "/phalanx.v1.RaftService/Append", "/" + "x" * 300 + "/y"):
         began = time.monotonic()
         fails(CODE.UNIMPLEMENTED, True, "unknown method", of=lambda: raw(client, path, body))
         took = time.monotonic() - began

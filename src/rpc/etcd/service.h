@@ -6,6 +6,7 @@
 
 extern const struct rpc_service rpc__etcd_service;
 extern const struct rpc__api rpc__etcd_api;
+extern const struct rpc__appender rpc__etcd_appender;
 
 /* As in rpc_server_config, with the defaults applied. */
 struct rpc__etcd_limits {
@@ -68,7 +69,7 @@ static inline bool rpc__etcd_is(const struct rpc__method *method, enum rpc__etcd
 
 rpc__handler rpc__etcd_keep_alive_on_call, rpc__etcd_maintenance_on_call,
     rpc__etcd_move_leader_on_call, rpc__etcd_observe_on_call, rpc__etcd_password_on_call,
-    rpc__etcd_place_on_call, rpc__etcd_watch_on_call;
+    rpc__etcd_place_on_call, rpc__etcd_range_stream_on_call, rpc__etcd_watch_on_call;
 
 rpc__responder rpc__etcd_login_on_response;
 

@@ -4,6 +4,7 @@
 #include "rpc/codec/codec_pipeline.h"
 #include "rpc/native/service.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/reply_buffer.h"
 #include "rpc/server/stream.h"
 
 #include <stdlib.h>
@@ -20,6 +21,7 @@
 
 struct pipeline {
     struct rpc__stream *stream;
+    struct rpc__origin origin;
     struct rpc__caller *caller;
     grpc_slice message;           /* its requests are being begun */
     struct rpc__pipelined *parts; /* of `message`; NULL: there is none */
@@ -58,9 +60,12 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
         response.message = rpc__slice_bytes(&answer->body);
     if (answer->detail != NULL)
         response.detail = bytes_of_text(answer->detail);
-    grpc_slice_buffer_add(&pipeline->responses, rpc__pipeline_response_encode(&response));
-    if (answer->has_body)
+    grpc_slice encoded = rpc__pipeline_response_encode(&response);
+    if (answer->is_granted)
+        encoded = rpc__reply_copy_keeping(encoded, answer->body);
+    else if (answer->has_body)
         grpc_slice_unref(answer->body);
+    grpc_slice_buffer_add(&pipeline->responses, encoded);
     free(question);
     pipeline->unanswered--;
     go_on_later(pipeline);
@@ -99,6 +104,7 @@ static void begin(struct pipeline *pipeline, const struct rpc__pipelined_request
     struct rpc_call *call = rpc__call_inside(rpc__stream_queue(pipeline->stream), pipeline->route,
                                              pipeline->caller, message, on_answer, question);
     grpc_slice_unref(message);
+    call->origin = &pipeline->origin;
     call->deadline =
         rpc__deadline_after(request->timeout_ms > 0 ? request->timeout_ms : TIMEOUT_MS);
     rpc__receipt_enter(call, request->message.len);
@@ -181,9 +187,11 @@ void rpc__pipeline_on_call(struct rpc_call *call) {
     if (rpc__refuse_stream(call))
         return;
     struct rpc__caller *caller = rpc__caller_ref(call->caller);
+    unsigned client = rpc__client_slot(call);
     struct rpc__stream *stream = rpc__stream_open(call, &kind);
     struct pipeline *pipeline = rpc__stream_user(stream);
     pipeline->stream = stream;
+    pipeline->origin = (struct rpc__origin){.stream = stream, .client = client};
     pipeline->caller = caller;
     pipeline->go_on.run = go_on;
     grpc_slice_buffer_init(&pipeline->responses);

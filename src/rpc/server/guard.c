@@ -9,6 +9,7 @@
  * Afterwards, malloc keeps what was freed in pieces; it is told to give it back. */
 #include "os/clock.h"
 #include "rpc/server/internal.h"
+#include "rpc/server/reply_budget.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -104,12 +105,13 @@ static size_t allowance(struct rpc__guard *guard) {
     struct rpc_server *server = CONTAINER_OF(guard, struct rpc_server, guard);
     return SUSPICIOUS_BYTES + REQUEST_BYTES * atomic_load(&server->in_flight) +
            RPC__STREAM_BYTES * atomic_load(&server->streams) + atomic_load(&server->reply_bytes) +
-           atomic_load(&server->http_bytes);
+           atomic_load(&server->http_bytes) + rpc__budget_used(server->budget);
 }
 
-/* What the bounds of everything else have let through, whoever sent it. */
+/* What the bounds of everything else have let through, whoever sent it. Large responses are counted exactly, so they need less of a margin. */
 static bool is_too_much(const struct rpc__guard *guard, size_t bytes) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
+    bytes -= least(bytes, rpc__budget_used(server->budget) / 3);
     return bytes / 3 > server->memory_bytes / 4;
 }
 

@@ -13,6 +13,7 @@
  *   load.c     why they fail, which keys they are about, and who sends them
  *   prefixes.h the prefixes of keys that are asked for the most
  *   kv_service.c, member_service.c   handlers that the client APIs share
+ *   large_reply.h   responses that reader threads build, and their memory
  *   forward.c  requests forwarded to another node, each as a call of its own
  *   stream.h   calls that carry messages both ways, for as long as both sides like
  *   blocking.h the same for a thread that may wait
@@ -255,8 +256,9 @@ struct rpc_server {
     /* Answers and messages of streams that their callers have not taken; but for small ones,
      * rpc__reply_bytes_max(). */
     atomic_size_t reply_bytes;
-    atomic_size_t http_bytes; /* rpc_server_set_http_bytes() */
-    atomic_size_t streams;    /* open ones, of stream.h */
+    struct rpc__budget *budget; /* of large responses, which are not counted above */
+    atomic_size_t http_bytes;   /* rpc_server_set_http_bytes() */
+    atomic_size_t streams;      /* open ones, of stream.h */
     struct rpc__demand demand;
     struct rpc__load load;
     atomic_int snapshots; /* open streams of them */
@@ -398,6 +400,7 @@ struct rpc__answer {
     const char *detail; /* static, or copied before rpc__call_answer() returns; NULL when OK */
     bool is_not_applied;
     bool has_body;
+    bool is_granted; /* the body counts in the budget until it is freed */
     grpc_slice body; /* taken over */
     /* Of a write that another node forwarded: its entry, and the cluster whose log has it. */
     raft_index index; /* 0: none */
@@ -408,6 +411,17 @@ struct rpc__answer {
 
 /* Takes an answer, with its body. Queue's thread. */
 typedef void rpc__on_answer(void *asker, const struct rpc__answer *answer);
+
+/* The stream for which calls inside the server are made. */
+struct rpc__origin {
+    struct rpc__stream *stream;
+    unsigned client;   /* rpc__client_slot() */
+    size_t page_bytes; /* these two as in struct kv_request */
+    bool skips_count;
+};
+
+/* The slot of the call's connection, below RPC_CLIENT_SLOTS. */
+unsigned rpc__client_slot(const struct rpc_call *call);
 
 struct rpc_call {
     struct rpc__event event; /* its arrival, then its answer being away */
@@ -437,13 +451,15 @@ struct rpc_call {
     struct rpc__answer answer; /* while it is on its way to the queue */
     char *detail;              /* what answer.detail may point to; or NULL */
     grpc_byte_buffer reply;    /* swapped into gRPC when the answer starts */
+    struct rpc__grant *grant;  /* of a large response; else NULL */
     int cancelled;
 
     struct rpc__caller *caller; /* NULL: nobody has logged in */
     rpc__on_answer *on_answer;  /* of a call inside the server; else NULL */
     void *asker;
-    bool is_forwarded; /* such a call, by a stream of another node */
-    bool is_pipelined; /* such a call, which counts like one that came alone */
+    const struct rpc__origin *origin; /* of such a call; may be NULL */
+    bool is_forwarded;                /* such a call, by a stream of another node */
+    bool is_pipelined;                /* such a call, which counts like one that came alone */
 
     bool is_for_leader;        /* it counts in the server's demand */
     bool has_request;          /* the next field is this call's */

@@ -39,6 +39,10 @@ void rpc__kv_hand_over(struct rpc_call *call) {
     const struct rpc_handlers *handlers = &call->queue->server->handlers;
     call->request.caller = rpc__caller_of(call->caller);
     call->has_request = true;
+    if (call->origin != NULL) {
+        call->request.page_bytes = call->origin->page_bytes;
+        call->request.skips_count = call->origin->skips_count;
+    }
     uint64_t wait_ms = rpc__call_wait_ms(call);
     if (wait_ms == 0) {
         rpc__call_refuse_status(call, STATUS_TIMEOUT, "the deadline passed on the way");

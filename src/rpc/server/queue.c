@@ -1,5 +1,6 @@
 #include "os/thread.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/reply_budget.h"
 #include "rpc/server/stream.h"
 
 #include <grpc/support/time.h>
@@ -29,6 +30,10 @@ static void call_free(struct rpc_call *call) {
 
 /* What one use of a call left behind. */
 static void call_clear(struct rpc_call *call) {
+    if (call->grant != NULL) {
+        rpc__grant_watch_call(call->grant, NULL);
+        rpc__grant_unref(call->grant, 0);
+    }
     if (call->payload != NULL)
         grpc_byte_buffer_destroy(call->payload);
     if (call->grpc != NULL)
@@ -48,6 +53,8 @@ static void call_clear(struct rpc_call *call) {
     call->caller = NULL;
     call->endpoint = NULL;
     call->on_answer = NULL;
+    call->origin = NULL;
+    call->grant = NULL;
     call->is_forwarded = false;
     call->is_pipelined = false;
     call->is_for_leader = false;

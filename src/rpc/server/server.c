@@ -1,4 +1,5 @@
 #include "rpc/server/internal.h"
+#include "rpc/server/reply_budget.h"
 
 #include <grpc/support/log.h>
 #include <grpc/support/time.h>
@@ -52,6 +53,7 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     pthread_cond_init(&server->stop_changed, NULL);
     rpc__adoption_init(&server->adoption);
     rpc__load_init(&server->load);
+    server->budget = rpc__budget_new(server->memory_bytes);
 }
 
 enum status rpc_server_new(const struct rpc_server_config *config, struct rpc_server **ret_server) {
@@ -228,6 +230,7 @@ void rpc_server_free(struct rpc_server *server) {
     rpc__services_close(server);
     rpc__adoption_close(&server->adoption);
     rpc__load_close(&server->load);
+    rpc__budget_free(server->budget);
     grpc_slice_unref(server->leader);
     pthread_cond_destroy(&server->stop_changed);
     pthread_mutex_destroy(&server->stop_lock);

@@ -45,6 +45,15 @@ typedef void rpc__handler(struct rpc_call *call);
 /* Takes the state machine's response in place of rpc__kv_reply(). On any thread. */
 typedef void rpc__responder(struct rpc_call *call, const struct kv_response *response);
 
+struct wire_writer;
+
+/* Appends the bulk of a large response to the rest of it, which is encoded as usual. */
+struct rpc__appender {
+    size_t (*item_bytes)(const struct kv_item *item);
+    void (*put_item)(struct wire_writer *w, const struct kv_item *item);
+    void (*put_results)(struct wire_writer *w, const struct kv_result *txn); /* without writes */
+};
+
 struct rpc__method {
     const char *path;
     enum rpc__shape shape;
@@ -52,8 +61,9 @@ struct rpc__method {
     size_t bytes_max; /* a larger message is refused with RESOURCE_EXHAUSTED */
     rpc__handler *on_call;
     unsigned flags;
-    const void *codec;           /* each service defines its type */
-    rpc__responder *on_response; /* optional */
+    const void *codec;                    /* each service defines its type */
+    rpc__responder *on_response;          /* optional */
+    const struct rpc__appender *appender; /* optional, for ranges and transactions */
 };
 
 /* Whether the server receives the one message before it calls the handler. */

@@ -49,6 +49,7 @@ void rpc__use_end(struct rpc_call *call, const struct rpc__answer *answer) {
     if (call->is_for_leader)
         count_demand(call, us);
     size_t sent_bytes = answer->has_body ? GRPC_SLICE_LENGTH(answer->body) : 0;
+    sent_bytes += call->reply.data.raw.slice_buffer.length; /* the first pieces of a large one */
     rpc__load_call(call, call->held_bytes + sent_bytes);
     if (is_inside(call))
         return;

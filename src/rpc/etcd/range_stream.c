@@ -1,0 +1,200 @@
+/* KV.RangeStream: a range as pages at one revision. Each page is a Range inside the server, so it
+ * is authorized like one. One page is read while the one before it is sent, and nothing of the
+ * state is held between them: as in etcd, a compaction past the revision ends the stream. */
+#include "base/wire.h"
+#include "rpc/client/codec_client.h"
+#include "rpc/codec/codec.h"
+#include "rpc/etcd/codec.h"
+#include "rpc/etcd/range_wire.h"
+#include "rpc/server/caller.h"
+#include "rpc/server/stream.h"
+
+#include <stdlib.h>
+
+/* With the largest item on top, a page stays below the 4 MiB that gRPC clients accept. */
+#define PAGE_BYTES (512 * KIB)
+
+/* A page that is forwarded to the leader is bounded by its limit alone. So the limit starts low,
+ * and follows the size of the items. */
+#define FIRST_LIMIT 2
+
+enum { PREFIX, ITEMS, SUMMARY, PIECES };
+
+struct listing {
+    struct rpc__origin origin;
+    struct rpc__caller *caller;
+    struct kv_request request; /* for the next page */
+    uint8_t *span_memory;
+    int64_t items_left;
+    bool has_limit;
+    struct kv_response summary; /* for the last message; revision 0 before the first page */
+    grpc_slice message[PIECES]; /* waits until the one before it is sent */
+    bool is_last;
+    bool is_over;
+};
+
+static void on_page(void *asker, const struct rpc__answer *answer);
+
+/* Copies the span; with `is_after`, it begins right after its key. */
+static void set_span(struct listing *l, struct kv_span span, bool is_after) {
+    size_t key_len = span.key.len + is_after;
+    uint8_t *memory = malloc(key_len + span.end.len);
+    CHECK(memory != NULL);
+    struct wire_writer w = wire_writer_of(memory, key_len + span.end.len);
+    wire_put(&w, span.key.data, span.key.len);
+    wire_put(&w, "", is_after);
+    wire_put(&w, span.end.data, span.end.len);
+    free(l->span_memory);
+    l->span_memory = memory;
+    l->request.range.span =
+        (struct kv_span){bytes_of(memory, key_len), bytes_of(memory + key_len, span.end.len)};
+}
+
+static void ask_for_page(struct listing *l) {
+    struct rpc__queue *queue = rpc__stream_queue(l->origin.stream);
+    const char *path;
+    if (l->request.range.limit > l->items_left)
+        l->request.range.limit = l->items_left;
+    grpc_slice message = rpc__etcd_client_encode(&l->request, NULL, &path);
+    struct rpc__route *route = rpc__route_find(queue->server, bytes_of_text(path));
+    struct rpc_call *call = rpc__call_inside(queue, route, l->caller, message, on_page, l);
+    grpc_slice_unref(message);
+    call->origin = &l->origin;
+    rpc__stream_ref(l->origin.stream);
+    rpc__call_begin_pipelined(call);
+}
+
+static void drop_message(struct listing *l) {
+    for (size_t i = 0; i < PIECES; i++) {
+        grpc_slice_unref(l->message[i]);
+        l->message[i] = grpc_empty_slice();
+    }
+}
+
+static void send_message(struct rpc__stream *stream) {
+    struct listing *l = rpc__stream_user(stream);
+    enum status status = rpc__stream_send(stream, l->message, PIECES);
+    if (status == STATUS_OVERLOAD)
+        return;
+    drop_message(l);
+    if (status == STATUS_OK && l->is_last)
+        rpc__stream_end(stream, GRPC_STATUS_OK, NULL);
+    else if (status == STATUS_OK)
+        ask_for_page(l);
+}
+
+/* The first page fixes the revision. With a limit it also has the count; otherwise that is the
+ * number of items. */
+static void summarize(struct listing *l, const struct kv_response *page) {
+    int64_t items = (int64_t)page->result.item_count;
+    if (l->summary.revision == 0) {
+        l->summary = (struct kv_response){.revision = page->revision, .term = page->term};
+        l->summary.result.count = l->has_limit ? page->result.count : 0;
+    }
+    l->summary.result.count += l->has_limit ? 0 : items;
+    l->summary.result.has_more = page->result.has_more;
+    l->items_left -= items;
+    l->is_last = !page->result.has_more || l->items_left <= 0;
+}
+
+/* Once this node has the revision, later pages need no round trip to the leader. */
+static void advance(struct listing *l, const struct rpc__etcd_page *page) {
+    struct kv_range *range = &l->request.range;
+    size_t items = page->response.result.item_count;
+    if (range->revision <= 0)
+        range->revision = l->summary.revision;
+    l->request.is_stale =
+        rpc__etcd_revision(rpc__stream_server(l->origin.stream)) >= l->summary.revision;
+    range->limit = (int64_t)least(16 * items, PAGE_BYTES * items / page->items.len + 1);
+    l->origin.skips_count = true;
+    set_span(l, (struct kv_span){page->last_key, range->span.end}, true);
+}
+
+static void take_page(struct listing *l, const grpc_slice *body) {
+    struct rpc__stream *stream = l->origin.stream;
+    struct rpc__etcd_page page;
+    if (!rpc__etcd_page_parse(rpc__slice_bytes(body), &page)) {
+        rpc__stream_end(stream, GRPC_STATUS_INTERNAL, "the leader's response is malformed");
+        return;
+    }
+    summarize(l, &page.response);
+    if (l->is_last)
+        l->message[SUMMARY] = rpc__etcd_encode_for(rpc__stream_server(stream),
+                                                   rpc__stream_route(stream)->method, &l->summary);
+    else
+        advance(l, &page);
+    if (page.items.len > 0)
+        l->message[ITEMS] = rpc__slice_part(body, page.items);
+    l->message[PREFIX] =
+        rpc__etcd_page_prefix(page.items.len + GRPC_SLICE_LENGTH(l->message[SUMMARY]));
+    send_message(stream);
+}
+
+static void on_page(void *asker, const struct rpc__answer *answer) {
+    struct listing *l = asker;
+    if (!answer->has_body) {
+        rpc__stream_end(l->origin.stream, answer->code, answer->detail);
+    } else {
+        if (!l->is_over)
+            take_page(l, &answer->body);
+        grpc_slice_unref(answer->body);
+    }
+    rpc__stream_unref(l->origin.stream);
+}
+
+/* A page refers to its stream, through its grant. */
+static void on_over(struct rpc__stream *stream) {
+    struct listing *l = rpc__stream_user(stream);
+    l->is_over = true;
+    drop_message(l);
+    rpc__stream_unref(stream);
+}
+
+static void on_free(struct rpc__stream *stream) {
+    struct listing *l = rpc__stream_user(stream);
+    free(l->span_memory);
+    rpc__caller_unref(l->caller);
+}
+
+static const struct rpc__stream_kind kind = {
+    .user_bytes = sizeof(struct listing),
+    .on_room = send_message,
+    .on_over = on_over,
+    .on_free = on_free,
+};
+
+static struct rpc__error decode(struct rpc_call *call) {
+    struct bytes body = {0};
+    (void)rpc__call_body(call, &body); /* none is refused like an empty one */
+    struct rpc__error error = rpc__api(call)->decode(call, body);
+    if (error.code == GRPC_STATUS_OK && !kv_range_is_in_key_order(&call->request.range))
+        return (struct rpc__error){GRPC_STATUS_UNIMPLEMENTED,
+                                   "RangeStream does not support custom sort orders"};
+    if (error.code == GRPC_STATUS_OK && kv_range_has_filter(&call->request.range))
+        return (struct rpc__error){GRPC_STATUS_UNIMPLEMENTED,
+                                   "RangeStream does not support revision filters"};
+    return error;
+}
+
+void rpc__etcd_range_stream_on_call(struct rpc_call *call) {
+    const struct kv_range *range = &call->request.range;
+    struct rpc__error error = decode(call);
+    if (error.code != GRPC_STATUS_OK) {
+        rpc__call_refuse(call, error.code, error.detail);
+        return;
+    }
+    if (rpc__refuse_stream(call))
+        return;
+    struct listing first = {.origin = {.client = rpc__client_slot(call), .page_bytes = PAGE_BYTES},
+                            .caller = rpc__caller_ref(call->caller),
+                            .request = call->request,
+                            .items_left = range->limit > 0 ? range->limit : INT64_MAX,
+                            .has_limit = range->limit > 0 || range->is_count_only};
+    set_span(&first, range->span, false);
+    first.request.range.limit = FIRST_LIMIT;
+    first.origin.skips_count = !first.has_limit;
+    first.origin.stream = rpc__stream_open(call, &kind);
+    struct listing *l = rpc__stream_user(first.origin.stream);
+    *l = first;
+    ask_for_page(l);
+}

@@ -1,0 +1,21 @@
+/* Large range responses on the wire. upb encodes and decodes only whole messages, which takes three
+ * times their size in memory. */
+#ifndef PHALANX_RPC_ETCD_RANGE_WIRE_H
+#define PHALANX_RPC_ETCD_RANGE_WIRE_H
+
+#include "rpc/etcd/service.h"
+
+/* What a stream needs to know of a RangeResponse. Borrows from it. */
+struct rpc__etcd_page {
+    struct kv_response response; /* without items, but with their count */
+    struct bytes items;          /* as encoded */
+    struct bytes last_key;
+};
+
+/* False: it is malformed, or its items are not adjacent. */
+MUST_USE bool rpc__etcd_page_parse(struct bytes message, struct rpc__etcd_page *ret_page);
+
+/* What makes a RangeStreamResponse of the RangeResponse of `bytes` that follows it. */
+grpc_slice rpc__etcd_page_prefix(size_t bytes);
+
+#endif

@@ -1,0 +1,259 @@
+#include "rpc/server/large_reply.h"
+
+#include "base/arena.h"
+#include "base/mix.h"
+#include "os/clock.h"
+#include "rpc/server/internal.h"
+#include "rpc/server/reply_buffer.h"
+
+#include <grpc/support/alloc.h>
+#include <stdio.h>
+
+/* A response that becomes JSON, or part of another message, is copied on its way. */
+#define RELAYED_COPIES 4
+
+/* Protocol Buffers cannot be longer. */
+#define RESPONSE_BYTES_MAX ((size_t)INT32_MAX)
+
+/* The longest that a large read waits and runs, whatever its deadline says. */
+#define WAIT_MS_MAX 300000
+
+/* A response that waits asks for this part more, as the data may grow meanwhile. */
+#define MARGIN_PART 32
+
+/* One run. The output's statuses: STATUS_BUSY, it has to wait; STATUS_ABORTED, `error` is set. */
+struct building {
+    struct rpc_large_reply *reply;
+    const struct rpc__appender *appender; /* NULL: the items are collected and encoded together */
+    const atomic_bool *is_stopping;
+    size_t sort_bytes;
+    struct wire_writer buffer;
+    struct rpc__error error;
+    struct arena memory;
+    struct kv_item *items;
+    size_t item_count;
+    size_t item_capacity;
+};
+
+/* ---- Before it runs -------------------------------------------------------------------------- */
+
+unsigned rpc__client_slot(const struct rpc_call *call) {
+    if (call->grpc == NULL)
+        return call->origin != NULL ? call->origin->client : 0;
+    char *peer = grpc_call_get_peer(call->grpc);
+    uint64_t hash = 0;
+    for (const char *at = peer; *at != '\0'; at++)
+        hash = mix_bits(hash + (uint8_t)*at);
+    gpr_free(peer);
+    return (unsigned)(hash % RPC_CLIENT_SLOTS);
+}
+
+static bool is_relayed(const struct rpc_call *call) {
+    if (call->grpc == NULL)
+        return call->request.page_bytes == 0;
+    return call->endpoint->is_in_process || rpc_call_is_forwarded(call);
+}
+
+bool rpc_call_is_congested(const struct rpc_call *call) {
+    struct rpc_server *server = call->queue->server;
+    return atomic_load_explicit(&server->reply_bytes, memory_order_relaxed) >
+           rpc__reply_bytes_max(server) / 2;
+}
+
+void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, bool is_local) {
+    gpr_timespec left = gpr_time_sub(call->deadline, gpr_now(call->deadline.clock_type));
+    int32_t left_ms = gpr_time_to_millis(left);
+    unsigned client = rpc__client_slot(call);
+    call->is_for_leader = call->is_for_leader && !is_local;
+    *reply = (struct rpc_large_reply){
+        .call = call,
+        .client = client,
+        .deadline_at_ms = clock_ms() + least(left_ms > 0 ? (uint64_t)left_ms : 0, WAIT_MS_MAX),
+        .grant = rpc__grant_new(call->queue->server->budget, client),
+        .copies = is_relayed(call) ? RELAYED_COPIES : 1,
+    };
+}
+
+void rpc_large_reply_close(struct rpc_large_reply *reply) {
+    rpc__grant_unref(reply->grant, 0);
+}
+
+enum status rpc_large_reply_reserve(struct rpc_large_reply *reply) {
+    return rpc__grant_grow(reply->grant, reply->needed_bytes, true);
+}
+
+/* ---- Memory ---------------------------------------------------------------------------------- */
+
+static enum status refuse_too_large(struct building *b, size_t bytes, size_t limit) {
+    char text[256];
+    const char *reason = limit == RESPONSE_BYTES_MAX ? "the largest gRPC message"
+                         : b->reply->copies == 1     ? "half of MEMORY_MB"
+                                                     : "an eighth of MEMORY_MB when it is relayed";
+    (void)snprintf(text, sizeof text,
+                   "the response needs %zu MiB and the limit is %zu MiB (%s): use paging with a "
+                   "limit, or RangeStream",
+                   (bytes + MIB - 1) / MIB, limit / MIB, reason);
+    b->error = (struct rpc__error){GRPC_STATUS_RESOURCE_EXHAUSTED,
+                                   rpc__call_keep_detail(b->reply->call, text)};
+    return STATUS_ABORTED;
+}
+
+static enum status reserve(struct building *b, size_t response_bytes) {
+    struct rpc_large_reply *reply = b->reply;
+    size_t grant_max = rpc__budget_limit(reply->call->queue->server->budget);
+    size_t limit = least(grant_max / reply->copies, RESPONSE_BYTES_MAX);
+    size_t bytes = response_bytes + b->sort_bytes;
+    if (bytes > limit)
+        return refuse_too_large(b, bytes, limit);
+    bytes *= reply->copies;
+    if (bytes <= REPLY_SMALL_BYTES_MAX ||
+        rpc__grant_grow(reply->grant, bytes, reply->needed_bytes > 0) == STATUS_OK)
+        return STATUS_OK;
+    reply->needed_bytes = least(bytes + bytes / MARGIN_PART, grant_max);
+    reply->pool = reply->needed_bytes > RPC__PAGE_BYTES_MAX;
+    return STATUS_BUSY;
+}
+
+/* Encodes the response into a buffer that has space for `more_bytes`. */
+static enum status open_buffer(struct building *b, const struct kv_response *response,
+                               size_t more_bytes) {
+    grpc_slice head;
+    b->error = rpc__api(b->reply->call)->encode(b->reply->call, response, &head);
+    if (b->error.code != GRPC_STATUS_OK)
+        return STATUS_ABORTED;
+    struct bytes bytes = rpc__slice_bytes(&head);
+    enum status status = reserve(b, bytes.len + more_bytes);
+    if (status == STATUS_OK) {
+        b->buffer = rpc__reply_buffer_new(bytes.len + more_bytes);
+        wire_put(&b->buffer, bytes.data, bytes.len);
+        status = b->buffer.data != NULL ? STATUS_OK : STATUS_NO_MEMORY;
+    }
+    grpc_slice_unref(head);
+    return status;
+}
+
+/* ---- The pin's output ------------------------------------------------------------------------ */
+
+static enum status on_check(void *context) {
+    struct building *b = context;
+    if (!atomic_load(b->is_stopping))
+        return clock_ms() < b->reply->deadline_at_ms ? STATUS_OK : STATUS_TIMEOUT;
+    b->error = (struct rpc__error){GRPC_STATUS_UNAVAILABLE, rpc__api(b->reply->call)->stopping};
+    return STATUS_ABORTED;
+}
+
+static enum status on_reserve(void *context, size_t bytes) {
+    struct building *b = context;
+    b->sort_bytes = bytes;
+    return reserve(b, 0);
+}
+
+static enum status on_begin(void *context, const struct kv_response *response, size_t bytes) {
+    struct building *b = context;
+    return b->appender != NULL ? open_buffer(b, response, bytes) : reserve(b, bytes);
+}
+
+static void append_item(void *context, const struct kv_item *item) {
+    struct building *b = context;
+    b->appender->put_item(&b->buffer, item);
+}
+
+static size_t collected_bytes(const struct kv_item *item) {
+    return sizeof *item + item->key.len + item->value.len;
+}
+
+static void collect_item(void *context, const struct kv_item *item) {
+    struct building *b = context;
+    if (b->item_count == b->item_capacity)
+        b->items = arena_grow(&b->memory, b->items, sizeof *item, &b->item_capacity);
+    struct bytes key = arena_copy(&b->memory, item->key);
+    CHECK(b->items != NULL && key.data != NULL);
+    b->items[b->item_count] = *item;
+    b->items[b->item_count++].key = key;
+}
+
+/* ---- Running --------------------------------------------------------------------------------- */
+
+static enum status encode_txn(struct building *b, struct kv_response response) {
+    const struct kv_result result = response.result;
+    struct wire_writer counter = wire_counter();
+    b->appender->put_results(&counter, &result);
+    response.result.result_count = 0;
+    enum status status = open_buffer(b, &response, counter.len);
+    if (status == STATUS_OK)
+        b->appender->put_results(&b->buffer, &result);
+    return status;
+}
+
+/* Encodes what has not gone through the appender. Items fill their buffer exactly, unless the key
+ * index disagrees with the versions. */
+static enum status complete(struct building *b, struct kv_response *response) {
+    if (b->buffer.data != NULL)
+        return b->buffer.has_failed || b->buffer.len < b->buffer.capacity ? STATUS_CORRUPT
+                                                                          : STATUS_OK;
+    if (b->appender != NULL)
+        return encode_txn(b, *response);
+    response->result.items = b->items;
+    response->result.item_count = b->item_count;
+    return open_buffer(b, response, 0);
+}
+
+static void send_buffer(struct building *b) {
+    struct rpc_call *call = b->reply->call;
+    struct rpc__grant *grant = b->reply->grant;
+    grpc_slice_buffer *leading = call->grpc != NULL ? &call->reply.data.raw.slice_buffer : NULL;
+    rpc__grant_shrink(grant, b->buffer.len * b->reply->copies);
+    const struct rpc__answer answer = {.has_body = true,
+                                       .is_granted = true,
+                                       .body = rpc__reply_buffer_take(&b->buffer, grant, leading)};
+    if (call->grpc != NULL) {
+        call->grant = grant;
+        rpc__grant_ref(grant);
+        rpc__grant_watch_call(grant, call->grpc);
+    } else if (call->origin != NULL) {
+        rpc__grant_watch_stream(grant, call->origin->stream);
+    } else {
+        rpc__call_return_bounded(call, &answer); /* its copy will outlast the grant */
+        return;
+    }
+    rpc__call_return(call, &answer);
+}
+
+static void send_error(struct building *b, const struct kv_response *response) {
+    struct rpc_call *call = b->reply->call;
+    const struct rpc__api *api = rpc__api(call);
+    struct rpc__error error = b->error;
+    if (response->status == STATUS_CORRUPT) /* another node has a valid copy */
+        error = api->error_of(call->method, STATUS_UNAVAILABLE, KV_PROBLEM_NONE,
+                              "this node's state is damaged");
+    else if (error.code == GRPC_STATUS_OK)
+        error = api->error_of(call->method, response->status, response->problem, response->detail);
+    rpc__call_return(call, &(struct rpc__answer){.code = error.code, .detail = error.detail});
+}
+
+bool rpc_large_reply_run(struct rpc_large_reply *reply, struct kv_pin *pin,
+                         const atomic_bool *is_stopping) {
+    const struct rpc__appender *appender = reply->call->method->appender;
+    struct building b = {.reply = reply, .appender = appender, .is_stopping = is_stopping};
+    const struct kv_output output = {
+        .context = &b,
+        .check = on_check,
+        .measure = appender != NULL ? appender->item_bytes : collected_bytes,
+        .reserve = on_reserve,
+        .begin = on_begin,
+        .add = appender != NULL ? append_item : collect_item,
+    };
+    struct kv_response response;
+    kv_pin_read(pin, &output, &response);
+    if (response.status == STATUS_OK)
+        response.status = complete(&b, &response);
+    if (response.status == STATUS_OK)
+        send_buffer(&b);
+    else if (response.status == STATUS_BUSY)
+        rpc__grant_shrink(reply->grant, 0);
+    else
+        send_error(&b, &response);
+    rpc__reply_buffer_free(&b.buffer);
+    arena_close(&b.memory);
+    return response.status != STATUS_BUSY;
+}

@@ -1,0 +1,41 @@
+/* The memory of large responses, from before they are built until they are sent. Any thread.
+ *
+ * Pages and whole lists have separate pools, so a long list never delays a page. One connection
+ * gets at most half of a pool, or a single response of any size that fits. While others wait, the
+ * responses of a client that has stopped receiving are cancelled. */
+#ifndef PHALANX_RPC_SERVER_REPLY_BUDGET_H
+#define PHALANX_RPC_SERVER_REPLY_BUDGET_H
+
+#include "rpc/server/large_reply.h"
+
+#include <grpc/grpc.h>
+
+/* The most that a response in the first pool takes. */
+#define RPC__PAGE_BYTES_MAX (8 * MIB)
+
+struct rpc__budget;
+struct rpc__stream;
+
+struct rpc__budget *rpc__budget_new(size_t memory_bytes);
+/* It stays until its last grant has ended. */
+void rpc__budget_free(struct rpc__budget *budget);
+size_t rpc__budget_used(struct rpc__budget *budget);
+size_t rpc__budget_limit(const struct rpc__budget *budget); /* of one grant */
+
+/* A grant is one response's part of the budget. It begins empty, with one reference. */
+struct rpc__grant *rpc__grant_new(struct rpc__budget *budget, unsigned client);
+void rpc__grant_ref(struct rpc__grant *grant);
+/* Gives back `sent_bytes`, or with the last reference all that is left. */
+void rpc__grant_unref(struct rpc__grant *grant, size_t sent_bytes);
+
+/* Grows it to at least `bytes`, with the statuses of rpc_large_reply_reserve(). Unless it
+ * `has_waited`, it does not overtake those that wait. */
+MUST_USE enum status rpc__grant_grow(struct rpc__grant *grant, size_t bytes, bool has_waited);
+void rpc__grant_shrink(struct rpc__grant *grant, size_t bytes);
+
+/* The response is on its way: cancel this call or stream if it stalls. The call is borrowed until
+ * it is replaced by NULL. */
+void rpc__grant_watch_call(struct rpc__grant *grant, grpc_call *grpc);
+void rpc__grant_watch_stream(struct rpc__grant *grant, struct rpc__stream *stream);
+
+#endif

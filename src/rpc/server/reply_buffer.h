@@ -1,0 +1,21 @@
+/* The buffer of a large response. Its memory returns to the system and to the budget piece by
+ * piece, as gRPC sends it. */
+#ifndef PHALANX_RPC_SERVER_REPLY_BUFFER_H
+#define PHALANX_RPC_SERVER_REPLY_BUFFER_H
+
+#include "base/wire.h"
+#include "rpc/server/reply_budget.h"
+
+/* `data` is NULL if there is no memory. */
+struct wire_writer rpc__reply_buffer_new(size_t bytes);
+void rpc__reply_buffer_free(struct wire_writer *buffer);
+
+/* Turns a full buffer into slices that hold references to the grant. Returns the last, and adds the
+ * others to `leading`. If that is NULL, there is only one. */
+grpc_slice rpc__reply_buffer_take(struct wire_writer *buffer, struct rpc__grant *grant,
+                                  grpc_slice_buffer *leading);
+
+/* `copy`, which keeps `original` and so its grant until it is sent. Takes both. */
+grpc_slice rpc__reply_copy_keeping(grpc_slice copy, grpc_slice original);
+
+#endif
