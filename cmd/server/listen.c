@@ -47,6 +47,7 @@ static enum status bind_rpc(struct server *s) {
         .memory_bytes = (size_t)s->settings->memory_bytes,
         .user_bytes = sizeof(struct server_call),
         .message_user_bytes = peers_message_bytes(),
+        .request_bytes_max = (size_t)s->settings->request_bytes_max,
         .txn_ops_max = (size_t)s->settings->txn_ops_max,
         .auth = s->auth,
         .leaderless_ms = LEADERLESS_ELECTIONS * settings_election_ms(s->settings),

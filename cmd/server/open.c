@@ -155,7 +155,9 @@ static enum status open_log(struct server *s) {
 struct store_state_options server__state_options(const struct settings *settings) {
     return (struct store_state_options){
         .reserve_bytes = (size_t)settings->state_reserve_bytes,
-        .journal_bytes = (size_t)settings->state_overlay_bytes + 2 * ENTRY_BYTES_MAX,
+        .journal_bytes = (size_t)settings->state_overlay_bytes + USUAL_ENTRY_BYTES_MAX +
+                         (settings->request_bytes_max > REQUEST_BYTES_MAX ? ENTRY_BYTES_MAX
+                                                                          : USUAL_ENTRY_BYTES_MAX),
         .bytes_max = (size_t)settings->state_bytes_max,
         .slice_bytes = (size_t)settings->state_dirty_bytes,
         .known_bytes = KNOWN_BYTES,
@@ -343,6 +345,8 @@ enum status server__open_stores(struct server *s) {
         status = find_membership(s);
     if (status == STATUS_OK)
         status = find_mark(s);
+    if (status == STATUS_OK)
+        status = common_format_load(&s->reporter.format, s->log);
     if (status == STATUS_OK)
         status = count_damage(s);
     (void)open_failed(s, "cannot read or write the notes", status);

@@ -292,22 +292,6 @@ static void tell_quorum_room(struct server *s, const struct raft_configuration *
         replica_set_quorum_room(s->replica, room.in_reach >= room.quorum);
 }
 
-/* A member that this node has not heard since its own start counts as new. If it is not, it stops
- * at the first command that it does not know, and says so. */
-static void tell_format(struct server *s) {
-    const struct node_report *report = &s->reporter.report;
-    unsigned format = kv_format_of_version(PHALANX_VERSION);
-    size_t unheard = 0;
-    for (size_t i = 0; i < report->member_count; i++) {
-        const char *version = report->members[i].digest.version;
-        if (version[0] != '\0' && kv_format_of_version(version) < format)
-            format = kv_format_of_version(version);
-        unheard += version[0] == '\0';
-    }
-    if (s->replica)
-        replica_set_format(s->replica, format, unheard == 0);
-}
-
 static void fill_settings(struct server *s) {
     struct node_report *report = &s->reporter.report;
     snprintf(report->label, sizeof report->label, "%s", peers_label(s->peers));
@@ -400,7 +384,8 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     fill_trips(report);
     fill_cluster(s, members);
     tell_quorum_room(s, members);
-    tell_format(s);
+    if (s->replica && s->log_writer)
+        common_format_update(&s->reporter.format, &s->reporter.report, s->replica, s->log_writer);
     fill_gossip(s, now_ms);
     rpc_connections_read(&report->connections);
     report->has_invalid_certificates = caretaker_has_invalid_certificates(s->caretaker);

@@ -7,6 +7,7 @@
 #include "node/node_report.h"
 #include "rpc/server/server.h"
 #include "series/call_rates.h"
+#include "server/common_format.h"
 
 #include <pthread.h>
 
@@ -35,6 +36,7 @@ struct reporter {
     struct report_window commits;
     struct report_window syncs;
     struct report_window applies;
+    struct common_format format;
     struct findings findings;
     struct node_findings own;  /* what this node judges and tells the others */
     struct node_report report; /* being made */

@@ -21,6 +21,10 @@
 /* The largest request of etcd's API, as its servers have it by default. */
 #define REQUEST_BYTES_MAX (1536 * KIB)
 
+/* The highest value of the setting REQUEST_BYTES_MAX, and what etcd recommends at most. Every node
+ * stores and replicates requests up to this size, whatever its own setting is. */
+#define LARGE_REQUEST_BYTES_MAX (10 * MIB)
+
 /* Operations of a transaction, all its lists together. The limit of a list alone would let nested
  * ones have hundreds of thousands, and each put is compared with each delete. */
 #define TXN_OPS_MAX ((size_t)16384)
@@ -37,7 +41,11 @@
 #define STORE_FILE_BYTES_MAX ((size_t)64 * 1024 * MIB)
 
 /* One log entry's payload: a request and the command's header. */
-#define ENTRY_BYTES_MAX (REQUEST_BYTES_MAX + 4 * KIB)
+#define ENTRY_BYTES_MAX (LARGE_REQUEST_BYTES_MAX + 4 * KIB)
+
+/* The same with default settings, and the most that version 2.1 reads. Reserves and budgets are
+ * sized for this; larger entries are admitted by checks of their own. */
+#define USUAL_ENTRY_BYTES_MAX (REQUEST_BYTES_MAX + 4 * KIB)
 
 /* The largest response to one scan: keys and values together. gRPC clients refuse 4 MiB by
  * default. */
@@ -47,6 +55,9 @@
 /* The largest gRPC message that a client may send. This is far more than a value with its wrapping,
  * so a value that is too large reaches our own check, which names the field and the limit. */
 #define MESSAGE_BYTES_MAX (4 * MIB)
+
+/* The largest gRPC message at all: a large request, or its entry on the way to a peer. */
+#define LARGE_MESSAGE_BYTES_MAX (LARGE_REQUEST_BYTES_MAX + MIB)
 
 /* Entries in one batch for the log: enough to be worth a sync, few enough not to delay the next
  * batch. UNAPPLIED_BYTES_MAX bounds its bytes. */
@@ -62,7 +73,9 @@
 #define UNAPPLIED_ENTRIES_MAX ((size_t)65536)
 /* The lowest value that the limit above gets, on a machine with little memory: what one append of a
  * peer may carry, and one more entry. */
-#define UNAPPLIED_BYTES_MIN (4 * ENTRY_BYTES_MAX)
+#define UNAPPLIED_BYTES_MIN (4 * USUAL_ENTRY_BYTES_MAX)
+/* So much of unusually large entries is not counted, so that they fit on any machine. */
+#define UNAPPLIED_LARGE_BYTES (2 * ENTRY_BYTES_MAX)
 
 /* Entries that the log keeps because a member still needs them. Each costs eight bytes of memory,
  * besides its place on the disk. */
@@ -116,9 +129,10 @@
 _Static_assert(SESSIONS_MAX *(1 + SESSION_ANSWERS_KEPT) <= SESSION_RECORDS_MAX,
                "there is room for the last answers of all sessions");
 _Static_assert(ENTRY_BYTES_MAX >= VALUE_BYTES_MAX + KEY_BYTES_MAX + 256, "a put fits an entry");
-_Static_assert(UNAPPLIED_BYTES_MAX >= 8 * ENTRY_BYTES_MAX, "large entries still make batches");
+_Static_assert(UNAPPLIED_BYTES_MAX >= 8 * USUAL_ENTRY_BYTES_MAX,
+               "large entries still make batches");
 _Static_assert(UNAPPLIED_BYTES_MAX / 4096 < 131071 / 2, "a batch stays below LMDB's spill");
 _Static_assert(REPLY_BYTES_MAX >= 16 * SCAN_BYTES_MAX, "some large answers fit");
-_Static_assert(MESSAGE_BYTES_MAX >= ENTRY_BYTES_MAX, "what fits an entry fits a message");
+_Static_assert(LARGE_MESSAGE_BYTES_MAX >= ENTRY_BYTES_MAX, "what fits an entry fits a message");
 
 #endif

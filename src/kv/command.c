@@ -153,6 +153,8 @@ static void put_caller(struct wire_writer *w, const struct kv_caller *caller) {
 }
 
 unsigned kv_command_format(const struct kv_request *request) {
+    if (request->txn.len > REQUEST_BYTES_MAX)
+        return KV_FORMAT_2_2;
     if (request->has_budget || request->operation == KV_LEASE_CHECKPOINT)
         return KV_FORMAT_2_2;
     bool is_new = request->operation == KV_AUTH_CHANGE || request->operation == KV_SETTING ||

@@ -785,7 +785,8 @@ typedef enum status kv_sink(void *context, struct bytes chunk);
  * its reserve. 0: there is plenty, and the caller need not count. */
 struct kv_room {
     uint64_t bytes;
-    uint64_t large_bytes; /* of the state: bytes in values above some 2,000 bytes */
+    uint64_t large_bytes;      /* of the state: bytes in values above some 2,000 bytes */
+    uint64_t contiguous_bytes; /* of the state: at the end of its file, for values of any size */
 };
 
 #endif

@@ -37,6 +37,7 @@ enum kv_table {
 
 /* A shared record has what one more command adds, and space for its entries to grow. */
 #define KV_RECORD_BYTES_MAX (ENTRY_BYTES_MAX + 512 * KIB)
+#define KV_USUAL_RECORD_BYTES_MAX (USUAL_ENTRY_BYTES_MAX + 512 * KIB)
 
 /* CRC32C of `bytes`, continued from `crc` (0 at the start). */
 uint32_t kv__crc32c(uint32_t crc, struct bytes bytes);

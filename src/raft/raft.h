@@ -95,8 +95,7 @@ struct raft_hard_state {
 /* Entries of one append message at most, and the bytes of their payloads. The engine only guesses
  * how large old entries are, so the caller leaves out what would be more: raft_appended(). */
 #define RAFT_APPEND_ENTRIES_MAX ((size_t)1024)
-#define RAFT_APPEND_BYTES_MAX (2 * MIB)
-_Static_assert(RAFT_APPEND_BYTES_MAX >= ENTRY_BYTES_MAX, "each entry can be sent");
+#define RAFT_APPEND_BYTES_MAX (2 * MIB) /* a larger entry is sent alone */
 
 /* How fit a node is to lead. Each answer to a heartbeat tells the leader. */
 struct raft_fitness {

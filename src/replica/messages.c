@@ -80,6 +80,8 @@ void replica__message(struct replica *r, struct replica_message *message) {
 
 /* ---- Appends going out ----------------------------------------------------------------------- */
 
+_Static_assert(ENTRY_BYTES_MAX >= RAFT_APPEND_BYTES_MAX, "the largest append has one entry");
+
 /* STATUS_OVERLOAD: it does not fit, and is sent later. */
 static enum status add(struct replica *r, const struct raft_entry *entry) {
     struct replica_outgoing *out = &r->outgoing;
@@ -112,7 +114,7 @@ static bool collect(struct replica *r, raft_index first, raft_index last) {
     raft_index read_to = last < r->pending_log.first ? last : r->pending_log.first - 1;
     if (first <= read_to) {
         if (!out->payloads)
-            out->payloads = malloc(RAFT_APPEND_BYTES_MAX);
+            out->payloads = malloc(ENTRY_BYTES_MAX); /* pages that are not used cost nothing */
         if (!out->payloads)
             return false;
         enum status status =

@@ -23,11 +23,17 @@ void pending_close(struct pending_log *pending_log) {
     pending_log->entries = NULL;
 }
 
+static size_t if_large(size_t entry_bytes) {
+    return entry_bytes > USUAL_ENTRY_BYTES_MAX ? entry_bytes : 0;
+}
+
 /* Two places stay free for entries that the engine makes itself: a no-op and a configuration. */
 bool pending_has_room_for(const struct pending_log *pending_log, size_t count,
                           size_t payload_bytes) {
+    size_t large_bytes = pending_log->large_bytes + (count == 1 ? if_large(payload_bytes) : 0);
     return pending_log->last + 1 - pending_log->first + count <= UNAPPLIED_ENTRIES_MAX - 2 &&
-           pending_log->payload_bytes + payload_bytes <= pending_log->bytes_max;
+           pending_log->payload_bytes + payload_bytes <=
+               pending_log->bytes_max + least(large_bytes, UNAPPLIED_LARGE_BYTES);
 }
 
 bool pending_has_room(const struct pending_log *pending_log, size_t payload_bytes) {
@@ -45,6 +51,7 @@ void pending_push(struct pending_log *pending_log, const struct raft_entry *entr
     *slot(pending_log, entry->index) = (struct pending_entry){.entry = *entry, .request = request};
     pending_log->last = entry->index;
     pending_log->payload_bytes += entry->payload.len;
+    pending_log->large_bytes += if_large(entry->payload.len);
 }
 
 bool pending_holds(const struct pending_log *pending_log, raft_index index) {
@@ -73,6 +80,7 @@ void pending_payload_free(uint8_t *data) {
 void pending_pop(struct pending_log *pending_log) {
     struct pending_entry *first = pending_at(pending_log, pending_log->first);
     pending_log->payload_bytes -= first->entry.payload.len;
+    pending_log->large_bytes -= if_large(first->entry.payload.len);
     if (first->entry.payload.data)
         free(payload_of(first->entry.payload.data));
     pending_log->first++;
@@ -81,6 +89,7 @@ void pending_pop(struct pending_log *pending_log) {
 void pending_drop_last(struct pending_log *pending_log) {
     struct pending_entry *last = pending_at(pending_log, pending_log->last);
     pending_log->payload_bytes -= last->entry.payload.len;
+    pending_log->large_bytes -= if_large(last->entry.payload.len);
     pending_log->last--;
     if (!last->entry.payload.data)
         return;

@@ -22,6 +22,7 @@ struct pending_log {
     raft_index first;              /* the oldest entry held */
     raft_index last;               /* first - 1 when empty */
     size_t payload_bytes;
+    size_t large_bytes;             /* of those, in entries above USUAL_ENTRY_BYTES_MAX */
     size_t bytes_max;               /* limit of payload_bytes; UNAPPLIED_BYTES_MAX by default */
     struct pending_payload *doomed; /* truncated, but the log writer may still read them */
 };

@@ -175,7 +175,7 @@ static void resubmit_stuck(struct replica *r) {
 }
 
 /* The disk counts as full when it has less space than two of the largest entries take. */
-#define ROOM_BYTES_MIN (2 * ENTRY_BYTES_MAX)
+#define ROOM_BYTES_MIN (2 * USUAL_ENTRY_BYTES_MAX)
 
 static bool is_short(uint64_t room_bytes) {
     return room_bytes != 0 && room_bytes < ROOM_BYTES_MIN;
@@ -202,6 +202,8 @@ bool replica__disk_takes(const struct replica *r, const struct kv_request *reque
     size_t size = kv_command_size(request);
     uint64_t logged = r->pending_log.payload_bytes + size;
     uint64_t unflushed = logged + kv_machine_unflushed_bytes(r->machine);
+    if (size > USUAL_ENTRY_BYTES_MAX && !fits(r->state_room.contiguous_bytes, unflushed))
+        return false;
     bool is_large = size > LARGE_BYTES;
     return !replica__disk_is_full(r) && !r->is_quorum_full && fits(r->log_room.bytes, logged) &&
            fits(r->state_room.bytes, unflushed) &&

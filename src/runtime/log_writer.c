@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 /* Disk space that must be free to accept client writes: two of the largest entries. */
-#define CLIENT_ROOM_BYTES (2 * ENTRY_BYTES_MAX)
+#define CLIENT_ROOM_BYTES (2 * USUAL_ENTRY_BYTES_MAX)
 
 struct log_writer {
     struct store_log *log;

@@ -166,7 +166,7 @@ const struct setting settings__table[SETTING_COUNT] = {
     [SETTING_TXN_OPS_MAX] = {"TXN_OPS_MAX", "128", NULL, "operations in one transaction of etcd's API",
         NUMBER(txn_ops_max, 1, TXN_OPS_MAX)},
     [SETTING_REQUEST_BYTES_MAX] = {"REQUEST_BYTES_MAX", "1572864", NULL, "largest write through etcd's API, up to 10 MiB",
-        NUMBER(request_bytes_max, 1, REQUEST_BYTES_MAX)},
+        NUMBER(request_bytes_max, 1, LARGE_REQUEST_BYTES_MAX)},
     [SETTING_STATE_MAX_MB] = {"STATE_MAX_MB", "65536", NULL, "puts are refused while the state has more",
         MEBIBYTES(state_bytes_max, 1, STORE_FILE_BYTES_MAX / MIB)},
     [SETTING_STATE_OVERLAY_MB] = {"STATE_OVERLAY_MB", "32", NULL, "flush when this much waits in memory",

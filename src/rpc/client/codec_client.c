@@ -240,6 +240,8 @@ static struct node_status status_of(const phalanx_v1_StatusResponse *message) {
         .log_file_bytes = phalanx_v1_StatusResponse_log_file_bytes(message),
         .state_file_bytes = phalanx_v1_StatusResponse_state_file_bytes(message),
         .disk_is_full = phalanx_v1_StatusResponse_disk_is_full(message),
+        .has_space_alarm = phalanx_v1_StatusResponse_has_space_alarm(message),
+        .has_corrupt_alarm = phalanx_v1_StatusResponse_has_corrupt_alarm(message),
         .damaged_records = phalanx_v1_StatusResponse_damaged_records(message),
         .uptime_ms = phalanx_v1_StatusResponse_uptime_ms(message),
         .voter_count = phalanx_v1_StatusResponse_voter_count(message),

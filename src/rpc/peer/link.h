@@ -36,9 +36,9 @@
 /* Bytes of frames sent as one gRPC message, so that an urgent one never waits for more than this;
  * or one frame, however large. */
 #define RPC__PACKET_BYTES_MAX (256 * KIB)
-#define RPC__FRAME_BYTES_MAX (3 * MIB)
+#define RPC__FRAME_BYTES_MAX (ENTRY_BYTES_MAX + 64 * KIB)
 _Static_assert(RAFT_APPEND_BYTES_MAX + 64 * KIB <= RPC__FRAME_BYTES_MAX, "an append is sent");
-_Static_assert(RPC__PACKET_BYTES_MAX + RPC__FRAME_BYTES_MAX <= MESSAGE_BYTES_MAX,
+_Static_assert(RPC__PACKET_BYTES_MAX + RPC__FRAME_BYTES_MAX <= LARGE_MESSAGE_BYTES_MAX,
                "what is sent is received");
 
 /* Bytes received whose messages were not given back; past it nothing more is received. */

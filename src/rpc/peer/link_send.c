@@ -11,10 +11,12 @@ static enum rpc__out_kind kind_of(const struct raft_message *message) {
 
 /* ---- Queueing ------------------------------------------------------------------------------ */
 
+/* An append with one large entry may exceed the bound, or it could never be sent. */
 static bool is_full(const struct rpc_link *link, enum rpc__out_kind kind, size_t bytes) {
     switch (kind) {
     case RPC__URGENT: return link->out[kind].count >= RPC__URGENT_MAX;
-    case RPC__BULK: return link->out[kind].bytes + bytes > RPC__BULK_BYTES_MAX;
+    case RPC__BULK:
+        return link->out[kind].bytes + least(bytes, RAFT_APPEND_BYTES_MAX) > RPC__BULK_BYTES_MAX;
     case RPC__ANSWERS: return false; /* the other side bounds them by its requests */
     }
     return true;

@@ -62,7 +62,7 @@ static grpc_server *grpc_new(struct rpc__endpoint *endpoint) {
     grpc_arg list[] = {
         quota_arg(server->quota),
         rpc__adoption_arg(endpoint),
-        integer_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, MESSAGE_BYTES_MAX),
+        integer_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, LARGE_MESSAGE_BYTES_MAX),
         integer_arg(GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, -1),
         integer_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, (int)streams),
         /* gRPC's own estimate gives each call a window of 4 MiB and more, wanted or not. */

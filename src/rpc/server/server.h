@@ -156,7 +156,7 @@ struct rpc_server_config {
     /* How many operations each list in a transaction of etcd's API may have, nested ones included.
      * 0: 128, etcd's default. */
     size_t txn_ops_max;
-    size_t request_bytes_max; /* at most REQUEST_BYTES_MAX, for which 0 stands */
+    size_t request_bytes_max; /* at most LARGE_REQUEST_BYTES_MAX; 0: REQUEST_BYTES_MAX */
     /* Finds out who calls. Borrowed until rpc_server_free(). NULL: nobody logs in, and everybody
      * may do everything. */
     struct auth *auth;

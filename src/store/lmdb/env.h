@@ -131,6 +131,7 @@ bool store__env_has_more(struct store_env *env, uint64_t bytes);
 struct store_demand {
     uint64_t single_pages;
     uint64_t run_pages;
+    bool has_large_record; /* above KV_USUAL_RECORD_BYTES_MAX */
 };
 
 /* The overflow pages that a record adds under a key of `key_len` bytes. `*leaf_bytes` grows by what

@@ -125,7 +125,7 @@ static int by_number(const void *a, const void *b) {
     return (left > right) - (left < right);
 }
 
-/* Count the pages in runs that are long enough for the largest record. */
+/* Count the pages in runs that are long enough for the largest usual record. */
 static uint64_t count_runs(const struct numbers *all, uint64_t run_pages) {
     uint64_t pages = 0;
     uint64_t side_by_side = 0;
@@ -141,7 +141,7 @@ static uint64_t count_runs(const struct numbers *all, uint64_t run_pages) {
 /* Free pages inside the file. */
 struct reusable {
     uint64_t pages;
-    uint64_t run_pages; /* in runs that are long enough for the largest record */
+    uint64_t run_pages; /* in runs that are long enough for the largest usual record */
 };
 
 static enum status find_reusable(struct store_env *env, struct reusable *ret_reusable) {
@@ -156,10 +156,9 @@ static enum status find_reusable(struct store_env *env, struct reusable *ret_reu
     atomic_store(&env->held_pages, held);
     if (status == STATUS_OK && all.count > 0) {
         qsort(all.numbers, all.count, sizeof *all.numbers, by_number);
-        *ret_reusable =
-            (struct reusable){.pages = all.count,
-                              .run_pages =
-                                  count_runs(&all, KV_RECORD_BYTES_MAX / env->page_bytes + 1)};
+        *ret_reusable = (struct reusable){
+            .pages = all.count,
+            .run_pages = count_runs(&all, KV_USUAL_RECORD_BYTES_MAX / env->page_bytes + 1)};
     }
     free(all.numbers);
     return status;
@@ -248,8 +247,9 @@ struct kv_room store__env_room(struct store_env *env) {
     if (behind >= env->reserve_bytes + PLENTY_BYTES)
         return (struct kv_room){0};
     if (find_reusable(env, &reusable) != STATUS_OK)
-        return (struct kv_room){.bytes = 1, .large_bytes = 1};
-    return (struct kv_room){.bytes = half_beyond(behind + reusable.pages * env->page_bytes,
+        return (struct kv_room){.bytes = 1, .large_bytes = 1, .contiguous_bytes = 1};
+    return (struct kv_room){.contiguous_bytes = half_beyond(behind, env->reserve_bytes),
+                            .bytes = half_beyond(behind + reusable.pages * env->page_bytes,
                                                  env->reserve_bytes),
                             .large_bytes =
                                 half_beyond(behind + reusable.run_pages * env->page_bytes,

@@ -45,7 +45,7 @@ enum status store_log_found(struct store_log *log, uint64_t cluster_id,
                     ? (struct raft_hard_state){.term = head.cut.term + 1}
                     : log->hard;
     enum status status = store__segment_make_room(store__log_newest(log), log->next.offset,
-                                                  log->next.offset + ENTRY_BYTES_MAX, 0);
+                                                  log->next.offset + USUAL_ENTRY_BYTES_MAX, 0);
     if (status == STATUS_OK)
         status = store__log_head_save(log, &head);
     if (status != STATUS_OK)

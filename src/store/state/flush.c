@@ -108,11 +108,13 @@ struct count {
     uint64_t records;
     uint64_t run_pages;
     size_t leaf_bytes;
+    bool has_large_record;
 };
 
 static enum status count_record(void *context, struct bytes key, struct bytes record) {
     struct count *count = context;
     count->records++;
+    count->has_large_record |= record.len > KV_USUAL_RECORD_BYTES_MAX;
     count->run_pages += store__env_run_pages(count->env, key.len, record.len, &count->leaf_bytes);
     return STATUS_OK;
 }
@@ -129,6 +131,7 @@ enum status store__part_demand(const struct store_state *state, const struct sto
     ret_demand->single_pages =
         leaves + leaves / 6 + store__env_leaf_pages(state->env, count.leaf_bytes);
     ret_demand->run_pages = count.run_pages;
+    ret_demand->has_large_record = count.has_large_record;
     return STATUS_OK;
 }
 
@@ -141,7 +144,8 @@ static bool fits_one_slice(const struct store_state *state, const struct store_d
 static struct store_demand demand_of_slice(const struct store_state *state, uint64_t slice_pages,
                                            const struct store_demand *all) {
     uint64_t leaves = 2 * (slice_pages + 1);
-    uint64_t run_pages = slice_pages + KV_RECORD_BYTES_MAX / state->env->page_bytes + 2;
+    size_t record_bytes = all->has_large_record ? KV_RECORD_BYTES_MAX : KV_USUAL_RECORD_BYTES_MAX;
+    uint64_t run_pages = slice_pages + record_bytes / state->env->page_bytes + 2;
     return (struct store_demand){
         .single_pages = least(leaves + leaves / 6 + 1, all->single_pages),
         .run_pages = least(run_pages, all->run_pages),

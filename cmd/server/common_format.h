@@ -1,0 +1,27 @@
+/* Tells the replica the newest command format that all members read.
+ *
+ * Members report their versions while they run. Once all have reported this node's format, a note
+ * in the data directory records that. So a restart while a member is down, or a member that was
+ * added and has not started, does not bring the restrictions of a mixed cluster back. */
+#ifndef PHALANX_SERVER_COMMON_FORMAT_H
+#define PHALANX_SERVER_COMMON_FORMAT_H
+
+#include "node/node_report.h"
+#include "runtime/callback.h"
+#include "runtime/log_writer.h"
+
+struct common_format {
+    uint8_t agreed; /* that all members have reported at one time; 0: none */
+    bool is_writing;
+    struct log_job job;
+    struct callback done;
+};
+
+/* Read the note, before the log writer starts. */
+MUST_USE enum status common_format_load(struct common_format *common, struct store_log *log);
+
+/* On the loop, with each new report. */
+void common_format_update(struct common_format *common, const struct node_report *report,
+                          struct replica *replica, struct log_writer *writer);
+
+#endif
