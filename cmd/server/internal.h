@@ -29,6 +29,7 @@
 #include "peers/discovery.h"
 #include "peers/forwarder.h"
 #include "peers/peers.h"
+#include "reads/readers.h"
 #include "replica/replica.h"
 #include "rpc/server/server.h"
 #include "runtime/callback.h"
@@ -110,6 +111,7 @@ struct server {
     struct auth *auth; /* finds out who calls */
     struct forwarder *forwarder;
     struct watch_runner *watch_runner;
+    struct readers *readers;               /* made with the replica */
     struct rpc_watch_writer *watch_writer; /* the watch runner's */
     struct gossip_keys keys;               /* GOSSIP_KEY */
     struct peers *peers;

@@ -384,10 +384,14 @@ static size_t unapplied_bytes(const struct settings *settings) {
     return part < UNAPPLIED_BYTES_MAX ? part : UNAPPLIED_BYTES_MAX;
 }
 
-/* As much as answers may take that wait for their callers. */
-static size_t large_read_bytes(const struct settings *settings) {
-    size_t part = (size_t)(settings->memory_bytes / 8);
-    return part < LARGE_READ_BYTES_MAX ? part : LARGE_READ_BYTES_MAX;
+/* One pin can keep two memtables, and must not hold up other reads by that alone. */
+static enum status make_readers(struct server *s) {
+    const struct readers_config config = {.event_queue = &s->event_queue,
+                                          .states = s->states,
+                                          .call_of = server__call_of,
+                                          .retained_bytes_max =
+                                              2 * table_bytes(s->settings) + 16 * MIB};
+    return readers_new(&config, &s->readers);
 }
 
 static struct replica_config replica_config(struct server *s, const struct raft_term_run *runs,
@@ -402,7 +406,6 @@ static struct replica_config replica_config(struct server *s, const struct raft_
                     .memtable_bytes = table_bytes(settings),
                     .flush_seed = s->summary.identity.id},
         .unapplied_bytes = unapplied_bytes(settings),
-        .large_read_bytes = large_read_bytes(settings),
         .identity = s->summary.identity,
         .address = s->address,
         .flush_ms = settings->state_flush_ms,
@@ -429,6 +432,8 @@ enum status server__make_replica(struct server *s) {
     s->replica_state = state_hold(s->states);
     enum status status = store_log_runs(s->log, s->summary.first_index, s->summary.last_index, runs,
                                         RAFT_RUNS_MAX - 1, &count);
+    if (status == STATUS_OK)
+        status = make_readers(s);
     if (status == STATUS_OK) {
         struct replica_config config = replica_config(s, runs, count);
         status = replica_new(&config, &s->replica);

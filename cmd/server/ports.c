@@ -209,6 +209,7 @@ struct replica_ports server__ports(struct server *s) {
                                                 .save = snapshots_save,
                                                 .install = snapshots_install},
                                   .changes = {.context = s->members, .done = members_change_done},
+                                  .reads = readers_ports(s->readers),
                                   .context = s,
                                   .reply = port_reply,
                                   .forward = port_forward,

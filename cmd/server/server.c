@@ -368,6 +368,8 @@ static void tend(struct server *s) {
 static uint64_t next_deadline_ms(const struct server *s) {
     uint64_t deadline_ms = s->replica ? replica_deadline_ms(s->replica)
                                       : early_requests_deadline_ms(&s->early_requests);
+    if (s->replica)
+        deadline_ms = earliest(deadline_ms, readers_deadline_ms(s->readers));
     deadline_ms = earliest(deadline_ms, bootstrap_node_deadline_ms(s));
     deadline_ms = earliest(deadline_ms, members_deadline_ms(s->members));
     deadline_ms = earliest(deadline_ms, discovery_deadline_ms(s->discovery));
@@ -381,6 +383,7 @@ static bool is_over(const struct server *s) {
 static void run_replica(struct server *s, struct replica_events *events) {
     replica_run(s->replica, clock_ms(), events);
     forwarder_flush(s->forwarder);
+    readers_run(s->readers, s->replica, s->replica_state);
 }
 
 /* While the loop sleeps, the thread that queued the events runs the replica on them. Returns when
@@ -424,7 +427,8 @@ static void loop(struct server *s) {
         run_one(s, clock_ms() + DRAIN_MS);
     event_queue_refuse(&s->event_queue);
     snapshots_stop(s->snapshots);
-    while (snapshots_is_busy(s->snapshots))
+    readers_stop(s->readers);
+    while (snapshots_is_busy(s->snapshots) || readers_are_busy(s->readers))
         run_one(s, clock_ms() + DRAIN_MS);
     run_one(s, 0); /* the replica refuses what came in until then, */
     run_one(s, 0); /* and what follows from that */
@@ -450,6 +454,7 @@ static void stop(struct server *s) {
     discovery_stop(s->discovery);
     peers_stop(s->peers);
     forwarder_free(s->forwarder);
+    readers_free(s->readers);
     gateway_stop(s->gateway);
     rpc_server_free(s->rpc);
     gateway_free(s->gateway);

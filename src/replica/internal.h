@@ -20,7 +20,6 @@ TAILQ_HEAD(replica_requests, replica_request);
 TAILQ_HEAD(replica_snapshots, replica_snapshot);
 TAILQ_HEAD(replica_histories, replica_history);
 TAILQ_HEAD(replica_catch_ups, replica_catch_up);
-TAILQ_HEAD(large_reads, large_read);
 
 /* One append message that is being sent. */
 struct replica_outgoing {
@@ -53,8 +52,6 @@ struct replica {
     struct replica_requests pending; /* writes: until their entry is applied */
     struct replica_requests asking;  /* linearizable reads: until they have a read index */
     struct replica_requests reading; /* reads: until their read index is applied */
-    struct large_reads large_reads;  /* reads that are done in part */
-    bool has_unread;                 /* some of `reading` could be answered, but wait for a run */
     uint64_t earliest_deadline_ms;   /* no request expires before it */
     /* A waiting request that the leader sent back is forwarded again then, the first of them. */
     uint64_t retry_ms;
@@ -158,8 +155,6 @@ void replica__requests_resume(struct replica *r);
 bool replica__ask_for_index(struct replica *r); /* false: there is no leader to ask */
 void replica__read_confirmed(struct replica *r, const struct raft_read *read);
 void replica__reads_answer(struct replica *r); /* all whose read index is applied */
-bool replica__has_more_to_read(const struct replica *r);
-void replica__large_reads_free(struct replica *r);
 void replica__requests_expire(struct replica *r);
 void replica__request_done(struct replica *r, struct replica_request *request,
                            const struct kv_response *response);

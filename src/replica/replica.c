@@ -24,8 +24,6 @@ static void init_fields(struct replica *r, const struct replica_config *config) 
     r->config = *config;
     r->ports = &r->config.ports;
     r->commits.durations = config->commits;
-    if (config->large_read_bytes == 0)
-        r->config.large_read_bytes = LARGE_READ_BYTES_MAX;
     if (config->machine.step_work == 0)
         r->config.machine.step_work = KV_STEP_WORK;
     if (config->append_bytes == 0)
@@ -35,7 +33,6 @@ static void init_fields(struct replica *r, const struct replica_config *config) 
     TAILQ_INIT(&r->pending);
     TAILQ_INIT(&r->asking);
     TAILQ_INIT(&r->reading);
-    TAILQ_INIT(&r->large_reads);
     TAILQ_INIT(&r->snapshots);
     TAILQ_INIT(&r->histories);
     TAILQ_INIT(&r->catch_ups);
@@ -92,7 +89,6 @@ void replica_free(struct replica *r) {
     for (size_t i = 0; i < BATCHES_IN_FLIGHT_MAX; i++)
         free(r->batches[i].entries);
     free(r->outgoing.payloads);
-    replica__large_reads_free(r);
     leases_clear(&r->leases);
     pending_close(&r->pending_log);
     raft_free(r->raft);
@@ -314,8 +310,8 @@ void replica_run(struct replica *r, uint64_t now_ms, struct replica_events *even
 /* The replica may have stepped the engine after its last raft_ready(), for example with a resumed
  * request. That leaves work to do at once. */
 static bool has_work_at_once(const struct replica *r) {
-    return raft_has_work(r->raft) || replica__has_more_to_apply(r) ||
-           replica__has_more_to_read(r) || r->lost_count > 0 || r->has_found;
+    return raft_has_work(r->raft) || replica__has_more_to_apply(r) || r->lost_count > 0 ||
+           r->has_found;
 }
 
 uint64_t replica_deadline_ms(const struct replica *r) {

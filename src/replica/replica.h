@@ -18,6 +18,7 @@
 
 #include "base/durations.h"
 #include "kv/kv.h"
+#include "kv/pin.h"
 #include "node/node_status.h"
 #include "raft/raft.h"
 
@@ -285,12 +286,23 @@ struct replica_change_ports {
     void (*done)(void *context, struct replica_change *change);
 };
 
+/* Large reads. Without these ports the replica answers every read itself. */
+struct replica_read_ports {
+    void *context;
+    /* The work that the replica may spend on this read (kv_machine_try_read). `is_busy`: the reads
+     * of this run have taken long already. */
+    size_t (*work_max)(void *context, struct replica_request *request, bool is_busy);
+    /* Take over a read that needs more, and answer it from replica_pin(), now or later. */
+    void (*take)(void *context, struct replica_request *request);
+};
+
 struct replica_ports {
     struct replica_log_ports log;
     struct replica_state_ports state;
     struct replica_peer_ports peers;
     struct replica_snapshot_ports snapshots;
     struct replica_change_ports changes;
+    struct replica_read_ports reads;
     void *context; /* of all that follow */
     /* Answer the client and give the request back; `response` is borrowed for the call. */
     void (*reply)(void *context, struct replica_request *request,
@@ -333,7 +345,6 @@ struct replica_config {
     struct kv_identity identity;
     const char *address;        /* where clients reach this node; borrowed */
     size_t unapplied_bytes;     /* entries in memory, not yet applied; 0: UNAPPLIED_BYTES_MAX */
-    size_t large_read_bytes;    /* held by unfinished reads; 0: LARGE_READ_BYTES_MAX */
     size_t append_bytes;        /* of an append with several entries; 0: RAFT_APPEND_BYTES_MAX */
     uint64_t flush_ms;          /* a change is flushed to the state after this time at the latest */
     uint64_t keep_entries;      /* entries kept in the log below the flushed index, */
@@ -371,6 +382,13 @@ void replica_run(struct replica *replica, uint64_t now_ms, struct replica_events
 
 /* When replica_run() is next due if no event comes; 0: at once. UINT64_MAX: never. */
 uint64_t replica_deadline_ms(const struct replica *replica);
+
+/* Pins the applied state for a read that the `reads` port took. Call both on the thread that runs
+ * the replica. STATUS_NO_MEMORY. STATUS_STALE: it is a read of leases that cannot be answered here
+ * at the moment; post the request again. */
+MUST_USE enum status replica_pin(struct replica *replica, const struct kv_request *request,
+                                 struct kv_pin **ret_pin);
+void replica_unpin(struct replica *replica, struct kv_pin *pin);
 
 /* The connection to a peer has broken: the next run tells the Raft engine. Call it on the thread
  * that runs the replica. Beyond MEMBERS_MAX between two runs, calls are ignored. */

@@ -304,39 +304,28 @@ void replica__request_lost(struct replica *r, struct replica_request *request) {
 
 /* ---- Answers to reads ------------------------------------------------------------------------ */
 
-/* A read of so many keys that it takes several runs. */
-struct large_read {
-    TAILQ_ENTRY(large_read) link;
-    struct replica_request *request;
-    struct kv_slices *slices;
-};
+/* After this much work, the reads of one run go to the `reads` port unless they are tiny. */
+#define RUN_READ_WORK (8 * KV_STEP_WORK)
 
-static void free_large(struct replica *r, struct large_read *read) {
-    TAILQ_REMOVE(&r->large_reads, read, link);
-    kv_slices_free(read->slices);
-    free(read);
+/* False: the port has taken it. */
+static bool read_here(struct replica *r, struct replica_request *request, bool is_busy,
+                      struct kv_response *ret_response) {
+    const struct replica_read_ports *reads = &r->ports->reads;
+    if (!reads->take) {
+        kv_machine_read(r->machine, request->request, ret_response);
+        return true;
+    }
+    size_t work_max = reads->work_max(reads->context, request, is_busy);
+    if (kv_machine_try_read(r->machine, request->request, work_max, ret_response))
+        return true;
+    reads->take(reads->context, request);
+    return false;
 }
 
-/* The requests are their poster's, who may have freed them by now. */
-void replica__large_reads_free(struct replica *r) {
-    while (!TAILQ_EMPTY(&r->large_reads))
-        free_large(r, TAILQ_FIRST(&r->large_reads));
-}
-
-static bool fits_memory(const struct replica *r) {
-    size_t bytes = 0;
-    const struct large_read *read;
-    TAILQ_FOREACH (read, &r->large_reads, link)
-        bytes += kv_slices_bytes(read->slices);
-    return bytes <= r->config.large_read_bytes;
-}
-
-/* Answers a read, or does the next slice of it. False: there are more slices. */
-static bool answer_read(struct replica *r, struct replica_request *request,
-                        struct kv_slices **slices) {
+static void answer_read(struct replica *r, struct replica_request *request, bool is_busy) {
     struct kv_response response;
-    if (!kv_machine_read_slice(r->machine, request->request, slices, &response))
-        return false;
+    if (!read_here(r, request, is_busy, &response))
+        return;
     response.is_local = request->is_local;
     if (response.status == STATUS_CORRUPT) /* another node has an undamaged copy */
         refuse(r, request, STATUS_UNAVAILABLE, "this node's state is damaged");
@@ -347,40 +336,6 @@ static bool answer_read(struct replica *r, struct replica_request *request,
         TAILQ_INSERT_HEAD(&r->reading, request, link);
     else
         reply(r, request, response);
-    return true;
-}
-
-/* The first slice was read. */
-static void keep_large(struct replica *r, struct replica_request *request,
-                       struct kv_slices *slices) {
-    struct large_read *read = malloc(sizeof *read);
-    if (!read) {
-        kv_slices_free(slices);
-        refuse(r, request, STATUS_NO_MEMORY, NULL);
-        return;
-    }
-    *read = (struct large_read){.request = request, .slices = slices};
-    TAILQ_INSERT_TAIL(&r->large_reads, read, link);
-}
-
-/* Large reads take turns, a slice in each run. So everything else waits for one slice only. */
-static void go_on_reading(struct replica *r) {
-    struct large_read *read = TAILQ_FIRST(&r->large_reads);
-    if (!read)
-        return;
-    if (answer_read(r, read->request, &read->slices)) {
-        free_large(r, read);
-    } else if (!fits_memory(r)) {
-        refuse(r, read->request, STATUS_OVERLOAD, "large reads take too much memory");
-        free_large(r, read);
-    } else {
-        TAILQ_REMOVE(&r->large_reads, read, link);
-        TAILQ_INSERT_TAIL(&r->large_reads, read, link);
-    }
-}
-
-static bool may_be_large(const struct kv_request *request) {
-    return request->operation == KV_RANGE || request->operation == KV_HASH;
 }
 
 static bool can_answer(struct replica *r, const struct replica_request *request,
@@ -391,33 +346,47 @@ static bool can_answer(struct replica *r, const struct replica_request *request,
            !replica__renewal_waits(r, request->request);
 }
 
-/* Once a new read has turned out to be large, others that may be large wait for the next run. */
 void replica__reads_answer(struct replica *r) {
     raft_index applied = kv_machine_meta(r->machine)->applied_index;
-    bool has_large = false;
+    uint64_t busy_at_work = kv_machine_work(r->machine) + RUN_READ_WORK;
     take_applied(r, applied);
-    go_on_reading(r);
-    r->has_unread = false;
     struct replica_request *request = TAILQ_FIRST(&r->reading);
     while (request) {
         struct replica_request *next = TAILQ_NEXT(request, link);
-        if (request->index <= applied && has_large && may_be_large(request->request)) {
-            r->has_unread = true;
-        } else if (can_answer(r, request, applied)) {
-            struct kv_slices *slices = NULL;
+        if (can_answer(r, request, applied)) {
             TAILQ_REMOVE(&r->reading, request, link);
-            if (!answer_read(r, request, &slices)) {
-                keep_large(r, request, slices);
-                has_large = true;
-            }
+            answer_read(r, request, kv_machine_work(r->machine) > busy_at_work);
             r->has_past = true;
         }
         request = next;
     }
 }
 
-bool replica__has_more_to_read(const struct replica *r) {
-    return r->has_unread || !TAILQ_EMPTY(&r->large_reads);
+/* False: this node no longer leads. */
+static bool read_ttl(struct replica *r, struct kv_request request, int64_t *ret_ttl_s) {
+    struct kv_response response;
+    request.wants_keys = false;
+    kv_machine_read(r->machine, &request, &response);
+    if (!replica__leases_answer(r, &request, &response))
+        return false;
+    *ret_ttl_s = response.ttl_s;
+    return true;
+}
+
+enum status replica_pin(struct replica *r, const struct kv_request *request,
+                        struct kv_pin **ret_pin) {
+    int64_t ttl_s = 0;
+    if (!kv_machine_can_read(r->machine, request) ||
+        (request->operation == KV_LEASE_READ && !read_ttl(r, *request, &ttl_s)))
+        return STATUS_STALE;
+    enum status status = kv_pin_new(r->machine, request, ret_pin);
+    if (status == STATUS_OK)
+        kv_pin_set_ttl(*ret_pin, ttl_s);
+    return status;
+}
+
+void replica_unpin(struct replica *r, struct kv_pin *pin) {
+    kv_pin_free(r->machine, pin);
 }
 
 /* ---- The end of requests --------------------------------------------------------------------- */
@@ -479,20 +448,6 @@ static void expire_reads(struct replica *r, struct replica_requests *list) {
     }
 }
 
-static void expire_large_reads(struct replica *r) {
-    struct large_read *read = TAILQ_FIRST(&r->large_reads);
-    while (read) {
-        struct large_read *next = TAILQ_NEXT(read, link);
-        if (read->request->deadline_ms <= r->now_ms) {
-            reply(r, read->request, (struct kv_response){.status = STATUS_TIMEOUT});
-            free_large(r, read);
-        } else if (read->request->deadline_ms < r->earliest_deadline_ms) {
-            r->earliest_deadline_ms = read->request->deadline_ms;
-        }
-        read = next;
-    }
-}
-
 void replica__requests_expire(struct replica *r) {
     if (r->now_ms < r->earliest_deadline_ms)
         return;
@@ -501,12 +456,11 @@ void replica__requests_expire(struct replica *r) {
     expire_pending(r);
     expire_reads(r, &r->asking);
     expire_reads(r, &r->reading);
-    expire_large_reads(r);
 }
 
 bool replica__requests_is_idle(const struct replica *r) {
     return TAILQ_EMPTY(&r->waiting) && TAILQ_EMPTY(&r->pending) && TAILQ_EMPTY(&r->asking) &&
-           TAILQ_EMPTY(&r->reading) && TAILQ_EMPTY(&r->large_reads);
+           TAILQ_EMPTY(&r->reading);
 }
 
 /* Pending writes may still be applied after the next start. */
@@ -519,10 +473,6 @@ void replica__requests_abandon(struct replica *r) {
     }
     TAILQ_CONCAT(&r->waiting, &r->asking, link);
     TAILQ_CONCAT(&r->waiting, &r->reading, link);
-    struct large_read *read;
-    TAILQ_FOREACH (read, &r->large_reads, link)
-        TAILQ_INSERT_TAIL(&r->waiting, read->request, link);
-    replica__large_reads_free(r);
     while ((request = TAILQ_FIRST(&r->waiting))) {
         TAILQ_REMOVE(&r->waiting, request, link);
         refuse(r, request, STATUS_UNAVAILABLE, "the server is stopping");

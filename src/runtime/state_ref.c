@@ -45,6 +45,13 @@ struct state_ref *state_hold(struct state_refs *holder) {
     return held;
 }
 
+struct state_ref *state_hold_again(struct state_refs *holder, struct state_ref *held) {
+    CHECK(pthread_mutex_lock(&holder->mutex) == 0);
+    held->holds++;
+    CHECK(pthread_mutex_unlock(&holder->mutex) == 0);
+    return held;
+}
+
 void state_release(struct state_refs *holder, struct state_ref *held) {
     CHECK(pthread_mutex_lock(&holder->mutex) == 0);
     bool is_last = --held->holds == 0;

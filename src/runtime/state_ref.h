@@ -21,6 +21,8 @@ void state_refs_free(struct state_refs *holder);
 
 /* Any thread. */
 struct state_ref *state_hold(struct state_refs *holder);
+/* One more hold on a store that the caller holds, and that may have been replaced. */
+struct state_ref *state_hold_again(struct state_refs *holder, struct state_ref *held);
 void state_release(struct state_refs *holder, struct state_ref *held);
 
 /* Make `store` the current one; takes ownership. */

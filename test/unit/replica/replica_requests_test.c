@@ -1,5 +1,6 @@
 /* Requests in a cluster of three: passed on, waiting, answered, refused. */
 #include "replica/internal.h"
+#include "support/pin_reader.h"
 #include "support/world_peers.h"
 
 #include <setjmp.h>
@@ -510,104 +511,45 @@ static void a_read_waits_until_the_leader_s_index_is_applied(void **state) {
 
 /* ---- Large reads ----------------------------------------------------------------------------- */
 
-#define MANY_KEYS 7000 /* several slices, also when they are only counted */
-
-static struct world *given_many_keys(size_t large_read_bytes) {
-    static char names[MANY_KEYS][8];
-    struct world *w = world_new();
-    w->config.large_read_bytes = large_read_bytes;
-    world_lead(w);
-    for (size_t i = 0; i < MANY_KEYS; i++) {
-        snprintf(names[i], sizeof names[i], "k%05zu", i);
-        world_put(w, names[i], "v");
-    }
-    world_settle(w);
-    return w;
+static size_t little_work(void *context, struct replica_request *request, bool is_busy) {
+    (void)context;
+    (void)request;
+    (void)is_busy;
+    return 4 * KIB;
 }
 
-static struct world_client *ask_for_all(struct world *w, bool is_count_only) {
-    struct kv_request request = {.operation = KV_RANGE,
-                                 .range = {.span = {.key = bytes_of_text("k"),
-                                                    .end = bytes_of_text("l")},
-                                           .is_count_only = is_count_only}};
-    return world_ask(w, &request, REQUEST_WAIT_MS_MAX);
-}
-
-static void run_once(struct world *w) {
-    replica_run(w->replica, w->now_ms, &w->event_queue);
-}
-
-static void assert_has_all(const struct world_client *client) {
-    assert_true(client->is_answered);
-    assert_int_equal(client->response.status, STATUS_OK);
-    assert_int_equal(client->response.result.count, MANY_KEYS);
+static void take_read(void *context, struct replica_request *request) {
+    *(struct replica_request **)context = request;
 }
 
 static void others_are_answered_while_a_large_read_goes_on(void **state) {
     (void)state;
-    struct world *w = given_many_keys(0);
-    struct world_client *count = ask_for_all(w, true);
-    run_once(w);
-    assert_false(count->is_answered);
-    assert_int_equal(replica_deadline_ms(w->replica), 0);
+    static char names[100][8];
+    struct replica_request *taken = NULL;
+    struct world *w = world_new();
+    w->config.ports.reads = (struct replica_read_ports){&taken, little_work, take_read};
+    world_lead(w);
+    for (size_t i = 0; i < 100; i++) {
+        snprintf(names[i], sizeof names[i], "k%05zu", i);
+        world_put(w, names[i], "v");
+    }
+    world_settle(w);
+    const struct kv_request request = {.operation = KV_RANGE,
+                                       .range.span = {bytes_of_text("k"), bytes_of_text("l")}};
+    struct world_client *all = world_ask(w, &request, REQUEST_WAIT_MS_MAX);
+    world_run(w);
+    struct kv_pin *pin;
+    assert_non_null(taken);
+    assert_int_equal(replica_pin(w->replica, taken->request, &pin), STATUS_OK);
     struct world_client *get = world_get(w, "k00001");
     struct world_client *put = world_put(w, "kk", "new");
-    run_once(w);
-    assert_true(get->is_answered);
-    assert_false(count->is_answered);
     world_settle(w);
-    assert_true(put->is_answered);
-    assert_has_all(count); /* without the new key */
+    assert_true(get->is_answered && put->is_answered && !all->is_answered);
+    struct arena memory = {0};
+    assert_int_equal(pin_read_all(pin, &memory).result.item_count, 100); /* without the new key */
+    replica_unpin(w->replica, pin);
+    arena_close(&memory);
     world_free(w);
-}
-
-static void large_reads_take_turns(void **state) {
-    (void)state;
-    struct world *w = given_many_keys(0);
-    struct world_client *all = ask_for_all(w, false);
-    struct world_client *count = ask_for_all(w, true);
-    while (!count->is_answered)
-        run_once(w);
-    assert_has_all(count);
-    assert_false(all->is_answered);
-    world_run(w);
-    assert_has_all(all);
-    assert_true(replica_deadline_ms(w->replica) > w->now_ms);
-    world_free(w);
-}
-
-static void a_large_read_ends_at_its_deadline(void **state) {
-    (void)state;
-    struct world *w = given_many_keys(0);
-    struct world_client *all = ask_for_all(w, false);
-    run_once(w);
-    w->now_ms += REQUEST_WAIT_MS_MAX;
-    run_once(w);
-    assert_true(all->is_answered);
-    assert_int_equal(all->response.status, STATUS_TIMEOUT);
-    assert_false(replica__has_more_to_read(w->replica));
-    world_free(w);
-}
-
-static void large_reads_are_refused_when_they_hold_too_much(void **state) {
-    (void)state;
-    struct world *w = given_many_keys(100 * KIB);
-    struct world_client *all = ask_for_all(w, false);
-    struct world_client *count = ask_for_all(w, true);
-    world_run(w);
-    assert_true(all->is_answered);
-    assert_int_equal(all->response.status, STATUS_OVERLOAD);
-    assert_has_all(count);
-    world_free(w);
-}
-
-static void a_process_may_end_within_a_large_read(void **state) {
-    (void)state;
-    struct world *w = given_many_keys(0);
-    struct world_client *all = ask_for_all(w, false);
-    run_once(w);
-    assert_false(all->is_answered);
-    world_free(w); /* the address sanitizer sees what is left */
 }
 
 int main(void) {
@@ -641,10 +583,6 @@ int main(void) {
         cmocka_unit_test(reads_of_one_turn_share_a_question),
         cmocka_unit_test(a_read_waits_until_the_leader_s_index_is_applied),
         cmocka_unit_test(others_are_answered_while_a_large_read_goes_on),
-        cmocka_unit_test(large_reads_take_turns),
-        cmocka_unit_test(a_large_read_ends_at_its_deadline),
-        cmocka_unit_test(large_reads_are_refused_when_they_hold_too_much),
-        cmocka_unit_test(a_process_may_end_within_a_large_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,288 @@
+#include "reads/readers.h"
+
+#include "os/worker.h"
+#include "reads/fair_queue.h"
+#include "runtime/callback.h"
+
+#include <stdlib.h>
+
+/* Also on fewer cores: a thread may wait for the disk, and a short read should not wait for a long
+ * one. One client gets half of them. */
+#define THREADS 8
+
+/* What the replica reads itself. More takes longer than handing the read to a thread. */
+#define INLINE_WORK (128 * KIB)
+
+#define RETRY_MS 4
+#define EXPIRE_MS 100
+#define STOP_MS 2000
+
+/* There is one queue for each pool of memory, and one for reads that have not run yet. */
+#define NEW_READS RPC_REPLY_POOLS
+#define QUEUES (RPC_REPLY_POOLS + 1)
+
+struct read {
+    struct fair_entry entry;
+    struct replica_request *request; /* gone once it has its response */
+    struct rpc_large_reply reply;
+};
+
+struct reader {
+    struct readers *readers;
+    struct worker worker;
+    bool is_started;
+    bool has_work;     /* under the worker's mutex */
+    struct read *read; /* NULL: it is idle */
+    struct kv_pin *pin;
+    struct state_ref *state;
+    bool has_responded;
+    struct callback done;
+};
+
+struct readers {
+    struct readers_config config;
+    struct replica *replica;
+    struct reader threads[THREADS];
+    struct fair_queue queues[QUEUES];
+    size_t next_queue;
+    size_t waiting;
+    size_t running;
+    uint64_t run_at_ms;
+    uint64_t expire_at_ms;
+    uint64_t stop_at_ms;
+    atomic_bool is_stopping;
+};
+
+/* ---- Waiting --------------------------------------------------------------------------------- */
+
+static void enqueue(struct readers *readers, size_t queue, struct read *read) {
+    fair_queue_add(&readers->queues[queue], &read->entry);
+    readers->waiting++;
+    readers->run_at_ms = 0;
+}
+
+static void dequeue(struct readers *readers, size_t queue, struct read *read) {
+    fair_queue_remove(&readers->queues[queue], &read->entry);
+    readers->waiting--;
+}
+
+static void read_free(struct read *read) {
+    rpc_large_reply_close(&read->reply);
+    free(read);
+}
+
+static void refuse(struct read *read, enum status status) {
+    const char *detail = status == STATUS_UNAVAILABLE ? "the server is stopping" : NULL;
+    rpc_reply(read->reply.call, &(struct kv_response){.status = status, .detail = detail});
+    read_free(read);
+}
+
+static void expire(struct readers *readers, size_t queue, uint64_t now_ms) {
+    bool is_stopping = atomic_load(&readers->is_stopping);
+    struct fair_entry *entry;
+    struct fair_entry *next;
+    for (size_t i = 0; i < RPC_CLIENT_SLOTS; i++) {
+        TAILQ_FOREACH_SAFE (entry, &readers->queues[queue].clients[i].entries, link, next) {
+            struct read *read = CONTAINER_OF(entry, struct read, entry);
+            if (!is_stopping && now_ms < read->reply.deadline_at_ms)
+                continue;
+            dequeue(readers, queue, read);
+            refuse(read, is_stopping ? STATUS_UNAVAILABLE : STATUS_TIMEOUT);
+        }
+    }
+}
+
+/* ---- Threads --------------------------------------------------------------------------------- */
+
+static void on_done(struct callback *event) {
+    struct reader *reader = CONTAINER_OF(event, struct reader, done);
+    struct readers *readers = reader->readers;
+    replica_unpin(readers->replica, reader->pin);
+    state_release(readers->config.states, reader->state);
+    if (reader->has_responded)
+        read_free(reader->read);
+    else
+        enqueue(readers, reader->read->reply.pool, reader->read);
+    reader->read = NULL;
+    readers->running--;
+    readers->run_at_ms = 0;
+}
+
+static bool await_work(struct reader *reader) {
+    worker_lock(&reader->worker);
+    while (!reader->has_work && !reader->worker.is_stopping)
+        worker_wait(&reader->worker);
+    bool has_work = reader->has_work;
+    reader->has_work = false;
+    worker_unlock(&reader->worker);
+    return has_work;
+}
+
+static void *run_thread(void *context) {
+    struct reader *reader = context;
+    while (await_work(reader)) {
+        reader->has_responded =
+            rpc_large_reply_run(&reader->read->reply, reader->pin, &reader->readers->is_stopping);
+        event_queue_post(reader->readers->config.event_queue, callback_of(&reader->done, on_done));
+    }
+    return NULL;
+}
+
+static void return_to_replica(struct readers *readers, struct read *read) {
+    enum status status =
+        event_queue_post_request(readers->config.event_queue, &read->request->event);
+    if (status == STATUS_OK)
+        read_free(read);
+    else
+        refuse(read, status);
+}
+
+static void start(struct readers *readers, struct read *read, struct state_ref *state) {
+    struct reader *reader = readers->threads;
+    while (reader->read != NULL)
+        reader++;
+    enum status status = replica_pin(readers->replica, read->request->request, &reader->pin);
+    if (status == STATUS_STALE)
+        return_to_replica(readers, read);
+    else if (status != STATUS_OK)
+        refuse(read, status);
+    if (status != STATUS_OK)
+        return;
+    reader->read = read;
+    reader->state = state_hold_again(readers->config.states, state);
+    readers->running++;
+    if (!reader->is_started)
+        worker_start(&reader->worker, "reader", run_thread, reader);
+    reader->is_started = true;
+    worker_lock(&reader->worker);
+    reader->has_work = true;
+    worker_unlock_and_wake(&reader->worker);
+}
+
+/* ---- Scheduling ------------------------------------------------------------------------------ */
+
+static bool can_start(const struct readers *readers) {
+    size_t retained_bytes = 0;
+    for (size_t i = 0; i < THREADS; i++)
+        if (readers->threads[i].read != NULL)
+            retained_bytes += kv_pin_retained_bytes(readers->threads[i].pin);
+    return readers->running < THREADS && retained_bytes <= readers->config.retained_bytes_max;
+}
+
+static bool has_its_threads(const struct readers *readers, unsigned client) {
+    size_t count = 0;
+    for (size_t i = 0; i < THREADS; i++)
+        count +=
+            readers->threads[i].read != NULL && readers->threads[i].read->entry.client == client;
+    return count >= THREADS / 2;
+}
+
+/* A client that has its share is passed over. One that waits for a full pool is not, or smaller
+ * responses could starve it. */
+static struct read *choose(struct readers *readers, size_t queue) {
+    struct fair_client *client;
+    TAILQ_FOREACH (client, &readers->queues[queue].turns, link) {
+        struct read *read = CONTAINER_OF(TAILQ_FIRST(&client->entries), struct read, entry);
+        if (has_its_threads(readers, read->entry.client))
+            continue;
+        enum status status = queue == NEW_READS ? STATUS_OK : rpc_large_reply_reserve(&read->reply);
+        if (status != STATUS_OVERLOAD)
+            return status == STATUS_OK ? read : NULL;
+    }
+    return NULL;
+}
+
+static void start_all(struct readers *readers, struct state_ref *state) {
+    size_t misses = 0;
+    while (misses < QUEUES && can_start(readers)) {
+        size_t queue = readers->next_queue++ % QUEUES;
+        struct read *read = choose(readers, queue);
+        misses = read == NULL ? misses + 1 : 0;
+        if (read == NULL)
+            continue;
+        dequeue(readers, queue, read);
+        start(readers, read, state);
+    }
+}
+
+void readers_run(struct readers *readers, struct replica *replica, struct state_ref *state) {
+    if (!readers_are_busy(readers))
+        return;
+    uint64_t now_ms = clock_ms();
+    if (now_ms < readers->run_at_ms)
+        return;
+    readers->replica = replica;
+    readers->run_at_ms = now_ms + RETRY_MS;
+    atomic_store(&readers->is_stopping, now_ms >= readers->stop_at_ms);
+    if (now_ms >= readers->expire_at_ms) {
+        readers->expire_at_ms = now_ms + EXPIRE_MS;
+        for (size_t queue = 0; queue < QUEUES; queue++)
+            expire(readers, queue, now_ms);
+    }
+    start_all(readers, state);
+}
+
+uint64_t readers_deadline_ms(const struct readers *readers) {
+    return readers->waiting > 0 ? readers->run_at_ms : UINT64_MAX;
+}
+
+/* ---- The replica's ports --------------------------------------------------------------------- */
+
+static size_t port_work_max(void *context, struct replica_request *request, bool is_busy) {
+    struct readers *readers = context;
+    const struct rpc_call *call = readers->config.call_of(request);
+    if (call == NULL)
+        return SIZE_MAX / 2;
+    return is_busy || rpc_call_is_congested(call) ? REPLY_SMALL_BYTES_MAX : INLINE_WORK;
+}
+
+static void port_take(void *context, struct replica_request *request) {
+    struct readers *readers = context;
+    struct rpc_call *call = readers->config.call_of(request);
+    struct read *read = malloc(sizeof *read);
+    if (read == NULL) {
+        rpc_reply(call, &(struct kv_response){.status = STATUS_NO_MEMORY});
+        return;
+    }
+    rpc_large_reply_init(&read->reply, call, request->is_local);
+    read->request = request;
+    read->entry.client = read->reply.client;
+    enqueue(readers, NEW_READS, read);
+}
+
+struct replica_read_ports readers_ports(struct readers *readers) {
+    return (struct replica_read_ports){readers, port_work_max, port_take};
+}
+
+/* ---- Lifecycle ------------------------------------------------------------------------------- */
+
+enum status readers_new(const struct readers_config *config, struct readers **ret_readers) {
+    struct readers *readers = calloc(1, sizeof *readers);
+    if (readers == NULL)
+        return STATUS_NO_MEMORY;
+    readers->config = *config;
+    readers->stop_at_ms = UINT64_MAX;
+    for (size_t i = 0; i < THREADS; i++)
+        readers->threads[i].readers = readers;
+    for (size_t i = 0; i < QUEUES; i++)
+        fair_queue_init(&readers->queues[i]);
+    *ret_readers = readers;
+    return STATUS_OK;
+}
+
+void readers_stop(struct readers *readers) {
+    if (readers != NULL)
+        readers->stop_at_ms = clock_ms() + STOP_MS;
+}
+
+bool readers_are_busy(const struct readers *readers) {
+    return readers != NULL && readers->waiting + readers->running > 0;
+}
+
+void readers_free(struct readers *readers) {
+    CHECK(!readers_are_busy(readers));
+    for (size_t i = 0; readers != NULL && i < THREADS; i++)
+        if (readers->threads[i].is_started)
+            worker_stop(&readers->threads[i].worker);
+    free(readers);
+}

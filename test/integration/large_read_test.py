@@ -1,0 +1,201 @@
+#!/usr/bin/env python3
+"""Reads that run on reader threads: their results, RangeStream, and the memory of responses."""
+import itertools
+import re
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import grpc
+from support import bulk, expect, main, test
+from support.cluster import STEADY
+from support.proto import etcd_kv, kv
+from support.scene import ask, enable, login
+from support.story import patient
+
+CODE = grpc.StatusCode
+VALUE = b"v" * (64 << 10)
+KEYS_PER_MIB = 16
+
+
+def slow_channel(story, node):
+    """A connection that receives only what its caller takes."""
+    channel = grpc.insecure_channel(node.address, [
+        ("grpc.http2.bdp_probe", 0), ("grpc.use_local_subchannel_pool", 1),
+        ("grpc.max_receive_message_length", -1)])
+    story.at_end(channel.close)
+    return channel
+
+
+def begin(channel, method, token=None, **fields):
+    """Starts a Range or a RangeStream; its messages are received by iterating."""
+    stub = channel.unary_stream(f"/etcdserverpb.KV/{method}", etcd_kv.RangeRequest.SerializeToString,
+                                getattr(etcd_kv, method + "Response").FromString)
+    return stub(etcd_kv.RangeRequest(**bulk.PREFIX | fields), timeout=patient(120),
+                metadata=[("token", token)] if token else None)
+
+
+def read(client, **fields):
+    return bulk.call(client, "Range", **bulk.PREFIX | fields)
+
+
+def merged(messages):
+    whole = etcd_kv.RangeResponse()
+    for message in messages:
+        expect(not whole.HasField("header"), "a message follows the header")
+        expect(message.ByteSize() < 4 * bulk.MIB, message.ByteSize())
+        whole.MergeFrom(message.range_response)
+    return whole
+
+
+def end_of(call):
+    try:
+        for _ in call:
+            pass
+    except grpc.RpcError as error:
+        return error.code(), error.details()
+    return CODE.OK, ""
+
+
+def given_mib(story, mib, **settings):
+    server = story.server(**settings).start()
+    client = server.client()
+    bulk.fill(client, mib * KEYS_PER_MIB, VALUE)
+    return server, client
+
+
+def anonymous_mib(server):
+    status = Path(f"/proc/{server.process.pid}/status").read_text()
+    return int(re.search(r"RssAnon:\s*(\d+)", status)[1]) / 1024
+
+
+def is_sanitized(server):
+    return "san.so" in Path(f"/proc/{server.process.pid}/maps").read_text()
+
+
+@test
+def ranges_streams_and_transactions_agree(story):
+    """The control is a transaction with a write, which is read and encoded by other code."""
+    cluster = story.cluster(3, **STEADY).start()
+    client = cluster.others(cluster.leader())[0].client()
+    lease = bulk.call(client, "LeaseGrant", ID=-7, TTL=3600).ID
+    old = bulk.fill(client, 1500, b"v" * 200, lease)
+    bulk.put_all(client, range(0, 1500, 7))
+    for number in range(900, 905):
+        bulk.put_all(client, [number], value=b"w" * bulk.MIB)
+    bulk.call(client, "DeleteRange", key=bulk.key(100), range_end=bulk.key(200))
+    streamed = [{}, {"limit": 1}, {"limit": 700}, {"limit": 1400}, {"revision": old},
+                {"count_only": True}, {"keys_only": True, "serializable": True},
+                {"key": bulk.key(900), "range_end": b""}, {"key": b"z", "range_end": b"\0"}]
+    others = [{"sort_order": "DESCEND", "limit": 9}, {"min_mod_revision": old + 1, "limit": 50},
+              {"sort_order": "ASCEND", "sort_target": "VALUE", "keys_only": True}]
+    for fields in streamed + others:
+        op = {"request_range": bulk.PREFIX | fields}
+        ops = [op, {"request_txn": {"success": [op]}}]
+        control = bulk.call(client, "Txn", success=ops, failure=[{"request_put": {"key": b"x"}}])
+        expect(bulk.call(client, "Txn", success=ops) == control, "transaction", fields)
+        right = control.responses[0].response_range
+        right.header.CopyFrom(control.header)
+        expect(read(client, **fields) == right, "range", fields)
+        stream = begin(client.channel, "RangeStream", **fields)
+        expect(merged(stream) == right if fields in streamed
+               else end_of(stream)[0] == CODE.UNIMPLEMENTED, "stream", fields)
+    attached = bulk.call(client, "LeaseTimeToLive", ID=lease, keys=True)
+    expect(attached.keys == [item.key for item in read(client).kvs if item.lease])
+    expect(0 < attached.TTL <= 3600, attached.TTL)
+
+
+@test
+def lists_see_one_current_revision_during_writes_and_compactions(story):
+    client = story.server(STATE_OVERLAY_MB=1).start().client()
+    acknowledged = [bulk.fill(client, 1000)]
+
+    def write():
+        for _ in range(30):
+            acknowledged.append(bulk.fill(client, 1000, b"v" * 500))
+            bulk.call(client, "Compact", revision=acknowledged[-1])
+
+    def check(writer):
+        while not writer.done():
+            known = acknowledged[-1]
+            response = read(client, limit=900)
+            expect(response.header.revision >= known and response.count == 1000)
+            expect({item.mod_revision for item in response.kvs} == {response.header.revision})
+
+    with ThreadPoolExecutor(3) as pool:
+        writer = pool.submit(write)
+        list(pool.map(check, [writer] * 2))
+        writer.result()
+
+
+@test
+def a_stream_keeps_its_revision_until_that_is_compacted(story):
+    server, client = given_mib(story, 12)
+    before = read(client)
+    kept, lost, left = (begin(slow_channel(story, server), "RangeStream") for _ in range(3))
+    firsts = [next(call) for call in (kept, lost, left)]
+    revision = bulk.call(client, "DeleteRange", **bulk.PREFIX).header.revision
+    expect(merged(itertools.chain(firsts[:1], kept)) == before)
+    bulk.call(client, "Compact", revision=revision)
+    expect(end_of(lost)[0] == CODE.OUT_OF_RANGE)
+    expect(server.terminate() == 0, server.log())
+
+
+@test
+def a_stream_ends_when_its_permission_does(story):
+    server, client = given_mib(story, 12)
+    enable(client, 'Auth/RoleAdd name:"r"', 'Auth/UserAdd name:"ann" password:"a"',
+           'Auth/RoleGrantPermission name:"r" perm:{key:"k/" range_end:"k0"}',
+           'Auth/UserGrantRole user:"ann" role:"r"')
+    ann = login(client, "ann", "a")
+    for method in ("Range", "RangeStream"):
+        expect(end_of(begin(client.channel, method, ann))[0] == CODE.OK)
+        expect(end_of(begin(client.channel, method))[1] == "etcdserver: user name is empty")
+        wider = begin(client.channel, method, ann, range_end=b"l")
+        expect(end_of(wider)[0] == CODE.PERMISSION_DENIED)
+    stream = begin(slow_channel(story, server), "RangeStream", ann)
+    next(stream)
+    ask(client, 'Auth/UserRevokeRole name:"ann" role:"r"', token=login(client, "root", "r"))
+    expect(end_of(stream)[0] == CODE.PERMISSION_DENIED)
+
+
+@test
+def responses_queue_for_half_of_the_memory(story):
+    server, client = given_mib(story, 70, MEMORY_MB=128)
+    code, text = end_of(begin(client.channel, "Range"))
+    expect(code == CODE.RESOURCE_EXHAUSTED and re.search("64 MiB.*MEMORY_MB.*paging", text), text)
+    expect(merged(begin(client.channel, "RangeStream")).count == 70 * KEYS_PER_MIB)
+    for order, first in (("ASCEND", 0), ("DESCEND", 70 * KEYS_PER_MIB - 1)):
+        expect(read(client, limit=10, sort_order=order).kvs[0].key == bulk.key(first))
+    clients = [server.client() for _ in range(4)]
+    with ThreadPoolExecutor(12) as pool:
+        counts = pool.map(lambda each: len(read(each, limit=160).kvs), clients * 3)
+        expect(set(counts) == {160})
+
+    idle_mib = anonymous_mib(server)
+    stalled = begin(slow_channel(story, server), "Range", limit=63 * KEYS_PER_MIB)
+    stalled.initial_metadata()
+    expect(is_sanitized(server) or anonymous_mib(server) - idle_mib < 1.2 * 63)
+    expect(client.get(bulk.key(0)).found and len(read(client, limit=50).kvs) == 50)
+    expect(len(read(client, limit=63 * KEYS_PER_MIB).kvs) == 63 * KEYS_PER_MIB)
+    expect(end_of(stalled)[0] != CODE.OK)
+
+
+@test
+def clients_that_receive_nothing_do_not_get_others_refused(story):
+    server, client = given_mib(story, 1, MEMORY_MB=128)
+    channel = slow_channel(story, server)
+    stalled = [begin(channel, "Range", range_end=bulk.key(1)) for _ in range(400)]
+    get = {"method": "/phalanx.v1.KVService/Get",
+           "message": kv.GetRequest(key=bulk.key(0)).SerializeToString()}
+    gets = kv.PipelineRequest(requests=[{"id": number, **get} for number in range(400)])
+    pipelines = [each.stream_stream("/phalanx.v1.KVService/Pipeline", None,
+                                    kv.PipelineResponse.FromString)(iter([gets.SerializeToString()]))
+                 for each in (channel, client.channel)]
+    expect([each.code for message in pipelines[1] for each in message.responses] == [0] * 400)
+    expect(all(client.get(bulk.key(number)).found for number in range(KEYS_PER_MIB)))
+    expect(server.terminate() == 0, server.log())
+    expect(any(end_of(call)[0] != CODE.OK for call in stalled), "nothing had stalled")
+
+
+if __name__ == "__main__":
+    main()
