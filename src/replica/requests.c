@@ -146,7 +146,17 @@ bool replica__is_known_to_all(const struct replica *r, const struct kv_request *
     return format <= r->format || r->told_auth.revision > 1;
 }
 
+/* Members report their versions within a second or two of their start. */
+static bool waits_for_versions(const struct replica *r, const struct kv_request *request) {
+    return !r->is_format_certain && r->format >= KV_FORMAT_2_2 &&
+           request->txn.len > REQUEST_BYTES_MAX;
+}
+
 static void write_request(struct replica *r, struct replica_request *request) {
+    if (is_leader(r) && waits_for_versions(r, request->request)) {
+        enlist(r, &r->waiting, request);
+        return;
+    }
     if (is_leader(r) && !replica__is_known_to_all(r, request->request)) {
         refuse(r, request, STATUS_UNSUPPORTED,
                "a member runs an older version that does not know this: upgrade all members first");
