@@ -3,10 +3,12 @@
 import os
 import re
 import subprocess
+import time
 
 from support import expect, main, test
+from support.etcd_member import Member
 from support.pages import Tens
-from support.shell import Shell
+from support.shell import Shell, run
 from support.story import ROOT, SANITIZERS, SERVER
 from support.tls import Authority
 
@@ -198,6 +200,26 @@ def reads_the_file_however_it_was_saved(story):
         (story.directory / "etcd.yaml").write_bytes(data)
         agree(check(story, "--config-file=etcd.yaml")[0], NODE_ID="a", DATA_DIR="my data", STATE_MAX_MB=8192,
               GRPC_ADDR="[::1]:1,localhost:2380")
+
+
+@test
+def reads_variables_as_environment_files_leave_them(story):
+    variables = {"\ufeffETCD_NAME": "a\r", "export ETCD_MAX_TXN_OPS": '"200"', "DEBUG_KEYS ": " yes"}
+    done = subprocess.run([os.path.abspath(SERVER), "--etcd", "--", "--check-config"], capture_output=True,
+                          text=True, cwd=story.directory, env={**SANITIZERS, **variables}, check=True)
+    expect({"NODE_ID=a", "TXN_OPS_MAX=200", "DEBUG_KEYS=on"} <= set(done.stdout.split()), done)
+
+
+@test
+def a_login_expires_after_the_token_ttl(story):
+    sh = Shell(Member(story, "a", auth_token_ttl=1, bcrypt_cost=5).run().wait_for_writes().address)
+    sh.ok("user", "add", "root", stdin=b"secret\n")
+    expect(b"$2b$05$" in sh.ok("snapshot", "save", "-"))
+    sh.ok("user", "grant", "root", "root")
+    sh.ok("auth", "enable")
+    token = sh.ok("login", "root", stdin=b"secret\n").decode().strip()
+    time.sleep(1.1)  # polling would renew it
+    expect(b"UNAUTHENTICATED" in run("get", "probe", PHALANX_ADDR=sh.address, PHALANX_TOKEN=token)[2])
 
 
 @test

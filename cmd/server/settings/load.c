@@ -4,6 +4,7 @@
 #include "server/settings/files.h"
 #include "server/settings/settings.h"
 #include "server/settings/table.h"
+#include "server/settings/tidy.h"
 
 #include "about/about.h"
 #include "os/memory.h"
@@ -55,12 +56,12 @@ size_t settings_help(char *text, size_t capacity) {
     for (enum setting_id id = 0; id < SETTING_COUNT; id++)
         put_setting_row(&w, &settings__table[id]);
     text_put(&w, "\n");
-    put_row(&w, "", "--adopt", "", "take NODE_ID for the name of a moved directory");
-    put_row(&w, "", "--rejoin", "", "set what the directory holds aside, join as new");
-    put_row(&w, "", "--reset-bootstrap", "", "give up a bootstrap that cannot end");
+    put_row(&w, "", "--adopt", "", "rename a moved data directory's node to NODE_ID");
+    put_row(&w, "", "--rejoin", "", "set the data aside and join as a new node");
+    put_row(&w, "", "--reset-bootstrap", "", "abandon a bootstrap that cannot finish");
     put_row(&w, "", "--force-new-cluster", "", "make a new one-member cluster of this node's data");
     put_row(&w, "", "--etcd", "", "as the first flag: read etcd's configuration");
-    put_row(&w, "", "--check-config", "", "check, print, and exit: 0, or 2 when wrong");
+    put_row(&w, "", "--check-config", "", "validate and print the settings; exit 0 or 2");
     put_row(&w, "", "--version", "", "print the version");
     put_row(&w, "", "--help", "", "print this table");
     return w.len;
@@ -81,7 +82,14 @@ size_t settings_print(const struct settings *s, char *text, size_t capacity) {
 
 static const char *environment_variable(void *context, const char *name) {
     (void)context;
-    return getenv(name);
+    const char *value = getenv(name);
+    for (char **entry = environ; !value && *entry; entry++) {
+        struct bytes found;
+        const char *text = settings__split_variable(*entry, &found);
+        if (text && bytes_equal(found, bytes_of_text(name)))
+            value = text;
+    }
+    return value;
 }
 
 /* Returns the exit status. */
@@ -104,6 +112,15 @@ static int check(const struct settings *s) {
 static void print_help(void) {
     char text[OUTPUT_BYTES_MAX];
     fwrite(text, 1, settings_help(text, sizeof text), stdout);
+}
+
+/* They are part of the name, as a directory of that name may hold data already. */
+static void warn_of_odd_directory(const char *path) {
+    if (strchr(" \"'~", path[0]) || path[strlen(path) - 1] == ' ')
+        fprintf(stderr,
+                PROGRAM
+                ": warning: DATA_DIR is taken literally, with its quotes, spaces or ~: [%s]\n",
+                path);
 }
 
 /* A link of this name replaces etcd where there is no shell. */
@@ -145,6 +162,8 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
         return false;
     }
     *ret_exit_status = SERVER_EXIT_STOPPED;
+    if (has_settings)
+        warn_of_odd_directory(ret_settings->data_dir);
     if (process_is_started_again()) /* a variable or a file may still ask for it */
         ret_settings->is_forcing_new_cluster = false;
     switch (request) {

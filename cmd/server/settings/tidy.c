@@ -30,3 +30,18 @@ void settings__tidy(char *text, bool is_path) {
         text += kept + 1;
     }
 }
+
+const char *settings__split_variable(const char *entry, struct bytes *ret_name) {
+    static const char *const prefixes[] = {"\xef\xbb\xbf", "export "};
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        if (strncmp(entry, prefixes[i], strlen(prefixes[i])) == 0)
+            entry += strlen(prefixes[i]);
+        entry += strspn(entry, WHITE_SPACE);
+    }
+    const char *equals = strchr(entry, '=');
+    if (!equals)
+        return NULL;
+    *ret_name = bytes_of(entry, trimmed_length(entry, (size_t)(equals - entry), WHITE_SPACE));
+    bool is_spaced = entry + ret_name->len < equals;
+    return equals + 1 + (is_spaced ? strspn(equals + 1, WHITE_SPACE) : 0);
+}

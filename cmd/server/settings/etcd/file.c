@@ -244,6 +244,8 @@ void etcd__read_file(struct etcd__options *o) {
     else if (!is_parsed)
         refuse(&r, line_of_problem(&parser, file),
                "invalid YAML:", parser.problem ? parser.problem : "out of memory");
+    else if (r.mapping_count == 0)
+        etcd__warn(o, "config-file", " names an empty file: all settings have their defaults");
     yaml_parser_delete(&parser);
     (void)fclose(file); /* it was only read */
 }

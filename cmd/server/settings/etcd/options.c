@@ -94,19 +94,20 @@ const char *etcd__text(const struct etcd__options *o, const char *flag, const ch
 /* Charts and Kubernetes set many variables with this prefix that etcd does not know either. */
 static void read_variable(struct etcd__options *o, const char *variable) {
     char name[ETCD__NAME_BYTES_MAX];
-    const char *equals = strchr(variable, '=');
-    if (!equals || equals[1] == '\0' ||
-        strncmp(variable, VARIABLE_PREFIX, strlen(VARIABLE_PREFIX)) != 0)
+    struct bytes whole;
+    size_t skipped = strlen(VARIABLE_PREFIX);
+    const char *value = settings__split_variable(variable, &whole);
+    if (!value || value[0] == '\0' || whole.len < skipped ||
+        memcmp(whole.data, VARIABLE_PREFIX, skipped) != 0)
         return;
-    const char *start = variable + strlen(VARIABLE_PREFIX);
-    snprintf(name, sizeof name, "%.*s", (int)(equals - start), start);
+    snprintf(name, sizeof name, "%.*s", (int)(whole.len - skipped), whole.data + skipped);
     for (char *at = name; *at; at++)
         *at = (char)(*at == '_' ? '-' : tolower((unsigned char)*at));
     if (etcd__flag_find(name) || strstr(name, "allowed-") || strstr(name, "crl-file"))
-        etcd__take(o, name, equals + 1, 0);
+        etcd__take(o, name, value, 0);
     else
         fprintf(o->warnings, "phalanx-etcd: %.*s is not a variable of etcd, and is ignored\n",
-                (int)(equals - variable), variable);
+                (int)whole.len, whole.data);
 }
 
 static bool is_flag(const char *argument) {
