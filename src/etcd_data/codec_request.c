@@ -28,6 +28,19 @@ static bool is_own_limit(const struct kv_response *response) {
            response->problem == KV_PROBLEM_AUTH_TOO_LARGE;
 }
 
+/* While an alarm is raised, older releases of etcd check no permissions. */
+static enum status deny(const struct replay *r) {
+    bool is_put = r->request.operation == KV_TXN && !r->request.is_freeing;
+    return kv_machine_meta(r->target->machine)->alarms == 0 || is_put
+               ? STATUS_OK
+               : unsupported(r, "whether etcd permitted it during an alarm depends on its release");
+}
+
+static bool is_denial(const struct kv_response *response) {
+    return response->problem >= KV_PROBLEM_NO_LOGIN &&
+           response->problem <= KV_PROBLEM_PERMISSION_DENIED;
+}
+
 static enum status run(struct replay *r, enum kv_operation operation) {
     r->request.operation = operation;
     const char *invalid = kv_request_check(&r->request);
@@ -38,7 +51,7 @@ static enum status run(struct replay *r, enum kv_operation operation) {
     enum status status = kv_load_run(r->target->machine, &r->request, &r->response);
     if (status == STATUS_OK && is_own_limit(&r->response))
         return unsupported(r, kv_problem_text(r->response.problem));
-    return status;
+    return status == STATUS_OK && is_denial(&r->response) ? deny(r) : status;
 }
 
 /* For requests whose permission etcd checks before it logs them. */
@@ -60,13 +73,30 @@ static bool has_unchecked(const struct kv_op *ops, size_t count) {
     return false;
 }
 
+static bool has_own_put(const struct kv_op *ops, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (ops[i].kind == KV_OP_PUT)
+            return true;
+    return false;
+}
+
+/* Whether some release of etcd accepts a transaction that was refused here. Older ones overlook
+ * nested puts during the alarm NOSPACE. */
+static bool may_have_passed(const struct kv_txn *txn, const struct kv_response *response) {
+    if (response->status == STATUS_DISK_FULL)
+        return !has_own_put(txn->success, txn->success_count) &&
+               !has_own_put(txn->failure, txn->failure_count);
+    return response->problem == KV_PROBLEM_PERMISSION_DENIED &&
+           (has_unchecked(txn->success, txn->success_count) ||
+            has_unchecked(txn->failure, txn->failure_count));
+}
+
 static enum status run_txn(struct replay *r, struct kv_txn txn) {
     const struct kv_auth_status *auth;
     enum kv_problem problem = KV_PROBLEM_NONE;
     enum status status = kv_machine_auth(r->target->machine, &auth);
-    if (status != STATUS_OK || (auth->is_enabled && r->auth_revision < auth->revision))
-        return status; /* users or roles changed after the login, and etcd denied it */
-    status = kv_txn_check(&txn, TXN_OPS_MAX, &problem);
+    if (status == STATUS_OK)
+        status = kv_txn_check(&txn, TXN_OPS_MAX, &problem);
     if (problem != KV_PROBLEM_NONE)
         return unsupported(r, kv_problem_text(problem));
     if (status != STATUS_OK || !kv_txn_has_writes(&txn))
@@ -74,14 +104,15 @@ static enum status run_txn(struct replay *r, struct kv_txn txn) {
     size_t size = kv_txn_size(&txn);
     uint8_t *encoded = etcd__array(r->arena, size, 1);
     kv_txn_encode(&txn, encoded, size);
+    r->request.operation = KV_TXN;
     r->request.txn = bytes_of(encoded, size);
     r->request.is_freeing = !kv_txn_has_puts(&txn);
     r->request.has_budget = true;
+    if (auth->is_enabled && r->auth_revision < auth->revision)
+        return deny(r); /* users or roles changed after the login; this holds for root too */
     status = run(r, KV_TXN);
-    if (status == STATUS_OK && r->response.problem == KV_PROBLEM_PERMISSION_DENIED &&
-        (has_unchecked(txn.success, txn.success_count) ||
-         has_unchecked(txn.failure, txn.failure_count)))
-        return unsupported(r, "whether etcd permitted this transaction depends on its release");
+    if (status == STATUS_OK && may_have_passed(&txn, &r->response))
+        return unsupported(r, "whether etcd accepted this transaction depends on its release");
     return status;
 }
 

@@ -198,14 +198,19 @@ static enum status show_auth(const struct output *to, struct bytes record) {
                                : status;
 }
 
-/* etcd removes at its start what this compaction has not removed yet. */
+/* Older releases of etcd take their revision only from a finished compaction, if no version has it.
+ * etcd's next compaction removes what this one has left. */
 static enum status show_compaction(const struct output *to, const struct kv_meta *meta) {
     uint8_t memory[REVISION_KEY_BYTES_MAX];
     struct kv_place place = {.revision = meta->compact_revision};
-    return meta->compact_revision > 0
-               ? to->visit(to->context, "meta", bytes_of_text("scheduledCompactRev"),
-                           revision_key(place, false, memory))
-               : STATUS_OK;
+    struct bytes revision = revision_key(place, false, memory);
+    if (meta->compact_revision == 0)
+        return STATUS_OK;
+    enum status status =
+        to->visit(to->context, "meta", bytes_of_text("finishedCompactRev"), revision);
+    return status == STATUS_OK
+               ? to->visit(to->context, "meta", bytes_of_text("scheduledCompactRev"), revision)
+               : status;
 }
 
 enum status kv_etcd_meta(const struct kv_meta *meta, kv_etcd_visit *visit, void *context) {
