@@ -148,6 +148,8 @@ static enum status apply(struct kv_machine *m, const struct kv_command *command,
                                      .type = RAFT_ENTRY_COMMAND,
                                      .payload = bytes_of(payload, size)};
     enum status status = kv_machine_apply(m, &entry, ret_response);
+    while (status == STATUS_BUSY)
+        status = kv_machine_resume(m, ret_response);
     free(payload);
     return status;
 }

@@ -121,10 +121,17 @@ static enum status copy_record(void *context, struct bytes key, struct bytes rec
     return status == STATUS_OK ? copy->progress(copy->context, record) : status;
 }
 
-/* The survivor may have been killed in the middle of a large entry. */
-static enum status finish_entry(struct kv_machine *machine) {
+/* A large entry is applied in steps, and a survivor may have been killed between two. */
+static enum status finish_entry(struct store_restore *restore) {
+    struct kv_machine *machine = store_restore_machine(restore);
     struct kv_response response;
-    return kv_machine_is_applying(machine) ? kv_machine_resume(machine, &response) : STATUS_OK;
+    enum status status = store_restore_make_room(restore);
+    while (status == STATUS_OK && kv_machine_is_applying(machine)) {
+        status = kv_machine_resume(machine, &response);
+        if (status == STATUS_OK || status == STATUS_BUSY)
+            status = store_restore_make_room(restore);
+    }
+    return status;
 }
 
 enum status store_restore_copy(struct store_restore *restore, struct store_survivor *survivor,
@@ -134,7 +141,7 @@ enum status store_restore_copy(struct store_restore *restore, struct store_survi
     if (status == STATUS_OK)
         status = store__build_start(&restore->build, copy.origin);
     if (status == STATUS_OK)
-        status = finish_entry(store_restore_machine(restore));
+        status = finish_entry(restore);
     restore->has_entries_1 = survivor->info.is_version_1;
     /* An empty store of version 1.0 had revision 0, and conditional writes in its log count so. */
     if (status == STATUS_OK && restore->has_entries_1)
@@ -166,7 +173,7 @@ enum status store_restore_apply(struct store_restore *restore, const struct raft
         return STATUS_CORRUPT;
     enum status status = restore->has_entries_1 ? kv_load_entry_1(machine, entry)
                                                 : kv_machine_apply(machine, entry, &response);
-    return status == STATUS_OK ? store_restore_make_room(restore) : status;
+    return status == STATUS_OK || status == STATUS_BUSY ? finish_entry(restore) : status;
 }
 
 static enum status append(void *draft, struct bytes key, struct bytes record) {

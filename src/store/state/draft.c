@@ -100,7 +100,8 @@ enum status store__draft_start(struct store_draft *draft, const struct kv_meta *
     static const struct kv_base_ops ops = {.get = view_get, .seek = view_seek, .renew = view_open};
     const struct kv_machine_config config = {.base = {.ops = &ops, .context = draft},
                                              .meta = *meta,
-                                             .memtable_bytes = MEMTABLE_BYTES};
+                                             .memtable_bytes = MEMTABLE_BYTES,
+                                             .step_work = KV_STEP_WORK};
     CHECK(!draft->machine);
     enum status status = view_open(draft);
     return status == STATUS_OK ? kv_machine_new(&config, &draft->machine) : status;
