@@ -1,6 +1,7 @@
 /* Takes over the records of a snapshot of version 1.0, which knew only the newest version of each
  * key. */
 #include "kv/change.h"
+#include "node/placement_wish.h"
 
 /* The body of a key's record was: u8 format, i64 create revision, i64 modification revision,
  * i64 version, i64 lease (always 0), then the value. */
@@ -77,4 +78,48 @@ enum status kv_machine_import(struct kv_machine *m, struct bytes key, struct byt
         return import_key(m, bytes_of(key.data + 1, key.len - 1), record);
     struct bytes body = bytes_of(record.data + KV_SEAL_BYTES, record.len - KV_SEAL_BYTES);
     return kv__machine_put(m, key, (struct bytes){0}, body, (struct bytes){0});
+}
+
+/* ---- The other direction ------------------------------------------------------------------- */
+
+void kv__meta_put_1(struct wire_writer *w, const struct kv_meta *meta) {
+    const uint64_t fields[] = {meta->applied_index,      meta->applied_term,
+                               (uint64_t)meta->revision, meta->key_count,
+                               meta->key_value_bytes,    meta->session_count,
+                               meta->record_count,       meta->hash,
+                               meta->logged_ms,          meta->sweep_client};
+    wire_put_u32(w, META_FORMAT_1);
+    wire_put_u32(w, 0);
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+        wire_put_u64(w, fields[i]);
+}
+
+bool kv__record_fits_1(struct bytes key, struct bytes record) {
+    struct kv_version version;
+    struct bytes name = bytes_of(key.data + 1, key.len - 1);
+    if (key.data[0] ==
+        KV_TABLE_SETTING) /* the others are about members, which a restore replaces */
+        return !bytes_equal(name, bytes_of_text(PLACEMENT_SETTING)) &&
+               !bytes_equal(name, bytes_of_text(READ_RULES_SETTING));
+    if (key.data[0] != KV_TABLE_VERSION)
+        return key.data[0] <= KV_TABLE_DELETED || key.data[0] == KV_TABLE_TIME;
+    return kv__version_decode(key, record, &version) == STATUS_OK && version.place.sub == 0 &&
+           version.key.len <= KEY_BYTES_MAX && version.value.len <= VALUE_BYTES_MAX;
+}
+
+enum status kv__item_emit_1(const struct kv_item *item, uint8_t memory[KV_RECORD_1_BYTES_MAX],
+                            kv_record_visit *visit, void *context) {
+    struct kv_internal_key key = {.data = {KV_TABLE_KEY}, .len = 1 + item->key.len};
+    struct wire_writer w = wire_writer_of(memory, KV_RECORD_1_BYTES_MAX);
+    CHECK(item->key.len <= KEY_BYTES_MAX && item->value.len <= VALUE_BYTES_MAX);
+    memcpy(key.data + 1, item->key.data, item->key.len);
+    wire_put_u32(&w, 0);
+    wire_put_u8(&w, KEY_FORMAT_1);
+    wire_put_u64(&w, (uint64_t)item->create_revision);
+    wire_put_u64(&w, (uint64_t)item->mod_revision);
+    wire_put_u64(&w, (uint64_t)item->version);
+    wire_put_u64(&w, 0);
+    wire_put(&w, item->value.data, item->value.len);
+    kv__record_seal(kv__internal_key(&key), memory, w.len);
+    return visit(context, kv__internal_key(&key), bytes_of(memory, w.len));
 }

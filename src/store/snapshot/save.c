@@ -1,5 +1,4 @@
-#include "store/internal.h"
-#include "store/snapshot/stream.h"
+#include "store/snapshot/save.h"
 
 #include <stdlib.h>
 
@@ -12,10 +11,10 @@ struct output {
     uint8_t memory[STORE_FRAME_BYTES_MAX];
 };
 
-static enum status send_preamble(struct output *o) {
+static enum status send_preamble(struct output *o, uint32_t version) {
     struct wire_writer w = wire_writer_of(o->memory, sizeof o->memory);
     wire_put(&w, STORE_STREAM_MAGIC, STORE_STREAM_MAGIC_BYTES);
-    wire_put_u32(&w, STORE_STREAM_VERSION);
+    wire_put_u32(&w, version);
     return o->sink(o->context, bytes_of(o->memory, w.len));
 }
 
@@ -29,13 +28,17 @@ static enum status send_frame(struct output *o, enum store_frame type) {
     return o->sink(o->context, bytes_of(o->memory, STORE_FRAME_HEAD_BYTES + payload.len));
 }
 
-static enum status send_header(struct output *o, uint64_t cluster_id, const struct kv_meta *meta) {
+static enum status send_header(struct output *o, const struct store_stream_content *content) {
     uint8_t body[KV_META_BYTES];
     struct wire_writer w =
         wire_writer_of(o->memory + STORE_FRAME_HEAD_BYTES, STORE_FRAME_PAYLOAD_MAX);
-    kv__meta_encode(meta, body);
-    wire_put_u64(&w, cluster_id);
-    wire_put(&w, body, sizeof body);
+    wire_put_u64(&w, content->cluster_id);
+    if (content->version == STORE_STREAM_VERSION_1) {
+        kv__meta_put_1(&w, &content->meta);
+    } else {
+        kv__meta_encode(&content->meta, body);
+        wire_put(&w, body, sizeof body);
+    }
     o->len = w.len;
     return send_frame(o, STORE_FRAME_HEADER);
 }
@@ -83,31 +86,44 @@ static enum status save_record(void *context, struct bytes key, struct bytes rec
     return put_record(context, key, record);
 }
 
-static enum status save(struct output *o, struct store_snapshot *snapshot, uint64_t cluster_id) {
-    const struct kv_meta *meta = store_snapshot_meta(snapshot);
-    enum status status = send_preamble(o);
-    if (status == STATUS_OK)
-        status = send_header(o, cluster_id, meta);
-    if (status == STATUS_OK)
-        status = store_snapshot_each(snapshot, save_record, o);
-    if (status == STATUS_OK && o->len > 0)
-        status = send_frame(o, STORE_FRAME_RECORDS);
-    return status == STATUS_OK ? send_end(o, meta) : status;
-}
-
-enum status store_snapshot_save(struct store_state *state, uint64_t cluster_id,
-                                uint64_t growth_bytes_max, kv_sink *sink, void *context) {
-    struct store_snapshot *snapshot;
+enum status store__stream_save(const struct store_stream_content *content, kv_sink *sink,
+                               void *context) {
     struct output *o = calloc(1, sizeof *o);
     if (!o)
         return STATUS_NO_MEMORY;
     o->sink = sink;
     o->context = context;
-    enum status status = store_snapshot_open(state, growth_bytes_max, &snapshot);
-    if (status == STATUS_OK) {
-        status = save(o, snapshot, cluster_id);
-        store_snapshot_close(snapshot);
-    }
+    enum status status = send_preamble(o, content->version);
+    if (status == STATUS_OK)
+        status = send_header(o, content);
+    if (status == STATUS_OK)
+        status = content->each(content->source, save_record, o);
+    if (status == STATUS_OK && o->len > 0)
+        status = send_frame(o, STORE_FRAME_RECORDS);
+    if (status == STATUS_OK)
+        status = send_end(o, &content->meta);
     free(o);
+    return status;
+}
+
+static enum status each_record(void *snapshot, kv_record_visit *visit, void *context) {
+    return store_snapshot_each(snapshot, visit, context);
+}
+
+struct store_stream_content store__snapshot_content(struct store_snapshot *snapshot,
+                                                    uint64_t cluster_id) {
+    return (struct store_stream_content){STORE_STREAM_VERSION, cluster_id,
+                                         *store_snapshot_meta(snapshot), snapshot, each_record};
+}
+
+enum status store_snapshot_save(struct store_state *state, uint64_t cluster_id,
+                                uint64_t growth_bytes_max, kv_sink *sink, void *context) {
+    struct store_snapshot *snapshot;
+    enum status status = store_snapshot_open(state, growth_bytes_max, &snapshot);
+    if (status != STATUS_OK)
+        return status;
+    const struct store_stream_content content = store__snapshot_content(snapshot, cluster_id);
+    status = store__stream_save(&content, sink, context);
+    store_snapshot_close(snapshot);
     return status;
 }

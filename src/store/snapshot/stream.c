@@ -8,6 +8,8 @@ struct store_stream {
     kv_record_visit *visit;
     void *context;
     struct store_snapshot_info info;
+    struct store_stream *wrapped; /* NULL: it wraps none */
+    bool is_wrapped;
     enum status failed; /* sticky */
     enum stage stage;
     bool has_header;
@@ -53,11 +55,13 @@ enum status store__stream_new(kv_record_visit *visit, void *context,
 }
 
 void store__stream_free(struct store_stream *stream) {
+    if (stream)
+        free(stream->wrapped);
     free(stream);
 }
 
 const struct store_snapshot_info *store__stream_info(const struct store_stream *stream) {
-    return &stream->info;
+    return stream->wrapped ? &stream->wrapped->info : &stream->info;
 }
 
 /* ---- Records ------------------------------------------------------------------------------- */
@@ -91,6 +95,19 @@ static enum status check_key(struct store_stream *s, struct bytes key) {
     return STATUS_OK;
 }
 
+static enum status take_wrapper(struct store_stream *s, struct bytes key, struct bytes body) {
+    struct wire_reader r = wire_reader_of(body);
+    if (s->wrapped)
+        return store__stream_write(s->wrapped, body);
+    if (key.len > 1 || s->is_wrapped || wire_get_u64(&r) != s->info.cluster_id)
+        return STATUS_OK;
+    enum status status = store__stream_new(s->visit, s->context, &s->wrapped);
+    if (status == STATUS_OK)
+        s->wrapped->is_wrapped = true;
+    s->visit = NULL;
+    return status;
+}
+
 static enum status take_record(struct store_stream *s) {
     struct wire_reader r = wire_reader_of(bytes_of(s->record, s->record_want));
     struct bytes body;
@@ -110,6 +127,8 @@ static enum status take_record(struct store_stream *s) {
     s->info.hash += kv__record_hash(record);
     s->record_have = 0;
     s->record_want = STORE_RECORD_HEAD_BYTES;
+    if (s->info.version == STORE_STREAM_VERSION_1 && store__is_wrapper(key))
+        return take_wrapper(s, key, body);
     return s->visit ? s->visit(s->context, key, record) : STATUS_OK;
 }
 
@@ -244,5 +263,10 @@ enum status store__stream_write(struct store_stream *s, struct bytes chunk) {
 enum status store__stream_finish(struct store_stream *s) {
     if (s->failed == STATUS_OK && (s->stage != STAGE_DONE || !read_tail(s)))
         s->failed = STATUS_CORRUPT;
+    if (s->failed == STATUS_OK && s->wrapped) {
+        s->failed = store__stream_finish(s->wrapped);
+        s->wrapped->info.bytes = s->info.bytes;
+        s->wrapped->info.stamp = s->info.stamp;
+    }
     return s->failed;
 }

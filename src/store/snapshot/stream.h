@@ -38,6 +38,16 @@ uint32_t store__frame_crc(uint64_t number, uint8_t type, struct bytes payload);
 /* False: the stamp is corrupt. A tail without a stamp leaves `ret_stamp` as it is. */
 MUST_USE bool store__stamp_decode(struct bytes tail, struct store_stamp *ret_stamp);
 
+/* A stream of format 1 may wrap one of today's format, in records that older versions keep and
+ * ignore. Today's readers use only the wrapped stream.
+ *
+ *     KV_TABLE_SESSION alone           first; u64 cluster ID. If it is not the header's, an older
+ *                                      version has restored the wrapper, and it is obsolete
+ *     KV_TABLE_CONFIGURATION, number   the parts of the wrapped stream */
+static inline bool store__is_wrapper(struct bytes key) {
+    return key.data[0] == (key.len == 1 ? KV_TABLE_SESSION : KV_TABLE_CONFIGURATION);
+}
+
 /* Reads a stream piece by piece and checks its frames, seals, key order, count and hash. */
 struct store_stream;
 
