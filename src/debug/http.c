@@ -69,6 +69,7 @@ static const struct page pages[] = {
     {"/", HTTP_TEXT, debug__print_index, NULL, false},
     {"/health", HTTP_JSON, debug__print_health, debug__is_sound, true},
     {"/ready", HTTP_JSON, debug__print_ready, debug__is_ready, true},
+    {"/ready-or-new", HTTP_JSON, debug__print_ready, debug__is_ready_or_new, true},
     {"/debug/status", HTTP_JSON, debug__print_status, NULL, false},
     {"/metrics", HTTP_METRICS, debug__print_metrics, NULL, true},
 };

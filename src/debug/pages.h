@@ -31,6 +31,8 @@ struct debug_view {
 bool debug__is_sound(const struct debug_view *view);
 /* Sound, and the node says it is ready. */
 bool debug__is_ready(const struct debug_view *view);
+/* The same, or sound and still without a cluster. */
+bool debug__is_ready_or_new(const struct debug_view *view);
 
 /* The parts of /debug/status about the others. */
 void debug__put_findings(struct json *j, const struct node_findings *findings);

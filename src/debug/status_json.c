@@ -9,6 +9,10 @@ bool debug__is_ready(const struct debug_view *view) {
     return debug__is_sound(view) && view->status.is_ready && !view->status.cannot_vote_yet;
 }
 
+bool debug__is_ready_or_new(const struct debug_view *view) {
+    return debug__is_ready(view) || (debug__is_sound(view) && view->status.cluster_id == 0);
+}
+
 static uint64_t log_length(const struct node_status *s) {
     if (s->last_index == 0 || s->first_index > s->last_index)
         return 0;

@@ -9,7 +9,7 @@ import subprocess
 import tomllib
 
 from support import Skip, expect, main, test
-from support.story import ROOT, SERVER
+from support.story import ROOT, SERVER, wait_until
 
 START = str(ROOT / "deploy/start.sh")
 FLY = {"FLY_APP_NAME": "phalanx", "FLY_MACHINE_ID": "d8917e1c", "FLY_REGION": "jnb",
@@ -46,6 +46,22 @@ def fly_toml_says_what_matters(story):
            "two of five at once would be one failure from losing the quorum")
     expect("services" not in fly and "http_service" not in fly, "nothing is public")
     expect(fly["restart"] == [{"policy": "always"}])
+
+
+@test
+def fly_waits_for_a_restarted_member_but_not_for_the_first_machine(story):
+    path = tomllib.loads(text("fly.toml"))["checks"]["ready"]["path"]
+    first, second = story.cluster(2)
+    first.launch().wait_for_log("msg=serving")
+    wait_until(lambda: first.http(path)[0] == 200, 20, "the check of a node without a cluster")
+    second.start().put("key", "value")
+    first.kill()
+    second.kill()
+    first.launch().wait_for_log("msg=serving")
+    wait_until(lambda: first.http("/health")[0] == 200, 20, "that it is alive")
+    expect(first.http(path)[0] == 503)
+    second.launch()
+    wait_until(lambda: first.http(path)[0] == 200, 20, "the check of a member")
 
 
 @test
