@@ -1,6 +1,7 @@
 #include "kv/command.h"
 
 #include "base/wire.h"
+#include "node/revision_floor.h"
 
 #define FLAG_REQUEST_ID 1
 #define FLAG_PREV_REVISION 2
@@ -156,6 +157,9 @@ unsigned kv_command_format(const struct kv_request *request) {
     if (request->txn.len > REQUEST_BYTES_MAX)
         return KV_FORMAT_2_2;
     if (request->has_budget || request->operation == KV_LEASE_CHECKPOINT)
+        return KV_FORMAT_2_2;
+    if (request->operation == KV_SETTING &&
+        bytes_equal(request->key, bytes_of_text(REVISION_FLOOR_SETTING)))
         return KV_FORMAT_2_2;
     bool is_new = request->operation == KV_AUTH_CHANGE || request->operation == KV_SETTING ||
                   has_caller(request) || request->sweeps_little;

@@ -1,5 +1,8 @@
 #include "kv/setting.h"
 
+#include "kv/load.h"
+#include "node/revision_floor.h"
+
 static struct kv_internal_key key_of(struct bytes name) {
     struct kv_internal_key key = {.data = {KV_TABLE_SETTING}, .len = 1 + name.len};
     CHECK(name.len > 0 && name.len <= KEY_BYTES_MAX);
@@ -60,10 +63,23 @@ static enum status change_read_rules(struct kv_machine *m, struct bytes change, 
                bytes_of(value, read_rules_write(&rules, value)), index);
 }
 
+static enum status raise_revision(struct kv_machine *m, struct revision_floor floor,
+                                  struct kv_response *response) {
+    if (floor.revision > KV_LOAD_REVISION_MAX)
+        *response = (struct kv_response){.status = STATUS_INVALID,
+                                         .is_not_applied = true,
+                                         .detail = "revision: must be below 2^62"};
+    else if (floor.revision > m->meta.revision)
+        return kv_load_revision(m, floor.revision, floor.compacts ? floor.revision : 0);
+    return STATUS_OK;
+}
+
 enum status kv__setting_put(struct kv_machine *m, const struct kv_request *request,
                             raft_index index, struct kv_response *response) {
     if (bytes_equal(request->key, bytes_of_text(READ_RULE_SETTING)))
         return change_read_rules(m, request->value, index, response);
+    if (bytes_equal(request->key, bytes_of_text(REVISION_FLOOR_SETTING)))
+        return raise_revision(m, revision_floor_read(request->value), response);
     return put(m, request->key, request->value, index);
 }
 

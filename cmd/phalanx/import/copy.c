@@ -208,6 +208,8 @@ static void print_json(const struct cli_copy *copy, int64_t revision, const char
     json_u64(&json, "present", copy->present_count);
     json_u64(&json, "leases", cli_leases_held(&copy->leases));
     json_i64(&json, "revision", revision);
+    if (copy->raised_revision > 0)
+        json_i64(&json, "raised_revision", copy->raised_revision);
     json_text(&json, "not_carried", left_behind);
     json_close(&json, '}');
     putchar('\n');
@@ -226,6 +228,11 @@ void cli_copy_print(struct cli_copy *copy, bool is_json, int64_t revision,
     printf(" and %zu leases, as they were at revision %" PRId64 "\n",
            cli_leases_held(&copy->leases), revision);
     printf("not carried: %s\n", left_behind);
+    if (copy->raised_revision > 0)
+        printf("the revision was raised to %" PRId64 "%s\n", copy->raised_revision,
+               copy->mode == CLI_COPY_MERGE
+                   ? ", without a compaction: restart the source's watchers"
+                   : " and compacted: watchers will list again");
     if (copy->leaseless_count > 0)
         printf("%" PRIu64 " keys have no lease any more, as it had ended\n", copy->leaseless_count);
 }

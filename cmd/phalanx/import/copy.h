@@ -34,6 +34,7 @@ struct cli_copy {
     uint64_t source_count;
     uint64_t present_count;
     uint64_t leaseless_count;
+    int64_t raised_revision; /* 0: it was not raised */
 };
 
 /* Into the cluster of `caller`, which `flags` name, too; it and `command` are borrowed. As
@@ -45,6 +46,8 @@ void cli_copy_close(struct cli_copy *copy);
 /* Whether the source may be copied into the cluster. Changes nothing. As cli_caller_etcd().
  * CLI_EXIT_PRECONDITION: CLI_COPY_ALONE has found another key. */
 enum cli_exit cli_copy_check(struct cli_copy *copy, const struct cli_copy_source *source);
+/* Raise the cluster's revision if it is below the source's (revision.c). As cli_caller_etcd(). */
+enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revision);
 /* As cli_caller_etcd(). */
 enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *source);
 

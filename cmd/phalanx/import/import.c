@@ -70,6 +70,8 @@ static enum cli_exit copy_file(struct import *import) {
     struct cli_copy *copy = &import->copy;
     enum cli_exit end = cli_copy_check(copy, &source);
     if (end == CLI_EXIT_OK)
+        end = cli_copy_pass_revision(copy, kv_machine_meta(import->machine)->revision);
+    if (end == CLI_EXIT_OK)
         end = hold_leases(import);
     if (end == CLI_EXIT_OK)
         end = cli_copy_run(copy, &source);

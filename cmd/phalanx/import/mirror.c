@@ -121,6 +121,8 @@ static enum cli_exit copy_all(struct mirror *mirror) {
     if (end == CLI_EXIT_OK)
         end = compare_leases(mirror);
     if (end == CLI_EXIT_OK)
+        end = cli_copy_pass_revision(copy, mirror->newest);
+    if (end == CLI_EXIT_OK)
         end = cli_copy_run(copy, &source);
     mirror->level = mirror->pager.request.range.revision;
     mirror->must_copy = end != CLI_EXIT_OK;

@@ -7,6 +7,7 @@
 #include "base/status.h"
 #include "kv/kv.h"
 #include "node/node_report.h"
+#include "node/revision_floor.h"
 #include "rpc/rpc.h"
 
 #include <stdbool.h>
@@ -88,6 +89,10 @@ void rpc_client_read_rules(struct rpc_client *client, uint64_t timeout_ms,
                            struct node_report *ret_report, struct rpc_outcome *ret_outcome);
 void rpc_client_set_read_rule(struct rpc_client *client, struct bytes prefix, struct bytes mode,
                               uint64_t timeout_ms, struct rpc_outcome *ret_outcome);
+
+/* ClusterService.RaiseRevision. */
+void rpc_client_raise_revision(struct rpc_client *client, const struct revision_floor *floor,
+                               uint64_t timeout_ms, struct rpc_outcome *ret_outcome);
 
 /* Carry out a change; RPC_OK: it is committed. */
 void rpc_client_change(struct rpc_client *client, const struct rpc_change *change,

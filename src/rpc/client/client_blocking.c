@@ -1,6 +1,7 @@
 /* One call at a time: connect, start it, and wait for its completion. */
 #include "rpc/client/client_internal.h"
 #include "rpc/codec/codec_cluster.h"
+#include "rpc/codec/codec_revision.h"
 
 #include <stdio.h>
 
@@ -248,5 +249,12 @@ void rpc_client_set_read_rule(struct rpc_client *client, struct bytes prefix, st
                               uint64_t timeout_ms, struct rpc_outcome *ret_outcome) {
     struct bytes ignored; /* an answer without fields */
     (void)ask(client, "/phalanx.v1.ClusterService/SetReadRule", rpc__read_rule_encode(prefix, mode),
+              timeout_ms, ret_outcome, &ignored);
+}
+
+void rpc_client_raise_revision(struct rpc_client *client, const struct revision_floor *floor,
+                               uint64_t timeout_ms, struct rpc_outcome *ret_outcome) {
+    struct bytes ignored; /* a response without fields */
+    (void)ask(client, "/phalanx.v1.ClusterService/RaiseRevision", rpc__floor_encode(floor),
               timeout_ms, ret_outcome, &ignored);
 }

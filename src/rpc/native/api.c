@@ -1,6 +1,7 @@
 /* How phalanx.v1 encodes requests and responses. */
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_cluster.h"
+#include "rpc/codec/codec_revision.h"
 #include "rpc/native/service.h"
 #include "rpc/server/internal.h"
 
@@ -34,6 +35,17 @@ const char *rpc__native_decode_read_rule(struct rpc_call *call, struct bytes bod
     if (!problem)
         take_setting(call, READ_RULE_SETTING, rule, read_rule_write(prefix, mode, rule));
     return problem;
+}
+
+const char *rpc__native_decode_floor(struct rpc_call *call, struct bytes body) {
+    struct revision_floor floor;
+    uint8_t value[REVISION_FLOOR_BYTES];
+    const char *problem = rpc__floor_decode(body, &floor);
+    if (problem)
+        return problem;
+    revision_floor_write(&floor, value);
+    take_setting(call, REVISION_FLOOR_SETTING, value, sizeof value);
+    return NULL;
 }
 
 static struct rpc__error error_of_problem(const char *problem) {

@@ -18,7 +18,8 @@ struct rpc__native_codec {
     grpc_slice (*encode_report)(const struct node_report *report);
 };
 
-rpc__setting_decoder rpc__native_decode_wish, rpc__native_decode_read_rule;
+rpc__setting_decoder rpc__native_decode_wish, rpc__native_decode_read_rule,
+    rpc__native_decode_floor;
 
 rpc__handler rpc__watch_on_call, rpc__pipeline_on_call, rpc__status_on_call, rpc__report_on_call;
 

@@ -64,6 +64,10 @@ grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *cred
         /* A proxy that the environment names is not meant for us. */
         integer_arg(GRPC_ARG_ENABLE_HTTP_PROXY, 0),
         integer_arg(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
+        /* Tells this version from those before: see rpc_stream_may_be_of_1_0(). */
+        {.type = GRPC_ARG_STRING,
+         .key = (char *)GRPC_ARG_PRIMARY_USER_AGENT_STRING,
+         .value.string = (char *)"phalanx"},
         /* The last: only where there is a name. */
         {.type = GRPC_ARG_STRING, .key = (char *)GRPC_SSL_TARGET_NAME_OVERRIDE_ARG},
     };

@@ -1,0 +1,43 @@
+/* Clients of the source remember its revisions: in watches, caches and fencing tokens. So a cluster
+ * that is behind the source jumps ahead of it before the first key arrives. */
+#include "kv/load.h"
+#include "phalanx/import/copy.h"
+#include "phalanx/output/output.h"
+
+#include <inttypes.h>
+
+struct raising {
+    struct revision_floor floor;
+    const char *obstacle; /* NULL: it was raised */
+};
+
+static void attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                    struct rpc_outcome *ret_outcome) {
+    struct raising *raising = context;
+    rpc_client_raise_revision(client, &raising->floor, timeout_ms, ret_outcome);
+    if (ret_outcome->code == RPC_UNIMPLEMENTED)
+        raising->obstacle = "Phalanx 2.2 on every member";
+    if (ret_outcome->code == RPC_PERMISSION_DENIED)
+        raising->obstacle = "the role root";
+    if (raising->obstacle)
+        ret_outcome->code = RPC_OK;
+}
+
+enum cli_exit cli_copy_pass_revision(struct cli_copy *copy, int64_t source_revision) {
+    const struct kv_request any = {.operation = KV_RANGE, .range.span.key = kv_smallest_key()};
+    struct kv_response response;
+    enum cli_exit end = cli_caller_etcd(copy->reader, copy->command, &any, NULL, true, &response);
+    if (end != CLI_EXIT_OK || response.revision >= source_revision)
+        return end;
+    /* A merge keeps the history of the cluster's own keys. */
+    struct raising raising = {.floor = {.revision = source_revision + KV_REVISION_JUMP,
+                                        .compacts = copy->mode != CLI_COPY_MERGE}};
+    end = cli_caller_read(copy->reader, copy->command, true, attempt, &raising);
+    if (raising.obstacle)
+        cli_error("%s: warning: the cluster's revision is below the source's %" PRId64
+                  ", and raising it needs %s: restart the clients that move here",
+                  copy->command, source_revision, raising.obstacle);
+    else if (end == CLI_EXIT_OK)
+        copy->raised_revision = raising.floor.revision;
+    return end;
+}
