@@ -2,11 +2,10 @@
 the way out, and never tidied away into an empty node."""
 
 import pathlib
-import subprocess
 
 from support import expect, main, test
-from support.server import require_strace
-from support.story import CLI, patient, wait_until
+from support.kills import killed_at
+from support.story import CLI, wait_until
 
 CUT_SHORT = 14  # exit.h
 KEYS = 300
@@ -21,15 +20,6 @@ def backup(story):
     expect(saved.status == 0, saved)
     server.kill()
     return path
-
-
-def killed_at(system_call, number, command):
-    """strace ends it at the number-th such call; returns whether it came so far."""
-    require_strace()
-    done = subprocess.run(["strace", "-f", "-qq", "-o", "/dev/null", "-e", f"trace={system_call}",
-                           "-e", f"inject={system_call}:signal=KILL:when={number}", *command],
-                          capture_output=True, timeout=patient(60))
-    return done.returncode != 0
 
 
 def expect_all(server):
@@ -49,6 +39,8 @@ def a_restore_that_was_killed_is_refused_until_it_is_repeated(story):
                        "-node-id", "node-1"]
             if not killed_at(system_call, number, command):
                 break
+            if not server.data_dir.exists():
+                continue
             server.launch()
             wait_until(lambda: server.is_serving() or not server.is_running(), 20, "start or end")
             if not server.is_running():
@@ -58,21 +50,10 @@ def a_restore_that_was_killed_is_refused_until_it_is_repeated(story):
                 again = story.cli(*command[1:])
                 expect(again.status == 0, again)
                 server.launch()
-            elif not any(server.data_dir.glob("state*/data.mdb")) or not is_restored(server):
-                # Killed before it had made anything: a blank directory, as it was.
-                expect(number <= 8 and not (server.data_dir / "restore").exists(),
-                       system_call, number, server.log())
-                server.kill()
-                continue
             server.wait_until_ready()
             expect_all(server)
             server.kill()
     expect(refused > 5, refused)
-
-
-def is_restored(server):
-    server.wait_until_ready()
-    return server.client().get("key-0").found
 
 
 @test

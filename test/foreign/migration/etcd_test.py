@@ -55,6 +55,7 @@ def random_histories_go_there_and_back(story):
 
 @test
 def a_whole_history_is_applied_from_the_wal(story):
+    both = ("root:r", "ann:a")
     for _ in range(story.rounds(2)):
         etcd = Member(story, "old").start()
         if IS_3_4:  # it logs passwords before they are hashed
@@ -64,9 +65,11 @@ def a_whole_history_is_applied_from_the_wal(story):
         etcd.start()
         if not IS_3_4:
             histories.add_users(etcd.client)
-        for action in ("DEACTIVATE", "ACTIVATE", "DEACTIVATE"):
+        for action, users in (("DEACTIVATE", both), ("ACTIVATE", both[:1]), ("DEACTIVATE", both)):
             ask(etcd.client, f"root:r@Maintenance/Alarm action:{action} memberID:1 alarm:NOSPACE")
-            histories.write(etcd.client, story.random, 150, sets_passwords=not IS_3_4)
+            histories.write(etcd.client, story.random, 150, not IS_3_4, users)
+        for step in ("Lease/LeaseGrant ID:-4 TTL:900", 'KV/Put key:"negative" lease:-4'):
+            call(etcd.client, step, **as_root(etcd.client))
         wanted = everything(etcd)
         refused(story, etcd.data_dir, says="running etcd")
         etcd.kill()
@@ -177,6 +180,19 @@ def what_cannot_be_kept_is_refused_by_name(story):
     call(etcd.client, "Maintenance/Alarm action:DEACTIVATE memberID:1 alarm:CORRUPT")
     call(etcd.client, f'KV/Put key:"huge" value:"{"v" * 11_000_000}"')
     refused(story, etcd.save(), says='key "huge"')
+
+
+@test
+def a_request_that_only_some_releases_deny_is_refused(story):
+    etcd = Member(story, "old").start()
+    histories.add_users(etcd.client)
+    etcd.stop()
+    early = (etcd.data_dir / DATABASE).read_bytes()
+    ask(etcd.start().client, "root:r@Maintenance/Alarm action:ACTIVATE memberID:1 alarm:NOSPACE")
+    ask(etcd.client, 'ann:a@KV/DeleteRange key:"z"')
+    etcd.kill()
+    (etcd.data_dir / DATABASE).write_bytes(early)
+    refused(story, etcd.data_dir, says="depends on its release")
 
 
 @test

@@ -4,7 +4,7 @@ from support.contents import revision_of
 from support.scene import ask, enable, login
 
 KEYS = [*"abcdefgh", r"\001\377", "l" * 600, "l" * 600 + "x"]
-LEASES = [1, 2, 3, -4]
+LEASES = [1, 2, 3, 2**62]
 
 
 def add_users(client):
@@ -46,9 +46,9 @@ def _auth_change(random, sets_passwords):
         f'UserRevokeRole name:"ann" role:"{role}"', *(passwords if sets_passwords else [])])
 
 
-def write(client, random, count, sets_passwords=True):
+def write(client, random, count, sets_passwords=True, users=("root:r", "root:r", "ann:a")):
     for number in range(count):
-        user = random.choice(["root:r", "root:r", "ann:a"])
+        user = random.choice(users)
         ask(client, random.choices([
             f"{user}@KV/Put {_put(random)}", f"{user}@KV/DeleteRange {_span(random)}",
             f"root:r@KV/Txn {_txn(random)}",

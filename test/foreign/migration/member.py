@@ -1,4 +1,4 @@
-"""Members that run etcd from ETCD_BIN, or phalanx-etcd with the same flags."""
+"""Members that run etcd from PHALANX_ETCD_BIN, or phalanx-etcd with the same flags."""
 
 import os
 import pathlib
@@ -10,7 +10,7 @@ from support.scene import ask
 from support.server import DIE_WITH_THE_TEST
 from support.story import SERVER, expect, wait_until
 
-BIN = pathlib.Path(os.environ["ETCD_BIN"])
+BIN = pathlib.Path(os.environ["PHALANX_ETCD_BIN"])
 ETCD = BIN / "etcd"
 PHALANX = pathlib.Path(SERVER).with_name("phalanx-etcd")
 IS_3_4 = not (BIN / "etcdutl").exists()

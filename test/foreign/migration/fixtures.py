@@ -1,0 +1,54 @@
+#!/usr/bin/env python3
+"""Writes the data directories that stored_data_test.py opens without the programs that made them."""
+
+import os
+import tarfile
+
+import histories
+from member import Member
+from support import main, test
+from support.contents import call, contents
+from support.story import ROOT
+
+
+def archive(directory, name):
+    with tarfile.open(ROOT / f"test/integration/stored/{name}.tar.xz", "w:xz") as tar:
+        tar.add(directory, ".")
+
+
+@test
+def etcd_is_killed_with_200_puts_in_its_wal_alone(story):
+    etcd = Member(story, "default").start()
+    call(etcd.client, "Lease/LeaseGrant ID:-4 TTL:900")
+    histories.add_users(etcd.client)
+    histories.write(etcd.client, story.random, 60)
+    etcd.stop()
+    database = etcd.data_dir / "member/snap/db"
+    early = database.read_bytes()
+    root = histories.as_root(etcd.start().client)
+    for number in range(200):
+        call(etcd.client, f'KV/Put key:"counter" value:"{number + 1}" lease:-4', **root)
+    (etcd.data_dir / "contents").write_text("\0".join(contents(etcd.client, **root)))
+    etcd.kill()
+    database.write_bytes(early[:2**18])  # as if no batch was committed since; the rest is zeros
+    for path in etcd.data_dir.glob("member/wal/*"):
+        os.truncate(path, 2**16)  # of 64 MB, mostly zeros
+    archive(etcd.data_dir, "etcd-3.7")
+
+
+@test
+def version_1_is_killed_with_100_keys_flushed_and_100_in_its_log(story):
+    server = story.server(LOG_RESERVE_MB=8, STATE_RESERVE_MB=8, STATE_OVERLAY_MB=1)
+    server.program = os.environ["PHALANX_1_BIN"] + "/phalanx-server"
+    for first, end in ((1, server.terminate), (101, server.kill)):
+        client = server.start().client()
+        for number in range(first, first + 100):
+            client.put(f"key-{number:03}", str(number), request_id=(7, number))
+        end()
+    for path in server.data_dir.glob("*/*"):
+        os.truncate(path, min(path.stat().st_size, 2**18))  # the rest is reserved space
+    archive(server.data_dir, "phalanx-1.0.0")
+
+
+if __name__ == "__main__":
+    main()

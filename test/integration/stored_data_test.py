@@ -1,0 +1,97 @@
+#!/usr/bin/env python3
+"""Data directories that other programs left when they were killed. `test/foreign/migration/run.sh
+fixtures` makes them."""
+
+import os
+import shutil
+
+from support import expect, main, test
+from support.contents import contents, expect_equal, files_of
+from support.scene import ask, login
+from support.shell import ERROR, Shell
+from support.story import ROOT, wait_until
+
+offline = Shell("")
+
+
+def unpack(name, directory):
+    shutil.unpack_archive(ROOT / f"test/integration/stored/{name}.tar.xz", directory)
+    return directory
+
+
+def connect(server):
+    wait_until(server.launch().is_serving, 20, "the start")
+    return server.client()
+
+
+@test
+def a_server_converts_the_directory_of_a_single_etcd_once(story):
+    server = story.server()
+    member = unpack("etcd-3.7", server.data_dir) / "member"
+    before = files_of(member)
+    client = connect(server)
+    expect_equal(contents(client, token=login(client, "root", "r")),
+                 (server.data_dir / "contents").read_text().split("\0"), "Phalanx")
+    expect(ask(client, 'ann:a@KV/Put key:"a" value:"later"').startswith("header"))
+    server.kill()
+    expect("later" in ask(connect(server), 'ann:a@KV/Range key:"a"'))
+    server.kill()
+    expect(files_of(member) == before)
+    os.utime(member / "snap/db", (0, 0))  # etcd ran again, or another backup was moved there
+    expect(server.launch().exit_status() == 2 and "other data of etcd" in server.log())
+
+
+@test
+def an_import_applies_the_wal(story):
+    source = unpack("etcd-3.7", story.directory / "etcd")
+    server = story.server().start()
+    Shell(server.address).ok("import", str(source / "member/snap/db"))
+    expect(server.get("counter").value == b"200")
+
+
+@test
+def a_missing_or_corrupt_wal_needs_consent(story):
+    source = unpack("etcd-3.7", story.directory / "etcd")
+    inspect = ("snapshot", "inspect", str(source))
+    whole = offline.json(*inspect)
+    expect(whole["log_entries"] >= 200 and whole["complete"], whole)
+    wal = (source / "member/wal").rename(story.directory / "wal")
+    offline.fails(ERROR, *inspect, says=["without its WAL", "-wal-dir"])
+    expect(offline.json(*inspect, "-wal-dir", str(wal)) == whole)
+    file, = wal.glob("*.wal")
+    file.write_bytes(file.read_bytes().replace(b"\x03101", b"\x03999"))
+    offline.fails(ERROR, *inspect, "-wal-dir", str(wal), says=["checksum mismatch", "-accept-loss"])
+    done = story.cli(*inspect, "-wal-dir", wal, "-accept-loss")
+    expect(f"revision {whole['revision'] - 100}," in done.out and "warning" in done.err, done)
+
+
+@test
+def a_full_disk_leaves_a_conversion_to_be_repeated(story):
+    disk = story.disk(64)
+    server = story.server(disk.path / "data")
+    restore = ("snapshot", "restore", str(unpack("etcd-3.7", story.directory / "etcd")), "-data-dir",
+               str(server.data_dir))
+    disk.fill("ballast", leave_bytes=2**20)
+    offline.fails(ERROR, *restore, says=[str(server.data_dir)])
+    (disk.path / "ballast").unlink()
+    expect(server.launch().exit_status() == 14, server.log())
+    offline.ok(*restore)
+
+
+@test
+def a_directory_of_1_0_is_left_unchanged_until_it_is_migrated(story):
+    server = story.server()
+    path = str(unpack("phalanx-1.0.0", server.data_dir))
+    before = files_of(server.data_dir)
+    expect(server.launch().exit_status() == 15 and files_of(server.data_dir) == before)
+    expect(f"phalanx snapshot restore {path} -data-dir {path}" in server.log())
+    expect(offline.json("snapshot", "restore", path, "-data-dir", path)["log_entries"] >= 100)
+    client = server.start().client()
+    expect([(item.key, item.value, item.mod_revision) for item in client.scan_all()] ==
+           [(b"key-%03d" % number, b"%d" % number, number) for number in range(1, 201)])
+    for number in (100, 200, 201):  # two retries and a new request
+        expect(client.put(f"key-{number}", str(number), request_id=(7, number)).revision == number)
+
+
+if __name__ == "__main__":
+    main()

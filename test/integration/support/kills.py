@@ -1,0 +1,51 @@
+"""Kills programs at chosen system calls."""
+
+import contextlib
+import itertools
+import subprocess
+
+from support.client import CallFailed
+from support.server import require_strace
+from support.shell import Shell
+from support.story import expect, patient, wait_until
+
+
+def _strace(system_call, number, fault):
+    require_strace()
+    return ["strace", "-f", "-qq", "-o", "/dev/null", "-e", f"trace={system_call}",
+            "-e", f"inject={system_call}:{fault}:when={number}"]
+
+
+def killed_at(system_call, number, command, fault="signal=KILL"):
+    """strace ends it at the number-th such call; returns whether it came so far."""
+    done = subprocess.run([*_strace(system_call, number, fault), *command], capture_output=True,
+                          timeout=patient(60), check=False)
+    return done.returncode != 0
+
+
+def _write_until_flushed(server):
+    """Returns the number of acknowledged puts."""
+    count = 0
+    while count < 24 and server.is_running():
+        with contextlib.suppress(CallFailed):
+            server.standing_client().put(f"key-{count}", "v" * 150_000)
+            count += 1
+    server.process.terminate()
+    return count
+
+
+def recover_after_each_sync(story, program):
+    """A node dies at each transaction of a large flush in turn. Its directory has every write."""
+    for number in itertools.count(1):
+        server = story.server(STATE_DIRTY_MB=1)
+        server.program = program
+        state = server.data_dir / "state/data.mdb"
+        server.launch(under=[*_strace("fdatasync", number, "signal=KILL"), "-D", "-P", state])
+        wait_until(lambda s=server: s.is_serving() or not s.is_running(), 20, "its start")
+        count = _write_until_flushed(server)
+        status = server.exit_status()
+        found = Shell("").json("snapshot", "inspect", str(server.data_dir))
+        expect(found["key_count"] in (count, count + 1), number, count, found)
+        if status == 0:
+            expect(number > 3, "the flush had too few transactions")
+            return
