@@ -48,8 +48,19 @@ bool auth_is_enabled(const struct auth *auth);
 /* A user who has logged in, with the name that `caller.user` points to. */
 struct auth_login {
     struct kv_caller caller;
+    uint64_t key_id; /* names the signing key at the time of the check; 0: it does not matter */
+    uint64_t expires_at_s; /* since 1970; 0: never */
     uint8_t user[KEY_BYTES_MAX];
 };
+
+/* A stream keeps its login, so it has to ask again: whether the login has expired, and whether it
+ * has expired or the signing key was rotated. The state machine checks the user and the password. */
+bool auth_login_has_expired(const struct auth_login *login);
+bool auth_login_has_ended(const struct auth *auth, const struct auth_login *login);
+
+/* Writes the time into a random key that replaces one in use. Once the key takes effect, JSON Web
+ * Tokens that others issued before that time are invalid. */
+void auth_key_stamp(uint8_t key[static KV_TOKEN_KEY_BYTES]);
 
 /* Tokens are texts that can be sent as metadata. */
 #define AUTH_TOKEN_BYTES_MAX ((size_t)4096)
@@ -117,6 +128,10 @@ MUST_USE bool auth_password_set(struct auth_password *password, struct bytes tex
  * makes. */
 bool auth_password_set_hash(const struct auth *auth, struct auth_password *password,
                             struct bytes hash);
+
+/* The same for a hash in base64, as etcd's API carries it. */
+MUST_USE bool auth_password_set_encoded_hash(const struct auth *auth,
+                                             struct auth_password *password, struct bytes base64);
 
 /* STATUS_OVERLOAD  too many wait already, of all peers or of this one; done() is not called. */
 MUST_USE enum status auth_password_post(struct auth *auth, struct auth_password *password);

@@ -30,3 +30,12 @@ enum status auth_basic_read(const char *header, struct auth_login *ret_login,
     explicit_bzero(text, sizeof text);
     return is_valid ? STATUS_OK : STATUS_INVALID;
 }
+
+bool auth_password_set_encoded_hash(const struct auth *auth, struct auth_password *password,
+                                    struct bytes base64) {
+    uint8_t hash[AUTH_HASH_BYTES_MAX];
+    size_t len = 0;
+    return sodium_base642bin(hash, sizeof hash, (const char *)base64.data, base64.len, NULL, &len,
+                             NULL, sodium_base64_VARIANT_ORIGINAL) == 0 &&
+           auth_password_set_hash(auth, password, bytes_of(hash, len));
+}

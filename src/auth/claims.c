@@ -41,14 +41,27 @@ bool auth__claims_text(struct bytes json, const char *name, uint8_t *ret_text, s
     return is_text;
 }
 
+static bool is_number(const struct json_object *value) {
+    if (!json_object_is_type(value, json_type_int) && !json_object_is_type(value, json_type_double))
+        return false;
+    double number = json_object_get_double(value);
+    return number >= 0 && number < 0x1p62;
+}
+
 bool auth__claims_number(struct bytes json, const char *name, uint64_t *ret_number) {
     struct json_object *object = parse(json), *value = NULL;
     bool is_there = json_object_object_get_ex(object, name, &value);
-    bool is_number =
-        json_object_is_type(value, json_type_int) || json_object_is_type(value, json_type_double);
-    double number = is_number ? json_object_get_double(value) : 0;
     if (is_there)
-        *ret_number = number >= 0 && number < 0x1p62 ? (uint64_t)number : 0;
+        *ret_number = is_number(value) ? (uint64_t)json_object_get_double(value) : 0;
     json_object_put(object);
     return is_there;
+}
+
+bool auth__claims_are_numbers(struct bytes json, const char *const *names) {
+    struct json_object *object = parse(json), *value = NULL;
+    bool is_valid = object != NULL;
+    for (; is_valid && *names != NULL; names++)
+        is_valid = !json_object_object_get_ex(object, *names, &value) || is_number(value);
+    json_object_put(object);
+    return is_valid;
 }

@@ -16,4 +16,8 @@ MUST_USE bool auth__claims_text(struct bytes json, const char *name, uint8_t *re
 /* The same for a number, without its fraction. What is no number from 0 on counts as 0. */
 MUST_USE bool auth__claims_number(struct bytes json, const char *name, uint64_t *ret_number);
 
+/* Whether it is an object in which each of these names, up to a NULL, is absent or a number from 0
+ * to below 2^62. */
+bool auth__claims_are_numbers(struct bytes json, const char *const *names);
+
 #endif

@@ -206,7 +206,8 @@ static const struct algorithm *algorithm_of(const struct auth__jwt *jwt, struct 
     uint8_t memory[1024], name[16];
     size_t len = 0;
     header = decode(header, memory, sizeof memory);
-    if (!auth__claims_are_valid(header) ||
+    uint64_t unused; /* "crit" lists extensions that must be understood, and none is */
+    if (!auth__claims_are_valid(header) || auth__claims_number(header, "crit", &unused) ||
         !auth__claims_text(header, "alg", name, sizeof name, &len) || len == 0)
         return NULL;
     return algorithm_for(jwt->key, bytes_of(name, len));
@@ -220,12 +221,26 @@ static bool is_its_time(struct bytes claims, uint64_t now_s) {
     return (!has_begin || begin_s <= now_s) && (!has_end || now_s < end_s);
 }
 
+static bool is_well_formed(struct bytes claims) {
+    static const char *const numbers[] = {"nbf", "exp", "iat", "revision", "key_id", NULL};
+    return auth__claims_are_numbers(claims, numbers);
+}
+
+static bool is_rotated_out(struct bytes claims, const struct auth__rotation *rotation) {
+    uint64_t number = 0;
+    if (auth__claims_number(claims, "key_id", &number))
+        return number != rotation->key_id;
+    return auth__claims_number(claims, "iat", &number) && number < rotation->at_s;
+}
+
 /* Who signs tokens elsewhere may not know the revision of users and roles. */
 static enum status take_user(struct bytes claims, struct auth_login *login) {
     uint64_t revision = 0;
     size_t len = 0;
     if (!auth__claims_text(claims, "username", login->user, sizeof login->user, &len))
         return STATUS_INVALID;
+    if (!auth__claims_number(claims, "exp", &login->expires_at_s))
+        login->expires_at_s = 0;
     bool has_revision = auth__claims_number(claims, "revision", &revision);
     login->caller = (struct kv_caller){.user = bytes_of(login->user, len),
                                        .login_revision = (int64_t)revision,
@@ -233,8 +248,8 @@ static enum status take_user(struct bytes claims, struct auth_login *login) {
     return STATUS_OK;
 }
 
-enum status auth__jwt_read(const struct auth__jwt *jwt, struct bytes token, uint64_t now_s,
-                           struct auth_login *ret_login) {
+enum status auth__jwt_read(const struct auth__jwt *jwt, const struct auth__rotation *rotation,
+                           struct bytes token, uint64_t now_s, struct auth_login *ret_login) {
     uint8_t signature[SIGNATURE_BYTES_MAX], memory[AUTH_TOKEN_BYTES_MAX];
     struct parts parts;
     const struct algorithm *algorithm =
@@ -243,7 +258,7 @@ enum status auth__jwt_read(const struct auth__jwt *jwt, struct bytes token, uint
                                         decode(parts.signature, signature, sizeof signature)))
         return STATUS_INVALID;
     struct bytes claims = decode(parts.claims, memory, sizeof memory);
-    return auth__claims_are_valid(claims) && is_its_time(claims, now_s)
+    return is_well_formed(claims) && is_its_time(claims, now_s) && !is_rotated_out(claims, rotation)
                ? take_user(claims, ret_login)
                : STATUS_INVALID;
 }
@@ -268,23 +283,26 @@ static void put_header(struct text_writer *w, const struct algorithm *algorithm)
 }
 
 /* False: the name cannot be written in JSON, or it is too long. */
-static bool put_claims(struct text_writer *w, struct bytes user, int64_t revision, uint64_t end_s) {
+static bool put_claims(struct text_writer *w, uint64_t key_id, struct bytes user, int64_t revision,
+                       uint64_t end_s) {
     struct json json = {.w = w};
     json_open(&json, NULL, '{');
     json_bytes(&json, "username", user);
     json_i64(&json, "revision", revision);
     json_u64(&json, "exp", end_s);
+    json_u64(&json, "key_id", key_id);
     json_close(&json, '}');
     return !w->is_cut && text_is_utf8(user);
 }
 
-bool auth__jwt_make(const struct auth__jwt *jwt, struct bytes user, int64_t revision,
-                    uint64_t end_s, char ret_token[static AUTH_TOKEN_BYTES_MAX]) {
+bool auth__jwt_make(const struct auth__jwt *jwt, const struct auth__rotation *rotation,
+                    struct bytes user, int64_t revision, uint64_t end_s,
+                    char ret_token[static AUTH_TOKEN_BYTES_MAX]) {
     char memory[AUTH_TOKEN_BYTES_MAX];
     uint8_t signature[SIGNATURE_BYTES_MAX];
     struct text_writer claims = text_writer_of(memory, sizeof memory);
     struct text_writer token = text_writer_of(ret_token, AUTH_TOKEN_BYTES_MAX - 1);
-    if (!jwt->is_private || !put_claims(&claims, user, revision, end_s))
+    if (!jwt->is_private || !put_claims(&claims, rotation->key_id, user, revision, end_s))
         return false;
     put_header(&token, jwt->algorithm);
     text_put(&token, ".");

@@ -8,6 +8,12 @@
 
 struct auth__jwt;
 
+/* The cluster's signing key, as far as it concerns these tokens: they end when it is rotated. */
+struct auth__rotation {
+    uint64_t key_id; /* a token with the claim "key_id" needs this one */
+    uint64_t at_s;   /* a token with the claim "iat" must not be older */
+};
+
 /* As auth_use_jwt(). */
 MUST_USE enum status auth__jwt_new(const char *path, const char **ret_problem,
                                    struct auth__jwt **ret_jwt);
@@ -16,13 +22,16 @@ void auth__jwt_free(struct auth__jwt *jwt);
 /* Whether a text looks like one: three parts with dots between them. */
 bool auth__jwt_is(struct bytes token);
 
-/* STATUS_INVALID  its time is over, the key has not signed it, or it names no user. */
-MUST_USE enum status auth__jwt_read(const struct auth__jwt *jwt, struct bytes token, uint64_t now_s,
-                                    struct auth_login *ret_login);
+/* STATUS_INVALID  its time is over, the key has not signed it, it names no user, a claim is
+ *                 malformed, or it is older than the rotation. */
+MUST_USE enum status auth__jwt_read(const struct auth__jwt *jwt,
+                                    const struct auth__rotation *rotation, struct bytes token,
+                                    uint64_t now_s, struct auth_login *ret_login);
 
 /* A token for a user who has logged in. False: the key only verifies, or the name does not fit
  * one. */
-MUST_USE bool auth__jwt_make(const struct auth__jwt *jwt, struct bytes user, int64_t revision,
-                             uint64_t end_s, char ret_token[static AUTH_TOKEN_BYTES_MAX]);
+MUST_USE bool auth__jwt_make(const struct auth__jwt *jwt, const struct auth__rotation *rotation,
+                             struct bytes user, int64_t revision, uint64_t end_s,
+                             char ret_token[static AUTH_TOKEN_BYTES_MAX]);
 
 #endif

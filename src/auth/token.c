@@ -53,6 +53,40 @@ static void copy_key(struct auth *auth, uint8_t key[static KV_TOKEN_KEY_BYTES]) 
     CHECK(pthread_mutex_unlock(&auth->lock) == 0);
 }
 
+/* ---- Rotation -------------------------------------------------------------------------------- */
+
+/* A stamped key begins with this mark and the time, in 8 bytes each. 128 bits stay random. */
+#define STAMP_MARK UINT64_C(0x726f746174656421)
+
+void auth_key_stamp(uint8_t key[static KV_TOKEN_KEY_BYTES]) {
+    struct wire_writer w = wire_writer_of(key, KV_TOKEN_KEY_BYTES);
+    wire_put_u64(&w, STAMP_MARK);
+    wire_put_u64(&w, now_s());
+}
+
+static void note_key(struct auth *auth, const uint8_t key[static KV_TOKEN_KEY_BYTES]) {
+    uint8_t digest[crypto_hash_sha256_BYTES];
+    struct wire_reader r = wire_reader_of(bytes_of(key, KV_TOKEN_KEY_BYTES));
+    atomic_store(&auth->rotated_at_s, wire_get_u64(&r) == STAMP_MARK ? wire_get_u64(&r) : 0);
+    crypto_hash_sha256(digest, key, KV_TOKEN_KEY_BYTES);
+    r = wire_reader_of(bytes_of(digest, sizeof digest));
+    atomic_store(&auth->key_id, wire_get_u64(&r) >> 12 | 1); /* exact as a number of JSON */
+}
+
+static struct auth__rotation rotation_of(const struct auth *auth) {
+    uint64_t key_id = atomic_load(&auth->key_id); /* first, as note_key() stores it last */
+    return (struct auth__rotation){key_id, atomic_load(&auth->rotated_at_s)};
+}
+
+bool auth_login_has_expired(const struct auth_login *login) {
+    return login->expires_at_s != 0 && login->expires_at_s <= now_s();
+}
+
+bool auth_login_has_ended(const struct auth *auth, const struct auth_login *login) {
+    bool is_rotated = login->key_id != 0 && login->key_id != atomic_load(&auth->key_id);
+    return auth_is_enabled(auth) && (is_rotated || auth_login_has_expired(login));
+}
+
 /* ---- Signing --------------------------------------------------------------------------------- */
 
 static struct wire_writer begin(struct content *content, enum kind kind, int64_t revision,
@@ -79,8 +113,9 @@ void auth_token_make(struct auth *auth, struct bytes user, int64_t revision,
                      char ret_token[static AUTH_TOKEN_BYTES_MAX]) {
     struct content content;
     uint64_t random;
-    if (auth->jwt != NULL &&
-        auth__jwt_make(auth->jwt, user, revision, now_s() + auth->uses.token_s, ret_token))
+    const struct auth__rotation rotation = rotation_of(auth);
+    if (auth->jwt != NULL && auth__jwt_make(auth->jwt, &rotation, user, revision,
+                                            now_s() + auth->uses.token_s, ret_token))
         return;
     randombytes_buf(&random, sizeof random); /* no two logins have the same token */
     struct wire_writer w = begin(&content, KIND_LOGIN, revision, now_s());
@@ -171,12 +206,15 @@ enum status auth_token_read(struct auth *auth, struct bytes token, struct auth_l
     struct content content;
     struct wire_reader r;
     uint64_t name;
+    const struct auth__rotation rotation = rotation_of(auth);
+    ret_login->key_id = rotation.key_id;
+    ret_login->expires_at_s = 0;
     if (!auth_is_enabled(auth) && !is_ahead(auth, token)) {
         ret_login->caller = (struct kv_caller){0};
         return STATUS_OK;
     }
     if (auth->jwt != NULL && auth__jwt_is(token))
-        return auth__jwt_read(auth->jwt, token, now_s(), ret_login);
+        return auth__jwt_read(auth->jwt, &rotation, token, now_s(), ret_login);
     if (!open(auth, token, KIND_LOGIN, &content, &r))
         return STATUS_INVALID;
     int64_t revision = (int64_t)wire_get_u64(&r);
@@ -221,6 +259,7 @@ struct auth *auth_new(void) {
     CHECK(pthread_mutex_init(&auth->lock, NULL) == 0);
     CHECK(pthread_mutex_init(&auth->uses.lock, NULL) == 0);
     auth->uses.token_s = AUTH_TOKEN_S;
+    note_key(auth, auth->status.token_key);
     auth__hasher_start(&auth->hasher);
     return auth;
 }
@@ -254,6 +293,7 @@ enum status auth_check_jwt(const char *path, const char **ret_problem) {
 void auth_set(struct auth *auth, const struct kv_auth_status *status) {
     CHECK(pthread_mutex_lock(&auth->lock) == 0);
     auth->status = *status;
+    note_key(auth, status->token_key);
     CHECK(pthread_mutex_unlock(&auth->lock) == 0);
     atomic_store(&auth->is_enabled, status->is_enabled);
 }

@@ -1,7 +1,9 @@
 #include "rpc/codec/codec_pipeline.h"
 
 #include "base/check.h"
+#include "rpc/codec/codec.h"
 #include "rpc/codec/codec_upb.h"
+#include "rpc/codec/fields.h"
 
 #include "phalanx/v1/kv.upb.h"
 
@@ -126,6 +128,8 @@ struct rpc__pipelined {
     };
     size_t count;
     size_t next;
+    struct bytes portion;    /* of the message, which `requests` were parsed from */
+    struct wire_reader rest; /* requests that are not parsed yet */
 };
 
 static struct rpc__pipelined *pipelined_new(void) {
@@ -143,15 +147,50 @@ void rpc__pipelined_free(struct rpc__pipelined *pipelined) {
     free(pipelined);
 }
 
+/* Requests that are parsed at a time. */
+#define PORTION_REQUESTS 2048
+
+/* Any sequence of a message's fields is a message too. */
+static bool parse_portion(struct rpc__pipelined *pipelined) {
+    struct wire_reader *rest = &pipelined->rest;
+    struct bytes portion = bytes_of(rest->data, rest->len);
+    struct rpc__field field;
+    for (size_t i = 0; i < PORTION_REQUESTS && rpc__field_next(rest, &field); i++)
+        continue;
+    if (rest->has_failed)
+        return false;
+    portion.len -= rest->len;
+    pipelined->portion = portion;
+    const phalanx_v1_PipelineRequest *message =
+        RPC__PARSE(phalanx_v1_PipelineRequest, portion, pipelined->arena);
+    if (message != NULL)
+        pipelined->requests = phalanx_v1_PipelineRequest_requests(message, &pipelined->count);
+    return message != NULL;
+}
+
+static bool parse_next_portion(struct rpc__pipelined *pipelined) {
+    upb_Arena_Free(pipelined->arena);
+    pipelined->arena = upb_Arena_New();
+    CHECK(pipelined->arena != NULL);
+    pipelined->next = pipelined->count = 0;
+    return parse_portion(pipelined);
+}
+
+/* No request of a malformed message begins, so one of several portions is parsed twice. */
 struct rpc__pipelined *rpc__pipeline_request_parse(struct bytes body) {
     struct rpc__pipelined *pipelined = pipelined_new();
-    const phalanx_v1_PipelineRequest *message =
-        RPC__PARSE(phalanx_v1_PipelineRequest, body, pipelined->arena);
-    if (message == NULL) {
+    pipelined->rest = wire_reader_of(body);
+    bool is_valid = parse_portion(pipelined);
+    if (is_valid && pipelined->rest.len == 0)
+        return pipelined;
+    while (is_valid && pipelined->rest.len > 0)
+        is_valid = parse_next_portion(pipelined);
+    if (!is_valid) {
         rpc__pipelined_free(pipelined);
         return NULL;
     }
-    pipelined->requests = phalanx_v1_PipelineRequest_requests(message, &pipelined->count);
+    pipelined->rest = wire_reader_of(body);
+    pipelined->count = 0;
     return pipelined;
 }
 
@@ -169,9 +208,13 @@ struct rpc__pipelined *rpc__pipeline_response_parse(struct bytes body) {
 
 bool rpc__pipelined_next_request(struct rpc__pipelined *pipelined,
                                  struct rpc__pipelined_request *ret_request) {
-    if (pipelined->next == pipelined->count)
-        return false;
+    while (pipelined->next == pipelined->count)
+        if (pipelined->rest.len == 0 || !parse_next_portion(pipelined))
+            return false;
     rpc__pipelined_request_take(pipelined->requests[pipelined->next++], ret_request);
+    ret_request->message =
+        rpc__bytes_in_body(pipelined->portion, (const char *)ret_request->message.data,
+                           ret_request->message.len);
     return true;
 }
 

@@ -1,5 +1,6 @@
 /* etcd's API as the calls of this server see it. */
 #include "rpc/etcd/codec_auth.h"
+#include "rpc/server/caller.h"
 
 static struct rpc__etcd_member member_of(struct rpc_server *server) {
     return (struct rpc__etcd_member){atomic_load(&server->cluster_id),
@@ -25,6 +26,9 @@ static const struct rpc__error not_at_learner = {GRPC_STATUS_FAILED_PRECONDITION
 static struct rpc__error decode_auth(struct rpc_call *call, struct bytes body, bool is_leaderless) {
     struct rpc__error error =
         rpc__etcd_auth_decode(call->method, body, &call->request, &call->request_memory);
+    if (error.code == GRPC_STATUS_OK && call->request.auth.token_key.len > 0 &&
+        rpc__has_auth(call->queue->server))
+        auth_key_stamp((uint8_t *)call->request.auth.token_key.data); /* in request_memory */
     call->request.is_stale = is_leaderless && call->request.operation == KV_AUTH_READ &&
                              call->request.auth.read == KV_AUTH_LOGIN;
     return error;
@@ -71,7 +75,7 @@ static struct rpc__error encode_members(struct rpc_call *call, const struct rpc_
 
 static void relay(const struct rpc_call *call, const struct rpc_outcome *outcome,
                   struct rpc__answer *answer) {
-    struct rpc__error error = {(grpc_status_code)outcome->code, answer->detail};
+    struct rpc__error error = {answer->code, answer->detail};
     if (answer->has_body) {
         grpc_slice body = answer->body;
         answer->body =

@@ -98,14 +98,18 @@ void rpc__etcd_password_on_call(struct rpc_call *call) {
         return;
     }
     struct work *work = work_new(call);
-    if (!rpc__etcd_password_read(call->method, body, &work->password, &work->has_password)) {
+    if (!rpc__etcd_password_read(call->queue->server->auth, call->method, body, &work->password,
+                                 &work->has_password)) {
+        const char *detail = work->has_password ? "bcrypt: password length exceeds 72 bytes"
+                                                : "the password or its hash is invalid";
         work_free(work, call->queue->server);
-        rpc__call_refuse(call, GRPC_STATUS_UNKNOWN, "bcrypt: password length exceeds 72 bytes");
+        rpc__call_refuse(call, GRPC_STATUS_UNKNOWN, detail);
     } else if (work->has_password) {
         hash(call, work);
     } else {
-        work_free(work, call->queue->server);
-        go_on(call, "");
+        struct rpc_server *server = call->queue->server;
+        go_on(call, work->password.hash);
+        work_free(work, server);
     }
 }
 
@@ -171,7 +175,8 @@ void rpc__etcd_login_on_response(struct rpc_call *call, const struct kv_response
     CHECK(rpc__call_body(call, &body));
     work->password.is_comparison = true;
     work->password.done = on_compared;
-    if (!rpc__etcd_password_read(call->method, body, &work->password, &has_password)) {
+    if (!rpc__etcd_password_read(call->queue->server->auth, call->method, body, &work->password,
+                                 &has_password)) {
         work_free(work, call->queue->server);
         answer_error(call, &wrong);
     } else if (auth_password_post(call->queue->server->auth, &work->password) != STATUS_OK) {

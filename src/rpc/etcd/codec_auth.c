@@ -222,10 +222,11 @@ struct rpc__error rpc__etcd_auth_decode(const struct rpc__method *method, struct
 
 /* ---- Passwords ------------------------------------------------------------------------------- */
 
-bool rpc__etcd_password_read(const struct rpc__method *method, struct bytes body,
-                             struct auth_password *ret_password, bool *ret_has_password) {
+bool rpc__etcd_password_read(const struct auth *auth, const struct rpc__method *method,
+                             struct bytes body, struct auth_password *ret_password,
+                             bool *ret_has_password) {
     upb_Arena *arena = upb_Arena_New();
-    upb_StringView password = {0};
+    upb_StringView password = {0}, hash = {0};
     *ret_has_password = true;
     if (rpc__etcd_is(method, RPC__ETCD_USER_ADD)) {
         const etcdserverpb_AuthUserAddRequest *from = PARSE(AuthUserAddRequest, body, arena);
@@ -237,14 +238,20 @@ bool rpc__etcd_password_read(const struct rpc__method *method, struct bytes body
     } else if (rpc__etcd_is(method, RPC__ETCD_USER_CHANGE_PASSWORD)) {
         const etcdserverpb_AuthUserChangePasswordRequest *from =
             PARSE(AuthUserChangePasswordRequest, body, arena);
-        if (from)
+        if (from) {
             password = etcdserverpb_AuthUserChangePasswordRequest_password(from);
+            hash = etcdserverpb_AuthUserChangePasswordRequest_hashedPassword(from);
+        }
     } else {
         const etcdserverpb_AuthenticateRequest *from = PARSE(AuthenticateRequest, body, arena);
         if (from)
             password = etcdserverpb_AuthenticateRequest_password(from);
     }
     bool is_taken = auth_password_set(ret_password, rpc__bytes_of(password));
+    if (password.size == 0 && hash.size > 0) {
+        *ret_has_password = false;
+        is_taken = auth_password_set_encoded_hash(auth, ret_password, rpc__bytes_of(hash));
+    }
     upb_Arena_Free(arena);
     return is_taken;
 }

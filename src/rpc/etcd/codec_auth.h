@@ -9,9 +9,11 @@
 struct rpc__error rpc__etcd_auth_decode(const struct rpc__method *method, struct bytes body,
                                         struct kv_request *ret_request, void **ret_memory);
 
-/* Copy the password out of a request that has one. False: nobody can have such a password. */
-MUST_USE bool rpc__etcd_password_read(const struct rpc__method *method, struct bytes body,
-                                      struct auth_password *ret_password, bool *ret_has_password);
+/* Copy the password out of a request that has one, or else its hash if it has that. False: nobody
+ * can have such a password or hash. */
+MUST_USE bool rpc__etcd_password_read(const struct auth *auth, const struct rpc__method *method,
+                                      struct bytes body, struct auth_password *ret_password,
+                                      bool *ret_has_password);
 
 /* The same request with the hash instead of the password. */
 grpc_slice rpc__etcd_password_replace(const struct rpc__method *method, struct bytes body,

@@ -180,7 +180,7 @@ char *rpc__etcd_encode_proclaim(struct rpc__encoding *e) {
 
 char *rpc__etcd_encode_leader(struct rpc__encoding *e) {
     v3electionpb_LeaderResponse *leader = v3electionpb_LeaderResponse_new(e->arena);
-    CHECK(leader != NULL && e->response->result.item_count == 1);
+    CHECK(leader != NULL && e->response->result.item_count > 0);
     v3electionpb_LeaderResponse_set_header(leader, rpc__etcd_make_header(e));
     v3electionpb_LeaderResponse_set_kv(leader, rpc__etcd_item_make(&e->response->result.items[0],
                                                                    e->arena));

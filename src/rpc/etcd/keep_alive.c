@@ -29,13 +29,10 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
     struct rpc__stream *stream = asker;
     struct keep_alive *keep_alive = rpc__stream_user(stream);
     keep_alive->renewals--;
-    if (answer->has_body) {
-        enum status status = rpc__stream_send(stream, &answer->body, 1);
-        CHECK(status == STATUS_OK || status == STATUS_UNAVAILABLE); /* there is space, or nobody */
-        grpc_slice_unref(answer->body);
-    } else {
+    if (answer->has_body)
+        rpc__stream_respond(stream, answer->body);
+    else
         rpc__stream_end(stream, answer->code, answer->detail);
-    }
     go_on(stream, keep_alive);
     rpc__stream_unref(stream);
 }

@@ -20,18 +20,6 @@ static void on_pause_over(struct rpc__timer *timer) {
     call->go_on(call);
 }
 
-static void hear(struct rpc__long_call *call, grpc_slice body) {
-    struct rpc__memory *memory = rpc__memory_new();
-    struct kv_response response;
-    CHECK(memory != NULL);
-    enum status status =
-        rpc__etcd_client_decode(memory, rpc__slice_bytes(&body), call->operation, &response);
-    CHECK(status == STATUS_OK); /* a server's own answer */
-    call->is_begun = true;
-    call->then(call, &response);
-    rpc__memory_free(memory);
-}
-
 static void fail(struct rpc__long_call *call, const struct rpc__answer *answer, bool may_fail) {
     call->is_begun = call->is_begun || !answer->is_not_applied;
     if (call->is_begun && is_passing(answer->code)) {
@@ -46,6 +34,23 @@ static void fail(struct rpc__long_call *call, const struct rpc__answer *answer, 
     } else {
         rpc__long_call_close(call);
     }
+}
+
+static void hear(struct rpc__long_call *call, grpc_slice body) {
+    struct rpc__memory *memory = rpc__memory_new();
+    struct kv_response response;
+    CHECK(memory != NULL);
+    enum status status =
+        rpc__etcd_client_decode(memory, rpc__slice_bytes(&body), call->operation, &response);
+    call->is_begun = true;
+    if (status == STATUS_OK)
+        call->then(call, &response);
+    else
+        fail(call,
+             &(struct rpc__answer){.code = GRPC_STATUS_INTERNAL,
+                                   .detail = "the leader's response is malformed"},
+             false);
+    rpc__memory_free(memory);
 }
 
 static void on_answer(void *asker, const struct rpc__answer *answer) {
@@ -119,6 +124,14 @@ void rpc__long_call_on_wake(struct rpc__stream *stream) {
     struct rpc__long_call *call = rpc__stream_user(stream);
     if (!call->is_busy)
         call->go_on(call);
+}
+
+/* Each request is checked by itself. A call that waits makes one now, and ends if that is denied. */
+void rpc__long_call_on_users_changed(struct rpc__stream *stream) {
+    if (rpc__stream_permit_if_open(stream))
+        return;
+    rpc__stream_permit(stream, atomic_load(&rpc__stream_server(stream)->users_version));
+    rpc__stream_wake(stream);
 }
 
 /* ---- Beginning and end ----------------------------------------------------------------------- */

@@ -48,6 +48,7 @@ struct rpc__long_call *rpc__long_call_open(struct rpc_call *call,
                                            const struct rpc__stream_kind *kind,
                                            rpc__long_go_on *go_on);
 void rpc__long_call_on_wake(struct rpc__stream *stream);
+void rpc__long_call_on_users_changed(struct rpc__stream *stream);
 void rpc__long_call_on_over(struct rpc__stream *stream);
 /* Nothing is left to be done, after the call is over. */
 void rpc__long_call_close(struct rpc__long_call *call);

@@ -86,8 +86,8 @@ static void answer(struct place *place, const struct kv_response *response) {
                                     .create_revision = place->created,
                                     .lease = place->lease};
     place->is_answered = true;
-    enum status status = rpc__long_call_send(&place->call, &granted);
-    CHECK(status == STATUS_OK || status == STATUS_UNAVAILABLE); /* nothing else waits to be sent */
+    rpc__stream_respond(place->call.stream, rpc__etcd_encode_for(place->call.queue->server,
+                                                                 place->call.method, &granted));
     rpc__stream_end(place->call.stream, GRPC_STATUS_OK, NULL);
 }
 
@@ -195,7 +195,7 @@ static void on_take(struct rpc__long_call *call, const struct kv_response *respo
     if (result->is_success) {
         place->created = place->revision = response->revision;
         place->knows_origin = place->was_first = !place->has_company;
-    } else if (result->results[0].item_count > 0) {
+    } else if (result->result_count > 0 && result->results[0].item_count > 0) {
         const struct kv_item *item = &result->results[0].items[0];
         place->created = item->create_revision;
         place->revision = item->mod_revision;
@@ -307,6 +307,7 @@ static void on_free(struct rpc__stream *stream) {
 static const struct rpc__stream_kind kind = {
     .user_bytes = sizeof(struct place),
     .on_wake = rpc__long_call_on_wake,
+    .on_users_changed = rpc__long_call_on_users_changed,
     .on_over = rpc__long_call_on_over,
     .on_free = on_free,
 };

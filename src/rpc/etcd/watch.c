@@ -72,8 +72,9 @@ static void refuse(struct rpc_watch *watch, const struct rpc__answer *answer) {
                                    .revision =
                                        rpc__etcd_revision(rpc__stream_server(watch->stream)),
                                    .reason = reason};
-    struct rpc__watch_pieces nothing = {0};
-    (void)send(watch, &refusal, &nothing); /* a client that takes no answers gets none */
+    /* Bounded, as a stream with a full queue receives no request. */
+    grpc_slice message = rpc__etcd_watch_encode(watch, &refusal, false);
+    rpc__stream_respond(watch->stream, message);
 }
 
 /* False: it was refused, as no request will succeed before the client has logged in again. */

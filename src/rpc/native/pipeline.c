@@ -27,7 +27,9 @@ struct pipeline {
     struct rpc__pipelined *parts; /* of `message`; NULL: there is none */
     struct rpc__route *route;     /* of the message's previous request, or NULL */
     size_t unanswered;
+    size_t largest_bytes; /* queued at once so far; one response may have any size */
     bool has_heard_all;
+    bool is_over;                /* its call is gone, and no further request begins */
     grpc_slice_buffer responses; /* since the last message of them */
     struct rpc__job go_on;       /* after each event that has changed something */
     bool is_going_on;
@@ -48,6 +50,37 @@ struct question {
     uint64_t id;
 };
 
+/* However much waits already: the client asked for it. */
+static void send_responses(struct pipeline *pipeline) {
+    const grpc_slice_buffer *responses = &pipeline->responses;
+    size_t begin = 0, bytes = 0;
+    for (size_t i = 0; i < responses->count; i++) {
+        bytes += GRPC_SLICE_LENGTH(responses->slices[i]);
+        bool is_last = i + 1 == responses->count;
+        if (!is_last && bytes + GRPC_SLICE_LENGTH(responses->slices[i + 1]) <= MESSAGE_BYTES_ENOUGH)
+            continue;
+        if (rpc__stream_send_rest(pipeline->stream, &responses->slices[begin], i + 1 - begin) !=
+            STATUS_OK)
+            break; /* the client is gone */
+        begin = i + 1;
+        bytes = 0;
+    }
+    grpc_slice_buffer_reset_and_unref(&pipeline->responses);
+}
+
+/* Responses count against the server's memory once they are queued, and large reads are refused
+ * beyond it. Writes cannot be, so a client that does not take their responses loses its stream. */
+static void send_early(struct pipeline *pipeline) {
+    size_t bytes_max = 2 * rpc__reply_bytes_max(rpc__stream_server(pipeline->stream));
+    size_t backlog = rpc__stream_backlog(pipeline->stream);
+    if (backlog > bytes_max + pipeline->largest_bytes)
+        rpc__stream_cancel(pipeline->stream, GRPC_STATUS_RESOURCE_EXHAUSTED,
+                           "too many responses wait for the client");
+    if (pipeline->responses.length > pipeline->largest_bytes)
+        pipeline->largest_bytes = pipeline->responses.length;
+    send_responses(pipeline);
+}
+
 static void on_answer(void *asker, const struct rpc__answer *answer) {
     struct question *question = asker;
     struct pipeline *pipeline = question->pipeline;
@@ -66,28 +99,12 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
     else if (answer->has_body)
         grpc_slice_unref(answer->body);
     grpc_slice_buffer_add(&pipeline->responses, encoded);
+    if (pipeline->responses.length >= MESSAGE_BYTES_ENOUGH)
+        send_early(pipeline);
     free(question);
     pipeline->unanswered--;
     go_on_later(pipeline);
     rpc__stream_unref(pipeline->stream);
-}
-
-/* However much waits already: the client asked for it. */
-static void send_responses(struct pipeline *pipeline) {
-    const grpc_slice_buffer *responses = &pipeline->responses;
-    size_t begin = 0, bytes = 0;
-    for (size_t i = 0; i < responses->count; i++) {
-        bytes += GRPC_SLICE_LENGTH(responses->slices[i]);
-        bool is_last = i + 1 == responses->count;
-        if (!is_last && bytes + GRPC_SLICE_LENGTH(responses->slices[i + 1]) <= MESSAGE_BYTES_ENOUGH)
-            continue;
-        if (rpc__stream_send_rest(pipeline->stream, &responses->slices[begin], i + 1 - begin) !=
-            STATUS_OK)
-            break; /* the client is gone */
-        begin = i + 1;
-        bytes = 0;
-    }
-    grpc_slice_buffer_reset_and_unref(&pipeline->responses);
 }
 
 /* ---- Requests -------------------------------------------------------------------------------- */
@@ -115,7 +132,9 @@ static void begin(struct pipeline *pipeline, const struct rpc__pipelined_request
 
 static void begin_requests(struct pipeline *pipeline) {
     struct rpc__pipelined_request request;
-    while (pipeline->parts != NULL && pipeline->unanswered < UNANSWERED_MAX) {
+    if (pipeline->is_over || rpc__stream_backlog(pipeline->stream) >= QUEUE_BYTES_MAX)
+        return;
+    for (size_t i = pipeline->unanswered; pipeline->parts != NULL && i < UNANSWERED_MAX; i++) {
         if (rpc__pipelined_next_request(pipeline->parts, &request)) {
             begin(pipeline, &request);
             continue;
@@ -161,7 +180,12 @@ static void on_half_close(struct rpc__stream *stream) {
     go_on_later(pipeline);
 }
 
+static void on_room(struct rpc__stream *stream) {
+    go_on_later(rpc__stream_user(stream));
+}
+
 static void on_over(struct rpc__stream *stream) {
+    ((struct pipeline *)rpc__stream_user(stream))->is_over = true;
     rpc__stream_unref(stream);
 }
 
@@ -179,6 +203,7 @@ static const struct rpc__stream_kind kind = {
     .queue_bytes_max = QUEUE_BYTES_MAX,
     .on_message = on_message,
     .on_half_close = on_half_close,
+    .on_room = on_room,
     .on_over = on_over,
     .on_free = on_free,
 };

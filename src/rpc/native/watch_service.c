@@ -87,8 +87,10 @@ static enum status send(struct rpc_watch *watch, const struct watch_answer *answ
     case WATCH_PROGRESS: return send_revision(watch, answer->revision, &only, 1);
     case WATCH_EVENTS: return send_events(watch, answer, pieces);
     case WATCH_COMPACTED: end_compacted(watch, answer); return STATUS_OK;
-    case WATCH_REFUSED: /* nothing is left to be refused, */
-    case WATCH_CANCELLED: /* and nobody asks for it */ break;
+    case WATCH_REFUSED:
+        rpc__stream_end(watch->stream, GRPC_STATUS_INVALID_ARGUMENT, answer->reason);
+        return STATUS_OK;
+    case WATCH_CANCELLED: /* nobody asks for it */ break;
     }
     CHECK(false);
 }

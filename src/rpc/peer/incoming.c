@@ -127,9 +127,7 @@ void rpc_incoming_finish(struct rpc_incoming *incoming, enum status status, cons
                          raft_index index) {
     struct rpc__stream *stream = incoming->blocking.stream;
     if (status == STATUS_OK) {
-        grpc_slice answer = rpc__install_answer_encode(index);
-        CHECK(rpc__stream_send(stream, &answer, 1) != STATUS_OVERLOAD); /* nothing else is queued */
-        grpc_slice_unref(answer);
+        rpc__stream_respond(stream, rpc__install_answer_encode(index));
     } else if (detail == NULL) {
         detail = status_text(status);
     }

@@ -19,6 +19,15 @@ bool rpc__has_auth(const struct rpc_server *server) {
     return server->auth != NULL && auth_is_enabled(server->auth);
 }
 
+bool rpc__is_open_to_all(const struct rpc_server *server) {
+    return server->auth == NULL || (atomic_load(&server->knows_users) && !rpc__has_auth(server));
+}
+
+bool rpc__call_has_lost_login(const struct rpc_call *call) {
+    return call->caller != NULL && call->method->access != RPC__FOR_ALL &&
+           auth_login_has_ended(call->queue->server->auth, &call->caller->login);
+}
+
 struct rpc__caller *rpc__caller_ref(struct rpc__caller *caller) {
     if (caller != NULL)
         atomic_fetch_add_explicit(&caller->refs, 1, memory_order_relaxed);
@@ -107,6 +116,8 @@ static struct rpc__caller *caller_new(const struct auth_login *login, bool has_e
     caller->refs = 1;
     caller->has_ended = has_ended;
     caller->login.caller = login->caller;
+    caller->login.key_id = login->key_id;
+    caller->login.expires_at_s = login->expires_at_s;
     memcpy(caller->login.user, login->user, len);
     caller->login.caller.user = bytes_of(caller->login.user, len);
     return caller;
@@ -117,6 +128,7 @@ static struct rpc__caller *caller_new(const struct auth_login *login, bool has_e
 static bool find_caller(struct rpc_call *call, const struct claims *claims) {
     struct auth_login login;
     login.caller = (struct kv_caller){0};
+    login.key_id = login.expires_at_s = 0;
     enum status status = identify(call, claims, &login);
     bool has_ended = status == STATUS_INVALID && (call->method->flags & RPC__REPORTS_ENDED_LOGIN);
     if (has_ended)
@@ -137,7 +149,8 @@ static bool find_caller(struct rpc_call *call, const struct claims *claims) {
 }
 
 bool rpc__caller_sign(const struct rpc_call *call, char ret_text[static AUTH_TOKEN_BYTES_MAX]) {
-    const struct kv_caller caller = rpc__caller_of(call->caller);
+    const struct kv_caller caller =
+        rpc__caller_of(rpc__call_has_lost_login(call) ? NULL : call->caller);
     if (!rpc__has_auth(call->queue->server))
         return false;
     auth_caller_sign(call->queue->server->auth, &caller, ret_text);
@@ -150,12 +163,15 @@ bool rpc__caller_sign(const struct rpc_call *call, char ret_text[static AUTH_TOK
 struct question {
     rpc__on_answer *on_verdict;
     void *asker;
+    uint64_t users_version;
     uint8_t span[]; /* key, then end */
 };
 
 static void on_answer(void *asker, const struct rpc__answer *answer) {
     struct question *question = asker;
-    question->on_verdict(question->asker, answer);
+    struct rpc__answer verdict = *answer;
+    verdict.users_version = question->users_version;
+    question->on_verdict(question->asker, &verdict);
     free(question);
 }
 
@@ -172,6 +188,8 @@ static struct question *question_new(const struct kv_span *span, struct kv_span 
 }
 
 void rpc__right_on_response(struct rpc_call *call, const struct kv_response *response) {
+    if (response->status == STATUS_OK || response->problem != KV_PROBLEM_NONE)
+        atomic_store(&call->queue->server->knows_users, true);
     if (response->status == STATUS_OK)
         rpc__call_return(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
                                                      .rights = response->auth.rights});
@@ -189,10 +207,15 @@ void rpc__ask_right(struct rpc__queue *queue, const struct rpc_service *service,
         question_new(span != NULL ? span : &nothing, &request.auth.permission.span);
     question->on_verdict = on_verdict;
     question->asker = asker;
+    question->users_version = atomic_load(&queue->server->users_version);
     struct rpc_call *call = rpc__call_inside(queue, rpc__route_of_permit(queue->server, service),
                                              caller, grpc_empty_slice(), on_answer, question);
     call->request = request;
-    rpc__kv_hand_over(call);
+    /* A client can leave and ask again, so its questions count like requests. Those that follow a
+ * change of users come all at once, and are bounded by the open streams. */
+    rpc__receipt_enter(call, span != NULL ? span->key.len + span->end.len : 0);
+    if (right == KV_RIGHT_LOGIN || !rpc__refuse_if_crowded(call))
+        rpc__kv_hand_over(call);
 }
 
 /* What came over a link is one request, also where clients have a stream for them. */
@@ -208,6 +231,9 @@ static void on_verdict(void *asker, const struct rpc__answer *answer) {
     struct rpc_call *call = asker;
     if (answer->code == GRPC_STATUS_OK)
         run_method(call);
+    else if (call->endpoint != NULL &&
+             call->users_version != atomic_load(&call->queue->server->users_version))
+        rpc__call_begin(call); /* the caller was identified by users that have changed since */
     else
         rpc__call_refuse(call, answer->code, answer->detail);
 }
@@ -217,14 +243,39 @@ static bool is_for_all(const struct rpc_call *call) {
     return call->queue->server->auth == NULL || access == RPC__FOR_ALL || access == RPC__FOR_NODES;
 }
 
-/* The caller is known, where one is needed. */
-static void ask_right(struct rpc_call *call) {
-    enum rpc__access access = call->method->access;
-    if (is_for_all(call) || access == RPC__BY_REQUEST || !rpc__has_auth(call->queue->server))
+/* Status and the like go by what this node knows so far, so that operators can see why it has not
+ * caught up. */
+static bool needs_verdict(const struct rpc_call *call) {
+    const struct rpc_server *server = call->queue->server;
+    if (is_for_all(call) || call->method->access == RPC__BY_REQUEST)
+        return false;
+    return call->method->access == RPC__FOR_USERS ? rpc__has_auth(server)
+                                                  : !rpc__is_open_to_all(server);
+}
+
+/* A node that does not know the users yet need not wait for them to forward a call. */
+static bool leave_to_leader(struct rpc_call *call) {
+    const struct rpc_server *server = call->queue->server;
+    struct node_status status = {0};
+    if (rpc__has_auth(server) || !(call->method->flags & RPC__FORWARDED_AS_CALL))
+        return false;
+    server->handlers.on_status(server->handlers.context, &status);
+    if (status.role == NODE_LEADER)
+        return false;
+    if (status.leader != 0)
         run_method(call);
     else
-        rpc__ask_right(call->queue, call->route->service, call->caller,
-                       access == RPC__FOR_ROOT ? KV_RIGHT_ADMIN : KV_RIGHT_LOGIN, NULL, on_verdict,
+        rpc__call_refuse_status(call, STATUS_UNAVAILABLE, "no leader is known");
+    return true;
+}
+
+/* The caller is known, where one is needed. */
+static void ask_right(struct rpc_call *call) {
+    enum kv_right right = call->method->access == RPC__FOR_ROOT ? KV_RIGHT_ADMIN : KV_RIGHT_LOGIN;
+    if (!needs_verdict(call))
+        run_method(call);
+    else if (!leave_to_leader(call))
+        rpc__ask_right(call->queue, call->route->service, call->caller, right, NULL, on_verdict,
                        call);
 }
 
@@ -263,10 +314,13 @@ static bool refuse_by_row(struct rpc_call *call) {
 }
 
 void rpc__call_begin(struct rpc_call *call) {
+    call->users_version = atomic_load(&call->queue->server->users_version);
     if (refuse_by_row(call))
         return;
     if (!is_for_all(call)) {
         const struct claims claims = read_claims(call);
+        rpc__caller_unref(call->caller);
+        call->caller = NULL;
         if (!find_caller(call, &claims))
             return;
     }
@@ -289,8 +343,7 @@ void rpc__call_begin_pipelined(struct rpc_call *call) {
 
 static void tell_streams(struct rpc__timer *timer) {
     struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, users_changed);
-    if (rpc__has_auth(queue->server))
-        rpc__streams_tell_users_changed(queue);
+    rpc__streams_tell_users_changed(queue);
 }
 
 static void on_users_job(struct rpc__job *job) {
@@ -306,6 +359,7 @@ void rpc__users_init(struct rpc__queue *queue) {
 }
 
 void rpc_server_users_changed(struct rpc_server *server) {
+    atomic_fetch_add(&server->users_version, 1);
     for (unsigned i = 0; i < server->queue_count; i++) {
         struct rpc__queue *queue = &server->queues[i];
         if (!atomic_exchange(&queue->is_users_job_posted, true))

@@ -35,6 +35,13 @@ void rpc__call_begin_pipelined(struct rpc_call *call);
 /* Whether callers have to be asked for at all. */
 bool rpc__has_auth(const struct rpc_server *server);
 
+/* Whether authentication is known to be disabled. A node that has not caught up since its start
+ * cannot tell: it asks the state machine, which waits for that. */
+bool rpc__is_open_to_all(const struct rpc_server *server);
+
+/* Whether the call needs its caller's login, and that has ended since it was checked. Any thread. */
+bool rpc__call_has_lost_login(const struct rpc_call *call);
+
 /* Ask the state machine whether the caller has a right. `on_verdict` gets an answer with
  * GRPC_STATUS_OK, or the refusal in the words of `service`. `span` is for KV_RIGHT_READ,
  * and is copied; else NULL. Queue's thread. */

@@ -34,7 +34,9 @@ enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call,
 
 void rpc_keep_forwarded(struct rpc_call *call, const struct rpc_completion *completion) {
     const struct rpc_outcome *outcome = &completion->outcome;
-    struct rpc__answer answer = {.code = (grpc_status_code)outcome->code,
+    struct rpc__answer answer = {.code = (unsigned)outcome->code < NODE_CODES
+                                             ? (grpc_status_code)outcome->code
+                                             : GRPC_STATUS_UNKNOWN,
                                  .is_not_applied = outcome->is_not_applied};
     if (outcome->code == RPC_OK) {
         answer.has_body = true;

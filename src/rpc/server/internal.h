@@ -228,7 +228,9 @@ struct rpc__adoption {
 
 struct rpc_server {
     struct rpc_handlers handlers;
-    struct auth *auth; /* NULL: nobody logs in here */
+    struct auth *auth;              /* NULL: nobody logs in here */
+    _Atomic uint64_t users_version; /* counts rpc_server_users_changed() */
+    atomic_bool knows_users;        /* the state machine has decided a permission since the start */
     size_t user_bytes;
     size_t message_user_bytes;
     size_t memory_bytes; /* of the process, for all that it does */
@@ -406,7 +408,8 @@ struct rpc__answer {
     raft_index index; /* 0: none */
     raft_term term;
     uint64_t cluster_id;
-    uint64_t rights; /* of rpc__ask_right(): as in kv_auth_response */
+    uint64_t rights;        /* of rpc__ask_right(): as in kv_auth_response */
+    uint64_t users_version; /* likewise: the decision is at least this current */
 };
 
 /* Takes an answer, with its body. Queue's thread. */
@@ -455,6 +458,7 @@ struct rpc_call {
     int cancelled;
 
     struct rpc__caller *caller; /* NULL: nobody has logged in */
+    uint64_t users_version;     /* the server's, before the caller was checked */
     rpc__on_answer *on_answer;  /* of a call inside the server; else NULL */
     void *asker;
     const struct rpc__origin *origin; /* of such a call; may be NULL */

@@ -1,6 +1,9 @@
 /* Requests that the state machine answers, of both APIs. */
 #include "rpc/server/caller.h"
 
+/* How long the first permission checks wait for the node to catch up, or to give up on a leader. */
+#define FIRST_PERMIT_MS 30000
+
 /* Count the call among those in flight, unless there are too many. */
 static bool admit(struct rpc_call *call) {
     struct rpc_server *server = call->queue->server;
@@ -35,7 +38,19 @@ void rpc__kv_on_call(struct rpc_call *call) {
         rpc__kv_hand_over(call);
 }
 
+/* Any thread. */
+static bool refuse_if_login_lost(struct rpc_call *call) {
+    if (!rpc__call_has_lost_login(call))
+        return false;
+    rpc__kv_reply(call, &(struct kv_response){.status = STATUS_INVALID,
+                                              .problem = KV_PROBLEM_LOGIN_ENDED,
+                                              .is_not_applied = true});
+    return true;
+}
+
 void rpc__kv_hand_over(struct rpc_call *call) {
+    if (refuse_if_login_lost(call))
+        return;
     const struct rpc_handlers *handlers = &call->queue->server->handlers;
     call->request.caller = rpc__caller_of(call->caller);
     call->has_request = true;
@@ -43,7 +58,9 @@ void rpc__kv_hand_over(struct rpc_call *call) {
         call->request.page_bytes = call->origin->page_bytes;
         call->request.skips_count = call->origin->skips_count;
     }
-    uint64_t wait_ms = rpc__call_wait_ms(call);
+    bool is_first_permit =
+        call->request.operation == KV_PERMIT && !rpc__has_auth(call->queue->server);
+    uint64_t wait_ms = is_first_permit ? FIRST_PERMIT_MS : rpc__call_wait_ms(call);
     if (wait_ms == 0) {
         rpc__call_refuse_status(call, STATUS_TIMEOUT, "the deadline passed on the way");
         return;
@@ -91,6 +108,9 @@ void rpc__call_return_bounded(struct rpc_call *call, const struct rpc__answer *a
 
 void rpc_reply(struct rpc_call *call, const struct kv_response *response) {
     call->is_for_leader = call->is_for_leader && !response->is_local;
+    /* A read may have waited for the very entry that ends its login. */
+    if (!kv_request_is_write(&call->request) && refuse_if_login_lost(call))
+        return;
     if (call->method->on_response != NULL)
         call->method->on_response(call, response);
     else

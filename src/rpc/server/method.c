@@ -43,7 +43,7 @@ static const struct rpc__method unknown_method = {.access = RPC__FOR_ALL,
                                                   .flags = RPC__RECEIVES_ITSELF};
 static const struct rpc_service no_service = {.api = &rpc__plain_api};
 
-static const struct rpc__method permit_method = {.access = RPC__FOR_ALL,
+static const struct rpc__method permit_method = {.access = RPC__BY_REQUEST,
                                                  .bytes_max = RPC__SMALL,
                                                  .on_response = rpc__right_on_response};
 

@@ -2,6 +2,7 @@
 #include "base/sha256.h"
 #include "rpc/codec/codec.h"
 #include "rpc/server/blocking.h"
+#include "rpc/server/caller.h"
 
 /* A caller that takes nothing for this long is given up: what it holds open, such as a read
  * transaction, costs others. */
@@ -9,13 +10,33 @@
 
 struct rpc_stream {
     struct rpc__blocking blocking;
+    struct rpc__caller *caller;
     const struct rpc__api *api;
     struct sha256 digest;                 /* with bbolt: of what was written */
     bool (*is_in_the_way)(void *context); /* the writer's own, or NULL */
     void *context;
 };
 
+static void on_verdict(void *asker, const struct rpc__answer *answer) {
+    struct rpc__stream *stream = asker;
+    if (answer->code == GRPC_STATUS_OK)
+        rpc__stream_permit(stream, answer->users_version);
+    else
+        rpc__stream_cancel(stream, answer->code, answer->detail);
+    rpc__stream_unref(stream);
+}
+
+static void on_users_changed(struct rpc__stream *stream) {
+    const struct rpc_stream *saved = rpc__stream_user(stream);
+    if (rpc__stream_permit_if_open(stream))
+        return;
+    rpc__stream_ref(stream);
+    rpc__ask_right(rpc__stream_queue(stream), rpc__stream_route(stream)->service, saved->caller,
+                   KV_RIGHT_ADMIN, NULL, on_verdict, stream);
+}
+
 static void on_free(struct rpc__stream *stream) {
+    rpc__caller_unref(((struct rpc_stream *)rpc__stream_user(stream))->caller);
     atomic_fetch_sub(&rpc__stream_server(stream)->snapshots, 1);
     rpc__blocking_on_free(stream);
 }
@@ -23,15 +44,18 @@ static void on_free(struct rpc__stream *stream) {
 static const struct rpc__stream_kind saving = {
     .user_bytes = sizeof(struct rpc_stream),
     .on_room = rpc__blocking_on_room,
+    .on_users_changed = on_users_changed,
     .on_over = rpc__blocking_on_over,
     .on_free = on_free,
 };
 
 static struct rpc_stream *stream_new(struct rpc_call *call) {
     const struct rpc__api *api = rpc__api(call);
+    struct rpc__caller *caller = rpc__caller_ref(call->caller);
     struct rpc__stream *stream = rpc__stream_open(call, &saving);
     struct rpc_stream *saved = rpc__stream_user(stream);
     saved->api = api;
+    saved->caller = caller;
     sha256_init(&saved->digest);
     rpc__blocking_init(&saved->blocking, stream);
     rpc__stream_ref(stream); /* the writer's */

@@ -103,9 +103,9 @@ struct rpc_handlers {
     void *context; /* of those that are in no group */
     /* A well-formed, checked KV request. On a completion-queue thread: hand it over and return.
      * `request` stays valid until rpc_reply(call). `wait_ms`: how long an answer may take to reach
-     * the caller before its deadline, at most REQUEST_WAIT_MS_MAX. STATUS_OVERLOAD,
-     * STATUS_UNAVAILABLE: not taken; the room refuses it with that status and the not-applied
-     * mark. */
+     * the caller before its deadline, at most REQUEST_WAIT_MS_MAX but for KV_PERMIT.
+     * STATUS_OVERLOAD, STATUS_UNAVAILABLE: not taken; the room refuses it with that status and the
+     * not-applied mark. */
     enum status (*on_request)(void *context, struct rpc_call *call,
                               const struct kv_request *request, uint64_t wait_ms);
     /* Copies the node's newest status. */
@@ -206,8 +206,8 @@ void rpc_server_set_member(struct rpc_server *server, uint64_t cluster_id, raft_
                            bool is_learner);
 
 /* Users or roles have changed, or authentication was enabled or disabled; the config's `auth` knows
- * it already. Soon after, watch streams end, because their clients' permissions may have ended.
- * Clients open them again. Any thread. */
+ * it already. Streams send nothing more until their clients' permissions are checked again,
+ * and end if those have changed. Call it before any later change can be read. Any thread. */
 void rpc_server_users_changed(struct rpc_server *server);
 
 /* Whether the health service says SERVING (for "" and for each service). Any thread. */

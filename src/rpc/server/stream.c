@@ -1,5 +1,7 @@
 #include "rpc/server/stream.h"
 
+#include "rpc/server/caller.h"
+
 #include <grpc/byte_buffer.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,9 +43,11 @@ struct rpc__stream {
     bool is_closed;
     bool is_handled; /* one of its events is: afterwards the thread looks for what is due */
     bool needs_leader;
+    uint64_t told_version; /* of the users, at the last on_users_changed() */
 
     pthread_mutex_t lock;
     struct rpc__job job;
+    uint64_t permitted_version; /* rpc__stream_permit() */
     bool is_posted;
     bool is_down; /* nothing may be started on the call any more */
     bool wants_message;
@@ -181,10 +185,25 @@ static bool has_room(const struct rpc__stream *stream) {
     return stream->out_bytes <= stream->kind->queue_bytes_max / 2;
 }
 
+/* With the lock. */
+static bool is_permitted(const struct rpc__stream *stream) {
+    return stream->kind->on_users_changed == NULL ||
+           stream->permitted_version == atomic_load(&stream->server->users_version);
+}
+
+static void tell_users_changed(struct rpc__stream *stream) {
+    uint64_t version = atomic_load(&stream->server->users_version);
+    if (stream->kind->on_users_changed == NULL || stream->told_version == version)
+        return;
+    stream->told_version = version;
+    stream->kind->on_users_changed(stream);
+}
+
 /* A writer that was refused may go on once half of the queue is free. */
 static void tell_room(struct rpc__stream *stream) {
     pthread_mutex_lock(&stream->lock);
-    bool is_due = stream->is_refused && !stream->is_ending && has_room(stream);
+    bool is_due =
+        stream->is_refused && !stream->is_ending && has_room(stream) && is_permitted(stream);
     if (is_due)
         stream->is_refused = false;
     pthread_mutex_unlock(&stream->lock);
@@ -275,6 +294,7 @@ static void go_on(struct rpc__stream *stream) {
         return;
     }
     if (!stream->is_closed) {
+        tell_users_changed(stream);
         tell_room(stream);
         wake_if_due(stream);
         cancel_if_due(stream);
@@ -390,6 +410,7 @@ static void drain(struct rpc__stream *stream) {
 struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__stream_kind *kind) {
     struct rpc__queue *queue = call->queue;
     struct rpc__route *route = call->route;
+    uint64_t users_version = call->users_version;
     grpc_call *grpc = rpc__call_detach(call);
     struct rpc__stream *stream = calloc(1, sizeof *stream + kind->user_bytes);
     CHECK(stream != NULL); /* gRPC itself ends the process when memory is gone */
@@ -397,6 +418,7 @@ struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__st
     stream->server = queue->server;
     stream->queue = queue;
     stream->route = route;
+    stream->told_version = stream->permitted_version = users_version;
     stream->client = rpc__load_stream_begins(&queue->server->load, grpc);
     stream->grpc = grpc;
     stream->refs = 2;
@@ -433,8 +455,7 @@ void rpc__streams_drain(struct rpc__queue *queue) {
 void rpc__streams_tell_users_changed(struct rpc__queue *queue) {
     struct rpc__stream *stream;
     LIST_FOREACH (stream, &queue->streams, place)
-        if (stream->kind->on_users_changed != NULL)
-            stream->kind->on_users_changed(stream);
+        tell_users_changed(stream);
 }
 
 void rpc__stream_need_leader(struct rpc__stream *stream) {
@@ -489,7 +510,7 @@ static enum status queue_message(struct rpc__stream *stream, struct out_message 
                                  bool is_rest) {
     if (stream->is_down || stream->is_ending)
         return STATUS_UNAVAILABLE;
-    if (!is_rest && is_full(stream)) {
+    if (!is_rest && (is_full(stream) || !is_permitted(stream))) {
         stream->is_refused = true;
         return STATUS_OVERLOAD;
     }
@@ -504,12 +525,9 @@ static enum status send_pieces(struct rpc__stream *stream, const grpc_slice *pie
     struct out_message *message = message_new(pieces, count);
     pthread_mutex_lock(&stream->lock);
     enum status status = queue_message(stream, message, is_rest);
-    if (status == STATUS_OK) {
-        unlock_and_post(stream);
-        return STATUS_OK;
-    }
-    pthread_mutex_unlock(&stream->lock);
-    message_free(message);
+    unlock_and_post(stream); /* also if it awaits permission, which is then checked at once */
+    if (status != STATUS_OK)
+        message_free(message);
     return status;
 }
 
@@ -528,6 +546,33 @@ bool rpc__stream_can_hold(struct rpc__stream *stream, size_t bytes) {
                                             stream->server->memory_bytes / MEMORY_PART;
     pthread_mutex_unlock(&stream->lock);
     return can_hold;
+}
+
+void rpc__stream_respond(struct rpc__stream *stream, grpc_slice message) {
+    (void)send_pieces(stream, &message, 1, true); /* or nobody waits for it */
+    grpc_slice_unref(message);
+}
+
+void rpc__stream_permit(struct rpc__stream *stream, uint64_t users_version) {
+    pthread_mutex_lock(&stream->lock);
+    if (users_version > stream->permitted_version)
+        stream->permitted_version = users_version;
+    unlock_and_post(stream);
+}
+
+bool rpc__stream_permit_if_open(struct rpc__stream *stream) {
+    bool is_open = !rpc__has_auth(stream->server);
+    if (is_open)
+        rpc__stream_permit(stream, stream->told_version);
+    return is_open;
+}
+
+size_t rpc__stream_backlog(struct rpc__stream *stream) {
+    pthread_mutex_lock(&stream->lock);
+    size_t bytes = stream->out_bytes;
+    stream->is_refused |= bytes >= stream->kind->queue_bytes_max;
+    pthread_mutex_unlock(&stream->lock);
+    return bytes;
 }
 
 void rpc__stream_wake(struct rpc__stream *stream) {

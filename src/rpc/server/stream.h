@@ -47,8 +47,9 @@ struct rpc__stream_kind {
     /* The server is stopping: say what is to be said, and end the stream within two seconds. NULL:
      * it ends at once, with UNAVAILABLE. */
     void (*on_drain)(struct rpc__stream *stream);
-    /* Users or roles have changed, and authentication is enabled: what the client was permitted may
-     * not be any more. NULL: it was permitted nothing that lasts. */
+    /* Users or roles have changed, or authentication was switched. From that moment
+     * rpc__stream_send() takes nothing until rpc__stream_permit(). NULL: each message of the stream
+     * is the response to a request that is checked by itself. */
     void (*on_users_changed)(struct rpc__stream *stream);
     /* The call is over, for any reason. Exactly once, and the last of all handlers. */
     void (*on_over)(struct rpc__stream *stream);
@@ -91,7 +92,7 @@ void rpc__stream_receive(struct rpc__stream *stream);
  * which they were queued.
  *
  * STATUS_OVERLOAD     enough is queued; nothing was added, and on_room() will be called. A stream
- *                     with nothing queued takes any message.
+ *                     with nothing queued takes any message, unless it awaits rpc__stream_permit().
  * STATUS_UNAVAILABLE  the stream is ending or over. */
 MUST_USE enum status rpc__stream_send(struct rpc__stream *stream, const grpc_slice *pieces,
                                       size_t count);
@@ -103,6 +104,9 @@ MUST_USE enum status rpc__stream_send_rest(struct rpc__stream *stream, const grp
 /* Whether the server has memory for a message of this size, beside the responses that wait. */
 bool rpc__stream_can_hold(struct rpc__stream *stream, size_t bytes);
 
+/* The same for the response to a message that was received. Takes the reference to `message`. */
+void rpc__stream_respond(struct rpc__stream *stream, grpc_slice message);
+
 /* End the stream with a status, after everything that is queued. The client also gets the usual
  * trailing metadata. From now on nothing is queued or received; on_over() follows once the client
  * has it all, which a slow one can put off until rpc__stream_cancel(). `detail` is copied; NULL:
@@ -111,6 +115,14 @@ void rpc__stream_end(struct rpc__stream *stream, grpc_status_code code, const ch
 
 /* End it at once; what is queued is dropped. */
 void rpc__stream_cancel(struct rpc__stream *stream, grpc_status_code code, const char *detail);
+
+/* The client's permissions hold as of this `users_version` of the server. */
+void rpc__stream_permit(struct rpc__stream *stream, uint64_t users_version);
+/* For on_users_changed(): permits the stream if authentication is disabled. False: it is enabled. */
+bool rpc__stream_permit_if_open(struct rpc__stream *stream);
+
+/* Bytes that wait to be sent. If they reach `queue_bytes_max`, on_room() follows. */
+size_t rpc__stream_backlog(struct rpc__stream *stream);
 
 /* Have on_wake() called, by the stream's thread. */
 void rpc__stream_wake(struct rpc__stream *stream);

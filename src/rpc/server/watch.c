@@ -53,11 +53,18 @@ static void on_room(struct rpc__stream *stream) {
     watch->handlers->on_room(watch->client);
 }
 
+/* Clients open another stream, and are checked from the beginning. */
+static void end_for_rights(struct rpc_watch *watch) {
+    rpc__stream_end(watch->stream, GRPC_STATUS_UNAVAILABLE,
+                    "the user's rights have changed: open the watch again");
+}
+
 static void on_rights(void *asker, const struct rpc__answer *answer) {
     struct rpc_watch *watch = asker;
-    if (answer->code != GRPC_STATUS_OK || answer->rights != watch->rights)
-        rpc__stream_end(watch->stream, GRPC_STATUS_UNAVAILABLE,
-                        "the user's rights have changed: open the watch again");
+    if (answer->code == GRPC_STATUS_OK && answer->rights == watch->rights)
+        rpc__stream_permit(watch->stream, answer->users_version);
+    else
+        end_for_rights(watch);
     rpc__stream_unref(watch->stream);
 }
 
@@ -67,8 +74,12 @@ static void on_rights(void *asker, const struct rpc__answer *answer) {
 static void on_users_changed(struct rpc__stream *stream) {
     struct rpc_watch *watch = rpc__stream_user(stream);
     watch->has_changed = watch->is_asking;
-    if (watch->is_asking || !watch->is_watching)
+    if (watch->is_asking || rpc__stream_permit_if_open(stream))
         return;
+    if (!watch->is_watching) {
+        rpc__stream_permit(stream, atomic_load(&rpc__stream_server(stream)->users_version));
+        return;
+    }
     rpc__stream_ref(stream);
     rpc__ask_right(rpc__stream_queue(stream), rpc__stream_route(watch->stream)->service,
                    watch->caller, KV_RIGHT_LOGIN, NULL, on_rights, watch);
@@ -76,6 +87,7 @@ static void on_users_changed(struct rpc__stream *stream) {
 
 static void on_over(struct rpc__stream *stream) {
     struct rpc_watch *watch = rpc__stream_user(stream);
+    watch->is_over = true;
     watch->handlers->on_over(watch->client);
 }
 
@@ -129,6 +141,8 @@ void rpc__watch_open(struct rpc_call *call, const struct rpc__watch_api *api) {
     struct rpc__stream *stream = rpc__stream_open(call, &kind);
     struct rpc_watch *watch = rpc__stream_user(stream);
     watch->caller = caller;
+    watch->is_early = !rpc__has_auth(rpc__stream_server(stream)) &&
+                      !rpc__is_open_to_all(rpc__stream_server(stream));
     watch->is_http = is_http;
     rpc__watch_begin(watch, stream, api);
     if (needs_leader)
@@ -154,31 +168,47 @@ struct wish {
     uint8_t span[];
 };
 
-/* Of several watchers, the rights at the first one count. */
+/* Watchers that were permitted by different rights cannot be checked together. No user's rights are
+ * 0, so their stream ends at the next check. */
 static void begin_to_watch(struct rpc_watch *watch, const struct watch_wish *wish,
                            uint64_t rights) {
-    if (!watch->is_watching)
-        watch->rights = rights;
+    watch->rights = !watch->is_watching || watch->rights == rights ? rights : 0;
     watch->is_watching = true;
     watch->api->create(watch, wish);
 }
 
+/* Clients give up a refused watcher for good, so a failure that may pass ends the stream instead. */
+static void refuse(struct rpc_watch *watch, const struct rpc__answer *answer) {
+    bool may_pass = answer->code == GRPC_STATUS_UNAVAILABLE ||
+                    answer->code == GRPC_STATUS_DEADLINE_EXCEEDED ||
+                    answer->code == GRPC_STATUS_RESOURCE_EXHAUSTED;
+    atomic_fetch_sub(&watch->request_count, 1);
+    if (may_pass)
+        watch->api->fail(watch, STATUS_UNAVAILABLE);
+    else if (watch->is_early)
+        end_for_rights(watch);
+    else
+        watch->api->refuse(watch, answer);
+}
+
+static void take_verdict(const struct wish *wish, const struct rpc__answer *answer) {
+    struct rpc_watch *watch = wish->watch;
+    watch->is_asking = false;
+    if (answer->code == GRPC_STATUS_OK)
+        begin_to_watch(watch, &wish->wish, answer->rights);
+    else
+        refuse(watch, answer);
+    if (watch->has_changed)
+        on_users_changed(watch->stream);
+    receive_next(watch);
+}
+
 static void on_verdict(void *asker, const struct rpc__answer *answer) {
     struct wish *wish = asker;
-    struct rpc_watch *watch = wish->watch;
-    struct rpc__stream *stream = watch->stream;
-    watch->is_asking = false;
-    if (answer->code == GRPC_STATUS_OK) {
-        begin_to_watch(watch, &wish->wish, answer->rights);
-    } else {
-        atomic_fetch_sub(&watch->request_count, 1);
-        watch->api->refuse(watch, answer);
-    }
-    if (watch->has_changed)
-        on_users_changed(stream);
-    receive_next(watch);
+    if (!wish->watch->is_over)
+        take_verdict(wish, answer);
+    rpc__stream_unref(wish->watch->stream);
     free(wish);
-    rpc__stream_unref(stream);
 }
 
 static struct bytes copy(struct bytes from, uint8_t *to) {
@@ -189,7 +219,7 @@ static struct bytes copy(struct bytes from, uint8_t *to) {
 
 void rpc__watch_create(struct rpc_watch *watch, const struct watch_wish *wish) {
     struct kv_span span = wish->span;
-    if (!rpc__has_auth(rpc__stream_server(watch->stream))) {
+    if (rpc__is_open_to_all(rpc__stream_server(watch->stream))) {
         begin_to_watch(watch, wish, 0);
         return;
     }
@@ -290,6 +320,8 @@ enum status rpc_watch_send(struct rpc_watch_writer *writer, struct rpc_watch *wa
                            const struct watch_answer *answer) {
     struct rpc__watch_pieces *pieces = pieces_of(writer, watch->api);
     bool has_events = answer->kind == WATCH_EVENTS && watch->api->encode_events != NULL;
+    if (has_events && watch->caller != NULL && auth_login_has_expired(&watch->caller->login))
+        end_for_rights(watch);
     if (has_events && pieces->content != answer->content)
         encode(watch->api, answer, pieces);
     if (has_events && answer->is_part)

@@ -32,6 +32,8 @@ struct rpc_watch {
     bool has_changed;  /* meanwhile, users or roles have */
     bool is_watching;  /* it may watch something, */
     uint64_t rights;   /* by what its roles permitted then, as in kv_auth_response */
+    bool is_early;     /* its caller was identified before this node knew the users */
+    bool is_over;      /* `client` is gone */
     const struct rpc__watch_api *api;
     const struct rpc_watch_handlers *handlers;
     struct watch_client *client;
@@ -56,7 +58,7 @@ struct rpc__watch_api {
     void (*fail)(struct rpc_watch *watch, enum status status);
     /* The client may watch what it wishes: hand it over. */
     void (*create)(struct rpc_watch *watch, const struct watch_wish *wish);
-    /* It may not, or that cannot be found out. */
+    /* It may not. */
     void (*refuse)(struct rpc_watch *watch, const struct rpc__answer *answer);
 };
 

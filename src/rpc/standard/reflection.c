@@ -12,8 +12,7 @@ static void answer(struct rpc__stream *stream, grpc_slice question) {
                         "the body is not a ServerReflectionRequest");
         return;
     }
-    CHECK(rpc__stream_send(stream, &reply, 1) != STATUS_OVERLOAD); /* nothing else is queued */
-    grpc_slice_unref(reply);
+    rpc__stream_respond(stream, reply);
     rpc__stream_receive(stream);
 }
 

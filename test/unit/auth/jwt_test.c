@@ -27,6 +27,8 @@ struct files {
     char public[32];
 };
 
+static const struct auth__rotation rotation = {.key_id = 5};
+
 static FILE *create(char path[static 32]) {
     strcpy(path, "/tmp/phalanx-jwt-XXXXXX");
     int file = mkstemp(path);
@@ -69,14 +71,15 @@ static void expect_round_trip(EVP_PKEY *key) {
     struct auth__jwt *signer = load(files.both), *verifier = load(files.public);
     char token[AUTH_TOKEN_BYTES_MAX];
     struct auth_login login;
-    assert_true(auth__jwt_make(signer, text("ann"), 7, NOW_S + 10, token));
+    assert_true(auth__jwt_make(signer, &rotation, text("ann"), 7, NOW_S + 10, token));
     assert_true(auth__jwt_is(text(token)));
-    assert_int_equal(auth__jwt_read(verifier, text(token), NOW_S, &login), STATUS_OK);
+    assert_int_equal(auth__jwt_read(verifier, &rotation, text(token), NOW_S, &login), STATUS_OK);
     assert_true(bytes_equal(login.caller.user, text("ann")));
     assert_int_equal(login.caller.login_revision, 7);
     assert_true(login.caller.is_strict);
-    assert_int_equal(auth__jwt_read(verifier, text(token), NOW_S + 10, &login), STATUS_INVALID);
-    assert_false(auth__jwt_make(verifier, text("ann"), 7, NOW_S + 10, token));
+    assert_int_equal(auth__jwt_read(verifier, &rotation, text(token), NOW_S + 10, &login),
+                     STATUS_INVALID);
+    assert_false(auth__jwt_make(verifier, &rotation, text("ann"), 7, NOW_S + 10, token));
     auth__jwt_free(signer);
     auth__jwt_free(verifier);
     remove_files(&files);
@@ -97,8 +100,8 @@ static void a_token_of_another_key_is_refused(void **state) {
     struct auth__jwt *a = load(ours.both), *b = load(theirs.both);
     char token[AUTH_TOKEN_BYTES_MAX];
     struct auth_login login;
-    assert_true(auth__jwt_make(b, text("ann"), 7, NOW_S + 10, token));
-    assert_int_equal(auth__jwt_read(a, text(token), NOW_S, &login), STATUS_INVALID);
+    assert_true(auth__jwt_make(b, &rotation, text("ann"), 7, NOW_S + 10, token));
+    assert_int_equal(auth__jwt_read(a, &rotation, text(token), NOW_S, &login), STATUS_INVALID);
     auth__jwt_free(a);
     auth__jwt_free(b);
     remove_files(&ours);
@@ -111,14 +114,15 @@ static void a_token_with_one_other_letter_is_refused(void **state) {
     struct auth__jwt *jwt = load(files.both);
     char token[AUTH_TOKEN_BYTES_MAX];
     struct auth_login login;
-    assert_true(auth__jwt_make(jwt, text("ann"), 7, NOW_S + 10, token));
+    assert_true(auth__jwt_make(jwt, &rotation, text("ann"), 7, NOW_S + 10, token));
     for (size_t i = 0; i < strlen(token); i++) {
         char letter = token[i];
         token[i] = letter == 'A' ? 'Q' : 'A';
-        assert_int_equal(auth__jwt_read(jwt, text(token), NOW_S, &login), STATUS_INVALID);
+        assert_int_equal(auth__jwt_read(jwt, &rotation, text(token), NOW_S, &login),
+                         STATUS_INVALID);
         token[i] = letter;
     }
-    assert_int_equal(auth__jwt_read(jwt, text(token), NOW_S, &login), STATUS_OK);
+    assert_int_equal(auth__jwt_read(jwt, &rotation, text(token), NOW_S, &login), STATUS_OK);
     auth__jwt_free(jwt);
     remove_files(&files);
 }
@@ -149,9 +153,11 @@ static void a_token_cannot_choose_a_weaker_signature(void **state) {
         strcat(token, ".");
         put_part(token, "{\"username\":\"root\",\"revision\":7}");
         strcat(token, ".");
-        assert_int_equal(auth__jwt_read(jwt, text(token), NOW_S, &login), STATUS_INVALID);
+        assert_int_equal(auth__jwt_read(jwt, &rotation, text(token), NOW_S, &login),
+                         STATUS_INVALID);
         put_part(token, "0123456789012345678901234567890123456789012345678901234567890123");
-        assert_int_equal(auth__jwt_read(jwt, text(token), NOW_S, &login), STATUS_INVALID);
+        assert_int_equal(auth__jwt_read(jwt, &rotation, text(token), NOW_S, &login),
+                         STATUS_INVALID);
     }
     auth__jwt_free(jwt);
     remove_files(&files);
@@ -165,11 +171,11 @@ static void names_keep_every_letter(void **state) {
     char token[AUTH_TOKEN_BYTES_MAX];
     struct auth_login login;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        assert_true(auth__jwt_make(jwt, text(names[i]), 7, NOW_S + 10, token));
-        assert_int_equal(auth__jwt_read(jwt, text(token), NOW_S, &login), STATUS_OK);
+        assert_true(auth__jwt_make(jwt, &rotation, text(names[i]), 7, NOW_S + 10, token));
+        assert_int_equal(auth__jwt_read(jwt, &rotation, text(token), NOW_S, &login), STATUS_OK);
         assert_true(bytes_equal(login.caller.user, text(names[i])));
     }
-    assert_false(auth__jwt_make(jwt, text("no \xff UTF-8"), 7, NOW_S + 10, token));
+    assert_false(auth__jwt_make(jwt, &rotation, text("no \xff UTF-8"), 7, NOW_S + 10, token));
     auth__jwt_free(jwt);
     remove_files(&files);
 }

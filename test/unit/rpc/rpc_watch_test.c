@@ -25,6 +25,7 @@ static struct {
     struct rpc_watch *first;
     size_t cancelled; /* watchers; and how many there were at the last of them */
     size_t watchers_then;
+    size_t overs;
     size_t watchers;    /* were permitted so far */
     size_t comparisons; /* questions which rights the user has now */
 } state = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
@@ -78,6 +79,10 @@ static void on_cancel(struct watch_client *client, int64_t id) {
 }
 
 static void on_over(struct watch_client *client) {
+    pthread_mutex_lock(&state.lock);
+    state.overs++;
+    pthread_cond_broadcast(&state.changed);
+    pthread_mutex_unlock(&state.lock);
     rpc_watch_release((struct rpc_watch *)client);
 }
 
@@ -129,7 +134,7 @@ static struct rpc_server *server_new(struct auth *auth) {
     state.is_holding = false;
     state.held = NULL;
     state.first = NULL;
-    state.watchers = state.comparisons = 0;
+    state.watchers = state.comparisons = state.overs = 0;
     assert_int_equal(rpc_server_new(&config, &server), STATUS_OK);
     rpc_server_start(server);
     return server;
@@ -195,8 +200,28 @@ static void a_permission_that_was_withdrawn_on_its_way_ends_the_watch(void **unu
     auth_free(auth);
 }
 
+static void a_permission_that_outlives_its_stream_creates_no_watcher(void **unused) {
+    (void)unused;
+    struct auth *auth = auth_new();
+    struct rpc_server *server = server_new(auth);
+    struct raw_outcome outcome;
+    struct raw_client *client = raw_client_new(rpc_server_port(server));
+    hold_next();
+    struct raw_stream *stream = watch(client);
+    struct rpc_call *held = wait_for_held();
+    raw_stream_cancel(stream);
+    raw_stream_finish(stream, &outcome);
+    wait_until(&state.overs, 1);
+    permit(held, 1);
+    raw_client_free(client);
+    rpc_server_free(server);
+    assert_int_equal(state.watchers, 0);
+    auth_free(auth);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_permission_that_outlives_its_stream_creates_no_watcher),
         cmocka_unit_test(a_request_waits_for_the_permission_of_the_one_before),
         cmocka_unit_test(a_permission_that_was_withdrawn_on_its_way_ends_the_watch),
     };
