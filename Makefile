@@ -1,7 +1,8 @@
 # Names for the common commands; CMakeLists.txt and CMakePresets.json do the work.
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build programs run cluster install package lint test sim plants model soak large-entries mesh accidents upgrade kubeadm kubernetes patroni \
+.PHONY: help setup build programs run cluster install package lint test sim plants model soak large-entries mesh accidents upgrade \
+	migration migration-kubernetes bench-convert kubeadm kubernetes patroni \
   archive dist dist-test etcd-tests same-as-etcd python-clients proxies prometheus board asan tsan fuzz bench format clean
 
 # `make install` and `make package`; DESTDIR= is put before every path that is installed to.
@@ -105,6 +106,19 @@ accidents: build ## six accidents in five emulated regions, and what the dashboa
 upgrade: build ## upgrade clusters from the version before, which it builds, while clients work
 	scripts/setup.sh test
 	test/upgrade/run.sh
+
+migration: programs ## convert the data of etcd 3.4 to 3.7 and back, and that of version 1.0.0; needs Go
+	scripts/setup.sh test
+	test/foreign/migration/run.sh etcd
+	test/foreign/migration/run.sh 1.0
+
+migration-kubernetes: programs ## move a running control plane from etcd, then restore under it; needs Go
+	scripts/setup.sh test
+	test/foreign/migration/run.sh kubernetes
+
+bench-convert: programs ## convert 2 GiB of etcd's data, compared with a new member's catch-up; needs Go
+	scripts/setup.sh test
+	test/foreign/migration/run.sh bench
 
 kubeadm: programs ## let kubeadm install, grow and shrink a control plane, on Phalanx and on etcd; needs root
 	scripts/setup.sh test

@@ -13,6 +13,7 @@ from member import ETCD, PHALANX, Member, cluster
 from support import expect, main, test
 from support.contents import call
 from support.proto import etcd_kv
+from support.scene import ask
 from support.story import CLI, wait_until
 
 MEGABYTES = int(os.environ.get("MEGABYTES", "2048"))
@@ -59,7 +60,7 @@ def join(first, second):
     call(first.client, f'Cluster/MemberAdd peerURLs:"{second.peer_url}" isLearner:true')
     began = time.monotonic()
     second.launch(PHALANX, "--initial-cluster-state=existing")
-    wait_until(lambda: "msg=serving" in second.log(), 60, "the start of the new member")
+    wait_until(lambda: ask(second.client, "Maintenance/Status").startswith("header"), 60, "the start of the new member")
     wait_until(lambda: second.client.status(timeout=120).key_count == wanted or time.sleep(0.05), 600,
                "the data")
     return time.monotonic() - began
