@@ -55,7 +55,7 @@ own    | src/rpc/transport/** | $rpc_transport                        | the tran
 own    | src/rpc/codec/**     | $rpc_codec                            | codecs know no client or server
 own    | src/rpc/client/**    | $rpc_client                           | the client does not link the server
 own    | src/rpc/server/**    | $rpc_server                           | the server knows no service
-own    | src/rpc/etcd/**      | $rpc_server src/rpc/etcd/*.h          | services do not know each other
+own    | src/rpc/etcd/**      | $rpc_server src/rpc/etcd/*.h src/etcd_data/codec_txn.h | services do not know each other
 own    | src/rpc/native/**    | $rpc_server src/rpc/native/*.h        | services do not know each other
 own    | src/rpc/peer/**      | $rpc_server src/rpc/peer/*.h          | services do not know each other
 own    | src/rpc/standard/**  | $rpc_server src/rpc/standard/*.h      | services do not know each other

@@ -1,5 +1,6 @@
 /* Requests that the state machine answers. A put, a delete and a transaction are all transactions
  * to the state machine. */
+#include "etcd_data/codec_txn.h"
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_upb.h"
 #include "rpc/codec/fields.h"
@@ -19,9 +20,6 @@
 /* Enough for a put; only larger requests make us allocate. */
 #define BLOCK_BYTES 1024
 
-/* An operation without content, which the check refuses. */
-#define NO_OP ((enum kv_op_kind)(KV_OP_TXN + 1))
-
 #define PARSE(message, body, arena) \
     etcdserverpb_##message##_parse_ex((const char *)(body).data, (body).len, NULL, PARSE_OPTIONS, \
                                       arena)
@@ -30,134 +28,8 @@ static const struct rpc__error ok = {GRPC_STATUS_OK, NULL};
 static const struct rpc__error too_large = {GRPC_STATUS_INVALID_ARGUMENT,
                                             "etcdserver: request is too large"};
 
-static void *take(upb_Arena *arena, size_t count, size_t size) {
-    void *memory = upb_Arena_Malloc(arena, (count + 1) * size);
-    CHECK(memory != NULL);
-    return memory;
-}
-
 static struct rpc__error broken(enum kv_problem problem) {
     return rpc__etcd_error_of(NULL, STATUS_INVALID, problem, NULL);
-}
-
-/* ---- Operations ------------------------------------------------------------------------------ */
-
-static struct kv_range to_range(const etcdserverpb_RangeRequest *from) {
-    return (struct kv_range){
-        .span = {rpc__bytes_of(etcdserverpb_RangeRequest_key(from)),
-                 rpc__bytes_of(etcdserverpb_RangeRequest_range_end(from))},
-        .revision = etcdserverpb_RangeRequest_revision(from),
-        .limit = etcdserverpb_RangeRequest_limit(from),
-        .order = (enum kv_sort_order)etcdserverpb_RangeRequest_sort_order(from),
-        .target = (enum kv_sort_target)etcdserverpb_RangeRequest_sort_target(from),
-        .min_mod_revision = etcdserverpb_RangeRequest_min_mod_revision(from),
-        .max_mod_revision = etcdserverpb_RangeRequest_max_mod_revision(from),
-        .min_create_revision = etcdserverpb_RangeRequest_min_create_revision(from),
-        .max_create_revision = etcdserverpb_RangeRequest_max_create_revision(from),
-        .is_keys_only = etcdserverpb_RangeRequest_keys_only(from),
-        .is_count_only = etcdserverpb_RangeRequest_count_only(from),
-    };
-}
-
-static struct kv_put to_put(const etcdserverpb_PutRequest *from) {
-    return (struct kv_put){
-        .key = rpc__bytes_of(etcdserverpb_PutRequest_key(from)),
-        .value = rpc__bytes_of(etcdserverpb_PutRequest_value(from)),
-        .lease = etcdserverpb_PutRequest_lease(from),
-        .wants_previous = etcdserverpb_PutRequest_prev_kv(from),
-        .keeps_value = etcdserverpb_PutRequest_ignore_value(from),
-        .keeps_lease = etcdserverpb_PutRequest_ignore_lease(from),
-    };
-}
-
-static struct kv_delete to_delete(const etcdserverpb_DeleteRangeRequest *from) {
-    return (struct kv_delete){
-        .span = {rpc__bytes_of(etcdserverpb_DeleteRangeRequest_key(from)),
-                 rpc__bytes_of(etcdserverpb_DeleteRangeRequest_range_end(from))},
-        .wants_previous = etcdserverpb_DeleteRangeRequest_prev_kv(from),
-    };
-}
-
-/* A value of another kind than the target counts as none. */
-static int64_t number_of(const etcdserverpb_Compare *from, enum kv_compare_target target) {
-    switch (target) {
-    case KV_COMPARE_VERSION: return etcdserverpb_Compare_version(from);
-    case KV_COMPARE_CREATE: return etcdserverpb_Compare_create_revision(from);
-    case KV_COMPARE_MOD: return etcdserverpb_Compare_mod_revision(from);
-    case KV_COMPARE_LEASE: return etcdserverpb_Compare_lease(from);
-    case KV_COMPARE_VALUE: break;
-    }
-    return 0;
-}
-
-/* etcd takes an unknown relation for one that holds, and an unknown target for an equal one. But a
- * key that is missing has no value that a relation could hold for. */
-static struct kv_compare to_compare(const etcdserverpb_Compare *from) {
-    int32_t target = etcdserverpb_Compare_target(from);
-    int32_t relation = etcdserverpb_Compare_result(from);
-    bool is_known = target >= KV_COMPARE_VERSION && target <= KV_COMPARE_LEASE;
-    bool has_relation = relation >= KV_EQUAL && relation <= KV_NOT_EQUAL;
-    struct kv_compare compare = {
-        .span = {rpc__bytes_of(etcdserverpb_Compare_key(from)),
-                 rpc__bytes_of(etcdserverpb_Compare_range_end(from))},
-        .target = KV_COMPARE_VERSION,
-        .relation = !has_relation || relation == KV_EQUAL ? KV_GREATER : KV_LESS,
-        .number = target == KV_COMPARE_VALUE ? 0 : -1,
-    };
-    if (!is_known || !has_relation)
-        return compare;
-    compare.target = (enum kv_compare_target)target;
-    compare.relation = (enum kv_relation)relation;
-    compare.number = number_of(from, compare.target);
-    if (compare.target == KV_COMPARE_VALUE)
-        compare.value = rpc__bytes_of(etcdserverpb_Compare_value(from));
-    return compare;
-}
-
-static struct kv_txn to_txn(const etcdserverpb_TxnRequest *from, upb_Arena *arena);
-
-static struct kv_op to_op(const etcdserverpb_RequestOp *from, upb_Arena *arena) {
-    switch (etcdserverpb_RequestOp_request_case(from)) {
-    case etcdserverpb_RequestOp_request_request_range:
-        return (struct kv_op){.kind = KV_OP_RANGE,
-                              .range = to_range(etcdserverpb_RequestOp_request_range(from))};
-    case etcdserverpb_RequestOp_request_request_put:
-        return (struct kv_op){.kind = KV_OP_PUT,
-                              .put = to_put(etcdserverpb_RequestOp_request_put(from))};
-    case etcdserverpb_RequestOp_request_request_delete_range:
-        return (struct kv_op){.kind = KV_OP_DELETE,
-                              .delete =
-                                  to_delete(etcdserverpb_RequestOp_request_delete_range(from))};
-    case etcdserverpb_RequestOp_request_request_txn:
-        return (struct kv_op){.kind = KV_OP_TXN,
-                              .txn = to_txn(etcdserverpb_RequestOp_request_txn(from), arena)};
-    case etcdserverpb_RequestOp_request_NOT_SET: break;
-    }
-    return (struct kv_op){.kind = NO_OP};
-}
-
-static const struct kv_op *to_ops(const etcdserverpb_RequestOp *const *from, size_t count,
-                                  upb_Arena *arena) {
-    struct kv_op *ops = take(arena, count, sizeof *ops);
-    for (size_t i = 0; i < count; i++)
-        ops[i] = to_op(from[i], arena);
-    return ops;
-}
-
-static struct kv_txn to_txn(const etcdserverpb_TxnRequest *from, upb_Arena *arena) {
-    struct kv_txn txn;
-    const etcdserverpb_Compare *const *compares =
-        etcdserverpb_TxnRequest_compare(from, &txn.compare_count);
-    struct kv_compare *taken = take(arena, txn.compare_count, sizeof *taken);
-    for (size_t i = 0; i < txn.compare_count; i++)
-        taken[i] = to_compare(compares[i]);
-    txn.compares = taken;
-    const etcdserverpb_RequestOp *const *ops =
-        etcdserverpb_TxnRequest_success(from, &txn.success_count);
-    txn.success = to_ops(ops, txn.success_count, arena);
-    ops = etcdserverpb_TxnRequest_failure(from, &txn.failure_count);
-    txn.failure = to_ops(ops, txn.failure_count, arena);
-    return txn;
 }
 
 /* ---- KV -------------------------------------------------------------------------------------- */
@@ -166,7 +38,7 @@ struct rpc__error rpc__etcd_decode_range(struct rpc__decoding *d) {
     const etcdserverpb_RangeRequest *from = PARSE(RangeRequest, d->body, d->arena);
     if (from == NULL)
         return rpc__etcd_malformed;
-    struct kv_range range = to_range(from);
+    struct kv_range range = etcd_range_of(from);
     enum kv_problem problem = kv_range_check(&range);
     if (problem != KV_PROBLEM_NONE)
         return broken(problem);
@@ -208,7 +80,7 @@ struct rpc__error rpc__etcd_decode_put(struct rpc__decoding *d) {
     const etcdserverpb_PutRequest *from = PARSE(PutRequest, d->body, d->arena);
     if (from == NULL)
         return rpc__etcd_malformed;
-    struct kv_op put = {.kind = KV_OP_PUT, .put = to_put(from)};
+    struct kv_op put = {.kind = KV_OP_PUT, .put = etcd_put_of(from)};
     put.put.is_alone = true;
     return take_op(d, &put);
 }
@@ -217,7 +89,7 @@ struct rpc__error rpc__etcd_decode_delete(struct rpc__decoding *d) {
     const etcdserverpb_DeleteRangeRequest *from = PARSE(DeleteRangeRequest, d->body, d->arena);
     if (from == NULL)
         return rpc__etcd_malformed;
-    return take_op(d, &(struct kv_op){.kind = KV_OP_DELETE, .delete = to_delete(from)});
+    return take_op(d, &(struct kv_op){.kind = KV_OP_DELETE, .delete = etcd_delete_of(from)});
 }
 
 /* Whether all that it does is to read the asked member's own state. */
@@ -256,7 +128,7 @@ struct rpc__error rpc__etcd_decode_txn(struct rpc__decoding *d) {
     const etcdserverpb_TxnRequest *from = PARSE(TxnRequest, d->body, d->arena);
     if (from == NULL)
         return rpc__etcd_malformed;
-    struct kv_txn txn = to_txn(from, d->arena);
+    struct kv_txn txn = etcd_txn_of(from, d->arena);
     const etcdserverpb_RequestOp *const *success = etcdserverpb_TxnRequest_success(from, NULL);
     const etcdserverpb_RequestOp *const *failure = etcdserverpb_TxnRequest_failure(from, NULL);
     d->request->is_stale =
