@@ -212,7 +212,8 @@ static enum status start(struct server *s) {
     if (status == STATUS_OK)
         status = bootstrap_node_new(s);
     /* A cluster that --reset-bootstrap gives up gets no replica. */
-    bool has_cluster = s->summary.identity.cluster_id != 0 && !s->settings->is_resetting_bootstrap;
+    bool is_reset = s->bootstrap && s->settings->is_resetting_bootstrap;
+    bool has_cluster = s->summary.identity.cluster_id != 0 && !is_reset;
     if (status == STATUS_OK && has_cluster && !s->is_rebuilding)
         status = server__make_replica(s);
     if (status == STATUS_OK)
