@@ -6,12 +6,16 @@ import json
 import shutil
 
 from support import expect, main, test
+from support.client import Client
 from support.contents import call, contents, expect_equal, files_of, revision_of, watch
 from support.kills import killed_at, recover_after_each_sync
 from support.membership import admit, members
+from support.proto import cluster as messages
 from support.scene import ask, enable, login, stream
 from support.shell import ERROR, USAGE, Shell
 from support.story import CLI, SERVER, wait_until
+
+import grpc
 
 JUMP = 10**9
 SMALL = {"LOG_RESERVE_MB": 8, "STATE_RESERVE_MB": 8, "STATE_OVERLAY_MB": 1}
@@ -168,6 +172,23 @@ def a_snapshot_that_etcdctl_took_is_restored_and_imported(story):
     expect("raised_revision" not in Shell(live.address).json("import", str(path)))
     flip(path, b"key-7")
     offline.fails(ERROR, "snapshot", "inspect", str(path), says=["checksum"])
+
+
+@test
+def the_cli_of_1_0_gets_its_format_and_loses_nothing(story):
+    old, new = fill(fill(story.server().start())), story.server()
+    client = Client(old.address)
+    client.channel = grpc.insecure_channel(old.address, [("grpc.primary_user_agent", "grpc-c/29.0.0"),
+                                                         ("grpc.enable_http_proxy", 0)])
+    save = client.channel.unary_stream("/phalanx.v1.ClusterService/SaveSnapshot",
+                                       response_deserializer=messages.SaveSnapshotResponse.FromString)
+    saved = b"".join(part.chunk for part in save(b""))
+    expect(saved.startswith(b"PHLXSNAP\1"))
+    offline.ok("snapshot", "restore", "-", "-data-dir", str(new.data_dir), stdin=saved)
+    expect_equal(contents(new.start().client()), contents(client), "the restored node")
+    call(client, "Lease/LeaseGrant TTL:900")
+    expect(next(save(b"")).chunk.startswith(b"PHLXSNAP\2"), "2.1 would restore it without the lease")
+    client.close()
 
 
 if __name__ == "__main__":

@@ -292,3 +292,12 @@ bool rpc__refuse_if_draining(struct rpc_call *call) {
     rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, rpc__api(call)->stopping);
     return true;
 }
+
+bool rpc__call_agent_is(const struct rpc_call *call, const char *prefix) {
+    for (size_t i = 0; i < call->metadata.count; i++) {
+        const grpc_metadata *entry = &call->metadata.metadata[i];
+        if (grpc_slice_str_cmp(entry->key, "user-agent") == 0)
+            return grpc_slice_buf_start_eq(entry->value, prefix, strlen(prefix));
+    }
+    return false;
+}

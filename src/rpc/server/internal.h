@@ -484,6 +484,9 @@ struct rpc_call *rpc__call_inside(struct rpc__queue *queue, struct rpc__route *r
 
 /* The message that came with the call; false: there was none. Valid until the answer is away. */
 bool rpc__call_body(struct rpc_call *call, struct bytes *ret_body);
+
+/* Whether the caller's user agent begins with `prefix`. */
+bool rpc__call_agent_is(const struct rpc_call *call, const char *prefix);
 /* A reference to it, which may outlive the call; empty: there was none. */
 grpc_slice rpc__call_message_ref(struct rpc_call *call);
 

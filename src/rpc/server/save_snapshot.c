@@ -12,6 +12,7 @@ struct rpc_stream {
     struct rpc__blocking blocking;
     struct rpc__caller *caller;
     const struct rpc__api *api;
+    bool may_be_of_1_0;
     struct sha256 digest;                 /* with bbolt: of what was written */
     bool (*is_in_the_way)(void *context); /* the writer's own, or NULL */
     void *context;
@@ -52,9 +53,11 @@ static const struct rpc__stream_kind saving = {
 static struct rpc_stream *stream_new(struct rpc_call *call) {
     const struct rpc__api *api = rpc__api(call);
     struct rpc__caller *caller = rpc__caller_ref(call->caller);
+    bool may_be_of_1_0 = rpc__call_agent_is(call, "grpc-c/");
     struct rpc__stream *stream = rpc__stream_open(call, &saving);
     struct rpc_stream *saved = rpc__stream_user(stream);
     saved->api = api;
+    saved->may_be_of_1_0 = may_be_of_1_0;
     saved->caller = caller;
     sha256_init(&saved->digest);
     rpc__blocking_init(&saved->blocking, stream);
@@ -91,6 +94,10 @@ static bool has_to_go(struct rpc__blocking *blocking, uint64_t waited_ms) {
 
 bool rpc_stream_is_etcd(const struct rpc_stream *stream) {
     return stream->api->has_bolt_snapshots;
+}
+
+bool rpc_stream_may_be_of_1_0(const struct rpc_stream *stream) {
+    return stream->may_be_of_1_0;
 }
 
 bool rpc_stream_is_over(struct rpc_stream *stream) {

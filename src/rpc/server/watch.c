@@ -118,16 +118,6 @@ void rpc__watch_begin(struct rpc_watch *watch, struct rpc__stream *stream,
     watch->client = watch->handlers->on_open(watch->handlers->context, watch);
 }
 
-static bool is_from_gateway(const struct rpc_call *call) {
-    for (size_t i = 0; i < call->metadata.count; i++) {
-        const grpc_metadata *entry = &call->metadata.metadata[i];
-        if (grpc_slice_str_cmp(entry->key, "user-agent") == 0)
-            return grpc_slice_buf_start_eq(entry->value, RPC_JSON_USER_AGENT,
-                                           sizeof RPC_JSON_USER_AGENT - 1);
-    }
-    return false;
-}
-
 void rpc__watch_open(struct rpc_call *call, const struct rpc__watch_api *api) {
     bool needs_leader = rpc__call_needs_leader(call);
     if (rpc__refuse_stream(call) || (needs_leader && rpc__refuse_if_leaderless(call)))
@@ -136,7 +126,7 @@ void rpc__watch_open(struct rpc_call *call, const struct rpc__watch_api *api) {
         rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, "this server has no watches");
         return;
     }
-    bool is_http = is_from_gateway(call);
+    bool is_http = rpc__call_agent_is(call, RPC_JSON_USER_AGENT);
     struct rpc__caller *caller = rpc__caller_ref(call->caller);
     struct rpc__stream *stream = rpc__stream_open(call, &kind);
     struct rpc_watch *watch = rpc__stream_user(stream);

@@ -56,7 +56,7 @@ def a_killed_cluster_migrates_in_place(story):
     first.start()
     for node in cluster.others(first):
         node.launch("--rejoin").wait_for_log("msg=serving")
-        admit(node, cluster.leader)
+        admit(node, lambda: first)
     expect(items(second) == wanted)
     expect(second.put("next", "").revision == revision + 1)
 
