@@ -148,7 +148,7 @@ static void a_late_pre_vote_of_the_leader_is_no_resignation(void **state) {
 #define READ_EVERY_MS 5
 #define READS 200
 
-/* London leads. No read takes more than 1.1 times the round trips that it needs. */
+/* London leads. A read takes the round trips that it needs, within a tenth. Less would be unsafe. */
 static void expect_read_latency(enum city city, bool has_lease_reads, uint64_t trips_ms) {
     struct net *net = given_the_mesh(city_id(LHR), 1, has_lease_reads);
     const struct net_node *node = net_node(net, city_id(city));
@@ -156,8 +156,10 @@ static void expect_read_latency(enum city city, bool has_lease_reads, uint64_t t
     for (int i = 0; i < READS; i++) {
         assert_int_equal(net_read(net, node->id), STATUS_OK);
         net_elapse(net, READ_EVERY_MS);
-        assert_in_range((node->token - node->confirmed_token) * READ_EVERY_MS, 1,
-                        trips_ms * 11 / 10);
+        uint64_t oldest_ms = (node->token - node->confirmed_token) * READ_EVERY_MS;
+        if (node->confirmed_token > 0)
+            assert_true(oldest_ms >= trips_ms * 9 / 10);
+        assert_in_range(oldest_ms, 1, trips_ms * 11 / 10);
     }
     net_free(net);
 }
