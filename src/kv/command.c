@@ -334,6 +334,10 @@ bool kv_command_is_freeing(struct bytes payload) {
            kv_request_is_freeing(&command.request);
 }
 
+bool kv_command_is_auth_change(struct bytes payload) {
+    return payload.len > 1 && payload.data[1] == numbers[KV_AUTH_CHANGE];
+}
+
 bool kv_command_is_setting(struct bytes payload) {
     return payload.len > 1 && payload.data[1] == numbers[KV_SETTING];
 }

@@ -465,6 +465,8 @@ bool kv_command_is_freeing(struct bytes payload);
 bool kv_command_may_prevent_renewal(struct bytes payload, int64_t lease);
 /* Whether it sets a setting of the cluster. */
 bool kv_command_is_setting(struct bytes payload);
+/* Whether it changes users or roles, or switches authentication. */
+bool kv_command_is_auth_change(struct bytes payload);
 void kv_command_encode(const struct kv_request *request, uint64_t logged_ms, uint8_t *data,
                        size_t size);
 

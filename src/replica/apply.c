@@ -79,6 +79,8 @@ static void apply_entry(struct replica *r, const struct raft_entry *entry) {
         r->status.setting_index = entry->index;
         replica__rules_load(r);
     }
+    r->has_new_users |=
+        entry->type == RAFT_ENTRY_COMMAND && kv_command_is_auth_change(entry->payload);
     replica__tell_auth(r);
     complete(r, &response);
 }
@@ -189,6 +191,7 @@ uint64_t replica__flush_deadline_ms(const struct replica *r) {
     /* If the log gets damaged, the members in the state decide whether the others can do without
      * it. */
     bool is_asked_for = !TAILQ_EMPTY(&r->snapshots) || r->has_final_flush || r->has_new_members;
+    is_asked_for |= r->has_new_users; /* replica__gate_gives_up() */
     /* On a full disk, the space that deletes free shows only after their flush. */
     uint64_t wait_ms = replica__disk_is_tight(r) ? DISK_RETRY_MS : r->config.flush_ms;
     return is_asked_for ? 0 : r->dirty_since_ms + least(wait_ms, r->config.flush_ms);
@@ -204,7 +207,7 @@ void replica__flush(struct replica *r) {
         return;
     }
     r->is_flushing = true;
-    r->has_new_members = false;
+    r->has_new_members = r->has_new_users = false;
     r->ports->state.flush(r->ports->state.context, &r->flush);
 }
 

@@ -114,8 +114,9 @@ struct replica {
     uint64_t dirty_since_ms; /* valid while the machine is dirty */
     uint64_t appended_at_ms; /* the last entry */
     struct kv_auth_status told_auth;
-    raft_term token_key_term;           /* in which this leader proposed a missing token key */
-    bool has_new_members;               /* a configuration was applied that no flush has yet */
+    raft_term token_key_term; /* in which this leader proposed a missing token key */
+    bool has_new_users;       /* a change of users or roles was applied that no flush has yet */
+    bool has_new_members;     /* a configuration was applied that no flush has yet */
     struct replica_snapshots snapshots; /* waiting for a flush */
 
     /* Snapshots from peer to peer. */
@@ -219,7 +220,8 @@ bool replica__gate_holds(struct replica *r, struct replica_event *event); /* tru
 void replica__gate_confirmed(struct replica *r, const struct raft_read *read);
 void replica__gate_forwarded(struct replica *r, const struct replica_request *read);
 bool replica__may_read_stale(const struct replica *r);
-bool replica__gate_opens(struct replica *r); /* true: step the events that it kept */
+bool replica__gate_gives_up(struct replica *r); /* without a leader; true: it serves what it has */
+bool replica__gate_opens(struct replica *r);    /* true: step the events that it kept */
 
 /* messages.c */
 void replica__message(struct replica *r, struct replica_message *message);

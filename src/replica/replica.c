@@ -229,7 +229,7 @@ static bool has_leader(const struct replica *r) {
 static void watch_leader(struct replica *r) {
     become_ready(r);
     bool is_led = has_leader(r);
-    bool gives_up = !is_led && !r->has_past && r->now_ms >= r->alone_ms;
+    bool gives_up = !is_led && replica__gate_gives_up(r);
     r->has_past = r->has_past || gives_up;
     if (is_led || gives_up)
         replica__requests_resume(r);

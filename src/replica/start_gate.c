@@ -49,3 +49,24 @@ bool replica__gate_opens(struct replica *r) {
     }
     return is_open(r) && !STAILQ_EMPTY(&gate->events);
 }
+
+static enum status stop_at_auth_change(void *context, const struct raft_entry *entry) {
+    (void)context;
+    bool is_change = entry->type == RAFT_ENTRY_COMMAND && kv_command_is_auth_change(entry->payload);
+    return is_change ? STATUS_OVERLOAD : STATUS_OK;
+}
+
+/* Before a crash this node may have enforced a change of users that its state lacks. It must not
+ * fall back to the older permissions, so with such an entry in its log it waits for a leader. */
+bool replica__gate_gives_up(struct replica *r) {
+    if (r->has_past || r->now_ms < r->alone_ms)
+        return false;
+    const struct replica_log_ports *log = &r->ports->log;
+    raft_index first = kv_machine_meta(r->machine)->applied_index + 1;
+    raft_index last = r->pending_log.first - 1;
+    if (first > last ||
+        log->read(log->context, first, last, stop_at_auth_change, NULL) == STATUS_OK)
+        return true;
+    r->alone_ms = UINT64_MAX;
+    return false;
+}
