@@ -28,7 +28,7 @@ STRANGER = ("UNAUTHENTICATED authentication is enabled: log in first",
 
 # Open to everybody. Nodes prove who they are.
 OPEN = ("grpc.health.v1.Health/", "grpc.reflection.", "phalanx.v1.RaftService/",
-        "etcdserverpb.Auth/Authenticate")
+        "etcdserverpb.Auth/Authenticate", "etcdserverpb.Auth/AuthStatus")
 
 
 @test
