@@ -54,7 +54,7 @@ struct auth_login {
 };
 
 /* A stream keeps its login, so it has to ask again: whether the login has expired, and whether it
- * has expired or the signing key was rotated. The state machine checks the user and the password. */
+ * has expired or the signing key was rotated. The state machine checks user and password. */
 bool auth_login_has_expired(const struct auth_login *login);
 bool auth_login_has_ended(const struct auth *auth, const struct auth_login *login);
 

@@ -126,7 +126,7 @@ void rpc__long_call_on_wake(struct rpc__stream *stream) {
         call->go_on(call);
 }
 
-/* Each request is checked by itself. A call that waits makes one now, and ends if that is denied. */
+/* Each request is checked by itself. A call that waits makes one now, and ends if it is denied. */
 void rpc__long_call_on_users_changed(struct rpc__stream *stream) {
     if (rpc__stream_permit_if_open(stream))
         return;

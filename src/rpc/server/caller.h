@@ -1,7 +1,7 @@
 /* Who sends a call, and whether it may. Private to the room.
  *
  * The state machine checks each request that it answers. For all other methods their row
- * (service.h) says what they need, and the machine is asked before the method is called. So nothing is
+ * (service.h) says what they need, and the machine is asked before the method runs. So nothing is
  * decided here. */
 #ifndef PHALANX_RPC_CALLER_H
 #define PHALANX_RPC_CALLER_H
@@ -39,7 +39,7 @@ bool rpc__has_auth(const struct rpc_server *server);
  * cannot tell: it asks the state machine, which waits for that. */
 bool rpc__is_open_to_all(const struct rpc_server *server);
 
-/* Whether the call needs its caller's login, and that has ended since it was checked. Any thread. */
+/* Whether the call needs its caller's login, and that has ended since its check. Any thread. */
 bool rpc__call_has_lost_login(const struct rpc_call *call);
 
 /* Ask the state machine whether the caller has a right. `on_verdict` gets an answer with

@@ -3,7 +3,7 @@
 #include "base/arena.h"
 #include "base/mix.h"
 #include "os/clock.h"
-#include "rpc/server/internal.h"
+#include "rpc/server/caller.h"
 #include "rpc/server/reply_buffer.h"
 
 #include <grpc/support/alloc.h>
@@ -243,8 +243,9 @@ bool rpc_large_reply_run(struct rpc_large_reply *reply, struct kv_pin *pin,
         .begin = on_begin,
         .add = appender != NULL ? append_item : collect_item,
     };
-    struct kv_response response;
-    kv_pin_read(pin, &output, &response);
+    struct kv_response response = {.status = STATUS_INVALID, .problem = KV_PROBLEM_LOGIN_ENDED};
+    if (!rpc__call_has_lost_login(reply->call))
+        kv_pin_read(pin, &output, &response);
     if (response.status == STATUS_OK)
         response.status = complete(&b, &response);
     if (response.status == STATUS_OK)

@@ -118,7 +118,7 @@ void rpc__stream_cancel(struct rpc__stream *stream, grpc_status_code code, const
 
 /* The client's permissions hold as of this `users_version` of the server. */
 void rpc__stream_permit(struct rpc__stream *stream, uint64_t users_version);
-/* For on_users_changed(): permits the stream if authentication is disabled. False: it is enabled. */
+/* For on_users_changed(): permits the stream if authentication is disabled. False: it is not. */
 bool rpc__stream_permit_if_open(struct rpc__stream *stream);
 
 /* Bytes that wait to be sent. If they reach `queue_bytes_max`, on_room() follows. */

@@ -167,7 +167,7 @@ static void begin_to_watch(struct rpc_watch *watch, const struct watch_wish *wis
     watch->api->create(watch, wish);
 }
 
-/* Clients give up a refused watcher for good, so a failure that may pass ends the stream instead. */
+/* Clients give up a refused watcher for good, so a failure that may pass ends the stream. */
 static void refuse(struct rpc_watch *watch, const struct rpc__answer *answer) {
     bool may_pass = answer->code == GRPC_STATUS_UNAVAILABLE ||
                     answer->code == GRPC_STATUS_DEADLINE_EXCEEDED ||
