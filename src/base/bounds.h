@@ -87,14 +87,10 @@
 /* Requests in progress in the server. The next one is refused on arrival. */
 #define REQUESTS_MAX ((size_t)16384)
 
-/* Bytes of all responses that wait for their callers. Beyond this, reads with large responses get
- * RESOURCE_EXHAUSTED. Small ones are always answered: REQUESTS_MAX bounds them. */
+/* Bytes of all responses that wait for their callers. From half of this on, reads queue for memory
+ * (src/reads). Small responses are always sent: REQUESTS_MAX bounds them. */
 #define REPLY_BYTES_MAX (128 * MIB)
 #define REPLY_SMALL_BYTES_MAX (4 * KIB)
-
-/* Bytes that large reads hold until they are complete: room for a list that a client can still take
- * in one message. Beyond this, they get RESOURCE_EXHAUSTED. */
-#define LARGE_READ_BYTES_MAX (1024 * MIB)
 
 /* The longest that a request waits, whatever its deadline says, in milliseconds. */
 #define REQUEST_WAIT_MS_MAX 5000

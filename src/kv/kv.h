@@ -2,7 +2,7 @@
  * log and the state on the disk; this room does no I/O. Which entries are appended, committed and
  * applied, and when, is decided by the caller.
  *
- * Threads: a machine belongs to one thread, that of the replica. */
+ * Threads: a machine belongs to one thread, that of the replica. Others read through pin.h. */
 #ifndef PHALANX_KV_H
 #define PHALANX_KV_H
 
@@ -552,7 +552,6 @@ struct kv_machine_config {
     uint64_t generation;   /* of the state behind the base */
     size_t memtable_bytes; /* flush when the active memtable reaches this size, */
     uint64_t flush_seed;   /* or up to a third earlier, at random; 0: never earlier */
-    size_t slice_work;     /* of a large read, as range.h counts it; 0: about a millisecond's */
     size_t step_work; /* after which a large entry pauses; 0: entries are applied in one call */
 };
 
@@ -601,21 +600,6 @@ bool kv_machine_is_over_budget(struct kv_machine *m, const struct kv_request *re
  * response points to is borrowed until the next call that changes the machine or reads it. */
 void kv_machine_read(struct kv_machine *m, const struct kv_request *request,
                      struct kv_response *ret_response);
-
-/* A large read takes too long to be done in one go: a range may have very many keys. So it is done
- * in slices, and the machine may change between them. All slices see the revision of the first one,
- * and the response is what it would have been then. */
-struct kv_slices; /* what a large read has so far, in memory of its own */
-
-/* Like kv_machine_read(), but a range is read up to the end of the next slice. True: this is the
- * response; it may also borrow from the slices. False: call it again. `*slices` is NULL before the
- * first call, and stays so if that one finishes the read.
- *
- * If a compaction passes the revision, a read of the newest one starts over. */
-MUST_USE bool kv_machine_read_slice(struct kv_machine *m, const struct kv_request *request,
-                                    struct kv_slices **slices, struct kv_response *ret_response);
-size_t kv_slices_bytes(const struct kv_slices *slices); /* the memory that they hold */
-void kv_slices_free(struct kv_slices *slices);
 
 struct kv_lease {
     int64_t id;

@@ -31,7 +31,6 @@ enum status kv_machine_new(const struct kv_machine_config *config,
         m->meta.revision--;
     m->memtable_bytes = config->memtable_bytes;
     m->flush_seed = config->flush_seed;
-    m->slice_work = config->slice_work > 0 ? config->slice_work : KV_SLICE_WORK;
     m->frozen_index = config->meta.applied_index;
     m->flush.generation = config->generation;
     m->items = calloc(SCAN_ITEMS_MAX, sizeof *m->items);

@@ -19,7 +19,6 @@ struct kv_machine {
     struct kv_auth_status auth; /* revision 0: not read yet */
     size_t memtable_bytes;
     uint64_t flush_seed;
-    size_t slice_work;                    /* of a large read */
     raft_index frozen_index;              /* applied index when the last memtable was frozen */
     uint64_t unflushed_log_bytes;         /* log bytes of the entries applied since then */
     struct kv_flush flush;                /* the flush under way; valid while view.frozen is set */

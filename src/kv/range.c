@@ -166,8 +166,7 @@ void kv__range_hash(struct kv_machine *m, const struct kv_range *range,
     if (response->problem != KV_PROBLEM_NONE)
         return;
     kv__reading_begin(&reading, m, range, m->meta.revision);
-    reading.is_hashed = true;
-    response->status = kv__reading_walk(&reading);
+    response->status = kv__range_each(m, &reading.walk, kv__hash_item, &reading);
     kv__reading_hash(&reading, response);
 }
 
@@ -270,8 +269,7 @@ void kv__reading_begin(struct kv_reading *reading, struct kv_machine *m,
 }
 
 enum status kv__reading_walk(struct kv_reading *reading) {
-    return kv__range_each(reading->m, &reading->walk, reading->is_hashed ? kv__hash_item : take,
-                          reading);
+    return kv__range_each(reading->m, &reading->walk, take, reading);
 }
 
 enum status kv__reading_end(struct kv_reading *reading, struct kv_result *ret_result) {

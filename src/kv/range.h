@@ -85,17 +85,12 @@ struct kv_reading {
     uint64_t items_max; /* kept before they are sorted */
     int64_t count;
     struct kv_items items;
-    bool is_hashed; /* for KV_HASH: the items go into the hash, and are not kept */
-    uint32_t hash;
+    uint32_t hash; /* for KV_HASH */
 };
 void kv__reading_begin(struct kv_reading *reading, struct kv_machine *m,
                        const struct kv_range *range, int64_t newest);
 MUST_USE enum status kv__reading_walk(struct kv_reading *reading);
 MUST_USE enum status kv__reading_end(struct kv_reading *reading, struct kv_result *ret_result);
-
-/* The slices of large reads: about a millisecond, which is so many keys that are only counted, or
- * some 300 small items. */
-#define KV_SLICE_WORK (2048 * KV_KEY_WORK)
 
 /* Whether a revision is too new or too old to be read. */
 enum kv_problem kv__range_problem(const struct kv_machine *m, int64_t revision);

@@ -101,6 +101,7 @@ static enum status run_until(struct kv_machine *m, struct bytes bytes, enum kv_p
         return refuse_malformed(status, response);
     plan->changes = &changes;
     plan->has_budget = true;
+    plan->is_read = end == KV_PASS_DONE;
     while (status == STATUS_OK && is_before(plan, end))
         status = m->view.skipped > skipped_max ? STATUS_OVERLOAD : advance(plan);
     if (status == STATUS_OK)

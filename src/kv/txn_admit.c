@@ -90,6 +90,15 @@ static uint64_t collected_bytes(const struct kv_plan *plan, const struct kv_rang
                              : progress->first_bytes;
 }
 
+/* What a read collects beyond its limit takes no memory, so it counts as read. */
+static uint64_t discarded_bytes(const struct kv_plan *plan, const struct kv_range *range) {
+    if (!plan->is_read || range->limit <= 0)
+        return 0;
+    uint64_t items = least(plan->progress.items, (uint64_t)range->limit);
+    uint64_t collected = collected_bytes(plan, range);
+    return collected - least(collected, items * plan->progress.largest_bytes);
+}
+
 /* A range also sees what the transaction has put before it. */
 static uint64_t own_bytes(struct kv_plan *plan, const struct kv_range *range) {
     uint64_t bytes = 0;
@@ -118,7 +127,9 @@ static enum status measure(struct kv_plan *plan, const struct kv_range *range, s
     struct kv_cost cost = {.read_bytes = revision < newest ? measuring.walk.history_bytes : 0};
     if (status == STATUS_OK) {
         cost.keys = is_span ? plan->put_count : 0;
-        cost.returned_bytes = collected_bytes(plan, range) + own_bytes(plan, range);
+        uint64_t discarded = discarded_bytes(plan, range);
+        cost.returned_bytes = collected_bytes(plan, range) - discarded + own_bytes(plan, range);
+        cost.read_bytes += discarded;
     }
     kv__plan_charge(plan, cost);
     return status;

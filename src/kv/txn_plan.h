@@ -53,6 +53,7 @@ struct kv_plan {
     size_t node_count;
     bool may_be_large;
     bool has_budget;
+    bool is_read; /* it is not in the log, and borrows its items instead of copying them */
 
     enum kv_pass pass;
     size_t next; /* node */

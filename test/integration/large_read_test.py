@@ -166,6 +166,8 @@ def responses_queue_for_half_of_the_memory(story):
     expect(merged(begin(client.channel, "RangeStream")).count == 70 * KEYS_PER_MIB)
     for order, first in (("ASCEND", 0), ("DESCEND", 70 * KEYS_PER_MIB - 1)):
         expect(read(client, limit=10, sort_order=order).kvs[0].key == bulk.key(first))
+        op = {"request_range": bulk.PREFIX | {"limit": 10, "sort_order": order}}
+        expect(len(bulk.call(client, "Txn", success=[op]).responses[0].response_range.kvs) == 10)
     clients = [server.client() for _ in range(4)]
     with ThreadPoolExecutor(12) as pool:
         counts = pool.map(lambda each: len(read(each, limit=160).kvs), clients * 3)

@@ -11,7 +11,8 @@ foreach(file IN LISTS files)
 endforeach()
 
 function(phalanx_sim_library name)
-  add_library(${name} STATIC ${sim_sources} ${CMAKE_SOURCE_DIR}/test/support/memory_base.c)
+  add_library(${name} STATIC ${sim_sources} ${CMAKE_SOURCE_DIR}/test/support/memory_base.c
+    ${CMAKE_SOURCE_DIR}/test/support/pin_reader.c)
   phalanx_include(${name} PUBLIC src cmd test)
   target_link_libraries(${name} PUBLIC phalanx_version PRIVATE phalanx_flags)
 endfunction()

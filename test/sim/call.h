@@ -79,6 +79,8 @@ struct sim_call {
     void *context;
     uint64_t tag;
 
+    struct kv_pin *pin; /* while a reader thread would have it */
+
     uint64_t number; /* of the last forwarding; 0: never forwarded */
     bool is_away;    /* the leader has it */
     struct replica_catch_up catch_up;

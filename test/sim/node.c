@@ -5,6 +5,7 @@
 #include "sim/image.h"
 #include "sim/sim.h"
 #include "store/restart.h"
+#include "support/pin_reader.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -182,6 +183,41 @@ static void port_reply(void *context, struct replica_request *request,
     sim_call_answer(call, node, response);
 }
 
+/* One range or transaction in four counts as large. */
+static size_t port_read_work_max(void *context, struct replica_request *request, bool is_busy) {
+    struct sim_node *node = context;
+    enum kv_operation operation = request->request->operation;
+    bool may_be_large = operation == KV_RANGE || operation == KV_READ_TXN || operation == KV_SCAN;
+    (void)is_busy;
+    return may_be_large && sim_random_percent(&node->random, 25) ? 1 : SIZE_MAX / 2;
+}
+
+static void finish_read(void *context, void *data, uint64_t life) {
+    struct sim_node *node = context;
+    struct sim_call *call = data;
+    if (!node->replica || node->disk.life != life)
+        return;
+    struct arena memory = {0};
+    struct kv_pin *pin = call->pin;
+    struct kv_response response = pin_read_all(pin, &memory);
+    if (response.status == STATUS_CORRUPT)
+        response = (struct kv_response){.status = STATUS_UNAVAILABLE};
+    call->pin = NULL;
+    sim_call_answer(call, node, &response);
+    replica_unpin(node->replica, pin);
+    arena_close(&memory);
+}
+
+/* The node applies, flushes and installs snapshots until the pin is read. */
+static void port_read_take(void *context, struct replica_request *request) {
+    struct sim_node *node = context;
+    struct sim_call *call = (struct sim_call *)request;
+    sim_revisions_compacted(node->sim, node);
+    CHECK(replica_pin(node->replica, request->request, &call->pin) == STATUS_OK);
+    sim_plan(node->sim, sim_random_below(&node->random, 50000), finish_read, node, call,
+             node->disk.life);
+}
+
 /* In some worlds clients find the leader by themselves. */
 static void port_forward(void *context, struct replica_request *request, raft_id leader) {
     struct sim_node *node = context;
@@ -328,6 +364,7 @@ static struct replica_config config_of(struct sim_node *node, const struct store
                   .peers = {.context = node, .send = port_send, .message_done = port_message_done},
                   .snapshots = {.context = node, .save = port_snapshot, .install = port_install},
                   .changes = {.context = node, .done = port_change_done},
+                  .reads = {node, port_read_work_max, port_read_take},
                   .context = node,
                   .reply = port_reply,
                   .forward = port_forward,
@@ -355,7 +392,6 @@ static struct replica_config config_of(struct sim_node *node, const struct store
         .generation = 1,
         .memtable_bytes = 16 * MIB,
         .flush_seed = node->number + 1,
-        .slice_work = 600, /* three keys: so reads are done in slices here too */
     };
     if (node->sim->weather.has_large_entries) {
         config.machine.step_work = (size_t)1 << (node->number % 3 * 5);
@@ -428,7 +464,11 @@ static void drop_events(struct sim_node *node) {
 
 static void drop_calls(struct sim_node *node) {
     while (!LIST_EMPTY(&node->calls)) {
-        sim_call_break(LIST_FIRST(&node->calls));
+        struct sim_call *call = LIST_FIRST(&node->calls);
+        if (call->pin)
+            replica_unpin(node->replica, call->pin);
+        call->pin = NULL;
+        sim_call_break(call);
     }
 }
 
