@@ -26,11 +26,11 @@ def slow_channel(story, node):
     return channel
 
 
-def begin(channel, method, token=None, **fields):
+def begin(channel, method, token=None, timeout=None, **fields):
     """Starts a Range or a RangeStream; its messages are received by iterating."""
     stub = channel.unary_stream(f"/etcdserverpb.KV/{method}", etcd_kv.RangeRequest.SerializeToString,
                                 getattr(etcd_kv, method + "Response").FromString)
-    return stub(etcd_kv.RangeRequest(**bulk.PREFIX | fields), timeout=patient(120),
+    return stub(etcd_kv.RangeRequest(**bulk.PREFIX | fields), timeout=timeout or patient(120),
                 metadata=[("token", token)] if token else None)
 
 
@@ -176,6 +176,8 @@ def responses_queue_for_half_of_the_memory(story):
     idle_mib = anonymous_mib(server)
     stalled = begin(slow_channel(story, server), "Range", limit=63 * KEYS_PER_MIB)
     stalled.initial_metadata()
+    impatient = begin(client.channel, "Range", timeout=0.05, limit=63 * KEYS_PER_MIB)
+    expect(end_of(impatient)[0] in (CODE.DEADLINE_EXCEEDED, CODE.UNAVAILABLE))
     expect(is_sanitized(server) or anonymous_mib(server) - idle_mib < 1.2 * 63)
     expect(client.get(bulk.key(0)).found and len(read(client, limit=50).kvs) == 50)
     expect(len(read(client, limit=63 * KEYS_PER_MIB).kvs) == 63 * KEYS_PER_MIB)

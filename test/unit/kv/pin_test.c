@@ -125,6 +125,8 @@ static void assert_same(const struct kv_response *a, const struct kv_response *b
     assert_int_equal(a->result.count, b->result.count);
     assert_int_equal(a->result.has_more, b->result.has_more);
     assert_int_equal(a->result.item_count, b->result.item_count);
+    for (size_t i = 0; i < a->result.result_count; i++)
+        assert_int_equal(a->result.results[i].count, b->result.results[i].count);
     for (size_t i = 0; i < a->result.item_count; i++)
         assert_same_item(&a->result.items[i], &b->result.items[i]);
 }
@@ -203,6 +205,14 @@ static void a_pin_keeps_a_memtable_that_is_being_flushed(void **state) {
 }
 
 static void read_while_paused(struct applier *r) {
+    const struct kv_op ops[] = {a_range("a", "*")};
+    const struct kv_txn txn = {SUCCESS(ops)};
+    uint8_t data[256];
+    struct reading reading;
+    kv_txn_encode(&txn, data, kv_txn_size(&txn));
+    begin(r, &reading,
+          (struct kv_request){.operation = KV_READ_TXN, .txn = bytes_of(data, kv_txn_size(&txn))});
+    finish(r, &reading);
     work_of(r, everything());
     work_of(r, (struct kv_range){.span = everything().span, .is_count_only = true});
 }
