@@ -24,6 +24,12 @@ LARGE_VALUES = 640
 LARGE_VALUE = b"v" * bulk.MIB
 
 
+def written_bytes(node):
+    """To files. The size of the state would not do, since a flush reuses free pages."""
+    lines = Path(f"/proc/{node.process.pid}/io").read_text().splitlines()
+    return int(dict(line.split(": ") for line in lines)["wchar"])
+
+
 class LimitedCluster:
     """Its election timeout is half of the default."""
 
@@ -65,10 +71,10 @@ class LimitedCluster:
         index = self.nodes.wait_level().applied_index
         for node in self.nodes:
             node.wait_for_status(lambda status: status.flushed_index >= index, 60)
-        sizes = {node: node.status().state_file_bytes for node in self.nodes}
+        sizes = {node: written_bytes(node) for node in self.nodes}
         with ThreadPoolExecutor() as pool:
             call = pool.submit(bulk.call, self.client, method, **fields)
-            wait_until(lambda: all(node.status().state_file_bytes > size + 32 * bulk.MIB
+            wait_until(lambda: all(written_bytes(node) > size + 48 * bulk.MIB
                                    for node, size in sizes.items()), 60, "that all flush a part")
             for node in self.nodes:
                 expect(node.client().get(bulk.key(0), stale=True).value == b"v")
