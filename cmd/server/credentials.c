@@ -26,6 +26,8 @@ bool credentials_describe(const struct settings *settings, enum credentials_use 
         .ca_path = side.ca,
         .server_name = settings->tls_name,
         .admits_uncertified = !side.needs_certificate,
+        .ignores_certificates =
+            use == CREDENTIALS_CLIENTS && settings_ignores_client_certificates(settings),
         .admits_uncertified_nodes = use == CREDENTIALS_PEERS && !side.needs_certificate,
         .common_names = side.common_names,
         .hosts = side.hosts,

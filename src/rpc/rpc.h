@@ -51,6 +51,7 @@ struct rpc_tls {
 
     /* The rest applies to listeners. Lists have commas. */
     bool admits_uncertified;       /* a client needs no certificate */
+    bool ignores_certificates;     /* and is not asked for one */
     bool admits_uncertified_nodes; /* nor does a node, unless there is a `server_name` */
     const char *common_names;      /* a certificate needs one of them as its CN */
     const char *hosts;    /* a certificate must be valid for one of these names or IP addresses */

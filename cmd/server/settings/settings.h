@@ -187,6 +187,9 @@ struct settings_tls {
 
 struct settings_tls settings_client_tls(const struct settings *s);
 
+/* phalanx-etcd without any CA does not ask clients for a certificate, which it could not verify. */
+bool settings_ignores_client_certificates(const struct settings *s);
+
 /* PEER_TLS_*, with the files of TLS_* where those are unset. */
 struct settings_tls settings_peer_tls(const struct settings *s);
 

@@ -20,6 +20,15 @@ struct settings_tls settings_client_tls(const struct settings *s) {
     };
 }
 
+bool settings_ignores_client_certificates(const struct settings *s) {
+    for (size_t i = 0; i < s->listener_count; i++)
+        if ((s->listeners[i].services & SETTINGS_SERVES_PEERS) &&
+            s->listeners[i].services != SETTINGS_SERVES_PEERS)
+            return false;
+    return s->is_etcd && !s->tls_client_auth && s->tls_crl[0] == '\0' &&
+           s->peer_tls_ca[0] == '\0' && strcmp(s->tls_ca, s->tls_certificate) == 0;
+}
+
 struct settings_tls settings_peer_tls(const struct settings *s) {
     const char *certificate = or_else(s->peer_tls_certificate, s->tls_certificate);
     const char *key = or_else(s->peer_tls_key, s->tls_key);

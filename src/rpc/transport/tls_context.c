@@ -302,6 +302,8 @@ static void set_policy(SSL_CTX *context, const struct rpc_tls *tls) {
                        SSL_VERIFY_PEER |
                            (tls->admits_uncertified ? 0 : SSL_VERIFY_FAIL_IF_NO_PEER_CERT),
                        NULL);
+    if (tls->admits_uncertified && tls->ignores_certificates)
+        SSL_CTX_set_verify(context, SSL_VERIFY_NONE, NULL);
     SSL_CTX_set_cert_verify_callback(context, verify, (void *)tls);
     /* A resumed session skips verification, so none may outlive the files that verified it. */
     uint8_t id[SSL_MAX_SID_CTX_LENGTH];

@@ -2,6 +2,7 @@
 #ifndef PHALANX_SERVER_SETTINGS_ETCD_INTERNAL_H
 #define PHALANX_SERVER_SETTINGS_ETCD_INTERNAL_H
 
+#include "base/arena.h"
 #include "server/settings/etcd/etcd.h"
 #include "server/settings/table.h"
 
@@ -37,6 +38,7 @@ const struct etcd__flag *etcd__flag_find(const char *name);
 /* One translation. It owns its texts. The first error is kept and later ones are dropped, so that
  * one check at the end is enough. */
 struct etcd__options {
+    struct arena texts;
     char *values[ETCD__FLAGS_MAX]; /* by position in etcd__flags; NULL: not given */
     size_t lines[ETCD__FLAGS_MAX]; /* in the configuration file; 0: not from there */
     const char *path;              /* of that file, or NULL; borrowed */
@@ -56,6 +58,9 @@ __attribute__((format(printf, 3, 4))) void etcd__refuse(struct etcd__options *o,
                                                         const char *format, ...);
 __attribute__((format(printf, 3, 4))) void etcd__warn(struct etcd__options *o, const char *flag,
                                                       const char *format, ...);
+
+/* A copy that lasts as long as the translation. */
+char *etcd__copy(struct etcd__options *o, const char *text);
 
 /* Record a flag, or a key in `line` of the file. Copies `value`; an empty one unsets the flag. */
 void etcd__take(struct etcd__options *o, const char *name, const char *value, size_t line);

@@ -5,7 +5,6 @@
 
 #include <ctype.h>
 #include <stdarg.h>
-#include <stdlib.h>
 
 #define VARIABLE_PREFIX "ETCD_"
 
@@ -39,6 +38,13 @@ void etcd__warn(struct etcd__options *o, const char *flag, const char *format, .
 
 /* ---- Values -------------------------------------------------------------------------------- */
 
+char *etcd__copy(struct etcd__options *o, const char *text) {
+    size_t size = strlen(text) + 1;
+    char *copy = arena_take(&o->texts, size);
+    CHECK(copy != NULL);
+    return memcpy(copy, text, size);
+}
+
 /* A misspelt name, or one of a later etcd, must not turn a protection off. */
 static bool may_protect(const char *name) {
     static const char *const words[] = {"allowed", "auth",      "ca-file", "cert",
@@ -69,16 +75,10 @@ void etcd__take(struct etcd__options *o, const char *name, const char *value, si
             take_unknown(o, name, line);
         return;
     }
-    char *copy = strdup(value);
-    CHECK(copy != NULL);
+    char *copy = etcd__copy(o, value);
     bool is_path = flag->setting != SETTING_COUNT && settings__table[flag->setting].is_path;
     settings__tidy(copy, is_path);
-    if (copy[0] == '\0') {
-        free(copy);
-        copy = NULL;
-    }
-    free(o->values[flag - etcd__flags]);
-    o->values[flag - etcd__flags] = copy;
+    o->values[flag - etcd__flags] = copy[0] != '\0' ? copy : NULL;
     o->lines[flag - etcd__flags] = line;
 }
 
@@ -148,7 +148,6 @@ static void replace_by_file(struct etcd__options *o) {
         if (may_protect(etcd__flags[i].name))
             etcd__warn(o, etcd__flags[i].name,
                        " is ignored: --config-file replaces all flags and variables");
-        free(o->values[i]);
         o->values[i] = NULL;
     }
     etcd__read_file(o);

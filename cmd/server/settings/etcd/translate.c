@@ -9,10 +9,7 @@
 #define MINUTE_NS (60000 * MILLISECOND_NS)
 
 void etcd__set(struct etcd__options *o, enum setting_id id, const char *flag, const char *value) {
-    char *copy = strdup(value);
-    CHECK(copy != NULL);
-    free(o->derived[id]);
-    o->derived[id] = copy;
+    o->derived[id] = etcd__copy(o, value);
     o->origins[id] = flag;
 }
 
@@ -227,9 +224,6 @@ enum status settings_parse_etcd(const struct settings_source *source, char *cons
         *ret_request = request;
     memcpy(ret_error, o.error, sizeof o.error);
     free(held);
-    for (size_t i = 0; i < ETCD__FLAGS_MAX; i++)
-        free(o.values[i]);
-    for (size_t i = 0; i < SETTING_COUNT; i++)
-        free(o.derived[i]);
+    arena_close(&o.texts);
     return is_valid ? STATUS_OK : STATUS_INVALID;
 }
