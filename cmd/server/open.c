@@ -203,6 +203,12 @@ static enum status open_state(struct server *s) {
     enum status status =
         store_state_open(s->directory, s->summary.state_generation, &options, &state, &s->meta);
     const char *problem = store_directory_problem(s->directory);
+    if (status == STATUS_STALE) {
+        log_error("the log is older than the state: put the matching log back, start once with "
+                  "--rejoin, or use phalanx recover",
+                  log_text("problem", problem));
+        return STATUS_CORRUPT;
+    }
     if (status == STATUS_OK && s->meta.applied_index + 1 < s->summary.first_index) {
         store_state_close(state); /* undamaged, but as useless as a damaged one */
         problem = "it ends before the log begins";

@@ -212,6 +212,14 @@ MUST_USE enum status store__state_any(const struct store_directory *directory, b
                                       uint64_t *ret_generation);
 /* Whether the directory has a state of any generation. */
 MUST_USE enum status store__state_exists(const struct store_directory *directory, bool *ret_exists);
+/* The state that the log names keeps its folder until the log names another. So if that folder is
+ * gone and a later state exists, the log is an older copy, and the later state is the current one. */
+MUST_USE enum status store__state_current(const struct store_directory *directory, uint64_t named,
+                                          uint64_t *ret_generation);
+/* Before the next state is built: removes an earlier attempt. If the current state was lost, it gets
+ * an empty folder, so that an interrupted attempt is not taken for it. */
+MUST_USE enum status store__state_prepare(const struct store_directory *directory,
+                                          uint64_t generation);
 /* Remove the state of one generation, or all states but one. It is fine if there is none. */
 enum status store__state_remove(const struct store_directory *directory, uint64_t generation);
 MUST_USE enum status store__state_remove_others(struct store_directory *directory,

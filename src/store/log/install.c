@@ -90,7 +90,7 @@ static enum status make_empty(struct store_directory *directory, uint64_t genera
     char name[STORE_STATE_NAME_BYTES];
     struct store_env *env;
     store__state_name(generation, name);
-    enum status status = store__state_remove(directory, generation);
+    enum status status = store__state_prepare(directory, generation);
     if (status == STATUS_OK)
         status = store__env_open(directory, name, &options, &env);
     if (status == STATUS_OK)

@@ -137,8 +137,11 @@ enum status store__survivor_records(struct store_survivor *survivor, kv_record_v
         .version = survivor->info.is_version_1 ? STORE_STREAM_VERSION_1 : STORE_STREAM_VERSION};
     if (survivor->is_state_ignored)
         return STATUS_OK;
-    store__state_name(survivor->log->head.state_generation, walk.name);
-    enum status status = store__survivor_walk(survivor->directory, walk.name, take_record, &walk);
+    uint64_t generation = survivor->log->head.state_generation;
+    enum status status = store__state_current(survivor->directory, generation, &generation);
+    store__state_name(generation, walk.name);
+    if (status == STATUS_OK)
+        status = store__survivor_walk(survivor->directory, walk.name, take_record, &walk);
     if (status == STATUS_OK)
         status = merge_journal(&walk, NULL);
     free(walk.journal);

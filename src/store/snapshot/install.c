@@ -19,7 +19,7 @@ enum status store_install_new(struct store_directory *directory, uint64_t genera
         return STATUS_NO_MEMORY;
     install->directory = directory;
     install->generation = generation;
-    enum status status = store__state_remove(directory, generation);
+    enum status status = store__state_prepare(directory, generation);
     if (status == STATUS_OK)
         status = store__build_init(&install->build, directory, name);
     if (status == STATUS_OK)

@@ -78,6 +78,36 @@ enum status store__state_remove(const struct store_directory *directory, uint64_
     return status == STATUS_OK ? store__store_remove(path) : status;
 }
 
+enum status store__state_prepare(const struct store_directory *directory, uint64_t generation) {
+    char name[STORE_STATE_NAME_BYTES];
+    char path[PATH_MAX];
+    store__state_name(generation - 1, name);
+    enum status status = store__directory_join(directory, name, path);
+    if (status == STATUS_OK && store__path_is_missing(path)) {
+        status = store__store_make(path);
+        if (status == STATUS_OK)
+            status = store__parent_sync(path);
+    }
+    return status == STATUS_OK ? store__state_remove(directory, generation) : status;
+}
+
+/* Of two later states, the second may be unfinished. */
+enum status store__state_current(const struct store_directory *directory, uint64_t named,
+                                 uint64_t *ret_generation) {
+    DIR *listing = opendir(store__directory_root(directory));
+    uint64_t current = UINT64_MAX;
+    uint64_t found;
+    if (!listing)
+        return STATUS_IO;
+    while (next_state(listing, &found))
+        if (found == named || (found > named && has_data(directory, found)))
+            current = least(current, found);
+    enum status status = errno == 0 ? STATUS_OK : STATUS_IO;
+    (void)closedir(listing); /* only read from */
+    *ret_generation = current == UINT64_MAX ? named : current;
+    return status;
+}
+
 /* Removing folders while listing them is safe: each was just seen, and the next start removes any
  * that the listing missed. */
 enum status store__state_remove_others(struct store_directory *directory, uint64_t generation,

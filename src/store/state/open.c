@@ -107,11 +107,25 @@ struct opening {
     struct content content; /* of the whole file, unless it is known */
 };
 
+static enum status check_current(struct opening *o, uint64_t generation) {
+    char name[STORE_STATE_NAME_BYTES];
+    uint64_t current;
+    enum status status = store__state_current(o->directory, generation, &current);
+    if (status != STATUS_OK || current == generation)
+        return status;
+    store__state_name(current, name);
+    return store__directory_problem(o->directory, STATUS_STALE,
+                                    "the log belongs to %s, which %s has replaced", o->name, name);
+}
+
 /* An installed state was complete before the log named it, so it must exist. */
 static enum status find_path(struct opening *o, uint64_t generation) {
     store__state_name(generation, o->name);
     enum status status = store__directory_join(o->directory, o->name, o->path);
-    if (status != STATUS_OK || generation == 0 || !store__path_is_missing(o->path))
+    if (status != STATUS_OK || !store__path_is_missing(o->path))
+        return status;
+    status = check_current(o, generation);
+    if (status != STATUS_OK || generation == 0)
         return status;
     return store__directory_problem(o->directory, STATUS_CORRUPT, "%s: missing", o->name);
 }

@@ -181,6 +181,19 @@ static void missing_generation_is_damage_and_removes_no_other(void **state) {
     fixture_close(&f);
 }
 
+static void interrupted_rebuild_of_a_lost_state_is_not_taken_for_current(void **state) {
+    struct log_fixture f = {0};
+    struct kv_meta meta;
+    struct store_snapshot_info info;
+    struct stream *s = make_stream(*state, &meta);
+    fixture_open(&f, *state);
+    assert_int_equal(build(&f, 4, s, s->len, &info), STATUS_OK);
+    assert_int_equal(applied_index(&f, 3), 0);
+    assert_false(is_there(state, "data/state.4"));
+    free(s);
+    fixture_close(&f);
+}
+
 static void lost_log_is_noticed_by_any_generation(void **state) {
     struct log_fixture f = {0};
     struct kv_meta meta;
@@ -206,6 +219,7 @@ int main(void) {
         TEST(stream_cut_short_leaves_nothing),
         TEST(another_attempt_replaces_what_a_crash_left),
         TEST(missing_generation_is_damage_and_removes_no_other),
+        TEST(interrupted_rebuild_of_a_lost_state_is_not_taken_for_current),
         TEST(lost_log_is_noticed_by_any_generation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
