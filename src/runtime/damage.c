@@ -1,5 +1,6 @@
 #include "runtime/damage.h"
 
+#include "os/exit_status.h"
 #include "os/logger.h"
 #include "os/process.h"
 #include "store/store.h"
@@ -7,6 +8,7 @@
 #include <signal.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 void damage_start_again(void) {
     struct timespec second = {.tv_sec = 1};
@@ -14,7 +16,12 @@ void damage_start_again(void) {
     process_start_again();
 }
 
-static void on_assertion(const char *what) {
+static void on_assertion(const char *what, bool is_corrupt) {
+    if (!is_corrupt) {
+        log_error("an assertion of the LMDB library failed; this node stops and keeps its data",
+                  log_text("assertion", what));
+        _exit(SERVER_EXIT_PASSING);
+    }
     log_error("found a damaged page; this node restarts and checks its data",
               log_text("assertion", what));
     damage_start_again();

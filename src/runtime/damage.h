@@ -4,8 +4,8 @@
 #ifndef PHALANX_RUNTIME_DAMAGE_H
 #define PHALANX_RUNTIME_DAMAGE_H
 
-/* Call before any thread is started. Faults and failed assertions inside the stores then restart
- * this process; any other fault ends it. Both log a line first. */
+/* Call before any thread is started. Faults inside the stores, and LMDB's assertions on a corrupt
+ * file, then restart this process; any other ends it. Both log a line first. */
 void damage_watch(void);
 
 /* Restart this process. Log the reason first. Waits a second, so that damage found again at once

@@ -306,7 +306,8 @@ struct store_state_options {
  * log named it. Then the states of other generations are removed, as they are obsolete. One that is
  * still open can be read until it is closed.
  *
- * Statuses as for store_log_open(). STATUS_CORRUPT: the state must be rebuilt. */
+ * Statuses as for store_log_open(). STATUS_CORRUPT: the state must be rebuilt. STATUS_STALE: a
+ * later state has replaced this one, so the log is an older copy; nothing was changed. */
 MUST_USE enum status store_state_open(struct store_directory *directory, uint64_t generation,
                                       const struct store_state_options *options,
                                       struct store_state **ret_state, struct kv_meta *ret_meta);
@@ -347,8 +348,8 @@ bool store_state_is_held_up(const struct store_state *state);
 
 /* A start checks each LMDB file. If the file is damaged after that, LMDB may fail one of its own
  * assertions, or cause a fault. On a failed assertion it calls `tell`, which must not return. Set
- * it before any store is opened. */
-typedef void store_damage_tell(const char *what);
+ * it before any store is opened. `is_corrupt` false: the file is valid, so LMDB is at fault. */
+typedef void store_damage_tell(const char *what, bool is_corrupt);
 void store_on_damage(store_damage_tell *tell);
 
 /* For a signal handler: whether this thread is inside LMDB, reading an LMDB file. */

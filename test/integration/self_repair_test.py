@@ -1,14 +1,28 @@
 """A node repairs corruption only. For a problem of LMDB it stops, names it, and keeps its data."""
 
+import shutil
 import subprocess
 
 from support import expect, main, test
 
 PAGE = 4096
-PASSING, VERSION = 1, 15  # exit statuses
+PASSING, DAMAGED, VERSION = 1, 12, 15  # exit statuses
+
+ASSERTING = """
+static void *env;
+static void (*fail)(void *, const char *);
+int mdb_env_set_assert(void *of, void (*handler)(void *, const char *)) {
+    env = of, fail = handler;
+    return 0;
+}
+int %s(void) { %s fail(env, "Assertion 'rc == 0' failed"); return 0; }
+"""
 
 # Libraries that replace one function of LMDB, the exit status, and what the log has to name.
 LIBRARIES = [
+    (ASSERTING % ("mdb_env_open", ""), PASSING, "Assertion 'rc == 0'"),
+    (ASSERTING % ("mdb_put", ""), PASSING, "Assertion 'rc == 0'"),
+    ("int mdb_put(void) { return -30796; }", PASSING, "pages are valid"),
     ("int mdb_env_open(void) { return -30793; }", VERSION, "MDB_INVALID"),
     ("int mdb_put(void) { return -30786; }", PASSING, "MDB_PAGE_FULL"),
     ("int mdb_get(void) { return -30782; }", PASSING, "MDB_BAD_TXN"),
@@ -44,14 +58,14 @@ def given_a_stopped_member(story):
     return node
 
 
-def expect_refusal(node, status, text, **environment):
+def expect_refusal(node, status, text, kept="log/data.mdb", **environment):
     folders = sorted(node.data_dir.iterdir())
-    meta = (node.data_dir / "log/data.mdb").read_bytes().rstrip(b"\0")
+    meta = (node.data_dir / kept).read_bytes().rstrip(b"\0")
     node.settings.update(environment)
     result = node.launch().exit_status()
     expect(result == status and text in node.log(), result, text, node.log())
     expect(sorted(node.data_dir.iterdir()) == folders, "data was moved")
-    expect((node.data_dir / "log/data.mdb").read_bytes().rstrip(b"\0") == meta, "log changed")
+    expect((node.data_dir / kept).read_bytes().rstrip(b"\0") == meta, kept, "changed")
 
 
 @test
@@ -78,6 +92,47 @@ def another_file_format_is_not_corruption(story):
         data[page + 8:page + 208] = bytes(8) + data[page + 8:page + 200]
     path.write_bytes(data)
     expect_refusal(node, VERSION, "another file format")
+
+
+@test
+def an_assertion_on_a_corrupt_file_counts_as_corruption(story):
+    server = story.server().start()
+    server.put("key", b"value")
+    server.terminate()
+    head = "#include <stdlib.h>\n#include <unistd.h>\nint mdb_env_get_fd(void *, int *);"
+    corrupt_once = f"""
+        int fd;
+        mdb_env_get_fd(env, &fd);
+        ftruncate(fd, {2 * PAGE});
+        unsetenv("LD_PRELOAD");"""
+    server.settings.update(preloading(story, head + ASSERTING % ("mdb_put", corrupt_once)))
+    expect(server.launch().exit_status() == DAMAGED, server.log())
+    expect("restarts and checks its data" in server.log(), server.log())
+
+
+def rebuild_state(server):
+    """Each rebuilt state has the next generation."""
+    next(server.data_dir.glob("state*/data.mdb")).write_bytes(b"corrupt")
+    server.start()
+
+
+@test
+def an_older_log_does_not_delete_a_newer_state(story):
+    server = story.server().start()
+    log = server.data_dir / "log"
+    copies = [story.directory / "of-state", story.directory / "of-state.1"]
+    for copy in copies:
+        server.terminate()
+        shutil.copytree(log, copy)
+        rebuild_state(server)
+    server.put("key", b"newer")
+    server.terminate()
+    for copy in copies:
+        shutil.rmtree(log)
+        shutil.copytree(copy, log)
+        expect_refusal(server, DAMAGED, "which state.2 has replaced", kept="state.2/data.mdb")
+    result = story.cli("recover", server.data_dir, "-data-dir", server.data_dir)
+    expect(server.start().get("key").value == b"newer", result)
 
 
 if __name__ == "__main__":

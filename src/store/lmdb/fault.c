@@ -25,9 +25,8 @@ void store__store_leave(void) {
 
 /* LMDB aborts once this returns. */
 static void on_assertion(MDB_env *mdb, const char *what) {
-    (void)mdb; /* all environments are treated alike */
     if (teller)
-        teller(what);
+        teller(what, !store__library_is_at_fault(mdb));
 }
 
 void store__store_watch(struct MDB_env *mdb) {

@@ -4,6 +4,8 @@
 
 #include <errno.h>
 #include <lmdb.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 
 /* Development versions of LMDB 1.0, which has another page layout, count from 0.9.90. */
 #define OTHER_FORMAT_VERSION MDB_VERINT(0, 9, 90)
@@ -54,6 +56,30 @@ enum status store__library_check(struct store_directory *directory, size_t page_
     return store__directory_problem(directory, STATUS_UNSUPPORTED,
                                     "the library %s has another file format: install LMDB 0.9",
                                     version);
+}
+
+static bool has_valid_pages(int fd) {
+    struct stat info;
+    struct store_proof proof;
+    if (fstat(fd, &info) != 0)
+        return false;
+    size_t len = (size_t)info.st_size;
+    void *file = mmap(NULL, len, PROT_READ, MAP_SHARED, fd, 0);
+    if (file == MAP_FAILED)
+        return false;
+    enum status status = store__pages_prove(bytes_of(file, len), NULL, NULL, &proof);
+    (void)munmap(file, len); /* same address and size as for mmap() */
+    return status == STATUS_OK;
+}
+
+/* A file that LMDB has not opened yet has just been checked. */
+bool store__library_is_at_fault(struct MDB_env *mdb) {
+    int fd = -1;
+    if (mdb_env_get_fd(mdb, &fd) == 0 && fd >= 0 && !has_valid_pages(fd))
+        return false;
+    log_error("the LMDB library fails on a file whose pages are valid",
+              log_text("library", mdb_version(NULL, NULL, NULL)));
+    return true;
 }
 
 uint64_t store__library_complaints(void) {

@@ -102,6 +102,13 @@ uint64_t store__reader_count(struct store_reader *reader) {
 
 /* ---- Writing ------------------------------------------------------------------------------- */
 
+/* A restart would find nothing to repair in a valid file, and fail at the same write again. */
+static enum status write_status(const struct store_writer *writer, int result) {
+    enum status status = store__env_status(result);
+    bool is_of_library = status == STATUS_CORRUPT && store__library_is_at_fault(writer->env->mdb);
+    return is_of_library ? STATUS_IO : status;
+}
+
 enum status store__writer_begin(struct store_env *env, const struct store_demand *demand,
                                 bool is_essential, struct store_writer *ret_writer) {
     if (env->has_failed)
@@ -121,7 +128,7 @@ enum status store__writer_begin(struct store_env *env, const struct store_demand
 enum status store__writer_put(struct store_writer *writer, struct bytes key, struct bytes record) {
     MDB_val name = to_value(key);
     MDB_val value = to_value(record);
-    return store__env_status(mdb_put(writer->txn, writer->env->dbi, &name, &value, 0));
+    return write_status(writer, mdb_put(writer->txn, writer->env->dbi, &name, &value, 0));
 }
 
 static enum status place(struct store_writer *writer, struct bytes key, size_t len, unsigned flags,
@@ -131,7 +138,7 @@ static enum status place(struct store_writer *writer, struct bytes key, size_t l
     int result = mdb_put(writer->txn, writer->env->dbi, &name, &value, flags | MDB_RESERVE);
     if (result == 0)
         *ret_record = value.mv_data;
-    return store__env_status(result);
+    return write_status(writer, result);
 }
 
 enum status store__writer_append(struct store_writer *writer, struct bytes key, size_t len,
@@ -171,7 +178,7 @@ enum status store__writer_get(struct store_writer *writer, struct bytes key,
 
 enum status store__writer_delete(struct store_writer *writer, struct bytes key) {
     MDB_val name = to_value(key);
-    return store__env_status(mdb_del(writer->txn, writer->env->dbi, &name, NULL));
+    return write_status(writer, mdb_del(writer->txn, writer->env->dbi, &name, NULL));
 }
 
 enum status store__writer_end(struct store_writer *writer, enum status so_far) {
@@ -180,7 +187,7 @@ enum status store__writer_end(struct store_writer *writer, enum status so_far) {
         store__store_leave();
         return so_far;
     }
-    enum status status = store__env_status(mdb_txn_commit(writer->txn));
+    enum status status = write_status(writer, mdb_txn_commit(writer->txn));
     store__store_leave();
     if (status == STATUS_OK)
         store__env_count_pages(writer->env);
