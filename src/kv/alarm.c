@@ -16,7 +16,7 @@ bool kv__alarm_refuses(const struct kv_machine *m, const struct kv_request *requ
     uint32_t alarms = m->meta.alarms;
     if (alarms == 0)
         return false;
-    *response = (struct kv_response){.status = STATUS_OK, .is_not_applied = true};
+    *response = (struct kv_response){.status = STATUS_OK};
     if ((alarms & KV_ALARM_BIT(KV_ALARM_CORRUPT)) && is_change(request)) {
         response->status = STATUS_CORRUPT;
         response->detail = "the alarm CORRUPT is raised";
@@ -24,7 +24,8 @@ bool kv__alarm_refuses(const struct kv_machine *m, const struct kv_request *requ
         response->status = STATUS_DISK_FULL;
         response->detail = "the alarm NOSPACE is raised";
     }
-    return response->status != STATUS_OK;
+    response->is_not_applied = response->status != STATUS_OK;
+    return response->is_not_applied;
 }
 
 /* ---- Records ------------------------------------------------------------------------------- */

@@ -197,7 +197,9 @@ static enum status check_lease(const struct rights *rights, enum kv_permission_k
         progress->next = kv__lease_checked_until(rights->m, &known);
     enum status status =
         kv__lease_each_key(rights->m, lease, &progress->next, check_leased_key, &check);
-    if ((status == STATUS_OK || status == STATUS_BUSY) && check.keys >= REMEMBERED_KEYS_MIN) {
+    if (status == STATUS_BUSY) {
+        kv__lease_note_checked(rights->m, &known, progress->next);
+    } else if (status == STATUS_OK && check.keys >= REMEMBERED_KEYS_MIN) {
         /* The last key that was visited may have been denied. */
         const struct kv_place last = {progress->next.revision, progress->next.sub - 1};
         kv__lease_note_checked(rights->m, &known, last);

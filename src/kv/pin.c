@@ -17,7 +17,10 @@ static bool may_be_large(const struct kv_request *request) {
 bool kv_machine_try_read(struct kv_machine *m, const struct kv_request *request, size_t work_max,
                          struct kv_response *ret_response) {
     m->view.stop_at_work = may_be_large(request) ? m->view.work + work_max : 0;
+    if (request->operation == KV_LEASE_RENEW && m->step_work > 0)
+        m->pause_at_work = m->view.work + m->step_work;
     kv_machine_read(m, request, ret_response);
+    m->pause_at_work = 0;
     bool is_done = !kv__view_is_exhausted(&m->view);
     m->view.stop_at_work = 0;
     return is_done;

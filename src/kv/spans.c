@@ -95,8 +95,8 @@ bool kv_command_spans(struct bytes payload, kv_span_visit *visit, void *context)
 
 /* ---- The keys of a revocation ---------------------------------------------------------------- */
 
-/* About a millisecond of work. */
-#define LEASE_SEARCH_KEYS_MAX 2048
+/* About a millisecond. While an entry is paused, the search also passes keys that were deleted. */
+#define LEASE_SEARCH_WORK (2560 * KV_KEY_WORK)
 
 int64_t kv_command_revoked_lease(struct bytes payload) {
     struct kv_command command;
@@ -108,20 +108,21 @@ int64_t kv_command_revoked_lease(struct bytes payload) {
 struct lease_search {
     kv_lease_match *matches;
     const void *context;
-    size_t key_count;
     bool is_possible;
 };
 
 static enum status search_item(void *context, const struct kv_item *item) {
     struct lease_search *search = context;
-    search->is_possible = ++search->key_count > LEASE_SEARCH_KEYS_MAX ||
-                          (item->lease != 0 && search->matches(search->context, item->lease));
+    search->is_possible = item->lease != 0 && search->matches(search->context, item->lease);
     return search->is_possible ? STATUS_STALE : STATUS_OK;
 }
 
 bool kv_machine_span_may_have_lease(struct kv_machine *m, const struct kv_span *span,
                                     kv_lease_match *matches, const void *context) {
     struct lease_search search = {.matches = matches, .context = context};
-    struct kv_walk walk = {.span = *span, .revision = m->meta.revision};
-    return kv__range_each(m, &walk, search_item, &search) != STATUS_OK || search.is_possible;
+    struct kv_walk walk = {.span = *span,
+                           .revision = m->meta.revision,
+                           .work_max = LEASE_SEARCH_WORK};
+    return kv__range_each(m, &walk, search_item, &search) != STATUS_OK || search.is_possible ||
+           walk.next.len > 0;
 }

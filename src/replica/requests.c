@@ -336,6 +336,11 @@ static void answer_read(struct replica *r, struct replica_request *request, bool
     struct kv_response response;
     if (!read_here(r, request, is_busy, &response))
         return;
+    if (response.status == STATUS_BUSY) { /* it goes on in the next run */
+        TAILQ_INSERT_HEAD(&r->reading, request, link);
+        r->retry_ms = r->now_ms;
+        return;
+    }
     response.is_local = request->is_local;
     if (response.status == STATUS_CORRUPT) /* another node has an undamaged copy */
         refuse(r, request, STATUS_UNAVAILABLE, "this node's state is damaged");

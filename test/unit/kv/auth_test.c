@@ -1,6 +1,7 @@
 /* Users and roles: who may do what, and how that is changed. */
 #include "kv/auth.h"
 
+#include "kv/pin.h"
 #include "support/chance.h"
 #include "support/operations.h"
 
@@ -516,6 +517,31 @@ static const char *attach_as(struct applier *r, const char *user, const struct k
     return say(applier_write(r, &request));
 }
 
+static const char *renew_in_steps(struct applier *r, size_t *ret_steps) {
+    const struct kv_request request = {.operation = KV_LEASE_RENEW,
+                                       .caller = as(r, "ann"),
+                                       .lease = 7};
+    struct kv_response response = {.status = STATUS_BUSY};
+    for (*ret_steps = 0; response.status == STATUS_BUSY && *ret_steps < 1000; ++*ret_steps)
+        assert_true(kv_machine_try_read(r->machine, &request, MIB, &response));
+    return say(response);
+}
+
+static void a_renewal_checks_the_keys_of_its_lease_in_steps(void **state) {
+    struct applier *r = *state;
+    size_t steps;
+    given_a_lease_with_100_keys(r);
+    applier_flush(r);
+    applier_use_steps(r, 256);
+    assert_string_equal(renew_in_steps(r, &steps), OK);
+    assert_in_range(steps, 100, 101);
+    assert_string_equal(renew_in_steps(r, &steps), OK);
+    assert_int_equal(steps, 1);
+    assert_string_equal(lease_put_as(r, "root", "secret", 7), OK);
+    assert_string_equal(renew_in_steps(r, &steps), DENIED);
+    assert_string_equal(renew_in_steps(r, &steps), DENIED);
+}
+
 /* Lease 1 has keys that bob may write. Of those of lease 2, he may not write the last. */
 static void the_keys_of_leases_are_checked_in_steps(void **state) {
     struct applier *r = *state;
@@ -554,6 +580,7 @@ int main(void) {
         TEST(a_condition_on_a_revision_needs_the_permission_to_read),
         TEST(a_lease_with_foreign_keys_cannot_be_ended_or_joined),
         TEST(a_transaction_looks_at_the_keys_of_a_lease_once),
+        TEST(a_renewal_checks_the_keys_of_its_lease_in_steps),
         TEST(later_puts_check_only_what_has_changed_in_a_lease),
         TEST(only_administrators_compact_and_change_users),
         TEST(a_refused_retry_may_have_been_applied),

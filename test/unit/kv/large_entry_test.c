@@ -1,5 +1,6 @@
 /* Entries that are applied in steps, and the budget of transactions. */
 #include "kv/budget.h"
+#include "kv/machine.h"
 #include "support/operations.h"
 
 #include <setjmp.h>
@@ -115,6 +116,45 @@ static void a_transaction_shows_only_when_it_is_complete(void **state) {
     assert_false(memory_base_reopen(r->base).is_partial);
 }
 
+static bool matches_none(const void *context, int64_t lease) {
+    (void)context;
+    (void)lease;
+    return false;
+}
+
+static void assert_search_gives_up(struct applier *r) {
+    const struct kv_span span = span_of("d", "e");
+    assert_true(kv_machine_span_may_have_lease(r->machine, &span, matches_none, NULL));
+}
+
+static void a_search_for_leased_keys_is_bounded_among_deleted_keys(void **state) {
+    struct applier *r = *state;
+    const struct kv_op delete = a_delete("d", "e");
+    char key[16];
+    for (int i = 0; i < 3000; i++) {
+        (void)snprintf(key, sizeof key, "d%d", i);
+        applier_put(r, key, "v");
+    }
+    write_txn(r, txn_of(&delete, 1), true);
+    given_keys(r, KEYS);
+    r->on_pause = assert_search_gives_up;
+    applier_revoke(r, LEASE);
+    assert_true(r->pauses > 0);
+}
+
+static void a_delete_during_an_alarm_counts_as_applied(void **state) {
+    struct applier *r = *state;
+    const struct kv_op delete = a_delete("k", "l");
+    const struct kv_txn txn = txn_of(&delete, 1);
+    uint8_t data[64];
+    kv_txn_encode(&txn, data, kv_txn_size(&txn));
+    r->machine->meta.alarms = KV_ALARM_BIT(KV_ALARM_NOSPACE);
+    struct kv_request request = {.operation = KV_TXN, .txn = bytes_of(data, kv_txn_size(&txn))};
+    assert_true(applier_write(r, &request).is_not_applied);
+    request.is_freeing = true;
+    assert_false(applier_write(r, &request).is_not_applied);
+}
+
 /* ---- The budget ---------------------------------------------------------------------------- */
 
 static struct kv_op large_put(size_t number) {
@@ -211,6 +251,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_revocation_shows_only_when_it_is_complete),
         TEST(a_transaction_shows_only_when_it_is_complete),
+        TEST(a_search_for_leased_keys_is_bounded_among_deleted_keys),
+        TEST(a_delete_during_an_alarm_counts_as_applied),
         TEST(kept_values_count_as_written_except_in_older_entries),
         TEST(returned_bytes_include_the_transactions_own_puts),
         TEST(a_range_is_charged_for_what_it_collects),
