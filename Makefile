@@ -2,7 +2,7 @@
 
 .DEFAULT_GOAL := help
 .PHONY: help setup build programs run cluster install package lint test sim plants model soak large-entries mesh accidents upgrade \
-	migration migration-kubernetes bench-convert kubeadm kubernetes patroni \
+	migration migration-kubernetes bench-convert installers kubeadm kubernetes patroni \
   archive dist dist-test etcd-tests same-as-etcd python-clients proxies prometheus board asan tsan fuzz bench format clean
 
 # `make install` and `make package`; DESTDIR= is put before every path that is installed to.
@@ -119,6 +119,10 @@ migration-kubernetes: programs ## move a running control plane from etcd, then r
 bench-convert: programs ## convert 2 GiB of etcd's data, compared with a new member's catch-up; needs Go
 	scripts/setup.sh test
 	test/foreign/migration/run.sh bench
+
+installers: programs ## run the configurations of etcd's installers, on Phalanx and on etcd; needs Go
+	scripts/setup.sh test
+	test/foreign/installers/run.sh
 
 kubeadm: programs ## let kubeadm install, grow and shrink a control plane, on Phalanx and on etcd; needs root
 	scripts/setup.sh test
