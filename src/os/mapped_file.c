@@ -34,6 +34,12 @@ enum status mapped_file_open(const char *path, struct mapped_file *ret_file) {
     return STATUS_OK;
 }
 
+bool mapped_file_load(const struct mapped_file *file) {
+    enum { POPULATE_READ = 22 }; /* MADV_POPULATE_READ, which glibc before 2.35 lacks */
+    return madvise((void *)file->bytes.data, file->bytes.len, POPULATE_READ) == 0 ||
+           errno != EFAULT;
+}
+
 void mapped_file_close(struct mapped_file *file) {
     int error = errno;
     if (file->bytes.len > 0)

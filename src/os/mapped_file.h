@@ -15,6 +15,10 @@ struct mapped_file {
 /* STATUS_NOT_FOUND, STATUS_IO: errno says why. */
 MUST_USE enum status mapped_file_open(const char *path, struct mapped_file *ret_file);
 
+/* Read all of it now. False: the disk cannot, and an access would raise SIGBUS. Linux before 5.14
+ * does not tell. */
+bool mapped_file_load(const struct mapped_file *file);
+
 /* A struct of zeros is fine. Keeps errno. */
 void mapped_file_close(struct mapped_file *file);
 

@@ -6,6 +6,7 @@
  *     forced           the previous start had --force-new-cluster */
 #include "os/logger.h"
 #include "os/mapped_file.h"
+#include "os/process.h"
 #include "recovery/internal.h"
 #include "store/survivor.h"
 
@@ -181,7 +182,7 @@ enum status recovery_at_start(struct store_directory *directory, enum recovery_w
                                          : convert_etcd(directory, forces_new_cluster, failure);
     if (status == STATUS_OK && forces_new_cluster)
         status = force_new_cluster(directory, failure);
-    if (status == STATUS_OK)
+    if (status == STATUS_OK && !process_is_started_again()) /* which drops the flag */
         status = forces_new_cluster ? put_mark(path, FORCED, "") : remove_mark(path, FORCED);
     return status;
 }

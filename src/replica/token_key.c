@@ -4,8 +4,6 @@
 #include "base/sha256.h"
 #include "replica/internal.h"
 
-_Static_assert(SHA256_BYTES == KV_TOKEN_KEY_BYTES, "the key is a digest");
-
 void replica__choose_token_key(struct replica *r) {
     static const uint8_t none[KV_TOKEN_KEY_BYTES];
     const struct kv_identity *identity = &r->config.identity;

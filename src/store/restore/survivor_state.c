@@ -33,14 +33,15 @@ enum status store__survivor_walk(struct store_directory *directory, const char *
                                  store_proof_visit *visit, void *context) {
     char path[PATH_MAX];
     struct mapped_file file;
-    struct store_proof proof;
+    struct store_proof proof = {.problem = "the disk cannot read it"};
     enum status status = path_of(directory, name, "data.mdb", path);
     if (status == STATUS_OK)
         status = mapped_file_open(path, &file);
     if (status != STATUS_OK)
         return store__directory_problem(directory, status, "%s/data.mdb: %s", name,
                                         strerror(errno));
-    status = store__pages_prove(file.bytes, visit, context, &proof);
+    status = mapped_file_load(&file) ? store__pages_prove(file.bytes, visit, context, &proof)
+                                     : STATUS_CORRUPT;
     mapped_file_close(&file);
     if (status != STATUS_OK)
         return store__directory_problem(directory, status, "%s/data.mdb: %s", name, proof.problem);

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""Converts a large snapshot of etcd, then lets a new member fetch the same data. Keys are random."""
+"""Converts a large snapshot of etcd, then lets a new member fetch the same data. Keys are random.
+
+SNAPSHOT names a file to keep the snapshot in, for later runs."""
 
 import os
 import pathlib
@@ -24,7 +26,7 @@ PUTS_AT_ONCE = min(500, 10**6 // VALUE_BYTES)
 def make_snapshot(story):
     etcd = Member(story, "old").start(ETCD, f"--quota-backend-bytes={2**36}", "--unsafe-no-fsync",
                                       "--max-txn-ops=500", "--snapshot-count=100",
-                                      "--snapshot-catchup-entries=10")
+                                      "--snapshot-catchup-entries=10", "--log-level=error")
     txn = etcd_kv.TxnRequest()
     for _ in range(PUTS_AT_ONCE):
         txn.success.add().request_put.value = story.random.randbytes(VALUE_BYTES)
@@ -68,10 +70,11 @@ def join(first, second):
 
 @test
 def converting_takes_at_most_twice_as_long_as_joining(story):
-    path = make_snapshot(story)
+    path = pathlib.Path(os.environ.get("SNAPSHOT", story.directory / "etcd.db"))
+    if not path.exists():
+        shutil.move(make_snapshot(story), path)
     first, second = cluster(story, "ab")
     converted_s, peak_mb, shown = convert(path, first.data_dir)
-    path.unlink()
     first.cluster = f"a={first.peer_url}"
     joined_s = join(first.start(PHALANX), second)
     story.say(f"{MEGABYTES} MiB: convert {converted_s:.1f} s in {peak_mb:.0f} MB of anonymous memory, "
