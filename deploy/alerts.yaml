@@ -42,6 +42,11 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} is not ready."}
+      - alert: PhalanxBackup
+        expr: phalanx_backup_failing == 1 or phalanx_backup_lag_seconds > 10  # LIMIT_BACKUP_LAG_S
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} reports that the backup fails or is behind."}
       - alert: PhalanxSlowDisk
         expr: 1000 * rate(phalanx_log_sync_duration_seconds_sum[5m]) / rate(phalanx_log_sync_duration_seconds_count[5m]) > 100  # LIMIT_SYNC_MS
         for: 10m

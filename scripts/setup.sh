@@ -28,6 +28,8 @@ build_packages=(
     libc6-dev
     libcmocka-dev
     libcrypt-dev
+    libcurl4-openssl-dev
+    libexpat1-dev
     libgrpc-dev
     libisal-dev
     libjson-c-dev
@@ -39,6 +41,7 @@ build_packages=(
     libssl-dev
     libwslay-dev
     libyaml-dev
+    libzstd-dev
     make
     ninja-build
     protobuf-compiler

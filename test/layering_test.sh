@@ -19,6 +19,7 @@ doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.
     src/watch/watch.h src/store/store.h src/store/restart.h
     src/kv/pin.h src/reads/readers.h src/rpc/server/large_reply.h
     src/kv/load.h src/store/restore.h src/store/survivor.h src/recovery/recovery.h
+    src/backup/archive.h src/backup/times.h src/backup/uploader.h
     src/bootstrap/bootstrap.h src/bootstrap/restored.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
     src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/codec_json.h src/rpc/server/in_process.h
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
@@ -75,6 +76,7 @@ own    | src/debug/**         | $common src/series/series.h src/debug/** | debug
 own    | src/etcd_data/bolt/**          | $common src/etcd_data/bolt/**                   | who reads and writes etcd's files knows the ground floor
 own    | src/etcd_data/**     | $common src/kv/kv.h src/kv/load.h src/kv/record.h src/kv/auth.h src/kv/lease.h src/kv/version.h src/etcd_data/** | etcd's records map to those of the data model
 own    | src/recovery/**      | $common src/raft/raft.h src/kv/kv.h src/kv/load.h src/store/restore.h src/store/survivor.h src/etcd_data/*.h src/recovery/** | recovery feeds the offline builder
+own    | src/backup/**        | $common src/gossip/gossip.h src/runtime/state_ref.h src/store/restore.h src/backup/** | backup reads the stores and feeds the offline builder
 own    | cmd/server/**        | $doors cmd/server/**                  | a program enters rooms by their doors
 own    | cmd/phalanx/**       | $doors cmd/phalanx/**                 | a program enters rooms by their doors
 own    | test/unit/**         | **                                    |
@@ -113,15 +115,18 @@ only   | lmdb.h               | src/about/about.c src/store/lmdb/*.[ch] src/stor
 only   | phalanx_descriptor_set.h | src/rpc/standard/reflection*.c src/rpc/server/codec_json.c test/**     | descriptors are for reflection and JSON
 only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** etcd_storage/** | src/etcd_data/codec*.[ch] src/rpc/client/codec*.c src/rpc/codec/*.c src/rpc/native/codec*.c src/rpc/peer/codec*.c src/rpc/server/codec*.c src/rpc/standard/codec*.c src/rpc/codec/codec_upb.h src/rpc/etcd/codec*.c src/rpc/standard/reflection*.c test/** | generated code stays in the codec
 only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC name leaves the room
-only   | openssl/**           | src/about/about.c src/gateway/tls.c src/gateway/fields.c src/gateway/websocket.c src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
+only   | openssl/**           | src/backup/s3.c src/about/about.c src/gateway/tls.c src/gateway/fields.c src/gateway/websocket.c src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
 only   | json-c/**            | src/auth/claims.c cmd/phalanx/import/json_items.c | claims and imports are read in one file each
 only   | yaml.h               | cmd/server/settings/etcd/file.c cmd/server/settings/etcd/stored_members.c | only etcd's settings are YAML or JSON
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
-only   | sodium.h             | src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
+only   | sodium.h             | src/backup/format.c src/backup/s3.c src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
 only   | ares.h               | src/gossip/dns.c                      | name servers are asked in one file
 only   | llhttp.h             | src/gateway/http1.c                   | HTTP/1.1 is parsed in one file
 only   | nghttp2/**           | src/gateway/session.h                 | nghttp2 stays in the gateway
 only   | wslay/**             | src/gateway/websocket.c               | WebSocket is spoken in one file
+only   | curl/**              | src/backup/s3.c                       | S3 is spoken in one file
+only   | expat.h              | src/backup/s3_xml.c                   | XML is parsed in one file
+only   | zstd.h               | src/backup/format.c                   | backups are compressed in one file
 only   | zlib.h               | src/debug/gzip.c                      | answers are compressed in one file
 only   | civetweb.h           | src/debug/http*.c                     | civetweb stays in its files
 only   | version.h            | **                                    |

@@ -23,6 +23,11 @@
 
 #define READING (ASKING | BIT(CONSISTENCY) | BIT(HEX) | BIT(BASE64))
 
+#define POINT (BIT(OUTPUT) | BIT(REVISION) | BIT(TIME) | BIT(CLUSTER))
+#define BACKUP_URL \
+    "URL is the servers' BACKUP_URL. BACKUP_KEY or BACKUP_KEY_FILE, and the AWS_* variables,\n" \
+    "are read as a server reads them."
+
 /* Of commands that read snapshots and data directories, and of those that build one. */
 #define OFFLINE (BIT(ACCEPT_LOSS) | BIT(WAL_DIR))
 #define BUILDING \
@@ -208,6 +213,21 @@ const struct cli_command cli_commands[] = {
      "that only the lost members had are gone, so the revision is bumped and watchers list again.\n"
      "-data-dir is a new directory, or one of the DIRs, whose data is then set aside.",
      1, SIZE_MAX, BUILDING | BIT(NO_BUMP), cli_run_recover},
+    {"backup list", "URL", NULL, "show the revisions and times that a backup can restore",
+     BACKUP_URL, 1, 1, BIT(OUTPUT), cli_run_backup_list},
+    {"backup verify", "URL", NULL, "read a whole backup, replay it and compare state hashes",
+     "Exits with 1 if an object is missing or corrupt. Needs space for the state in "
+     "TMPDIR.\n" BACKUP_URL,
+     1, 1, BIT(OUTPUT), cli_run_backup_verify},
+    {"backup restore", "URL", NULL, "make a data directory from a backup, at any point in it",
+     "Restores the newest point unless -revision or -time is given. The revision is bumped, so\n"
+     "watchers list again. Restore one node; the others join it with empty "
+     "directories.\n" BACKUP_URL,
+     1, 1, POINT | BIT(DATA_DIR) | BIT(NODE_ID) | BIT(NO_BUMP), cli_run_backup_restore},
+    {"backup export", "URL", NULL, "print keys as they were at a point in a backup",
+     "  phalanx backup export URL -prefix app/ -time '10m ago' | phalanx import\n"
+     "Leases are left out. Needs space for the state in TMPDIR.\n" BACKUP_URL,
+     1, 1, POINT | BIT(PREFIX) | BIT(HEX) | BIT(BASE64), cli_run_backup_export},
     {"login", "USER", NULL, "log in, and print a token for further commands",
      "  export PHALANX_TOKEN=$(phalanx login ann)\n"
      "Every server of the cluster takes the token, until 5 minutes after its last use there. "

@@ -1,5 +1,7 @@
 #include "phalanx/flags.h"
 
+#include "backup/times.h"
+#include "os/clock.h"
 #include "phalanx/commands.h"
 #include "phalanx/suggest.h"
 
@@ -15,6 +17,9 @@
 
 /* The longest that etcd's servers grant. */
 #define TTL_S_MAX 9000000000
+
+/* A server's clock may be so far ahead of this one. */
+#define CLOCK_SKEW_MS 60000
 
 #define ADDRESS_DEFAULT "127.0.0.1:9000"
 #define TIMEOUT_MS_DEFAULT 5000
@@ -273,6 +278,19 @@ static const char *set_wal_dir(struct cli_flags *flags, const char *text) {
     return set_path(&flags->wal_dir, text);
 }
 
+static const char *set_time(struct cli_flags *flags, const char *text) {
+    uint64_t now_ms = clock_unix_ms();
+    if (!backup_parse_time(text, now_ms, &flags->at_ms))
+        return "RFC 3339 with a zone, such as 2026-05-01T12:00:00Z, or like \"10m ago\"";
+    return flags->at_ms <= now_ms + CLOCK_SKEW_MS ? NULL : "in the past";
+}
+
+static const char *set_cluster(struct cli_flags *flags, const char *text) {
+    flags->cluster_id = strtoull(text, NULL, 16);
+    bool is_valid = flags->cluster_id != 0 && text[strspn(text, "0123456789abcdefABCDEF")] == '\0';
+    return is_valid ? NULL : "a cluster ID, as `phalanx backup list` shows it";
+}
+
 static const char *set_mark_compacted(struct cli_flags *flags, const char *text) {
     return parse_bool(text, &flags->marks_compacted) ? NULL : "true or false";
 }
@@ -377,6 +395,11 @@ static const struct {
                               set_accept_loss},
     [CLI_FLAG_WAL_DIR] = {{"wal-dir", "DIR", NULL, "the WAL of an etcd that ran with --wal-dir"},
                           set_wal_dir},
+    [CLI_FLAG_REVISION] = {{"revision", "N", NULL, "as it was at this revision"}, set_revision},
+    [CLI_FLAG_TIME] = {{"time", "TIME", NULL, "as it was then: RFC 3339, or like \"10m ago\""},
+                       set_time},
+    [CLI_FLAG_CLUSTER] = {{"cluster", "ID", NULL, "which cluster, if the backup holds several"},
+                          set_cluster},
     [CLI_FLAG_HELP] = {{"help", NULL, NULL, "print this help"}, set_help},
     [CLI_FLAG_VERSION] = {{"version", NULL, NULL, "print the program's version"}, set_version},
 };

@@ -47,6 +47,9 @@ enum cli_flag {
     CLI_FLAG_NO_BUMP,
     CLI_FLAG_ACCEPT_LOSS,
     CLI_FLAG_WAL_DIR,
+    CLI_FLAG_REVISION,
+    CLI_FLAG_TIME,
+    CLI_FLAG_CLUSTER,
     CLI_FLAG_HELP,
     CLI_FLAG_VERSION,
     CLI_FLAG_COUNT,
@@ -95,6 +98,8 @@ struct cli_flags {
     bool has_no_bump;
     bool accepts_loss;
     const char *wal_dir; /* NULL: not given */
+    uint64_t at_ms;      /* since 1970; 0: not given */
+    uint64_t cluster_id; /* 0: not given */
     bool wants_help;
     bool wants_version;
 };

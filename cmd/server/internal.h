@@ -20,6 +20,7 @@
 #define PHALANX_SERVER_INTERNAL_H
 
 #include "auth/auth.h"
+#include "backup/uploader.h"
 #include "bootstrap/bootstrap.h"
 #include "debug/debug.h"
 #include "gateway/gateway.h"
@@ -108,6 +109,8 @@ struct server {
     struct scrubber *scrubber;
     struct caretaker *caretaker;
     struct snapshots *snapshots;
+    struct backup_uploader *backup; /* NULL: there is none */
+    raft_index archived_index;
     struct auth *auth; /* finds out who calls */
     struct forwarder *forwarder;
     struct watch_runner *watch_runner;

@@ -393,6 +393,8 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
         report->step_downs_total = replica_raft(s->replica)->step_downs_total;
     report->leader_changes_total = s->leader_changes_total;
     members_place(s->members, report);
+    if (s->backup)
+        backup_uploader_report(s->backup, report);
     judge(s, status, now_ms);
 }
 

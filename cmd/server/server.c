@@ -5,6 +5,7 @@
 #include "os/process.h"
 #include "runtime/damage.h"
 #include "server/internal.h"
+#include "server/settings/backup.h"
 #include "server/settings/seeds.h"
 #include "version.h"
 
@@ -62,6 +63,19 @@ static enum status start_snapshots(struct server *s) {
         .server = s->rpc,
     };
     return snapshots_new(&config, &s->snapshots);
+}
+
+static enum status start_backup(struct server *s) {
+    if (s->settings->backup_url[0] == '\0' || s->is_rebuilding)
+        return STATUS_OK;
+    const struct backup_uploader_config config = {
+        .location = settings_backup_location(s->settings),
+        .retention_ms = settings_backup_retention_ms(s->settings),
+        .data_dir = s->settings->data_dir,
+        .log = s->log,
+        .states = s->states,
+    };
+    return backup_uploader_new(&config, &s->backup);
 }
 
 /* The other nodes that PEERS names with an address. */
@@ -201,6 +215,8 @@ static enum status start(struct server *s) {
         status = start_writers(s);
     if (status == STATUS_OK)
         status = start_snapshots(s);
+    if (status == STATUS_OK)
+        status = start_backup(s);
     if (status == STATUS_OK)
         status = forwarder_new(&s->event_queue, server__call_of, &s->forwarder);
     if (status == STATUS_OK)
@@ -381,8 +397,21 @@ static bool is_over(const struct server *s) {
     return s->replica ? replica_is_stopped(s->replica) : s->is_stopping;
 }
 
-static void run_replica(struct server *s, struct replica_events *events) {
+/* The time is read first, so that no write is dated later than its response. */
+static void run_with_backup(struct server *s, struct replica_events *events) {
+    struct backup_step step = {.began_at_ms = clock_unix_ms(), .status = &s->status};
+    replica_hold_log(s->replica, s->archived_index);
     replica_run(s->replica, clock_ms(), events);
+    step.meta = replica_meta(s->replica);
+    step.leads = replica_leads(s->replica);
+    s->archived_index = backup_uploader_step(s->backup, &step);
+}
+
+static void run_replica(struct server *s, struct replica_events *events) {
+    if (s->backup)
+        run_with_backup(s, events);
+    else
+        replica_run(s->replica, clock_ms(), events);
     forwarder_flush(s->forwarder);
     readers_run(s->readers, s->replica, s->replica_state);
 }
@@ -464,6 +493,7 @@ static void stop(struct server *s) {
     auth_free(s->auth);
     watch_runner_stop(s->watch_runner);
     take_last(s); /* the events of every link */
+    backup_uploader_free(s->backup);
     caretaker_free(s->caretaker);
     scrubber_free(s->scrubber);
     state_writer_free(s->state_writer);

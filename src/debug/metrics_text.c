@@ -38,6 +38,20 @@ static uint64_t known(uint64_t value) {
     return value == NODE_UNKNOWN ? 0 : value;
 }
 
+static void put_backup(struct text_writer *w, const struct node_report *report) {
+    const struct node_archive *archive = &report->members[0].digest.archive;
+    debug__gauge(w, "phalanx_backup_enabled", "1 if BACKUP_URL is set.", archive->is_enabled);
+    debug__gauge(w, "phalanx_backup_failing", "1 while this node's backup has an error.",
+                 report->backup.problem[0] != '\0');
+    debug__seconds(w, "phalanx_backup_lag_seconds",
+                   "Age of the oldest applied entry that is not in the backup.", archive->lag_ms);
+    debug__counter(w, "phalanx_backup_failures_total", "Backup tasks that failed after retries.",
+                   report->backup.failures_total);
+    debug__counter(w, "phalanx_backup_gaps_total",
+                   "Times that entries left the log before they were uploaded.",
+                   report->backup.gaps_total);
+}
+
 static void put_resources(struct text_writer *w, const struct node_resources *resources) {
     debug__gauge(
         w, "phalanx_certificates_end_timestamp_seconds",
@@ -61,6 +75,7 @@ static void put_process(struct text_writer *w, const struct debug_view *view) {
     debug__seconds(w, "phalanx_status_age_seconds", "Since these values were published.",
                    view->age_ms);
     put_resources(w, &view->report.members[0].digest.resources);
+    put_backup(w, &view->report);
     debug__gauge(w, "phalanx_certificates_invalid",
                  "1 while TLS files cannot be reloaded and the last valid ones are in use.",
                  view->report.has_invalid_certificates);

@@ -182,6 +182,20 @@ static void put_rates(struct json *j, const struct node_report *report) {
     json_close(j, '}');
 }
 
+static void put_backup(struct json *j, const struct node_report *report) {
+    const struct node_archive *archive = &report->members[0].digest.archive;
+    if (!report->backup.url)
+        return;
+    json_open(j, "backup", '{');
+    json_text(j, "url", report->backup.url);
+    json_u64(j, "archived_index", archive->index);
+    json_known(j, "from_ms", archive->from_ms > 0 ? archive->from_ms : NODE_UNKNOWN);
+    json_known(j, "until_ms", archive->from_ms > 0 ? archive->until_ms : NODE_UNKNOWN);
+    json_u64(j, "lag_ms", archive->lag_ms);
+    json_text(j, "problem", report->backup.problem);
+    json_close(j, '}');
+}
+
 void debug__print_status(const struct debug_view *view, struct text_writer *w) {
     struct json j = {.w = w};
     json_open(&j, NULL, '{');
@@ -198,6 +212,7 @@ void debug__print_status(const struct debug_view *view, struct text_writer *w) {
     put_watches(&j, &view->status.watches);
     put_log(&j, &view->status);
     put_rates(&j, &view->report);
+    put_backup(&j, &view->report);
     debug__put_load(&j, &view->report.load);
     debug__put_gossip(&j, &view->report);
     debug__put_mesh(&j, view);

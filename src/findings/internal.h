@@ -83,6 +83,7 @@ void findings__not_ready(struct findings_look *look);
 void findings__disk_full(struct findings_look *look);
 void findings__disk_fills(struct findings_look *look);
 void findings__damage(struct findings_look *look);
+void findings__backup(struct findings_look *look);
 void findings__slow_disk(struct findings_look *look);
 void findings__certificates_end(struct findings_look *look);
 void findings__certificate_files(struct findings_look *look);

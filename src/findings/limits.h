@@ -33,6 +33,9 @@
 /* Messages of nodes, and requests of clients, that a node refuses. */
 #define LIMIT_REFUSED_PER_S 1
 
+/* The age of the oldest write that is not in the backup. */
+#define LIMIT_BACKUP_LAG_S 10
+
 /* A clock, beside those of the other members. */
 #define LIMIT_CLOCK_S 5
 

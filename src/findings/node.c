@@ -61,6 +61,22 @@ void findings__slow_disk(struct findings_look *look) {
                              : "");
 }
 
+/* Followers only repeat the leader's lag. */
+void findings__backup(struct findings_look *look) {
+    const struct node_member *self = findings__self(look);
+    const char *problem = look->view->report->backup.problem;
+    char lag[TEXT_DURATION_BYTES];
+    if (!self)
+        return;
+    uint64_t lag_ms = self->digest.archive.lag_ms;
+    if (problem[0] != '\0')
+        findings__find(look, self, lag_ms, "the backup {fails|failed} on %s: %s", self->name,
+                       problem);
+    else if (look->view->status->role == NODE_LEADER && lag_ms > LIMIT_BACKUP_LAG_S * 1000)
+        findings__find(look, self, lag_ms, "the backup {is|was} %s behind",
+                       text_print_duration(lag, lag_ms));
+}
+
 /* ---- Its connections ------------------------------------------------------------------------- */
 
 /* If several members do not hear this node, it is this node's way out that is cut. */

@@ -20,6 +20,7 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxOneWay",             WARNING,  ITSELF, CAUSE,   20,  60, "matrix",   "rtt_ms",              findings__one_way},
     {"PhalanxVoterAway",          WARNING,  LEADER, EFFECT,  10,   0, "peers",    "age_ms",              findings__voter_away},
     {"PhalanxNotReady",           WARNING,  ITSELF, EFFECT,  30,   0, "peers",    "ready",               findings__not_ready},
+    {"PhalanxBackup",             WARNING,  ITSELF, CAUSE,    0,   0, "backup",   "",                    findings__backup},
     {"PhalanxSlowDisk",           WARNING,  ITSELF, CAUSE,   60,  60, "peers",    "sync_p99_ms",         findings__slow_disk},
     {"PhalanxDiskFills",          WARNING,  ITSELF, CAUSE,  600, 600, "peers",    "disk_full_in_ms",     findings__disk_fills},
     {"PhalanxFollowerBehind",     WARNING,  LEADER, EFFECT,  30,  10, "logs",     "log",                 findings__follower_behind},

@@ -47,6 +47,23 @@ struct node_resources {
 #define NODE_RESOURCES_UNKNOWN \
     ((struct node_resources){NODE_UNKNOWN, NODE_UNKNOWN, NODE_UNKNOWN, NODE_UNKNOWN, NODE_UNKNOWN})
 
+/* How far the backup reaches, as the leader knows it. */
+struct node_archive {
+    bool is_enabled;
+    uint64_t index;   /* of the last uploaded entry; 0: not known */
+    uint64_t from_ms; /* the newest restorable span, since 1970; 0: none is known */
+    uint64_t until_ms;
+    uint64_t lag_ms; /* the age of the oldest applied entry that cannot be restored */
+};
+
+/* This node's part in the backup. */
+struct node_backup {
+    const char *url;   /* constant; NULL: there is no backup */
+    char problem[200]; /* empty: none */
+    uint64_t failures_total;
+    uint64_t gaps_total;
+};
+
 /* What a node reports about itself to the other nodes, once a second. */
 struct node_digest {
     char version[VERSION_BYTES_MAX];
@@ -75,6 +92,7 @@ struct node_digest {
     /* Calls that this node could not serve; not those that asked for something impossible.
      * NODE_UNKNOWN: nodes before 2.1 do not report it. */
     uint64_t errors_per_1000s;
+    struct node_archive archive;
 };
 
 /* Between this node and another, since the start. */
@@ -312,6 +330,7 @@ struct node_report {
     struct node_method methods[NODE_METHODS_MAX];
     struct node_load load;
     struct node_connections connections;
+    struct node_backup backup;
     bool
         has_invalid_certificates; /* TLS files cannot be reloaded; the last valid ones are in use */
     size_t member_count;          /* this node first, the others by name */

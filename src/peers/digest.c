@@ -59,6 +59,24 @@ static void get_resources(struct wire_reader *r, struct node_resources *resource
     resources->certificates_end_s = wire_get_u64(r);
 }
 
+#define ARCHIVE_BYTES (1 + 4 * sizeof(uint64_t))
+
+static void put_archive(struct wire_writer *w, const struct node_archive *archive) {
+    wire_put_u8(w, archive->is_enabled);
+    wire_put_u64(w, archive->index);
+    wire_put_u64(w, archive->from_ms);
+    wire_put_u64(w, archive->until_ms);
+    wire_put_u64(w, archive->lag_ms);
+}
+
+static void get_archive(struct wire_reader *r, struct node_archive *archive) {
+    archive->is_enabled = wire_get_u8(r) != 0;
+    archive->index = wire_get_u64(r);
+    archive->from_ms = wire_get_u64(r);
+    archive->until_ms = wire_get_u64(r);
+    archive->lag_ms = wire_get_u64(r);
+}
+
 size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t capacity) {
     struct wire_writer w = wire_writer_of(data, capacity);
     struct node_digest copy = *digest;
@@ -82,6 +100,8 @@ size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t cap
         put_demand(&w, &digest->demand);
         put_resources(&w, &digest->resources);
         wire_put_u64(&w, digest->errors_per_1000s);
+        if (digest->archive.is_enabled)
+            put_archive(&w, &digest->archive);
     }
     CHECK(!w.has_failed);
     return w.len;
@@ -122,6 +142,8 @@ enum status digest_decode(struct bytes bytes, struct node_digest *ret_digest) {
         get_resources(&r, &digest.resources);
         digest.errors_per_1000s = wire_get_u64(&r);
     }
+    if (r.len >= ARCHIVE_BYTES)
+        get_archive(&r, &digest.archive);
     if (r.has_failed || role > NODE_LEARNER)
         return STATUS_CORRUPT;
     digest.role = role;

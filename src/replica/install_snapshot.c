@@ -98,12 +98,19 @@ static raft_index needed_by_member(const struct replica *r, raft_id id) {
     return index + 1 < r->first_index ? UINT64_MAX : index; /* too late: it gets a snapshot */
 }
 
+void replica_hold_log(struct replica *r, raft_index index) {
+    r->held_from = index + 1;
+}
+
 raft_index replica__members_need(const struct replica *r) {
     const struct raft_configuration *members = raft_configuration(r->raft);
     bool leads = raft_status(r->raft)->role == RAFT_LEADER;
     raft_index needed = UINT64_MAX;
     if (replica__disk_is_tight(r))
         return needed; /* clients need the disk space more */
+    /* The free space is unknown until the first write after a start. */
+    if (r->held_from > 0 && (r->log_free_bytes == 0 || has_spare_room(r)))
+        needed = r->held_from - 1;
     for (size_t i = 0; i < MEMBERS_MAX; i++)
         needed = least(needed, needed_by_transfer(r, &r->snapshot_transfers[i]));
     for (size_t i = 0; i < members->count && leads && has_spare_room(r); i++)

@@ -90,6 +90,10 @@ const struct raft_status *replica_raft(const struct replica *r) {
     return raft_status(r->raft);
 }
 
+const struct kv_meta *replica_meta(const struct replica *r) {
+    return kv_machine_meta(r->machine);
+}
+
 raft_id replica_leader(const struct replica *r) {
     return raft_status(r->raft)->leader;
 }

@@ -415,6 +415,13 @@ void replica_set_format(struct replica *replica, unsigned format, bool is_certai
  * version does not count. Same thread. */
 bool replica_all_support(const struct replica *replica, unsigned format);
 
+/* Keep the entries after `index` in the log for the backup, within the bounds for lagging members.
+ * Same thread. */
+void replica_hold_log(struct replica *replica, raft_index index);
+
+/* The state after the last entry that is completely applied. Borrowed until the next run. */
+const struct kv_meta *replica_meta(const struct replica *replica);
+
 /* Who leads next when this node stops, or transfers leadership to nobody in particular, if that
  * member is fit to. 0: the one with the longest log. Same thread. */
 void replica_set_successor(struct replica *replica, raft_id member);

@@ -5,12 +5,14 @@
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 struct health {
     const char *address;
     enum cli_exit end;
     uint64_t took_ms;
-    char problem[400]; /* empty: it is healthy */
+    char problem[400];          /* empty: it is healthy */
+    struct node_finding backup; /* without a text: nothing is known to be wrong */
 };
 
 static void print(const struct cli_flags *flags, const struct health *health) {
@@ -23,12 +25,16 @@ static void print(const struct cli_flags *flags, const struct health *health) {
         json_u64(&json, "took_ms", health->took_ms);
         if (!is_healthy)
             json_text(&json, "error", health->problem);
+        if (*health->backup.text)
+            json_text(&json, "backup_error", health->backup.text);
         json_close(&json, '}');
         putchar('\n');
     } else if (is_healthy) {
         printf("%s is healthy (%" PRIu64 " ms)\n", health->address, health->took_ms);
     }
     (void)cli_output_flush(); /* keeps both outputs in order; a failure shows at the end */
+    if (*health->backup.text)
+        cli_error("health: warning: %s", health->backup.text);
     if (!is_healthy)
         cli_error("health: %s is unhealthy: %s", health->address, health->problem);
 }
@@ -49,6 +55,19 @@ static void attempt(void *context, struct rpc_client *client, uint64_t timeout_m
         rpc_client_kv(client, &get, timeout_ms, &response, ret_outcome);
     if (is_denied(ret_outcome))
         ret_outcome->code = RPC_OK;
+}
+
+/* Only a warning: a probe must not restart nodes because an object store is down. */
+static void ask_about_backup(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                             struct rpc_outcome *ret_outcome) {
+    struct health *health = context;
+    struct node_report *report = calloc(1, sizeof *report);
+    CHECK(report != NULL);
+    rpc_client_report(client, timeout_ms, report, ret_outcome);
+    for (size_t i = 0; i < report->findings.count; i++)
+        if (strcmp(report->findings.list[i].name, "PhalanxBackup") == 0)
+            health->backup = report->findings.list[i];
+    free(report);
 }
 
 /* `cluster_id` is that of the servers before this one, or 0. */
@@ -76,6 +95,8 @@ static struct health examine(struct cli_caller *caller, size_t index, uint64_t *
         health.end = CLI_EXIT_ERROR;
         snprintf(health.problem, sizeof health.problem, "the alarm CORRUPT is raised");
     }
+    if (outcome.code == RPC_OK)
+        cli_caller_ask(caller, index, ask_about_backup, &health, &outcome);
     return health;
 }
 

@@ -3,6 +3,7 @@
 #include "phalanx/client/caller.h"
 #include "phalanx/client/pager.h"
 #include "phalanx/commands.h"
+#include "phalanx/import/export.h"
 #include "phalanx/import/import.h"
 #include "phalanx/import/items.h"
 #include "phalanx/import/mirror.h"
@@ -20,21 +21,30 @@ struct export {
     uint64_t count;
 };
 
+void cli_export_begin(const struct cli_flags *flags, int64_t revision) {
+    if (flags->is_json)
+        printf("{\"revision\":%" PRId64 ",\"items\":[", revision);
+}
+
+void cli_export_end(const struct cli_flags *flags) {
+    if (flags->is_json)
+        puts("\n]}");
+}
+
 /* JSON has an item on each line too, for `import` and for diff. */
-static void print_item(struct export *export, const struct kv_item *item) {
-    const struct cli_flags *flags = export->invocation->flags;
+void cli_export_item(const struct cli_flags *flags, const struct kv_item *item, bool is_first) {
     if (!flags->is_json) {
         cli_print_item(stdout, item, flags->encoding, true);
         return;
     }
-    fputs(export->count++ > 0 ? ",\n" : "\n", stdout);
+    fputs(is_first ? "\n" : ",\n", stdout);
     cli_json_item(&(struct json){.w = cli_stdout()}, item, flags->encoding, true);
 }
 
 static void print_page(struct export *export, const struct kv_result *page) {
     size_t bytes = 0;
     for (size_t i = 0; i < page->item_count; i++) {
-        print_item(export, &page->items[i]);
+        cli_export_item(export->invocation->flags, &page->items[i], export->count++ == 0);
         bytes += page->items[i].key.len + page->items[i].value.len;
     }
     cli_progress_add(&export->progress, page->item_count, bytes);
@@ -46,19 +56,18 @@ static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
     cli_progress_init(&export->progress, "export", "keys", true);
     cli_pager_init(&pager, caller, "export", &export->span, export->invocation->flags->revision);
     enum cli_exit end = CLI_EXIT_OK;
-    bool is_json = export->invocation->flags->is_json;
     for (bool is_first = true; end == CLI_EXIT_OK && !pager.is_at_end; is_first = false) {
         end = cli_pager_read(&pager);
         if (end != CLI_EXIT_OK)
             break;
-        if (is_json && is_first)
-            printf("{\"revision\":%" PRId64 ",\"items\":[", pager.request.range.revision);
+        if (is_first)
+            cli_export_begin(export->invocation->flags, pager.request.range.revision);
         print_page(export, &pager.page.result);
         if (!cli_output_flush())
             end = CLI_EXIT_ERROR; /* the reason is told at the end */
     }
-    if (is_json && end == CLI_EXIT_OK)
-        puts("\n]}");
+    if (end == CLI_EXIT_OK)
+        cli_export_end(export->invocation->flags);
     cli_pager_close(&pager);
     cli_progress_close(&export->progress);
     return end;

@@ -65,7 +65,8 @@ enum status settings__read_key_file(struct settings *settings,
 /* Whatever looks like one: a flag given twice has a value that does not count. */
 bool settings__hide_secrets(const struct settings *settings, int argc, char *const *argv) {
     bool has_any = false;
-    for (int i = 1; settings->gossip_keys[0] != '\0' && i < argc; i++) {
+    bool has_keys = settings->gossip_keys[0] != '\0' || settings->backup_keys[0] != '\0';
+    for (int i = 1; has_keys && i < argc; i++) {
         char *equals = argv[i][0] == '-' ? strchr(argv[i], '=') : NULL;
         char *value = equals ? equals + 1 : argv[i];
         if (!settings__is_key_ring(value))

@@ -1,5 +1,6 @@
 /* Settings of this process: reads its environment, prints the help, writes the log line. */
 #include "os/exit_status.h"
+#include "server/settings/backup.h"
 #include "server/settings/etcd/etcd.h"
 #include "server/settings/files.h"
 #include "server/settings/settings.h"
@@ -152,10 +153,12 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
     bool has_settings = request == SETTINGS_RUN || request == SETTINGS_CHECK;
     if (status == STATUS_OK && has_settings && settings__hide_secrets(ret_settings, argc, argv))
         fputs(PROGRAM ": warning: who lists processes could read --gossip-key for a moment: "
-                      "use GOSSIP_KEY or GOSSIP_KEY_FILE\n",
+                      "use GOSSIP_KEY or GOSSIP_KEY_FILE; likewise for --backup-key\n",
               stderr);
     if (status == STATUS_OK && has_settings)
         status = settings__read_key_file(ret_settings, error);
+    if (status == STATUS_OK && has_settings)
+        status = settings__check_backup(ret_settings, request == SETTINGS_CHECK, error);
     if (status != STATUS_OK) {
         fprintf(stderr, "%s: %s\n", is_etcd ? "phalanx-etcd" : PROGRAM, error);
         *ret_exit_status = SERVER_EXIT_SETTINGS;

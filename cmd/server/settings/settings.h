@@ -162,6 +162,11 @@ struct settings {
     uint64_t log_hold_bytes;   /* of the log that stays for a snapshot on its way to a peer */
     uint64_t scrub_per_second; /* records; 0: off */
 
+    char backup_url[SETTINGS_PATH_BYTES_MAX]; /* empty: no backup */
+    char backup_keys[2 * SETTINGS_KEYS_BYTES_MAX];
+    char backup_key_file[SETTINGS_PATH_BYTES_MAX];
+    char backup_retention[NAME_BYTES_MAX]; /* a duration, as given */
+
     enum log_level log_level;
     enum log_format log_format;
 

@@ -1,5 +1,6 @@
 #include "server/settings/table.h"
 
+#include "server/settings/backup.h"
 #include "server/settings/rules.h"
 #include "server/settings/tidy.h"
 
@@ -187,6 +188,14 @@ const struct setting settings__table[SETTING_COUNT] = {
         MEBIBYTES(log_hold_bytes, 0, 65536)},
     [SETTING_SCRUB_PER_SECOND] = {"SCRUB_PER_SECOND", "10000", NULL, "records/s checked for corruption; 0: off",
         NUMBER(scrub_per_second, 0, 10000000)},
+    [SETTING_BACKUP_URL] = {"BACKUP_URL", "", NULL, "backup to file:///path or s3://bucket/prefix",
+        TEXT(backup_url), RULE(settings__is_path, "file:///path or s3://bucket/prefix")},
+    [SETTING_BACKUP_KEY] = {"BACKUP_KEY", "", NULL, "backup: 32-byte keys; first encrypts, all decrypt",
+        TEXT(backup_keys), RULE(settings__is_key_ring, "up to 8 keys of 32 bytes, comma-separated, in hexadecimal or base64"), .is_secret = true},
+    [SETTING_BACKUP_KEY_FILE] = {"BACKUP_KEY_FILE", "", NULL, "backup: a file that holds BACKUP_KEY",
+        TEXT(backup_key_file), PATH_RULE},
+    [SETTING_BACKUP_RETENTION] = {"BACKUP_RETENTION", "7d", NULL, "backup: time that stays restorable; 0: forever",
+        TEXT(backup_retention), RULE(settings__is_retention, "a duration such as 36h or 7d, or 0")},
     [SETTING_LOG_LEVEL] = {"LOG_LEVEL", "info", NULL, "debug, info, warn or error",
         CHOICE(log_level, log_levels)},
     [SETTING_LOG_FORMAT] = {"LOG_FORMAT", "logfmt", NULL, "logfmt or json, on stderr",

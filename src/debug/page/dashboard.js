@@ -1,5 +1,6 @@
 // The page: one stream in, one model of the moment that is shown, a function for each panel.
 
+import { showBackup } from './backup.js';
 import { createBanner } from './banner.js';
 import { createCharts } from './charts.js';
 import { createClients } from './clients.js';
@@ -63,6 +64,7 @@ function showAll() {
   if (status) showMoment(status, atMs === null);
   const stretch = { ...edges, moments, index, atMs, ids: namesIn([...moments, { status: newest }]), findings: shown?.findings ?? [], events: timeline.lines() };
   stretches.forEach((show) => show(stretch));
+  showBackup(newest, stretch);
   showIncidents({ past: [...wrong, ...asPast(newest)], atMs, range, nowMs: newest.as_of_ms });
   [timeline, log].forEach(({ look }) => look(view.get()));
   if (lostBy && atMs === null) showDoubt(lostBy, shown);

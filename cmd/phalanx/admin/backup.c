@@ -1,0 +1,251 @@
+/* backup list, verify, restore and export. They need no server. */
+#include "backup/archive.h"
+#include "backup/times.h"
+#include "phalanx/admin/sources.h"
+#include "phalanx/argument.h"
+#include "phalanx/import/export.h"
+#include "phalanx/output/output.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct job {
+    const struct cli_invocation *invocation;
+    const struct cli_flags *flags;
+    struct cli_sources reporter;
+    struct backup_archive *archive;
+    struct backup_target target;
+    struct store_restore *restore;
+    uint64_t at_ms; /* of the last entry in `restore` */
+};
+
+/* ---- Output -------------------------------------------------------------------------------- */
+
+static void print_spans(FILE *out, const struct backup_archive *archive) {
+    char from[BACKUP_TIME_BYTES];
+    char until[BACKUP_TIME_BYTES];
+    struct backup_span span = {0};
+    while (backup_next_span(archive, &span))
+        (void)fprintf(out,
+                      "restorable: cluster %016" PRIx64 ", revisions %" PRId64 " to %" PRId64
+                      ", %s to %s%s\n",
+                      span.cluster_id, span.from.revision, span.until.revision,
+                      backup_print_time(from, span.from.at_ms),
+                      backup_print_time(until, span.until.at_ms),
+                      span.ends_at_gap ? ", then a gap" : "");
+    if (span.cluster_id == 0)
+        (void)fputs("restorable: nothing\n", out);
+}
+
+static void put_spans(struct json *json, const struct backup_archive *archive) {
+    char time[BACKUP_TIME_BYTES];
+    json_open(json, "spans", '[');
+    for (struct backup_span span = {0}; backup_next_span(archive, &span);) {
+        json_open(json, NULL, '{');
+        json_hex(json, "cluster_id", span.cluster_id);
+        json_i64(json, "from_revision", span.from.revision);
+        json_i64(json, "until_revision", span.until.revision);
+        json_text(json, "from_time", backup_print_time(time, span.from.at_ms));
+        json_text(json, "until_time", backup_print_time(time, span.until.at_ms));
+        json_bool(json, "ends_at_gap", span.ends_at_gap);
+        json_close(json, '}');
+    }
+    json_close(json, ']');
+}
+
+static void print_archive(const struct job *job, bool is_verified) {
+    struct backup_totals totals = backup_totals(job->archive);
+    struct json json = {.w = cli_stdout()};
+    char size[TEXT_SIZE_BYTES];
+    if (!job->flags->is_json) {
+        printf("%s: %" PRIu64 " objects, %s%s\n", job->invocation->arguments[0], totals.objects,
+               text_print_size(size, totals.bytes), is_verified ? ", all valid" : "");
+        print_spans(stdout, job->archive);
+        return;
+    }
+    json_open(&json, NULL, '{');
+    json_u64(&json, "objects", totals.objects);
+    json_u64(&json, "bytes", totals.bytes);
+    json_bool(&json, "verified", is_verified);
+    put_spans(&json, job->archive);
+    json_close(&json, '}');
+    putchar('\n');
+}
+
+static void print_restored(const struct job *job, const struct kv_meta *meta, int64_t bump) {
+    const struct cli_flags *flags = job->flags;
+    struct json json = {.w = cli_stdout()};
+    char time[BACKUP_TIME_BYTES];
+    backup_print_time(time, job->at_ms);
+    if (flags->is_json) {
+        json_open(&json, NULL, '{');
+        json_i64(&json, "revision", meta->revision);
+        json_text(&json, "time", time);
+        json_u64(&json, "applied_index", meta->applied_index);
+        json_u64(&json, "key_count", meta->key_count);
+        json_hex(&json, "state_hash", meta->hash);
+        if (bump > 0)
+            json_i64(&json, "bumped_revision", meta->revision + bump);
+        json_close(&json, '}');
+        putchar('\n');
+        return;
+    }
+    printf("%s: the first node of a new cluster\n", flags->data_dir);
+    printf("  restored  revision %" PRId64 " of %s, %" PRIu64 " keys, state hash %016" PRIx64 "\n",
+           meta->revision, time, meta->key_count, meta->hash);
+    if (bump > 0)
+        printf("  revision  bumped to %" PRId64 " and compacted: watchers will list again\n",
+               meta->revision + bump);
+    else
+        puts("  warning   revisions may repeat, and watchers of the old cluster may miss changes");
+    puts("  note      locks, leases and passwords are back as they were then");
+    printf("  start it  DATA_DIR=%s%s%s phalanx-server\n", flags->data_dir,
+           flags->node_id ? " NODE_ID=" : "", flags->node_id ? flags->node_id : "");
+    puts("  add more  restore only this node; the others join it with empty directories");
+}
+
+/* ---- Steps --------------------------------------------------------------------------------- */
+
+static enum cli_exit fail(const struct job *job, const char *subject, const char *problem) {
+    cli_error("%s: %s: %s", job->invocation->command->name, subject, problem);
+    return CLI_EXIT_ERROR;
+}
+
+/* False: reading has failed, and stderr says why and what remains. */
+static bool finish_reading(struct job *job, enum status status) {
+    failure_print(&job->reporter.failure, "%s", backup_problem(job->archive));
+    if (cli_sources_finish(&job->reporter, status))
+        return true;
+    print_spans(stderr, job->archive);
+    return false;
+}
+
+static bool replay(struct job *job) {
+    return finish_reading(job,
+                          backup_replay(job->archive, &job->target, &job->restore, &job->at_ms));
+}
+
+static enum cli_exit list(struct job *job) {
+    print_archive(job, false);
+    return CLI_EXIT_OK;
+}
+
+static enum cli_exit verify(struct job *job) {
+    if (!finish_reading(job, backup_verify(job->archive)))
+        return CLI_EXIT_ERROR;
+    print_archive(job, true);
+    return CLI_EXIT_OK;
+}
+
+/* The new revision passes all that any cluster in the archive can have reached. */
+static enum cli_exit restore(struct job *job) {
+    const char *path = job->flags->data_dir;
+    enum status status = store_restore_open(path, &job->target.directory);
+    if (status != STATUS_OK)
+        return fail(job, path, status == STATUS_BUSY ? "a server has it open" : strerror(errno));
+    if (!replay(job))
+        return CLI_EXIT_ERROR;
+    struct kv_meta meta = *kv_machine_meta(store_restore_machine(job->restore));
+    struct backup_totals totals = backup_totals(job->archive);
+    int64_t highest =
+        totals.revision < KV_LOAD_REVISION_MAX ? totals.revision : KV_LOAD_REVISION_MAX;
+    int64_t bump = 0;
+    if (!job->flags->has_no_bump) {
+        bump = recovery_safe_bump(totals.at_ms) +
+               (highest > meta.revision ? highest - meta.revision : 0);
+        status = store_restore_bump(job->restore, bump);
+    }
+    if (status == STATUS_OK)
+        status = store_restore_install(job->restore, STORE_RESTORE_ALONE);
+    if (status != STATUS_OK)
+        return fail(job, path, status_text(status));
+    print_restored(job, &meta, bump);
+    return CLI_EXIT_OK;
+}
+
+static enum cli_exit print_items(const struct job *job, struct bytes prefix) {
+    struct kv_machine *machine = store_restore_machine(job->restore);
+    struct kv_item item = {0};
+    uint64_t count = 0;
+    cli_export_begin(job->flags, kv_machine_meta(machine)->revision);
+    enum status status = kv_load_next_item(machine, &item);
+    for (; status == STATUS_OK; status = kv_load_next_item(machine, &item))
+        if (bytes_equal(bytes_of(item.key.data, least(item.key.len, prefix.len)), prefix))
+            cli_export_item(job->flags, &item, count++ == 0);
+    if (status != STATUS_NOT_FOUND)
+        return fail(job, "cannot read the temporary copy", status_text(status));
+    cli_export_end(job->flags);
+    if (count == 0)
+        cli_error("backup export: warning: no key matches at that point");
+    return CLI_EXIT_OK;
+}
+
+static enum cli_exit export_keys(struct job *job) {
+    struct cli_argument prefix = {0};
+    if (job->flags->prefix &&
+        !cli_argument_read(job->invocation, "-prefix", job->flags->prefix, &prefix))
+        return CLI_EXIT_USAGE;
+    enum cli_exit end = replay(job) ? print_items(job, prefix.bytes) : CLI_EXIT_ERROR;
+    cli_argument_free(&prefix);
+    return end;
+}
+
+/* ---- Commands ------------------------------------------------------------------------------ */
+
+static enum cli_exit refuse(const struct cli_invocation *invocation, const char *problem) {
+    cli_error("%s: %s", invocation->command->name, problem);
+    return CLI_EXIT_USAGE;
+}
+
+static enum cli_exit run(const struct cli_invocation *invocation,
+                         enum cli_exit (*step)(struct job *job)) {
+    const struct cli_flags *flags = invocation->flags;
+    const struct backup_location location = {invocation->arguments[0], getenv("BACKUP_KEY"),
+                                             getenv("BACKUP_KEY_FILE")};
+    struct job job = {.invocation = invocation,
+                      .flags = flags,
+                      .target = {.cluster_id = flags->cluster_id,
+                                 .revision = flags->revision,
+                                 .at_ms = flags->at_ms,
+                                 .name = flags->node_id}};
+    if (flags->revision > 0 && flags->at_ms > 0)
+        return refuse(invocation, "give either -revision or -time");
+    cli_sources_init(&job.reporter, invocation);
+    const struct recovery_sources *hooks = &job.reporter.sources;
+    const struct backup_observer observer = {hooks->context, hooks->warn, hooks->progress};
+    if (backup_open(&location, &observer, &job.archive, &job.reporter.failure) != STATUS_OK)
+        return refuse(invocation, job.reporter.failure.text);
+    enum cli_exit end;
+    if (backup_list(job.archive, 0) != STATUS_OK)
+        end = fail(&job, location.url, backup_problem(job.archive));
+    else if (backup_totals(job.archive).objects == 0)
+        end = fail(&job, location.url, "there is no backup at this URL");
+    else
+        end = step(&job);
+    store_restore_free(job.restore);
+    store_directory_close(job.target.directory);
+    backup_close(job.archive);
+    return end;
+}
+
+enum cli_exit cli_run_backup_list(const struct cli_invocation *invocation) {
+    return run(invocation, list);
+}
+
+enum cli_exit cli_run_backup_verify(const struct cli_invocation *invocation) {
+    return run(invocation, verify);
+}
+
+enum cli_exit cli_run_backup_restore(const struct cli_invocation *invocation) {
+    const struct cli_flags *flags = invocation->flags;
+    if (!flags->data_dir)
+        return refuse(invocation, "-data-dir DIR is missing: where to make the new directory");
+    if (flags->node_id && strlen(flags->node_id) >= NAME_BYTES_MAX)
+        return refuse(invocation, "-node-id: at most 63 bytes");
+    return run(invocation, restore);
+}
+
+enum cli_exit cli_run_backup_export(const struct cli_invocation *invocation) {
+    return run(invocation, export_keys);
+}

@@ -1,0 +1,12 @@
+/* Prints keys on stdout as `phalanx import` reads them. */
+#ifndef PHALANX_CLI_EXPORT_H
+#define PHALANX_CLI_EXPORT_H
+
+#include "kv/kv.h"
+#include "phalanx/flags.h"
+
+void cli_export_begin(const struct cli_flags *flags, int64_t revision);
+void cli_export_item(const struct cli_flags *flags, const struct kv_item *item, bool is_first);
+void cli_export_end(const struct cli_flags *flags);
+
+#endif

@@ -1,0 +1,18 @@
+/* The BACKUP_* settings. */
+#ifndef PHALANX_SERVER_SETTINGS_BACKUP_H
+#define PHALANX_SERVER_SETTINGS_BACKUP_H
+
+#include "backup/archive.h"
+#include "server/settings/settings.h"
+
+struct backup_location settings_backup_location(const struct settings *s);
+uint64_t settings_backup_retention_ms(const struct settings *s);
+
+bool settings__is_retention(const char *text);
+
+/* Validate the URL, the keys and the AWS_* variables. Only with `tries_store` is the store accessed:
+ * a node must start while it is down. */
+MUST_USE enum status settings__check_backup(const struct settings *s, bool tries_store,
+                                            char ret_error[SETTINGS_ERROR_BYTES_MAX]);
+
+#endif

@@ -1,0 +1,122 @@
+/* Opens an archive, and reads and writes single objects. */
+#include "backup/internal.h"
+#include "backup/settings.h"
+
+#include <strings.h>
+
+/* A malformed URL is not shown, as it may hold credentials. */
+static enum status open_storage(struct backup_archive *a, const char *url) {
+    if (strlen(url) >= BACKUP_URL_BYTES_MAX)
+        return FAILURE(&a->failure, STATUS_INVALID, "the URL is too long");
+    if (strncasecmp(url, "file://", strlen("file://")) == 0)
+        return backup__directory_new(url + strlen("file://"), &a->failure, &a->storage);
+    if (strncasecmp(url, "s3://", strlen("s3://")) == 0)
+        return backup__s3_new(url + strlen("s3://"), &a->failure, &a->storage);
+    return FAILURE(&a->failure, STATUS_INVALID,
+                   "the URL must be file:///path or s3://bucket/prefix");
+}
+
+enum status backup_open(const struct backup_location *location,
+                        const struct backup_observer *observer, struct backup_archive **ret_archive,
+                        struct failure *failure) {
+    struct backup_archive *a = calloc(1, sizeof *a);
+    CHECK(a != NULL);
+    if (observer)
+        a->observer = *observer;
+    enum status status = backup__read_keys(location, &a->keys, &a->failure);
+    if (status == STATUS_OK)
+        status = open_storage(a, location->url);
+    *failure = a->failure;
+    if (status == STATUS_OK)
+        *ret_archive = a;
+    else
+        free(a);
+    return status;
+}
+
+void backup__release(struct backup_archive *a) {
+    free(a->sealed.data);
+    free(a->content.data);
+    free(a->objects);
+    a->sealed = a->content = (struct backup_buffer){0};
+    a->objects = NULL;
+    a->count = a->capacity = 0;
+}
+
+void backup_close(struct backup_archive *archive) {
+    if (!archive)
+        return;
+    archive->storage->free(archive->storage);
+    backup__release(archive);
+    free(archive);
+}
+
+const char *backup_problem(const struct backup_archive *archive) {
+    return archive->failure.text;
+}
+
+enum status backup_check(struct backup_archive *archive) {
+    struct backup_object *newest = NULL;
+    enum status status = backup_list(archive, 0);
+    if (status == STATUS_OK && archive->storage->check)
+        status = archive->storage->check(archive->storage);
+    for (size_t i = 0; i < archive->count; i++) {
+        struct backup_object *object = &archive->objects[i];
+        if (object->kind == BACKUP_BASE && (!newest || object->end.at_ms > newest->end.at_ms))
+            newest = object;
+    }
+    return status == STATUS_OK && newest ? backup__read(archive, newest) : status;
+}
+
+void backup__warn(const struct backup_archive *a, const char *text) {
+    if (a->observer.warn)
+        a->observer.warn(a->observer.context, text);
+}
+
+enum status backup__reject(struct backup_archive *a, struct backup_object *object,
+                           const char *problem) {
+    char name[BACKUP_NAME_BYTES];
+    object->is_corrupt = true;
+    return FAILURE(&a->failure, STATUS_CORRUPT, "%s %s", backup__print_name(name, object), problem);
+}
+
+static void report_read(struct backup_archive *a) {
+    if (a->keys.count > 0 && a->protection == BACKUP_PLAINTEXT && !a->has_warned_of_plaintext) {
+        a->has_warned_of_plaintext = true;
+        backup__warn(a,
+                     "a key is set, but some objects are not encrypted, and so not authenticated");
+    }
+    a->done_bytes += a->sealed.len;
+    if (a->observer.progress)
+        a->observer.progress(a->observer.context, least(a->done_bytes, a->total_bytes),
+                             a->total_bytes);
+}
+
+enum status backup__read(struct backup_archive *a, struct backup_object *object) {
+    char name[BACKUP_NAME_BYTES];
+    enum status status = a->storage->get(a->storage, backup__print_name(name, object), &a->sealed);
+    object->is_read = true;
+    object->is_corrupt = backup__is_fault(status);
+    if (status == STATUS_NOT_FOUND)
+        return FAILURE(&a->failure, status, "%s is missing", name);
+    if (status != STATUS_OK)
+        return status;
+    const char *problem = backup__unseal(&a->keys, name, &a->sealed, &a->content, &a->protection);
+    if (problem)
+        return backup__reject(a, object, problem);
+    report_read(a);
+    return STATUS_OK;
+}
+
+enum status backup__write(struct backup_archive *a, const struct backup_object *object,
+                          struct bytes content) {
+    char name[BACKUP_NAME_BYTES];
+    if (!backup__seal(&a->keys, backup__print_name(name, object), content, &a->sealed))
+        return FAILURE(&a->failure, STATUS_NO_MEMORY, "out of memory");
+    return a->storage->put(a->storage, name, backup__bytes(&a->sealed));
+}
+
+enum status backup__remove(struct backup_archive *a, const struct backup_object *object) {
+    char name[BACKUP_NAME_BYTES];
+    return a->storage->remove(a->storage, backup__print_name(name, object));
+}

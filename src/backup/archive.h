@@ -1,0 +1,85 @@
+/* A backup archive in a directory or an S3 bucket: what it can restore, and reading it. It holds
+ * bases (snapshots) and segments (committed log entries), of one cluster or of several.
+ * docs/design/backup.md has the format; uploader.h writes it.
+ *
+ * An archive belongs to one thread. After a failure, backup_problem() says what is wrong. */
+#ifndef PHALANX_BACKUP_ARCHIVE_H
+#define PHALANX_BACKUP_ARCHIVE_H
+
+#include "base/failure.h"
+#include "store/restore.h"
+
+#define BACKUP_URL_BYTES_MAX ((size_t)1024)
+
+/* Borrowed for a call; NULL or empty: unset. The AWS_* variables come from the environment. */
+struct backup_location {
+    const char *url;
+    const char *keys;     /* BACKUP_KEY */
+    const char *key_file; /* BACKUP_KEY_FILE */
+};
+
+struct backup_observer {
+    void *context;
+    void (*warn)(void *context, const char *text);
+    void (*progress)(void *context, uint64_t done_bytes, uint64_t total_bytes);
+};
+
+struct backup_archive;
+
+/* Validate the settings, without accessing the store. `observer` is copied, and may be NULL. */
+MUST_USE enum status backup_open(const struct backup_location *location,
+                                 const struct backup_observer *observer,
+                                 struct backup_archive **ret_archive, struct failure *failure);
+void backup_close(struct backup_archive *archive);
+const char *backup_problem(const struct backup_archive *archive);
+
+/* Check that the store can be used, and that a key decrypts the newest base. Writes nothing. */
+MUST_USE enum status backup_check(struct backup_archive *archive);
+
+/* Read the names of one cluster's objects; 0: of all. The functions below work on them. */
+MUST_USE enum status backup_list(struct backup_archive *archive, uint64_t cluster_id);
+
+struct backup_point {
+    raft_index index;
+    int64_t revision;
+    uint64_t at_ms; /* since 1970 */
+};
+
+/* A base and the segments that follow it without a gap. Each point in it can be restored. */
+struct backup_span {
+    uint64_t cluster_id;
+    struct backup_point from;
+    struct backup_point until;
+    bool ends_at_gap; /* the cluster went on, but the next entry is missing */
+};
+
+/* Advance `span`, which starts as zeros, in the order of cluster and index. False: no more. */
+bool backup_next_span(const struct backup_archive *archive, struct backup_span *span);
+
+struct backup_totals {
+    uint64_t objects;
+    uint64_t bytes;
+    int64_t revision; /* the highest */
+    uint64_t at_ms;   /* when that was written */
+};
+struct backup_totals backup_totals(const struct backup_archive *archive);
+
+/* Read every object, replay every span and compare the state hashes. Each fault is a warning, and
+ * the result is then STATUS_CORRUPT. Afterwards the spans leave out what is corrupt. */
+MUST_USE enum status backup_verify(struct backup_archive *archive);
+
+struct backup_target {
+    uint64_t cluster_id;               /* 0: the only one */
+    int64_t revision;                  /* stop after the entry that made it; 0: not given */
+    uint64_t at_ms;                    /* stop before the first later entry; 0: not given */
+    struct store_directory *directory; /* NULL: build a scratch state */
+    const char *name;                  /* as for store_restore_new() */
+};
+
+/* Build the state at the target, or else the newest one. Never stops short silently. The caller
+ * reads or installs `ret_restore`, and frees it. `ret_at_ms` is the time of its last entry. */
+MUST_USE enum status backup_replay(struct backup_archive *archive,
+                                   const struct backup_target *target,
+                                   struct store_restore **ret_restore, uint64_t *ret_at_ms);
+
+#endif

@@ -1,0 +1,151 @@
+/* What the names of an archive's objects say, without reading any of them. */
+#include "backup/internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+static bool add_object(void *context, const char *name, uint64_t bytes) {
+    struct backup_archive *a = context;
+    struct backup_object object;
+    if (!backup__parse_name(name, &object))
+        return true; /* somebody else's */
+    if (a->count == a->capacity) {
+        size_t capacity = 2 * a->capacity + 64;
+        struct backup_object *objects = reallocarray(a->objects, capacity, sizeof *objects);
+        if (!objects)
+            return false;
+        a->objects = objects;
+        a->capacity = capacity;
+    }
+    object.bytes = bytes;
+    a->objects[a->count++] = object;
+    return true;
+}
+
+static int compare_objects(const void *left, const void *right) {
+    const struct backup_object *a = left;
+    const struct backup_object *b = right;
+    bool are_bases = a->kind == BACKUP_BASE;
+    const uint64_t fields[][2] = {
+        {a->cluster_id, b->cluster_id},
+        {least(a->kind, BACKUP_LOG), least(b->kind, BACKUP_LOG)},
+        {are_bases ? a->end.index : a->first, are_bases ? b->end.index : b->first},
+        {a->end.at_ms, b->end.at_ms},
+        {a->id, b->id},
+    };
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+        if (fields[i][0] != fields[i][1])
+            return fields[i][0] < fields[i][1] ? -1 : 1;
+    return 0;
+}
+
+enum status backup_list(struct backup_archive *archive, uint64_t cluster_id) {
+    char folder[BACKUP_NAME_BYTES] = "";
+    if (cluster_id != 0)
+        (void)snprintf(folder, sizeof folder, "%016" PRIx64 "/", cluster_id);
+    archive->count = 0;
+    enum status status = archive->storage->list(archive->storage, folder, add_object, archive);
+    if (status != STATUS_OK)
+        archive->count = 0;
+    if (archive->count > 0)
+        qsort(archive->objects, archive->count, sizeof *archive->objects, compare_objects);
+    return status;
+}
+
+bool backup__is_usable_base(const struct backup_archive *a, const struct backup_object *object,
+                            uint64_t cluster_id) {
+    if (object->kind != BACKUP_BASE || object->cluster_id != cluster_id || object->is_corrupt)
+        return false;
+    for (uint64_t number = 0; number < object->first; number++) {
+        struct backup_object part = backup__part_of(object, number);
+        if (!bsearch(&part, a->objects, a->count, sizeof part, compare_objects))
+            return false;
+    }
+    return true;
+}
+
+struct backup_object *backup__newest_base(const struct backup_archive *a, uint64_t cluster_id,
+                                          uint64_t until_ms) {
+    for (size_t i = a->count; i-- > 0;)
+        if (a->objects[i].end.at_ms <= until_ms &&
+            backup__is_usable_base(a, &a->objects[i], cluster_id))
+            return &a->objects[i];
+    return NULL;
+}
+
+raft_index backup__last_index(const struct backup_archive *a, uint64_t cluster_id) {
+    raft_index last = 0;
+    for (size_t i = 0; i < a->count; i++)
+        if (a->objects[i].cluster_id == cluster_id && a->objects[i].end.index > last)
+            last = a->objects[i].end.index;
+    return last;
+}
+
+static bool is_segment_after(const struct backup_object *object, uint64_t cluster_id,
+                             raft_index index) {
+    return backup__is_segment(object) && object->cluster_id == cluster_id &&
+           object->end.index > index;
+}
+
+struct backup_span backup__span_from(const struct backup_archive *a,
+                                     const struct backup_object *base) {
+    struct backup_span span = {.cluster_id = base->cluster_id,
+                               .from = base->end,
+                               .until = base->end};
+    for (size_t i = 0; i < a->count; i++) {
+        const struct backup_object *object = &a->objects[i];
+        if (!is_segment_after(object, span.cluster_id, span.until.index) || object->is_corrupt ||
+            object->first > span.until.index + 1)
+            continue;
+        span.until.index = object->end.index;
+        if (object->end.revision > span.until.revision)
+            span.until.revision = object->end.revision;
+        if (object->end.at_ms > span.until.at_ms)
+            span.until.at_ms = object->end.at_ms;
+    }
+    span.ends_at_gap = span.until.index < backup__last_index(a, span.cluster_id);
+    return span;
+}
+
+bool backup_next_span(const struct backup_archive *archive, struct backup_span *span) {
+    for (size_t i = 0; i < archive->count; i++) {
+        const struct backup_object *object = &archive->objects[i];
+        bool is_later = object->cluster_id == span->cluster_id
+                            ? object->end.index > span->until.index
+                            : object->cluster_id > span->cluster_id;
+        if (is_later && backup__is_usable_base(archive, object, object->cluster_id)) {
+            *span = backup__span_from(archive, object);
+            return true;
+        }
+    }
+    return false;
+}
+
+struct backup_totals backup_totals(const struct backup_archive *archive) {
+    struct backup_totals totals = {.objects = archive->count};
+    for (size_t i = 0; i < archive->count; i++) {
+        const struct backup_object *object = &archive->objects[i];
+        totals.bytes += object->bytes;
+        if (object->end.revision > totals.revision) {
+            totals.revision = object->end.revision;
+            totals.at_ms = object->end.at_ms;
+        }
+    }
+    return totals;
+}
+
+uint64_t backup__base_bytes(const struct backup_archive *a, const struct backup_object *base) {
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < a->count; i++)
+        if (a->objects[i].id == base->id)
+            bytes += a->objects[i].bytes;
+    return bytes;
+}
+
+uint64_t backup__bytes_after(const struct backup_archive *a, const struct backup_object *base) {
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < a->count; i++)
+        if (is_segment_after(&a->objects[i], base->cluster_id, base->end.index))
+            bytes += a->objects[i].bytes;
+    return bytes;
+}

@@ -1,0 +1,190 @@
+/* Objects as files. */
+#include "backup/storage.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define TEMPORARY ".upload-"
+#define ABANDONED_S 3600
+#define CLUSTER_DIGITS 16
+
+struct directory {
+    struct backup_storage storage;
+    bool is_swept;
+    char root[BACKUP_URL_BYTES_MAX];
+};
+
+static char *path_of(const struct backup_storage *storage, const char *name, char path[PATH_MAX]) {
+    (void)snprintf(path, PATH_MAX, "%s/%s", ((const struct directory *)storage)->root, name);
+    return path;
+}
+
+static enum status fail(struct backup_storage *storage, const char *verb, const char *path) {
+    return FAILURE(storage->failure, STATUS_IO, "cannot %s %s: %s", verb, path, strerror(errno));
+}
+
+static bool sync_parent(const char *path) {
+    char copy[PATH_MAX];
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool is_synced = fsync(fd) == 0 || errno == EINVAL; /* some network file systems cannot */
+    return close(fd) == 0 && is_synced;
+}
+
+static bool make_parents(char *path) {
+    bool is_made = true;
+    for (char *slash = strchr(path + 1, '/'); slash && is_made; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        if (access(path, F_OK) != 0)
+            is_made = (mkdir(path, 0750) == 0 || errno == EEXIST) && sync_parent(path);
+        *slash = '/';
+    }
+    return is_made;
+}
+
+/* Remove what killed processes were writing. A failure only costs space. */
+static void sweep(const char *folder) {
+    DIR *entries = opendir(folder);
+    struct stat info;
+    if (!entries)
+        return;
+    for (struct dirent *entry = readdir(entries); entry; entry = readdir(entries))
+        if (strncmp(entry->d_name, TEMPORARY, strlen(TEMPORARY)) == 0 &&
+            fstatat(dirfd(entries), entry->d_name, &info, 0) == 0 &&
+            info.st_mtime + ABANDONED_S < time(NULL))
+            (void)unlinkat(dirfd(entries), entry->d_name, 0);
+    (void)closedir(entries);
+}
+
+static bool write_and_close(int fd, struct bytes bytes) {
+    while (bytes.len > 0) {
+        ssize_t len = write(fd, bytes.data, bytes.len);
+        if (len <= 0)
+            break;
+        bytes = bytes_of(bytes.data + len, bytes.len - (size_t)len);
+    }
+    bool is_written = bytes.len == 0 && fsync(fd) == 0;
+    return close(fd) == 0 && is_written;
+}
+
+static enum status put(struct backup_storage *storage, const char *name, struct bytes bytes) {
+    struct directory *d = (struct directory *)storage;
+    char path[PATH_MAX];
+    char temporary[PATH_MAX];
+    if (!d->is_swept)
+        sweep(dirname(path_of(storage, name, path)));
+    d->is_swept = true;
+    (void)snprintf(temporary, sizeof temporary, "%s/%.*s/" TEMPORARY "XXXXXX", d->root,
+                   CLUSTER_DIGITS, name);
+    int fd = make_parents(path_of(storage, name, path)) ? mkostemp(temporary, O_CLOEXEC) : -1;
+    if (fd >= 0 && write_and_close(fd, bytes) && rename(temporary, path) == 0 && sync_parent(path))
+        return STATUS_OK;
+    enum status status = fail(storage, "write to", d->root);
+    (void)unlink(temporary); /* if it exists */
+    return status;
+}
+
+static enum status get(struct backup_storage *storage, const char *name,
+                       struct backup_buffer *ret_bytes) {
+    char path[PATH_MAX];
+    uint8_t piece[64 * KIB];
+    int fd = open(path_of(storage, name, path), O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno == ENOENT ? STATUS_NOT_FOUND : fail(storage, "read", path);
+    enum status status = STATUS_OK;
+    ret_bytes->len = 0;
+    for (ssize_t len = 1; len > 0 && status == STATUS_OK;) {
+        len = read(fd, piece, sizeof piece);
+        if (len < 0)
+            status = fail(storage, "read", path);
+        else if (!backup__append(ret_bytes, bytes_of(piece, (size_t)len)))
+            status = FAILURE(storage->failure, STATUS_CORRUPT, "%s is too large", name);
+    }
+    (void)close(fd); /* only read from */
+    return status;
+}
+
+static enum status remove_file(struct backup_storage *storage, const char *name) {
+    char path[PATH_MAX];
+    bool is_gone = unlink(path_of(storage, name, path)) == 0 || errno == ENOENT;
+    return is_gone ? STATUS_OK : fail(storage, "delete", path);
+}
+
+static enum status list(struct backup_storage *storage, const char *folder,
+                        backup_name_visit *visit, void *context) {
+    char path[PATH_MAX];
+    DIR *entries = opendir(path_of(storage, folder, path));
+    if (!entries)
+        return errno == ENOENT ? STATUS_OK : fail(storage, "list", path);
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK) {
+        char name[2 * NAME_MAX];
+        struct stat info;
+        errno = 0;
+        const struct dirent *entry = readdir(entries);
+        if (!entry) {
+            status = errno == 0 ? STATUS_OK : fail(storage, "list", path);
+            break;
+        }
+        if (!*folder && strspn(entry->d_name, "0123456789abcdef") != CLUSTER_DIGITS)
+            continue;
+        (void)snprintf(name, sizeof name, "%s%s%s", folder, entry->d_name, *folder ? "" : "/");
+        if (fstatat(dirfd(entries), entry->d_name, &info, 0) != 0)
+            status = errno == ENOENT ? STATUS_OK : fail(storage, "list", path);
+        else if (!*folder && S_ISDIR(info.st_mode))
+            status = storage->list(storage, name, visit, context);
+        else if (!visit(context, name, (uint64_t)info.st_size))
+            status = FAILURE(storage->failure, STATUS_NO_MEMORY, "out of memory");
+    }
+    (void)closedir(entries); /* only read from */
+    return status;
+}
+
+/* The directory, or the nearest one above it that exists. */
+static enum status check(struct backup_storage *storage) {
+    char memory[PATH_MAX];
+    char *path = path_of(storage, "", memory);
+    while (access(path, W_OK | X_OK) != 0) {
+        if (errno != ENOENT)
+            return fail(storage, "write to", path);
+        path = dirname(path);
+    }
+    return STATUS_OK;
+}
+
+static void free_directory(struct backup_storage *storage) {
+    free(storage);
+}
+
+/* Decode %XX. Any other percent sign is literal. */
+static void decode_path(const char *path, char *decoded) {
+    for (; *path; path++, decoded++) {
+        *decoded = *path;
+        if (*path == '%' && strspn(path + 1, "0123456789abcdefABCDEF") >= 2 && path[1] > '1') {
+            *decoded = (char)strtol((char[]){path[1], path[2], '\0'}, NULL, 16);
+            path += 2;
+        }
+    }
+}
+
+enum status backup__directory_new(const char *path, struct failure *failure,
+                                  struct backup_storage **ret_storage) {
+    if (*path != '/')
+        return FAILURE(failure, STATUS_INVALID, "the URL needs an absolute path: file:///path");
+    struct directory *d = calloc(1, sizeof *d);
+    CHECK(d != NULL);
+    d->storage =
+        (struct backup_storage){put, get, remove_file, list, check, free_directory, failure, false};
+    decode_path(path, d->root);
+    *ret_storage = &d->storage;
+    return STATUS_OK;
+}

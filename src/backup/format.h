@@ -1,0 +1,74 @@
+/* The archive's format: object names, the envelope of each object, and the records of a segment. */
+#ifndef PHALANX_BACKUP_FORMAT_H
+#define PHALANX_BACKUP_FORMAT_H
+
+#include "backup/archive.h"
+#include "backup/buffer.h"
+#include "gossip/gossip.h"
+
+/* ---- Names --------------------------------------------------------------------------------- */
+
+enum backup_kind {
+    BACKUP_BASE, /* the manifest of a snapshot, written after its parts */
+    BACKUP_PART,
+    BACKUP_LOG,  /* a small segment, which may be merged */
+    BACKUP_PACK, /* a full or merged segment */
+};
+
+struct backup_object {
+    uint64_t cluster_id;
+    uint64_t first; /* segment: its first index; base: its count of parts; part: its number */
+    struct backup_point end; /* of a part, only the time of its base */
+    uint64_t id;             /* random; a base shares it with its parts */
+    enum backup_kind kind;
+    /* Not in the name: */
+    bool is_read;
+    bool is_corrupt;
+    uint64_t bytes;
+};
+
+static inline bool backup__is_segment(const struct backup_object *object) {
+    return object->kind == BACKUP_LOG || object->kind == BACKUP_PACK;
+}
+
+#define BACKUP_NAME_BYTES 128
+const char *backup__print_name(char name[BACKUP_NAME_BYTES], const struct backup_object *object);
+bool backup__parse_name(const char *name, struct backup_object *ret_object);
+uint64_t backup__random_id(void);
+
+/* ---- The envelope -------------------------------------------------------------------------- */
+
+enum backup_protection { BACKUP_PLAINTEXT, BACKUP_FIRST_KEY, BACKUP_OLDER_KEY };
+
+/* Compress `content`, and encrypt it with the first key if there is one. False: no memory. */
+MUST_USE bool backup__seal(const struct gossip_keys *keys, const char *name, struct bytes content,
+                           struct backup_buffer *ret_sealed);
+
+/* The inverse; overwrites `sealed`. Returns NULL, or what is wrong with the object. */
+MUST_USE const char *backup__unseal(const struct gossip_keys *keys, const char *name,
+                                    struct backup_buffer *sealed, struct backup_buffer *ret_content,
+                                    enum backup_protection *ret_protection);
+
+/* ---- Segments ------------------------------------------------------------------------------ */
+
+/* The state after an entry, and when a member reached it. It precedes the entries that it dates. */
+struct backup_mark {
+    struct backup_point point;
+    uint64_t hash;
+};
+
+/* False: as for backup__reserve(). */
+MUST_USE bool backup__put_mark(struct backup_buffer *segment, const struct backup_mark *mark);
+MUST_USE bool backup__put_entry(struct backup_buffer *segment, const struct raft_entry *entry);
+
+/* Starts as zeros, with a segment's content in `rest`. */
+struct backup_cursor {
+    struct bytes rest;
+    struct raft_entry entry;
+    struct backup_mark mark; /* at or after `entry` */
+};
+
+/* False: there is no further entry. The segment is malformed unless `rest` is then empty. */
+bool backup__next_entry(struct backup_cursor *cursor);
+
+#endif

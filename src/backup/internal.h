@@ -1,0 +1,96 @@
+/* What the files of this module share about an archive. */
+#ifndef PHALANX_BACKUP_INTERNAL_H
+#define PHALANX_BACKUP_INTERNAL_H
+
+#include "backup/format.h"
+#include "backup/storage.h"
+
+struct backup_archive {
+    struct backup_storage *storage;
+    struct gossip_keys keys;
+    struct backup_observer observer;
+    struct failure failure;
+    bool has_warned_of_plaintext;
+    uint64_t done_bytes; /* for the observer */
+    uint64_t total_bytes;
+
+    /* The object that was last read or written. */
+    struct backup_buffer sealed;
+    struct backup_buffer content;
+    enum backup_protection protection;
+
+    /* The last listing. Each cluster has its bases by index, its parts, then its segments by first
+     * index. */
+    struct backup_object *objects;
+    size_t count;
+    size_t capacity;
+};
+
+/* ---- Objects (archive.c) ------------------------------------------------------------------- */
+
+/* Into a->content. STATUS_NOT_FOUND: it is missing. STATUS_CORRUPT: it cannot be decoded. */
+MUST_USE enum status backup__read(struct backup_archive *a, struct backup_object *object);
+MUST_USE enum status backup__write(struct backup_archive *a, const struct backup_object *object,
+                                   struct bytes content);
+MUST_USE enum status backup__remove(struct backup_archive *a, const struct backup_object *object);
+
+/* Whether a status is about one object, and not about the store or this machine. */
+static inline bool backup__is_fault(enum status status) {
+    return status == STATUS_NOT_FOUND || status == STATUS_CORRUPT;
+}
+
+/* Mark an object as corrupt, and say so. Returns STATUS_CORRUPT. */
+enum status backup__reject(struct backup_archive *a, struct backup_object *object,
+                           const char *problem);
+void backup__warn(const struct backup_archive *a, const char *text);
+
+/* Free the buffers and the listing. */
+void backup__release(struct backup_archive *a);
+
+/* ---- The listing (catalog.c) --------------------------------------------------------------- */
+
+/* Whether it is a base of this cluster that has all its parts and no known fault. */
+bool backup__is_usable_base(const struct backup_archive *a, const struct backup_object *object,
+                            uint64_t cluster_id);
+/* The usable one with the highest index that was taken by `until_ms`; NULL: none. */
+struct backup_object *backup__newest_base(const struct backup_archive *a, uint64_t cluster_id,
+                                          uint64_t until_ms);
+struct backup_span backup__span_from(const struct backup_archive *a,
+                                     const struct backup_object *base);
+raft_index backup__last_index(const struct backup_archive *a, uint64_t cluster_id);
+/* The stored size of a base's parts, and of the segments after it. */
+uint64_t backup__base_bytes(const struct backup_archive *a, const struct backup_object *base);
+uint64_t backup__bytes_after(const struct backup_archive *a, const struct backup_object *base);
+
+/* ---- Bases (base.c) ------------------------------------------------------------------------ */
+
+struct backup_object backup__part_of(const struct backup_object *base, uint64_t number);
+
+/* A base on local disk, so that a slow store does not keep the state's old pages from reuse. */
+struct backup_spool {
+    struct backup_archive *archive;
+    struct backup_object base;
+    int fd; /* of an unlinked file; the caller closes it unless it is negative */
+    struct store_restore *checker;
+};
+
+/* The caller sets `archive` and `base.cluster_id`. */
+MUST_USE enum status backup__spool_base(struct backup_spool *spool, struct store_state *state,
+                                        const char *folder);
+MUST_USE enum status backup__upload_base(struct backup_spool *spool);
+
+/* Make it the base of `restore`. The statuses include those of backup__read(). */
+MUST_USE enum status backup__load_base(struct backup_archive *a, struct backup_object *base,
+                                       struct store_restore *restore);
+MUST_USE enum status backup__check_base(struct backup_archive *a, struct backup_object *base);
+
+/* STATUS_STALE: this release would not write it so, with these keys. */
+MUST_USE enum status backup__check_manifest(struct backup_archive *a, struct backup_object *base);
+
+/* ---- Deleting (prune.c) -------------------------------------------------------------------- */
+
+/* Both work on a listing of one cluster, and outdate it. They may be interrupted anywhere. */
+MUST_USE enum status backup__prune(struct backup_archive *a, uint64_t keep_from_ms);
+MUST_USE enum status backup__merge(struct backup_archive *a);
+
+#endif

@@ -1,0 +1,26 @@
+/* When this member applied the entries that are not archived yet, in fixed memory. The resolution
+ * is a millisecond, and falls while the archive is far behind. An entry is never dated too early. */
+#ifndef PHALANX_BACKUP_MARKS_H
+#define PHALANX_BACKUP_MARKS_H
+
+#include "backup/format.h"
+
+#define BACKUP_MARKS_MAX ((size_t)16384)
+
+/* Starts as zeros. */
+struct backup_marks {
+    size_t count;
+    unsigned shift; /* one mark for each 2^shift milliseconds */
+    struct backup_mark list[BACKUP_MARKS_MAX];
+};
+
+/* Its index is above all others. */
+void backup__marks_add(struct backup_marks *marks, const struct backup_mark *mark);
+
+/* Forget those up to `index`. The newest always stays. */
+void backup__marks_drop(struct backup_marks *marks, raft_index index);
+
+/* The first at or after `index`; NULL: none. */
+const struct backup_mark *backup__marks_find(const struct backup_marks *marks, raft_index index);
+
+#endif

@@ -1,0 +1,192 @@
+#include "backup/settings.h"
+
+#include "base/text.h"
+#include "os/text_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
+
+#define PADDING " \t\r\n\"'"
+#define UNRESERVED "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._"
+
+static char *trim(char *text) {
+    size_t skipped = strspn(text, PADDING);
+    size_t len = strlen(text + skipped);
+    memmove(text, text + skipped, len + 1);
+    while (len > 0 && strchr(PADDING, text[len - 1]))
+        text[--len] = '\0';
+    return text;
+}
+
+/* False: it is empty. */
+static bool set_value(char value[BACKUP_VALUE_BYTES_MAX], const char *text) {
+    (void)snprintf(value, BACKUP_VALUE_BYTES_MAX, "%s", text ? text : "");
+    return *trim(value) != '\0';
+}
+
+static bool read_variable(const char *name, char ret_value[BACKUP_VALUE_BYTES_MAX]) {
+    return set_value(ret_value, getenv(name));
+}
+
+static bool consists_of(const char *text, const char *characters) {
+    return text[strspn(text, characters)] == '\0';
+}
+
+/* False: errno says why not. */
+static bool each_line(const char *path, void (*visit)(void *context, char *line), void *context) {
+    char line[BACKUP_VALUE_BYTES_MAX];
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    FILE *file = text_file_open(fd);
+    while (fgets(line, sizeof line, file))
+        visit(context, trim(line));
+    bool is_read = !ferror(file);
+    (void)fclose(file); /* both were only read */
+    (void)close(fd);
+    return is_read;
+}
+
+/* ---- Encryption keys ----------------------------------------------------------------------- */
+
+static void add_keys(void *context, char *line) {
+    struct text_writer *list = context;
+    line[strcspn(line, "#")] = '\0';
+    while (line) {
+        const char *key = strsep(&line, PADDING ",");
+        text_put(list, *key && list->len > 0 ? "," : "");
+        text_put(list, key);
+    }
+}
+
+enum status backup__read_keys(const struct backup_location *location, struct gossip_keys *ret_keys,
+                              struct failure *failure) {
+    char given[BACKUP_VALUE_BYTES_MAX];
+    char text[BACKUP_VALUE_BYTES_MAX] = "";
+    struct text_writer list = text_writer_of(text, sizeof text - 1);
+    bool has_keys = set_value(given, location->keys);
+    bool has_file = location->key_file && *location->key_file;
+    if (has_keys && has_file)
+        return FAILURE(failure, STATUS_INVALID, "set either BACKUP_KEY or BACKUP_KEY_FILE");
+    add_keys(&list, given);
+    if (has_file && !each_line(location->key_file, add_keys, &list))
+        return FAILURE(failure, STATUS_INVALID, "cannot read BACKUP_KEY_FILE: %s", strerror(errno));
+    if (list.is_cut || gossip_keys_parse(text, ret_keys) != STATUS_OK ||
+        (ret_keys->count == 0 && (has_keys || has_file)))
+        return FAILURE(failure, STATUS_INVALID,
+                       "%s must hold 1 to 8 keys of 32 bytes, in hexadecimal or base64",
+                       has_file ? "BACKUP_KEY_FILE" : "BACKUP_KEY");
+    return STATUS_OK;
+}
+
+/* ---- The bucket ---------------------------------------------------------------------------- */
+
+static void drop_final_slashes(char *text) {
+    for (size_t len = strlen(text); len > 0 && text[len - 1] == '/'; len--)
+        text[len - 1] = '\0';
+}
+
+/* Self-hosted servers seldom have a DNS name for each bucket. A dot would break TLS. */
+static bool is_path_style(const char *host, const char *bucket) {
+    char choice[BACKUP_VALUE_BYTES_MAX];
+    if (read_variable("AWS_S3_FORCE_PATH_STYLE", choice))
+        return strcasecmp(choice, "false") != 0 && strcmp(choice, "0") != 0;
+    return strchr(bucket, '.') || !(strstr(host, ".amazonaws.com") || strstr(host, ".tigris.dev") ||
+                                    strstr(host, ".storage.dev"));
+}
+
+static enum status find_url(const char *name, struct backup_bucket *bucket,
+                            struct failure *failure) {
+    char endpoint[BACKUP_VALUE_BYTES_MAX];
+    if (!read_variable("AWS_ENDPOINT_URL_S3", endpoint) &&
+        !read_variable("AWS_ENDPOINT_URL", endpoint))
+        (void)snprintf(endpoint, sizeof endpoint, "https://s3.%.64s.amazonaws.com", bucket->region);
+    drop_final_slashes(endpoint);
+    const char *scheme = strncmp(endpoint, "http:", strlen("http:")) == 0 ? "http://" : "https://";
+    if (strncmp(endpoint, scheme, strlen(scheme)) != 0 || !consists_of(endpoint, UNRESERVED ":/[]"))
+        return FAILURE(failure, STATUS_INVALID,
+                       "AWS_ENDPOINT_URL must be https://host[:port] or http://host[:port]");
+    const char *host = endpoint + strlen(scheme);
+    if (is_path_style(host, name))
+        (void)snprintf(bucket->url, sizeof bucket->url, "%s/%s", endpoint, name);
+    else
+        (void)snprintf(bucket->url, sizeof bucket->url, "%s%s.%s", scheme, name, host);
+    return STATUS_OK;
+}
+
+enum status backup__read_bucket(const char *path, struct backup_bucket *ret_bucket,
+                                struct failure *failure) {
+    char name[BACKUP_URL_BYTES_MAX];
+    char *prefix = name;
+    (void)snprintf(name, sizeof name, "%s", path);
+    drop_final_slashes(name);
+    if (!*name || *name == '/' || !consists_of(name, UNRESERVED "/") || strstr(name, "//") ||
+        strstr(name, "/."))
+        return FAILURE(failure, STATUS_INVALID,
+                       "the URL must be s3://bucket/prefix, of A-Z a-z 0-9 - . _ and /; the "
+                       "endpoint and the credentials come from the AWS_* variables");
+    strsep(&prefix, "/");
+    (void)snprintf(ret_bucket->prefix, sizeof ret_bucket->prefix, "%s%s", prefix ? prefix : "",
+                   prefix ? "/" : "");
+    if (!read_variable("AWS_REGION", ret_bucket->region) &&
+        !read_variable("AWS_DEFAULT_REGION", ret_bucket->region))
+        set_value(ret_bucket->region, "us-east-1");
+    if (!consists_of(ret_bucket->region, UNRESERVED))
+        return FAILURE(failure, STATUS_INVALID, "AWS_REGION must be a name such as us-east-1");
+    if (!read_variable("AWS_CA_BUNDLE", ret_bucket->ca_file))
+        read_variable("SSL_CERT_FILE", ret_bucket->ca_file);
+    return find_url(name, ret_bucket, failure);
+}
+
+/* ---- Credentials --------------------------------------------------------------------------- */
+
+struct profile {
+    char name[BACKUP_VALUE_BYTES_MAX];
+    bool is_current; /* the lines belong to it */
+    struct backup_credentials *credentials;
+};
+
+static void read_profile_line(void *context, char *line) {
+    struct profile *profile = context;
+    char *name = trim(strsep(&line, "=]"));
+    if (*name == '[')
+        profile->is_current = strcmp(trim(name + 1), profile->name) == 0;
+    if (!profile->is_current)
+        return;
+    if (strcasecmp(name, "aws_access_key_id") == 0)
+        set_value(profile->credentials->key_id, line);
+    if (strcasecmp(name, "aws_secret_access_key") == 0)
+        set_value(profile->credentials->secret, line);
+    if (strcasecmp(name, "aws_session_token") == 0)
+        set_value(profile->credentials->token, line);
+}
+
+static void read_profile(struct backup_credentials *credentials) {
+    struct profile profile = {.credentials = credentials};
+    char path[BACKUP_VALUE_BYTES_MAX];
+    const char *home = getenv("HOME");
+    if (!read_variable("AWS_PROFILE", profile.name))
+        set_value(profile.name, "default");
+    if (!read_variable("AWS_SHARED_CREDENTIALS_FILE", path) && home)
+        (void)snprintf(path, sizeof path, "%s/.aws/credentials", home);
+    (void)each_line(path, read_profile_line, &profile); /* the credentials then stay empty */
+}
+
+enum status backup__read_credentials(struct backup_credentials *ret_credentials,
+                                     struct failure *failure) {
+    *ret_credentials = (struct backup_credentials){0};
+    if (read_variable("AWS_ACCESS_KEY_ID", ret_credentials->key_id)) {
+        read_variable("AWS_SECRET_ACCESS_KEY", ret_credentials->secret);
+        read_variable("AWS_SESSION_TOKEN", ret_credentials->token);
+    } else {
+        read_profile(ret_credentials);
+    }
+    if (*ret_credentials->key_id && *ret_credentials->secret)
+        return STATUS_OK;
+    return FAILURE(failure, STATUS_INVALID,
+                   "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a "
+                   "readable AWS_SHARED_CREDENTIALS_FILE that has AWS_PROFILE");
+}

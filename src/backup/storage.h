@@ -1,0 +1,37 @@
+/* Where objects are kept: a directory or an S3 bucket. Calls block. Failures set `failure`. */
+#ifndef PHALANX_BACKUP_STORAGE_H
+#define PHALANX_BACKUP_STORAGE_H
+
+#include "backup/archive.h"
+#include "backup/buffer.h"
+
+#include <stdatomic.h>
+
+/* False: no memory. */
+typedef bool backup_name_visit(void *context, const char *name, uint64_t bytes);
+
+struct backup_storage {
+    /* Durable, and complete or absent. */
+    enum status (*put)(struct backup_storage *storage, const char *name, struct bytes bytes);
+    /* STATUS_NOT_FOUND: no such object. STATUS_CORRUPT: it is too large. */
+    enum status (*get)(struct backup_storage *storage, const char *name,
+                       struct backup_buffer *ret_bytes);
+    /* Succeeds for a missing object too. */
+    enum status (*remove)(struct backup_storage *storage, const char *name);
+    /* In any order. `folder` is a cluster's, with its slash, or empty for all. */
+    enum status (*list)(struct backup_storage *storage, const char *folder,
+                        backup_name_visit *visit, void *context);
+    /* Whether a put can succeed, without making one. NULL: unknown. */
+    enum status (*check)(struct backup_storage *storage);
+    void (*free)(struct backup_storage *storage);
+    struct failure *failure;
+    atomic_bool is_cancelled; /* by any thread: calls end as soon as they can */
+};
+
+/* `path` is what follows the URL's scheme. */
+MUST_USE enum status backup__directory_new(const char *path, struct failure *failure,
+                                           struct backup_storage **ret_storage);
+MUST_USE enum status backup__s3_new(const char *path, struct failure *failure,
+                                    struct backup_storage **ret_storage);
+
+#endif

@@ -1,0 +1,18 @@
+/* Durations and moments, as operators write them. */
+#ifndef PHALANX_BACKUP_TIMES_H
+#define PHALANX_BACKUP_TIMES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* "0", "90s", "1h30m", "7d" or "2 weeks". */
+bool backup_parse_duration(const char *text, uint64_t *ret_ms);
+
+/* RFC 3339, "now", or a duration and "ago". Moments are milliseconds since 1970, above 0. */
+bool backup_parse_time(const char *text, uint64_t now_ms, uint64_t *ret_at_ms);
+
+/* RFC 3339 in UTC, with milliseconds. Returns `text`. */
+#define BACKUP_TIME_BYTES 48
+const char *backup_print_time(char text[BACKUP_TIME_BYTES], uint64_t at_ms);
+
+#endif

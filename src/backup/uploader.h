@@ -1,0 +1,46 @@
+/* Continuous backup of a running node. The leader uploads its applied entries each second, takes
+ * bases and prunes. Other members upload entries only while they hear no leader, and when they
+ * stop. Committed entries are equal everywhere, so several uploaders only overlap.
+ *
+ * Two threads do the work. Call these functions on the thread that runs the replica. Only
+ * backup_uploader_free() waits for the store. */
+#ifndef PHALANX_BACKUP_UPLOADER_H
+#define PHALANX_BACKUP_UPLOADER_H
+
+#include "backup/archive.h"
+#include "node/node_report.h"
+#include "runtime/state_ref.h"
+
+/* The pointers are borrowed until backup_uploader_free(). */
+struct backup_uploader_config {
+    struct backup_location location;
+    uint64_t retention_ms; /* 0: delete nothing */
+    const char *data_dir;
+    struct store_log *log;
+    struct state_refs *states;
+};
+
+struct backup_uploader;
+
+/* Logs a failure. */
+MUST_USE enum status backup_uploader_new(const struct backup_uploader_config *config,
+                                         struct backup_uploader **ret_uploader);
+
+/* Tries for a few seconds to upload the remaining entries. */
+void backup_uploader_free(struct backup_uploader *uploader);
+
+/* The replica after a step. */
+struct backup_step {
+    uint64_t began_at_ms; /* since 1970 */
+    const struct kv_meta *meta;
+    const struct node_status *status;
+    bool leads;
+};
+
+/* Returns the index after which the log is still needed. */
+raft_index backup_uploader_step(struct backup_uploader *uploader, const struct backup_step *step);
+
+/* Learn the leader's progress from the report's members, and fill in this node's. */
+void backup_uploader_report(struct backup_uploader *uploader, struct node_report *report);
+
+#endif

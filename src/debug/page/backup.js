@@ -1,0 +1,40 @@
+// The backup on the timeline: the restorable span, the lag, and the command for the selected moment.
+
+import { byId, setAttributes, setText } from './dom.js';
+import { dayAndClock, duration, iso } from './format.js';
+
+const forShell = (word) => (/^[\w:/.%-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+
+function restoreCommand({ backup, cluster, node }, atMs) {
+  const time = atMs === null ? '' : ` -time ${iso(atMs)}`;
+  return `phalanx backup restore ${forShell(backup.url)} -cluster ${cluster.id} -data-dir restored -node-id ${forShell(node.id)}${time}`;
+}
+
+// The span reaches up to the first write that is not archived, so it also grows in an idle cluster.
+function restorableSpan({ backup, as_of_ms: nowMs }) {
+  if (backup.from_ms === null) return null;
+  return { fromMs: backup.from_ms, untilMs: Math.max(backup.from_ms, backup.until_ms, nowMs - backup.lag_ms) };
+}
+
+function drawSpan(span, { fromMs, untilMs }) {
+  const share = (atMs) => 100 * Math.min(Math.max((atMs - fromMs) / (untilMs - fromMs), 0), 1);
+  const [left, right] = span ? [share(span.fromMs), share(span.untilMs)] : [0, 0];
+  setAttributes(byId('backup-bar'), { x: `${left}%`, width: `${right - left}%` });
+}
+
+// `status` is the newest one; `stretch` is as for the lanes.
+export function showBackup(status, stretch) {
+  byId('backup').hidden = !status.backup;
+  byId('lane-backup').hidden = !status.backup;
+  if (!status.backup) return;
+  const { atMs } = stretch;
+  const span = restorableSpan(status);
+  const isRestorable = span && (atMs === null || (atMs >= span.fromMs && atMs <= span.untilMs));
+  drawSpan(span, stretch);
+  setText(byId('backup-span'), span
+    ? `The backup restores ${dayAndClock(span.fromMs)} to ${dayAndClock(span.untilMs)}.`
+    : 'No restorable span is known.');
+  setText(byId('backup-lag'), `Lag: ${duration(status.backup.lag_ms)}.`);
+  setText(byId('backup-hint'), isRestorable ? 'Restore this moment:' : 'This moment is outside the newest span. List all:');
+  setText(byId('backup-command'), isRestorable ? restoreCommand(status, atMs) : `phalanx backup list ${forShell(status.backup.url)}`);
+}
