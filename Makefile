@@ -3,7 +3,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help setup build programs run cluster install package lint test sim plants model soak large-entries mesh accidents upgrade \
 	migration migration-kubernetes bench-convert installers kubeadm kubernetes patroni \
-  archive dist dist-test etcd-tests same-as-etcd python-clients proxies prometheus board asan tsan fuzz bench format clean
+  archive backup-s3 dist dist-test etcd-tests same-as-etcd python-clients proxies prometheus board asan tsan fuzz bench format clean
 
 # `make install` and `make package`; DESTDIR= is put before every path that is installed to.
 prefix ?= /usr/local
@@ -150,6 +150,10 @@ proxies: programs ## try haproxy, curl and etcd3gw on a node, and on etcd as the
 	scripts/setup.sh test
 	scripts/setup.sh proxies
 	test/foreign/proxies/run.sh
+
+backup-s3: programs ## back up to SeaweedFS, destroy all nodes and restore
+	scripts/setup.sh test
+	test/foreign/s3/run.sh
 
 patroni: programs ## let Patroni run PostgreSQL on three nodes, and break both
 	scripts/setup.sh test

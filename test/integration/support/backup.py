@@ -1,0 +1,150 @@
+"""A backup archive, and the scenarios that run against every kind of store."""
+
+import itertools
+import json
+import shutil
+import subprocess
+import time
+
+from support.client import CallFailed, Client
+from support.shell import Shell
+from support.story import SERVER, expect, wait_until
+from support.threads import Threads
+
+KEY = "6b" * 32
+OTHER_KEY = "7c" * 32
+
+
+class Archive:
+    """A directory, unless `settings` have a BACKUP_URL."""
+
+    def __init__(self, story, **settings):
+        self.story = story
+        self.path = story.directory / "the archive"
+        self.settings = {"BACKUP_URL": self.path.as_uri(), **settings}
+
+    def run(self, command, *arguments, **changed):
+        return self.story.cli("backup", command, self.settings["BACKUP_URL"], *arguments, **self.settings | changed)
+
+    def json(self, command, *arguments, **changed):
+        status, out, err = self.run(command, *arguments, "-o", "json", **changed)
+        expect(status == 0, command, arguments, err)
+        return json.loads(out)
+
+    def fails(self, command, *arguments, says, **changed):
+        status, out, err = self.run(command, *arguments, **changed)
+        expect(status != 0 and out == "" and all(text in err for text in says), command, says, status, out, err)
+
+    def keys(self, *arguments, **changed):
+        return {item["key"]: item["value"] for item in self.json("export", *arguments, **changed)["items"]}
+
+    def files(self, kind):
+        return sorted(self.path.glob(f"*/{kind}-*"))
+
+    def check_config(self, **changed):
+        environment = self.story.server(**self.settings | changed).environment()
+        done = subprocess.run([SERVER, "--check-config"], env=environment, capture_output=True, text=True, check=False)
+        return done.returncode, done.stdout + done.stderr
+
+
+def progress(server):
+    return json.loads(server.http("/debug/status")[1]).get("backup", {})
+
+
+def wait_until_archived(server):
+    index = server.standing_client().current_status().applied_index
+
+    def is_archived():
+        backup = progress(server)
+        return backup.get("from_ms") and backup["archived_index"] >= index and not backup["problem"]
+    wait_until(is_archived, 60, f"entry {index} in the archive")
+    return server
+
+
+class Writers(Threads):
+    def __init__(self, story, cluster):
+        super().__init__(story, [node.address for node in cluster])
+        self.acknowledged = {}  # key: when
+        story.at_end(self.stop)
+
+    def work(self, address, _chance):
+        client = Client(address)
+        for number in itertools.takewhile(lambda _: not self.is_stopping, itertools.count()):
+            time.sleep(0.02)
+            try:
+                client.put(f"{address}/{number}", "value", timeout=2)
+            except CallFailed:
+                continue
+            self.acknowledged[f"{address}/{number}"] = time.monotonic()
+        client.close()
+
+    def write(self, count):
+        self.wait_for_more(lambda: len(self.acknowledged), count, 120)
+
+
+def lose_every_node(story, archive, loss_s_max):
+    cluster = story.cluster(3, LOG_KEEP_ENTRIES=0, STATE_FLUSH_MS=300, **archive.settings).start()
+    for node in cluster:
+        wait_until_archived(node)
+    writers = Writers(story, cluster).start()
+    for _ in range(2):
+        writers.write(150)
+        leader = cluster.leader()
+        leader.kill()
+        writers.write(20)
+        leader.start()
+    writers.write(400)
+    lost_at = time.monotonic()
+    for node in cluster:
+        node.kill()
+        node.wipe()
+    writers.stop()
+
+    expect(len(archive.json("verify")["spans"]) == 1)
+    server = story.server()
+    archive.json("restore", "-data-dir", server.data_dir, "-node-id", "node-1")
+    restored = {item["key"] for item in Shell(server.start().address).json("export")["items"]}
+    loss_s = max((lost_at - at for key, at in writers.acknowledged.items() if key not in restored), default=0)
+    story.say(f"{len(restored)} of {len(writers.acknowledged)} writes restored; the last {loss_s:.2f} s are lost")
+    expect(loss_s <= loss_s_max, loss_s)
+
+
+def restore_random_revisions(story, archive, count):
+    server = story.server(BCRYPT_COST=4, STATE_FLUSH_MS=500, **archive.settings).start()
+    client, sh = wait_until_archived(server).client(), Shell(server.address)
+    hashes = {}
+    for number in range(count // 10):
+        sh.ok("put", "leased", "1", "-ttl", "1s")
+        sh.ok("user", "add", f"user-{number}", stdin=b"password\n")
+        sh.ok("compact", str(client.current_status().revision))
+        if number % 10 == 1:
+            wait_until(lambda: sh("get", "leased")[0] != 0, 30, "that the lease expires")
+        after = client.current_status()
+        while len(hashes) < 15 * (number + 1):
+            client.put(f"key-{story.random.randrange(20)}", story.random.randbytes(story.random.randrange(300)))
+            before, after = after, client.current_status()
+            if (after.applied_index, after.revision) == (before.applied_index + 1, before.revision + 1):
+                hashes[after.revision] = f"{after.state_hash:016x}"
+    wait_until_archived(server).kill()
+    for revision in story.random.sample(sorted(hashes), count):
+        restored = archive.json("restore", "-data-dir", story.directory / "restored", "-revision", revision)
+        expect((restored["revision"], restored["state_hash"]) == (revision, hashes[revision]), revision, restored)
+        shutil.rmtree(story.directory / "restored")
+
+
+def outlive_the_retention(story, archive):
+    server = wait_until_archived(story.server(BACKUP_RETENTION="2s", STATE_FLUSH_MS=100, **archive.settings).start())
+    written = {}
+
+    def has_pruned():
+        key = f"key-{len(written)}"
+        written[key] = "1"
+        server.put(key, "1")
+        wait_until_archived(server)
+        return archive.json("list")["spans"][0]["from_revision"] > 2
+    wait_until(has_pruned, 60, "that old bases are deleted")
+    server.kill()
+    expect(len(archive.json("verify")["spans"]) == 1)
+    expect(archive.keys() == written)
+    expect("key-0" in archive.keys("-time", "2s ago"))
+    archive.fails("export", "-revision", 1, says=["no base", "restorable: cluster"])
