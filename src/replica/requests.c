@@ -60,11 +60,22 @@ static bool sweeps_little(const struct replica *r) {
            kv_machine_meta(r->machine)->sweep_revision != 0 && !replica__space_is_short(r);
 }
 
+/* A generous estimate of what a deleted key adds to the state file. */
+#define TOMBSTONE_BYTES 512
+
+/* The free space is 0 until it is known. */
+static bool tombstones_fit(const struct replica *r) {
+    uint64_t free_bytes = r->log_free_bytes;
+    uint64_t needed_bytes = kv_machine_meta(r->machine)->key_count * TOMBSTONE_BYTES;
+    if (free_bytes > r->status.state_file_bytes)
+        return true;
+    return !replica__space_is_short(r) && (free_bytes == 0 || free_bytes > needed_bytes);
+}
+
 /* A budget also lifts the limit on deleted keys. Their tombstones take disk space before compaction
  * frees any, so the limit stays while they might not fit. */
 static bool gets_budget(const struct replica *r, const struct kv_request *request) {
-    return request->may_be_large && replica_all_support(r, KV_FORMAT_2_2) &&
-           (!replica__space_is_short(r) || r->log_free_bytes > r->status.state_file_bytes);
+    return request->may_be_large && replica_all_support(r, KV_FORMAT_2_2) && tombstones_fit(r);
 }
 
 /* Where the command cannot carry a budget, the leader checks it before proposing. */

@@ -2,6 +2,7 @@
 """Revisions that change more keys or bytes than a node handles in one step."""
 from support import bulk, expect, main, test
 from support.proto import etcd_watch
+from support.scene import ask, enable
 from support.watch import Watch
 
 
@@ -59,6 +60,21 @@ def nothing_comes_between_fragments_until_compaction_ends_them(story):
     end = next(response for response in stream if not response.fragment)
     expect((end.watch_id, end.canceled, end.compact_revision) == (0, True, revision))
     expect(next(stream).events[0].kv.key == b"other")
+
+
+@test
+def a_user_renews_a_lease_whose_keys_take_several_steps_to_check(story):
+    client = story.server().start().client()
+    bulk.call(client, "LeaseGrant", ID=1, TTL=600)
+    bulk.fill(client, 20000, lease=1)
+    enable(client, 'Auth/RoleAdd name:"k"',
+           'Auth/RoleGrantPermission name:"k" perm:{permType:WRITE key:"k/" range_end:"k0"}',
+           'Auth/UserAdd name:"ann" password:"a"', 'Auth/UserGrantRole user:"ann" role:"k"')
+    response = ask(client, "ann:a@Lease/LeaseKeepAlive ID:1")
+    expect("TTL: 600" in response, response)
+    ask(client, 'root:r@KV/Put key:"secret" lease:1')
+    response = ask(client, "ann:a@Lease/LeaseKeepAlive ID:1")
+    expect("permission denied" in response, response)
 
 
 if __name__ == "__main__":

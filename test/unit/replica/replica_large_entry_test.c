@@ -139,12 +139,26 @@ static void a_budget_needs_all_members_to_support_it(void **state) {
     world_free(w);
 }
 
+static void deletes_stay_limited_while_their_tombstones_might_fill_the_disk(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(3);
+    w->replica->status.state_file_bytes = 100 * MIB;
+    w->replica->log_free_bytes = KIB;
+    assert_false(replica__space_is_short(w->replica));
+    assert_int_equal(format_when(w, KV_FORMAT_2_2, true), KV_FORMAT_2_0);
+    w->replica->status.state_file_bytes = 100 * MIB;
+    w->replica->log_free_bytes = MIB;
+    assert_int_equal(format_when(w, KV_FORMAT_2_2, true), KV_FORMAT_2_2);
+    world_free(w);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(other_leases_are_renewed_and_do_not_run_down),
         cmocka_unit_test(a_restart_finishes_an_entry_that_was_flushed_in_part),
         cmocka_unit_test(only_a_committed_write_waits_longer),
         cmocka_unit_test(a_budget_needs_all_members_to_support_it),
+        cmocka_unit_test(deletes_stay_limited_while_their_tombstones_might_fill_the_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
