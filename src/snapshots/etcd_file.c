@@ -1,17 +1,19 @@
 /* Sends a snapshot as etcd's own clients expect it: a file of bbolt, which etcdutl restores. */
 #include "etcd_data/bolt/writer.h"
+#include "etcd_data/checksum.h"
 #include "etcd_data/etcd_record.h"
 #include "snapshots/internal.h"
 
 #include <stdlib.h>
 
-#define CHUNK_BYTES (64 * KIB)
+#define CHUNK_BYTES (256 * KIB)
 
 struct file {
     struct bolt_writer *writer;
     size_t bucket_count; /* of kv_etcd_buckets: those that have begun */
     struct arena arena;
     struct rpc_stream *stream;
+    struct etcd_checksum checksum;
     size_t len;
     uint8_t chunk[CHUNK_BYTES];
 };
@@ -21,6 +23,7 @@ struct file {
 static enum status send_chunk(struct file *file) {
     size_t len = file->len;
     file->len = 0;
+    etcd_checksum_add(&file->checksum, bytes_of(file->chunk, len));
     return len > 0 ? rpc_stream_write(file->stream, bytes_of(file->chunk, len)) : STATUS_OK;
 }
 
@@ -90,6 +93,7 @@ enum status snapshots__send_etcd(struct store_state *state, struct rpc_stream *s
     if (!file)
         return STATUS_NO_MEMORY;
     file->stream = stream;
+    etcd_checksum_init(&file->checksum);
     enum status status = store_snapshot_open(state, store_state_growth_bytes(state), &snapshot);
     if (status == STATUS_OK) {
         status = write_file(file, snapshot, NULL, &plan);
@@ -97,6 +101,9 @@ enum status snapshots__send_etcd(struct store_state *state, struct rpc_stream *s
             status = write_file(file, snapshot, &plan, &plan);
         store_snapshot_close(snapshot);
     }
+    etcd_checksum_finish(&file->checksum, file->chunk);
+    if (status == STATUS_OK) /* etcd's clients expect it as the last message */
+        status = rpc_stream_write(stream, bytes_of(file->chunk, SHA256_BYTES));
     arena_close(&file->arena);
     free(file);
     return status;

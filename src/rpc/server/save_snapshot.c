@@ -1,5 +1,4 @@
 /* Streams a snapshot to a client. */
-#include "base/sha256.h"
 #include "rpc/codec/codec.h"
 #include "rpc/server/blocking.h"
 #include "rpc/server/caller.h"
@@ -13,7 +12,6 @@ struct rpc_stream {
     struct rpc__caller *caller;
     const struct rpc__api *api;
     bool may_be_of_1_0;
-    struct sha256 digest;                 /* with bbolt: of what was written */
     bool (*is_in_the_way)(void *context); /* the writer's own, or NULL */
     void *context;
 };
@@ -59,7 +57,6 @@ static struct rpc_stream *stream_new(struct rpc_call *call) {
     saved->api = api;
     saved->may_be_of_1_0 = may_be_of_1_0;
     saved->caller = caller;
-    sha256_init(&saved->digest);
     rpc__blocking_init(&saved->blocking, stream);
     rpc__stream_ref(stream); /* the writer's */
     return saved;
@@ -109,8 +106,6 @@ bool rpc_stream_is_over(struct rpc_stream *stream) {
 
 enum status rpc_stream_write(struct rpc_stream *stream, struct bytes chunk) {
     grpc_slice message = stream->api->encode_chunk(chunk);
-    if (stream->api->has_bolt_snapshots)
-        sha256_add(&stream->digest, chunk);
     enum status status = rpc__blocking_write(&stream->blocking, message, has_to_go);
     grpc_slice_unref(message);
     return status;
@@ -122,16 +117,7 @@ void rpc_stream_give_up_when(struct rpc_stream *stream, bool (*is_in_the_way)(vo
     stream->context = context;
 }
 
-/* etcd's clients expect it behind the file. */
-static enum status write_digest(struct rpc_stream *stream) {
-    uint8_t digest[SHA256_BYTES];
-    sha256_finish(&stream->digest, digest);
-    return rpc_stream_write(stream, bytes_of(digest, sizeof digest));
-}
-
 void rpc_stream_finish(struct rpc_stream *stream, enum status status, const char *detail) {
-    if (status == STATUS_OK && stream->api->has_bolt_snapshots)
-        status = write_digest(stream);
     if (status != STATUS_OK && detail == NULL)
         detail = status_text(status);
     rpc__stream_end(stream->blocking.stream, rpc__code_of(status), detail);
