@@ -29,7 +29,8 @@
 /* The debug pages are there already, and ask how much damage it has found. */
 static enum status start_scrubber(struct server *s) {
     struct scrubber *scrubber;
-    enum status status = scrubber_new(s->log, s->states, s->settings->scrub_per_second, &scrubber);
+    enum status status = scrubber_new(s->log, s->states, s->settings->scrub_per_second,
+                                      s->settings->scrub_bytes_per_second, &scrubber);
     if (status != STATUS_OK)
         return status;
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);

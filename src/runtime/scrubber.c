@@ -14,10 +14,15 @@
 /* The pause between two passes, so that a small store is not read all the time. */
 #define REST_SECONDS 10
 
+/* Under a limit of bytes: the records of a slice, and what a slice costs besides their bytes. */
+#define SHORT_SLICE_RECORDS 32
+#define SLICE_OVERHEAD_BYTES (4 * KIB)
+
 struct scrubber {
     struct store_log *log;
     struct state_refs *states;
-    size_t slice_records;
+    uint64_t records_per_second;
+    uint64_t bytes_per_second;
     struct store_scrub log_scrub;
     struct store_scrub state_scrub;
     _Atomic uint64_t damaged;
@@ -39,44 +44,78 @@ static void report_state_damage(struct scrubber *s) {
     atomic_store(&s->damaged, s->state_scrub.damaged + s->state_scrub.mismatches);
 }
 
-/* Checks one slice of each store. True: both have completed a pass. */
-static bool scrub_slice(struct scrubber *s) {
-    uint64_t log_walks = s->log_scrub.walks;
-    uint64_t state_walks = s->state_scrub.walks;
-    enum status status = store_log_scrub(s->log, &s->log_scrub, s->slice_records);
+static void scrub_log(struct scrubber *s, size_t records) {
+    enum status status = store_log_scrub(s->log, &s->log_scrub, records);
     if (status == STATUS_CORRUPT)
         die_of_log_damage(&s->log_scrub);
     if (status != STATUS_OK)
         log_warn("log scrub", log_status("status", status));
+}
+
+static void scrub_state(struct scrubber *s, size_t records) {
     struct state_ref *held = state_hold(s->states);
-    status = store_state_scrub(held->store, &s->state_scrub, s->slice_records);
+    enum status status = store_state_scrub(held->store, &s->state_scrub, records);
     state_release(s->states, held);
     if (status == STATUS_CORRUPT)
         report_state_damage(s);
     else if (status != STATUS_OK)
         log_warn("state scrub", log_status("status", status));
-    return s->log_scrub.walks > log_walks && s->state_scrub.walks > state_walks;
+}
+
+/* These three return how long to sleep afterwards, in milliseconds. */
+static uint64_t scrub_by_records(struct scrubber *s) {
+    size_t records = (size_t)(s->records_per_second / SLICES_PER_SECOND) + 1;
+    scrub_log(s, records);
+    scrub_state(s, records);
+    return 1000 / SLICES_PER_SECOND;
+}
+
+/* A second's work at once, since a wakeup costs more than a slice. */
+static uint64_t scrub_burst(struct scrubber *s, const struct store_scrub *scrub,
+                            void (*slice)(struct scrubber *s, size_t records)) {
+    uint64_t walks = scrub->walks;
+    uint64_t bytes = 0;
+    uint64_t records = 0;
+    while (scrub->walks == walks && bytes < s->bytes_per_second &&
+           records < s->records_per_second) {
+        uint64_t before = scrub->bytes;
+        slice(s, SHORT_SLICE_RECORDS);
+        bytes += scrub->bytes - before + SLICE_OVERHEAD_BYTES;
+        records += SHORT_SLICE_RECORDS;
+    }
+    return bytes > s->bytes_per_second ? 1000 * bytes / s->bytes_per_second : 1000;
+}
+
+static uint64_t scrub_by_bytes(struct scrubber *s) {
+    uint64_t log_ms = scrub_burst(s, &s->log_scrub, scrub_log);
+    uint64_t state_ms = scrub_burst(s, &s->state_scrub, scrub_state);
+    return log_ms > state_ms ? log_ms : state_ms;
 }
 
 static void *run(void *context) {
     struct scrubber *s = context;
     bool is_running = true;
     while (is_running) {
-        bool is_walked = scrub_slice(s);
-        uint64_t rest_ms = is_walked ? REST_SECONDS * 1000 : 1000 / SLICES_PER_SECOND;
+        uint64_t log_walks = s->log_scrub.walks;
+        uint64_t state_walks = s->state_scrub.walks;
+        uint64_t rest_ms = s->bytes_per_second > 0 ? scrub_by_bytes(s) : scrub_by_records(s);
+        if (s->log_scrub.walks > log_walks && s->state_scrub.walks > state_walks)
+            rest_ms = REST_SECONDS * 1000;
         is_running = worker_sleep(&s->worker, rest_ms);
     }
     return NULL;
 }
 
 enum status scrubber_new(struct store_log *log, struct state_refs *states,
-                         uint64_t records_per_second, struct scrubber **ret_scrubber) {
+                         uint64_t records_per_second, uint64_t bytes_per_second,
+                         struct scrubber **ret_scrubber) {
     struct scrubber *s = calloc(1, sizeof *s);
     if (!s)
         return STATUS_NO_MEMORY;
     s->log = log;
     s->states = states;
-    s->slice_records = (size_t)(records_per_second / SLICES_PER_SECOND) + 1;
+    s->records_per_second = records_per_second;
+    s->bytes_per_second = bytes_per_second;
     worker_start(&s->worker, "scrubber", run, s);
     *ret_scrubber = s;
     return STATUS_OK;

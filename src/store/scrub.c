@@ -42,6 +42,7 @@ static void go_on_after(struct store_scrub *scrub, struct bytes key) {
 static enum status check_record(struct store_scrub *scrub, struct bytes key, struct bytes record) {
     struct bytes body;
     enum status status = kv__record_open(key, record, &body);
+    scrub->bytes += key.len + record.len;
     if (status != STATUS_OK)
         scrub->damaged++;
     if (key.data[0] == KV_TABLE_META)
@@ -66,6 +67,7 @@ static enum status scrub_state(struct store_reader *reader, struct store_scrub *
         return status;
     status = store__reader_seek(reader, bytes_of(scrub->next, scrub->next_len), &key, &record);
     for (size_t n = 0; status == STATUS_OK && n < records; n++) {
+        store__env_expect_record(reader->env, key, record);
         if (check_record(scrub, key, record) != STATUS_OK)
             found = STATUS_CORRUPT;
         go_on_after(scrub, key);
@@ -93,7 +95,7 @@ enum status store_state_scrub(struct store_state *state, struct store_scrub *scr
 
 static enum status count_entry(void *context, const struct raft_entry *entry) {
     struct store_scrub *scrub = context;
-    (void)entry;
+    scrub->bytes += entry->payload.len;
     scrub->checked++;
     return STATUS_OK;
 }

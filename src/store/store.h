@@ -361,6 +361,7 @@ bool store_is_in_store(void);
  * thread. */
 struct store_scrub {
     uint64_t checked;    /* records or entries checked in this pass */
+    uint64_t bytes;      /* checked in all passes */
     uint64_t damaged;    /* damaged ones found in all passes */
     uint64_t walks;      /* completed passes */
     uint64_t mismatches; /* passes whose count or hash differ from the meta */

@@ -228,6 +228,8 @@ static void work_out_cluster(struct settings *settings) {
 }
 
 static void work_out(const struct given *given, struct settings *settings) {
+    if (given->from[SETTING_SCRUB_PER_SECOND] == FROM_DEFAULT)
+        settings->scrub_bytes_per_second = MIB;
     if (!given->text[SETTING_STATE_RESERVE_MB])
         settings->state_reserve_bytes =
             2 * settings->state_overlay_bytes + 4 * settings->state_dirty_bytes;

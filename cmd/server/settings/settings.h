@@ -159,8 +159,9 @@ struct settings {
     uint64_t log_reserve_bytes;
     uint64_t log_keep_bytes; /* of the log's tail that stays behind the flush, both */
     uint64_t log_keep_entries;
-    uint64_t log_hold_bytes;   /* of the log that stays for a snapshot on its way to a peer */
-    uint64_t scrub_per_second; /* records; 0: off */
+    uint64_t log_hold_bytes;         /* of the log that stays for a snapshot on its way to a peer */
+    uint64_t scrub_per_second;       /* records; 0: off */
+    uint64_t scrub_bytes_per_second; /* 0: no limit */
 
     char backup_url[SETTINGS_PATH_BYTES_MAX]; /* empty: no backup */
     char backup_keys[2 * SETTINGS_KEYS_BYTES_MAX];
