@@ -69,7 +69,7 @@ own    | src/members/autopilot.* | $common src/raft/raft.h src/members/autopilot
 own    | src/members/placement.* src/members/placement_cost.* src/members/distance.* | $common src/raft/raft.h src/members/autopilot.h src/members/distance.h src/members/placement*.h | likewise where the leader should be
 own    | src/members/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/members/** | the members are changed through the replica
 own    | src/reads/**         | $common src/kv/pin.h src/replica/replica.h src/rpc/server/large_reply.h src/runtime/*.h src/reads/** | large reads go from the replica to rpc
-own    | src/snapshots/**     | $common src/raft/raft.h src/kv/kv.h src/etcd_data/etcd_record.h src/etcd_data/bolt/writer.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/snapshots/** | snapshots go from the stores to rpc
+own    | src/snapshots/**     | $common src/raft/raft.h src/kv/kv.h src/etcd_data/checksum.h src/etcd_data/etcd_record.h src/etcd_data/bolt/writer.h src/replica/replica.h src/store/defragment.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/snapshots/** | snapshots go from the stores to rpc
 own    | src/findings/**      | $common src/findings/**               | findings are judged by the node's report
 own    | src/series/**        | $common src/series/**                 | time series know the ground floor and themselves
 own    | src/debug/**         | $common src/series/series.h src/debug/** | debug knows what it shows

@@ -60,6 +60,7 @@ struct rpc_handlers server__handlers(struct server *s) {
                                              .on_list = members_on_list},
                                  .snapshots = {.context = s->snapshots,
                                                .on_save = snapshots_ask,
+                                               .on_defragment = snapshots_defragment,
                                                .on_install = snapshots_receive},
                                  .watches = server__watch_handlers(s),
                                  .links = peers_link_handlers(s->peers),

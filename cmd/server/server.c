@@ -51,6 +51,15 @@ static enum status start_writers(struct server *s) {
     return status;
 }
 
+static void on_defragmented(void *context) {
+    struct server *s = context;
+    struct state_ref *old = s->replica_state;
+    s->replica_state = state_hold(s->states);
+    struct store_state *store = s->replica_state->store;
+    replica_rebase(s->replica, store_state_base(store), store_state_file_bytes(store));
+    state_release(s->states, old);
+}
+
 static enum status start_snapshots(struct server *s) {
     struct snapshots_config config = {
         .identity = &s->summary.identity,
@@ -59,6 +68,9 @@ static enum status start_snapshots(struct server *s) {
         .states = s->states,
         .generation = s->summary.state_generation,
         .state = server__state_options(s->settings),
+        .state_writer = s->state_writer,
+        .on_defragmented = on_defragmented,
+        .context = s,
         .log_writer = s->log_writer,
         .event_queue = &s->event_queue,
         .server = s->rpc,

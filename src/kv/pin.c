@@ -79,6 +79,10 @@ void kv_pin_free(struct kv_machine *m, struct kv_pin *pin) {
     free(pin);
 }
 
+void kv_machine_rebase(struct kv_machine *m, struct kv_base base) {
+    m->view.base = base;
+}
+
 size_t kv_pin_retained_bytes(const struct kv_pin *pin) {
     return kv__memtable_retained_bytes(pin->machine.view.active) +
            kv__memtable_retained_bytes(pin->machine.view.frozen);

@@ -30,6 +30,9 @@ void kv_pin_set_ttl(struct kv_pin *pin, int64_t ttl_s);
 /* `m` is the current machine, which learns of key counts and corruption that the read found. */
 void kv_pin_free(struct kv_machine *m, struct kv_pin *pin);
 
+/* Continues on another base with the same records. Existing pins keep the old one. */
+void kv_machine_rebase(struct kv_machine *m, struct kv_base base);
+
 /* This pin's share of the memory that only pins still use. */
 size_t kv_pin_retained_bytes(const struct kv_pin *pin);
 

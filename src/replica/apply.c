@@ -255,7 +255,19 @@ void replica__flush_done(struct replica *r, struct replica_flush *flush) {
     replica__snapshots_serve(r);
 }
 
+void replica_rebase(struct replica *r, struct kv_base base, uint64_t file_bytes) {
+    kv_machine_rebase(r->machine, base);
+    r->status.state_file_bytes = file_bytes;
+    r->published_ms = 0; /* the client asks for the new size next */
+    replica__publish(r);
+}
+
+/* A defragmentation repeats its request more often than this. */
+#define SWEEP_HURRY_MS 2000
+
 void replica__snapshot(struct replica *r, struct replica_snapshot *snapshot) {
+    if (snapshot->is_defragment)
+        r->sweep_hurry_ms = r->now_ms + SWEEP_HURRY_MS;
     snapshot->index = applied_index(r) + kv_machine_is_applying(r->machine);
     TAILQ_INSERT_TAIL(&r->snapshots, snapshot, link);
     replica__snapshots_serve(r);

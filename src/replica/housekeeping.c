@@ -68,7 +68,8 @@ static uint64_t sweep_ms(const struct replica *r) {
                         meta->applied_index < raft_status(r->raft)->last_index;
     if (meta->sweep_revision == 0 || is_under_way)
         return UINT64_MAX;
-    return r->swept_ms + (has_clients && !replica__space_is_short(r) ? SWEEP_PAUSE_MS : 1);
+    bool is_urgent = replica__space_is_short(r) || r->now_ms < r->sweep_hurry_ms;
+    return r->swept_ms + (has_clients && !is_urgent ? SWEEP_PAUSE_MS : 1);
 }
 
 static void sweep(struct replica *r) {

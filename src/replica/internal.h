@@ -118,6 +118,7 @@ struct replica {
     bool has_new_users;       /* a change of users or roles was applied that no flush has yet */
     bool has_new_members;     /* a configuration was applied that no flush has yet */
     struct replica_snapshots snapshots; /* waiting for a flush */
+    uint64_t sweep_hurry_ms;            /* until then, a defragmentation waits for the sweep */
 
     /* Snapshots from peer to peer. */
     struct replica_transfer snapshot_transfers[MEMBERS_MAX];

@@ -170,7 +170,8 @@ struct replica_room {
 struct replica_snapshot {
     struct replica_event event;
     TAILQ_ENTRY(replica_snapshot) link;
-    raft_index index; /* the replica's own: it waits until this index is flushed */
+    bool is_defragment; /* the caller waits for compaction, so a leader hurries with it */
+    raft_index index;   /* the replica's own: it waits until this index is flushed */
 };
 
 /* Asks for the changes from a revision on. If there are none yet, it waits for the next one. The
@@ -457,5 +458,8 @@ bool replica_was_member_before(const struct replica *replica, raft_index index);
 
 /* After REPLICA_STOP: everything accepted is answered, flushed and synced. */
 bool replica_is_stopped(const struct replica *replica);
+
+/* Continue on a defragmented copy of the state. Same thread, between two runs. */
+void replica_rebase(struct replica *r, struct kv_base base, uint64_t file_bytes);
 
 #endif

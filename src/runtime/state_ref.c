@@ -62,6 +62,13 @@ void state_release(struct state_refs *holder, struct state_ref *held) {
     free(held);
 }
 
+bool state_is_shared(struct state_refs *holder, const struct state_ref *held) {
+    CHECK(pthread_mutex_lock(&holder->mutex) == 0);
+    bool is_shared = held->holds > 1;
+    CHECK(pthread_mutex_unlock(&holder->mutex) == 0);
+    return is_shared;
+}
+
 void state_replace(struct state_refs *holder, struct store_state *store, uint64_t generation) {
     struct state_ref *held = held_new(store, generation);
     CHECK(held);

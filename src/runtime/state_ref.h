@@ -24,6 +24,8 @@ struct state_ref *state_hold(struct state_refs *holder);
 /* One more hold on a store that the caller holds, and that may have been replaced. */
 struct state_ref *state_hold_again(struct state_refs *holder, struct state_ref *held);
 void state_release(struct state_refs *holder, struct state_ref *held);
+/* Whether there are other holders than the caller. */
+bool state_is_shared(struct state_refs *holder, const struct state_ref *held);
 
 /* Make `store` the current one; takes ownership. */
 void state_replace(struct state_refs *holder, struct store_state *store, uint64_t generation);

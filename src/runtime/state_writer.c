@@ -6,12 +6,19 @@
 #include "os/worker.h"
 #include "runtime/damage.h"
 
+#include <semaphore.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 /* When both want the processor, this thread gets a quarter of the loop's share. */
 #define FLUSH_NICE 6
+
+struct call {
+    void (*function)(void *context);
+    void *context;
+    sem_t done;
+};
 
 struct state_writer {
     struct state_refs *states;
@@ -22,20 +29,33 @@ struct state_writer {
     /* Under the worker's mutex: */
     struct replica_flush *flush; /* NULL: none asked for */
     struct replica_room *room;   /* likewise */
+    struct call *call;           /* likewise */
 };
 
 /* False when the writer stops and nothing is left. */
 static bool take_work(struct state_writer *w, struct replica_flush **ret_flush,
                       struct replica_room **ret_room) {
     worker_lock(&w->worker);
-    while (!w->flush && !w->room && !w->worker.is_stopping)
+    while (!w->flush && !w->room && !w->call && !w->worker.is_stopping)
         worker_wait(&w->worker);
     *ret_flush = w->flush;
     *ret_room = w->room;
     w->flush = NULL;
     w->room = NULL;
+    bool has_work = *ret_flush || *ret_room || w->call;
     worker_unlock(&w->worker);
-    return *ret_flush || *ret_room;
+    return has_work;
+}
+
+static void run_call(struct state_writer *w) {
+    worker_lock(&w->worker);
+    struct call *call = w->call;
+    w->call = NULL;
+    worker_unlock(&w->worker);
+    if (!call)
+        return;
+    call->function(call->context);
+    CHECK(sem_post(&call->done) == 0);
 }
 
 static void write_flush(struct state_writer *w, struct replica_flush *flush) {
@@ -83,6 +103,7 @@ static void *run(void *context) {
             write_flush(w, flush);
         if (room)
             check_room(w, room);
+        run_call(w);
     }
     return NULL;
 }
@@ -125,4 +146,16 @@ void state_writer_check_room(void *writer, struct replica_room *room) {
     CHECK(!w->room);
     w->room = room;
     worker_unlock_and_wake(&w->worker);
+}
+
+void state_writer_call(struct state_writer *w, void (*function)(void *context), void *context) {
+    struct call call = {.function = function, .context = context};
+    CHECK(sem_init(&call.done, 0, 0) == 0);
+    worker_lock(&w->worker);
+    CHECK(!w->call);
+    w->call = &call;
+    worker_unlock_and_wake(&w->worker);
+    while (sem_wait(&call.done) != 0)
+        continue;
+    CHECK(sem_destroy(&call.done) == 0);
 }

@@ -26,4 +26,8 @@ const struct durations *state_writer_syncs(const struct state_writer *writer);
 void state_writer_flush(void *writer, struct replica_flush *flush);
 void state_writer_check_room(void *writer, struct replica_room *room);
 
+/* Runs `function` on the writer's thread, between two transactions, and waits for it. One caller at
+ * a time, and never the loop. */
+void state_writer_call(struct state_writer *writer, void (*function)(void *context), void *context);
+
 #endif

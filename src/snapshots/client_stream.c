@@ -69,6 +69,10 @@ static void *run(void *context) {
 }
 
 void snapshots_save(void *snapshots, struct replica_snapshot *snapshot) {
+    if (snapshot->is_defragment) {
+        snapshots__defragment_resume(snapshot, STATUS_OK);
+        return;
+    }
     struct job *job = (struct job *)snapshot;
     CHECK(job->snapshots == snapshots);
     if (snapshots__start(run, job) != STATUS_OK)
@@ -76,5 +80,8 @@ void snapshots_save(void *snapshots, struct replica_snapshot *snapshot) {
 }
 
 void snapshots_refuse(struct replica_snapshot *snapshot) {
-    end_job((struct job *)snapshot, STATUS_UNAVAILABLE, "this node belongs to no cluster yet");
+    if (snapshot->is_defragment)
+        snapshots__defragment_resume(snapshot, STATUS_UNAVAILABLE);
+    else
+        end_job((struct job *)snapshot, STATUS_UNAVAILABLE, "this node belongs to no cluster yet");
 }

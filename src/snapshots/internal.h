@@ -11,7 +11,16 @@
 #define SNAPSHOTS_NODES_MAX 4
 #define SNAPSHOTS_CLIENTS_MAX 2
 
-enum snapshots_kind { SNAPSHOTS_SENT, SNAPSHOTS_RECEIVED, SNAPSHOTS_STREAMED, SNAPSHOTS_KINDS };
+/* Requests to defragment. They run one after the other. */
+#define SNAPSHOTS_DEFRAGMENTS_MAX 16
+
+enum snapshots_kind {
+    SNAPSHOTS_SENT,
+    SNAPSHOTS_RECEIVED,
+    SNAPSHOTS_STREAMED,
+    SNAPSHOTS_DEFRAGMENTED,
+    SNAPSHOTS_KINDS
+};
 
 struct sending;
 
@@ -44,5 +53,8 @@ MUST_USE enum status snapshots__send_etcd(struct store_state *state, struct rpc_
 
 /* send.c: cancel what is being sent. Under the mutex. */
 void snapshots__cancel(struct snapshots *t);
+
+/* defragment.c: the loop has served or refused its request for a flush. */
+void snapshots__defragment_resume(struct replica_snapshot *snapshot, enum status status);
 
 #endif

@@ -8,6 +8,7 @@ static bool has_place(const struct snapshots *t, enum snapshots_kind kind) {
     const size_t *counts = t->counts;
     switch (kind) {
     case SNAPSHOTS_STREAMED: return counts[SNAPSHOTS_STREAMED] < SNAPSHOTS_CLIENTS_MAX;
+    case SNAPSHOTS_DEFRAGMENTED: return counts[kind] < SNAPSHOTS_DEFRAGMENTS_MAX;
     case SNAPSHOTS_RECEIVED:
         if (counts[SNAPSHOTS_RECEIVED] > 0)
             return false;

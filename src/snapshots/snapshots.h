@@ -5,6 +5,7 @@
  *   send.c           to other nodes
  *   receive.c        from other nodes, and into the place of the current state
  *   client_stream.c  to clients
+ *   defragment.c     into a smaller file that replaces the state's
  *   etcd_file.c      to etcd's clients, as a file of etcd */
 #ifndef PHALANX_SNAPSHOTS_SNAPSHOTS_H
 #define PHALANX_SNAPSHOTS_SNAPSHOTS_H
@@ -14,6 +15,7 @@
 #include "runtime/event_queue.h"
 #include "runtime/log_writer.h"
 #include "runtime/state_ref.h"
+#include "runtime/state_writer.h"
 
 struct snapshots;
 
@@ -25,8 +27,12 @@ struct snapshots_config {
     uint64_t generation;       /* of the damaged state */
     struct store_state_options state;
     struct log_writer *log_writer;
+    struct state_writer *state_writer;
     struct event_queue *event_queue;
     const struct rpc_server *server; /* has the credentials for sending; NULL: plaintext */
+    /* On the loop: `states` has a new current state, which the replica must use from now on. */
+    void (*on_defragmented)(void *context);
+    void *context;
 };
 
 MUST_USE enum status snapshots_new(const struct snapshots_config *config,
@@ -62,6 +68,9 @@ void snapshots_save(void *snapshots, struct replica_snapshot *snapshot);
 
 /* From the loop, instead of snapshots_save(): there is no state yet. */
 void snapshots_refuse(struct replica_snapshot *snapshot);
+
+/* Handler of the RPC server: defragment the state, then answer the call. Any thread. */
+void snapshots_defragment(void *snapshots, struct rpc_call *call);
 
 /* ---- Sent ------------------------------------------------------------------------------------ */
 

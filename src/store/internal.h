@@ -33,6 +33,7 @@ struct store_state {
     uint64_t bytes_max;   /* with more in use, there is no space for clients */
     uint64_t slice_pages; /* about the most pages that one transaction changes */
     struct store_flush_walk walk;
+    struct store_copy *copy; /* during a defragmentation; else NULL */
 
     pthread_mutex_t mutex; /* guards the fields below */
     pthread_cond_t settled;
@@ -171,6 +172,12 @@ struct store_segment *store__log_segment_take(struct store_log *log, uint64_t nu
 void store__log_segment_release(struct store_log *log, struct store_segment *segment);
 
 /* ---- The state ----------------------------------------------------------------------------- */
+
+/* A settled state without files, for store_state_close(). NULL: no memory. */
+struct store_state *store__state_new(void);
+
+/* Remove what an interrupted defragmentation left, if anything. */
+void store__defragment_remove(const struct store_directory *directory);
 
 /* Open a reader of a consistent state. While a flush is partly written, it waits for a few seconds.
  * STATUS_BUSY: the flush did not finish in that time. Otherwise as for store__reader_open(). */

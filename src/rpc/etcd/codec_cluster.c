@@ -324,17 +324,14 @@ struct rpc__error rpc__etcd_maintain(const struct rpc__method *method, struct by
     if (status->member_id == 0) /* it joins a cluster, and has not learnt its ID yet */
         return rpc__etcd_error_of(method, STATUS_UNAVAILABLE, KV_PROBLEM_NONE, NULL);
     upb_Arena *arena = upb_Arena_New();
-    const char *data = ""; /* Defragment: there is nothing to do, and nothing to say */
     size_t size = 0;
     if (rpc__etcd_is(method, RPC__ETCD_DOWNGRADE)) {
         struct rpc__error error = refuse_downgrade(body, arena);
         upb_Arena_Free(arena);
         return error;
     }
-    if (rpc__etcd_is(method, RPC__ETCD_STATUS))
-        data = encode_status(status, arena, &size);
-    else if (rpc__etcd_is(method, RPC__ETCD_HASH))
-        data = encode_hash(status, arena, &size);
+    const char *data = rpc__etcd_is(method, RPC__ETCD_STATUS) ? encode_status(status, arena, &size)
+                                                              : encode_hash(status, arena, &size);
     *ret_body = rpc__slice_copied(arena, data, size);
     return ok;
 }

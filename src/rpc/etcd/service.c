@@ -105,7 +105,7 @@ static const struct rpc__method methods[] = {
     {"/etcdserverpb.Maintenance/Hash", RPC__UNARY, RPC__FOR_ROOT, RPC__SMALL,
      .on_call = rpc__etcd_maintenance_on_call, .codec = CODEC(.variant = RPC__ETCD_HASH)},
     {"/etcdserverpb.Maintenance/Defragment", RPC__UNARY, RPC__FOR_ROOT, RPC__SMALL,
-     .on_call = rpc__etcd_maintenance_on_call},
+     .on_call = rpc__etcd_defragment_on_call},
     {"/etcdserverpb.Maintenance/Downgrade", RPC__UNARY, RPC__FOR_ROOT, RPC__SMALL,
      .on_call = rpc__etcd_maintenance_on_call, .codec = CODEC(.variant = RPC__ETCD_DOWNGRADE)},
     {"/etcdserverpb.Auth/AuthEnable", RPC__UNARY, RPC__BY_REQUEST, RPC__SMALL,

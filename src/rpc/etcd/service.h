@@ -68,8 +68,9 @@ static inline bool rpc__etcd_is(const struct rpc__method *method, enum rpc__etcd
 }
 
 rpc__handler rpc__etcd_keep_alive_on_call, rpc__etcd_maintenance_on_call,
-    rpc__etcd_move_leader_on_call, rpc__etcd_observe_on_call, rpc__etcd_password_on_call,
-    rpc__etcd_place_on_call, rpc__etcd_range_stream_on_call, rpc__etcd_watch_on_call;
+    rpc__etcd_defragment_on_call, rpc__etcd_move_leader_on_call, rpc__etcd_observe_on_call,
+    rpc__etcd_password_on_call, rpc__etcd_place_on_call, rpc__etcd_range_stream_on_call,
+    rpc__etcd_watch_on_call;
 
 rpc__responder rpc__etcd_login_on_response;
 

@@ -85,6 +85,8 @@ struct rpc_snapshot_handlers {
     void *context;
     /* SaveSnapshot was called. */
     void (*on_save)(void *context, struct rpc_stream *stream);
+    /* Defragment was called; rpc_reply_defragment() ends it. NULL: there is no state. */
+    void (*on_defragment)(void *context, struct rpc_call *call);
     /* A leader brings a snapshot. `head` is borrowed for the call. NULL: there are no peers. */
     void (*on_install)(void *context, struct rpc_incoming *incoming,
                        const struct rpc_install_head *head);
@@ -263,6 +265,9 @@ void rpc_reply_forwarded(struct rpc_call *call, const struct rpc_completion *com
 /* The same in two steps: keep the answer, and send it later. */
 void rpc_keep_forwarded(struct rpc_call *call, const struct rpc_completion *completion);
 void rpc_reply_kept(struct rpc_call *call);
+
+/* Any thread. */
+void rpc_reply_defragment(struct rpc_call *call, enum status status);
 
 /* Whether the caller knows etcd's API, and expects a file of bbolt. */
 bool rpc_stream_is_etcd(const struct rpc_stream *stream);

@@ -116,6 +116,10 @@ static enum status open_reserve(struct store_env *env, int fd, uint64_t file_byt
     enum status status = STATUS_DISK_FULL;
     for (size_t i = 0; i < sizeof steps / sizeof *steps && status == STATUS_DISK_FULL; i++)
         status = store__reserve_open(&env->reserve, fd, 0, steps[i]);
+    if (status == STATUS_DISK_FULL && store__env_file_bytes(env) < used) {
+        env->has_holes = true; /* a crash came while its space was lent */
+        env->reserve.can_allocate = false;
+    }
     return status == STATUS_DISK_FULL ? STATUS_OK : status;
 }
 
@@ -239,6 +243,12 @@ enum status store__env_open(struct store_directory *directory, const char *name,
 
 enum status store__env_settle(struct store_env *env) {
     return store__env_status(mdb_env_sync(env->mdb, 1));
+}
+
+enum status store__env_end_draft(struct store_env *env) {
+    CHECK(mdb_env_set_flags(env->mdb, MDB_NOSYNC, 0) == 0);
+    env->is_draft = false;
+    return store__env_settle(env);
 }
 
 void store__env_close(struct store_env *env) {

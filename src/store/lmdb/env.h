@@ -39,6 +39,8 @@ struct store_env {
     _Atomic uint64_t held_pages;
     _Atomic uint64_t stepped_bytes; /* of records since pages were dropped */
     bool is_draft;
+    atomic_bool has_holes;  /* free pages may lack disk blocks */
+    atomic_bool is_lending; /* and are not to get them back yet */
     /* A commit failed, and what is on the disk is unknown. LMDB would continue, as if a later sync
      * could make up for a failed one. We begin no further write. */
     atomic_bool has_failed;
@@ -69,6 +71,8 @@ void store__env_close(struct store_env *env);
 
 /* Make a draft durable. STATUS_IO: what is on the disk is unknown. */
 MUST_USE enum status store__env_settle(struct store_env *env);
+/* The same, and sync each commit from now on. */
+MUST_USE enum status store__env_end_draft(struct store_env *env);
 
 /* Check `path`, the file of the environment `name`, completely. A missing file is fine.
  * STATUS_CORRUPT: also when the disk cannot read it. */
@@ -155,6 +159,16 @@ MUST_USE enum status store__env_make_room(struct store_env *env, const struct st
 /* The space left for records before the reserve is needed. `large_bytes` counts records with
  * overflow pages. Reads the list of free pages when the disk is nearly full. From any thread. */
 struct kv_room store__env_room(struct store_env *env);
+
+/* Return the blocks of the reusable pages and of the reserve to the file system. Until they are
+ * allocated again, each write checks the disk's free space instead. From the thread that writes.
+ * STATUS_DISK_FULL: they are fewer than `bytes_min`, or the file system cannot do it. */
+MUST_USE enum status store__env_lend_space(struct store_env *env, uint64_t bytes_min);
+/* Allocate them again, now or as soon as the disk has space. */
+void store__env_reclaim_space(struct store_env *env);
+
+/* Free the reserve of a file that will only be read, and try to allocate that of its successor. */
+void store__env_pass_reserve(struct store_env *from, struct store_env *to);
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 

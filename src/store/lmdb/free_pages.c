@@ -2,10 +2,12 @@
 
 #include "kv/record.h"
 
+#include <fcntl.h>
 #include <lmdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 /* LMDB's layout: a node's header and its slot in the page, a page number. */
 #define NODE_HEADER_BYTES ((size_t)8)
@@ -144,18 +146,25 @@ struct reusable {
     uint64_t run_pages; /* in runs that are long enough for the largest usual record */
 };
 
-static enum status find_reusable(struct store_env *env, struct reusable *ret_reusable) {
-    struct numbers all = {0};
+/* In ascending order. The caller frees the numbers, also after a failure. */
+static enum status list_reusable(struct store_env *env, struct numbers *all) {
     struct store_reader reader;
     uint64_t held = 0;
     enum status status = store__reader_open(env, &reader);
     if (status != STATUS_OK)
         return status;
-    status = list_free(&reader, &all, &held);
+    status = list_free(&reader, all, &held);
     store__reader_close(&reader);
     atomic_store(&env->held_pages, held);
+    if (status == STATUS_OK && all->count > 0)
+        qsort(all->numbers, all->count, sizeof *all->numbers, by_number);
+    return status;
+}
+
+static enum status find_reusable(struct store_env *env, struct reusable *ret_reusable) {
+    struct numbers all = {0};
+    enum status status = list_reusable(env, &all);
     if (status == STATUS_OK && all.count > 0) {
-        qsort(all.numbers, all.count, sizeof *all.numbers, by_number);
         *ret_reusable = (struct reusable){
             .pages = all.count,
             .run_pages = count_runs(&all, KV_USUAL_RECORD_BYTES_MAX / env->page_bytes + 1)};
@@ -171,6 +180,92 @@ bool store__env_has_more(struct store_env *env, uint64_t bytes) {
     if (used <= bytes || find_reusable(env, &reusable) != STATUS_OK)
         return used > bytes;
     return used - reusable.pages * env->page_bytes > bytes;
+}
+
+/* ---- Lending space to a defragmentation ---------------------------------------------------- */
+
+static void fill_holes(struct store_env *env) {
+    struct store_reserve filled;
+    if (!env->has_holes || env->is_lending)
+        return;
+    uint64_t len = store__env_file_len(env);
+    if (len == 0 || store__env_file_bytes(env) + store__env_free_bytes(env) < len ||
+        store__reserve_open(&filled, env->reserve.fd, 0, len) != STATUS_OK)
+        return;
+    env->reserve.can_allocate = filled.can_allocate;
+    atomic_store(&env->reserve.allocated, atomic_load(&filled.allocated));
+    env->has_holes = false;
+}
+
+static bool drop_reserve(struct store_env *env) {
+    env->reserve.can_allocate = false;
+    atomic_store(&env->reserve.allocated, 0);
+    return ftruncate(env->reserve.fd, (off_t)(atomic_load(&env->used_pages) * env->page_bytes)) ==
+           0;
+}
+
+static bool punch_holes(const struct store_env *env, const struct numbers *all) {
+    size_t first = 0;
+    for (size_t end = 1; end <= all->count; end++) {
+        if (end < all->count && all->numbers[end] == all->numbers[end - 1] + 1)
+            continue;
+        if (fallocate(env->reserve.fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                      (off_t)(all->numbers[first] * env->page_bytes),
+                      (off_t)((end - first) * env->page_bytes)) != 0)
+            return false;
+        first = end;
+    }
+    return true;
+}
+
+/* A damaged list of free pages could name pages that are in use. */
+static enum status prove_pages(struct store_env *env) {
+    struct store_reader reader;
+    struct store_proof proof;
+    enum status status = store__reader_open(env, &reader);
+    if (status != STATUS_OK)
+        return status;
+    const uint8_t *map = store__env_map(&reader);
+    if (map)
+        status = store__pages_prove(bytes_of(map, store__env_file_len(env)), NULL, NULL, &proof);
+    store__reader_close(&reader);
+    store__env_drop_pages(env);
+    return status;
+}
+
+enum status store__env_lend_space(struct store_env *env, uint64_t bytes_min) {
+    struct numbers all = {0};
+    enum status status = list_reusable(env, &all);
+    uint64_t kept_bytes = (atomic_load(&env->used_pages) - all.count) * env->page_bytes;
+    if (status == STATUS_OK && store__env_file_bytes(env) < kept_bytes + bytes_min)
+        status = STATUS_DISK_FULL;
+    if (status == STATUS_OK)
+        status = prove_pages(env);
+    if (status == STATUS_OK) {
+        env->is_lending = true;
+        env->has_holes = true;
+        if (!drop_reserve(env) || !punch_holes(env, &all))
+            status = STATUS_DISK_FULL;
+        else if (fsync(env->reserve.fd) != 0) /* a journaling file system frees the blocks now */
+            status = STATUS_IO;
+    }
+    free(all.numbers);
+    return status;
+}
+
+/* If this fails, the next check for space tries again. */
+static enum status allocate_reserve(struct store_env *env) {
+    return store__env_make_room(env, &(struct store_demand){0}, false);
+}
+
+void store__env_reclaim_space(struct store_env *env) {
+    env->is_lending = false;
+    (void)allocate_reserve(env);
+}
+
+void store__env_pass_reserve(struct store_env *from, struct store_env *to) {
+    (void)drop_reserve(from); /* else it is freed with the file */
+    (void)allocate_reserve(to);
 }
 
 /* ---- Allocating space ---------------------------------------------------------------------- */
@@ -195,12 +290,13 @@ static enum status make_room(struct store_env *env, uint64_t single_pages, uint6
     uint64_t used = atomic_load(&env->used_pages);
     uint64_t pages = used + single_pages + run_pages;
     atomic_store(&env->held_pages, 0);
+    fill_holes(env);
     if (pages * env->page_bytes <= atomic_load(&env->reserve.allocated))
         return STATUS_OK;
     enum status status = extend(env, pages, step_bytes(env));
     if (status == STATUS_DISK_FULL)
         status = extend(env, pages, env->page_bytes);
-    if (status != STATUS_DISK_FULL)
+    if (status != STATUS_DISK_FULL || env->has_holes)
         return status;
     struct reusable reusable = {0};
     status = find_reusable(env, &reusable);
@@ -246,7 +342,7 @@ struct kv_room store__env_room(struct store_env *env) {
     uint64_t behind = disk_bytes(env) + (allocated > used ? allocated - used : 0);
     if (behind >= env->reserve_bytes + PLENTY_BYTES)
         return (struct kv_room){0};
-    if (find_reusable(env, &reusable) != STATUS_OK)
+    if (!env->has_holes && find_reusable(env, &reusable) != STATUS_OK)
         return (struct kv_room){.bytes = 1, .large_bytes = 1, .contiguous_bytes = 1};
     return (struct kv_room){.contiguous_bytes = half_beyond(behind, env->reserve_bytes),
                             .bytes = half_beyond(behind + reusable.pages * env->page_bytes,

@@ -134,6 +134,10 @@ enum status store__guard_follow(struct store_guard *guard) {
     return status;
 }
 
+struct store_sums *store__guard_sums(struct store_guard *guard) {
+    return &guard->sums;
+}
+
 /* ---- Looking up ---------------------------------------------------------------------------- */
 
 enum status store__guard_look(struct store_guard *guard, struct store_reader *reader) {

@@ -39,4 +39,7 @@ MUST_USE enum status store__guard_look(struct store_guard *guard, struct store_r
 /* Valid after store__guard_look(). */
 struct store_lookup *store__guard_lookup(struct store_guard *guard);
 
+/* For the thread that writes. */
+struct store_sums *store__guard_sums(struct store_guard *guard);
+
 #endif

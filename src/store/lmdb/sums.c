@@ -210,6 +210,19 @@ void store__sums_close(struct store_sums *sums) {
         close_files(sums);
 }
 
+enum status store__sums_remove(struct store_sums *sums, int folder) {
+    if (sums->fd >= 0)
+        close_files(sums);
+    bool is_removed = unlinkat(folder, NAME, 0) == 0 || errno == ENOENT;
+    return is_removed && fsync(folder) == 0 ? STATUS_OK : STATUS_IO;
+}
+
+void store__sums_move(struct store_sums *sums, int folder) {
+    if (sums->fd >= 0 && (renameat(sums->folder, NAME, folder, NAME) != 0 ||
+                          dup3(folder, sums->folder, O_CLOEXEC) < 0))
+        give_up(sums);
+}
+
 bool store__sums_fit(const struct store_sums *sums, uint64_t transaction) {
     return sums->transaction > 0 &&
            (sums->transaction == transaction || sums->transaction + 1 == transaction);

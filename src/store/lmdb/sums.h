@@ -52,6 +52,12 @@ void store__sums_close(struct store_sums *sums);
  * transaction. */
 bool store__sums_fit(const struct store_sums *sums, uint64_t transaction);
 
+/* Remove the file from the open `folder`, durably. The checksums stay in memory. STATUS_IO. */
+MUST_USE enum status store__sums_remove(struct store_sums *sums, int folder);
+
+/* Move the file to the open `folder`. A failure ends the use of the file. */
+void store__sums_move(struct store_sums *sums, int folder);
+
 /* Forget what is in the file. */
 void store__sums_clear(struct store_sums *sums);
 

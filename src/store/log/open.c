@@ -255,6 +255,7 @@ enum status store_log_open(struct store_directory *directory,
     struct store_log_summary summary = {0};
     struct store_log *log = NULL;
     uint64_t complaints = store__library_complaints();
+    store__defragment_remove(directory); /* first, as it may take the space that a start needs */
     enum status status = store__aside_check(directory);
     if (status == STATUS_OK &&
         !exists(directory, "log/data.mdb")) /* do not create what would then be refused */

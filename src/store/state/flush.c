@@ -23,6 +23,7 @@
  * old versions of keys that are deleted make space for the new ones. */
 #include "os/clock.h"
 #include "store/internal.h"
+#include "store/state/copy.h"
 
 #include "base/plant.h"
 
@@ -344,12 +345,16 @@ enum status store_state_flush(struct store_state *state, const struct kv_flush *
         status = begin_journaled(state, flush, STORE_FLUSH_REST);
     if (status == STATUS_OK)
         status = go_on(state, flush);
+    if (status != STATUS_OK && state->copy)
+        state->copy->status = status; /* the flush needs the disk space more */
     if (status != STATUS_OK)
         return status;
     *ret_is_done = !state->walk.next.node && !has_all_versions(&state->walk);
     if (*ret_is_done) {
         set_settled(state, !flush->meta.is_partial);
         store__env_drop_pages(state->env);
+        if (state->copy)
+            store__copy_follow(state->copy, flush);
     }
     return STATUS_OK;
 }

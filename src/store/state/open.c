@@ -198,14 +198,21 @@ static enum status open_files(struct opening *o, struct store_state *state) {
                                                           status_text(status));
 }
 
-static enum status try_open(struct opening *o, struct store_state **ret_state,
-                            struct kv_meta *ret_meta) {
+struct store_state *store__state_new(void) {
     struct store_state *state = calloc(1, sizeof *state);
     if (!state)
-        return STATUS_NO_MEMORY;
+        return NULL;
     CHECK(pthread_mutex_init(&state->mutex, NULL) == 0);
     clock_cond_init(&state->settled);
     state->is_settled = true;
+    return state;
+}
+
+static enum status try_open(struct opening *o, struct store_state **ret_state,
+                            struct kv_meta *ret_meta) {
+    struct store_state *state = store__state_new();
+    if (!state)
+        return STATUS_NO_MEMORY;
     o->content = (struct content){0};
     uint64_t complaints = store__library_complaints();
     enum status status = open_files(o, state);

@@ -1,0 +1,39 @@
+/* Online defragmentation: copies the state's records to a new file in steps, and then renames that
+ * file over the old one. Until the rename a crash leaves the old file, afterwards the new one. Both
+ * have the same records then.
+ *
+ * All calls belong to the thread that flushes. Flushes go on between them, and are repeated in the
+ * part that is already copied. Readers of the old file are not disturbed. */
+#ifndef PHALANX_STORE_DEFRAGMENT_H
+#define PHALANX_STORE_DEFRAGMENT_H
+
+#include "store/store.h"
+
+struct store_defragment;
+
+/* Borrows the directory and `state`, which is of `generation`. No snapshot may be installed until
+ * store_defragment_free(). If the disk has no space for the copy, the free pages of the old file
+ * are returned to the file system first.
+ *
+ * STATUS_DISK_FULL  even that would not be enough.
+ * STATUS_IO, STATUS_NO_MEMORY */
+MUST_USE enum status store_defragment_new(struct store_directory *directory,
+                                          struct store_state *state, uint64_t generation,
+                                          struct store_defragment **ret_defragment);
+
+/* Copies a few megabytes. The last step sets `ret_state`, which the caller owns and which takes all
+ * further flushes. The old state can be read until it is closed.
+ *
+ * STATUS_BUSY       all is copied, but a flush is partly written: call again later.
+ * STATUS_DISK_FULL  the copy or a flush ran out of space.
+ * STATUS_CORRUPT    the records do not match their checksums or the meta record.
+ * STATUS_IO, STATUS_NO_MEMORY
+ *
+ * After any of these the old state is still the current one. */
+MUST_USE enum status store_defragment_step(struct store_defragment *defragment,
+                                           struct store_state **ret_state);
+
+/* Removes an unfinished copy. */
+void store_defragment_free(struct store_defragment *defragment);
+
+#endif

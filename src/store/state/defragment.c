@@ -1,0 +1,177 @@
+#include "store/defragment.h"
+
+#include "os/logger.h"
+#include "store/state/copy.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define FOLDER "defragment"
+#define DATA_FILE "data.mdb"
+
+/* Steps alternate with the transactions of flushes, and must copy more than those can add. */
+#define STEP_SLICES 3
+
+struct store_defragment {
+    struct store_directory *directory;
+    struct store_state *source;
+    struct store_copy copy; /* no target: it has replaced the source */
+    char source_path[PATH_MAX];
+    char copy_path[PATH_MAX];
+};
+
+void store__defragment_remove(const struct store_directory *directory) {
+    char path[PATH_MAX];
+    if (store__directory_join(directory, FOLDER, path) == STATUS_OK &&
+        store__store_remove(path) != STATUS_OK)
+        log_warn("cannot remove the copy of an unfinished defragmentation");
+}
+
+/* ---- The start ----------------------------------------------------------------------------- */
+
+static enum status make_space(struct store_env *env) {
+    uint64_t needed = atomic_load(&env->live_pages) * env->page_bytes + STORE_COPY_MARGIN_BYTES;
+    uint64_t available = store__env_free_bytes(env);
+    return available >= needed ? STATUS_OK : store__env_lend_space(env, needed - available);
+}
+
+static enum status open_target(struct store_defragment *d) {
+    const struct store_env_options options = {.is_random = true, .is_draft = true};
+    struct store_state *target = d->copy.target;
+    struct store_sums sums;
+    target->bytes_max = d->source->bytes_max;
+    target->slice_pages = d->source->slice_pages;
+    enum status status = store__env_open(d->directory, FOLDER, &options, &target->env);
+    if (status != STATUS_OK)
+        return status;
+    store__sums_open(d->copy_path, &sums);
+    return store__guard_new(target->env, &sums, false, &target->guard);
+}
+
+static enum status begin(struct store_defragment *d, uint64_t generation) {
+    char name[STORE_STATE_NAME_BYTES];
+    store__state_name(generation, name);
+    enum status status = store__directory_join(d->directory, name, d->source_path);
+    if (status == STATUS_OK)
+        status = store__directory_join(d->directory, FOLDER, d->copy_path);
+    if (status == STATUS_OK)
+        status = store__store_remove(d->copy_path);
+    if (status == STATUS_OK)
+        status = make_space(d->source->env);
+    return status == STATUS_OK ? open_target(d) : status;
+}
+
+enum status store_defragment_new(struct store_directory *directory, struct store_state *state,
+                                 uint64_t generation, struct store_defragment **ret_defragment) {
+    CHECK(!state->copy);
+    struct store_defragment *d = calloc(1, sizeof *d);
+    if (!d)
+        return STATUS_NO_MEMORY;
+    d->directory = directory;
+    d->source = state;
+    d->copy.target = store__state_new();
+    state->copy = &d->copy;
+    enum status status = d->copy.target ? begin(d, generation) : STATUS_NO_MEMORY;
+    if (status == STATUS_OK)
+        *ret_defragment = d;
+    else
+        store_defragment_free(d);
+    return status;
+}
+
+void store_defragment_free(struct store_defragment *d) {
+    if (!d)
+        return;
+    bool is_unfinished = d->copy.target != NULL;
+    d->source->copy = NULL;
+    store_state_close(d->copy.target);
+    store__defragment_remove(d->directory);
+    if (is_unfinished)
+        store__env_reclaim_space(d->source->env);
+    free(d);
+}
+
+/* ---- The switch ---------------------------------------------------------------------------- */
+
+/* Everything that can fail comes before the rename. */
+static enum status prepare_target(struct store_defragment *d) {
+    struct store_state *target = d->copy.target;
+    target->env->reserve_bytes = d->source->env->reserve_bytes;
+    enum status status = store__env_end_draft(target->env);
+    if (status == STATUS_OK)
+        status = store__reader_open(target->env, &target->view);
+    return status == STATUS_OK ? store__guard_look(target->guard, &target->view) : status;
+}
+
+/* No crash may leave one file with the page checksums of the other. If the rename is not known to
+ * be durable, neither file may be written: the next flush then ends the process. */
+static enum status rename_files(struct store_defragment *d, int from, int to) {
+    struct store_state *target = d->copy.target;
+    enum status status = store__sums_remove(store__guard_sums(d->source->guard), to);
+    if (status != STATUS_OK)
+        return status;
+    if (renameat(from, DATA_FILE, to, DATA_FILE) != 0) {
+        status = store__disk_status();
+        if (status == STATUS_IO)
+            d->source->env->has_failed = true;
+        return status;
+    }
+    if (fsync(to) != 0) {
+        d->source->env->has_failed = true;
+        return STATUS_IO;
+    }
+    store__sums_move(store__guard_sums(target->guard), to);
+    return STATUS_OK;
+}
+
+static enum status replace_file(struct store_defragment *d) {
+    int from = open(d->copy_path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (from < 0)
+        return STATUS_IO;
+    int to = open(d->source_path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    enum status status = to < 0 ? STATUS_IO : rename_files(d, from, to);
+    (void)close(from); /* nothing is written through these */
+    if (to >= 0)
+        (void)close(to);
+    return status;
+}
+
+static enum status finish(struct store_defragment *d, struct store_reader *reader,
+                          struct store_state **ret_state) {
+    if (!d->source->is_settled) /* only this thread changes it */
+        return STATUS_BUSY;
+    enum status status = store__copy_finish(&d->copy, reader);
+    if (status == STATUS_OK)
+        status = prepare_target(d);
+    if (status == STATUS_OK)
+        status = replace_file(d);
+    if (status != STATUS_OK)
+        return status;
+    store__env_pass_reserve(d->source->env, d->copy.target->env);
+    d->copy.target->journal = d->source->journal;
+    d->source->journal.fd = 0;
+    *ret_state = d->copy.target;
+    d->copy.target = NULL;
+    return STATUS_OK;
+}
+
+enum status store_defragment_step(struct store_defragment *d, struct store_state **ret_state) {
+    struct store_env *env = d->source->env;
+    struct store_reader reader;
+    bool is_complete = false;
+    enum status status = store__reader_open(env, &reader);
+    if (status != STATUS_OK)
+        return status;
+    store__store_enter();
+    size_t bytes_max = STEP_SLICES * d->source->slice_pages * env->page_bytes;
+    status = store__copy_extend(&d->copy, &reader, bytes_max, &is_complete);
+    store__env_drop_pages(d->copy.target->env);
+    if (status == STATUS_OK) /* a sync in each step keeps the last one short */
+        status =
+            is_complete ? finish(d, &reader, ret_state) : store__env_settle(d->copy.target->env);
+    store__store_leave();
+    store__reader_close(&reader);
+    return status;
+}
