@@ -173,12 +173,13 @@ class Programs:
         finally:
             server.stop()
 
-    def phalanx(self, data_dir, port=None):
+    def phalanx(self, data_dir, port=None, **settings):
         """Starts at once; not yet open when it is there."""
         port, debug_port = port or free_port(), free_port()
         environment = {"PATH": os.environ.get("PATH", ""), "DATA_DIR": str(self.folder / data_dir),
                        "GRPC_ADDR": f"127.0.0.1:{port}", "DEBUG_ADDR": f"127.0.0.1:{debug_port}",
                        "LOG_LEVEL": "warn"}
+        environment.update({name: str(value) for name, value in settings.items()})
         return self.running("phalanx", [self.bin / "phalanx-server"], port, environment,
                              debug_port)
 
