@@ -13,6 +13,7 @@ import beside_etcd
 import failover
 import footprint
 import growth
+import large_state
 import million
 import side_by_side
 import throughput
@@ -59,7 +60,7 @@ def main():
     results = Results(build / time.strftime("bench-%Y%m%d-%H%M%S.jsonl"))
     programs = Programs(build / "bin", folder)
     keys = number("BENCH_KEYS", 100000)
-    parts = os.environ.get("BENCH_PARTS", "etcd consensus throughput footprint cluster failover").split()
+    parts = os.environ.get("BENCH_PARTS", "etcd consensus throughput footprint cluster failover large").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)
@@ -89,6 +90,8 @@ def main():
         if "values" in parts:
             growth.measure_values(programs, results,
                                   numbers("BENCH_VALUES", "100 1000 10000 100000 1000000"))
+        if "large" in parts:
+            large_state.measure(programs, results, state_mb=number("BENCH_LARGE_MB", 16384))
         if "million" in parts:
             million.measure(programs, results, keys=number("BENCH_MANY_KEYS", 1000000))
         if "failover" in parts:

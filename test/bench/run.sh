@@ -4,7 +4,7 @@
 #   BENCH_ROUNDS=5 BENCH_SECONDS=3   how often and how long each point is measured
 #   BENCH_KEYS=100000 BENCH_MANY_KEYS=1000000   what is stored
 #   BENCH_VERSIONS=1000000           of keys, when they are compacted
-#   BENCH_PARTS="etcd consensus throughput footprint cluster failover kubernetes"   what to measure, see below
+#   BENCH_PARTS="etcd consensus throughput footprint cluster failover large kubernetes"   what to measure, see below
 #   BENCH_SIZES="3 5"                nodes of the clusters
 #   BENCH_FAILOVERS=20               how often the leader is killed
 #
@@ -19,6 +19,8 @@
 #                starts and restarts; a picture
 #   failover     how long nobody can write after kill -9 of the leader
 #   kubernetes   lists, counts and updates of a large Kubernetes, beside etcd 3.7: kubernetes/run.sh
+#   large        one node with MEMORY_MB=512 fills, lists, snapshots, restarts and serves a state of
+#                BENCH_LARGE_MB=16384
 #   builds       two builds of ours by turns: BENCH_BEFORE is the bin folder of the other one. Only when
 #                asked for
 #   growth       three nodes of ours with BENCH_GROWTH="100000 1000000 10000000" keys, a column each.
