@@ -111,8 +111,12 @@ static const char *advice_on(enum restored_kind kind) {
            "--force-new-cluster";
 }
 
-static void explain(struct server *s, const struct restored_verdict *verdict) {
+static void explain(struct server *s, const struct restored_view *view,
+                    const struct restored_verdict *verdict) {
     char text[sizeof s->restored.waiting] = "";
+    if (view->needs_seed)
+        snprintf(text, sizeof text, "this node was restored, and a seed %s",
+                 advice_on(RESTORED_UNSEEN));
     if (verdict->cause && verdict->cause->kind != RESTORED_SAME)
         snprintf(text, sizeof text, "this node was restored, and %s %s", verdict->cause->name,
                  advice_on(verdict->cause->kind));
@@ -129,9 +133,10 @@ bool restored_node_starts_alone(struct server *s) {
                                  .expect = s->settings->bootstrap_expect,
                                  .waited_ms = clock_ms() - s->restored.since_at_ms};
     view.other_count = view.has_names ? see_named(s, nodes) : see_discovered(s, nodes);
+    view.needs_seed = !view.has_names && discovery_needs_seed(s->discovery, view.expect);
     struct restored_verdict verdict = restored_decide(&view);
-    explain(s, &verdict);
-    if (verdict.action == RESTORED_REFUSE)
+    explain(s, &view, &verdict);
+    if (verdict.action == RESTORED_REFUSE || view.needs_seed)
         s->restored.since_at_ms = clock_ms();
     return verdict.action == RESTORED_START_ALONE;
 }

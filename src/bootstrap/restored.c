@@ -3,7 +3,10 @@
 #include <string.h>
 
 /* A node with an earlier name that may be restored, now or soon; NULL: none. */
-static const struct restored_node *find_earlier(const struct restored_view *view) {
+static const struct restored_node *find_earlier(const struct restored_view *view,
+                                                const size_t *counts) {
+    if (counts[RESTORED_BLANK] > 0 && counts[RESTORED_SAME] + counts[RESTORED_FOREIGN] == 0)
+        return NULL; /* the operator has restored only this node */
     for (size_t i = 0; i < view->other_count; i++) {
         const struct restored_node *node = &view->others[i];
         if (node->kind != RESTORED_BLANK && strcmp(node->name, view->name) < 0)
@@ -30,9 +33,9 @@ struct restored_verdict restored_decide(const struct restored_view *view) {
         return (struct restored_verdict){RESTORED_REFUSE, examples[RESTORED_DIFFERENT]};
     if (counts[RESTORED_FOREIGN] > view->expect / 2)
         return (struct restored_verdict){RESTORED_REFUSE, examples[RESTORED_FOREIGN]};
-    if (counts[RESTORED_SAME] + 1 >= view->expect)
+    if (counts[RESTORED_SAME] + 1 >= view->expect || view->needs_seed)
         return (struct restored_verdict){RESTORED_WAIT, NULL};
-    const struct restored_node *earlier = find_earlier(view);
+    const struct restored_node *earlier = find_earlier(view, counts);
     if (earlier || !has_waited_enough(view, counts))
         return (struct restored_verdict){RESTORED_WAIT, earlier};
     return (struct restored_verdict){RESTORED_START_ALONE, NULL};

@@ -7,9 +7,9 @@
  *  - A node has restored another state, or most run another cluster: it waits for the operator.
  *  - Otherwise the restored node with the first name starts alone, and the others join it.
  *
- * With fixed names, a node knows that it is the first only if it sees that all nodes with earlier
- * names are blank. So no partition makes two of them start alone. With discovery it can only compare
- * itself with the nodes that it has found. */
+ * With fixed names, a node waits for all earlier names, unless it sees blank nodes and no others.
+ * So if every member is restored, no partition makes two of them start alone. With discovery it can
+ * only compare itself with the nodes that it has found. */
 #ifndef PHALANX_BOOTSTRAP_RESTORED_H
 #define PHALANX_BOOTSTRAP_RESTORED_H
 
@@ -40,7 +40,8 @@ struct restored_view {
     const struct restored_node *others; /* all that PEERS names, or all that were discovered */
     size_t other_count;
     bool has_names;
-    size_t expect; /* this node included */
+    bool needs_seed; /* it cannot discover running nodes until a seed responds */
+    size_t expect;   /* this node included */
     uint64_t waited_ms;
 };
 

@@ -82,6 +82,10 @@ bool discovery_has_left(const struct discovery *g);
 /* A node of another cluster label was heard: "ADDRESS has CLUSTER=LABEL". False: none was. */
 bool discovery_stranger(const struct discovery *g, char ret_text[static PEERS_STRANGER_BYTES_MAX]);
 
+/* Whether some of the `expected` nodes could run unnoticed: no seed has responded, this node is not
+ * a seed itself, and there are too few seeds to name all the others. */
+bool discovery_needs_seed(const struct discovery *g, size_t expected);
+
 /* Nodes refused because gossip's table was full. */
 uint64_t discovery_refused_total(const struct discovery *g);
 

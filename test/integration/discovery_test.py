@@ -260,6 +260,20 @@ def one_is_killed_or_wiped_while_they_found_a_cluster(story):
 
 
 @test
+def restored_members_wait_for_their_only_seed(story):
+    seed, *others = nodes = first_members(story)[:3]
+    path = story.directory / "backup.snap"
+    expect(story.cli("snapshot", "save", path, "-addr", story.server().start().address).status == 0)
+    for node in nodes:
+        node.settings.update(SEEDS=f"127.0.0.1:{PORTS[0]}", BOOTSTRAP_EXPECT=3)
+        expect(story.cli("snapshot", "restore", path, "-data-dir", node.data_dir).status == 0)
+    for node in others:
+        node.launch().wait_for_log("a seed has to start first")
+    seed.launch()
+    wait_for_members(nodes, lambda told: len(voters_among(told)) == 3, "three voters")
+
+
+@test
 def a_cluster_of_one_grows(story):
     """It formed a cluster alone; now it is told of others, who are blank."""
     nodes = first_members(story)[:3]

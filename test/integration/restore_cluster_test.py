@@ -90,7 +90,9 @@ def members_restored_from_different_files_refuse(story):
 def blank_nodes_join_a_restored_one_of_any_name(story):
     cluster = story.cluster(3)
     restore(*backups(story, "saved"), cluster["c"])
-    restored = cluster.launch()["c"].wait_until_ready()
+    cluster["b"].launch()
+    restored = cluster["c"].start()
+    cluster["a"].launch().wait_for_log("msg=serving")
     for node in cluster.others(restored):
         admit(node, lambda: restored)
     expect_one_cluster(cluster, b"saved")

@@ -27,16 +27,29 @@ static enum restored_action decide(unsigned self, unsigned restored, unsigned se
     return restored_decide(&view).action;
 }
 
-static void only_the_first_restored_node_starts_alone_in_any_partition(void **state) {
+static void a_later_name_starts_alone_only_among_blank_nodes(void **state) {
     (void)state;
     for (unsigned restored = 1; restored <= ALL; restored++) {
         unsigned first = (unsigned)__builtin_ctz(restored);
         assert_int_equal(decide(first, restored, ALL, 0),
                          restored == ALL ? RESTORED_WAIT : RESTORED_START_ALONE);
         for (unsigned self = first + 1; self < NODES; self++)
-            for (unsigned seen = 0; seen <= ALL; seen++)
-                assert_int_equal(decide(self, restored, seen, UINT64_MAX), RESTORED_WAIT);
+            for (unsigned seen = 0; seen <= ALL; seen++) {
+                unsigned others = seen & ~(1U << self);
+                bool sees_only_blank = others != 0 && (others & restored) == 0;
+                assert_int_equal(decide(self, restored, seen, RESTORED_WAIT_MS - 1), RESTORED_WAIT);
+                assert_int_equal(decide(self, restored, seen, UINT64_MAX),
+                                 sees_only_blank ? RESTORED_START_ALONE : RESTORED_WAIT);
+            }
     }
+}
+
+static void waits_for_a_seed_without_a_time_limit(void **state) {
+    (void)state;
+    struct restored_view view = {.name = "a", .expect = 3, .waited_ms = UINT64_MAX};
+    assert_int_equal(restored_decide(&view).action, RESTORED_START_ALONE);
+    view.needs_seed = true;
+    assert_int_equal(restored_decide(&view).action, RESTORED_WAIT);
 }
 
 static void the_first_name_waits_for_unseen_nodes_for_a_while(void **state) {
@@ -59,7 +72,8 @@ static void refuses_beside_another_snapshot_or_a_running_majority(void **state) 
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_the_first_restored_node_starts_alone_in_any_partition),
+        cmocka_unit_test(a_later_name_starts_alone_only_among_blank_nodes),
+        cmocka_unit_test(waits_for_a_seed_without_a_time_limit),
         cmocka_unit_test(the_first_name_waits_for_unseen_nodes_for_a_while),
         cmocka_unit_test(refuses_beside_another_snapshot_or_a_running_majority),
     };
