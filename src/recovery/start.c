@@ -124,6 +124,17 @@ static bool has_own_data(const char *directory) {
     return has_data;
 }
 
+/* Version 2.1 ignored member/ and left no mark. The lock file dates from Phalanx's first start. */
+static bool etcd_came_first(const char *directory) {
+    char path[PATH_MAX];
+    struct stat database, lock;
+    return !recovery__has(directory, SUPERSEDED) &&
+           stat(recovery__join(directory, ETCD_DATABASE, path), &database) == 0 &&
+           stat(recovery__join(directory, "lock", path), &lock) == 0 &&
+           (database.st_mtime == lock.st_mtime ? database.st_mtim.tv_nsec <= lock.st_mtim.tv_nsec
+                                               : database.st_mtime < lock.st_mtime);
+}
+
 static enum status convert_etcd(struct store_directory *directory, bool is_forced,
                                 struct failure *failure) {
     const char *path = store_directory_path(directory);
@@ -131,7 +142,10 @@ static enum status convert_etcd(struct store_directory *directory, bool is_force
     if (access(recovery__join(path, ETCD_DATABASE, member), F_OK) != 0)
         return errno == EACCES ? FAILURE(failure, STATUS_IO, "%s: %s", member, strerror(errno))
                                : STATUS_OK;
-    if (has_own_data(path) && !is_superseded(path))
+    if (has_own_data(path) && etcd_came_first(path))
+        log_warn("the data of etcd in member/ is older than this node's, and is ignored",
+                 log_text("to_convert_it", "move everything else out of the data directory"));
+    else if (has_own_data(path) && !is_superseded(path))
         return FAILURE(failure, STATUS_PRECONDITION,
                        "%s holds data of Phalanx, and other data of etcd in member/. Move member/ "
                        "away to serve the former, or everything else to convert the latter",

@@ -93,5 +93,18 @@ def a_directory_of_1_0_is_left_unchanged_until_it_is_migrated(story):
         expect(client.put(f"key-{number}", str(number), request_id=(7, number)).revision == number)
 
 
+@test
+def a_node_that_2_1_created_in_the_directory_of_etcd_keeps_serving(story):
+    server = story.server().start()
+    server.put("key", "newer")
+    server.kill()
+    database = unpack("etcd-3.7", server.data_dir) / "member/snap/db"
+    os.utime(database, (0, 0))
+    expect(server.start().get("key").value == b"newer" and "is ignored" in server.log())
+    server.kill()
+    database.touch()  # as if etcdutl had just restored it
+    expect(server.launch().exit_status() == 2 and "other data of etcd" in server.log())
+
+
 if __name__ == "__main__":
     main()
