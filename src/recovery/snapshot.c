@@ -29,7 +29,8 @@ static enum status read_stream(struct recovery *r, int fd) {
 enum status recovery__read_snapshot(struct recovery *r) {
     const char *path = r->result.path;
     struct stat info;
-    int fd = open(strcmp(path, "-") == 0 ? "/dev/stdin" : path, O_RDONLY | O_CLOEXEC);
+    int fd = strcmp(path, "-") == 0 ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
+                                    : open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return recovery__blame(r, path, cannot_read(r));
     bool is_file = fstat(fd, &info) == 0 && S_ISREG(info.st_mode);

@@ -4,6 +4,8 @@
 import itertools
 import json
 import shutil
+import socket
+import subprocess
 
 from support import expect, main, test
 from support.client import Client
@@ -189,6 +191,15 @@ def the_cli_of_1_0_gets_its_format_and_loses_nothing(story):
     call(client, "Lease/LeaseGrant TTL:900")
     expect(next(save(b"")).chunk.startswith(b"PHLXSNAP\2"), "2.1 would restore it without the lease")
     client.close()
+
+
+@test
+def standard_input_may_be_a_socket(story):
+    ours, theirs = socket.socketpair()
+    with ours:
+        ours.sendall(Shell(story.server().start().address).ok("snapshot", "save", "-"))
+    with theirs:
+        expect(b"sound" in subprocess.check_output([CLI, "snapshot", "inspect", "-"], stdin=theirs))
 
 
 if __name__ == "__main__":
