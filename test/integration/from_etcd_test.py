@@ -139,5 +139,21 @@ def begins_again_when_the_revision_that_it_reads_is_compacted(story):
     expect(target.ok("export") == source.ok("export"))
 
 
+@test
+def the_revision_does_not_go_back_at_the_switch(story):
+    port = Port()
+    story.at_end(port.end)
+    source, target = story.server(GRPC_ADDR=f"127.0.0.1:{port.number}").start(), story.server().start()
+    mirror = Mirror(story, source, target)
+    mirror.process.send_signal(signal.SIGSTOP)
+    source.kill()  # the next watch gets all changes in one response
+    source.start()
+    last = max(source.put(f"key-{number}", "").revision for number in range(20))
+    mirror.process.send_signal(signal.SIGCONT)
+    wait_until(lambda: Shell(target.address)("get", "key-19")[0] == 0, 60, "the last change")
+    mirror.end()
+    expect(target.put("next", "").revision > last)
+
+
 if __name__ == "__main__":
     main()

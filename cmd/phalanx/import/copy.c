@@ -215,6 +215,14 @@ static void print_json(const struct cli_copy *copy, int64_t revision, const char
     putchar('\n');
 }
 
+void cli_copy_print_raise(const struct cli_copy *copy) {
+    if (copy->raised_revision > 0)
+        printf("the revision was raised to %" PRId64 "%s\n", copy->raised_revision,
+               copy->mode == CLI_COPY_MERGE
+                   ? ", without a compaction: restart the source's watchers"
+                   : " and compacted: watchers will list again");
+}
+
 void cli_copy_print(struct cli_copy *copy, bool is_json, int64_t revision,
                     const char *left_behind) {
     cli_progress_close(&copy->progress);
@@ -228,11 +236,7 @@ void cli_copy_print(struct cli_copy *copy, bool is_json, int64_t revision,
     printf(" and %zu leases, as they were at revision %" PRId64 "\n",
            cli_leases_held(&copy->leases), revision);
     printf("not carried: %s\n", left_behind);
-    if (copy->raised_revision > 0)
-        printf("the revision was raised to %" PRId64 "%s\n", copy->raised_revision,
-               copy->mode == CLI_COPY_MERGE
-                   ? ", without a compaction: restart the source's watchers"
-                   : " and compacted: watchers will list again");
+    cli_copy_print_raise(copy);
     if (copy->leaseless_count > 0)
         printf("%" PRIu64 " keys have no lease any more, as it had ended\n", copy->leaseless_count);
 }

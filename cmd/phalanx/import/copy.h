@@ -54,4 +54,7 @@ enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *
 /* Say what was carried out, and in `left_behind` what cannot be carried. */
 void cli_copy_print(struct cli_copy *copy, bool is_json, int64_t revision, const char *left_behind);
 
+/* Print a line if cli_copy_pass_revision() has raised the revision. */
+void cli_copy_print_raise(const struct cli_copy *copy);
+
 #endif

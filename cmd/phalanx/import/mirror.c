@@ -289,11 +289,22 @@ static void print_level(const struct mirror *mirror, int64_t key_count) {
                mirror->level, key_count, lease_count);
 }
 
+/* A batch merges revisions, so the cluster may have fallen behind while it followed. */
+static enum cli_exit pass_last_revision(struct mirror *mirror) {
+    mirror->copy.raised_revision = 0;
+    enum cli_exit end = cli_copy_pass_revision(&mirror->copy, mirror->newest);
+    if (!mirror->invocation->flags->is_json)
+        cli_copy_print_raise(&mirror->copy);
+    return end;
+}
+
 /* What the operator decides the switch by. */
 static enum cli_exit print_end(struct mirror *mirror) {
     int64_t key_count = 0;
     if (mirror->last != 0 && mirror->level >= mirror->last) {
         enum cli_exit end = count_keys(mirror, &key_count);
+        if (end == CLI_EXIT_OK)
+            end = pass_last_revision(mirror);
         if (end == CLI_EXIT_OK)
             print_level(mirror, key_count);
         return end;
