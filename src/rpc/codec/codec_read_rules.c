@@ -28,8 +28,8 @@ const char *rpc__read_rule_decode(struct bytes body, struct bytes *ret_prefix,
         struct bytes prefix = rpc__bytes_of(phalanx_v1_SetReadRuleRequest_prefix(request));
         struct bytes mode = rpc__bytes_of(phalanx_v1_SetReadRuleRequest_mode(request));
         problem = read_rule_check(prefix, mode);
-        *ret_prefix = prefix;
-        *ret_mode = mode;
+        *ret_prefix = rpc__bytes_in_body(body, (const char *)prefix.data, prefix.len);
+        *ret_mode = rpc__bytes_in_body(body, (const char *)mode.data, mode.len);
     }
     upb_Arena_Free(arena);
     return problem;

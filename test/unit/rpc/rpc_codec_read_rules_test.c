@@ -10,6 +10,10 @@
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/server/stream.h"
 
+static bool lies_in(struct bytes part, struct bytes body) {
+    return part.len == 0 || (uintptr_t)part.data - (uintptr_t)body.data < body.len;
+}
+
 static void expect_rule(const char *prefix, const char *mode, const char *word) {
     struct bytes back_prefix, back_mode;
     grpc_slice slice = rpc__read_rule_encode(bytes_of_text(prefix), bytes_of_text(mode));
@@ -19,6 +23,8 @@ static void expect_rule(const char *prefix, const char *mode, const char *word) 
         assert_non_null(strstr(problem, word));
     } else {
         assert_null(problem);
+        assert_true(lies_in(back_prefix, rpc__slice_bytes(&slice)));
+        assert_true(lies_in(back_mode, rpc__slice_bytes(&slice)));
         assert_true(bytes_equal(back_prefix, bytes_of_text(prefix)));
         assert_true(bytes_equal(back_mode, bytes_of_text(mode)));
     }
