@@ -43,6 +43,12 @@ MUST_USE enum status auth_check_jwt(const char *path, const char **ret_problem);
 void auth_set(struct auth *auth, const struct kv_auth_status *status);
 bool auth_is_enabled(const struct auth *auth);
 
+/* The revision of users and roles if authentication is enabled, else 0. */
+int64_t auth_enabled_revision(struct auth *auth);
+/* Given that value of another member: whether authentication is disabled here only because this node
+ * lags behind. */
+bool auth_has_missed_enable(struct auth *auth, int64_t enabled_revision);
+
 /* ---- Callers --------------------------------------------------------------------------------- */
 
 /* A user who has logged in, with the name that `caller.user` points to. */
@@ -58,9 +64,9 @@ struct auth_login {
 bool auth_login_has_expired(const struct auth_login *login);
 bool auth_login_has_ended(const struct auth *auth, const struct auth_login *login);
 
-/* Writes the time into a random key that replaces one in use. Once the key takes effect, JSON Web
- * Tokens that others issued before that time are invalid. */
-void auth_key_stamp(uint8_t key[static KV_TOKEN_KEY_BYTES]);
+/* Writes the time into a new random key, unless authentication was never enabled. Once such a key
+ * takes effect, JSON Web Tokens of other issuers must show that they are not older. */
+void auth_key_stamp(struct auth *auth, uint8_t key[static KV_TOKEN_KEY_BYTES]);
 
 /* Tokens are texts that can be sent as metadata. */
 #define AUTH_TOKEN_BYTES_MAX ((size_t)4096)

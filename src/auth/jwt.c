@@ -226,11 +226,19 @@ static bool is_well_formed(struct bytes claims) {
     return auth__claims_are_numbers(claims, numbers);
 }
 
-static bool is_rotated_out(struct bytes claims, const struct auth__rotation *rotation) {
+/* How far an issuer's clock may be ahead. */
+#define ISSUER_SKEW_S 300
+
+/* A time of issue that is missing or in the future does not show that a token is newer. */
+static bool is_rotated_out(struct bytes claims, const struct auth__rotation *rotation,
+                           uint64_t now_s) {
     uint64_t number = 0;
     if (auth__claims_number(claims, "key_id", &number))
         return number != rotation->key_id;
-    return auth__claims_number(claims, "iat", &number) && number < rotation->at_s;
+    if (rotation->at_s == 0)
+        return false;
+    return !auth__claims_number(claims, "iat", &number) || number < rotation->at_s ||
+           number > now_s + ISSUER_SKEW_S;
 }
 
 /* Who signs tokens elsewhere may not know the revision of users and roles. */
@@ -258,7 +266,8 @@ enum status auth__jwt_read(const struct auth__jwt *jwt, const struct auth__rotat
                                         decode(parts.signature, signature, sizeof signature)))
         return STATUS_INVALID;
     struct bytes claims = decode(parts.claims, memory, sizeof memory);
-    return is_well_formed(claims) && is_its_time(claims, now_s) && !is_rotated_out(claims, rotation)
+    return is_well_formed(claims) && is_its_time(claims, now_s) &&
+                   !is_rotated_out(claims, rotation, now_s)
                ? take_user(claims, ret_login)
                : STATUS_INVALID;
 }

@@ -11,7 +11,7 @@ struct auth__jwt;
 /* The cluster's signing key, as far as it concerns these tokens: they end when it is rotated. */
 struct auth__rotation {
     uint64_t key_id; /* a token with the claim "key_id" needs this one */
-    uint64_t at_s;   /* a token with the claim "iat" must not be older */
+    uint64_t at_s;   /* unless 0, any other token needs an "iat" that is not older */
 };
 
 /* As auth_use_jwt(). */

@@ -58,7 +58,11 @@ static void copy_key(struct auth *auth, uint8_t key[static KV_TOKEN_KEY_BYTES]) 
 /* A stamped key begins with this mark and the time, in 8 bytes each. 128 bits stay random. */
 #define STAMP_MARK UINT64_C(0x726f746174656421)
 
-void auth_key_stamp(uint8_t key[static KV_TOKEN_KEY_BYTES]) {
+void auth_key_stamp(struct auth *auth, uint8_t key[static KV_TOKEN_KEY_BYTES]) {
+    uint8_t old[KV_TOKEN_KEY_BYTES]; /* it stays while authentication is disabled */
+    copy_key(auth, old);
+    if (!auth_is_enabled(auth) && sodium_is_zero(old, sizeof old))
+        return;
     struct wire_writer w = wire_writer_of(key, KV_TOKEN_KEY_BYTES);
     wire_put_u64(&w, STAMP_MARK);
     wire_put_u64(&w, now_s());
@@ -300,4 +304,21 @@ void auth_set(struct auth *auth, const struct kv_auth_status *status) {
 
 bool auth_is_enabled(const struct auth *auth) {
     return atomic_load_explicit(&auth->is_enabled, memory_order_acquire);
+}
+
+int64_t auth_enabled_revision(struct auth *auth) {
+    CHECK(pthread_mutex_lock(&auth->lock) == 0);
+    int64_t revision = auth->status.is_enabled ? auth->status.revision : 0;
+    CHECK(pthread_mutex_unlock(&auth->lock) == 0);
+    return revision;
+}
+
+/* Disabling raises the revision; enabling does not. */
+bool auth_has_missed_enable(struct auth *auth, int64_t enabled_revision) {
+    if (enabled_revision == 0)
+        return false;
+    CHECK(pthread_mutex_lock(&auth->lock) == 0);
+    bool has_missed = !auth_is_enabled(auth) && auth->status.revision <= enabled_revision;
+    CHECK(pthread_mutex_unlock(&auth->lock) == 0);
+    return has_missed;
 }

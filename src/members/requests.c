@@ -238,6 +238,7 @@ static bool goes_elsewhere(struct members *m, const struct member_request *reque
         rpc_reply_status(request->rpc, STATUS_UNAVAILABLE, true, "no leader is known");
     else
         forwarder_send_call(m->config.forwarder, request->rpc, request->deadline_ms,
+                            peers_link(m->config.peers, leader),
                             peers_address(m->config.peers, leader));
     return true;
 }

@@ -15,6 +15,9 @@
 /* How long the thread waits for a response at a time. */
 #define WAIT_MS 100
 
+/* Sent while there is no link. A peer port responds with UNAVAILABLE, so the client retries. */
+#define NO_TICKET "none"
+
 struct target {
     char address[ADDRESS_BYTES_MAX];
     struct rpc_client *client; /* NULL: this slot is free */
@@ -238,12 +241,15 @@ static struct forwarded *forwarded_new(struct forwarder *f, struct rpc_call *cal
     return forwarded;
 }
 
-static enum status send_by_call(struct forwarder *f, struct target *target, uint64_t timeout_ms,
+static enum status send_by_call(struct forwarder *f, struct target *target,
+                                const struct rpc_link *link, uint64_t timeout_ms,
                                 struct forwarded *forwarded) {
     forwarded->target = target;
     count(f, 1);
     atomic_fetch_add(&target->in_flight, 1);
-    enum status status = rpc_client_forward(target->client, forwarded->call, timeout_ms, forwarded);
+    enum status status =
+        rpc_client_forward(target->client, forwarded->call,
+                           link ? rpc_link_ticket(link) : NO_TICKET, timeout_ms, forwarded);
     if (status == STATUS_OK)
         return STATUS_OK;
     count(f, -1);
@@ -266,7 +272,7 @@ static enum status send_request(struct forwarder *f, struct rpc_link *link, cons
         return status;
     struct target *target = address ? target_for(f, forwarded->call, address) : NULL;
     return target && rpc_client_is_connected(target->client)
-               ? send_by_call(f, target, timeout_ms, forwarded)
+               ? send_by_call(f, target, link, timeout_ms, forwarded)
                : STATUS_UNAVAILABLE;
 }
 
@@ -291,11 +297,11 @@ void forwarder_flush(struct forwarder *f) {
 
 /* Waits for a connection if there is none, because nobody would try again. */
 void forwarder_send_call(struct forwarder *f, struct rpc_call *call, uint64_t deadline_ms,
-                         const char *address) {
+                         const struct rpc_link *link, const char *address) {
     uint64_t now_ms = clock_ms();
     struct target *target = address && deadline_ms > now_ms ? target_for(f, call, address) : NULL;
     struct forwarded *forwarded = target ? forwarded_new(f, call, NULL) : NULL;
-    if (forwarded && send_by_call(f, target, deadline_ms - now_ms, forwarded) == STATUS_OK)
+    if (forwarded && send_by_call(f, target, link, deadline_ms - now_ms, forwarded) == STATUS_OK)
         return;
     if (forwarded)
         forget(forwarded);

@@ -32,7 +32,7 @@ struct rpc_answer_handlers forwarder_answer_handlers(struct forwarder *forwarder
  * response, or the request comes back through the event queue a little later. In that case it can
  * be sent again without harm, and there may be another leader by then. It leaves with
  * forwarder_flush(), in one message with the others. `address` serves for leaders of a version
- * before 2.1. */
+ * before 2.1, and for large requests. */
 void forwarder_send(struct forwarder *forwarder, struct replica_request *request,
                     struct rpc_link *link, const char *address);
 void forwarder_flush(struct forwarder *forwarder);
@@ -40,8 +40,8 @@ void forwarder_flush(struct forwarder *forwarder);
 /* The replica gives this back: the write that a client was waiting for is applied here. */
 void forwarder_caught_up(struct replica_catch_up *catch_up);
 
-/* Forward any other call. The client always gets a response. */
+/* Forward any other call; `link` may be NULL. The client always gets a response. */
 void forwarder_send_call(struct forwarder *forwarder, struct rpc_call *call, uint64_t deadline_ms,
-                         const char *address);
+                         const struct rpc_link *link, const char *address);
 
 #endif

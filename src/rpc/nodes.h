@@ -149,13 +149,17 @@ MUST_USE enum status rpc_link_send_bytes(struct rpc_link *link, enum rpc_bytes_k
  * left of the caller's time. `call` stays the holder's, and may be answered before that. Any
  * thread.
  *
- * STATUS_UNSUPPORTED  the other node is of a version before 2.1: rpc_client_forward().
+ * STATUS_UNSUPPORTED  the other node is of a version before 2.1, or the request is too large for a
+ *                     link: rpc_client_forward().
  * STATUS_INVALID      it is a question of this server itself, about a caller's rights.
  * STATUS_OVERLOAD, STATUS_UNAVAILABLE, STATUS_NO_MEMORY  it was not sent. */
 struct rpc_call;
 MUST_USE enum status rpc_link_forward(struct rpc_link *link, struct rpc_call *call,
                                       uint64_t timeout_ms, void *tag);
 void rpc_link_flush(struct rpc_link *link);
+
+/* For rpc_client_forward() to the node at the other end. It lives as long as the link. */
+const char *rpc_link_ticket(const struct rpc_link *link);
 
 /* End the link once what is queued has left. on_link_down() follows. A dialled link's successor is
  * opened after a pause. Calling it again does nothing. */

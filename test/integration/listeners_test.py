@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
 """Each listener has its own services, scheme, certificate, CA and rules for certificates."""
 
+import queue
 import socket
 import ssl
 import subprocess
 
-from support import expect, main, test
+from support import expect, main, proto, test
 from support.client import Client
 from support.etcd_member import initial_cluster
 from support.scene import ask
-from support.separate_cas import HOST, Certificates, act_as_peer, address_of, https
+from support.separate_cas import EXCHANGE, HOST, Certificates, act_as_peer, address_of, https
 from support.story import patient, wait_until
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
@@ -54,7 +55,8 @@ def clients_and_peers_have_separate_ports_and_cas(story):
         expect(act_as_peer(tls.connect(member.peer_url, tls.peer)) == "accepted")
         for certificate in (tls.user, tls.server):
             expect(act_as_peer(tls.connect(member.peer_url, certificate)) == "UNAVAILABLE")
-            expect(act_as_peer(tls.connect(member.client_url, certificate)) == "PERMISSION_DENIED")
+            for metadata in ([], [("phalanx-forwarded", "1")]):
+                expect(act_as_peer(tls.connect(member.client_url, certificate), metadata) == "PERMISSION_DENIED")
         said = ask(tls.connect(member.client_url, tls.peer), 'KV/Range key:"probe"')
         expect(said.startswith("UNAVAILABLE"), said)
 
@@ -69,6 +71,28 @@ def a_plaintext_peer_port_serves_no_keys(story):
         for step in ('KV/Range key:"probe"', 'KV/Put key:"a"', "Maintenance/Snapshot"):
             said = ask(client, step, **metadata)
             expect(said == "PERMISSION_DENIED this port serves peers, not clients", step, said)
+
+
+@test
+def a_plaintext_peer_port_takes_requests_only_from_members(story):
+    tls = Certificates(story)
+    members = [tls.member(name, has_peer_tls=False, max_request_bytes=4 << 20) for name in "ab"]
+    ticket = {"phalanx-ticket": "a" * 32}
+    for member in start(tls, *members):
+        user, stranger = tls.connect(member.client_url, tls.user), Client(address_of(member.peer_url))
+        story.at_end(stranger.close)
+        expect(ask(user, "Cluster/MemberRemove ID:1").startswith("NOT_FOUND"))
+        large = proto.etcd_kv.PutRequest(key=b"too large for a link", value=bytes(3 << 20))
+        user.channel.unary_unary("/etcdserverpb.KV/Put")(large.SerializeToString(), timeout=patient(60))
+        frames = queue.SimpleQueue()
+        link = stranger.channel.stream_stream(EXCHANGE)(iter(frames.get, None), metadata=list(ticket.items()))
+        expect(dict(link.initial_metadata()).items() >= ticket.items())
+        for step in ("Cluster/MemberRemove ID:1", "Cluster/MemberList", 'KV/Range key:"probe"'):
+            for metadata, refusal in (({}, "PERMISSION_DENIED this port serves peers, not clients"),
+                                      (ticket, "UNAVAILABLE the sender is not known as a member")):
+                said = ask(stranger, step, **{"phalanx-forwarded": "1"}, **metadata)
+                expect(said == refusal, step, said)
+        frames.put(None)
 
 
 @test

@@ -105,6 +105,26 @@ def a_crash_does_not_bring_back_older_permissions(story):
         failure_of(lambda: client.get("a", stale=True, timeout=ELECTION_S))
 
 
+@test
+def a_node_that_missed_auth_enable_shows_no_status(story):
+    """Two of four cannot elect a leader, so it hears of authentication but cannot catch up."""
+    cluster = story.cluster(4).start()
+    leader = cluster.leader()
+    node, *others = cluster.others(leader)
+    expect(node.terminate() == 0)
+    enable(leader.client())
+    for other in others:
+        other.kill()
+    wait_until(lambda: not leader.metric("etcd_server_is_leader"), 60, "that the leader steps down")
+    client = relaunch(node)
+    wait_until(lambda: ask(client, "Maintenance/Status").startswith("UNAVAILABLE"), 30, "the link")
+    for step in ("Maintenance/Status", "Cluster/MemberList", 'KV/Range key:"a" serializable:true', WATCH_ALL):
+        said = ask(client, step)
+        expect(said.startswith("UNAVAILABLE"), step, said)
+    others[0].launch()
+    wait_until(lambda: "user name is empty" in ask(client, "Maintenance/Status"), 60, "a decision")
+
+
 # ---- Changes while a stream is open -------------------------------------------------------------
 
 
@@ -174,17 +194,30 @@ def auth_enable_ends_the_logins_of_open_streams(story):
 # ---- JSON Web Tokens ----------------------------------------------------------------------------
 
 
-@test
-def auth_enable_ends_web_tokens(story):
+def expect_web_tokens_to_end(story, *steps):
     client, key = jwt_server(story)
-    tokens = login(client, "root", "r"), web_token(key, {"username": "root", "iat": int(time.time()) - 5})
+    now = int(time.time())
+    tokens = [login(client, "root", "r")] + [
+        web_token(key, {"username": "root", **claims})
+        for claims in ({}, {"revision": 1000}, {"iat": now - 5}, {"iat": now * 1000})]
     for token in tokens:
         do(client, 'KV/Put key:"a"', token=token)
-    do(client, "Auth/AuthEnable", token=tokens[0])
+    for step in steps:
+        do(client, step, token=tokens[0])
     for token in tokens:
-        expect(ask(client, 'KV/Put key:"a"', token=token) == ENDED)
+        expect(ask(client, 'KV/Put key:"a"', token=token) == ENDED, token)
     for token in login(client, "root", "r"), web_token(key, {"username": "root", "iat": int(time.time())}):
         do(client, 'KV/Put key:"a"', token=token)
+
+
+@test
+def auth_enable_ends_web_tokens(story):
+    expect_web_tokens_to_end(story, "Auth/AuthEnable")
+
+
+@test
+def auth_enable_after_disable_ends_web_tokens(story):
+    expect_web_tokens_to_end(story, "Auth/AuthDisable", "Auth/AuthEnable")
 
 
 @test

@@ -172,11 +172,11 @@ void rpc_client_pipeline(struct rpc_client *client);
  * completion is for rpc_reply_forwarded(), but for failures that the holder knows better: when a
  * connection breaks the outcome is RPC_UNAVAILABLE, and a write may have happened. `call` stays the
  * holder's, and may even be answered before the completion comes. timeout_ms: what is left of the
- * caller's time. Statuses as above, and
+ * caller's time. ticket: from rpc_link_ticket(). Statuses as above, and
  *
  * STATUS_INVALID  it is a question of this server itself, about a caller's rights. */
 MUST_USE enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call,
-                                        uint64_t timeout_ms, void *tag);
+                                        const char *ticket, uint64_t timeout_ms, void *tag);
 
 /* Whether there is a connection now; if not, it begins to connect. A request that was started and
  * then fails may have been received, even if there was no connection at first. So a caller that

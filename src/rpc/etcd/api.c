@@ -26,9 +26,9 @@ static const struct rpc__error not_at_learner = {GRPC_STATUS_FAILED_PRECONDITION
 static struct rpc__error decode_auth(struct rpc_call *call, struct bytes body, bool is_leaderless) {
     struct rpc__error error =
         rpc__etcd_auth_decode(call->method, body, &call->request, &call->request_memory);
-    if (error.code == GRPC_STATUS_OK && call->request.auth.token_key.len > 0 &&
-        rpc__has_auth(call->queue->server))
-        auth_key_stamp((uint8_t *)call->request.auth.token_key.data); /* in request_memory */
+    struct auth *auth = call->queue->server->auth;
+    if (error.code == GRPC_STATUS_OK && call->request.auth.token_key.len > 0 && auth != NULL)
+        auth_key_stamp(auth, (uint8_t *)call->request.auth.token_key.data); /* in request_memory */
     call->request.is_stale = is_leaderless && call->request.operation == KV_AUTH_READ &&
                              call->request.auth.read == KV_AUTH_LOGIN;
     return error;

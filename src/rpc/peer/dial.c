@@ -51,11 +51,7 @@ static void go_on(struct rpc_dial *dial);
 /* ---- Opening ------------------------------------------------------------------------------- */
 
 static bool has_mark(const grpc_metadata_array *metadata) {
-    for (size_t i = 0; i < metadata->count; i++) {
-        if (grpc_slice_str_cmp(metadata->metadata[i].key, RPC__EXCHANGE_MARK) == 0)
-            return true;
-    }
-    return false;
+    return rpc__metadata_find(metadata, RPC__EXCHANGE_MARK).len > 0;
 }
 
 /* False: it ends. */
@@ -70,24 +66,25 @@ static bool is_with_node(struct rpc_link *link) {
 static void on_opened(struct rpc__event *event, bool is_ok) {
     struct rpc_link *link = CONTAINER_OF(event, struct rpc_link, opened);
     link->is_opening = false;
-    if (is_ok && has_mark(&link->end.initial) && is_with_node(link))
+    if (is_ok && has_mark(&link->end.initial) && is_with_node(link)) {
+        rpc__link_metadata_read(link, &link->end.initial);
         rpc__link_up(link);
+    }
     rpc__link_go_on(link);
 }
 
 /* Waits for a connection as long as it takes. */
 static void start(struct rpc_link *link) {
     grpc_op end = rpc__await_end(&link->end);
-    grpc_op begin[2] = {
-        {.op = GRPC_OP_SEND_INITIAL_METADATA,
-         .flags = GRPC_INITIAL_METADATA_WAIT_FOR_READY |
-                  GRPC_INITIAL_METADATA_WAIT_FOR_READY_EXPLICITLY_SET},
-        rpc__await_opening(&link->end),
-    };
+    struct rpc__link_metadata metadata;
+    grpc_op begin[2] = {rpc__link_metadata_init(link, &metadata), rpc__await_opening(&link->end)};
+    begin[0].flags =
+        GRPC_INITIAL_METADATA_WAIT_FOR_READY | GRPC_INITIAL_METADATA_WAIT_FOR_READY_EXPLICITLY_SET;
     link->opened.run = on_opened;
     link->is_opening = true;
     rpc__batch_start(link->grpc, &end, 1, &link->closed);
     rpc__batch_start(link->grpc, begin, 2, &link->opened);
+    rpc__link_metadata_close(&metadata);
 }
 
 static void open_link(struct rpc_dial *dial) {

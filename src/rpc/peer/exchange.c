@@ -10,7 +10,7 @@ static struct rpc_link *oldest_stranger(struct rpc__links *links) {
     struct rpc_link *oldest = NULL, *oldest_silent = NULL;
     struct rpc_link *link;
     LIST_FOREACH (link, &links->list, place) {
-        if (atomic_load(&link->is_trusted))
+        if (atomic_load(&link->node.is_trusted))
             continue;
         oldest = link;
         if (!atomic_load(&link->is_known))
@@ -72,15 +72,14 @@ void rpc__exchange_over(struct rpc_link *link) {
 
 /* Says that the stream was taken, which a bare refusal does not. */
 static void start(struct rpc_link *link) {
-    grpc_metadata mark = {.key = grpc_slice_from_static_string(RPC__EXCHANGE_MARK),
-                          .value = grpc_slice_from_static_string("1")};
+    struct rpc__link_metadata metadata;
     grpc_op end = {.op = GRPC_OP_RECV_CLOSE_ON_SERVER,
                    .data.recv_close_on_server.cancelled = &link->cancelled};
-    grpc_op begin = {.op = GRPC_OP_SEND_INITIAL_METADATA,
-                     .data.send_initial_metadata = {.count = 1, .metadata = &mark}};
+    grpc_op begin = rpc__link_metadata_init(link, &metadata);
     rpc__batch_start(link->grpc, &end, 1, &link->closed);
     link->is_sending = true; /* nobody else knows it yet */
     rpc__batch_start(link->grpc, &begin, 1, &link->sent);
+    rpc__link_metadata_close(&metadata);
 }
 
 void rpc__exchange_on_call(struct rpc_call *call) {
@@ -93,6 +92,7 @@ void rpc__exchange_on_call(struct rpc_call *call) {
         return;
     struct rpc_link *link = rpc__link_new(call->queue, call->grpc);
     link->endpoint = call->endpoint;
+    rpc__link_metadata_read(link, &call->metadata);
     if (!enter(rpc__links_of(server), link)) {
         rpc__link_forget(link);
         rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many streams of peers");

@@ -66,6 +66,7 @@ void rpc__link_up(struct rpc_link *link) {
     const struct rpc_handlers *handlers = &link->server->handlers;
     note_remote(link);
     link->is_up = true;
+    rpc__linked_nodes_add(&link->server->linked_nodes, &link->node);
     rpc__link_ref(link); /* the holder's */
     handlers->links.on_link_up(handlers->links.context, link);
 }
@@ -87,8 +88,10 @@ static bool try_to_come_down(struct rpc_link *link) {
 static void come_down(struct rpc_link *link) {
     const struct rpc_handlers *handlers = &link->server->handlers;
     rpc__link_end_asked(link);
-    if (link->is_up)
+    if (link->is_up) {
+        rpc__linked_nodes_remove(&link->server->linked_nodes, &link->node);
         handlers->links.on_link_down(handlers->links.context, link);
+    }
     grpc_call_unref(link->grpc);
     if (link->dial != NULL)
         rpc__dial_over(link);
@@ -255,7 +258,7 @@ void rpc_link_release(struct rpc_link *link) {
 }
 
 void rpc_link_trust(struct rpc_link *link, bool is_trusted) {
-    atomic_store(&link->is_trusted, is_trusted);
+    atomic_store(&link->node.is_trusted, is_trusted);
 }
 
 void *rpc_link_user(const struct rpc_link *link) {

@@ -3,6 +3,7 @@
  *
  *   link.c      a link's life, and the batches that carry it
  *   link_send.c what waits to be sent
+ *   link_metadata.c  what both sides send first
  *   packet.c    what was received, until its last message is given back
  *   link_requests.c  requests that the other side answers, and the other way round
  *   exchange.c  links that others dial
@@ -75,9 +76,9 @@ struct rpc_link {
     char remote[80];
     char dialled[ADDRESS_BYTES_MAX]; /* empty: it was accepted */
     atomic_uint refs;                /* the room's, the holder's, one for each packet */
+    struct rpc__linked_node node;    /* listed while the link is up */
     _Atomic(void *) user;
     atomic_bool is_known;       /* it has said hello, and is not being closed */
-    atomic_bool is_trusted;     /* rpc_link_trust() */
     atomic_bool takes_requests; /* as its hello says */
     _Atomic uint64_t asked_total;
     _Atomic uint64_t sent_bytes; /* since rpc_link_take_traffic(), like the next */
@@ -153,6 +154,19 @@ void rpc__exchange_known(struct rpc_link *link);
 /* Its last event has come: an accepted one leaves its place, a dialled one has a successor. */
 void rpc__exchange_over(struct rpc_link *link);
 void rpc__dial_over(struct rpc_link *link);
+
+/* ---- Opening: link_metadata.c -------------------------------------------------------------- */
+
+struct rpc__link_metadata {
+    grpc_metadata entries[3];
+    size_t count;
+};
+
+/* The operation that sends this side's metadata. Close it once the batch has started. */
+grpc_op rpc__link_metadata_init(struct rpc_link *link, struct rpc__link_metadata *metadata);
+void rpc__link_metadata_close(struct rpc__link_metadata *metadata);
+/* Fills link->node from the other side's metadata, before the link is up. */
+void rpc__link_metadata_read(struct rpc_link *link, const grpc_metadata_array *metadata);
 
 /* ---- Sending: link_send.c ------------------------------------------------------------------ */
 

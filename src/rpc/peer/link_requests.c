@@ -258,8 +258,8 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
 
 /* A port that is only for peers must not become a way around the client port's authentication. */
 static bool may_forward(struct rpc_link *link, const struct rpc_call *call) {
-    return link->endpoint == NULL || atomic_load(&link->is_trusted) || call->method->path == NULL ||
-           rpc__endpoint_serves(link->endpoint, call->route);
+    return link->endpoint == NULL || atomic_load(&link->node.is_trusted) ||
+           call->method->path == NULL || rpc__endpoint_serves(link->endpoint, call->route);
 }
 
 void rpc__link_take_request(struct rpc_link *link, const struct rpc__pipelined_request *request,

@@ -4,7 +4,7 @@
 
 static const struct rpc__method methods[] = {
     {"/phalanx.v1.RaftService/Exchange", RPC__BIDI_STREAM, RPC__FOR_NODES, LARGE_MESSAGE_BYTES_MAX,
-     .on_call = rpc__exchange_on_call, .flags = RPC__FORWARDED_AS_CALL},
+     .on_call = rpc__exchange_on_call},
     {"/phalanx.v1.RaftService/InstallSnapshot", RPC__CLIENT_STREAM, RPC__FOR_NODES,
      MESSAGE_BYTES_MAX, .on_call = rpc__install_on_call},
 };

@@ -19,8 +19,25 @@ bool rpc__has_auth(const struct rpc_server *server) {
     return server->auth != NULL && auth_is_enabled(server->auth);
 }
 
-bool rpc__is_open_to_all(const struct rpc_server *server) {
-    return server->auth == NULL || (atomic_load(&server->knows_users) && !rpc__has_auth(server));
+static bool has_missed_auth(struct rpc_server *server) {
+    return server->auth != NULL && !rpc__has_auth(server) &&
+           auth_has_missed_enable(server->auth,
+                                  rpc__linked_nodes_auth_revision(&server->linked_nodes));
+}
+
+bool rpc__is_open_to_all(struct rpc_server *server) {
+    return server->auth == NULL || (atomic_load(&server->knows_users) && !has_missed_auth(server) &&
+                                    !rpc__has_auth(server));
+}
+
+const struct kv_response *rpc__stale_read_refusal(const struct rpc_call *call) {
+    static const struct kv_response refusal = {
+        .status = STATUS_UNAVAILABLE,
+        .is_not_applied = true,
+        .detail = "authentication is enabled, and this node has not caught up with it",
+    };
+    bool is_stale_read = call->request.is_stale && !kv_request_is_write(&call->request);
+    return is_stale_read && has_missed_auth(call->queue->server) ? &refusal : NULL;
 }
 
 bool rpc__call_has_lost_login(const struct rpc_call *call) {
@@ -178,8 +195,8 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
 static struct question *question_new(const struct kv_span *span, struct kv_span *ret_span) {
     struct question *question = malloc(sizeof *question + span->key.len + span->end.len);
     CHECK(question != NULL);
-    *ret_span = (struct kv_span){bytes_of(question->span, span->key.len),
-                                 bytes_of(question->span + span->key.len, span->end.len)};
+    *ret_span = (struct kv_span){{question->span, span->key.len},
+                                 {question->span + span->key.len, span->end.len}};
     if (span->key.len > 0)
         memcpy(question->span, span->key.data, span->key.len);
     if (span->end.len > 0)
@@ -212,7 +229,7 @@ void rpc__ask_right(struct rpc__queue *queue, const struct rpc_service *service,
                                              caller, grpc_empty_slice(), on_answer, question);
     call->request = request;
     /* A client can leave and ask again, so its questions count like requests. Those that follow a
- * change of users come all at once, and are bounded by the open streams. */
+     * change of users come all at once, and are bounded by the open streams. */
     rpc__receipt_enter(call, span != NULL ? span->key.len + span->end.len : 0);
     if (right == KV_RIGHT_LOGIN || !rpc__refuse_if_crowded(call))
         rpc__kv_hand_over(call);
@@ -243,13 +260,22 @@ static bool is_for_all(const struct rpc_call *call) {
     return call->queue->server->auth == NULL || access == RPC__FOR_ALL || access == RPC__FOR_NODES;
 }
 
-/* Status and the like go by what this node knows so far, so that operators can see why it has not
- * caught up. */
+/* A node that waits for its admission has no cluster data, and operators need its identity. */
+static bool expects_auth(struct rpc_server *server) {
+    struct node_status status = {0};
+    if (!has_missed_auth(server))
+        return false;
+    server->handlers.on_status(server->handlers.context, &status);
+    return status.leader != 0 || status.last_index != 0;
+}
+
+/* In a cluster without authentication, status and the like do not wait for the node to catch up, so
+ * that operators can see why it has not. */
 static bool needs_verdict(const struct rpc_call *call) {
-    const struct rpc_server *server = call->queue->server;
+    struct rpc_server *server = call->queue->server;
     if (is_for_all(call) || call->method->access == RPC__BY_REQUEST)
         return false;
-    return call->method->access == RPC__FOR_USERS ? rpc__has_auth(server)
+    return call->method->access == RPC__FOR_USERS ? expects_auth(server) || rpc__has_auth(server)
                                                   : !rpc__is_open_to_all(server);
 }
 
@@ -257,7 +283,8 @@ static bool needs_verdict(const struct rpc_call *call) {
 static bool leave_to_leader(struct rpc_call *call) {
     const struct rpc_server *server = call->queue->server;
     struct node_status status = {0};
-    if (rpc__has_auth(server) || !(call->method->flags & RPC__FORWARDED_AS_CALL))
+    if (rpc__has_auth(server) || call->method->access != RPC__FOR_ROOT ||
+        !(call->method->flags & RPC__FORWARDED_AS_CALL))
         return false;
     server->handlers.on_status(server->handlers.context, &status);
     if (status.role == NODE_LEADER)

@@ -138,22 +138,40 @@ bool rpc__endpoint_serves(const struct rpc__endpoint *endpoint, const struct rpc
            endpoint->credentials == server->upgrade_credentials;
 }
 
+static const struct rpc__error accepted = {GRPC_STATUS_OK, NULL};
+static const struct rpc__error only_clients = {GRPC_STATUS_PERMISSION_DENIED,
+                                               "this port serves clients, not peers"};
+static const struct rpc__error only_peers = {GRPC_STATUS_PERMISSION_DENIED,
+                                             "this port serves peers, not clients"};
+
+static struct rpc__error check_certificate(const struct rpc_call *call) {
+    if (rpc__credentials_is_node(call->endpoint->credentials, call->grpc))
+        return accepted;
+    return (struct rpc__error){GRPC_STATUS_PERMISSION_DENIED,
+                               "its certificate does not name a node"};
+}
+
+/* A peer port takes a client's request only from a member that forwards it. Members before 2.2 have
+ * no ticket, and send requests for the state machine only over their links. */
+static struct rpc__error check_forwarded(const struct rpc_call *call) {
+    struct bytes ticket = rpc__metadata_find(&call->metadata, RPC__TICKET);
+    unsigned kinds = RPC__FORWARDED_AS_CALL | (ticket.len > 0 ? RPC__PIPELINED : 0);
+    if (call->endpoint->services == no_services || !(call->method->flags & kinds) ||
+        !rpc_call_is_forwarded(call))
+        return only_peers;
+    if (rpc__linked_nodes_have_ticket(&call->queue->server->linked_nodes, ticket))
+        return check_certificate(call);
+    if (ticket.len == 0)
+        return only_peers;
+    return (struct rpc__error){GRPC_STATUS_UNAVAILABLE, "the sender is not known as a member"};
+}
+
 struct rpc__error rpc__endpoint_check(const struct rpc_call *call) {
-    const struct rpc__endpoint *endpoint = call->endpoint;
-    bool is_for_nodes = call->method->access == RPC__FOR_NODES;
-    bool is_served = call->method->path == NULL || rpc__endpoint_serves(endpoint, call->route);
-    bool is_forwarded = !is_served && endpoint->services != no_services &&
-                        (call->method->flags & RPC__FORWARDED_AS_CALL) &&
-                        rpc_call_is_forwarded(call);
-    if (!is_served && !is_forwarded)
-        return (struct rpc__error){GRPC_STATUS_PERMISSION_DENIED,
-                                   is_for_nodes ? "this port serves clients, not peers"
-                                                : "this port serves peers, not clients"};
-    if ((is_for_nodes || is_forwarded) &&
-        !rpc__credentials_is_node(endpoint->credentials, call->grpc))
-        return (struct rpc__error){GRPC_STATUS_PERMISSION_DENIED,
-                                   "its certificate does not name a node"};
-    return (struct rpc__error){GRPC_STATUS_OK, NULL};
+    bool is_served =
+        call->method->path == NULL || rpc__endpoint_serves(call->endpoint, call->route);
+    if (call->method->access == RPC__FOR_NODES)
+        return is_served ? check_certificate(call) : only_clients;
+    return is_served ? accepted : check_forwarded(call);
 }
 
 int rpc_server_connect(struct rpc_server *server) {

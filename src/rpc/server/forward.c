@@ -14,21 +14,23 @@ bool rpc_call_is_forwarded(const struct rpc_call *call) {
 }
 
 /* The call may be answered before the message is away. */
-enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call,
+enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call, const char *ticket,
                                uint64_t timeout_ms, void *tag) {
     char caller[AUTH_TOKEN_BYTES_MAX];
     if (call->method->path == NULL)
         return STATUS_INVALID;
-    grpc_metadata marks[2] = {{.key = grpc_slice_from_static_string(RPC__FORWARDED),
-                               .value = grpc_slice_from_static_string("1")}};
-    size_t count = 1;
+    grpc_metadata marks[3] = {{.key = grpc_slice_from_static_string(RPC__FORWARDED),
+                               .value = grpc_slice_from_static_string("1")},
+                              {.key = grpc_slice_from_static_string(RPC__TICKET),
+                               .value = grpc_slice_from_copied_string(ticket)}};
+    size_t count = 2;
     if (rpc__caller_sign(call, caller))
         marks[count++] = (grpc_metadata){.key = grpc_slice_from_static_string(RPC__CALLER),
                                          .value = grpc_slice_from_copied_string(caller)};
     enum status status = rpc__client_start(client, call->method->path, rpc__call_message_ref(call),
                                            timeout_ms, marks, count, tag);
-    if (count > 1)
-        grpc_slice_unref(marks[1].value);
+    for (size_t i = 0; i < count; i++)
+        grpc_slice_unref(marks[i].value);
     return status;
 }
 

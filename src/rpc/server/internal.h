@@ -15,6 +15,7 @@
  *   kv_service.c, member_service.c   handlers that the client APIs share
  *   large_reply.h   responses that reader threads build, and their memory
  *   forward.c  requests forwarded to another node, each as a call of its own
+ *   linked_nodes.h  whether such a call comes from a member
  *   stream.h   calls that carry messages both ways, for as long as both sides like
  *   blocking.h the same for a thread that may wait
  *   watch.h    streams of watches, of both APIs
@@ -29,6 +30,7 @@
 #include "base/container.h"
 #include "base/heavy_hitters.h"
 #include "os/worker.h"
+#include "rpc/server/linked_nodes.h"
 #include "rpc/server/server.h"
 #include "rpc/server/service.h"
 #include "rpc/transport/buffer.h"
@@ -245,6 +247,7 @@ struct rpc_server {
     struct rpc_credentials *upgrade_credentials;
     atomic_bool is_upgrading;
     struct rpc__adoption adoption;
+    struct rpc__linked_nodes linked_nodes;
     bool is_started;
     atomic_bool is_draining;
     unsigned queue_count;

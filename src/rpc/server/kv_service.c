@@ -111,6 +111,9 @@ void rpc_reply(struct rpc_call *call, const struct kv_response *response) {
     /* A read may have waited for the very entry that ends its login. */
     if (!kv_request_is_write(&call->request) && refuse_if_login_lost(call))
         return;
+    const struct kv_response *refusal = rpc__stale_read_refusal(call);
+    if (refusal != NULL)
+        response = refusal;
     if (call->method->on_response != NULL)
         call->method->on_response(call, response);
     else

@@ -244,7 +244,10 @@ bool rpc_large_reply_run(struct rpc_large_reply *reply, struct kv_pin *pin,
         .add = appender != NULL ? append_item : collect_item,
     };
     struct kv_response response = {.status = STATUS_INVALID, .problem = KV_PROBLEM_LOGIN_ENDED};
-    if (!rpc__call_has_lost_login(reply->call))
+    const struct kv_response *refusal = rpc__stale_read_refusal(reply->call);
+    if (refusal != NULL)
+        response = *refusal;
+    else if (!rpc__call_has_lost_login(reply->call))
         kv_pin_read(pin, &output, &response);
     if (response.status == STATUS_OK)
         response.status = complete(&b, &response);

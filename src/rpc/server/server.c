@@ -49,6 +49,7 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     server->quota = grpc_resource_quota_create("phalanx");
     grpc_resource_quota_resize(server->quota, server->memory_bytes / BUFFER_PART);
     pthread_mutex_init(&server->leader_lock, NULL);
+    rpc__linked_nodes_init(&server->linked_nodes);
     pthread_mutex_init(&server->stop_lock, NULL);
     pthread_cond_init(&server->stop_changed, NULL);
     rpc__adoption_init(&server->adoption);
@@ -235,5 +236,6 @@ void rpc_server_free(struct rpc_server *server) {
     pthread_cond_destroy(&server->stop_changed);
     pthread_mutex_destroy(&server->stop_lock);
     pthread_mutex_destroy(&server->leader_lock);
+    rpc__linked_nodes_close(&server->linked_nodes);
     free(server);
 }

@@ -2,13 +2,28 @@
 #ifndef PHALANX_RPC_TRANSPORT_METADATA_H
 #define PHALANX_RPC_TRANSPORT_METADATA_H
 
+#include "rpc/transport/buffer.h"
+
+#include <grpc/grpc.h>
+
 /* Request metadata of what another node hands on. */
 #define RPC__FORWARDED "phalanx-forwarded"
 /* The same, once authentication is enabled: who sent it (auth_caller_sign). */
 #define RPC__CALLER "phalanx-caller"
+/* The same: proof that the node is a member (server/linked_nodes.h). */
+#define RPC__TICKET "phalanx-ticket"
 /* Trailing metadata of its answer: the cluster's id, then term and index of the write's entry, in
  * hex. */
 #define RPC__APPLIED "phalanx-applied"
 #define RPC__APPLIED_BYTES (3 * 16 + 3)
+
+/* The first value of a key, borrowed; empty if there is none. */
+static inline struct bytes rpc__metadata_find(const grpc_metadata_array *metadata,
+                                              const char *key) {
+    for (size_t i = 0; i < metadata->count; i++)
+        if (grpc_slice_str_cmp(metadata->metadata[i].key, key) == 0)
+            return rpc__slice_bytes(&metadata->metadata[i].value);
+    return bytes_of(NULL, 0);
+}
 
 #endif

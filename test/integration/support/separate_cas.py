@@ -62,9 +62,9 @@ class Certificates:
         return wait_until(attempt, 60, f"{step} through {member.name}")
 
 
-def act_as_peer(client):
+def act_as_peer(client, metadata=()):
     """Returns "accepted" if the node opens a link, otherwise the status code."""
-    call = client.channel.stream_stream(EXCHANGE)(iter([]), timeout=patient(30))
+    call = client.channel.stream_stream(EXCHANGE)(iter([]), metadata=metadata, timeout=patient(30))
     try:
         list(call)
     except grpc.RpcError as error:

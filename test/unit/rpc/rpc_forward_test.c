@@ -155,7 +155,7 @@ static struct {
 } follower;
 
 static enum status hand_on(struct rpc_call *call, uint64_t wait_ms) {
-    return rpc_client_forward(follower.client, call, wait_ms, call);
+    return rpc_client_forward(follower.client, call, "", wait_ms, call);
 }
 
 static enum status hand_request_on(void *context, struct rpc_call *call,
