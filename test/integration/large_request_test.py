@@ -6,6 +6,7 @@ import urllib.request
 
 from support import expect, main, test
 from support.cluster import Cluster
+from support.etcd_member import Member, bootstrap
 from support.shell import ERROR, OK, Shell, run
 
 LIMIT = 10 << 20
@@ -26,6 +27,14 @@ def the_setting_is_the_limit(story):
         server = story.server(**settings).start()
         put(server, b"k", b"v" * (limit - 100))
         Shell(server.address).fails(ERROR, "import", stdin=b"k\t" + b"v" * limit, says=["too large"])
+
+
+@test
+def a_follower_forwards_it_to_the_peer_listener(story):
+    members = bootstrap(*(Member(story, name, max_request_bytes=LIMIT) for name in "ab"))
+    for member in members:
+        put(member, member.name.encode(), b"v" * (5 << 20))
+    expect(all(holds(members[0], name, b"v" * (5 << 20)) for name in "ab"))
 
 
 @test

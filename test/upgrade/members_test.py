@@ -5,6 +5,7 @@ import pathlib
 
 from support import expect, main, test
 from support.etcd_member import PROGRAM, Member, bootstrap, grow, initial_cluster
+from support.shell import NOT_FOUND, Shell
 from support.story import SERVER, wait_until
 from support.tls import Authority
 
@@ -63,6 +64,18 @@ def a_mixed_cluster_grows_under_a_leader_of_the_version_before(story):
     members[0].wait_for_status(lambda status: (status.voter_count, status.learner_count) == (2, 0), 60)
     upgrade(members[0], members)
     expect_urls(members)
+
+
+@test
+def large_requests_wait_for_the_last_member(story):
+    members = bootstrap(*(previous(story, name) for name in "abc"))
+    line = b"large\t" + b"v" * (5 << 20)
+    for member in members:
+        upgrade(member, members, max_request_bytes=10 << 20)
+        for one in members if member is not members[-1] else ():
+            expect(Shell(one.address)("import", "-timeout", "2s", stdin=line)[0] != 0, one.name)
+            expect(Shell(one.address)("get", "large", "-timeout", "60s")[0] == NOT_FOUND, one.name)
+    wait_until(lambda: Shell(members[0].address)("import", stdin=line)[0] == 0, 60, "a large write")
 
 
 def upgrade_with_tls(story, client_authority, peer_authority):
