@@ -26,8 +26,8 @@ struct auth *auth_new(void);
 /* Every password was answered. */
 void auth_free(struct auth *auth);
 
-/* Replace AUTH_TOKEN_S, and the bcrypt cost of new password hashes, from 4 to 31. Before anybody logs
- * in. */
+/* Replace AUTH_TOKEN_S, and the bcrypt cost of new password hashes, from 4 to 31. Before anybody
+ * logs in. */
 void auth_configure(struct auth *auth, uint64_t token_s, unsigned bcrypt_cost);
 
 /* Take JSON Web Tokens that the key in this file has signed; if it is a private one, logins get
@@ -45,8 +45,8 @@ bool auth_is_enabled(const struct auth *auth);
 
 /* The revision of users and roles if authentication is enabled, else 0. */
 int64_t auth_enabled_revision(struct auth *auth);
-/* Given that value of another member: whether authentication is disabled here only because this node
- * lags behind. */
+/* Given that value of another member: whether authentication is disabled here only because this
+ * node lags behind. */
 bool auth_has_missed_enable(struct auth *auth, int64_t enabled_revision);
 
 /* ---- Callers --------------------------------------------------------------------------------- */
@@ -96,6 +96,9 @@ void auth_caller_sign(struct auth *auth, const struct kv_caller *caller,
 /* STATUS_INVALID  no member says so now, or the two members do not know the same key yet. */
 MUST_USE enum status auth_caller_read(struct auth *auth, struct bytes text,
                                       struct auth_login *ret_login);
+
+/* Compares in a time that depends only on the lengths. */
+bool auth_secrets_are_equal(struct bytes a, struct bytes b);
 
 /* ---- Passwords ------------------------------------------------------------------------------- */
 

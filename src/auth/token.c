@@ -255,6 +255,10 @@ enum status auth_caller_read(struct auth *auth, struct bytes text, struct auth_l
     return STATUS_OK;
 }
 
+bool auth_secrets_are_equal(struct bytes a, struct bytes b) {
+    return a.len == b.len && (a.len == 0 || sodium_memcmp(a.data, b.data, a.len) == 0);
+}
+
 /* ---- Life ------------------------------------------------------------------------------------ */
 
 struct auth *auth_new(void) {

@@ -39,8 +39,8 @@ bool rpc__has_auth(const struct rpc_server *server);
  * cannot tell: it asks the state machine, which waits for that. */
 bool rpc__is_open_to_all(struct rpc_server *server);
 
-/* The response to a read of local state while another member reports an `auth enable` that this node
- * has yet to apply. NULL for any other call. */
+/* The response to a read of local state while another member reports an `auth enable` that this
+ * node has yet to apply. NULL for any other call. */
 const struct kv_response *rpc__stale_read_refusal(const struct rpc_call *call);
 
 /* Whether the call needs its caller's login, and that has ended since its check. Any thread. */

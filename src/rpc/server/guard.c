@@ -108,7 +108,8 @@ static size_t allowance(struct rpc__guard *guard) {
            atomic_load(&server->http_bytes) + rpc__budget_used(server->budget);
 }
 
-/* What the bounds of everything else have let through, whoever sent it. Large responses are counted exactly, so they need less of a margin. */
+/* What the bounds of everything else have let through, whoever sent it. Large responses are counted
+ * exactly, so they need less of a margin. */
 static bool is_too_much(const struct rpc__guard *guard, size_t bytes) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
     bytes -= least(bytes, rpc__budget_used(server->budget) / 3);

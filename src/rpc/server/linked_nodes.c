@@ -1,9 +1,7 @@
 #include "rpc/server/linked_nodes.h"
 
+#include "auth/auth.h"
 #include "base/check.h"
-
-#include <openssl/crypto.h>
-#include <string.h>
 
 void rpc__linked_nodes_init(struct rpc__linked_nodes *nodes) {
     CHECK(pthread_mutex_init(&nodes->lock, NULL) == 0);
@@ -34,8 +32,8 @@ bool rpc__linked_nodes_have_ticket(struct rpc__linked_nodes *nodes, struct bytes
     const struct rpc__linked_node *node;
     pthread_mutex_lock(&nodes->lock);
     LIST_FOREACH (node, &nodes->list, place)
-        if (atomic_load(&node->is_trusted) && strlen(node->ticket) == ticket.len &&
-            CRYPTO_memcmp(node->ticket, ticket.data, ticket.len) == 0)
+        if (atomic_load(&node->is_trusted) &&
+            auth_secrets_are_equal(bytes_of_text(node->ticket), ticket))
             break;
     pthread_mutex_unlock(&nodes->lock);
     return node != NULL;
