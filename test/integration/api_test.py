@@ -386,8 +386,8 @@ def refuses_bad_input_by_field_and_limit(story):
 def refuses_a_message_that_is_far_too_large(story):
     client = story.server().start().client()
     with Unchanged(client):
-        for megabytes in (4, 20):  # gRPC's own refusal, before it is received
-            fails(CODE.RESOURCE_EXHAUSTED, False, "larger than max",
+        for megabytes, has_mark in ((4, True), (20, False)):  # gRPC itself refuses the larger one
+            fails(CODE.RESOURCE_EXHAUSTED, has_mark, "larger than max",
                   of=lambda: client.put("k", b"v" * (megabytes << 20)))
     client.put("k", "the connection still works")
 
