@@ -60,7 +60,8 @@ def a_stranger_gets_nothing_from_any_method(story):
     ask(client, 'root:r@KV/Put key:"a" value:"secret"')
     open_methods = []
     for method, request in methods(client):
-        said = what_is_said(client, method, request)
+        is_paged = method.endswith("/RangeStream")  # it refuses filters, so it gets only key: "a"
+        said = what_is_said(client, method, b"\x0a\x01a" if is_paged else request)
         if method.startswith(OPEN):
             open_methods.append(method)
         elif isinstance(said, bytes):
