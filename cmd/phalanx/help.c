@@ -75,7 +75,7 @@ enum cli_exit cli_run_help(const struct cli_invocation *invocation) {
 
 enum cli_exit cli_run_version(const struct cli_invocation *invocation) {
     if (!invocation->flags->is_json) {
-        about_print_version("phalanx");
+        about_print_version("phalanx", ' ');
         return CLI_EXIT_OK;
     }
     struct json json = {.w = cli_stdout()};

@@ -2,8 +2,8 @@
 #ifndef PHALANX_ABOUT_H
 #define PHALANX_ABOUT_H
 
-/* Prints the line of --version to standard output: `program`, its version, its commit in
- * parentheses, and the libraries. Scripts split this one line at spaces. */
-void about_print_version(const char *program);
+/* Prints `program`, its version and its commit, then `separator` and the libraries. Scripts match
+ * the server's whole first line, and cut a field from every line of the CLI's. */
+void about_print_version(const char *program, char separator);
 
 #endif

@@ -35,7 +35,7 @@ class SettingsTest(unittest.TestCase):
     def test_prints_its_version(self):
         result = run("-version")
         self.assertEqual(result.returncode, 0)
-        self.assertRegex(result.stdout, r"^phalanx-server \d+\.\d+\.\d+ \(\w+\)\n$")
+        self.assertRegex(result.stdout, r"^phalanx-server \d+\.\d+\.\d+ \(\w+\)\nwith gRPC 1\.\d+\.\d+, LMDB .*\n$")
 
     def test_checks_settings_and_prints_them(self):
         result = run("--check-config", "--node-id=a", TICK_MS="50", ELECTION="8", HEARTBEAT="3")

@@ -174,7 +174,7 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
     case SETTINGS_CHECK: *ret_exit_status = check(ret_settings); break;
     case SETTINGS_HELP: print_help(); break;
     case SETTINGS_HELP_ETCD: settings_help_etcd(stdout); break;
-    case SETTINGS_VERSION: about_print_version(PROGRAM); break;
+    case SETTINGS_VERSION: about_print_version(PROGRAM, '\n'); break;
     }
     return false;
 }
