@@ -640,7 +640,7 @@ static void lists_the_other_paths(void **state) {
     (void)state;
     assert_string_equal(print(debug__print_index),
                         "phalanx 1.2.3, node node-0\n\n"
-                        "/health\n/ready\n/debug/status\n/metrics\n/debug/events\n"
+                        "/health\n/ready\n/ready-or-new\n/debug/status\n/metrics\n/debug/events\n"
                         "/debug/history\n/debug/log\n");
 }
 
