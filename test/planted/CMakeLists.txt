@@ -38,8 +38,8 @@ phalanx_planted_tests(phalanx-sim script/script unit/raft/raft_lease unit/raft/r
   unit/raft/raft_recv_append unit/raft/raft_commit unit/replica/handshake
   unit/replica/replica_requests unit/replica/replica_leases unit/replica/replica_read_lease
   unit/replica/replica_history unit/replica/replica_install unit/kv/txn unit/kv/auth unit/kv/lease
-  unit/kv/compaction unit/kv/version paper/thesis sim/engine sim/store unit/store/state_flush
-  unit/store/log_recover unit/peers/peers unit/raft/raft_planet)
+  unit/kv/compaction unit/kv/version paper/thesis sim/store unit/store/state_flush
+  unit/store/log_recover unit/peers/peers unit/raft/raft_planet sim/engine)
 target_link_libraries(planted_store PRIVATE phalanx_sim)
 phalanx_planted_tests(bootstrap-sim unit/bootstrap/bootstrap)
 phalanx_planted_tests(gossip-sim unit/gossip/gossip_update unit/gossip/gossip)
