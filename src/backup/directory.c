@@ -17,7 +17,7 @@
 
 struct directory {
     struct backup_storage storage;
-    bool is_swept;
+    bool has_folder; /* the cluster's folder existed at the last put */
     char root[BACKUP_URL_BYTES_MAX];
 };
 
@@ -80,12 +80,17 @@ static enum status put(struct backup_storage *storage, const char *name, struct 
     struct directory *d = (struct directory *)storage;
     char path[PATH_MAX];
     char temporary[PATH_MAX];
-    if (!d->is_swept)
-        sweep(dirname(path_of(storage, name, path)));
-    d->is_swept = true;
+    const char *folder = dirname(path_of(storage, name, path));
+    if (!d->has_folder) {
+        sweep(folder);
+    } else if (access(folder, F_OK) != 0 && errno == ENOENT) { /* and the bases with it */
+        d->has_folder = false;
+        return FAILURE(storage->failure, STATUS_IO, "%s has disappeared", folder);
+    }
     (void)snprintf(temporary, sizeof temporary, "%s/%.*s/" TEMPORARY "XXXXXX", d->root,
                    CLUSTER_DIGITS, name);
     int fd = make_parents(path_of(storage, name, path)) ? mkostemp(temporary, O_CLOEXEC) : -1;
+    d->has_folder |= fd >= 0;
     if (fd >= 0 && write_and_close(fd, bytes) && rename(temporary, path) == 0 && sync_parent(path))
         return STATUS_OK;
     enum status status = fail(storage, "write to", d->root);

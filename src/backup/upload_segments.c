@@ -187,10 +187,11 @@ static void work(struct backup_uploader *u) {
     enum status status = needs_survey ? survey(u, &seen) : STATUS_OK;
     if (status == STATUS_OK)
         status = upload_through(u, seen.applied_index);
-    if (status != STATUS_OK) { /* the store may come back with other contents */
-        backup__lock(u)->surveyed_term = 0;
-        backup__unlock(u);
-    }
+    /* The store may come back with other contents. A requested base is followed by a check anyway. */
+    struct backup_shared *shared = backup__lock(u);
+    if (status != STATUS_OK && shared->base_requests == 0)
+        shared->surveyed_term = 0;
+    backup__unlock(u);
     backup__finish(u, &u->segments, status, BACKOFF_MS_MAX);
 }
 

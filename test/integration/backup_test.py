@@ -156,10 +156,20 @@ def a_gap_is_reported_and_a_new_base_follows(story):
     server.terminate()
     server.settings.update(archive.settings)
     server.start().wait_for_log("backup has a gap")
+    server.wait_for_log("backup base uploaded")
     expect(put(server, "last").metric("phalanx_backup_gaps_total") == 1)
     expect([span["ends_at_gap"] for span in archive.json("list")["spans"]] == [True, False])
     expect(archive.keys() == {"key": "last"} and archive.keys("-revision", 4) == {"key": "after"})
     archive.fails("export", "-revision", 3, says=["gap after revision 2"])
+
+
+@test
+def a_deleted_directory_gets_a_new_base(story):
+    archive = Archive(story)
+    server = put(start(story, archive), "before")
+    shutil.rmtree(archive.path)
+    put(server, "after")
+    expect("has disappeared" in server.log() and archive.keys() == {"key": "after"})
 
 
 @test
