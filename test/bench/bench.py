@@ -9,6 +9,7 @@ import sys
 import tempfile
 import time
 
+import backup_cost
 import beside_etcd
 import failover
 import footprint
@@ -60,7 +61,7 @@ def main():
     results = Results(build / time.strftime("bench-%Y%m%d-%H%M%S.jsonl"))
     programs = Programs(build / "bin", folder)
     keys = number("BENCH_KEYS", 100000)
-    parts = os.environ.get("BENCH_PARTS", "etcd consensus throughput footprint cluster failover large").split()
+    parts = os.environ.get("BENCH_PARTS", "etcd consensus throughput footprint cluster failover backup large").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)
@@ -84,6 +85,9 @@ def main():
             side_by_side.measure(programs, results, numbers("BENCH_SIZES", "3 5"),
                                  rounds=number("BENCH_ROUNDS", 5), seconds=number("BENCH_SECONDS", 3.0),
                                  keys=keys)
+        if "backup" in parts:
+            backup_cost.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
+                                seconds=number("BENCH_SECONDS", 3.0), keys=keys)
         if "growth" in parts:
             growth.measure_keys(programs, results,
                                 numbers("BENCH_GROWTH", "100000 1000000 10000000"))

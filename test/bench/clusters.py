@@ -84,7 +84,7 @@ class Cluster:
 
 # ---- Ours ----------------------------------------------------------------------------------------
 
-def phalanx(programs, size, timings):
+def phalanx(programs, size, timings, settings=None):
     """`timings`: TICK_MS, ELECTION, HEARTBEAT."""
     names = [f"node-{number}" for number in range(1, size + 1)]
     ports = [free_port() for _ in names]
@@ -99,7 +99,7 @@ def phalanx(programs, size, timings):
                        "DATA_DIR": str(folder / name), "GRPC_ADDR": f"127.0.0.1:{port}",
                        "DEBUG_ADDR": f"127.0.0.1:{debug_ports[name]}", "LOG_LEVEL": "warn",
                        "TICK_MS": str(tick_ms), "ELECTION": str(election),
-                       "HEARTBEAT": str(heartbeat)}
+                       "HEARTBEAT": str(heartbeat), **(settings or {})}
         return programs.running(name, [programs.bin / "phalanx-server"], port, environment,
                                 debug_ports[name])
 

@@ -4,7 +4,7 @@
 #   BENCH_ROUNDS=5 BENCH_SECONDS=3   how often and how long each point is measured
 #   BENCH_KEYS=100000 BENCH_MANY_KEYS=1000000   what is stored
 #   BENCH_VERSIONS=1000000           of keys, when they are compacted
-#   BENCH_PARTS="etcd consensus throughput footprint cluster failover large kubernetes"   what to measure, see below
+#   BENCH_PARTS="etcd consensus throughput footprint cluster failover backup large kubernetes"   what to measure, see below
 #   BENCH_SIZES="3 5"                nodes of the clusters
 #   BENCH_FAILOVERS=20               how often the leader is killed
 #
@@ -21,6 +21,7 @@
 #   kubernetes   lists, counts and updates of a large Kubernetes, beside etcd 3.7: kubernetes/run.sh
 #   large        one node with MEMORY_MB=512 fills, lists, snapshots, restarts and serves a state of
 #                BENCH_LARGE_MB=16384
+#   backup       three nodes with and without BACKUP_URL: put throughput, memory, replay rate
 #   builds       two builds of ours by turns: BENCH_BEFORE is the bin folder of the other one. Only when
 #                asked for
 #   growth       three nodes of ours with BENCH_GROWTH="100000 1000000 10000000" keys, a column each.
@@ -40,7 +41,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 build=${BENCH_BUILD:-build}
 
 cmake --preset release -B "$build" >/dev/null
-cmake --build "$build" --target phalanx-server phalanx-load echo_server log_commit first_answer consensus \
+cmake --build "$build" --target phalanx phalanx-server phalanx-load echo_server log_commit first_answer consensus \
     watchers
 export PYTHONDONTWRITEBYTECODE=1
 /usr/bin/python3 test/bench/bench.py "$build"
