@@ -151,6 +151,9 @@ struct profile {
 
 static void read_profile_line(void *context, char *line) {
     struct profile *profile = context;
+    for (char *at = line; *at; at++)
+        if (strchr(" \t", at[0]) && (at[1] == '#' || at[1] == ';')) /* a comment */
+            at[1] = '\0';
     char *name = trim(strsep(&line, "=]"));
     if (*name == '[')
         profile->is_current = strcmp(trim(name + 1), profile->name) == 0;

@@ -235,7 +235,7 @@ def check_config_finds_mistakes_and_shows_no_secret(story):
         bucket.errors = iter([error])
         status, text = archive.check_config()
         expect(status == 2 and problem in text, text)
-    credentials.write_text(f"[ours]\naws_access_key_id = filed\naws_secret_access_key={SECRET}\n"
+    credentials.write_text(f"[ours]\naws_access_key_id = filed  # new\naws_secret_access_key={SECRET}\n"
                            "aws_session_token = t==\n[default]\naws_access_key_id = other\n")
     status, text = archive.check_config(AWS_ACCESS_KEY_ID="", AWS_PROFILE="ours")
     expect(status == 0 and KEY not in text and SECRET not in text, text)
