@@ -23,7 +23,7 @@ COMMANDS = ("put", "get", "delete", "scan", "watch", "history", "txn", "lock", "
             "import", "health", "status", "top", "members", "member add", "member promote", "member remove",
             "member replace", "transfer-leader", "leader pin", "leader auto", "leader off", "leader",
             "reads set", "reads remove", "reads",
-            "snapshot save", "snapshot inspect",
+            "snapshot save", "snapshot inspect", "backup list", "backup verify", "backup restore", "backup export",
             "snapshot restore", "recover", "login", "auth enable", "auth disable", "auth status", "user add",
             "user password", "user delete", "user grant", "user revoke", "user list", "user show",
             "role add", "role delete", "role grant", "role revoke", "role list", "role show", "version",

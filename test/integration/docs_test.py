@@ -83,7 +83,7 @@ def make_targets_exist(story):
     helped = subprocess.run(["make", "-s", "-C", str(ROOT), "help"], capture_output=True, text=True,
                             check=True).stdout
     for page in GUIDES:
-        for target in re.findall(r"(?:`|^)make ([a-z-]+)", page.read_text(), re.MULTILINE):
+        for target in re.findall(r"(?:`|^)make ([a-z0-9-]+)", page.read_text(), re.MULTILINE):
             expect(re.search(rf"^  make {target} ", helped, re.MULTILINE), page, "no target", target)
 
 
