@@ -51,6 +51,15 @@ static enum status start_writers(struct server *s) {
     return status;
 }
 
+static enum status check_replayed(void *context, raft_index applied_index) {
+    struct server *s = context;
+    CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
+    bool is_behind = applied_index < least(s->summary.last_index, s->status.last_index);
+    enum status refusal = s->status.leader != 0 ? STATUS_UNAVAILABLE : STATUS_PRECONDITION;
+    CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
+    return is_behind ? refusal : STATUS_OK;
+}
+
 static void on_defragmented(void *context) {
     struct server *s = context;
     struct state_ref *old = s->replica_state;
@@ -70,6 +79,7 @@ static enum status start_snapshots(struct server *s) {
         .state = server__state_options(s->settings),
         .state_writer = s->state_writer,
         .on_defragmented = on_defragmented,
+        .check_replayed = check_replayed,
         .context = s,
         .log_writer = s->log_writer,
         .event_queue = &s->event_queue,

@@ -68,6 +68,15 @@ static void *run(void *context) {
     return NULL;
 }
 
+/* After a crash, etcd applies its log by itself, but this node needs a leader for that. etcd's API
+ * cannot warn of what a snapshot lacks. */
+static enum status check_complete(const struct job *job) {
+    const struct snapshots_config *config = &job->snapshots->config;
+    return rpc_stream_is_etcd(job->stream)
+               ? config->check_replayed(config->context, job->snapshot.index)
+               : STATUS_OK;
+}
+
 void snapshots_save(void *snapshots, struct replica_snapshot *snapshot) {
     if (snapshot->is_defragment) {
         snapshots__defragment_resume(snapshot, STATUS_OK);
@@ -75,7 +84,12 @@ void snapshots_save(void *snapshots, struct replica_snapshot *snapshot) {
     }
     struct job *job = (struct job *)snapshot;
     CHECK(job->snapshots == snapshots);
-    if (snapshots__start(run, job) != STATUS_OK)
+    enum status status = check_complete(job);
+    if (status != STATUS_OK)
+        end_job(job, status,
+                "this node has not applied its log since it started, so a snapshot may lack "
+                "acknowledged writes: if the majority is lost, use `phalanx recover`");
+    else if (snapshots__start(run, job) != STATUS_OK)
         end_job(job, STATUS_NO_MEMORY, "no thread left");
 }
 

@@ -32,6 +32,9 @@ struct snapshots_config {
     const struct rpc_server *server; /* has the credentials for sending; NULL: plaintext */
     /* On the loop: `states` has a new current state, which the replica must use from now on. */
     void (*on_defragmented)(void *context);
+    /* On the loop: STATUS_UNAVAILABLE while the state lacks entries that the log had at the
+     * start. STATUS_PRECONDITION if there is no leader either, as etcdctl would keep retrying. */
+    enum status (*check_replayed)(void *context, raft_index applied_index);
     void *context;
 };
 

@@ -202,5 +202,21 @@ def standard_input_may_be_a_socket(story):
         expect(b"sound" in subprocess.check_output([CLI, "snapshot", "inspect", "-"], stdin=theirs))
 
 
+@test
+def etcdctl_gets_no_snapshot_that_lacks_the_log(story):
+    cluster = story.cluster(2, STATE_FLUSH_MS=600_000, **SMALL).start()
+    survivor, other = cluster
+    fill(survivor).kill()
+    other.kill()
+    survivor.launch().wait_for_log("msg=serving")
+    client = survivor.client()
+    wait_until(lambda: "phalanx recover" in ask(client, "Maintenance/Snapshot"), 60, "the refusal")
+    expect(ask(client, "Maintenance/Snapshot").startswith("FAILED_PRECONDITION"), "etcdctl would retry")
+    other.start()
+    revision = survivor.put("later", "").revision
+    survivor.wait_for_status(lambda status: status.revision == revision, 60, "that it catches up")
+    expect(b"key-19" in b"".join(part.blob for part in stream(client, "Maintenance/Snapshot")))
+
+
 if __name__ == "__main__":
     main()
