@@ -5,6 +5,10 @@
 /* Leaf pages that the disk reads at once. */
 #define LEAVES_AHEAD 64
 
+/* Pages read at once while large values follow each other in the file, with at most this gap. */
+#define WINDOW_PAGES 256
+#define GAP_PAGES 16
+
 static void descend(struct store_ahead *ahead, uint64_t number) {
     struct store_page page;
     if (ahead->depth == STORE_PAGES_DEPTH_MAX ||
@@ -47,10 +51,29 @@ void store__ahead_begin(struct store_ahead *ahead, struct store_reader *reader) 
         expect_next_leaf(ahead);
 }
 
+/* Versions are written in key order, so their values mostly lie side by side. */
+static void expect_values(struct store_ahead *ahead, struct bytes key, struct bytes record) {
+    size_t leaf_bytes = 0;
+    uint64_t first;
+    uint64_t pages = store__env_run_pages(ahead->env, key.len, record.len, &leaf_bytes);
+    if (pages == 0)
+        return;
+    memcpy(&first, record.data - STORE_PAGE_HEAD_BYTES, sizeof first);
+    bool is_sequential = first >= ahead->run_end && first - ahead->run_end <= GAP_PAGES;
+    ahead->run_end = first + pages;
+    if (!is_sequential) {
+        store__env_expect_record(ahead->env, key, record);
+    } else if (ahead->run_end >= ahead->window_end ||
+               ahead->run_end + WINDOW_PAGES < ahead->window_end) {
+        store__env_expect(ahead->env, first, pages + WINDOW_PAGES);
+        ahead->window_end = ahead->run_end + WINDOW_PAGES;
+    }
+}
+
 void store__ahead_follow(struct store_ahead *ahead, struct bytes key, struct bytes record) {
     const uint8_t *leaf = key.data - (uintptr_t)key.data % ahead->env->page_bytes;
     if (leaf != ahead->leaf)
         expect_next_leaf(ahead);
     ahead->leaf = leaf;
-    store__env_expect_record(ahead->env, key, record);
+    expect_values(ahead, key, record);
 }

@@ -17,12 +17,15 @@ struct store_ahead {
     } way[STORE_PAGES_DEPTH_MAX];
     unsigned depth;      /* how many there are; 0: no leaf is left */
     const uint8_t *leaf; /* in which the scan is */
+    uint64_t run_end;    /* the page after the last large value */
+    uint64_t window_end; /* the page after those requested for the values that follow it */
 };
 
 /* The scan begins with the first key. `reader` stays open until the end of the scan. */
 void store__ahead_begin(struct store_ahead *ahead, struct store_reader *reader);
 
-/* The scan is at this record. */
+/* The scan is at this record. One that begins at another key sets only `env`, and has only large
+ * values read ahead. */
 void store__ahead_follow(struct store_ahead *ahead, struct bytes key, struct bytes record);
 
 #endif

@@ -1,5 +1,7 @@
 #include "store/state/copy.h"
 
+#include "store/lmdb/ahead.h"
+
 /* LMDB keeps the pages that a transaction changes on the heap. */
 #define TRANSACTION_BYTES (2 * MIB)
 
@@ -62,13 +64,14 @@ enum status store__copy_extend(struct store_copy *copy, struct store_reader *sou
                                size_t bytes_max, bool *ret_is_complete) {
     struct bytes key;
     struct bytes record;
+    struct store_ahead ahead = {.env = source->env};
     size_t bytes = 0;
     if (copy->status != STATUS_OK)
         return copy->status;
     enum status status = store__reader_seek(source, next_key(copy), &key, &record);
     while (status == STATUS_OK && bytes < bytes_max) {
         bytes += key.len + record.len;
-        store__env_expect_record(source->env, key, record);
+        store__ahead_follow(&ahead, key, record);
         status = append(copy, key, record);
         if (status == STATUS_OK)
             status = store__reader_next(source, &key, &record);
