@@ -1,5 +1,6 @@
 #include "runtime/scrubber.h"
 
+#include "os/clock.h"
 #include "os/logger.h"
 #include "os/worker.h"
 #include "runtime/damage.h"
@@ -23,6 +24,8 @@ struct scrubber {
     struct state_refs *states;
     uint64_t records_per_second;
     uint64_t bytes_per_second;
+    uint64_t log_due_ms; /* under that limit: when the next burst may begin */
+    uint64_t state_due_ms;
     struct store_scrub log_scrub;
     struct store_scrub state_scrub;
     _Atomic uint64_t damaged;
@@ -86,10 +89,14 @@ static uint64_t scrub_burst(struct scrubber *s, const struct store_scrub *scrub,
     return bytes > s->bytes_per_second ? 1000 * bytes / s->bytes_per_second : 1000;
 }
 
+/* Large records in one store do not slow the other one down. */
 static uint64_t scrub_by_bytes(struct scrubber *s) {
-    uint64_t log_ms = scrub_burst(s, &s->log_scrub, scrub_log);
-    uint64_t state_ms = scrub_burst(s, &s->state_scrub, scrub_state);
-    return log_ms > state_ms ? log_ms : state_ms;
+    uint64_t now_ms = clock_ms();
+    if (now_ms >= s->log_due_ms)
+        s->log_due_ms = now_ms + scrub_burst(s, &s->log_scrub, scrub_log);
+    if (now_ms >= s->state_due_ms)
+        s->state_due_ms = now_ms + scrub_burst(s, &s->state_scrub, scrub_state);
+    return least(s->log_due_ms, s->state_due_ms) - now_ms;
 }
 
 static void *run(void *context) {

@@ -175,6 +175,7 @@ def a_watch_never_tells_a_damaged_version(story):
 def scrub_finds_a_damaged_record_that_nobody_reads(story):
     value = value_of(story)
     expect_repaired(server_with_damaged_record(story, value, SCRUB_PER_SECOND=1000), value)
+    expect_repaired(server_with_damaged_record(story, value), value)
 
 
 @test
