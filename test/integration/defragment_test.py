@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 from support import bulk, expect, main, test
+from support.cluster import STEADY
 from support.proto import etcd_maintenance
 from support.scene import ask
 from support.server import require_strace
@@ -134,6 +135,28 @@ def survives_a_kill_at_each_rename_on_a_full_disk(story):
         expect(file_mib(server) < 14, file_mib(server))
         expect_intact(server, 4)
         server.kill()
+
+
+@test
+def alternates_with_installed_snapshots_on_a_follower(story):
+    cluster = story.cluster(3, **SMALL | STEADY | {"LOG_KEEP_ENTRIES": 2}).start()
+    leader = cluster.leader()
+    follower = cluster.others(leader)[0]
+    maintain(follower, "Defragment")
+    follower.kill()
+    missed = leader.client().current_status().last_index + 1
+    bulk.fill(leader.client(), 8 * KEYS_PER_MIB, VALUE)
+    keep_only(leader, 1)
+    leader.wait_for_status(lambda status: status.first_index > missed, 30, "a truncated log")
+    maintain(leader, "Defragment")
+    follower.start()
+    cluster.wait_level()
+    expect((follower.data_dir / "state.1").exists(), "no snapshot was installed")
+    maintain(follower, "Defragment")
+    expect(follower.terminate() == 0)
+    follower.start()
+    cluster.wait_level()
+    expect_intact(follower, 1)
 
 
 if __name__ == "__main__":
