@@ -31,7 +31,8 @@ def imports_text_however_it_was_saved(story):
         sh.fails(ERROR, "import", stdin=data, says=["line 2", cause])
     sh.fails(ERROR, "import", stdin="a\t12".encode("utf-16")[:-1], says=["cannot read"])
     expect(sh.ok("export") == b"")
-    for data, cause in (b"Key\tValue\n", "header"), (b'"a"\t"1"\n', "quotes"), (b"a\t1\t\n", "columns"):
+    for data, cause in ((b"Key\tValue\n", "header"), (b'"a"\t"1"\n', "quotes"), (b"a\t1\t\n", "columns"),
+                        (b"# a\t1\n", "comment"), (b'{"key":"a",\t"value":"1"}', "JSON")):
         sh.fails(OK, "import", stdin=data, says=["warning: line 1", cause])
 
 
@@ -52,6 +53,8 @@ def json_goes_out_and_in(story):
         expect(drain(sh) == keys, data[:60])
     sh.ok("import", stdin=b'{"header":{},"kvs":[{"key":"YQ==","value":"MQ=="},{"key":"Yg=="}],"count":2}')
     expect(drain(sh) == b"a\t1\nb\t\n")
+    expect(sh.ok("import", stdin=b'{"header":{"revision":1}}') == b"0 keys\n")
+    sh.fails(OK, "import", stdin=b'{"kvs":[{"key":"YQ=="}],"more":true,"count":2}', says=["more keys"])
     sh.fails(ERROR, "import", stdin=exported[:-3], says=["truncated"])
     for data in b'{"a": "1"}', b'[{"key": "a"}]', b'[{"key": "a", "value": null}]', b"[null]":
         sh.fails(ERROR, "import", stdin=data, says=["line 1"])

@@ -27,6 +27,10 @@ enum cli_exit cli_items_refuse(const struct cli_items *items, const char *proble
     return CLI_EXIT_ERROR;
 }
 
+void cli_items_warn(const struct cli_items *items, const char *doubt) {
+    cli_error("import: warning: line %" PRIu64 " %s", items->line_number, doubt);
+}
+
 /* ---- Lines --------------------------------------------------------------------------------- */
 
 static bool is_quoted(const char *text) {
@@ -44,6 +48,9 @@ static void warn_of_doubts(struct cli_items *items, const char *key, const char 
         {strchr(value, '\t') != NULL, "has more than two columns; all but the first are the value"},
         {is_first && strcasecmp(key, "key") == 0 && strcasecmp(value, "value") == 0,
          "looks like a header, and is imported as a key"},
+        {key[0] == '#', "looks like a comment but has a tab, and is imported as a key"},
+        {is_first && strchr("{[", key[0]) && (strstr(key, "\":") || strstr(value, "\":")),
+         "looks like JSON but has a tab, and is imported as a key and a value"},
         {is_quoted(key) || (is_quoted(value) && strstr(value + 1, "\"\"")),
          "has quotes, which are imported as data"},
         {key[0] == ' ' || key[strlen(key) - 1] == ' ',
@@ -57,7 +64,7 @@ static void warn_of_doubts(struct cli_items *items, const char *key, const char 
         if (!doubts[i].applies || (items->warned & 1U << i))
             continue;
         items->warned |= 1U << i;
-        cli_error("import: warning: line %" PRIu64 " %s", items->line_number, doubts[i].text);
+        cli_items_warn(items, doubts[i].text);
     }
 }
 

@@ -33,6 +33,9 @@ bool cli_items_next_line(struct cli_items *items);
 /* Print the problem of the current line. Returns CLI_EXIT_ERROR. */
 enum cli_exit cli_items_refuse(const struct cli_items *items, const char *problem);
 
+/* Print a warning about the current line. `doubt` continues the sentence "line N". */
+void cli_items_warn(const struct cli_items *items, const char *doubt);
+
 /* Read JSON from the current line on. It holds one item in memory at a time, besides the line. */
 enum cli_exit cli_items_read_json(struct cli_items *items);
 

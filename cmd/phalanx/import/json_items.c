@@ -145,6 +145,12 @@ static bool read_member(struct reader *r, struct json_object *object, bool *has_
     return r->end == CLI_EXIT_OK;
 }
 
+/* etcd leaves out the list and the count when no key matches. */
+static bool is_empty_response(struct json_object *object) {
+    return json_object_object_length(object) == 1 &&
+           json_object_object_get(json_object_object_get(object, "header"), "revision");
+}
+
 /* After its opening brace: an object that has a list of items, or is an item. */
 static void read_object(struct reader *r) {
     struct json_object *object = json_object_new_object();
@@ -152,8 +158,10 @@ static void read_object(struct reader *r) {
     CHECK(object != NULL);
     while (peek(r) != '}' && read_member(r, object, &has_list) && takes(r, ','))
         continue;
-    if (r->end == CLI_EXIT_OK && expect(r, '}') && !has_list)
+    if (r->end == CLI_EXIT_OK && expect(r, '}') && !has_list && !is_empty_response(object))
         put_item(r, object, false);
+    if (json_object_get_boolean(json_object_object_get(object, "more")))
+        cli_items_warn(r->items, "ends a response that a limit cut off; the source has more keys");
     json_object_put(object);
 }
 
