@@ -240,6 +240,14 @@ def does_not_start_empty_beside_a_directory_that_was_misread(story):
 
 
 @test
+def a_disabled_gateway_is_not_dropped_silently(story):
+    refused(story, "--enable-gateway=false", "--", "--check-config", says="--enable-gateway")
+    (story.directory / "etcd.yaml").write_text("name: a\n")
+    _, warned = check(story, "--config-file=etcd.yaml", "--enable-grpc-gateway=false")
+    expect(warned == ["--enable-grpc-gateway"], warned)
+
+
+@test
 def three_nodes_form_a_cluster(story):
     tens = Tens()
     story.at_end(tens.end)

@@ -47,9 +47,9 @@ char *etcd__copy(struct etcd__options *o, const char *text) {
 
 /* A misspelt name, or one of a later etcd, must not turn a protection off. */
 static bool may_protect(const char *name) {
-    static const char *const words[] = {"allowed", "auth",      "ca-file", "cert",
-                                        "cipher",  "crl",       "key",     "secur",
-                                        "tls",     "transport", "trust",   "whitelist"};
+    static const char *const words[] = {"allowed",   "auth",    "ca-file",  "cert",  "cipher",
+                                        "crl",       "gateway", "key",      "secur", "tls",
+                                        "transport", "trust",   "whitelist"};
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
         if (strstr(name, words[i]))
             return true;
