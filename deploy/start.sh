@@ -117,6 +117,8 @@ say_timings
 # shellcheck disable=SC2086
 set -- "$server" ${START_FLAGS:-} "$@"
 if is_root_with_user; then
+    [ "$user" != root ] || [ -n "${START_USER:-}" ] ||
+        say "warning: PHALANX_USER=root runs the server as root; if it is a login, set START_USER=phalanx"
     take_over_volume
     run setpriv --reuid="$user" --regid="$(id -g "$user")" --init-groups --no-new-privs "$@"
 fi

@@ -317,6 +317,11 @@ static struct mg_context *start_web(struct debug_server *server, const char *lis
 
 /* A host without IPv6 cannot listen on "+8080"; IPv4 alone is all of its addresses. */
 static struct mg_context *start_on(struct debug_server *server, const char *listen) {
+    char loopback[sizeof "127.0.0.1:65535"];
+    if (strncmp(listen, "localhost:", strlen("localhost:")) == 0) { /* needs no /etc/hosts */
+        snprintf(loopback, sizeof loopback, "127.0.0.1%s", strchr(listen, ':'));
+        listen = loopback;
+    }
     struct mg_context *web = start_web(server, listen);
     if (web || listen[0] != '+' || !strstr(server->reason, "cannot create socket"))
         return web;

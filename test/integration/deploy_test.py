@@ -140,6 +140,19 @@ def require_namespaces():
 
 
 @test
+def a_link_named_etcd_serves_without_a_hosts_file(story):
+    require_namespaces()
+    programs = os.path.dirname(os.path.abspath(SERVER))
+    (story.directory / "etcd").symlink_to(f"{programs}/phalanx-etcd")
+    script = f"""ip link set lo up && mount --bind /dev/null /etc/hosts || exit
+        ./etcd &
+        until {programs}/phalanx put key value -addr 127.0.0.1:2379; do kill -0 $! || exit; sleep 0.1; done"""
+    done = subprocess.run([*CONTAINER, "bash", "-c", script], capture_output=True, text=True, timeout=120,
+                          cwd=story.directory)
+    expect(done.returncode == 0 and done.stdout.startswith("revision"), done)
+
+
+@test
 def health_follows_a_server_with_etcds_flags(story):
     require_namespaces()
     health = ROOT / "deploy/health.sh"
@@ -311,12 +324,14 @@ def a_login_of_the_cli_does_not_make_the_server_root(story):
     story.directory.chmod(0o755)
     script = f"mount --bind {users} /etc/passwd && exec {START} -un"
     for variables, wanted in (({"PHALANX_USER": "root:secret"}, "phalanx\n"), ({"PHALANX_USER": "ann"}, "phalanx\n"),
+                              ({"PHALANX_USER": "root"}, "root\n"),
                               ({"START_USER": "root"}, "root\n"), ({"START_USER": "typo"}, "")):
         done = subprocess.run(["unshare", "--mount", "sh", "-c", script], capture_output=True, text=True, timeout=120,
                               env={"PATH": os.environ["PATH"], "PHALANX_SERVER": "id",
                                    "DATA_DIR": str(story.directory / "new"), **variables})
         expect((done.stdout, done.returncode) == (wanted, 0 if wanted else 2), variables, done)
         expect("secret" not in done.stderr, done.stderr)
+        expect(("warning" in done.stderr) == (variables == {"PHALANX_USER": "root"}), done.stderr)
 
 
 def stay(story, script, **environment):

@@ -141,7 +141,10 @@ static enum status listen_at_text(struct rpc__listener *listener, const char *te
         return STATUS_INVALID;
     if (address_is_wildcard(&address))
         return listen_everywhere(listener, address.port);
-    if (getaddrinfo(address.host, NULL, &hints, &infos) != 0)
+    int error = getaddrinfo(address.host, NULL, &hints, &infos);
+    if (error != 0 && strcmp(address.host, "localhost") == 0) /* a root without /etc/hosts */
+        error = getaddrinfo("127.0.0.1", NULL, &hints, &infos);
+    if (error != 0)
         return STATUS_INVALID;
     enum status status = listen_at_all(listener, infos, address.port);
     freeaddrinfo(infos);
