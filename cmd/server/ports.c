@@ -48,8 +48,7 @@ static void leave(struct server *s, raft_index index) {
         return;
     log_info("this node was removed from its cluster, and stops", log_u64("index", index));
     s->is_leaving = true;
-    /* Units written for etcd restart a process that fails. */
-    s->exit_status = s->settings->is_etcd ? SERVER_EXIT_STOPPED : SERVER_EXIT_REMOVED;
+    s->exit_status = SERVER_EXIT_REMOVED;
     note_membership(s, &s->outside_note, index);
     CHECK(kill(getpid(), SIGTERM) == 0); /* stops as on any SIGTERM */
 }

@@ -2,10 +2,11 @@
 """Clusters grow, move and shrink as etcd's do. `make kubeadm` also runs these tests on etcd."""
 
 from support import expect, main, proto, test
-from support.etcd_member import Member, bootstrap, grow, initial_cluster, skip_on_etcd
+from support.etcd_member import CONTROL, Member, bootstrap, grow, initial_cluster, skip_on_etcd
 from support.scene import ask
 from support.story import wait_until
 
+EXIT_REMOVED = 0 if CONTROL else 10
 LONGEST_HOST = ".".join(["a" * 63] * 3 + ["b" * 51, "localhost"])
 
 
@@ -41,8 +42,8 @@ def a_member_keeps_the_id_that_member_add_returned(story):
 
     a.run().wait_for_writes()
     a.member("Remove", ID=c_id)
-    expect(c.exit_status(60) == 0)
-    expect(c.run().exit_status(60) == 0, "it stays out")
+    expect(c.exit_status(60) == EXIT_REMOVED)
+    expect(c.run().exit_status(60) == EXIT_REMOVED, "it stays out")
     expect(a.wait_for_writes().refusal("Remove", ID=c_id) == "member not found")
     c.flags["data_dir"] = story.directory / "replacement"
     expect(grow([a, b], c) != c_id, "an ID is used once")
