@@ -18,6 +18,7 @@ GOALS = {"put throughput, with / without": "0.95 or more", "leader's CPU per put
 def load(programs, settings, options):
     with clusters.phalanx(programs, 3, TIMINGS, settings) as cluster:
         leader = cluster.wait_for_leader().server
+        leader.name = cluster.kind  # selects the API
         line = programs.load(leader, "put", 1000, connections=4, **options)
         line["memory_mb"] = leader.memory_mb()
     for member in cluster.members:
