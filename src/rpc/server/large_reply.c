@@ -18,6 +18,9 @@
 /* The longest that a large read waits and runs, whatever its deadline says. */
 #define WAIT_MS_MAX 300000
 
+/* Values that just fit the limit are served with their keys and encoding. */
+#define EXCESS_BYTES_MAX (2 * MIB)
+
 /* A response that waits asks for this part more, as the data may grow meanwhile. */
 #define MARGIN_PART 32
 
@@ -27,7 +30,7 @@ struct building {
     const struct rpc__appender *appender; /* NULL: the items are collected and encoded together */
     const atomic_bool *is_stopping;
     size_t sort_bytes;
-    struct wire_writer buffer;
+    struct rpc__reply_buffer buffer;
     struct rpc__error error;
     struct arena memory;
     struct kv_item *items;
@@ -103,9 +106,9 @@ static enum status reserve(struct building *b, size_t response_bytes) {
     size_t grant_max = rpc__budget_limit(reply->call->queue->server->budget);
     size_t limit = least(grant_max / reply->copies, RESPONSE_BYTES_MAX);
     size_t bytes = response_bytes + b->sort_bytes;
-    if (bytes > limit)
+    if (bytes > least(limit + EXCESS_BYTES_MAX, RESPONSE_BYTES_MAX))
         return refuse_too_large(b, bytes, limit);
-    bytes *= reply->copies;
+    bytes = least(bytes * reply->copies, grant_max);
     if (bytes <= REPLY_SMALL_BYTES_MAX ||
         rpc__grant_grow(reply->grant, bytes, reply->needed_bytes > 0) == STATUS_OK)
         return STATUS_OK;
@@ -124,9 +127,10 @@ static enum status open_buffer(struct building *b, const struct kv_response *res
     struct bytes bytes = rpc__slice_bytes(&head);
     enum status status = reserve(b, bytes.len + more_bytes);
     if (status == STATUS_OK) {
-        b->buffer = rpc__reply_buffer_new(bytes.len + more_bytes);
-        wire_put(&b->buffer, bytes.data, bytes.len);
-        status = b->buffer.data != NULL ? STATUS_OK : STATUS_NO_MEMORY;
+        size_t granted_bytes = rpc__budget_used(b->reply->call->queue->server->budget);
+        b->buffer = rpc__reply_buffer_new(bytes.len + more_bytes, granted_bytes);
+        wire_put(&b->buffer.writer, bytes.data, bytes.len);
+        status = b->buffer.writer.data != NULL ? STATUS_OK : STATUS_NO_MEMORY;
     }
     grpc_slice_unref(head);
     return status;
@@ -155,7 +159,7 @@ static enum status on_begin(void *context, const struct kv_response *response, s
 
 static void append_item(void *context, const struct kv_item *item) {
     struct building *b = context;
-    b->appender->put_item(&b->buffer, item);
+    b->appender->put_item(&b->buffer.writer, item);
 }
 
 static size_t collected_bytes(const struct kv_item *item) {
@@ -181,16 +185,17 @@ static enum status encode_txn(struct building *b, struct kv_response response) {
     response.result.result_count = 0;
     enum status status = open_buffer(b, &response, counter.len);
     if (status == STATUS_OK)
-        b->appender->put_results(&b->buffer, &result);
+        b->appender->put_results(&b->buffer.writer, &result);
     return status;
 }
 
 /* Encodes what has not gone through the appender. Items fill their buffer exactly, unless the key
  * index disagrees with the versions. */
 static enum status complete(struct building *b, struct kv_response *response) {
-    if (b->buffer.data != NULL)
-        return b->buffer.has_failed || b->buffer.len < b->buffer.capacity ? STATUS_CORRUPT
-                                                                          : STATUS_OK;
+    if (b->buffer.writer.data != NULL)
+        return b->buffer.writer.has_failed || b->buffer.writer.len < b->buffer.writer.capacity
+                   ? STATUS_CORRUPT
+                   : STATUS_OK;
     if (b->appender != NULL)
         return encode_txn(b, *response);
     response->result.items = b->items;
@@ -202,7 +207,7 @@ static void send_buffer(struct building *b) {
     struct rpc_call *call = b->reply->call;
     struct rpc__grant *grant = b->reply->grant;
     grpc_slice_buffer *leading = call->grpc != NULL ? &call->reply.data.raw.slice_buffer : NULL;
-    rpc__grant_shrink(grant, b->buffer.len * b->reply->copies);
+    rpc__grant_shrink(grant, b->buffer.writer.len * b->reply->copies);
     const struct rpc__answer answer = {.has_body = true,
                                        .is_granted = true,
                                        .body = rpc__reply_buffer_take(&b->buffer, grant, leading)};

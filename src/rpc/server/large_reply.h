@@ -1,4 +1,4 @@
-/* The response to a read that is too large for the replica's thread. It is measured, gets its memory
+/* The response to a read too large for the replica's thread. It is measured, gets its memory
  * from a budget, and is then encoded from a pin straight into the buffer that gRPC sends. One
  * thread at a time. */
 #ifndef PHALANX_RPC_SERVER_LARGE_REPLY_H

@@ -6,8 +6,10 @@
 /* A huge page. Faults of small pages would cost more than reading and encoding do. */
 #define PIECE_BYTES (2 * MIB)
 
-/* Smaller buffers come from malloc, which reuses them. */
-#define MAPPED_BYTES_MIN (2 * PIECE_BYTES)
+/* malloc saves the page faults of one page after another. But malloc_trim() does not shrink the
+ * arenas of other threads, so it would keep the memory of a burst. */
+#define HEAP_BYTES_MAX (4 * MIB)
+#define MAPPED_BYTES_MIN (16 * KIB)
 
 struct piece {
     uint8_t *data;
@@ -30,6 +32,7 @@ static uint8_t *map_aligned(size_t bytes) {
         (void)munmap(map, before); /* only address space is at stake */
     (void)munmap(map + before + round_up(bytes), PIECE_BYTES - before);
     (void)madvise(map + before, bytes - bytes % PIECE_BYTES, MADV_HUGEPAGE); /* advice */
+    (void)madvise(map + before + bytes - bytes % PIECE_BYTES, bytes % PIECE_BYTES, MADV_NOHUGEPAGE);
     return map + before;
 }
 
@@ -40,14 +43,16 @@ static void release(uint8_t *data, size_t len, bool is_mapped) {
         free(data);
 }
 
-struct wire_writer rpc__reply_buffer_new(size_t bytes) {
-    return wire_writer_of(bytes < MAPPED_BYTES_MIN ? malloc(bytes + 1) : map_aligned(bytes), bytes);
+struct rpc__reply_buffer rpc__reply_buffer_new(size_t bytes, size_t granted_bytes) {
+    bool is_mapped = bytes >= MAPPED_BYTES_MIN && granted_bytes > HEAP_BYTES_MAX;
+    void *data = is_mapped ? map_aligned(bytes) : malloc(bytes + 1);
+    return (struct rpc__reply_buffer){wire_writer_of(data, bytes), is_mapped};
 }
 
-void rpc__reply_buffer_free(struct wire_writer *buffer) {
-    if (buffer->data != NULL)
-        release(buffer->data, buffer->capacity, buffer->capacity >= MAPPED_BYTES_MIN);
-    *buffer = (struct wire_writer){0};
+void rpc__reply_buffer_free(struct rpc__reply_buffer *buffer) {
+    if (buffer->writer.data != NULL)
+        release(buffer->writer.data, buffer->writer.capacity, buffer->is_mapped);
+    *buffer = (struct rpc__reply_buffer){0};
 }
 
 static void on_sent(void *context) {
@@ -66,11 +71,11 @@ static grpc_slice slice_of(struct piece from, size_t len) {
     return grpc_slice_new_with_user_data(piece->data, len, on_sent, piece);
 }
 
-grpc_slice rpc__reply_buffer_take(struct wire_writer *buffer, struct rpc__grant *grant,
+grpc_slice rpc__reply_buffer_take(struct rpc__reply_buffer *buffer, struct rpc__grant *grant,
                                   grpc_slice_buffer *leading) {
-    struct piece rest = {buffer->data, buffer->len, buffer->len >= MAPPED_BYTES_MIN, grant};
-    CHECK(buffer->len == buffer->capacity);
-    *buffer = (struct wire_writer){0};
+    struct piece rest = {buffer->writer.data, buffer->writer.len, buffer->is_mapped, grant};
+    CHECK(rest.len == buffer->writer.capacity);
+    *buffer = (struct rpc__reply_buffer){0};
     while (leading != NULL && rest.is_mapped && rest.len > PIECE_BYTES) {
         grpc_slice_buffer_add(leading, slice_of(rest, PIECE_BYTES));
         rest.data += PIECE_BYTES;

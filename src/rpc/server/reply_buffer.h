@@ -6,13 +6,18 @@
 #include "base/wire.h"
 #include "rpc/server/reply_budget.h"
 
-/* `data` is NULL if there is no memory. */
-struct wire_writer rpc__reply_buffer_new(size_t bytes);
-void rpc__reply_buffer_free(struct wire_writer *buffer);
+struct rpc__reply_buffer {
+    struct wire_writer writer; /* its `data` is NULL if there was no memory */
+    bool is_mapped;
+};
+
+/* `granted_bytes` are those of all responses, this one included. */
+struct rpc__reply_buffer rpc__reply_buffer_new(size_t bytes, size_t granted_bytes);
+void rpc__reply_buffer_free(struct rpc__reply_buffer *buffer);
 
 /* Turns a full buffer into slices that hold references to the grant. Returns the last, and adds the
  * others to `leading`. If that is NULL, there is only one. */
-grpc_slice rpc__reply_buffer_take(struct wire_writer *buffer, struct rpc__grant *grant,
+grpc_slice rpc__reply_buffer_take(struct rpc__reply_buffer *buffer, struct rpc__grant *grant,
                                   grpc_slice_buffer *leading);
 
 /* `copy`, which keeps `original` and so its grant until it is sent. Takes both. */

@@ -1,4 +1,4 @@
-/* A pin gives what the machine would have given when it was taken, at the cost of what it returns. */
+/* A pin gives the results of the moment when it was taken, at the cost of what it returns. */
 #include "kv/pin_internal.h"
 #include "support/chance.h"
 #include "support/operations.h"
