@@ -1,4 +1,5 @@
 #include "store/internal.h"
+#include "store/lmdb/ahead.h"
 
 /* ---- The state ----------------------------------------------------------------------------- */
 
@@ -56,6 +57,7 @@ static enum status check_record(struct store_scrub *scrub, struct bytes key, str
 static enum status scrub_state(struct store_reader *reader, struct store_scrub *scrub,
                                size_t records) {
     struct bytes key, record;
+    struct store_ahead ahead = {.env = reader->env};
     enum status found = STATUS_OK;
     bool is_mixed = false;
     enum status status = store__state_is_mixed(reader, &is_mixed);
@@ -67,7 +69,7 @@ static enum status scrub_state(struct store_reader *reader, struct store_scrub *
         return status;
     status = store__reader_seek(reader, bytes_of(scrub->next, scrub->next_len), &key, &record);
     for (size_t n = 0; status == STATUS_OK && n < records; n++) {
-        store__env_expect_record(reader->env, key, record);
+        store__ahead_follow(&ahead, key, record);
         if (check_record(scrub, key, record) != STATUS_OK)
             found = STATUS_CORRUPT;
         go_on_after(scrub, key);
