@@ -27,8 +27,8 @@ static void label_written(struct callback *event) {
     write->server->has_stored_label = write->job.status == STATUS_OK;
 }
 
-/* A cluster of one follows its settings, so that it can be given others to look for. Once it has met
- * one, its label is final. */
+/* A cluster of one follows its settings, so that it can be given others to look for. Once it has
+ * met one, its label is final. */
 static void keep_label(struct server *s) {
     struct bootstrap_node_write *write = &s->label_write;
     s->has_stored_label = true;

@@ -239,7 +239,8 @@ uint64_t bootstrap_node_deadline_ms(const struct server *s);
 MUST_USE enum status restored_node_open(struct server *s); /* once the stores are open */
 bool restored_node_is_waiting(const struct server *s);     /* restored, and in no cluster yet */
 bool restored_node_starts_alone(struct server *s);
-/* Whether this is the cluster of one that a restore wrote into the state, and the log has another. */
+/* Whether this is the cluster of one that a restore wrote into the state, and the log has
+ * another. */
 bool restored_node_has_left(const struct server *s, const struct raft_configuration *members);
 void restored_node_follow(struct server *s, const struct raft_configuration *members);
 

@@ -1,5 +1,5 @@
-/* A restored node's way into a cluster (bootstrap/restored.h). It advertises the digest of its state
- * until that cluster has all its voters. */
+/* A restored node's way into a cluster (bootstrap/restored.h). It advertises the digest of its
+ * state until that cluster has all its voters. */
 #include "bootstrap/restored.h"
 #include "os/logger.h"
 #include "server/internal.h"

@@ -1,5 +1,6 @@
 /* When this member applied the entries that are not archived yet, in fixed memory. The resolution
- * is a millisecond, and falls while the archive is far behind. An entry is never dated too early. */
+ * is a millisecond, and falls while the archive is far behind. An entry is never dated too
+ * early. */
 #ifndef PHALANX_BACKUP_MARKS_H
 #define PHALANX_BACKUP_MARKS_H
 

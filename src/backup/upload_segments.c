@@ -187,7 +187,8 @@ static void work(struct backup_uploader *u) {
     enum status status = needs_survey ? survey(u, &seen) : STATUS_OK;
     if (status == STATUS_OK)
         status = upload_through(u, seen.applied_index);
-    /* The store may come back with other contents. A requested base is followed by a check anyway. */
+    /* The store may come back with other contents. A requested base is followed by a check
+     * anyway. */
     struct backup_shared *shared = backup__lock(u);
     if (status != STATUS_OK && shared->base_requests == 0)
         shared->surveyed_term = 0;

@@ -164,7 +164,8 @@ enum status kv_load_run(struct kv_machine *m, const struct kv_request *request,
 }
 
 /* u8 format 1, u8 has a request ID, u64 logged time, [u64 client, u64 sequence], u32 1,
- * u8 operation, u8 has a previous revision, [u64 that revision], u32 and u32 lengths, key, value. */
+ * u8 operation, u8 has a previous revision, [u64 that revision], u32 and u32 lengths, key,
+ * value. */
 static bool decode_command_1(struct bytes payload, struct kv_command *command) {
     enum { PUT = 1, DELETE = 2 };
     struct kv_request *request = &command->request;

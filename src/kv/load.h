@@ -1,6 +1,7 @@
 /* Offline changes of a machine that no log entry can make: load data with given revisions, move the
  * revision, replace the members. They are for a state that is being built (store/restore.h). A
- * replicated one changes only by its log. All are deterministic: equal input gives byte-equal states.
+ * replicated one changes only by its log. All are deterministic: equal input gives byte-equal
+ * states.
  *
  * Unless a function says otherwise, its statuses are those of kv_machine_apply(). */
 #ifndef PHALANX_KV_LOAD_H

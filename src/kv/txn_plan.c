@@ -15,7 +15,8 @@ static size_t count_nodes(const struct kv_op *op) {
     return count;
 }
 
-/* False: no memory. The results of a transaction's failure list follow those of its success list. */
+/* False: no memory. The results of a transaction's failure list follow those of its success
+ * list. */
 static bool add_node(struct kv_plan *plan, struct kv_node added) {
     struct kv_node *node = &plan->nodes[plan->node_count++];
     *node = added;

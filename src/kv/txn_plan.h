@@ -92,12 +92,14 @@ MUST_USE enum status kv__plan_walk(struct kv_plan *plan, struct kv_walk *walk, k
 /* Adds to the cost. False: the transaction is refused. */
 bool kv__plan_charge(struct kv_plan *plan, struct kv_cost cost);
 
-/* Each does a bounded piece of a pass's work on a node. STATUS_BUSY: the node needs another call. */
+/* Each does a bounded piece of a pass's work on a node. STATUS_BUSY: the node needs another
+ * call. */
 MUST_USE enum status kv__txn_decide(struct kv_plan *plan, struct kv_node *node);
 MUST_USE enum status kv__txn_admit(struct kv_plan *plan, struct kv_node *node);
 MUST_USE enum status kv__txn_execute(struct kv_plan *plan, struct kv_node *node);
 
-/* Keys come in ascending order anyway, and a range without an order stops collecting at its limit. */
+/* Keys come in ascending order anyway, and a range without an order stops collecting at its
+ * limit. */
 static inline enum kv_sort_order kv__needed_order(const struct kv_range *range) {
     bool is_natural = range->target == KV_SORT_BY_KEY && range->order == KV_SORT_ASCENDING;
     return is_natural ? KV_SORT_NONE : range->order;

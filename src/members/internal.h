@@ -56,7 +56,8 @@ struct bytes members__placer_setting(const struct members *m);
 void members__request_done(struct replica_change *change);
 void members__requests_resume(struct members *m);
 
-/* roster_keeper.c. Load the roster before any of the others, and again after a return to the loop. */
+/* roster_keeper.c. Load the roster before any of the others, and again after a return to the
+ * loop. */
 void members__roster_load(struct members *m);
 struct roster_entry *members__entry(struct members *m, raft_id member);
 /* The placeholder (invitation.h) that this node has come for; 0: none. */

@@ -74,7 +74,8 @@ uint64_t members_etcd_id(struct members *m, raft_id identity);
 /* Whether MemberAdd added this learner as a voter: it is promoted as soon as it has caught up. */
 bool members_is_to_vote(struct members *m, raft_id identity);
 
-/* In each round of the loop, at members_deadline_ms() at the latest: change what is to be changed. */
+/* In each round of the loop, at members_deadline_ms() at the latest: change what is to be
+ * changed. */
 void members_tend(struct members *m);
 uint64_t members_deadline_ms(const struct members *m);
 /* A node has connected. */

@@ -143,7 +143,8 @@ static void post_change(struct members *m, const struct member_request *request,
     event_queue_post(m->config.event_queue, &change->replica.event);
 }
 
-/* Random, so that no ID is used twice; unless a member of version 2.1 may have to admit the node. */
+/* Random, so that no ID is used twice; unless a member of version 2.1 may have to admit the
+ * node. */
 static uint64_t new_member_id(struct members *m, const struct rpc_members *members,
                               const char *address) {
     uint64_t id = 0;

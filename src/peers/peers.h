@@ -25,8 +25,8 @@ struct peers_target {
     char address[ADDRESS_BYTES_MAX];
 };
 
-/* What a node advertises on each connection, from version 2.2 on. Empty texts: it serves clients and
- * peers at the address in its hello. */
+/* What a node advertises on each connection, from version 2.2 on. Empty texts: it serves clients
+ * and peers at the address in its hello. */
 struct peers_profile {
     char peer_urls[URLS_BYTES_MAX];
     char client_urls[URLS_BYTES_MAX];
@@ -137,8 +137,8 @@ void peers_forget(void *peers, raft_id id);
 
 /* Also dial the addresses in these lists of URLs, in place of those of the last call. */
 void peers_dial_urls(struct peers *peers, const char *const *lists, size_t count);
-/* Whether this node has dialled `address` and that node has responded. A node can claim any address,
- * but cannot fake this. */
+/* Whether this node has dialled `address` and that node has responded. A node can claim any
+ * address, but cannot fake this. */
 bool peers_is_reached_at(const struct peers *peers, raft_id id, const char *address);
 /* Likewise, at the address that PEERS gives for its name. */
 bool peers_is_target(const struct peers *peers, raft_id id);
@@ -174,7 +174,8 @@ void peers_send_bootstrap(struct peers *peers, raft_id to, struct bytes bytes);
  * comes like any other snapshot. False: that node is not connected. */
 bool peers_ask_state(struct peers *peers, raft_id id, raft_index index);
 
-/* A node's addresses for peers and for clients, and its name; NULL: not known. Valid until the caller returns to the loop. */
+/* A node's addresses for peers and for clients, and its name; NULL: not known. Valid until the
+ * caller returns to the loop. */
 const char *peers_address(const struct peers *peers, raft_id id);
 const char *peers_client_address(const struct peers *peers, raft_id id);
 const char *peers_name(const struct peers *peers, raft_id id);

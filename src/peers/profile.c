@@ -1,5 +1,5 @@
-/* What nodes advertise. It is the first note of a connection, and older versions ignore it. The note
- * has four byte strings: peer URLs, client URLs, client address, and the digest of a restored
+/* What nodes advertise. It is the first note of a connection, and older versions ignore it. The
+ * note has four byte strings: peer URLs, client URLs, client address, and the digest of a restored
  * snapshot. Later versions may append more. */
 #include "peers/internal.h"
 

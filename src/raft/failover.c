@@ -57,7 +57,8 @@ void raft__rival_seen(struct raft *r, raft_id rival) {
 }
 
 /* A leader that cannot receive loses its connections before it can announce anything. Its followers
- * then wait for the lease of the last round. So it begins no new round, and repeats the last one. */
+ * then wait for the lease of the last round. So it begins no new round, and repeats the last
+ * one. */
 bool raft__is_unanswered(const struct raft *r) {
     uint64_t heard_at_ms = raft__quorum_heard_ms(r);
     return r->now_ms > heard_at_ms + raft__lease_ms(r->election_timeout_ms) &&
@@ -90,9 +91,9 @@ void raft__peer_lost(struct raft *r, raft_id peer) {
     r->has_lost_leader = true;
 }
 
-/* A node never leads a term again once it has asked for pre-votes for the next one, and it asks only
- * when the read leases that it granted are over. So no lease rests on this node's silence any more.
- * That holds for leaders of all versions. */
+/* A node never leads a term again once it has asked for pre-votes for the next one, and it asks
+ * only when the read leases that it granted are over. So no lease rests on this node's silence any
+ * more. That holds for leaders of all versions. */
 void raft__leader_resigns(struct raft *r, const struct raft_message *pre_vote) {
     if (pre_vote->from == r->status.leader && pre_vote->term == r->hard.term + 1)
         begin_turns(r, r->now_ms);

@@ -474,7 +474,8 @@ uint64_t raft_deadline_ms(const struct raft *r);
 const struct raft_status *raft_status(const struct raft *r);
 const struct raft_configuration *raft_configuration(const struct raft *r); /* the newest */
 bool raft_peer_status(const struct raft *r, raft_id id, struct raft_peer_status *ret_status);
-/* Whether this node may not vote yet: after its start, or while read leases that it granted last. */
+/* Whether this node may not vote yet: after its start, or while read leases that it granted
+ * last. */
 bool raft_is_silent(const struct raft *r, uint64_t now_ms);
 bool raft_has_lease(const struct raft *r, uint64_t now_ms);
 

@@ -1,7 +1,7 @@
 /* Linearizable reads (thesis 6.4). The caller asks for a read index with one token for all reads
- * that arrived together. A confirmed token covers all older ones. Requests overlap, so a read takes one
- * round trip, not the rest of an earlier one as well. A read never uses a heartbeat round that was
- * sent before the read arrived.
+ * that arrived together. A confirmed token covers all older ones. Requests overlap, so a read takes
+ * one round trip, not the rest of an earlier one as well. A read never uses a heartbeat round that
+ * was sent before the read arrived.
  *
  *     leader      has a lease: confirmed at once; else once a quorum answers the next round
  *     follower    sends a request to the leader, which treats it like its own */

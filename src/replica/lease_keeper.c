@@ -20,7 +20,8 @@
 
 /* ---- Following the state --------------------------------------------------------------------- */
 
-/* Clients could not renew during a failover, so they get an election timeout to find this leader. */
+/* Clients could not renew during a failover, so they get an election timeout to find this
+ * leader. */
 static uint64_t inherited_ms(const struct replica *r, const struct kv_lease *lease) {
     uint64_t ttl_ms = (uint64_t)lease->ttl_s * 1000;
     if (lease->ends_at_ms == 0)
@@ -221,7 +222,8 @@ void replica__leases_keep(struct replica *r) {
     checkpoint_due(r);
 }
 
-/* While there are leases, a run is due at every heartbeat, since no longer pause counts for them. */
+/* While there are leases, a run is due at every heartbeat, since no longer pause counts for
+ * them. */
 uint64_t replica__leases_deadline_ms(const struct replica *r) {
     const struct lease_timer *timer = leases_first(&r->leases);
     if (!timer || !keeps_leases(r))

@@ -211,7 +211,8 @@ static void advance_logged_time(struct replica *r, uint64_t passed_ms) {
 }
 
 /* A leader runs at every heartbeat, unless it was suspended or busy. Clients may have renewed their
- * leases meanwhile, and this has to count before any of them ends. The same holds while renewals wait behind a large entry. */
+ * leases meanwhile, and this has to count before any of them ends. The same holds while renewals
+ * wait behind a large entry. */
 static void advance_lease_time(struct replica *r, uint64_t passed_ms) {
     uint64_t heartbeat_ms = r->config.raft.heartbeat_ms;
     if (kv_machine_is_applying(r->machine) && r->now_ms >= r->paused_at_ms + heartbeat_ms)

@@ -33,7 +33,8 @@ void replica__gate_confirmed(struct replica *r, const struct raft_read *read) {
         r->gate.index = read->index;
 }
 
-/* The node asks even if nothing waits: by the time that a backup is needed, the quorum may be lost. */
+/* The node asks even if nothing waits: by the time that a backup is needed, the quorum may be
+ * lost. */
 bool replica__gate_opens(struct replica *r) {
     struct replica_gate *gate = &r->gate;
     if (gate->index != 0 && kv_machine_meta(r->machine)->applied_index >= gate->index) {

@@ -185,7 +185,8 @@ struct rpc_change {
     struct rpc_member_name member;
     struct rpc_member_name next;     /* RPC_CHANGE_REPLACE */
     char address[ADDRESS_BYTES_MAX]; /* RPC_CHANGE_ADD: host:port; empty: not given */
-    /* RPC_CHANGE_UPDATE; and RPC_CHANGE_ADD without `member`, which invites the node at these URLs. */
+    /* RPC_CHANGE_UPDATE; and RPC_CHANGE_ADD without `member`, which invites the node at these
+     * URLs. */
     char peer_urls[URLS_BYTES_MAX];
     bool is_to_vote; /* once it has caught up */
 };

@@ -102,7 +102,8 @@ MUST_USE enum status store__log_head_put(struct store_writer *writer,
  * store_log_write(). */
 MUST_USE enum status store__log_head_save(struct store_log *log, const struct store_log_head *head);
 
-/* Create a log without entries in `<directory>/<name>`, which must not exist. `note` may be NULL. */
+/* Create a log without entries in `<directory>/<name>`, which must not exist. `note` may be
+ * NULL. */
 MUST_USE enum status store__log_create(struct store_directory *directory, const char *name,
                                        const struct store_log_head *head,
                                        const struct store_note *note);
@@ -220,11 +221,12 @@ MUST_USE enum status store__state_any(const struct store_directory *directory, b
 /* Whether the directory has a state of any generation. */
 MUST_USE enum status store__state_exists(const struct store_directory *directory, bool *ret_exists);
 /* The state that the log names keeps its folder until the log names another. So if that folder is
- * gone and a later state exists, the log is an older copy, and the later state is the current one. */
+ * gone and a later state exists, the log is an older copy, and the later state is the current
+ * one. */
 MUST_USE enum status store__state_current(const struct store_directory *directory, uint64_t named,
                                           uint64_t *ret_generation);
-/* Before the next state is built: removes an earlier attempt. If the current state was lost, it gets
- * an empty folder, so that an interrupted attempt is not taken for it. */
+/* Before the next state is built: removes an earlier attempt. If the current state was lost, it
+ * gets an empty folder, so that an interrupted attempt is not taken for it. */
 MUST_USE enum status store__state_prepare(const struct store_directory *directory,
                                           uint64_t generation);
 /* Remove the state of one generation, or all states but one. It is fine if there is none. */

@@ -45,7 +45,8 @@ static bool is_denied(const struct rpc_outcome *outcome) {
            (outcome->code == RPC_UNAUTHENTICATED && strstr(outcome->detail, "log in first"));
 }
 
-/* A read's permissions are checked after the quorum has confirmed it, so a denial is proof enough. */
+/* A read's permissions are checked after the quorum has confirmed it, so a denial is proof
+ * enough. */
 static void attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
                     struct rpc_outcome *ret_outcome) {
     const struct kv_request get = {.operation = KV_GET, .key = bytes_of_text("health")};

@@ -1,4 +1,5 @@
-/* Checks that the given addresses lead to one cluster. No server can tell: each knows only its own. */
+/* Checks that the given addresses lead to one cluster. No server can tell: each knows only its
+ * own. */
 #ifndef PHALANX_CLI_ONE_CLUSTER_H
 #define PHALANX_CLI_ONE_CLUSTER_H
 

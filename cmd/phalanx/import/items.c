@@ -76,7 +76,8 @@ static bool decode(enum cli_encoding encoding, char *text, struct bytes *ret_byt
                                : cli_decode(encoding, text, data, &ret_bytes->len);
 }
 
-/* An empty line, an empty row of a spreadsheet, or a comment. A key may be a space or begin with #. */
+/* An empty line, an empty row of a spreadsheet, or a comment. A key may be a space or begin with
+ * #. */
 static bool has_no_item(const struct cli_items *items) {
     const char *line = items->line;
     size_t blanks = strspn(line, BLANKS);

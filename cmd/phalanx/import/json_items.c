@@ -1,6 +1,6 @@
-/* Reads items from JSON: the output of `export`, `scan` and `etcdctl get`, an array of items, or one
- * item after another. This file walks the outer brackets, so that an export need not fit in memory;
- * json-c parses all that is inside. */
+/* Reads items from JSON: the output of `export`, `scan` and `etcdctl get`, an array of items, or
+ * one item after another. This file walks the outer brackets, so that an export need not fit in
+ * memory; json-c parses all that is inside. */
 #include "phalanx/import/items.h"
 
 #include <json-c/json.h>
@@ -66,8 +66,8 @@ static bool take_value(struct reader *r, struct json_object **ret_value) {
 
 /* ---- Items --------------------------------------------------------------------------------- */
 
-/* Decode `name`, `name`_hex or `name`_base64 into memory that the caller frees. Without any of them,
- * `bytes` stays as it is. */
+/* Decode `name`, `name`_hex or `name`_base64 into memory that the caller frees. Without any of
+ * them, `bytes` stays as it is. */
 static bool take_field(struct reader *r, struct json_object *item, const char *name,
                        enum cli_encoding plain, struct bytes *bytes) {
     static const char *const suffixes[] = {

@@ -10,8 +10,8 @@ uint64_t settings_backup_retention_ms(const struct settings *s);
 
 bool settings__is_retention(const char *text);
 
-/* Validate the URL, the keys and the AWS_* variables. Only with `tries_store` is the store accessed:
- * a node must start while it is down. */
+/* Validate the URL, the keys and the AWS_* variables. Only with `tries_store` is the store
+ * accessed: a node must start while it is down. */
 MUST_USE enum status settings__check_backup(const struct settings *s, bool tries_store,
                                             char ret_error[SETTINGS_ERROR_BYTES_MAX]);
 

@@ -199,8 +199,8 @@ bool settings_ignores_client_certificates(const struct settings *s);
 /* PEER_TLS_*, with the files of TLS_* where those are unset. */
 struct settings_tls settings_peer_tls(const struct settings *s);
 
-/* Whether this node connects to its peers with TLS: it advertises an https peer URL first, or has no
- * plaintext listener for peers. */
+/* Whether this node connects to its peers with TLS: it advertises an https peer URL first, or has
+ * no plaintext listener for peers. */
 bool settings_dials_with_tls(const struct settings *s);
 
 static inline uint64_t settings_election_ms(const struct settings *s) {

@@ -122,7 +122,8 @@ struct rpc__error rpc__etcd_decode_change(const struct rpc__method *method, stru
 
 /* ---- The members ----------------------------------------------------------------------------- */
 
-/* A member that advertises no URLs serves clients and peers at its one address, if that is known. */
+/* A member that advertises no URLs serves clients and peers at its one address, if that is
+ * known. */
 static const char *urls_or_address(const char *urls, const char *address, bool has_tls,
                                    upb_Arena *arena) {
     if (urls != NULL && urls[0] != '\0')

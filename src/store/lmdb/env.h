@@ -120,8 +120,9 @@ uint64_t store__library_complaints(void);
 MUST_USE enum status store__library_verdict(struct store_directory *directory, enum status status,
                                             uint64_t complaints_before);
 
-/* After LMDB has failed on an open file: checks all its pages. If they are valid, logs the library's
- * version and returns true. Commits of another thread meanwhile can make it return false. */
+/* After LMDB has failed on an open file: checks all its pages. If they are valid, logs the
+ * library's version and returns true. Commits of another thread meanwhile can make it return
+ * false. */
 bool store__library_is_at_fault(struct MDB_env *mdb);
 
 /* Internal: the status for a result of LMDB; and an update of the page counts after a commit. */

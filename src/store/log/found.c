@@ -10,8 +10,8 @@ struct raft_configuration store__sole_voter(const struct kv_identity *identity, 
     return configuration;
 }
 
-/* The first entry. The meta records already have its configuration, so a start that finds the log empty can
- * write it again. */
+/* The first entry. The meta records already have its configuration, so a start that finds the log
+ * empty can write it again. */
 enum status store__log_write_bootstrap(struct store_log *log) {
     uint8_t payload[RAFT_CONFIGURATION_BYTES_MAX];
     size_t len = raft_configuration_encode(&log->head.bootstrap, payload, sizeof payload);

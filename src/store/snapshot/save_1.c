@@ -1,5 +1,5 @@
-/* A stream that the CLI of version 1.0 accepts: format 1, with the complete stream of today's format
- * wrapped in it (stream.h). */
+/* A stream that the CLI of version 1.0 accepts: format 1, with the complete stream of today's
+ * format wrapped in it (stream.h). */
 #include "kv/load.h"
 #include "store/snapshot/save.h"
 

@@ -11,9 +11,9 @@
  *          length, the internal key, the sealed record. A record may continue in the next frame.
  *     'E'  once, last: u64 count of records, u64 their hash
  *
- * A tail may follow: zeros up to a multiple of 512 bytes, then 32 bytes. These are etcdctl's digest,
- * or a stamp: "PHLXTIME", u64 seconds since 1970, u64 missing entries, u32 whether it was current,
- * u32 CRC32C of the tail. Version 2.1 skips the tail, so it restores stamped files too. */
+ * A tail may follow: zeros up to a multiple of 512 bytes, then 32 bytes. These are etcdctl's
+ * digest, or a stamp: "PHLXTIME", u64 seconds since 1970, u64 missing entries, u32 whether it was
+ * current, u32 CRC32C of the tail. Version 2.1 skips the tail, so it restores stamped files too. */
 #ifndef PHALANX_STORE_SNAPSHOT_STREAM_H
 #define PHALANX_STORE_SNAPSHOT_STREAM_H
 

@@ -148,7 +148,8 @@ static void a_late_pre_vote_of_the_leader_is_no_resignation(void **state) {
 #define READ_EVERY_MS 5
 #define READS 200
 
-/* London leads. A read takes the round trips that it needs, within a tenth. Less would be unsafe. */
+/* London leads. A read takes the round trips that it needs, within a tenth. Less would be
+ * unsafe. */
 static void expect_read_latency(enum city city, bool has_lease_reads, uint64_t trips_ms) {
     struct net *net = given_the_mesh(city_id(LHR), 1, has_lease_reads);
     const struct net_node *node = net_node(net, city_id(city));

@@ -200,7 +200,8 @@ static void default_to_listener(struct etcd__options *o, enum setting_id id,
     set_default(o, id, NULL, urls);
 }
 
-/* Members of version 2.1 dial ADVERTISE_ADDR, so it avoids an address that only this host reaches. */
+/* Members of version 2.1 dial ADVERTISE_ADDR, so it avoids an address that only this host
+ * reaches. */
 void etcd__translate_advertised(struct etcd__options *o) {
     const char *client_urls = etcd__text(o, "advertise-client-urls", "");
     const char *peer_urls = etcd__text(o, "initial-advertise-peer-urls", "");

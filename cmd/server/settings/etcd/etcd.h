@@ -12,8 +12,9 @@
 #include <stdio.h>
 
 /* As settings_parse(), but the arguments are etcd's up to a "--", and native ones after it.
- * `environment` holds NAME=value texts and ends with NULL. Reads the configuration file and looks at
- * the data directory. On success it writes a line to `warnings` for each flag that it ignores. */
+ * `environment` holds NAME=value texts and ends with NULL. Reads the configuration file and looks
+ * at the data directory. On success it writes a line to `warnings` for each flag that it
+ * ignores. */
 MUST_USE enum status settings_parse_etcd(const struct settings_source *source,
                                          char *const *environment, FILE *warnings,
                                          struct settings *ret_settings,

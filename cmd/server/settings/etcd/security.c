@@ -1,4 +1,5 @@
-/* Translates the flags for TLS and logins. None is dropped: each takes effect or stops the start. */
+/* Translates the flags for TLS and logins. None is dropped: each takes effect or stops the
+ * start. */
 #include "server/settings/etcd/internal.h"
 
 #include "base/url.h"

@@ -99,7 +99,8 @@ static void set_compaction(struct etcd__options *o) {
         set_retention(o, retention, is_by_revision);
 }
 
-/* Zero and less ask for the default. A value outside the setting's range becomes the nearest one. */
+/* Zero and less ask for the default. A value outside the setting's range becomes the nearest
+ * one. */
 static void set_limit(struct etcd__options *o, enum setting_id id, const char *flag, int64_t value,
                       int64_t unit) {
     const struct setting *setting = &settings__table[id];
