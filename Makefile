@@ -1,15 +1,13 @@
 # Names for the common commands; CMakeLists.txt and CMakePresets.json do the work.
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build programs run cluster install package lint test sim plants model soak large-entries mesh accidents upgrade \
-	migration migration-kubernetes bench-convert installers kubeadm kubernetes patroni \
-  archive backup-s3 dist dist-test etcd-tests same-as-etcd python-clients proxies prometheus board asan tsan fuzz bench format clean
+.PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile)
 
 # `make install` and `make package`; DESTDIR= is put before every path that is installed to.
 prefix ?= /usr/local
 
 help: ## list these targets
-	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 18
+	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 29
 
 setup: ## install the Debian packages that building needs
 	scripts/setup.sh build
