@@ -23,7 +23,7 @@
 
 #define READING (ASKING | BIT(CONSISTENCY) | BIT(HEX) | BIT(BASE64))
 
-#define POINT (BIT(OUTPUT) | BIT(REVISION) | BIT(TIME) | BIT(CLUSTER))
+#define POINT (BIT(OUTPUT) | BIT(REVISION) | BIT(TIME) | BIT(CLUSTER) | BIT(ALLOW_PLAINTEXT))
 #define BACKUP_URL \
     "URL is the servers' BACKUP_URL. BACKUP_KEY or BACKUP_KEY_FILE, and the AWS_* variables,\n" \
     "are read as a server reads them."
@@ -125,7 +125,7 @@ const struct cli_command cli_commands[] = {
     {"health", "", NULL, "check that each server can serve requests",
      "Makes a linearizable read at every address given. Exits with 0 when all are healthy, with 4\n"
      "when one is unreachable or has no quorum, and with 1 for a full disk or an alarm.",
-     0, 0, ASKING, cli_run_health},
+     0, 0, ASKING | BIT(STRICT), cli_run_health},
     {"status", "", NULL, "print what each server says of itself",
      "Asks every address given. JSON is one object for each, on a line of its own. With -all one\n"
      "server tells what is wrong in its cluster, the worst first, and what every node last said "
@@ -218,7 +218,7 @@ const struct cli_command cli_commands[] = {
     {"backup verify", "URL", NULL, "read a whole backup, replay it and compare state hashes",
      "Exits with 1 if an object is missing or corrupt. Needs space for the state in "
      "TMPDIR.\n" BACKUP_URL,
-     1, 1, BIT(OUTPUT), cli_run_backup_verify},
+     1, 1, BIT(OUTPUT) | BIT(ALLOW_PLAINTEXT), cli_run_backup_verify},
     {"backup restore", "URL", NULL, "make a data directory from a backup, at any point in it",
      "Restores the newest point unless -revision or -time is given. The revision is bumped, so\n"
      "watchers list again. Restore one node; the others join it with empty "

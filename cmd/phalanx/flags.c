@@ -299,6 +299,14 @@ static const char *set_no_bump(struct cli_flags *flags, const char *text) {
     return parse_bool(text, &flags->has_no_bump) ? NULL : "true or false";
 }
 
+static const char *set_allow_plaintext(struct cli_flags *flags, const char *text) {
+    return parse_bool(text, &flags->allows_plaintext) ? NULL : "true or false";
+}
+
+static const char *set_strict(struct cli_flags *flags, const char *text) {
+    return parse_bool(text, &flags->is_strict) ? NULL : "true or false";
+}
+
 static const char *set_accept_loss(struct cli_flags *flags, const char *text) {
     return parse_bool(text, &flags->accepts_loss) ? NULL : "true or false";
 }
@@ -400,6 +408,12 @@ static const struct {
                        set_time},
     [CLI_FLAG_CLUSTER] = {{"cluster", "ID", NULL, "which cluster, if the backup holds several"},
                           set_cluster},
+    [CLI_FLAG_ALLOW_PLAINTEXT] = {{"allow-plaintext", NULL, NULL,
+                                   "read unencrypted objects although a key is set"},
+                                  set_allow_plaintext},
+    [CLI_FLAG_STRICT] = {{"strict", NULL, NULL,
+                          "also exit with 1 if the backup fails or is behind"},
+                         set_strict},
     [CLI_FLAG_HELP] = {{"help", NULL, NULL, "print this help"}, set_help},
     [CLI_FLAG_VERSION] = {{"version", NULL, NULL, "print the program's version"}, set_version},
 };

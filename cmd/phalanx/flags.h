@@ -50,6 +50,8 @@ enum cli_flag {
     CLI_FLAG_REVISION,
     CLI_FLAG_TIME,
     CLI_FLAG_CLUSTER,
+    CLI_FLAG_ALLOW_PLAINTEXT,
+    CLI_FLAG_STRICT,
     CLI_FLAG_HELP,
     CLI_FLAG_VERSION,
     CLI_FLAG_COUNT,
@@ -100,6 +102,8 @@ struct cli_flags {
     const char *wal_dir; /* NULL: not given */
     uint64_t at_ms;      /* since 1970; 0: not given */
     uint64_t cluster_id; /* 0: not given */
+    bool allows_plaintext;
+    bool is_strict;
     bool wants_help;
     bool wants_version;
 };

@@ -55,6 +55,10 @@ const char *backup_problem(const struct backup_archive *archive) {
     return archive->failure.text;
 }
 
+void backup_refuse_plaintext(struct backup_archive *archive) {
+    archive->refuses_plaintext = archive->keys.count > 0;
+}
+
 enum status backup_check(struct backup_archive *archive) {
     struct backup_object *newest = NULL;
     enum status status = backup_list(archive, 0);
@@ -102,6 +106,9 @@ enum status backup__read(struct backup_archive *a, struct backup_object *object)
     if (status != STATUS_OK)
         return status;
     const char *problem = backup__unseal(&a->keys, name, &a->sealed, &a->content, &a->protection);
+    if (!problem && a->refuses_plaintext && a->protection == BACKUP_PLAINTEXT)
+        problem = "is not encrypted, although a key is set: if it is older than the key, "
+                  "use -allow-plaintext";
     if (problem)
         return backup__reject(a, object, problem);
     report_read(a);

@@ -33,6 +33,10 @@ MUST_USE enum status backup_open(const struct backup_location *location,
 void backup_close(struct backup_archive *archive);
 const char *backup_problem(const struct backup_archive *archive);
 
+/* If a key is set, treat unencrypted objects as corrupt: anybody with access to the store could
+ * have written them. Without this call they cause a warning. */
+void backup_refuse_plaintext(struct backup_archive *archive);
+
 /* Check that the store can be used, and that a key decrypts the newest base. Writes nothing. */
 MUST_USE enum status backup_check(struct backup_archive *archive);
 

@@ -186,16 +186,19 @@ const char *backup__unseal(const struct gossip_keys *keys, const char *name,
 /* ---- Segments ------------------------------------------------------------------------------ */
 
 #define MARK 0 /* in place of an entry's type */
-#define RECORD_HEAD_BYTES_MAX (1 + 4 * WIRE_VARINT_BYTES_MAX)
+#define LATE_MARK 255
+#define RECORD_HEAD_BYTES_MAX (1 + 5 * WIRE_VARINT_BYTES_MAX)
 
 bool backup__put_mark(struct backup_buffer *segment, const struct backup_mark *mark) {
     uint8_t head[RECORD_HEAD_BYTES_MAX];
     struct wire_writer w = wire_writer_of(head, sizeof head);
-    wire_put_u8(&w, MARK);
+    wire_put_u8(&w, mark->late_ms > 0 ? LATE_MARK : MARK);
     wire_put_varint(&w, mark->point.index);
     wire_put_varint(&w, (uint64_t)mark->point.revision);
     wire_put_varint(&w, mark->point.at_ms);
     wire_put_u64(&w, mark->hash);
+    if (mark->late_ms > 0)
+        wire_put_varint(&w, mark->late_ms);
     return backup__append(segment, bytes_of(head, w.len));
 }
 
@@ -214,11 +217,12 @@ bool backup__next_entry(struct backup_cursor *cursor) {
     struct wire_reader r = wire_reader_of(cursor->rest);
     struct backup_cursor next = *cursor;
     uint8_t type = wire_get_u8(&r);
-    if (type == MARK) {
+    if (type == MARK || type == LATE_MARK) {
         next.mark.point.index = wire_get_varint(&r);
         next.mark.point.revision = (int64_t)wire_get_varint(&r);
         next.mark.point.at_ms = wire_get_varint(&r);
         next.mark.hash = wire_get_u64(&r);
+        next.mark.late_ms = type == LATE_MARK ? wire_get_varint(&r) : 0;
         type = wire_get_u8(&r);
     }
     next.entry.index = wire_get_varint(&r);

@@ -55,7 +55,12 @@ MUST_USE const char *backup__unseal(const struct gossip_keys *keys, const char *
 struct backup_mark {
     struct backup_point point;
     uint64_t hash;
+    uint64_t late_ms; /* how much earlier they may have been acknowledged */
 };
+
+static inline uint64_t backup__earliest_ms(const struct backup_mark *mark) {
+    return mark->point.at_ms - least(mark->late_ms, mark->point.at_ms);
+}
 
 /* False: as for backup__reserve(). */
 MUST_USE bool backup__put_mark(struct backup_buffer *segment, const struct backup_mark *mark);

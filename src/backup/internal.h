@@ -10,6 +10,7 @@ struct backup_archive {
     struct gossip_keys keys;
     struct backup_observer observer;
     struct failure failure;
+    bool refuses_plaintext;
     bool has_warned_of_plaintext;
     uint64_t done_bytes; /* for the observer */
     uint64_t total_bytes;

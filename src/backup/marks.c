@@ -2,8 +2,10 @@
 
 static void append(struct backup_marks *marks, struct backup_mark mark) {
     if (marks->count > 0 && marks->list[marks->count - 1].point.at_ms >> marks->shift ==
-                                mark.point.at_ms >> marks->shift)
-        marks->count--;
+                                mark.point.at_ms >> marks->shift) {
+        uint64_t earliest_ms = backup__earliest_ms(&marks->list[--marks->count]);
+        mark.late_ms = mark.point.at_ms - least(earliest_ms, backup__earliest_ms(&mark));
+    }
     marks->list[marks->count++] = mark;
 }
 

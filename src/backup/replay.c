@@ -1,5 +1,6 @@
 /* Rebuilds a state from a base and the segments after it, to restore or to verify. */
 #include "backup/internal.h"
+#include "backup/times.h"
 
 #include <inttypes.h>
 
@@ -8,8 +9,9 @@ struct replay {
     struct backup_target target;
     raft_index last_index; /* in the archive, when the replay began */
     struct store_restore *restore;
-    uint64_t at_ms;    /* of the last applied entry */
-    bool is_past_time; /* the next entry is later than the target */
+    uint64_t reached_ms; /* of the last applied entry */
+    uint64_t at_ms;      /* the same, but not after the target */
+    bool is_past_time;   /* the next entry is later than the target */
     size_t fault_count;
 };
 
@@ -38,7 +40,7 @@ static enum status start_from(struct replay *r, struct backup_object *base) {
     struct store_directory *directory = r->target.directory;
     store_restore_free(r->restore);
     r->restore = NULL;
-    r->at_ms = base->end.at_ms;
+    r->at_ms = r->reached_ms = base->end.at_ms;
     enum status status = directory ? store_restore_new(directory, r->target.name, &r->restore)
                                    : store_restore_new_scratch(&r->restore);
     if (status != STATUS_OK)
@@ -50,13 +52,37 @@ static enum status start_from(struct replay *r, struct backup_object *base) {
     return backup__load_base(r->archive, base, r->restore);
 }
 
+static bool is_dated_later(const struct replay *r, const struct backup_mark *mark) {
+    return r->target.at_ms > 0 && mark->point.at_ms > r->target.at_ms;
+}
+
+/* An entry that may be on either side of the target's time matters only if it is a command. */
+static bool stops_before(const struct replay *r, const struct backup_cursor *c) {
+    char time[BACKUP_TIME_BYTES];
+    struct failure warning;
+    if (!is_dated_later(r, &c->mark))
+        return false;
+    if (backup__earliest_ms(&c->mark) > r->target.at_ms)
+        return true;
+    if (c->entry.type != RAFT_ENTRY_COMMAND)
+        return false;
+    failure_print(&warning,
+                  "writes after revision %" PRId64 " are left out, but may be older than -time: "
+                  "after a restart, failover or backup outage, they are only known to precede %s. "
+                  "To include them, use that time or -revision %" PRId64,
+                  meta_of(r)->revision, backup_print_time(time, c->mark.point.at_ms),
+                  c->mark.point.revision);
+    backup__warn(r->archive, warning.text);
+    return true;
+}
+
 static enum status apply_segment(struct replay *r, struct backup_object *segment) {
     struct backup_archive *a = r->archive;
     struct backup_cursor c = {.rest = backup__bytes(&a->content)};
     while (!is_done(r) && backup__next_entry(&c)) {
         if (c.entry.index <= meta_of(r)->applied_index)
             continue;
-        r->is_past_time = r->target.at_ms > 0 && c.mark.point.at_ms > r->target.at_ms;
+        r->is_past_time = stops_before(r, &c);
         if (r->is_past_time)
             break;
         enum status status = store_restore_apply(r->restore, &c.entry);
@@ -64,7 +90,9 @@ static enum status apply_segment(struct replay *r, struct backup_object *segment
         if (status != STATUS_OK)
             return FAILURE(&a->failure, status, "cannot apply log entry %" PRIu64 ": %s",
                            c.entry.index, status_text(status));
-        r->at_ms = c.mark.point.at_ms;
+        r->reached_ms = c.mark.point.at_ms;
+        if (!is_dated_later(r, &c.mark))
+            r->at_ms = c.mark.point.at_ms;
         if (c.entry.index == c.mark.point.index &&
             (meta_of(r)->hash != c.mark.hash || meta_of(r)->revision != c.mark.point.revision))
             return backup__reject(a, segment, "does not replay to its state hash");
@@ -163,6 +191,15 @@ static enum status replay_to_target(struct replay *r) {
                    r->target.cluster_id);
 }
 
+/* The archive of an idle cluster looks like one whose uploads have stopped. */
+static void warn_of_early_end(const struct replay *r) {
+    char time[BACKUP_TIME_BYTES];
+    struct failure warning;
+    failure_print(&warning, "the archive ends at %s, before -time: any later writes are missing",
+                  backup_print_time(time, r->reached_ms));
+    backup__warn(r->archive, warning.text);
+}
+
 enum status backup_replay(struct backup_archive *archive, const struct backup_target *target,
                           struct store_restore **ret_restore, uint64_t *ret_at_ms) {
     struct replay r = {.archive = archive, .target = *target};
@@ -176,6 +213,8 @@ enum status backup_replay(struct backup_archive *archive, const struct backup_ta
         store_restore_free(r.restore);
         return status;
     }
+    if (!r.is_past_time && r.reached_ms < target->at_ms)
+        warn_of_early_end(&r);
     *ret_restore = r.restore;
     *ret_at_ms = r.at_ms;
     return STATUS_OK;

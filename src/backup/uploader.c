@@ -136,9 +136,13 @@ void backup_uploader_free(struct backup_uploader *uploader) {
 
 raft_index backup_uploader_step(struct backup_uploader *uploader, const struct backup_step *step) {
     const struct kv_meta *meta = step->meta;
-    const struct backup_mark mark = {{meta->applied_index, meta->revision, step->began_at_ms},
-                                     meta->hash};
     struct backup_shared *shared = backup__lock(uploader);
+    /* Only the leader that commits an entry knows that nobody has acknowledged it before. */
+    bool is_exact = shared->leads && shared->term == meta->applied_term;
+    const struct backup_mark mark = {.point = {meta->applied_index, meta->revision,
+                                               step->began_at_ms},
+                                     .hash = meta->hash,
+                                     .late_ms = is_exact ? 0 : step->began_at_ms};
     if (meta->applied_index > shared->applied_index) {
         backup__marks_add(&uploader->marks, &mark);
         shared->applied_index = meta->applied_index;

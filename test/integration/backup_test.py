@@ -32,6 +32,15 @@ def wait_for_warning(server, text):
     wait_until(lambda: text in server.http("/debug/status")[1], 60, text)
     status, _, err = sh("health")
     expect(status == 0 and text.encode() in err, status, err)
+    status, _, err = sh("health", "-strict")
+    expect(status == 1 and text.encode() in err, status, err)
+
+
+def now():
+    """A moment that shares its millisecond with no later write."""
+    moment = time.time()
+    wait_until(lambda: time.time() > moment + 0.002, 10, "the next millisecond")
+    return datetime.datetime.fromtimestamp(moment, datetime.UTC).isoformat()
 
 
 @test
@@ -70,6 +79,7 @@ def an_export_undoes_a_delete(story):
     server.put("app/a", b"\xff\n")
     server.put("other", "old")
     moment = datetime.datetime.now(datetime.timezone(datetime.timedelta(hours=-5))).isoformat()
+    sh.ok("health", "-strict")
     sh.ok("delete", "app/a")
     server.put("other", "new")
     wait_until_archived(server)
@@ -78,6 +88,58 @@ def an_export_undoes_a_delete(story):
     archive.fails("export", "-time", "1h ago", says=["no base", "restorable"])
     archive.fails("export", "-revision", 99, says=["no revision 99"])
     archive.fails("export", "-revision", 2, "-time", "now", says=["either"])
+
+
+@test
+def a_time_is_exact_or_gives_a_warning(story):
+    archive = Archive(story)
+    server = put(start(story, archive), "first")
+    server.terminate()
+    while_stopped = now()
+    wait_until_archived(server.start())
+    while_idle = now()
+    put(server, "second").terminate()
+    server.settings["BACKUP_URL"] = ""
+    server.start().put("key", "third")
+    before_upload = now()
+    server.kill()
+
+    def export(moment, value, warning=""):
+        status, out, err = archive.run("export", "-time", moment)
+        expect(status == 0 and value in out and warning in err and bool(err) == bool(warning), moment, out, err)
+    export(before_upload, "second", "the archive ends at")
+    server.settings.update(archive.settings)
+    put(server.start(), "fourth")
+    export(before_upload, "second", "writes after revision 3 are left out")
+    export(while_stopped, "first")
+    export(while_idle, "first")
+
+
+@test
+def unencrypted_objects_need_consent_when_a_key_is_set(story):
+    archive = Archive(story)
+    server = put(start(story, archive), "plain")
+    server.terminate()
+    archive.settings["BACKUP_KEY"] = server.settings["BACKUP_KEY"] = KEY
+    for command in (["verify"], ["export"], ["restore", "-data-dir", story.directory / "restored"]):
+        archive.fails(*command, says=["is not encrypted", "-allow-plaintext"])
+        archive.json(*command, "-allow-plaintext")
+    expect(archive.check_config()[0] == 0)
+    server.start().wait_for_log("backup base uploaded")
+    put(server, "encrypted")
+    expect(archive.keys() == {"key": "encrypted"})
+
+
+@test
+def recover_warns_of_a_backup_that_reaches_further(story):
+    archive = Archive(story)
+    server = start(story, archive, LOG_RESERVE_MB=1, STATE_OVERLAY_MB=1)
+    server.terminate()
+    behind = shutil.copytree(server.data_dir, story.directory / "behind")
+    put(server.start(), "newer").terminate()
+    for source in (behind, server.data_dir):
+        status, _, err = story.cli("recover", source, "-data-dir", source, **archive.settings)
+        expect(status == 0 and ("reaches further, to revision 2" in err) == (source == behind), status, err)
 
 
 @test

@@ -216,6 +216,8 @@ static enum cli_exit run(const struct cli_invocation *invocation,
     const struct backup_observer observer = {hooks->context, hooks->warn, hooks->progress};
     if (backup_open(&location, &observer, &job.archive, &job.reporter.failure) != STATUS_OK)
         return refuse(invocation, job.reporter.failure.text);
+    if (!flags->allows_plaintext)
+        backup_refuse_plaintext(job.archive);
     enum cli_exit end;
     if (backup_list(job.archive, 0) != STATUS_OK)
         end = fail(&job, location.url, backup_problem(job.archive));

@@ -58,7 +58,6 @@ static void attempt(void *context, struct rpc_client *client, uint64_t timeout_m
         ret_outcome->code = RPC_OK;
 }
 
-/* Only a warning: a probe must not restart nodes because an object store is down. */
 static void ask_about_backup(void *context, struct rpc_client *client, uint64_t timeout_ms,
                              struct rpc_outcome *ret_outcome) {
     struct health *health = context;
@@ -71,8 +70,25 @@ static void ask_about_backup(void *context, struct rpc_client *client, uint64_t 
     free(report);
 }
 
+/* By default only a warning: a probe must not restart nodes because an object store is down. */
+static void examine_backup(struct cli_caller *caller, size_t index, bool is_strict,
+                           struct health *health) {
+    struct rpc_outcome outcome;
+    cli_caller_ask(caller, index, ask_about_backup, health, &outcome);
+    if (!is_strict || health->end != CLI_EXIT_OK ||
+        (outcome.code == RPC_OK && !*health->backup.text))
+        return;
+    health->end = CLI_EXIT_ERROR;
+    if (outcome.code == RPC_OK)
+        snprintf(health->problem, sizeof health->problem, "the backup fails or is behind");
+    else
+        snprintf(health->problem, sizeof health->problem, "cannot check the backup: %s",
+                 outcome.detail);
+}
+
 /* `cluster_id` is that of the servers before this one, or 0. */
-static struct health examine(struct cli_caller *caller, size_t index, uint64_t *cluster_id) {
+static struct health examine(struct cli_caller *caller, size_t index, bool is_strict,
+                             uint64_t *cluster_id) {
     struct health health = {.address = cli_caller_address(caller, index)};
     struct cli_probe probe = {0};
     struct rpc_outcome outcome;
@@ -97,16 +113,17 @@ static struct health examine(struct cli_caller *caller, size_t index, uint64_t *
         snprintf(health.problem, sizeof health.problem, "the alarm CORRUPT is raised");
     }
     if (outcome.code == RPC_OK)
-        cli_caller_ask(caller, index, ask_about_backup, &health, &outcome);
+        examine_backup(caller, index, is_strict, &health);
     return health;
 }
 
 static enum cli_exit examine_all(void *context, struct cli_caller *caller) {
+    const struct cli_flags *flags = context;
     enum cli_exit end = CLI_EXIT_OK;
     uint64_t cluster_id = 0;
     for (size_t i = 0; i < cli_caller_count(caller); i++) {
-        struct health health = examine(caller, i, &cluster_id);
-        print(context, &health);
+        struct health health = examine(caller, i, flags->is_strict, &cluster_id);
+        print(flags, &health);
         if (end == CLI_EXIT_OK)
             end = health.end;
     }

@@ -1,10 +1,12 @@
 /* snapshot inspect, snapshot restore and recover. They need no server. */
+#include "backup/archive.h"
 #include "phalanx/admin/snapshot.h"
 #include "phalanx/admin/sources.h"
 #include "phalanx/output/output.h"
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 /* ---- Output -------------------------------------------------------------------------------- */
 
@@ -149,6 +151,38 @@ enum cli_exit cli_run_snapshot_restore(const struct cli_invocation *invocation) 
     return build(invocation, &s, &target);
 }
 
+static void warn_of_newer_spans(const struct backup_archive *archive,
+                                const struct store_snapshot_info *info) {
+    struct backup_span span = {0};
+    while (backup_next_span(archive, &span))
+        continue;
+    if (span.until.index > info->meta.applied_index || span.until.revision > info->meta.revision)
+        cli_error("recover: warning: the backup reaches further, to revision %" PRId64 ": "
+                  "to keep those writes, use `phalanx backup restore` instead",
+                  span.until.revision);
+}
+
+/* The lost members may have uploaded entries that no survivor has. */
+static void compare_with_backup(const struct cli_flags *flags,
+                                const struct recovery_result *result) {
+    const struct backup_location location = {.url = getenv("BACKUP_URL")};
+    struct backup_archive *archive = NULL;
+    struct failure failure = {0};
+    if (!location.url || !*location.url) {
+        if (!result->is_complete && !flags->is_json)
+            puts(
+                "  note      a continuous backup may have newer writes: see `phalanx backup list`");
+        return;
+    }
+    if (backup_open(&location, NULL, &archive, &failure) == STATUS_OK &&
+        backup_list(archive, result->info.cluster_id) == STATUS_OK)
+        warn_of_newer_spans(archive, &result->info);
+    else
+        cli_error("recover: warning: cannot check BACKUP_URL for newer writes: %s",
+                  archive ? backup_problem(archive) : failure.text);
+    backup_close(archive);
+}
+
 enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
     const struct cli_flags *flags = invocation->flags;
     struct recovery_target target = {.bump = flags->bump_revision, .role = STORE_RESTORE_ALONE};
@@ -159,5 +193,8 @@ enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
         target.bump = RECOVERY_BUMP_SAFE;
     cli_sources_init(&s, invocation);
     s.sources.accepts_minority = true;
-    return build(invocation, &s, &target);
+    enum cli_exit end = build(invocation, &s, &target);
+    if (end == CLI_EXIT_OK && s.result.info.cluster_id != 0)
+        compare_with_backup(flags, &s.result);
+    return end;
 }

@@ -92,8 +92,11 @@ static void dates_entries_to_the_second_during_an_outage_of_two_hours(void **sta
     (void)state;
     for (raft_index i = 1; i <= count; i++)
         backup__marks_add(&marks, &(struct backup_mark){.point = {.index = i, .at_ms = 100 * i}});
-    for (raft_index i = 1; i <= count; i++)
-        assert_in_range(backup__marks_find(&marks, i)->point.at_ms, 100 * i, 100 * i + 1000);
+    for (raft_index i = 1; i <= count; i++) {
+        const struct backup_mark *mark = backup__marks_find(&marks, i);
+        assert_in_range(mark->point.at_ms, 100 * i, 100 * i + 1000);
+        assert_in_range(mark->late_ms, mark->point.at_ms - 100 * i, 1000);
+    }
     backup__marks_drop(&marks, count);
     assert_int_equal(marks.count, 1);
     assert_int_equal(marks.shift, 0);
