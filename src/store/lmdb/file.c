@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Bytes that are read at once. */
-#define PIECE_BYTES MIB
+/* Bytes that are read at once. The kernel reads ahead; a larger buffer only adds page faults. */
+#define PIECE_BYTES (32 * KIB)
 
 /* Read the file from its beginning to its end first. That is faster than in the order of the trees,
  * and a read error is returned here, not raised as a signal. */
