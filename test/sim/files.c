@@ -109,7 +109,8 @@ static void remember(int fd, size_t len, uint64_t offset) {
     CHECK(extent);
     *extent =
         (struct sim_extent){.file = file_of(fd), .offset = offset, .len = len, .old_len = old_len};
-    extent->fd = reopen(fd);
+    const struct sim_extent *last = TAILQ_LAST(&used->unsynced, sim_extents);
+    extent->fd = last && last->file == extent->file ? dup(last->fd) : reopen(fd);
     CHECK(extent->fd >= 0);
     read_bytes(extent->fd, extent->old, old_len, offset);
     TAILQ_INSERT_TAIL(&used->unsynced, extent, link);
