@@ -86,7 +86,8 @@ static void meta_comes_back_as_it_was(void **state) {
     (void)state;
     uint8_t body[KV_META_BYTES];
     struct kv_meta read;
-    struct kv_meta meta = {1, 2, -3, 4, 5, 6, 7, UINT64_MAX, 9, 10, 11, -12, 13, 14, 15, 16, 17, 6};
+    struct kv_meta meta = {1,  2,   -3, 4,  5,  6,  7,  UINT64_MAX, 9, 10,
+                           11, -12, 13, 14, 15, 16, 17, 6,          0};
     kv__meta_encode(&meta, body);
     assert_int_equal(kv__meta_decode(bytes_of(body, sizeof body), &read), STATUS_OK);
     assert_memory_equal(&meta, &read, offsetof(struct kv_meta, alarms)); /* padding follows */
