@@ -191,6 +191,9 @@ struct server_call {
     struct rpc_call *rpc;           /* NULL: it is the key browser's */
 };
 
+/* start.c. Failures are logged. */
+MUST_USE enum status server__start(struct server *s);
+
 /* open.c. Failures are logged. */
 struct store_state_options server__state_options(const struct settings *settings);
 MUST_USE enum status server__open_stores(struct server *s);
