@@ -228,7 +228,9 @@ static void work_out_cluster(struct settings *settings) {
 }
 
 static void work_out(const struct given *given, struct settings *settings) {
-    if (given->from[SETTING_SCRUB_PER_SECOND] == FROM_DEFAULT)
+    /* By its value, so that the output of --check-config means the same when it is read back. */
+    const char *default_scrub = settings__table[SETTING_SCRUB_PER_SECOND].fallback;
+    if (settings->scrub_per_second == strtoull(default_scrub, NULL, 10))
         settings->scrub_bytes_per_second = MIB;
     if (!given->text[SETTING_STATE_RESERVE_MB])
         settings->state_reserve_bytes =
