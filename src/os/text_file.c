@@ -4,7 +4,6 @@
 #include "base/check.h"
 
 #include <errno.h>
-#include <iconv.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -15,7 +14,7 @@ struct text_file {
     bool is_started;
     bool is_utf16;
     bool is_after_return; /* the last character was a carriage return */
-    iconv_t converter;    /* if it is UTF-16 */
+    bool is_big_endian;   /* if it is UTF-16 */
     size_t raw_len;
     char raw[BUFSIZ]; /* read, and not yet decoded */
     size_t text_at;
@@ -43,33 +42,67 @@ static bool starts_with(const struct text_file *f, const char *mark) {
 }
 
 /* Waits for more input only while it may be a byte order mark: somebody may be typing. */
-static bool start(struct text_file *f) {
+static void start(struct text_file *f) {
     f->is_started = true;
     while (f->raw_len < strlen(UTF8_MARK) && (uint8_t)f->raw[0] >= 0xef && read_raw(f) > 0)
         continue;
     if (starts_with(f, UTF8_MARK)) {
         consume(f, strlen(UTF8_MARK));
     } else if (starts_with(f, "\xff\xfe") || starts_with(f, "\xfe\xff")) {
-        f->converter = iconv_open("UTF-8", "UTF-16");
-        f->is_utf16 = (intptr_t)f->converter != -1;
-        return f->is_utf16;
+        f->is_utf16 = true;
+        f->is_big_endian = starts_with(f, "\xfe\xff");
+        consume(f, 2);
     }
-    return true;
 }
 
-/* An incomplete character stays in `raw`. */
-static bool decode(struct text_file *f) {
-    char *from = f->raw;
+static uint32_t utf16_unit(const struct text_file *f, size_t at) {
+    uint32_t first = (uint8_t)f->raw[at], second = (uint8_t)f->raw[at + 1];
+    return f->is_big_endian ? first << 8 | second : second << 8 | first;
+}
+
+static char *put_utf8(char *to, uint32_t code) {
+    static const uint8_t leads[] = {0x00, 0xc0, 0xe0, 0xf0};
+    int more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
+    *to++ = (char)(leads[more] | code >> (6 * more));
+    while (more-- > 0)
+        *to++ = (char)(0x80 | (code >> (6 * more) & 0x3f));
+    return to;
+}
+
+/* Returns the end of `text`, or NULL for an unpaired surrogate. An incomplete character stays in
+ * `raw`. iconv() would load a module for this, which the release archive cannot rely on. */
+static char *take_utf16(struct text_file *f) {
+    enum { HIGH = 0xd800, LOW = 0xdc00, KIND = 0xfc00 };
     char *to = f->text;
-    size_t left = f->raw_len;
-    size_t room = sizeof f->text;
-    if (!f->is_utf16) {
-        to = mempcpy(to, from, left);
-        from += left;
-    } else if (iconv(f->converter, &from, &left, &to, &room) == (size_t)-1 && errno != EINVAL) {
+    size_t at = 0;
+    while (at + 2 <= f->raw_len) {
+        uint32_t code = utf16_unit(f, at);
+        bool is_pair = (code & KIND) == HIGH;
+        if (is_pair && at + 4 > f->raw_len)
+            break;
+        if ((code & KIND) == LOW || (is_pair && (utf16_unit(f, at + 2) & KIND) != LOW))
+            return NULL;
+        if (is_pair)
+            code = 0x10000 + ((code - HIGH) << 10) + (utf16_unit(f, at + 2) - LOW);
+        to = put_utf8(to, code);
+        at += is_pair ? 4 : 2;
+    }
+    consume(f, at);
+    return to;
+}
+
+static char *take_utf8(struct text_file *f) {
+    char *to = mempcpy(f->text, f->raw, f->raw_len);
+    f->raw_len = 0;
+    return to;
+}
+
+static bool decode(struct text_file *f) {
+    const char *to = f->is_utf16 ? take_utf16(f) : take_utf8(f);
+    if (!to) {
+        errno = EILSEQ;
         return false;
     }
-    consume(f, (size_t)(from - f->raw));
     f->text_at = 0;
     f->text_len = 0;
     for (const char *at = f->text; at < to; at++) {
@@ -91,7 +124,9 @@ static ssize_t read_text(void *cookie, char *to, size_t size) {
         }
         if (len <= 0)
             return len;
-        if (!(f->is_started || start(f)) || !decode(f))
+        if (!f->is_started)
+            start(f);
+        if (!decode(f))
             return -1;
     }
     size_t len = least(size, f->text_len - f->text_at);
@@ -102,8 +137,6 @@ static ssize_t read_text(void *cookie, char *to, size_t size) {
 
 static int close_text(void *cookie) {
     struct text_file *f = cookie;
-    if (f->is_utf16)
-        iconv_close(f->converter);
     explicit_bzero(f, sizeof *f); /* it may have held a password */
     free(f);
     return 0;
