@@ -47,8 +47,7 @@ def etcd_members(node):
 
 # The first one, as it makes a network before there are threads (support/mesh.py).
 @test
-def regions_read_at_home_once_all_are_upgraded(story):
-    """The version before would vote too early for read leases."""
+def read_leases_continue_during_an_upgrade(story):
     mesh = Mesh(story)
     mixed = story.directory / "mixed"
     mixed.mkdir()
@@ -74,7 +73,7 @@ def regions_read_at_home_once_all_are_upgraded(story):
 
     wait_until(lambda: readers() > 1, 120, "that members answer reads")
     restart(node, mixed / "phalanx-server")
-    wait_until(lambda: readers() == 1, 60, "that the leader answers alone")
+    wait_until(lambda: readers() > 1, 120, "that members of a mixed cluster serve reads")
     clients.wait_for(written=50)
     restart(node, SERVER)
     wait_until(lambda: readers() > 1, 120, "that members answer reads again")
@@ -131,7 +130,7 @@ def each_version_takes_snapshots_of_the_other(story):
 
 
 @test
-def the_leader_is_pinned_once_all_are_upgraded(story):
+def a_pin_of_the_leader_holds_during_an_upgrade(story):
     cluster = start_previous(story, 3, LEADER_MOVE_S=1)
     first, second, last = story.random.sample(list(cluster), 3)
     change_version(cluster, first, SERVER)
@@ -140,10 +139,10 @@ def the_leader_is_pinned_once_all_are_upgraded(story):
     def pin():
         return story.cli("leader", "pin", first.name, "-addr", first.address, "-timeout", "20s")
 
-    refused = pin()
-    expect(refused.status != 0 and "is pinned" not in refused.out, refused)
+    wait_until(lambda: pin().status == 0, 60, "that a mixed cluster takes the pin")
+    wait_until(lambda: cluster.leader() is first, 60, f"that {first.name} leads")
     change_version(cluster, last, SERVER)
-    wait_until(lambda: pin().status == 0, 60, "that all know of the upgrade")
+    change_version(cluster, first, SERVER)
     wait_until(lambda: cluster.leader() is first, 60, f"that {first.name} leads")
 
 
