@@ -23,12 +23,19 @@ def ids_of(member):
     return {name: one.ID for name, one in member.members().items()}
 
 
+def has_switched(member):
+    return "peer and client listeners are separate" in member.log(everything=True)
+
+
 def upgrade(member, members, **flags):
     before = ids_of(member)
     expect(member.terminate() == 0)
     member.program = PROGRAM
     member.settings["PHALANX_SERVER"] = os.path.abspath(SERVER)
     member.run(**flags)
+    if member.credentials and all(one.program == PROGRAM for one in members):
+        # Members switch to the peer certificates within a second of each other (docs/upgrades.md).
+        wait_until(lambda: all(has_switched(one) for one in members), 60, "that all use the peer certificates")
     for one in members:
         expect(ids_of(one.wait_for_writes()) == before, one.name, "lists other IDs")
         expect(one.etcd_status().header.member_id == before[one.name])
