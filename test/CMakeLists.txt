@@ -79,7 +79,7 @@ endforeach()
 
 # The longest tests start first, so that none of them runs alone at the end.
 set_tests_properties(integration/mesh_test integration/crash_test integration/discovery_test
-  sim/sim_test PROPERTIES COST 100)
+  integration/dashboard_test sim/sim_test PROPERTIES COST 100)
 
 # It makes a sanitizer build of its own, so the other presets leave it out.
 if(CMAKE_BINARY_DIR STREQUAL ${CMAKE_SOURCE_DIR}/build)

@@ -48,4 +48,4 @@ file(GENERATE OUTPUT ${CMAKE_BINARY_DIR}/test/planted/programs CONTENT "${progra
 add_test(NAME planted/each_bug_is_caught_by_a_directed_test
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/plants.sh ${CMAKE_BINARY_DIR})
 set_tests_properties(planted/each_bug_is_caught_by_a_directed_test
-  PROPERTIES LABELS planted TIMEOUT 900)
+  PROPERTIES LABELS planted TIMEOUT 900 COST 100)
