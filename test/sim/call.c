@@ -306,6 +306,10 @@ void sim_call_answer(struct sim_call *call, struct sim_node *node,
                      const struct kv_response *response) {
     struct sim *sim = node->sim;
     struct sim_answer answer = answer_of(call, node, response);
+    /* A renewal that overtakes a large entry has the revision before it (docs/guarantees.md). */
+    if (call->request.operation == KV_LEASE_RENEW && response->status == STATUS_OK &&
+        call->replica.index > replica_meta(node->replica)->applied_index)
+        call->told_revision = 0;
     uint64_t way;
     sim_digest(sim, response->status + ((uint64_t)response->revision << 8));
     LIST_REMOVE(call, link);
