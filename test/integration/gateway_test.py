@@ -11,7 +11,7 @@ import ssl
 import threading
 
 from support import expect, main, test
-from support.story import patient, wait_until
+from support.story import SANITIZERS, patient, wait_until
 from support.tls import Authority
 
 
@@ -408,8 +408,11 @@ def who_does_not_read_is_sent_no_more(story):
     for number in range(100):
         server.client().put("a", str(number))
     expect(get(server, "/health")[0] == 200)
-    refused = sum(b" 429 " in connection.recv(64) for connection in lazy)
-    expect(0 < refused < len(lazy), refused, "were refused")
+    server.wait_for_log("an HTTP client does not read, and others need its memory", 60)
+    with open(f"/proc/{server.process.pid}/status", encoding="ascii") as status:
+        used_mb = next(int(line.split()[1]) for line in status if line.startswith("RssAnon:")) // 1024
+    story.say(used_mb, "MB in use")
+    expect(used_mb < 512 or SANITIZERS, used_mb, "MB are in use")
     for connection in lazy:
         connection.close()
 
