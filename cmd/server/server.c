@@ -196,6 +196,7 @@ static bool is_over(const struct server *s) {
 static void run_with_backup(struct server *s, struct replica_events *events) {
     struct backup_step step = {.began_at_ms = clock_unix_ms(), .status = &s->status};
     replica_hold_log(s->replica, s->archived_index);
+    replica_set_wall_time(s->replica, step.began_at_ms);
     replica_run(s->replica, clock_ms(), events);
     step.meta = replica_meta(s->replica);
     step.leads = replica_leads(s->replica);

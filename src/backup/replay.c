@@ -52,26 +52,34 @@ static enum status start_from(struct replay *r, struct backup_object *base) {
     return backup__load_base(r->archive, base, r->restore);
 }
 
+/* A command's own time is exact. Other entries have the time at which the uploader applied them. */
+static struct backup_mark date_of(const struct backup_cursor *c) {
+    bool is_command = c->entry.type == RAFT_ENTRY_COMMAND;
+    uint64_t at_ms = is_command ? kv_command_wall_at_ms(c->entry.payload) : 0;
+    return at_ms > 0 ? (struct backup_mark){.point.at_ms = at_ms} : c->mark;
+}
+
 static bool is_dated_later(const struct replay *r, const struct backup_mark *mark) {
     return r->target.at_ms > 0 && mark->point.at_ms > r->target.at_ms;
 }
 
 /* An entry that may be on either side of the target's time matters only if it is a command. */
-static bool stops_before(const struct replay *r, const struct backup_cursor *c) {
+static bool stops_before(const struct replay *r, const struct raft_entry *entry,
+                         const struct backup_mark *date) {
     char time[BACKUP_TIME_BYTES];
     struct failure warning;
-    if (!is_dated_later(r, &c->mark))
+    if (!is_dated_later(r, date))
         return false;
-    if (backup__earliest_ms(&c->mark) > r->target.at_ms)
+    if (backup__earliest_ms(date) > r->target.at_ms)
         return true;
-    if (c->entry.type != RAFT_ENTRY_COMMAND)
+    if (entry->type != RAFT_ENTRY_COMMAND)
         return false;
     failure_print(&warning,
                   "writes after revision %" PRId64 " are left out, but may be older than -time: "
-                  "after a restart, failover or backup outage, they are only known to precede %s. "
+                  "they were logged without a time, and are only known to precede %s. "
                   "To include them, use that time or -revision %" PRId64,
-                  meta_of(r)->revision, backup_print_time(time, c->mark.point.at_ms),
-                  c->mark.point.revision);
+                  meta_of(r)->revision, backup_print_time(time, date->point.at_ms),
+                  date->point.revision);
     backup__warn(r->archive, warning.text);
     return true;
 }
@@ -82,7 +90,8 @@ static enum status apply_segment(struct replay *r, struct backup_object *segment
     while (!is_done(r) && backup__next_entry(&c)) {
         if (c.entry.index <= meta_of(r)->applied_index)
             continue;
-        r->is_past_time = stops_before(r, &c);
+        const struct backup_mark date = date_of(&c);
+        r->is_past_time = stops_before(r, &c.entry, &date);
         if (r->is_past_time)
             break;
         enum status status = store_restore_apply(r->restore, &c.entry);
@@ -91,8 +100,8 @@ static enum status apply_segment(struct replay *r, struct backup_object *segment
             return FAILURE(&a->failure, status, "cannot apply log entry %" PRIu64 ": %s",
                            c.entry.index, status_text(status));
         r->reached_ms = c.mark.point.at_ms;
-        if (!is_dated_later(r, &c.mark))
-            r->at_ms = c.mark.point.at_ms;
+        if (!is_dated_later(r, &date))
+            r->at_ms = date.point.at_ms;
         if (c.entry.index == c.mark.point.index &&
             (meta_of(r)->hash != c.mark.hash || meta_of(r)->revision != c.mark.point.revision))
             return backup__reject(a, segment, "does not replay to its state hash");

@@ -9,6 +9,7 @@
 #define FLAG_CALLER 8
 #define FLAG_SWEEPS_LITTLE 16
 #define FLAG_BUDGET 32
+#define FLAG_WALL_TIME 64
 
 #define CALLER_STRICT 1
 #define CALLER_REPLICA 2
@@ -154,7 +155,7 @@ static void put_caller(struct wire_writer *w, const struct kv_caller *caller) {
 }
 
 unsigned kv_command_format(const struct kv_request *request) {
-    if (request->txn.len > REQUEST_BYTES_MAX)
+    if (request->txn.len > REQUEST_BYTES_MAX || request->wall_at_ms > 0)
         return KV_FORMAT_2_2;
     if (request->has_budget || request->operation == KV_LEASE_CHECKPOINT)
         return KV_FORMAT_2_2;
@@ -181,8 +182,11 @@ static void put_command(struct wire_writer *w, const struct kv_request *request,
                              (request->is_freeing ? FLAG_FREEING : 0) |
                              (has_caller(request) ? FLAG_CALLER : 0) |
                              (request->has_budget ? FLAG_BUDGET : 0) |
+                             (request->wall_at_ms > 0 ? FLAG_WALL_TIME : 0) |
                              (request->sweeps_little ? FLAG_SWEEPS_LITTLE : 0)));
     wire_put_u64(w, logged_ms);
+    if (request->wall_at_ms > 0)
+        wire_put_varint(w, request->wall_at_ms);
     if (request->has_request_id) {
         wire_put_u64(w, request->client_id);
         wire_put_varint(w, request->sequence);
@@ -304,6 +308,8 @@ enum status kv__command_decode(struct bytes payload, struct kv_command *ret_comm
     bool is_known = find_operation(wire_get_u8(&r), &request->operation);
     uint8_t flags = wire_get_u8(&r);
     command.logged_ms = wire_get_u64(&r);
+    if (flags & FLAG_WALL_TIME)
+        request->wall_at_ms = wire_get_varint(&r);
     request->has_request_id = flags & FLAG_REQUEST_ID;
     if (request->has_request_id) {
         request->client_id = wire_get_u64(&r);
@@ -319,7 +325,7 @@ enum status kv__command_decode(struct bytes payload, struct kv_command *ret_comm
         get_caller(&r, &request->caller);
     if (is_known)
         get_content(&r, request);
-    unsigned last_flag = version >= KV_FORMAT_2_2 ? FLAG_BUDGET : FLAG_SWEEPS_LITTLE;
+    unsigned last_flag = version >= KV_FORMAT_2_2 ? FLAG_WALL_TIME : FLAG_SWEEPS_LITTLE;
     bool is_sound = is_known && wire_reader_is_done(&r) && flags < 2 * last_flag &&
                     kv_request_check(request) == NULL;
     if (!is_sound)
@@ -332,6 +338,11 @@ bool kv_command_is_freeing(struct bytes payload) {
     struct kv_command command;
     return kv__command_decode(payload, &command) == STATUS_OK &&
            kv_request_is_freeing(&command.request);
+}
+
+uint64_t kv_command_wall_at_ms(struct bytes payload) {
+    struct kv_command command;
+    return kv__command_decode(payload, &command) == STATUS_OK ? command.request.wall_at_ms : 0;
 }
 
 bool kv_command_is_auth_change(struct bytes payload) {

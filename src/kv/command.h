@@ -4,8 +4,10 @@
  *     u8  operation
  *     u8  flags: 1 = has a request id, 2 = has a previous revision,
  *         4 = a transaction without puts, 8 = has a caller,
- *         16 = sweeps little, 32 = a transaction with a budget (format 4)
+ *         16 = sweeps little, 32 = a transaction with a budget (format 4),
+ *         64 = has a wall time (format 4)
  *     u64 logged time, ms                little-endian, as all with a size
+ *     wall time, ms since 1970           with flag 64; the machine ignores it
  *     u64 client id, sequence            with flag 1
  *     previous revision                  with flag 2
  *     caller                             with flag 8: u8 flags, 1 = strict login, 2 = the replica;

@@ -271,6 +271,7 @@ struct kv_request {
     bool may_be_large;     /* txn: kv_txn_may_be_large(); not part of the command */
     bool has_budget;       /* txn: the limits of budget.h apply; needs KV_FORMAT_2_2 */
     bool sweeps_little;    /* removes no more old versions than it has to; 2.0 does not know this */
+    uint64_t wall_at_ms;   /* when it was proposed, for the backup; needs KV_FORMAT_2_2; 0: unset */
     int64_t revision;      /* compact */
     int64_t lease;
     int64_t ttl_s;          /* lease grant */
@@ -461,6 +462,8 @@ unsigned kv_command_format(const struct kv_request *request);
 unsigned kv_format_of_version(const char *version);
 /* kv_request_is_freeing() of an entry's command. */
 bool kv_command_is_freeing(struct bytes payload);
+/* Its request's `wall_at_ms`. */
+uint64_t kv_command_wall_at_ms(struct bytes payload);
 /* Whether it revokes this lease, or changes users or roles. */
 bool kv_command_may_prevent_renewal(struct bytes payload, int64_t lease);
 /* Whether it sets a setting of the cluster. */

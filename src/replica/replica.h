@@ -420,6 +420,9 @@ bool replica_all_support(const struct replica *replica, unsigned format);
  * Same thread. */
 void replica_hold_log(struct replica *replica, raft_index index);
 
+/* Date the commands of the next run, for the backup. No decision depends on it. Same thread. */
+void replica_set_wall_time(struct replica *replica, uint64_t at_ms);
+
 /* The state after the last entry that is completely applied. Borrowed until the next run. */
 const struct kv_meta *replica_meta(const struct replica *replica);
 

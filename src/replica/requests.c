@@ -84,12 +84,17 @@ static bool is_over_budget(struct replica *r, const struct kv_request *request) 
            kv_machine_is_over_budget(r->machine, request);
 }
 
+void replica_set_wall_time(struct replica *r, uint64_t at_ms) {
+    r->wall_at_ms = at_ms;
+}
+
 enum status replica__propose(struct replica *r, const struct kv_request *wanted,
                              struct replica_request *request) {
     struct kv_request proposed = *wanted;
     const struct kv_request *command = &proposed;
     proposed.sweeps_little = sweeps_little(r);
     proposed.has_budget = gets_budget(r, wanted);
+    proposed.wall_at_ms = replica_all_support(r, KV_FORMAT_2_2) ? r->wall_at_ms : 0;
     size_t size = kv_command_size(command);
     if (!pending_has_room(&r->pending_log, size))
         return STATUS_OVERLOAD;

@@ -116,6 +116,24 @@ def a_time_is_exact_or_gives_a_warning(story):
 
 
 @test
+def a_time_is_exact_after_an_outage_and_a_restart(story):
+    bucket = Bucket(story)
+    archive = Archive(story, **bucket.settings)
+    server = start(story, archive)
+    bucket.errors = itertools.repeat((403, "AccessDenied"))
+    moments = {}
+    for value in "abc":
+        server.put("key", value)
+        moments[value] = now()
+    server.kill()
+    bucket.errors = iter(())
+    put(server.start(), "later")
+    for value, moment in moments.items():
+        expect(archive.keys("-time", moment) == {"key": value}, value)
+        expect(archive.run("export", "-time", moment)[2] == "")
+
+
+@test
 def unencrypted_objects_need_consent_when_a_key_is_set(story):
     archive = Archive(story)
     server = put(start(story, archive), "plain")
