@@ -75,7 +75,7 @@ own    | src/series/**        | $common src/series/**                 | time ser
 own    | src/debug/**         | $common src/series/series.h src/debug/** | debug knows what it shows
 own    | src/etcd_data/bolt/**          | $common src/etcd_data/bolt/**                   | who reads and writes etcd's files knows the ground floor
 own    | src/etcd_data/**     | $common src/kv/kv.h src/kv/load.h src/kv/record.h src/kv/auth.h src/kv/lease.h src/kv/version.h src/etcd_data/** | etcd's records map to those of the data model
-own    | src/recovery/**      | $common src/raft/raft.h src/kv/kv.h src/kv/load.h src/store/restore.h src/store/survivor.h src/etcd_data/*.h src/recovery/** | recovery feeds the offline builder
+own    | src/recovery/**      | $common src/raft/raft.h src/kv/kv.h src/kv/load.h src/store/restore.h src/store/survivor.h src/etcd_data/*.h src/backup/archive.h src/recovery/** | recovery feeds the offline builder
 own    | src/backup/**        | $common src/gossip/gossip.h src/runtime/state_ref.h src/store/restore.h src/backup/** | backup reads the stores and feeds the offline builder
 own    | cmd/server/**        | $doors cmd/server/**                  | a program enters rooms by their doors
 own    | cmd/phalanx/**       | $doors cmd/phalanx/**                 | a program enters rooms by their doors

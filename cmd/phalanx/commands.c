@@ -211,8 +211,9 @@ const struct cli_command cli_commands[] = {
     {"recover", "DIR...", NULL, "make a new cluster from the survivors of a lost majority",
      "Reads the data directories of stopped members and applies the newest log to its end. Writes\n"
      "that only the lost members had are gone, so the revision is bumped and watchers list again.\n"
+     "With BACKUP_URL set, the writes in the continuous backup are kept too.\n"
      "-data-dir is a new directory, or one of the DIRs, whose data is then set aside.",
-     1, SIZE_MAX, BUILDING | BIT(NO_BUMP), cli_run_recover},
+     1, SIZE_MAX, BUILDING | BIT(NO_BUMP) | BIT(ALLOW_PLAINTEXT), cli_run_recover},
     {"backup list", "URL", NULL, "show the revisions and times that a backup can restore",
      BACKUP_URL, 1, 1, BIT(OUTPUT), cli_run_backup_list},
     {"backup verify", "URL", NULL, "read a whole backup, replay it and compare state hashes",

@@ -236,6 +236,9 @@ static enum status open_state(struct server *s) {
 static enum status prepare_directory(struct server *s) {
     struct failure failure = {0};
     enum recovery_wish wish = s->settings->is_forcing_new_cluster ? RECOVERY_FORCE : RECOVERY_SERVE;
+    if (wish == RECOVERY_FORCE && s->settings->backup_url[0] != '\0')
+        log_warn("--force-new-cluster does not read the backup, which may have newer writes; "
+                 "`phalanx recover` does");
     enum status status =
         recovery_at_start(s->directory, s->settings->is_rejoining ? RECOVERY_REJOIN : wish,
                           &failure);

@@ -60,6 +60,9 @@ struct backup_span {
 /* Advance `span`, which starts as zeros, in the order of cluster and index. False: no more. */
 bool backup_next_span(const struct backup_archive *archive, struct backup_span *span);
 
+/* The cluster's highest index in any object; 0: it has none. */
+raft_index backup_last_index(const struct backup_archive *archive, uint64_t cluster_id);
+
 struct backup_totals {
     uint64_t objects;
     uint64_t bytes;
@@ -85,5 +88,10 @@ struct backup_target {
 MUST_USE enum status backup_replay(struct backup_archive *archive,
                                    const struct backup_target *target,
                                    struct store_restore **ret_restore, uint64_t *ret_at_ms);
+
+/* Apply the segments that follow the state in `restore`, as far as they lead. An unreadable one is
+ * a warning: compare the state with backup_last_index() afterwards. */
+MUST_USE enum status backup_continue(struct backup_archive *archive, uint64_t cluster_id,
+                                     struct store_restore *restore);
 
 #endif

@@ -73,7 +73,7 @@ struct backup_object *backup__newest_base(const struct backup_archive *a, uint64
     return NULL;
 }
 
-raft_index backup__last_index(const struct backup_archive *a, uint64_t cluster_id) {
+raft_index backup_last_index(const struct backup_archive *a, uint64_t cluster_id) {
     raft_index last = 0;
     for (size_t i = 0; i < a->count; i++)
         if (a->objects[i].cluster_id == cluster_id && a->objects[i].end.index > last)
@@ -103,7 +103,7 @@ struct backup_span backup__span_from(const struct backup_archive *a,
         if (object->end.at_ms > span.until.at_ms)
             span.until.at_ms = object->end.at_ms;
     }
-    span.ends_at_gap = span.until.index < backup__last_index(a, span.cluster_id);
+    span.ends_at_gap = span.until.index < backup_last_index(a, span.cluster_id);
     return span;
 }
 

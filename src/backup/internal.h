@@ -58,7 +58,6 @@ struct backup_object *backup__newest_base(const struct backup_archive *a, uint64
                                           uint64_t until_ms);
 struct backup_span backup__span_from(const struct backup_archive *a,
                                      const struct backup_object *base);
-raft_index backup__last_index(const struct backup_archive *a, uint64_t cluster_id);
 /* The stored size of a base's parts, and of the segments after it. */
 uint64_t backup__base_bytes(const struct backup_archive *a, const struct backup_object *base);
 uint64_t backup__bytes_after(const struct backup_archive *a, const struct backup_object *base);

@@ -159,7 +159,7 @@ static enum status choose_cluster(struct replay *r) {
             return FAILURE(&a->failure, STATUS_INVALID,
                            "the archive holds several clusters: name one with -cluster");
     }
-    r->last_index = backup__last_index(a, r->target.cluster_id);
+    r->last_index = backup_last_index(a, r->target.cluster_id);
     return STATUS_OK;
 }
 
@@ -229,6 +229,15 @@ enum status backup_replay(struct backup_archive *archive, const struct backup_ta
     return STATUS_OK;
 }
 
+enum status backup_continue(struct backup_archive *archive, uint64_t cluster_id,
+                            struct store_restore *restore) {
+    struct replay r = {.archive = archive,
+                       .target.cluster_id = cluster_id,
+                       .last_index = backup_last_index(archive, cluster_id),
+                       .restore = restore};
+    return apply_listed(&r);
+}
+
 /* ---- Verifying ----------------------------------------------------------------------------- */
 
 static struct backup_object *first_base_of(const struct backup_archive *a,
@@ -246,7 +255,7 @@ static enum status replay_spans(struct replay *r) {
     for (struct backup_span span = done; status == STATUS_OK && backup_next_span(r->archive, &span);
          span = done) {
         r->target.cluster_id = span.cluster_id;
-        r->last_index = backup__last_index(r->archive, span.cluster_id);
+        r->last_index = backup_last_index(r->archive, span.cluster_id);
         status = start_from(r, first_base_of(r->archive, &span));
         if (status == STATUS_OK) {
             status = apply_segments(r);

@@ -45,7 +45,7 @@ static enum status compare_entry(void *context, const struct raft_entry *own) {
 static enum status check_history(struct backup_uploader *u, uint64_t cluster_id) {
     struct backup_archive *a = u->segments.archive;
     enum status status = STATUS_OK;
-    if (backup__last_index(a, cluster_id) > backup__look(u).applied_index) {
+    if (backup_last_index(a, cluster_id) > backup__look(u).applied_index) {
         status = STATUS_PRECONDITION;
     } else if (a->count > 0 && backup__is_segment(&a->objects[a->count - 1])) {
         status = backup__read(a, &a->objects[a->count - 1]);

@@ -1,1 +1,1 @@
-phalanx_room(recovery ROOMS etcd_data store kv raft ground)
+phalanx_room(recovery ROOMS backup etcd_data store kv raft ground)

@@ -22,6 +22,18 @@ MUST_USE enum status recovery__read_snapshot(struct recovery *r);
 MUST_USE enum status recovery__read_survivors(struct recovery *r);
 MUST_USE enum status recovery__read_etcd(struct recovery *r);
 
+static inline const struct kv_meta *recovery__meta(const struct recovery *r) {
+    return kv_machine_meta(store_restore_machine(r->restore));
+}
+
+/* ---- The continuous backup (backup.c); without one these do nothing ------------------------- */
+
+/* Apply the archived entries that follow r->restore. */
+MUST_USE enum status recovery__apply_backup(struct recovery *r);
+
+/* Archived entries that r->restore still lacks are a loss. */
+MUST_USE enum status recovery__check_backup(struct recovery *r);
+
 /* ---- Reporting (report.c) ------------------------------------------------------------------ */
 
 /* A kv_sink that counts progress. */

@@ -9,6 +9,7 @@
 #ifndef PHALANX_RECOVERY_H
 #define PHALANX_RECOVERY_H
 
+#include "backup/archive.h"
 #include "base/failure.h"
 #include "store/restore.h"
 
@@ -19,6 +20,7 @@ struct recovery_sources {
     bool accepts_minority;  /* warn if acknowledged writes may be in files that are not given */
     bool accepts_loss;      /* the same, and also if a log is corrupt or etcd reported corruption */
     bool ignores_passwords; /* do not refuse hashes that cannot be used */
+    struct backup_archive *backup; /* adds its entries to data directories; NULL: none */
     void *context;
     void (*warn)(void *context, const char *text);
     void (*progress)(void *context, uint64_t done_bytes,
@@ -38,7 +40,8 @@ struct recovery_result {
     /* Of a RECOVERY_SNAPSHOT, what the file says. Otherwise the same for the state that was read,
      * with version 0. Both before any bump. */
     struct store_snapshot_info info;
-    uint64_t entry_count; /* applied from a log */
+    uint64_t entry_count;        /* applied from a log */
+    uint64_t backup_entry_count; /* applied from the backup */
     size_t user_count;
     size_t role_count;
     bool is_complete;       /* the sources hold every write that their cluster acknowledged */

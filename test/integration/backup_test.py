@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Continuous backup into a directory, and into a bucket that fails."""
 
+import contextlib
 import datetime
 import itertools
 import shlex
@@ -10,6 +11,7 @@ import time
 from support import backup, expect, main, test
 from support.backup import KEY, OTHER_KEY, Archive, progress, wait_until_archived
 from support.browser import Browser, find_browser
+from support.client import CallFailed
 from support.s3 import SECRET, Bucket
 from support.shell import Shell
 from support.story import slowness, wait_until
@@ -34,6 +36,13 @@ def wait_for_warning(server, text):
     expect(status == 0 and text.encode() in err, status, err)
     status, _, err = sh("health", "-strict")
     expect(status == 1 and text.encode() in err, status, err)
+
+
+def recover(story, archive, source, *flags):
+    server = story.server()
+    status, _, err = story.cli("recover", source, "-data-dir", server.data_dir, *flags, **archive.settings)
+    expect(status == 0, err)
+    return {item["key"]: item["value"] for item in Shell(server.start().address).json("export")["items"]}
 
 
 def now():
@@ -149,15 +158,40 @@ def unencrypted_objects_need_consent_when_a_key_is_set(story):
 
 
 @test
-def recover_warns_of_a_backup_that_reaches_further(story):
-    archive = Archive(story)
-    server = start(story, archive, LOG_RESERVE_MB=1, STATE_OVERLAY_MB=1)
+def recover_applies_a_backup_that_reaches_further(story):
+    archive = Archive(story, BACKUP_KEY=KEY)
+    server = start(story, archive, LOG_RESERVE_MB=1, STATE_OVERLAY_MB=1, STATE_FLUSH_MS=600_000)
     server.terminate()
     behind = shutil.copytree(server.data_dir, story.directory / "behind")
-    put(server.start(), "newer").terminate()
-    for source in (behind, server.data_dir):
-        status, _, err = story.cli("recover", source, "-data-dir", source, **archive.settings)
-        expect(status == 0 and ("reaches further, to revision 2" in err) == (source == behind), status, err)
+    put(server.start(), "archived").kill()
+    server.settings["BACKUP_URL"] = ""
+    server.start().put("key", "only logged")
+    server.kill()
+    expect(recover(story, archive, behind) == {"key": "archived"})
+    expect(recover(story, archive, server.data_dir) == {"key": "only logged"})
+
+    archive.settings["BACKUP_KEY"] = OTHER_KEY
+    status, _, err = story.cli("recover", behind, "-data-dir", behind, **archive.settings)
+    expect(status == 1 and "wrong key" in err and "reaches further, to revision 2" in err, status, err)
+    expect(recover(story, archive, behind, "-accept-loss") == {})
+
+
+@test
+def recover_prefers_the_backup_to_a_deposed_leaders_log(story):
+    archive = Archive(story)
+    cluster = story.cluster(3, **archive.settings).start()
+    deposed = wait_until_archived(cluster.leader())
+    others = cluster.others(deposed)
+    for node in others:
+        node.kill()
+    for number in range(10):
+        with contextlib.suppress(CallFailed):
+            deposed.standing_client().put(f"uncommitted/{number}", "1", timeout=0.02)
+    deposed.kill()
+    for node in others:
+        node.launch()
+    put(cluster.leader(), "committed")
+    expect(recover(story, archive, deposed.data_dir) == {"key": "committed"})
 
 
 @test

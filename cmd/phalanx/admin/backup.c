@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stdlib.h>
 
 struct job {
     const struct cli_invocation *invocation;
@@ -201,8 +200,7 @@ static enum cli_exit refuse(const struct cli_invocation *invocation, const char 
 static enum cli_exit run(const struct cli_invocation *invocation,
                          enum cli_exit (*step)(struct job *job)) {
     const struct cli_flags *flags = invocation->flags;
-    const struct backup_location location = {invocation->arguments[0], getenv("BACKUP_KEY"),
-                                             getenv("BACKUP_KEY_FILE")};
+    const char *url = invocation->arguments[0];
     struct job job = {.invocation = invocation,
                       .flags = flags,
                       .target = {.cluster_id = flags->cluster_id,
@@ -212,17 +210,14 @@ static enum cli_exit run(const struct cli_invocation *invocation,
     if (flags->revision > 0 && flags->at_ms > 0)
         return refuse(invocation, "give either -revision or -time");
     cli_sources_init(&job.reporter, invocation);
-    const struct recovery_sources *hooks = &job.reporter.sources;
-    const struct backup_observer observer = {hooks->context, hooks->warn, hooks->progress};
-    if (backup_open(&location, &observer, &job.archive, &job.reporter.failure) != STATUS_OK)
+    if (!cli_sources_open_backup(&job.reporter, flags, url))
         return refuse(invocation, job.reporter.failure.text);
-    if (!flags->allows_plaintext)
-        backup_refuse_plaintext(job.archive);
+    job.archive = job.reporter.sources.backup;
     enum cli_exit end;
     if (backup_list(job.archive, 0) != STATUS_OK)
-        end = fail(&job, location.url, backup_problem(job.archive));
+        end = fail(&job, url, backup_problem(job.archive));
     else if (backup_totals(job.archive).objects == 0)
-        end = fail(&job, location.url, "there is no backup at this URL");
+        end = fail(&job, url, "there is no backup at this URL");
     else
         end = step(&job);
     store_restore_free(job.restore);

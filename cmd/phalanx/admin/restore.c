@@ -28,6 +28,7 @@ static void print_json(const struct recovery_result *result) {
         json_u64(&json, "user_count", result->user_count);
         json_u64(&json, "role_count", result->role_count);
         json_u64(&json, "log_entries", result->entry_count);
+        json_u64(&json, "backup_entries", result->backup_entry_count);
         json_bool(&json, "complete", result->is_complete);
     }
     if (result->bump > 0)
@@ -44,6 +45,8 @@ static void print_text(const struct recovery_result *result) {
         printf("  cluster   %016" PRIx64 "\n", result->info.cluster_id);
     printf("  applied   index %" PRIu64 " of term %" PRIu64 ", %" PRIu64 " entries from its log\n",
            meta->applied_index, meta->applied_term, result->entry_count);
+    if (result->backup_entry_count > 0)
+        printf("  backup    %" PRIu64 " entries from BACKUP_URL\n", result->backup_entry_count);
     printf("  keys      %" PRIu64 " with %" PRIu64 " bytes, revision %" PRId64
            ", compacted at %" PRId64 "\n",
            meta->key_count, meta->key_value_bytes, meta->revision, meta->compact_revision);
@@ -151,38 +154,6 @@ enum cli_exit cli_run_snapshot_restore(const struct cli_invocation *invocation) 
     return build(invocation, &s, &target);
 }
 
-static void warn_of_newer_spans(const struct backup_archive *archive,
-                                const struct store_snapshot_info *info) {
-    struct backup_span span = {0};
-    while (backup_next_span(archive, &span))
-        continue;
-    if (span.until.index > info->meta.applied_index || span.until.revision > info->meta.revision)
-        cli_error("recover: warning: the backup reaches further, to revision %" PRId64 ": "
-                  "to keep those writes, use `phalanx backup restore` instead",
-                  span.until.revision);
-}
-
-/* The lost members may have uploaded entries that no survivor has. */
-static void compare_with_backup(const struct cli_flags *flags,
-                                const struct recovery_result *result) {
-    const struct backup_location location = {.url = getenv("BACKUP_URL")};
-    struct backup_archive *archive = NULL;
-    struct failure failure = {0};
-    if (!location.url || !*location.url) {
-        if (!result->is_complete && !flags->is_json)
-            puts(
-                "  note      a continuous backup may have newer writes: see `phalanx backup list`");
-        return;
-    }
-    if (backup_open(&location, NULL, &archive, &failure) == STATUS_OK &&
-        backup_list(archive, result->info.cluster_id) == STATUS_OK)
-        warn_of_newer_spans(archive, &result->info);
-    else
-        cli_error("recover: warning: cannot check BACKUP_URL for newer writes: %s",
-                  archive ? backup_problem(archive) : failure.text);
-    backup_close(archive);
-}
-
 enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
     const struct cli_flags *flags = invocation->flags;
     struct recovery_target target = {.bump = flags->bump_revision, .role = STORE_RESTORE_ALONE};
@@ -193,8 +164,14 @@ enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
         target.bump = RECOVERY_BUMP_SAFE;
     cli_sources_init(&s, invocation);
     s.sources.accepts_minority = true;
+    const char *url = getenv("BACKUP_URL");
+    if (url && *url && !cli_sources_open_backup(&s, flags, url)) {
+        cli_error("recover: BACKUP_URL: %s", s.failure.text);
+        return CLI_EXIT_USAGE;
+    }
     enum cli_exit end = build(invocation, &s, &target);
-    if (end == CLI_EXIT_OK && s.result.info.cluster_id != 0)
-        compare_with_backup(flags, &s.result);
+    if (end == CLI_EXIT_OK && !s.sources.backup && !s.result.is_complete && !flags->is_json)
+        puts("  note      a continuous backup may have newer writes: set BACKUP_URL to apply them");
+    backup_close(s.sources.backup);
     return end;
 }

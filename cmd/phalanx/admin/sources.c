@@ -2,6 +2,8 @@
 
 #include "phalanx/output/output.h"
 
+#include <stdlib.h>
+
 static void warn(void *context, const char *text) {
     struct cli_progress *progress = context;
     cli_progress_close(progress);
@@ -22,6 +24,17 @@ void cli_sources_init(struct cli_sources *s, const struct cli_invocation *invoca
                                           .warn = warn,
                                           .progress = show_progress}};
     cli_progress_init(&s->progress, invocation->command->name, NULL, false);
+}
+
+bool cli_sources_open_backup(struct cli_sources *s, const struct cli_flags *flags,
+                             const char *url) {
+    const struct backup_location location = {url, getenv("BACKUP_KEY"), getenv("BACKUP_KEY_FILE")};
+    const struct backup_observer observer = {&s->progress, warn, show_progress};
+    if (backup_open(&location, &observer, &s->sources.backup, &s->failure) != STATUS_OK)
+        return false;
+    if (!flags->allows_plaintext)
+        backup_refuse_plaintext(s->sources.backup);
+    return true;
 }
 
 bool cli_sources_finish(struct cli_sources *s, enum status status) {

@@ -19,4 +19,7 @@ void cli_sources_init(struct cli_sources *s, const struct cli_invocation *invoca
 /* Reading them has ended with `status`. False: it failed, and a line on stderr says why. */
 MUST_USE bool cli_sources_finish(struct cli_sources *s, enum status status);
 
+/* Set `sources.backup`, which the caller closes. False: `failure` names the invalid setting. */
+bool cli_sources_open_backup(struct cli_sources *s, const struct cli_flags *flags, const char *url);
+
 #endif
