@@ -180,7 +180,9 @@ static void follow(struct backup_uploader *u, const struct node_member *leader) 
         failure_print(&u->segments.problem, "the leader %s has no BACKUP_URL", leader->name);
     if (told->index == 0)
         return;
-    u->shared.shipped_index = told->index;
+    /* A new leader's last report may be older than what this node knows, and has cut its log to. */
+    if (told->index > u->shared.shipped_index)
+        u->shared.shipped_index = told->index;
     u->shared.from_ms = told->from_ms;
     u->shared.until_ms = told->until_ms;
     backup__marks_drop(&u->marks, told->index);

@@ -81,6 +81,26 @@ def a_follower_uploads_when_no_leader_can_be_elected(story):
 
 
 @test
+def the_archived_index_does_not_fall_when_leadership_moves(story):
+    cluster = story.cluster(3, LOG_KEEP_ENTRIES=0, STATE_FLUSH_MS=50, **Archive(story).settings).start()
+    highest = {wait_until_archived(node): 0 for node in cluster}
+    backup.Writers(story, cluster).start()
+
+    def lowest():
+        for node, before in highest.items():
+            highest[node] = progress(node)["archived_index"]
+            expect(highest[node] >= before, node.name, before, highest[node])
+        return min(highest.values())
+    for node in cluster:
+        Shell(node.address).ok("transfer-leader", node.name, "-timeout", "60s")
+        index = node.status().applied_index
+        wait_until(lambda index=index: lowest() >= index, 60, "the new leader's upload")
+    for node in cluster:
+        node.terminate()
+        expect("backup failed" not in node.log(), node.log())
+
+
+@test
 def an_export_undoes_a_delete(story):
     archive = Archive(story)
     server = start(story, archive)
