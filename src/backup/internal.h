@@ -90,7 +90,8 @@ MUST_USE enum status backup__check_manifest(struct backup_archive *a, struct bac
 /* ---- Deleting (prune.c) -------------------------------------------------------------------- */
 
 /* Both work on a listing of one cluster, and outdate it. They may be interrupted anywhere. */
-MUST_USE enum status backup__prune(struct backup_archive *a, uint64_t keep_from_ms);
+MUST_USE enum status backup__prune(struct backup_archive *a, uint64_t now_ms,
+                                   uint64_t retention_ms);
 MUST_USE enum status backup__merge(struct backup_archive *a);
 
 #endif

@@ -1,6 +1,11 @@
 /* The only code that deletes objects. What replaces them is read back first. */
 #include "backup/internal.h"
 
+/* Of the object that was read last. */
+static bool is_unauthenticated(const struct backup_archive *a) {
+    return a->keys.count > 0 && a->protection == BACKUP_PLAINTEXT;
+}
+
 /* ---- Retention ----------------------------------------------------------------------------- */
 
 /* `oldest` is the first base to keep. Parts without a manifest are of an interrupted upload. */
@@ -15,18 +20,35 @@ static bool is_expired(const struct backup_object *object, const struct backup_o
     return object->end.at_ms < oldest->end.at_ms;
 }
 
+/* A base that was taken while the clock was set back looks older than what it would replace. */
+static bool hides_recent(const struct backup_archive *a, const struct backup_object *oldest,
+                         uint64_t keep_from_ms, uint64_t now_ms) {
+    for (size_t i = 0; i < a->count; i++) {
+        const struct backup_object *object = &a->objects[i];
+        if (object->end.at_ms > keep_from_ms && object->end.at_ms <= now_ms &&
+            is_expired(object, oldest))
+            return true;
+    }
+    return false;
+}
+
 /* Manifests come first in the listing, so no base is ever listed without what it needs. */
-enum status backup__prune(struct backup_archive *a, uint64_t keep_from_ms) {
+enum status backup__prune(struct backup_archive *a, uint64_t now_ms, uint64_t retention_ms) {
+    uint64_t keep_from_ms = now_ms - least(retention_ms, now_ms);
     struct backup_object *oldest =
         a->count > 0 ? backup__newest_base(a, a->objects->cluster_id, keep_from_ms) : NULL;
+    if (!oldest || hides_recent(a, oldest, keep_from_ms, now_ms))
+        return STATUS_OK;
     enum status status = STATUS_OK;
     bool is_checked = false;
-    for (size_t i = 0; oldest && i < a->count && status == STATUS_OK; i++) {
+    for (size_t i = 0; i < a->count && status == STATUS_OK; i++) {
         if (!is_expired(&a->objects[i], oldest))
             continue;
         if (!is_checked)
             status = backup__check_base(a, oldest);
         is_checked = true;
+        if (status == STATUS_OK && is_unauthenticated(a))
+            break;
         if (status == STATUS_OK)
             status = backup__remove(a, &a->objects[i]);
     }
@@ -61,7 +83,7 @@ static enum status merge_some(struct backup_archive *a, size_t *next, size_t end
         struct backup_object *segment = &a->objects[(*next)++];
         status = backup__read(a, segment);
         /* Encrypting it would vouch for content that anybody could have written. */
-        if (status == STATUS_OK && a->keys.count > 0 && a->protection == BACKUP_PLAINTEXT)
+        if (status == STATUS_OK && is_unauthenticated(a))
             status = STATUS_STALE;
         if (status == STATUS_OK && !backup__append(&content, backup__bytes(&a->content)))
             status = FAILURE(&a->failure, STATUS_NO_MEMORY, "out of memory");

@@ -66,11 +66,10 @@ static enum status check_span(struct backup_uploader *u, const struct backup_sha
 
 static enum status maintain(struct backup_uploader *u, const struct backup_shared *seen) {
     struct backup_archive *a = u->bases.archive;
-    uint64_t now_ms = clock_unix_ms();
     enum status status = check_span(u, seen);
     if (status != STATUS_OK || u->config.retention_ms == 0)
         return status;
-    status = backup__prune(a, now_ms - least(u->config.retention_ms, now_ms));
+    status = backup__prune(a, clock_unix_ms(), u->config.retention_ms);
     if (status == STATUS_OK)
         status = check_span(u, seen);
     return status == STATUS_OK ? backup__merge(a) : status;

@@ -1,9 +1,9 @@
 """A node repairs corruption only. For a problem of LMDB it stops, names it, and keeps its data."""
 
 import shutil
-import subprocess
 
 from support import expect, main, test
+from support.preload import preloading
 
 PAGE = 4096
 PASSING, DAMAGED, VERSION = 1, 12, 15  # exit statuses
@@ -40,14 +40,6 @@ char *mdb_version(int *major, int *minor, int *patch) {
     return "";
 }
 """
-
-
-def preloading(story, source):
-    """The environment of a server in which this C code replaces functions of its libraries."""
-    library = story.directory / "preloaded.so"
-    subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-", "-o", library],
-                   input=source, text=True, check=True)
-    return {"LD_PRELOAD": library, "ASAN_OPTIONS": "verify_asan_link_order=0"}
 
 
 def given_a_stopped_member(story):

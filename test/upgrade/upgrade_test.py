@@ -9,6 +9,7 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 
 from support import expect, main, test  # noqa: E402
+from support.backup import Archive, wait_until_archived  # noqa: E402
 from support.client import insist  # noqa: E402
 from support.history import Clients, History  # noqa: E402
 from support.mesh import Mesh  # noqa: E402
@@ -102,6 +103,24 @@ def clients_do_not_notice_an_upgrade(story):
     expect(insist(lambda: etcd_members(order[0])) == members, "IDs or URLs have changed")
     story.say(history)
     history.expect_all_well(cluster)
+
+
+@test
+def a_backup_that_begins_during_an_upgrade_restores_every_revision(story):
+    archive = Archive(story)
+    cluster = start_previous(story, 3)
+    written = {}
+    for node in cluster:
+        node.settings.update(archive.settings)
+        change_version(cluster, node, SERVER)
+        expect(story.cli("transfer-leader", node.name, "-addr", node.address, "-timeout", "60s")[0] == 0)
+        wait_until_archived(node).put("key", node.name)
+        written[node.client().current_status().revision] = node.name
+        expect(all(other.get("key").value == node.name.encode() for other in cluster))
+        wait_until_archived(node)
+    expect(len(archive.json("verify")["spans"]) == 1)
+    for revision, value in written.items():
+        expect(archive.keys("-revision", revision) == {"key": value})
 
 
 def miss_what_the_log_keeps(cluster, away):

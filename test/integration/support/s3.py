@@ -42,6 +42,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             bucket.objects[name] = body
             if not bucket.loses_responses:
                 self.respond(200)
+        elif self.command == "DELETE":
+            bucket.objects.pop(name, None)
+            bucket.after_deletes.append(dict(bucket.objects))
+            self.respond(204)
         elif url.query:
             self.list_page(dict(urllib.parse.parse_qsl(url.query)))
         elif name in bucket.objects:
@@ -49,7 +53,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         else:
             self.refuse(404, "NoSuchKey")
 
-    do_GET = do_PUT = serve
+    do_DELETE = do_GET = do_PUT = serve
 
 
 class Bucket(http.server.ThreadingHTTPServer):
@@ -57,6 +61,7 @@ class Bucket(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.objects = {}
         self.requests = []
+        self.after_deletes = []  # the objects that each one left
         self.errors = iter(())  # (status, code) for the next requests
         self.loses_responses = False
         self.responds = threading.Event()
