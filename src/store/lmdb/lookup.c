@@ -7,6 +7,9 @@
 /* An extent is requested at most this often. That is cheap if it is in the page cache. */
 #define FETCH_S 3
 
+#define CACHE_LINE_BYTES 64
+#define PREFETCH_BYTES_MAX (4 * KIB)
+
 uint32_t store__page_sum(struct bytes page) {
     uint32_t sum = kv__crc32c(0, page);
     return sum == STORE_SUM_NONE ? 1 : sum;
@@ -98,18 +101,28 @@ static enum status find_leaf(struct store_lookup *lookup, struct bytes key, stru
     return status;
 }
 
-/* A large value has pages of its own: the disk begins to read them all at once. A large read also
- * fetches their neighbors, unless these would be evicted before they are used. */
-static struct bytes value_of(struct store_lookup *lookup, const struct store_node *node) {
+/* The checksum reads a value in three short streams, for which the CPU does not fetch ahead. */
+static void prefetch(struct bytes value) {
+    for (size_t at = 0; at < least(value.len, PREFETCH_BYTES_MAX); at += CACHE_LINE_BYTES)
+        __builtin_prefetch(value.data + at);
+}
+
+/* A large value has pages of its own: the disk begins to read them all at once. Their neighbors
+ * follow if values are read in the order of the file, as by a compaction or a lagging watcher, and
+ * in a large read unless they would be evicted before they are used. */
+static struct bytes value_of(struct store_lookup *lookup, const struct store_node *node,
+                             uint64_t *last_run) {
     if (node->run_pages == 0)
         return node->value;
-    bool is_sequential = lookup->is_pinned && node->child > lookup->last_run &&
-                         node->child - lookup->last_run < STORE_EXTENT_PAGES / 4;
-    lookup->last_run = node->child;
+    bool is_sequential =
+        node->child > *last_run && node->child - *last_run < STORE_EXTENT_PAGES / 4;
+    *last_run = node->child;
+    prefetch(node->value);
     if ((lookup->fits_cache || is_sequential) && node->run_pages <= STORE_EXTENT_PAGES) {
         fetch_around(lookup, node->child);
-        if (node->run_pages > 1)
-            fetch_around(lookup, node->child + node->run_pages - 1);
+        uint64_t ahead = node->child + (is_sequential ? STORE_EXTENT_PAGES : node->run_pages - 1);
+        if (ahead > node->child && ahead < lookup->shown.count)
+            fetch_around(lookup, ahead);
     } else if (node->run_pages > 1) {
         store__env_expect(lookup->env, node->child, node->run_pages);
     }
@@ -142,7 +155,7 @@ static enum status get(struct store_lookup *lookup, struct bytes key, struct way
     if (status == STATUS_OK)
         status = store__page_node(&lookup->shown, &leaf, index, &node);
     if (status == STATUS_OK)
-        *ret_record = value_of(lookup, &node);
+        *ret_record = value_of(lookup, &node, &lookup->got_run);
     return status;
 }
 
@@ -228,7 +241,7 @@ enum status store__lookup_seek(struct store_lookup *lookup, struct bytes key, st
         return status;
     *scan_of(lookup, node.key) = (struct store_scan){node.key.data, lookup->leaf, index};
     *ret_key = node.key;
-    *ret_record = value_of(lookup, &node);
+    *ret_record = value_of(lookup, &node, &lookup->scanned_run);
     return STATUS_OK;
 }
 
@@ -241,6 +254,6 @@ bool store__lookup_next(struct store_lookup *lookup, struct bytes *key, struct b
     scan->index++;
     scan->key = node.key.data;
     *key = node.key;
-    *record = value_of(lookup, &node);
+    *record = value_of(lookup, &node, &lookup->scanned_run);
     return true;
 }

@@ -42,11 +42,13 @@ struct store_lookup {
     uint64_t leaf_ms;
     struct store_scan scans[STORE_SCANS_MAX];
     struct store_expected expected[STORE_EXPECTED_MAX]; /* by hash */
+    /* The first page of the last large value. Gets and scans alternate, so each has its own. */
+    uint64_t got_run;
+    uint64_t scanned_run;
 
     /* Set in a copy that serves a large read, and so may outlast further commits. */
     bool is_pinned;
-    bool fits_cache;   /* the page cache can hold the whole file */
-    uint64_t last_run; /* the first page of the last large value */
+    bool fits_cache; /* the page cache can hold the whole file */
 };
 
 /* Never STORE_SUM_NONE. */
