@@ -152,7 +152,9 @@ static enum status run_sweep(struct kv_machine *m, struct kv_task *task) {
         if (kv__machine_should_pause(m))
             return STATUS_BUSY;
         task->sweeps_left--;
+        uint64_t work = m->view.work;
         status = kv__sweep(m, 1);
+        m->unflushed_sweep_work += m->view.work - work;
     }
     return status;
 }

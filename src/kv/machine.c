@@ -11,6 +11,10 @@
  * many times the memtable's budget. */
 #define LOG_BUDGETS 3
 
+/* The work of a compaction that may stay unflushed while it runs, and after it. */
+#define SWEEPING_WORK_MAX (64 * KV_STEP_WORK)
+#define SWEPT_WORK_MAX (2 * KV_STEP_WORK)
+
 /* A paused entry may overfill the memtable by this many steps, so most end before a flush. */
 #define OVERFILL_STEPS 8
 
@@ -156,10 +160,17 @@ static bool is_log_long(const struct kv_machine *m) {
     return m->unflushed_log_bytes >= LOG_BUDGETS * m->memtable_bytes;
 }
 
+/* A compaction reads much and writes little. A restart would read it again, from a cold disk. */
+static bool is_sweep_long(const struct kv_machine *m) {
+    bool is_over = m->meta.sweep_revision == 0;
+    return m->unflushed_sweep_work >= (is_over ? SWEPT_WORK_MAX : SWEEPING_WORK_MAX);
+}
+
 bool kv_machine_wants_flush(const struct kv_machine *m) {
     if (m->view.frozen)
         return false;
-    return !kv_machine_has_room(m) || (!m->is_paused && (is_flush_due(m) || is_log_long(m)));
+    return !kv_machine_has_room(m) ||
+           (!m->is_paused && (is_flush_due(m) || is_log_long(m) || is_sweep_long(m)));
 }
 
 const struct kv_flush *kv_machine_freeze(struct kv_machine *m) {
@@ -175,6 +186,7 @@ const struct kv_flush *kv_machine_freeze(struct kv_machine *m) {
     m->view.active = fresh;
     m->frozen_index = m->meta.applied_index;
     m->unflushed_log_bytes = 0;
+    m->unflushed_sweep_work = 0;
     m->flush = (struct kv_flush){
         .generation = m->flush.generation,
         .number = m->flush.number + 1,

@@ -21,6 +21,7 @@ struct kv_machine {
     uint64_t flush_seed;
     raft_index frozen_index;              /* applied index when the last memtable was frozen */
     uint64_t unflushed_log_bytes;         /* log bytes of the entries applied since then */
+    uint64_t unflushed_sweep_work;        /* and their work of compaction */
     struct kv_flush flush;                /* the flush under way; valid while view.frozen is set */
     struct kv_item *items;                /* SCAN_ITEMS_MAX of them, for the response to a scan */
     struct arena results;                 /* what the last response points to */

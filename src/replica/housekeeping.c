@@ -6,8 +6,10 @@
 #define COMPACT_LOOK_MS 10000
 #define COMPACT_LOOK_TIGHT_MS 1000 /* while disk space is short */
 
-/* Between two commands of the leader that remove old versions, while clients write. */
-#define SWEEP_PAUSE_MS 1000
+/* Between two commands of the leader that remove old versions, and as much again for each write of
+ * a client. Without a pause, followers fall behind: they have fewer values in their page cache. */
+#define SWEEP_PAUSE_MS 10
+#define SWEEP_PAUSE_MS_MAX 1000
 
 /* While authentication is enabled, a command has to say who sends it. */
 struct kv_request replica__own_command(const struct replica *r, enum kv_operation operation) {
@@ -59,17 +61,18 @@ static void compact(struct replica *r) {
 }
 
 /* Commands of clients carry the sweep along. The leader's own go much farther, which takes all
- * members some milliseconds. So they seldom come while clients write, unless space is short. */
+ * members some milliseconds. So they seldom come under load, unless space is short. */
 static uint64_t sweep_ms(const struct replica *r) {
     const struct kv_meta *meta = kv_machine_meta(r->machine);
-    bool has_clients = r->status.proposals_total != r->swept_proposals;
+    uint64_t writes = r->status.proposals_total - r->swept_proposals;
     /* The last one may have been lost with an earlier leadership. */
     bool is_under_way = meta->applied_index < r->swept_index &&
                         meta->applied_index < raft_status(r->raft)->last_index;
     if (meta->sweep_revision == 0 || is_under_way)
         return UINT64_MAX;
     bool is_urgent = replica__space_is_short(r) || r->now_ms < r->sweep_hurry_ms;
-    return r->swept_ms + (has_clients && !is_urgent ? SWEEP_PAUSE_MS : 1);
+    uint64_t pause_ms = least((writes + 1) * SWEEP_PAUSE_MS, SWEEP_PAUSE_MS_MAX);
+    return r->swept_ms + (is_urgent ? 1 : pause_ms);
 }
 
 static void sweep(struct replica *r) {

@@ -167,12 +167,29 @@ static void a_compaction_during_the_sweep_leaves_nothing_behind(void **state) {
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, applier_teardown)
 
+static void a_compaction_that_read_much_wants_a_flush(void **state) {
+    struct applier *r = *state;
+    static char value[64 * KIB];
+    memset(value, 'v', sizeof value - 1);
+    applier_compact_all(r, 6);
+    assert_false(kv_machine_wants_flush(r->machine));
+    for (int i = 0; i < 40; i++) {
+        applier_put(r, "a", value);
+        applier_flush(r);
+    }
+    applier_compact_all(r, applier_meta(r)->revision);
+    assert_true(kv_machine_wants_flush(r->machine));
+    applier_flush(r);
+    assert_false(kv_machine_wants_flush(r->machine));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(older_revisions_can_no_longer_be_read),
         TEST(only_newer_revisions_that_exist_can_be_compacted),
         TEST(it_removes_what_no_revision_needs),
         TEST(a_key_goes_on_after_its_delete_was_compacted),
+        TEST(a_compaction_that_read_much_wants_a_flush),
         TEST(commands_carry_it_out_little_by_little),
         TEST(commands_may_carry_less_but_keep_up),
         TEST(restarts_change_nothing),
