@@ -92,7 +92,7 @@ static void send_interest(struct delivery *delivery, struct interest *interest) 
             continue;
         delivery->engine->content += first != content_first;
         content_first = first;
-        watcher->is_idle = false;
+        watcher->is_idle = watcher->is_quiet = false;
         if (!send_from(delivery, watcher, first))
             watch__watcher_fall_back(watcher, revision_of(interest->events[first]));
     }
@@ -194,10 +194,10 @@ static void end_compacted(struct watch_engine *engine, const struct watch_histor
 /* It is for those whose position it meets. */
 static void mark_readers(struct watch_engine *engine, const struct watch_history *history) {
     struct watcher *watcher;
-    bool has_previous = engine->has_previous[WATCH_READER_BEHIND];
-    TAILQ_FOREACH (watcher, &engine->behind, link)
-        watcher->is_read = watcher->next >= engine->read_from && watcher->next < history->next &&
-                           (has_previous || !watcher->interest->wants_previous);
+    TAILQ_FOREACH (watcher, &engine->behind, link) {
+        watcher->is_read = watcher->next >= engine->read_from && watcher->next < history->next;
+        watcher->is_quiet |= watcher->is_read;
+    }
 }
 
 static void advance_readers(struct watch_engine *engine, int64_t next_revision) {
@@ -207,6 +207,8 @@ static void advance_readers(struct watch_engine *engine, int64_t next_revision) 
         next = TAILQ_NEXT(watcher, link);
         if (watcher->is_read)
             watch__watcher_advance(watcher, next_revision);
+        else if (watcher->next > engine->read_from && watcher->next < engine->upwards_from)
+            engine->upwards_from = watcher->next; /* it has fallen back; the others wait for it */
     }
 }
 
@@ -230,6 +232,6 @@ void watch__deliver_behind(struct watch_engine *engine, const struct watch_histo
     }
     mark_readers(engine, history);
     deliver(engine, history, WATCH_BEHIND, engine->has_previous[WATCH_READER_BEHIND]);
-    advance_readers(engine, history->next);
     engine->upwards_from = history->next;
+    advance_readers(engine, history->next);
 }

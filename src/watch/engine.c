@@ -20,11 +20,24 @@ static void submit(struct watch_engine *engine, enum watch_reader reader,
     source->read(source->context, reader, read);
 }
 
+/* Previous items cost more than the events, so quiet watchers catch up without them. One that meets
+ * an event after all falls back to it. */
+static bool needs_previous(const struct watch_engine *engine, enum watch_reader reader,
+                           int64_t from) {
+    const struct watcher *watcher;
+    if (reader != WATCH_READER_BEHIND)
+        return from > 0 && engine->previous_count > 0;
+    TAILQ_FOREACH (watcher, &engine->behind, link)
+        if (watcher->next == from && watcher->interest->wants_previous && !watcher->is_quiet)
+            return true;
+    return false;
+}
+
 static void start_read(struct watch_engine *engine, enum watch_reader reader, int64_t from) {
     struct watch_read read = {
         .from = from,
         .bytes_max = choose_bytes(engine),
-        .wants_previous = from > 0 && engine->previous_count > 0,
+        .wants_previous = needs_previous(engine, reader, from),
     };
     submit(engine, reader, &read);
 }

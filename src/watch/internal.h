@@ -27,7 +27,8 @@ struct watcher {
     int64_t next;
     int64_t start;              /* as the client asked; 0: from the next revision on */
     struct kv_positions unsent; /* scanning, streaming: its events in revision `next` */
-    bool is_read; /* behind, scanning: the history that is being delivered is for it */
+    bool is_read;  /* behind, scanning: the history that is being delivered is for it */
+    bool is_quiet; /* behind: the last read had no event for it */
     bool wants_fragments;
     bool wants_progress; /* while it is idle: */
     bool is_idle;        /* no events since the last progress answer was due */

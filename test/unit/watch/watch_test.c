@@ -208,6 +208,24 @@ static void sends_previous_items_to_those_who_want_them(void **state) {
     expect(&client, " +0@2 0:+a 0:+a");
 }
 
+static void reads_previous_items_only_where_a_lagging_watcher_has_events(void **state) {
+    (void)state;
+    for (int i = 0; i < 40; i++)
+        fixture_put(f, i == 21 ? "a" : "b");
+    struct watch_wish wish = wish_of("a", "", 2);
+    size_t costly_reads = 0;
+    wish.wants_previous = true;
+    f->revisions_max = 2;
+    watch_stream_create(client.stream, &wish);
+    assert_true(fixture_serve(f, WATCH_READER_NEWEST));
+    do
+        costly_reads += f->reads[WATCH_READER_BEHIND].wants_previous;
+    while (fixture_serve(f, WATCH_READER_BEHIND));
+    expect(&client, " +0@41 0:+a");
+    assert_true(client.has_previous);
+    assert_int_equal(costly_reads, 3); /* the first, the event's and the next */
+}
+
 /* The first read was begun before anybody wanted previous items. */
 
 static void never_divides_a_revision(void **state) {
@@ -465,6 +483,7 @@ int main(void) {
         WATCH_TEST(waits_for_a_revision_to_come),
         WATCH_TEST(filters_puts_or_deletes),
         WATCH_TEST(sends_previous_items_to_those_who_want_them),
+        WATCH_TEST(reads_previous_items_only_where_a_lagging_watcher_has_events),
         WATCH_TEST(never_divides_a_revision),
         WATCH_TEST(ends_a_watcher_whose_past_was_compacted),
         WATCH_TEST(the_id_of_an_ended_watcher_is_free_once_it_is_cancelled),
