@@ -19,13 +19,24 @@
 #define SHORT_SLICE_RECORDS 32
 #define SLICE_OVERHEAD_BYTES (4 * KIB)
 
+/* Beyond this much of a pass, the limit of bytes is lower. So a small store is checked within
+ * seconds, and a large one costs an idle node less CPU than its heartbeats. */
+#define QUICK_BYTES (8 * MIB)
+#define SLOWDOWN 4
+
+/* Of one store, under a limit of bytes. */
+struct pace {
+    uint64_t due_ms;     /* when the next burst may begin */
+    uint64_t pass_bytes; /* read in this pass */
+};
+
 struct scrubber {
     struct store_log *log;
     struct state_refs *states;
     uint64_t records_per_second;
     uint64_t bytes_per_second;
-    uint64_t log_due_ms; /* under that limit: when the next burst may begin */
-    uint64_t state_due_ms;
+    struct pace log_pace;
+    struct pace state_pace;
     struct store_scrub log_scrub;
     struct store_scrub state_scrub;
     _Atomic uint64_t damaged;
@@ -74,7 +85,7 @@ static uint64_t scrub_by_records(struct scrubber *s) {
 }
 
 /* A second's work at once, since a wakeup costs more than a slice. */
-static uint64_t scrub_burst(struct scrubber *s, const struct store_scrub *scrub,
+static uint64_t scrub_burst(struct scrubber *s, const struct store_scrub *scrub, struct pace *pace,
                             void (*slice)(struct scrubber *s, size_t records)) {
     uint64_t walks = scrub->walks;
     uint64_t bytes = 0;
@@ -86,17 +97,20 @@ static uint64_t scrub_burst(struct scrubber *s, const struct store_scrub *scrub,
         bytes += scrub->bytes - before + SLICE_OVERHEAD_BYTES;
         records += SHORT_SLICE_RECORDS;
     }
-    return bytes > s->bytes_per_second ? 1000 * bytes / s->bytes_per_second : 1000;
+    uint64_t rest_ms = bytes > s->bytes_per_second ? 1000 * bytes / s->bytes_per_second : 1000;
+    pace->pass_bytes = scrub->walks == walks ? pace->pass_bytes + bytes : 0;
+    return pace->pass_bytes > QUICK_BYTES ? SLOWDOWN * rest_ms : rest_ms;
 }
 
 /* Large records in one store do not slow the other one down. */
 static uint64_t scrub_by_bytes(struct scrubber *s) {
     uint64_t now_ms = clock_ms();
-    if (now_ms >= s->log_due_ms)
-        s->log_due_ms = now_ms + scrub_burst(s, &s->log_scrub, scrub_log);
-    if (now_ms >= s->state_due_ms)
-        s->state_due_ms = now_ms + scrub_burst(s, &s->state_scrub, scrub_state);
-    return least(s->log_due_ms, s->state_due_ms) - now_ms;
+    if (now_ms >= s->log_pace.due_ms)
+        s->log_pace.due_ms = now_ms + scrub_burst(s, &s->log_scrub, &s->log_pace, scrub_log);
+    if (now_ms >= s->state_pace.due_ms)
+        s->state_pace.due_ms =
+            now_ms + scrub_burst(s, &s->state_scrub, &s->state_pace, scrub_state);
+    return least(s->log_pace.due_ms, s->state_pace.due_ms) - now_ms;
 }
 
 static void *run(void *context) {

@@ -53,7 +53,8 @@ struct window {
 };
 
 static enum status refill(struct window *w, uint64_t offset, size_t needed) {
-    size_t wanted = needed > w->step ? needed : w->step;
+    size_t wanted = needed + STORE_SEGMENT_RECORD_BYTES; /* with the next record's length */
+    wanted = wanted > w->step ? wanted : w->step;
     if (wanted > w->capacity) {
         uint8_t *memory = realloc(w->memory, wanted);
         if (!memory)
