@@ -251,7 +251,8 @@ enum status rpc_dial_new(struct rpc_server *server, const struct rpc_dial_config
     dial->config =
         (struct rpc__channel_config){.keepalive_ms = config->keepalive_ms,
                                      .keepalive_timeout_ms = config->keepalive_timeout_ms,
-                                     .receive_bytes_max = LARGE_MESSAGE_BYTES_MAX};
+                                     .receive_bytes_max = LARGE_MESSAGE_BYTES_MAX,
+                                     .has_fixed_window = true};
     dial->woken.run = on_woken;
     dial->timer.run = on_timer;
     dial->pause_ms = PAUSE_MS_MIN;

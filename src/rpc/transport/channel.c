@@ -41,6 +41,9 @@ static grpc_arg integer_arg(const char *key, int value) {
     };
 }
 
+/* What gRPC's own estimate begins with. */
+#define WINDOW_BYTES (4 * MIB)
+
 grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *credentials,
                                const struct rpc__channel_config *config) {
     CHECK(rpc__address_is_valid(address));
@@ -58,6 +61,8 @@ grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *cred
         integer_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
         integer_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, (int)config->receive_bytes_max),
         integer_arg(GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, -1),
+        integer_arg(GRPC_ARG_HTTP2_BDP_PROBE, !config->has_fixed_window),
+        integer_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, (int)WINDOW_BYTES),
         /* Whether a call may be repeated is not the library's to decide. */
         integer_arg(GRPC_ARG_ENABLE_RETRIES, 0),
         integer_arg(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1),

@@ -15,6 +15,8 @@ struct rpc__channel_config {
     uint64_t keepalive_ms;
     uint64_t keepalive_timeout_ms;
     size_t receive_bytes_max; /* one message */
+    /* Spares the pings by which gRPC sizes the window, and the wakeups that they cause. */
+    bool has_fixed_window;
 };
 
 /* host:port or [IPv6]:port. */
