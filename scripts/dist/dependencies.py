@@ -6,6 +6,7 @@ Run this file to resolve WANTED again and rewrite the lock file of this architec
 
 import json
 import platform
+import re
 import shutil
 import subprocess
 import sys
@@ -21,6 +22,14 @@ WANTED = [
     "expat", "isa-l", "json-c", "libcurl", "libgrpc=1.83", "libnghttp2", "libsodium",
     "libxcrypt", "lmdb=0.9", "yaml", "zlib", "zstd",
 ]
+
+# What conda-forge lacks comes from Debian 12 or 13, by upstream version. apt verifies the checksums,
+# which change with each security update.
+DEBIAN_PINS = {
+    "libbsd": {"libbsd-dev": ["0.11.7", "0.12.2"]},
+    "llhttp": {"node-llhttp": ["8.1.0"], "libllhttp-dev": ["9.2.1"]},
+    "wslay": {"libwslay-dev": ["1.1.1"]},
+}
 
 # Libraries look for configuration below their prefix. It must not be the build directory, which
 # any user of another machine might be able to create.
@@ -48,6 +57,16 @@ def installed(prefix: Path) -> list[Package]:
                 record["license"], tuple(prefix / file for file in record["files"]),
                 Path(record["extracted_package_dir"]) / "info")
         for record in records)
+
+
+def debian_package(library: str) -> tuple[str, str]:
+    """The name and version of the installed package with a pinned version of `library`."""
+    for name, pins in DEBIAN_PINS[library].items():
+        version = subprocess.run(["dpkg-query", "-Wf", "${Version}", name],
+                                 capture_output=True, text=True, check=False).stdout
+        if re.split("[-~+]", version)[0] in pins:
+            return name, version
+    sys.exit(f"dist: {library} is not installed in a pinned version: {DEBIAN_PINS[library]}")
 
 
 def micromamba_create(*arguments: str | Path) -> bytes:

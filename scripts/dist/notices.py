@@ -2,11 +2,10 @@
 
 import json
 import shutil
-import subprocess
 import sys
 from pathlib import Path
 
-from dependencies import ROOT, Package
+from dependencies import ROOT, Package, debian_package
 
 FETCHED = ROOT / "third_party/.build"
 
@@ -53,10 +52,8 @@ def add_other_components(licenses: Path) -> list[dict[str, object]]:
         ("civetweb", fetched["civetweb"], "MIT", FETCHED / "civetweb/LICENSE.md"),
         ("uplot", ("1.6.32", ""), "MIT", ROOT / "third_party/uplot/LICENSE"),
     ]
-    llhttp = "node-llhttp" if Path("/usr/share/llhttp/llhttp.c").exists() else "libllhttp-dev"
-    for name, package, license_name in [("libbsd", "libbsd-dev", "BSD-3-Clause"),
-                                        ("llhttp", llhttp, "MIT"), ("wslay", "libwslay-dev", "MIT")]:
-        version = subprocess.check_output(["dpkg-query", "-Wf", "${Version}", package], text=True)
+    for name, license_name in [("libbsd", "BSD-3-Clause"), ("llhttp", "MIT"), ("wslay", "MIT")]:
+        package, version = debian_package(name)
         sources.append((name, (version, ""), license_name, Path(f"/usr/share/doc/{package}/copyright")))
     components = []
     for name, (version, sha256), license_name, text in sources:
