@@ -59,7 +59,7 @@ lint: build ## run the linters and the type checker on files added after 2.1.0
 	scripts/setup.sh lint
 	scripts/lint.py
 
-test: build lint ## run the linters, then the tests on the release build
+test: build lint ## run the linters, then the tests
 	scripts/setup.sh test
 	scripts/test.sh
 
@@ -175,8 +175,11 @@ fuzz: setup ## build and run each fuzz target for ten seconds
 	scripts/setup.sh fuzz
 	cmake --workflow --preset fuzz
 
-bench: build ## measure the release build, beside etcd where it is installed
+bench: build ## measure this build, beside etcd where it is installed
 	test/bench/run.sh
+
+bench-dist: archive ## the same for the release archive, as published in docs/benchmarks.md
+	BENCH_PROGRAMS=build/dist/root/bin BENCH_BEFORE=$${BENCH_BEFORE:-$(CURDIR)/build/bin} test/bench/run.sh
 
 format: ## format all C files
 	test/format_test.sh --write

@@ -5,6 +5,7 @@
 #   BENCH_KEYS=100000 BENCH_MANY_KEYS=1000000   what is stored
 #   BENCH_VERSIONS=1000000           of keys, when they are compacted
 #   BENCH_PARTS="etcd consensus throughput footprint cluster failover backup large kubernetes"   what to measure, see below
+#   BENCH_PROGRAMS=DIR               measure the server and CLI in DIR, with this build's load generators
 #   BENCH_SIZES="3 5"                nodes of the clusters
 #   BENCH_FAILOVERS=20               how often the leader is killed
 #
@@ -43,6 +44,12 @@ build=${BENCH_BUILD:-build}
 cmake --preset release -B "$build" >/dev/null
 cmake --build "$build" --target phalanx phalanx-server phalanx-load echo_server log_commit first_answer consensus \
     watchers
+if [ -n "${BENCH_PROGRAMS:-}" ]; then
+    mkdir -p "$build/measured/bin"
+    ln -sfr "$build"/bin/* "$build/measured/bin"
+    ln -sfr "$BENCH_PROGRAMS"/phalanx{,-server,-etcd} "$build/measured/bin"
+    build=$build/measured
+fi
 export PYTHONDONTWRITEBYTECODE=1
 /usr/bin/python3 test/bench/bench.py "$build"
 if [[ " ${BENCH_PARTS-kubernetes} " == *" kubernetes "* ]]; then

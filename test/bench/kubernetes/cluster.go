@@ -109,6 +109,10 @@ func (s *store) stop() {
 		p.Wait()
 	}
 	s.procs = nil
+	if s.main != nil {
+		s.main.Close()
+		s.side.Close()
+	}
 }
 
 func (s *store) cpu() float64 {

@@ -32,6 +32,7 @@ var (
 	dir    = flag.String("dir", "", "where the data folders are made")
 	port   = flag.Int("port", 22000, "first of 40 ports")
 	elect  = flag.Int("election", 1000, "election timeout in ms")
+	rounds = flag.Int("rounds", 3, "runs, each on new clusters")
 	noise  = make([]byte, 1<<20)
 	failed bool
 	ctx    context.Context // of the current phase
@@ -51,8 +52,8 @@ func spread(ms []float64) string {
 	return fmt.Sprintf("%.1f/%.0f/%.0f", ms[len(ms)/2], ms[len(ms)*99/100], ms[len(ms)-1])
 }
 
-// Runs a phase, prints its row and returns its CPU seconds. etcdCPU is 0 if etcd has not run it.
-func (s *store) measure(p phase, etcdCPU float64) float64 {
+// Runs a phase, prints its row and records it for the summary.
+func (s *store) measure(p phase) {
 	var cancel func()
 	ctx, cancel = context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
@@ -85,11 +86,11 @@ func (s *store) measure(p phase, etcdCPU float64) float64 {
 	if term = s.term() - term; term > 0 {
 		note += fmt.Sprintf(" term +%d", term)
 	}
-	ratio := ""
-	if etcdCPU > 0 {
-		ratio = fmt.Sprintf("%.2f", cpu/etcdCPU)
+	record(p.name, s.name, cpu)
+	if p.name == "list-unpaged" && len(writes) > 0 {
+		record(slowestWrite, s.name, slices.Max(writes))
 	}
-	fmt.Printf("%-24s %-8s %7.2f %7.3f %7s %6d %18s %18s  %s\n", p.name, s.name, took.Seconds(), cpu, ratio,
+	fmt.Printf("%-24s %-8s %7.2f %7.3f %6d %18s %18s  %s\n", p.name, s.name, took.Seconds(), cpu,
 		max(memory, s.largest("status", "RssAnon"))>>10, spread(writes), spread(gets), note)
 	for text, n := range s.errors {
 		fmt.Printf("    FAILED %d times: %s\n", n, text)
@@ -97,7 +98,6 @@ func (s *store) measure(p phase, etcdCPU float64) float64 {
 	if p.name == "load" {
 		s.loadedAt = s.revision()
 	}
-	return cpu
 }
 
 func run() {
@@ -116,15 +116,12 @@ func run() {
 		must(err)
 		stores = append(stores, s)
 	}
-	fmt.Printf("%-33s %7s %7s %7s %6s %18s %18s\n", fmt.Sprint(*keys, " keys, ", *nodes, " members"), "s", "CPU s", "of etcd", "MB",
+	fmt.Printf("%-33s %7s %7s %6s %18s %18s\n", fmt.Sprint(*keys, " keys, ", *nodes, " members"), "s", "CPU s", "MB",
 		"write p50/p99/max", "get p50/p99/max")
 	for i, p := range phases {
-		etcdCPU := 0.0
 		for _, s := range stores {
 			if i == 0 || regexp.MustCompile(*only).MatchString(p.name) {
-				if cpu := s.measure(p, etcdCPU); s.name == "etcd" {
-					etcdCPU = cpu
-				}
+				s.measure(p)
 			}
 		}
 	}
@@ -133,7 +130,10 @@ func run() {
 func main() {
 	flag.Parse()
 	rand.New(rand.NewSource(1)).Read(noise)
-	if run(); failed {
+	for range *rounds {
+		run()
+	}
+	if summarize(); failed {
 		os.Exit(1)
 	}
 }

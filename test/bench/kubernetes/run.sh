@@ -3,6 +3,7 @@
 #
 #   run.sh BUILD [FLAG...]         the flags are those of main.go
 #   BENCH_OBJECTS="15000 150000"   the larger needs 8 GB of memory and of disk
+#   BENCH_ROUNDS=3                 runs of each; the summary has their medians
 #   BENCH_TLS="off on"             mutual TLS for clients and peers
 set -euo pipefail
 
@@ -27,7 +28,7 @@ certificate cert key -CA "$work/ca.pem" -CAkey "$work/ca-key.pem" \
 status=0
 for objects in ${BENCH_OBJECTS:-15000 150000}; do
     for tls in ${BENCH_TLS:-off on}; do
-        flags=(-bin "$build/bin" -dir "$work" -keys "$objects")
+        flags=(-bin "$build/bin" -dir "$work" -keys "$objects" -rounds "${BENCH_ROUNDS:-3}")
         [[ $tls == off ]] || flags+=(-tls "$work")
         echo "bench: Kubernetes workload, mutual TLS $tls"
         "$build/kubernetes-workload" "${flags[@]}" "${@:2}" || status=1
