@@ -93,9 +93,18 @@ static void give_way(void) {
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), FLUSH_NICE); /* Linux: of this thread */
 }
 
+/* After a reboot, the first requests would otherwise wait for the disk page by page. */
+static void warm(struct state_writer *w) {
+    struct state_ref *held = state_hold(w->states);
+    if (held->store)
+        store_state_warm(held->store);
+    state_release(w->states, held);
+}
+
 static void *run(void *context) {
     struct state_writer *w = context;
     give_way();
+    warm(w);
     struct replica_flush *flush;
     struct replica_room *room;
     while (take_work(w, &flush, &room)) {

@@ -318,6 +318,9 @@ void store_state_close(struct store_state *state);
  * thread flushes. */
 struct kv_base store_state_base(struct store_state *state);
 
+/* Start reading a small state into the page cache. From any thread; may wait for the disk. */
+void store_state_warm(const struct store_state *state);
+
 /* Write a part of an immutable memtable in one synced transaction. The last part also writes the
  * flush's meta, and sets `ret_is_done`. Call it with the same flush until then, and with no other
  * in between. After a crash the state is as it was before the flush, or, once the first part is

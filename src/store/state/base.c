@@ -82,6 +82,17 @@ static bool fits_cache(struct store_state *state) {
     return atomic_load(&state->env->used_pages) * state->env->page_bytes <= state->cache_bytes;
 }
 
+/* Disks read about this much during the election that follows a start. */
+#define WARM_BYTES_MAX (256 * MIB)
+
+void store_state_warm(const struct store_state *state) {
+    uint64_t pages = atomic_load(&state->env->used_pages);
+    if (pages * state->env->page_bytes > least(WARM_BYTES_MAX, memory_limit_bytes("") / 2))
+        return;
+    for (uint64_t page = 0; page < pages; page += STORE_EXTENT_PAGES)
+        store__env_expect(state->env, page, least(STORE_EXTENT_PAGES, pages - page));
+}
+
 static enum status base_pin(void *context, struct kv_base *ret_base) {
     static const struct kv_base_ops ops = {
         .get = pin_get,
