@@ -168,7 +168,15 @@ static void *run(void *argument) {
     return NULL;
 }
 
+/* malloc_trim() does not shrink the heaps of other threads. Left to itself, malloc raises its
+ * thresholds after a large block is freed, and then keeps up to 64 MiB in each of them. */
+static void bound_free_memory(void) {
+    (void)mallopt(M_MMAP_THRESHOLD, (int)(8 * MIB)); /* other allocators ignore these */
+    (void)mallopt(M_TRIM_THRESHOLD, (int)(16 * MIB));
+}
+
 void rpc__guard_start(struct rpc__guard *guard) {
+    bound_free_memory();
     guard->statm = CAN_MEASURE ? open("/proc/self/statm", O_RDONLY | O_CLOEXEC) : -1;
     worker_start(&guard->worker, "memory guard", run, guard);
 }
