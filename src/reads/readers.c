@@ -84,7 +84,7 @@ static void expire(struct readers *readers, size_t queue, uint64_t now_ms) {
     for (size_t i = 0; i < RPC_CLIENT_SLOTS; i++) {
         TAILQ_FOREACH_SAFE (entry, &readers->queues[queue].clients[i].entries, link, next) {
             struct read *read = CONTAINER_OF(entry, struct read, entry);
-            if (!is_stopping && now_ms < read->reply.deadline_at_ms)
+            if (!is_stopping && rpc_large_reply_is_wanted(&read->reply, now_ms))
                 continue;
             dequeue(readers, queue, read);
             refuse(read, is_stopping ? STATUS_UNAVAILABLE : STATUS_TIMEOUT);

@@ -10,7 +10,7 @@ from support import bulk, expect, main, test
 from support.cluster import STEADY
 from support.proto import etcd_kv, kv
 from support.scene import ask, enable, login
-from support.story import patient
+from support.story import patient, wait_until
 
 CODE = grpc.StatusCode
 VALUE = b"v" * (64 << 10)
@@ -66,6 +66,11 @@ def given_mib(story, mib, **settings):
 def anonymous_mib(server):
     status = Path(f"/proc/{server.process.pid}/status").read_text()
     return int(re.search(r"RssAnon:\s*(\d+)", status)[1]) / 1024
+
+
+def handled_ranges(server, code=""):
+    return sum(float(line.split()[-1]) for line in server.http("/metrics")[1].splitlines()
+               if line.startswith("grpc_server_handled_total") and '"Range"' in line and f'code="{code}' in line)
 
 
 def is_sanitized(server):
@@ -182,6 +187,21 @@ def responses_queue_for_half_of_the_memory(story):
     expect(client.get(bulk.key(0)).found and len(read(client, limit=50).kvs) == 50)
     expect(len(read(client, limit=63 * KEYS_PER_MIB).kvs) == 63 * KEYS_PER_MIB)
     expect(end_of(stalled)[0] != CODE.OK)
+
+
+@test
+def cancelled_reads_leave_the_queue_unbuilt(story):
+    server, client = given_mib(story, 40, MEMORY_MB=128)
+    channel = slow_channel(story, server)
+    first = begin(channel, "Range")
+    first.initial_metadata()
+    queued = [begin(channel, "Range") for _ in range(20)]
+    expect(end_of(begin(channel, "Range", count_only=True))[0] == CODE.OK)
+    for call in (*queued, first):
+        call.cancel()
+    wait_until(lambda: handled_ranges(server) == 22, 60, "that all reads have ended")
+    expect(handled_ranges(server, "OK") < 8, "cancelled reads were built")
+    expect(read(client).count == 40 * KEYS_PER_MIB)
 
 
 @test

@@ -209,6 +209,31 @@ static void on_away(struct rpc__event *event, bool is_ok) {
     end(CONTAINER_OF(event, struct rpc_call, event));
 }
 
+static grpc_op close_op(struct rpc_call *call) {
+    return (grpc_op){.op = GRPC_OP_RECV_CLOSE_ON_SERVER,
+                     .data.recv_close_on_server.cancelled = &call->cancelled};
+}
+
+static void on_close(struct rpc__event *event, bool is_ok) {
+    struct rpc_call *call = CONTAINER_OF(event, struct rpc_call, received);
+    (void)is_ok; /* before the answer, only a cancellation closes a call */
+    CHECK(atomic_load(&call->awaits_close));
+    atomic_store(&call->is_closed, true);
+    call->is_receiving = false;
+    if (call->is_away)
+        rpc__queue_give_back(call->queue, call);
+}
+
+void rpc__call_await_close(struct rpc_call *call) {
+    if (call->grpc == NULL || atomic_load(&call->awaits_close))
+        return;
+    const grpc_op op = close_op(call);
+    call->is_receiving = true;
+    call->received.run = on_close;
+    atomic_store(&call->awaits_close, true);
+    rpc__batch_start(call->grpc, &op, 1, &call->received);
+}
+
 static size_t answer_ops(struct rpc_call *call, const struct rpc__answer *answer, grpc_op *ops) {
     size_t count = 0;
     ops[count++] = (grpc_op){.op = GRPC_OP_SEND_INITIAL_METADATA};
@@ -217,8 +242,8 @@ static size_t answer_ops(struct rpc_call *call, const struct rpc__answer *answer
         ops[count++] =
             (grpc_op){.op = GRPC_OP_SEND_MESSAGE, .data.send_message.send_message = &call->reply};
     }
-    ops[count++] = (grpc_op){.op = GRPC_OP_RECV_CLOSE_ON_SERVER,
-                             .data.recv_close_on_server.cancelled = &call->cancelled};
+    if (!atomic_load(&call->awaits_close))
+        ops[count++] = close_op(call);
     return count;
 }
 

@@ -459,6 +459,8 @@ struct rpc_call {
     grpc_byte_buffer reply;    /* swapped into gRPC when the answer starts */
     struct rpc__grant *grant;  /* of a large response; else NULL */
     int cancelled;
+    atomic_bool awaits_close; /* after rpc__call_await_close(); `received` is then its event */
+    atomic_bool is_closed;    /* that event has come */
 
     struct rpc__caller *caller; /* NULL: nobody has logged in */
     uint64_t users_version;     /* the server's, before the caller was checked */
@@ -537,6 +539,10 @@ const char *rpc__method_name(const struct rpc__method *method);
 
 /* A copy that lives as long as this use of the call. */
 const char *rpc__call_keep_detail(struct rpc_call *call, const char *detail);
+
+/* Asks to be told in `is_closed` if the client cancels the call. That costs another event, so it is
+ * for calls that take long. On the thread that owns the call. */
+void rpc__call_await_close(struct rpc_call *call);
 
 /* A KV answer's body counts among those that wait for their callers; too many: it is replaced by
  * RESOURCE_EXHAUSTED. Any thread. */

@@ -68,6 +68,7 @@ void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, 
     int32_t left_ms = gpr_time_to_millis(left);
     unsigned client = rpc__client_slot(call);
     call->is_for_leader = call->is_for_leader && !is_local;
+    rpc__call_await_close(call);
     *reply = (struct rpc_large_reply){
         .call = call,
         .client = client,
@@ -75,6 +76,10 @@ void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, 
         .grant = rpc__grant_new(call->queue->server->budget, client),
         .copies = is_relayed(call) ? RELAYED_COPIES : 1,
     };
+}
+
+bool rpc_large_reply_is_wanted(const struct rpc_large_reply *reply, uint64_t now_ms) {
+    return now_ms < reply->deadline_at_ms && !atomic_load(&reply->call->is_closed);
 }
 
 void rpc_large_reply_close(struct rpc_large_reply *reply) {
@@ -141,7 +146,7 @@ static enum status open_buffer(struct building *b, const struct kv_response *res
 static enum status on_check(void *context) {
     struct building *b = context;
     if (!atomic_load(b->is_stopping))
-        return clock_ms() < b->reply->deadline_at_ms ? STATUS_OK : STATUS_TIMEOUT;
+        return rpc_large_reply_is_wanted(b->reply, clock_ms()) ? STATUS_OK : STATUS_TIMEOUT;
     b->error = (struct rpc__error){GRPC_STATUS_UNAVAILABLE, rpc__api(b->reply->call)->stopping};
     return STATUS_ABORTED;
 }

@@ -34,7 +34,10 @@ bool rpc_call_is_congested(const struct rpc_call *call);
 void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, bool is_local);
 void rpc_large_reply_close(struct rpc_large_reply *reply);
 
-/* Reads the pin and responds, with an error if the deadline passes or `is_stopping` is set.
+/* False: its deadline has passed, or its client has cancelled it. */
+bool rpc_large_reply_is_wanted(const struct rpc_large_reply *reply, uint64_t now_ms);
+
+/* Reads the pin and responds, with an error if it is no longer wanted or `is_stopping` is set.
  * False: memory is short. Free the pin, reserve the memory, and run it again with a new one. */
 MUST_USE bool rpc_large_reply_run(struct rpc_large_reply *reply, struct kv_pin *pin,
                                   const atomic_bool *is_stopping);

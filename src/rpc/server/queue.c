@@ -62,6 +62,8 @@ static void call_clear(struct rpc_call *call) {
     call->payload = NULL;
     call->is_given_up = false;
     call->is_away = false;
+    atomic_store_explicit(&call->awaits_close, false, memory_order_relaxed);
+    atomic_store_explicit(&call->is_closed, false, memory_order_relaxed);
     call->grpc = NULL;
     call->is_counted = false;
     call->reply_bytes = 0;
