@@ -190,6 +190,17 @@ def responses_queue_for_half_of_the_memory(story):
 
 
 @test
+def stalled_clients_delay_nobody_while_memory_is_free(story):
+    """A read that had to wait would get a stalled one cancelled."""
+    server, client = given_mib(story, 10, MEMORY_MB=256)
+    stalled = [begin(slow_channel(story, server), "Range", limit=7 * KEYS_PER_MIB) for _ in range(8)]
+    for call in stalled:
+        call.initial_metadata()
+    expect([len(read(client, limit=limit).kvs) for limit in (80, 160)] == [80, 160])
+    expect({end_of(call)[0] for call in stalled} == {CODE.OK})
+
+
+@test
 def cancelled_reads_leave_the_queue_unbuilt(story):
     server, client = given_mib(story, 40, MEMORY_MB=128)
     channel = slow_channel(story, server)

@@ -22,6 +22,7 @@ struct account {
 
 struct pool {
     size_t bytes_max;
+    size_t awaited_bytes; /* by the response that keeps others back */
     struct account all;
     struct account clients[RPC_CLIENT_SLOTS];
 };
@@ -30,6 +31,7 @@ struct rpc__budget {
     pthread_mutex_t lock;
     size_t refs;
     struct pool pools[RPC_REPLY_POOLS];
+    size_t spare_bytes; /* of the grants that are `is_spare` */
     uint64_t received_at_ms[RPC_CLIENT_SLOTS];
     LIST_HEAD(, rpc__grant) watched;
 };
@@ -41,6 +43,7 @@ struct rpc__grant {
     size_t refs;
     size_t bytes;
     LIST_ENTRY(rpc__grant) link;
+    bool is_spare; /* see take_spare() */
     bool is_watched;
     uint64_t received_at_ms;
     grpc_call *grpc;
@@ -151,6 +154,8 @@ static void unlock_and_cancel(struct rpc__grant *grant) {
 
 /* With the lock. */
 static void resize(struct rpc__grant *grant, struct pool *pool, size_t bytes) {
+    if (grant->is_spare)
+        grant->budget->spare_bytes += bytes - grant->bytes;
     grant->pool->all.bytes -= grant->bytes;
     grant->pool->clients[grant->client].bytes -= grant->bytes;
     grant->pool = pool;
@@ -194,24 +199,51 @@ void rpc__grant_unref(struct rpc__grant *grant, size_t sent_bytes) {
     rpc__budget_free(budget);
 }
 
-/* With the lock. */
+/* These four with the lock. */
+static size_t own_bytes(const struct rpc__grant *grant, const struct pool *pool) {
+    return grant->pool == pool ? grant->bytes : 0;
+}
+
+static bool is_within_share(const struct rpc__grant *grant, const struct pool *pool, size_t bytes) {
+    size_t others = pool->clients[grant->client].bytes - own_bytes(grant, pool);
+    return others == 0 || others + bytes <= pool->bytes_max / 2;
+}
+
 static enum status take(struct rpc__grant *grant, struct pool *pool, size_t bytes,
                         bool has_waited) {
     struct account *client = &pool->clients[grant->client];
-    size_t own = grant->pool == pool ? grant->bytes : 0;
     uint64_t now_ms = clock_ms();
-    if (!has_waited && (now_ms < pool->all.awaited_until_ms || now_ms < client->awaited_until_ms))
-        return STATUS_BUSY;
-    if (client->bytes > own && client->bytes - own + bytes > pool->bytes_max / 2) {
+    if (!has_waited && now_ms < client->awaited_until_ms)
+        return STATUS_OVERLOAD;
+    if (!is_within_share(grant, pool, bytes)) {
         client->awaited_until_ms = now_ms + PRECEDENCE_MS;
         return STATUS_OVERLOAD;
     }
-    if (pool->all.bytes - own + bytes > pool->bytes_max) {
+    if (!has_waited && now_ms < pool->all.awaited_until_ms)
+        return STATUS_BUSY;
+    if (pool->all.bytes - own_bytes(grant, pool) + bytes > pool->bytes_max) {
         pool->all.awaited_until_ms = now_ms + PRECEDENCE_MS;
+        pool->awaited_bytes = bytes;
         return STATUS_BUSY;
     }
     resize(grant, pool, bytes);
     return STATUS_OK;
+}
+
+/* Takes free memory of the large pool out of turn. All such grants together leave enough for the
+ * response that waits there, so they cannot starve it. */
+static bool take_spare(struct rpc__grant *grant, size_t bytes) {
+    struct rpc__budget *budget = grant->budget;
+    struct pool *pool = &budget->pools[1];
+    size_t awaited_bytes = clock_ms() < pool->all.awaited_until_ms ? pool->awaited_bytes : 0;
+    size_t spare_max = least(pool->bytes_max - awaited_bytes, pool->bytes_max / 2);
+    if (budget->spare_bytes + bytes > spare_max || pool->all.bytes + bytes > pool->bytes_max ||
+        !is_within_share(grant, pool, bytes))
+        return false;
+    resize(grant, pool, 0);
+    grant->is_spare = true;
+    resize(grant, pool, bytes);
+    return true;
 }
 
 enum status rpc__grant_grow(struct rpc__grant *grant, size_t bytes, bool has_waited) {
@@ -220,6 +252,8 @@ enum status rpc__grant_grow(struct rpc__grant *grant, size_t bytes, bool has_wai
     struct rpc__grant *stalled = NULL;
     pthread_mutex_lock(&budget->lock);
     enum status status = bytes > grant->bytes ? take(grant, pool, bytes, has_waited) : STATUS_OK;
+    if (status == STATUS_BUSY && take_spare(grant, bytes))
+        status = STATUS_OK;
     if (status != STATUS_OK && has_waited)
         stalled = find_stalled(grant, pool, status == STATUS_OVERLOAD);
     if (stalled != NULL)

@@ -29,7 +29,7 @@ void rpc__grant_ref(struct rpc__grant *grant);
 void rpc__grant_unref(struct rpc__grant *grant, size_t sent_bytes);
 
 /* Grows it to at least `bytes`, with the statuses of rpc_large_reply_reserve(). Unless it
- * `has_waited`, it does not overtake those that wait. */
+ * `has_waited`, it overtakes those that wait only where that cannot starve them. */
 MUST_USE enum status rpc__grant_grow(struct rpc__grant *grant, size_t bytes, bool has_waited);
 void rpc__grant_shrink(struct rpc__grant *grant, size_t bytes);
 
