@@ -201,6 +201,15 @@ def stalled_clients_delay_nobody_while_memory_is_free(story):
 
 
 @test
+def a_list_too_large_to_forward_is_retryable(story):
+    _, client = given_mib(story, 20, MEMORY_MB=128)
+    forwarded = client.channel.unary_stream("/etcdserverpb.KV/Range")(
+        etcd_kv.RangeRequest(**bulk.PREFIX).SerializeToString(), metadata=[("phalanx-forwarded", "1")])
+    code, text = end_of(forwarded)
+    expect(code == CODE.UNAVAILABLE and "relayed" in text, code, text)
+
+
+@test
 def cancelled_reads_leave_the_queue_unbuilt(story):
     server, client = given_mib(story, 40, MEMORY_MB=128)
     channel = slow_channel(story, server)

@@ -99,10 +99,14 @@ static enum status refuse_too_large(struct building *b, size_t bytes, size_t lim
                                                      : "an eighth of MEMORY_MB when it is relayed";
     (void)snprintf(text, sizeof text,
                    "the response needs %zu MiB and the limit is %zu MiB (%s): use paging with a "
-                   "limit, or RangeStream",
-                   (bytes + MIB - 1) / MIB, limit / MIB, reason);
-    b->error = (struct rpc__error){GRPC_STATUS_RESOURCE_EXHAUSTED,
-                                   rpc__call_keep_detail(b->reply->call, text)};
+                   "limit%s",
+                   (bytes + MIB - 1) / MIB, limit / MIB, reason,
+                   b->reply->copies == 1 ? ", or RangeStream" : "");
+    /* The follower repeats the read, and serves it itself once it has caught up. */
+    bool is_temporary = rpc_call_is_forwarded(b->reply->call) && bytes <= limit * RELAYED_COPIES;
+    b->error =
+        (struct rpc__error){is_temporary ? GRPC_STATUS_UNAVAILABLE : GRPC_STATUS_RESOURCE_EXHAUSTED,
+                            rpc__call_keep_detail(b->reply->call, text)};
     return STATUS_ABORTED;
 }
 
