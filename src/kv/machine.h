@@ -13,6 +13,9 @@ struct kv_place {
     uint32_t sub;
 };
 
+typedef enum status kv_range_reader(struct kv_machine *m, const struct kv_range *range,
+                                    struct kv_result *ret_result);
+
 struct kv_machine {
     struct kv_view view;
     struct kv_meta meta;
@@ -29,6 +32,7 @@ struct kv_machine {
     uint64_t sessions_retired;            /* since this machine was made */
     struct kv_counts *counts;             /* NULL until the first is known */
     struct kv_lease_checks *lease_checks; /* likewise */
+    kv_range_reader *read_range;          /* for transactions on a pin; else NULL */
     /* Entries that are applied in steps (task.h). */
     struct kv_task *task;
     size_t step_work;

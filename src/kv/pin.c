@@ -40,6 +40,7 @@ enum status kv_pin_new(struct kv_machine *m, const struct kv_request *request,
         return STATUS_NO_MEMORY;
     pin->request = request;
     pin->machine.meta = m->meta;
+    pin->machine.read_range = kv__pin_range;
     pin->machine.auth = m->auth;
     pin->machine.is_paused = m->is_paused;
     pin->machine.flush.generation = m->flush.generation;
@@ -144,6 +145,8 @@ void kv_pin_read(struct kv_pin *pin, const struct kv_output *output,
         response.status = hash(pin, &response);
     else
         response.status = kv__pin_list(pin, &response);
+    if (pin->failure != STATUS_OK)
+        response.status = pin->failure;
     if (operation == KV_LEASE_READ)
         response.ttl_s = pin->ttl_s;
     *ret_response = response;

@@ -46,7 +46,7 @@ struct kv_output {
     enum status (*check)(void *context);
     /* The encoded size of an item. Only the length of its value may be used. */
     size_t (*measure)(const struct kv_item *item);
-    /* The read is about to allocate this much for sorting. At most once, before begin(). */
+    /* The read is about to hold this much in all, for sorting or for the items of a transaction. */
     enum status (*reserve)(void *context, size_t bytes);
     /* Items of exactly `bytes` follow. The response is complete except for them. */
     enum status (*begin)(void *context, const struct kv_response *response, size_t bytes);

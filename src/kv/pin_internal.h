@@ -15,6 +15,9 @@ struct kv_pin {
     /* For later requests: the counts from the start of the span, and from the last key returned. */
     struct kv_count from_start;
     struct kv_count from_last;
+    /* Of the ranges of a transaction. */
+    size_t reserved_bytes;
+    enum status failure;
 };
 
 /* A walk without values over a span, at the request's revision. */
@@ -26,6 +29,10 @@ MUST_USE enum status kv__pin_walk(struct kv_pin *pin, struct kv_walk *walk, kv_i
 
 /* Sends the request's range to the output, and fills `response->result`. */
 MUST_USE enum status kv__pin_list(struct kv_pin *pin, struct kv_response *response);
+
+/* The `read_range` of a pin's machine. STATUS_ABORTED: the status is in `failure`, because
+ * STATUS_BUSY means something else to a transaction. */
+kv_range_reader kv__pin_range;
 
 /* The number of keys in the request's span. */
 MUST_USE enum status kv__pin_count(struct kv_pin *pin, int64_t *ret_count);

@@ -174,10 +174,19 @@ static enum status admit_delete(struct kv_plan *plan, const struct kv_delete *re
     return request->wants_previous ? measure(plan, &range, 1) : STATUS_OK;
 }
 
+/* One range of a read costs no more than by itself, so only the limit of responses applies to
+ * it. */
+static enum status admit_range(struct kv_plan *plan, const struct kv_range *range) {
+    bool is_free = plan->is_read && range->span.end.len > 0 && !plan->has_free_range;
+    plan->has_free_range |= is_free;
+    check_range(plan, range);
+    return is_free ? STATUS_OK : measure(plan, range, 1);
+}
+
 enum status kv__txn_admit(struct kv_plan *plan, struct kv_node *node) {
     const struct kv_op *op = node->op;
     switch (op->kind) {
-    case KV_OP_RANGE: check_range(plan, &op->range); return measure(plan, &op->range, 1);
+    case KV_OP_RANGE: return admit_range(plan, &op->range);
     case KV_OP_PUT: return admit_put(plan, node);
     case KV_OP_DELETE: return admit_delete(plan, &op->delete);
     case KV_OP_TXN: return STATUS_OK;

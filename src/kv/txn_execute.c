@@ -48,6 +48,8 @@ static enum status read_range(struct kv_plan *plan, struct kv_range range,
                               struct kv_result *ret_result) {
     if (plan->skips_reads)
         return STATUS_OK;
+    if (plan->m->read_range)
+        return plan->m->read_range(plan->m, &range, ret_result);
     if (plan->m->pause_at_work != 0)
         return read_slice(plan, &range, ret_result);
     return kv__range_read(plan->m, &range, revision_now(plan), ret_result);

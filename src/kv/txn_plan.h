@@ -65,6 +65,7 @@ struct kv_plan {
     const struct kv_node *last_put; /* of those admitted so far */
     size_t put_count;
     bool has_deletes;
+    bool has_free_range;
     /* It writes as usual but returns nothing: it was restored and has no client, or it cannot be
      * refused although its results would not fit in memory. */
     bool skips_reads;

@@ -34,6 +34,11 @@ def begin(channel, method, token=None, timeout=None, **fields):
                 metadata=[("token", token)] if token else None)
 
 
+def begin_txn(channel, *ops):
+    return channel.unary_stream("/etcdserverpb.KV/Txn")(
+        etcd_kv.TxnRequest(success=ops).SerializeToString(), timeout=patient(120))
+
+
 def read(client, **fields):
     return bulk.call(client, "Range", **bulk.PREFIX | fields)
 
@@ -207,6 +212,18 @@ def a_list_too_large_to_forward_is_retryable(story):
         etcd_kv.RangeRequest(**bulk.PREFIX).SerializeToString(), metadata=[("phalanx-forwarded", "1")])
     code, text = end_of(forwarded)
     expect(code == CODE.UNAVAILABLE and "relayed" in text, code, text)
+
+
+@test
+def one_range_in_a_read_only_transaction_has_the_limits_of_a_range(story):
+    server, client = given_mib(story, 70, MEMORY_MB=256)
+    op = {"request_range": bulk.PREFIX}
+    expect(len(bulk.call(client, "Txn", success=[op]).responses[0].response_range.kvs) == 70 * KEYS_PER_MIB)
+    expect(end_of(begin_txn(client.channel, op, op))[1] == "etcdserver: request is too large")
+    server.terminate()
+    server.settings["MEMORY_MB"] = 128
+    code, text = end_of(begin_txn(server.start().client().channel, op))
+    expect(code == CODE.RESOURCE_EXHAUSTED and re.search("64 MiB.*paging", text), text)
 
 
 @test

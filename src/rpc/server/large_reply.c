@@ -29,7 +29,7 @@ struct building {
     struct rpc_large_reply *reply;
     const struct rpc__appender *appender; /* NULL: the items are collected and encoded together */
     const atomic_bool *is_stopping;
-    size_t sort_bytes;
+    size_t held_bytes;
     struct rpc__reply_buffer buffer;
     struct rpc__error error;
     struct arena memory;
@@ -114,7 +114,7 @@ static enum status reserve(struct building *b, size_t response_bytes) {
     struct rpc_large_reply *reply = b->reply;
     size_t grant_max = rpc__budget_limit(reply->call->queue->server->budget);
     size_t limit = least(grant_max / reply->copies, RESPONSE_BYTES_MAX);
-    size_t bytes = response_bytes + b->sort_bytes;
+    size_t bytes = response_bytes + b->held_bytes;
     if (bytes > least(limit + EXCESS_BYTES_MAX, RESPONSE_BYTES_MAX))
         return refuse_too_large(b, bytes, limit);
     bytes = least(bytes * reply->copies, grant_max);
@@ -157,7 +157,7 @@ static enum status on_check(void *context) {
 
 static enum status on_reserve(void *context, size_t bytes) {
     struct building *b = context;
-    b->sort_bytes = bytes;
+    b->held_bytes = bytes;
     return reserve(b, 0);
 }
 
