@@ -84,7 +84,7 @@ def is_sanitized(server):
 
 @test
 def ranges_streams_and_transactions_agree(story):
-    """The control is a transaction with a write, which is read and encoded by other code."""
+    """The control is a transaction with a write, which is read by other code."""
     cluster = story.cluster(3, **STEADY).start()
     client = cluster.others(cluster.leader())[0].client()
     lease = bulk.call(client, "LeaseGrant", ID=-7, TTL=3600).ID
@@ -224,6 +224,41 @@ def one_range_in_a_read_only_transaction_has_the_limits_of_a_range(story):
     server.settings["MEMORY_MB"] = 128
     code, text = end_of(begin_txn(server.start().client().channel, op))
     expect(code == CODE.RESOURCE_EXHAUSTED and re.search("64 MiB.*paging", text), text)
+
+
+@test
+def large_responses_to_writes_equal_small_ones(story):
+    """Small ones are encoded by upb."""
+    cluster = story.cluster(3, **STEADY).start()
+    put = {"request_put": {"key": b"x", "value": b"1", "prev_kv": True}}
+    delete = {"request_delete_range": bulk.PREFIX | {"prev_kv": True}}
+    shapes = set()
+    cluster.leader().put("x", "1")
+    for client, value in itertools.product([node.client() for node in cluster], (b"v", VALUE)):
+        bulk.fill(client, 40, value)
+        items = read(client).kvs
+        alone = bulk.call(client, "DeleteRange", **bulk.PREFIX, prev_kv=True)
+        expect(alone.prev_kvs == items and alone.deleted == 40)
+        bulk.fill(client, 40, value)
+        items = read(client).kvs
+        txn = bulk.call(client, "Txn", success=[put, {"request_txn": {"success": [delete]}}])
+        expect(txn.responses[1].response_txn.responses[0].response_delete_range.prev_kvs == items)
+        shapes.add(re.sub(r"\d+|v+", "_", f"{alone} {txn}"))
+    expect(len(shapes) == 1, shapes)
+
+
+@test
+def unreceived_responses_to_writes_take_bounded_memory(story):
+    server, client = given_mib(story, 20, MEMORY_MB=256)
+    ops = [{"request_range": bulk.PREFIX}, {"request_put": {"key": b"x"}}]
+    channel, stalled = slow_channel(story, server), []
+    for _ in range(20):
+        stalled.append(begin_txn(channel, *ops))
+        stalled[-1].initial_metadata()
+    expect(is_sanitized(server) or anonymous_mib(server) < 256, anonymous_mib(server))
+    expect(end_of(begin_txn(client.channel, *ops))[0] == CODE.OK)
+    expect(0 < [end_of(call)[0] for call in stalled].count(CODE.OK) <= 7)
+    expect(read(client, key=b"x", range_end=b"").kvs[0].version == 21)
 
 
 @test

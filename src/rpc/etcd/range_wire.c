@@ -18,11 +18,25 @@ enum {
     RANGE_ITEM = BYTES(2),
     RANGE_MORE = NUMBER(3),
     RANGE_COUNT = NUMBER(4),
+    PUT_ITEM = BYTES(2),
+    DELETE_COUNT = NUMBER(2),
+    DELETE_ITEM = BYTES(3),
     TXN_SUCCEEDED = NUMBER(2),
     TXN_OP = BYTES(3),
     OP_RANGE = BYTES(1),
+    OP_PUT = BYTES(2),
+    OP_DELETE = BYTES(3),
     OP_TXN = BYTES(4),
     STREAM_RANGE = BYTES(1),
+};
+
+static const struct {
+    uint8_t op, item, count;
+} tags[] = {
+    [KV_OP_RANGE] = {OP_RANGE, RANGE_ITEM, RANGE_COUNT},
+    [KV_OP_PUT] = {OP_PUT, PUT_ITEM, 0},
+    [KV_OP_DELETE] = {OP_DELETE, DELETE_ITEM, DELETE_COUNT},
+    [KV_OP_TXN] = {OP_TXN, 0, 0},
 };
 
 /* ---- Writing --------------------------------------------------------------------------------- */
@@ -62,8 +76,8 @@ static size_t item_bytes(const struct kv_item *item) {
     return field_bytes(item_len(item));
 }
 
-static void put_item(struct wire_writer *w, const struct kv_item *item) {
-    put_tagged(w, RANGE_ITEM, item_len(item));
+static void put_tagged_item(struct wire_writer *w, uint8_t tag, const struct kv_item *item) {
+    put_tagged(w, tag, item_len(item));
     put_string(w, ITEM_KEY, item->key);
     put_number(w, ITEM_CREATE_REVISION, item->create_revision);
     put_number(w, ITEM_MOD_REVISION, item->mod_revision);
@@ -72,12 +86,16 @@ static void put_item(struct wire_writer *w, const struct kv_item *item) {
     put_number(w, ITEM_LEASE, item->lease);
 }
 
+static void put_item(struct wire_writer *w, const struct kv_item *item) {
+    put_tagged_item(w, RANGE_ITEM, item);
+}
+
 /* The header of a nested transaction is empty. */
 static int64_t header_revision(const struct kv_result *result) {
     return result->kind == KV_OP_TXN ? 0 : result->revision;
 }
 
-/* A result is a range's or a transaction's; the fields of the other kind are zero. */
+/* The fields that a result of its kind does not have are zero. */
 static size_t result_len(const struct kv_result *result) {
     size_t len = 2 + number_bytes(header_revision(result)) + number_bytes(result->has_more) +
                  number_bytes(result->count) + number_bytes(result->is_success);
@@ -88,24 +106,33 @@ static size_t result_len(const struct kv_result *result) {
     return len;
 }
 
+static void put_fields(struct wire_writer *w, const struct kv_result *result) {
+    for (size_t i = 0; i < result->item_count; i++)
+        put_tagged_item(w, tags[result->kind].item, &result->items[i]);
+    put_number(w, RANGE_MORE, result->has_more);
+    put_number(w, tags[result->kind].count, result->count);
+    put_number(w, TXN_SUCCEEDED, result->is_success);
+}
+
+static void put_only_result(struct wire_writer *w, const struct kv_result *txn) {
+    put_fields(w, &txn->results[0]);
+}
+
 static void put_results(struct wire_writer *w, const struct kv_result *txn) {
     for (size_t i = 0; i < txn->result_count; i++) {
         const struct kv_result *result = &txn->results[i];
         size_t len = result_len(result);
         put_tagged(w, TXN_OP, field_bytes(len));
-        put_tagged(w, result->kind == KV_OP_TXN ? OP_TXN : OP_RANGE, len);
+        put_tagged(w, tags[result->kind].op, len);
         put_tagged(w, HEADER, number_bytes(header_revision(result)));
         put_number(w, HEADER_REVISION, header_revision(result));
-        for (size_t k = 0; k < result->item_count; k++)
-            put_item(w, &result->items[k]);
-        put_number(w, RANGE_MORE, result->has_more);
-        put_number(w, RANGE_COUNT, result->count);
-        put_number(w, TXN_SUCCEEDED, result->is_success);
+        put_fields(w, result);
         put_results(w, result);
     }
 }
 
-const struct rpc__appender rpc__etcd_appender = {item_bytes, put_item, put_results};
+const struct rpc__appender rpc__etcd_appender = {item_bytes, put_item, put_results, 0};
+const struct rpc__appender rpc__etcd_delete_appender = {item_bytes, put_item, put_only_result, 1};
 
 grpc_slice rpc__etcd_page_prefix(size_t bytes) {
     char prefix[1 + WIRE_VARINT_BYTES_MAX];

@@ -7,6 +7,7 @@
 extern const struct rpc_service rpc__etcd_service;
 extern const struct rpc__api rpc__etcd_api;
 extern const struct rpc__appender rpc__etcd_appender;
+extern const struct rpc__appender rpc__etcd_delete_appender;
 
 /* As in rpc_server_config, with the defaults applied. */
 struct rpc__etcd_limits {

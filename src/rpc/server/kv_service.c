@@ -1,5 +1,7 @@
 /* Requests that the state machine answers, of both APIs. */
 #include "rpc/server/caller.h"
+#include "rpc/server/large_reply.h"
+#include "rpc/server/write_reply.h"
 
 /* How long the first permission checks wait for the node to catch up, or to give up on a leader. */
 #define FIRST_PERMIT_MS 30000
@@ -79,7 +81,7 @@ void *rpc_call_user(struct rpc_call *call) {
 
 /* Whether there is room for one more answer to wait for its caller, who may never take it. An
  * answer may have any size, so the last one may go beyond the bound. A write that took effect is
- * always answered: what it returns of old values is bounded by the requests that set them. */
+ * not refused here: write_reply.h bounds its answer. */
 static bool reserve_reply(struct rpc_call *call, size_t bytes) {
     struct rpc_server *server = call->queue->server;
     size_t others = atomic_fetch_add_explicit(&server->reply_bytes, bytes, memory_order_relaxed);
@@ -92,7 +94,17 @@ static bool reserve_reply(struct rpc_call *call, size_t bytes) {
     return true;
 }
 
+static bool is_large_write(const struct rpc_call *call, size_t bytes) {
+    return bytes > REPLY_SMALL_BYTES_MAX && call->has_request &&
+           kv_request_is_write(&call->request) &&
+           (bytes >= RPC__WRITE_REPLY_BYTES_MIN || rpc_call_is_congested(call));
+}
+
 void rpc__call_return_bounded(struct rpc_call *call, const struct rpc__answer *answer) {
+    if (answer->has_body && is_large_write(call, GRPC_SLICE_LENGTH(answer->body))) {
+        rpc__write_reply_send(call, *answer, NULL);
+        return;
+    }
     if (!answer->has_body || reserve_reply(call, GRPC_SLICE_LENGTH(answer->body))) {
         rpc__call_return(call, answer);
         return;
@@ -120,12 +132,24 @@ void rpc_reply(struct rpc_call *call, const struct kv_response *response) {
         rpc__kv_reply(call, response);
 }
 
+/* Without its results, which are appended. */
+static struct rpc__error encode_head(const struct rpc_call *call,
+                                     const struct kv_response *response, grpc_slice *ret_body) {
+    const struct kv_result blank = {0};
+    struct kv_response head = *response;
+    head.result.results = &blank;
+    head.result.result_count = call->method->appender->blank_results;
+    return rpc__api(call)->encode(call, &head, ret_body);
+}
+
 void rpc__kv_reply(struct rpc_call *call, const struct kv_response *response) {
     const struct rpc__api *api = rpc__api(call);
     struct rpc__answer answer = {.is_not_applied = response->is_not_applied};
+    bool is_appended = response->status == STATUS_OK &&
+                       is_large_write(call, rpc__appended_bytes(call, &response->result));
     struct rpc__error error =
         response->status == STATUS_OK
-            ? api->encode(call, response, &answer.body)
+            ? (is_appended ? encode_head : api->encode)(call, response, &answer.body)
             : api->error_of(call->method, response->status, response->problem, response->detail);
     answer.code = error.code;
     answer.detail = error.detail;
@@ -135,5 +159,8 @@ void rpc__kv_reply(struct rpc_call *call, const struct kv_response *response) {
         answer.term = response->term;
         answer.cluster_id = response->cluster_id;
     }
-    rpc__call_return_bounded(call, &answer);
+    if (answer.has_body && is_appended)
+        rpc__write_reply_send(call, answer, &response->result);
+    else
+        rpc__call_return_bounded(call, &answer);
 }

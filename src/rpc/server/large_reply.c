@@ -214,23 +214,12 @@ static enum status complete(struct building *b, struct kv_response *response) {
 
 static void send_buffer(struct building *b) {
     struct rpc_call *call = b->reply->call;
-    struct rpc__grant *grant = b->reply->grant;
-    grpc_slice_buffer *leading = call->grpc != NULL ? &call->reply.data.raw.slice_buffer : NULL;
-    rpc__grant_shrink(grant, b->buffer.writer.len * b->reply->copies);
-    const struct rpc__answer answer = {.has_body = true,
-                                       .is_granted = true,
-                                       .body = rpc__reply_buffer_take(&b->buffer, grant, leading)};
-    if (call->grpc != NULL) {
-        call->grant = grant;
-        rpc__grant_ref(grant);
-        rpc__grant_watch_call(grant, call->grpc);
-    } else if (call->origin != NULL) {
-        rpc__grant_watch_stream(grant, call->origin->stream);
-    } else {
-        rpc__call_return_bounded(call, &answer); /* its copy will outlast the grant */
-        return;
-    }
-    rpc__call_return(call, &answer);
+    struct rpc__answer answer = {0};
+    rpc__grant_shrink(b->reply->grant, b->buffer.writer.len * b->reply->copies);
+    if (rpc__reply_buffer_attach(&b->buffer, b->reply->grant, call, &answer))
+        rpc__call_return(call, &answer);
+    else
+        rpc__call_return_bounded(call, &answer);
 }
 
 static void send_error(struct building *b, const struct kv_response *response) {

@@ -13,7 +13,10 @@
 /* A waiting response keeps newer ones back for this long after each attempt. */
 #define PRECEDENCE_MS 50
 
-#define STALLED "the client stopped receiving this response, and others need its memory"
+/* Responses to writes may exceed the large pool by this part, so that a list can fill it. */
+#define OVERDRAFT_PART 8
+
+#define STALLED "the client receives this response too slowly, and others need its memory"
 
 struct account {
     size_t bytes;
@@ -261,6 +264,41 @@ enum status rpc__grant_grow(struct rpc__grant *grant, size_t bytes, bool has_wai
     else
         pthread_mutex_unlock(&budget->lock);
     return status;
+}
+
+/* With the lock. The newest response of the client that holds the most, if that is another one. */
+static struct rpc__grant *find_heaviest(const struct rpc__grant *waiting, const struct pool *pool) {
+    size_t most = pool->clients[waiting->client].bytes;
+    struct rpc__grant *heaviest = NULL;
+    struct rpc__grant *grant;
+    LIST_FOREACH (grant, &waiting->budget->watched, link) {
+        if (grant->pool == pool && grant->bytes > 0 && pool->clients[grant->client].bytes > most) {
+            most = pool->clients[grant->client].bytes;
+            heaviest = grant;
+        }
+    }
+    return heaviest;
+}
+
+bool rpc__grant_force(struct rpc__grant *grant, size_t bytes) {
+    struct rpc__budget *budget = grant->budget;
+    struct pool *pool = &budget->pools[1];
+    size_t bytes_max = pool->bytes_max + pool->bytes_max / OVERDRAFT_PART;
+    pthread_mutex_lock(&budget->lock);
+    for (size_t used = pool->all.bytes; used > 0 && used + bytes > bytes_max;) {
+        struct rpc__grant *victim = find_stalled(grant, pool, false);
+        victim = victim != NULL ? victim : find_heaviest(grant, pool);
+        if (victim == NULL) {
+            pthread_mutex_unlock(&budget->lock);
+            return false;
+        }
+        used -= least(used, victim->bytes); /* gRPC may free it later */
+        unlock_and_cancel(victim);
+        pthread_mutex_lock(&budget->lock);
+    }
+    resize(grant, pool, bytes);
+    pthread_mutex_unlock(&budget->lock);
+    return true;
 }
 
 void rpc__grant_shrink(struct rpc__grant *grant, size_t bytes) {

@@ -31,6 +31,9 @@ void rpc__grant_unref(struct rpc__grant *grant, size_t sent_bytes);
 /* Grows it to at least `bytes`, with the statuses of rpc_large_reply_reserve(). Unless it
  * `has_waited`, it overtakes those that wait only where that cannot starve them. */
 MUST_USE enum status rpc__grant_grow(struct rpc__grant *grant, size_t bytes, bool has_waited);
+/* For a response that cannot wait. It may overdraw the large pool a little, and beyond that cancels
+ * responses that have stalled or whose client holds more. False: its own client holds the most. */
+MUST_USE bool rpc__grant_force(struct rpc__grant *grant, size_t bytes);
 void rpc__grant_shrink(struct rpc__grant *grant, size_t bytes);
 
 /* The response is on its way: cancel this call or stream if it stalls. The call is borrowed until

@@ -71,8 +71,9 @@ static grpc_slice slice_of(struct piece from, size_t len) {
     return grpc_slice_new_with_user_data(piece->data, len, on_sent, piece);
 }
 
-grpc_slice rpc__reply_buffer_take(struct rpc__reply_buffer *buffer, struct rpc__grant *grant,
-                                  grpc_slice_buffer *leading) {
+/* Returns the last slice, and adds the others to `leading`. If that is NULL, there is only one. */
+static grpc_slice take_slices(struct rpc__reply_buffer *buffer, struct rpc__grant *grant,
+                              grpc_slice_buffer *leading) {
     struct piece rest = {buffer->writer.data, buffer->writer.len, buffer->is_mapped, grant};
     CHECK(rest.len == buffer->writer.capacity);
     *buffer = (struct rpc__reply_buffer){0};
@@ -82,6 +83,21 @@ grpc_slice rpc__reply_buffer_take(struct rpc__reply_buffer *buffer, struct rpc__
         rest.len -= PIECE_BYTES;
     }
     return slice_of(rest, rest.len);
+}
+
+bool rpc__reply_buffer_attach(struct rpc__reply_buffer *buffer, struct rpc__grant *grant,
+                              struct rpc_call *call, struct rpc__answer *answer) {
+    grpc_slice_buffer *leading = call->grpc != NULL ? &call->reply.data.raw.slice_buffer : NULL;
+    answer->has_body = answer->is_granted = true;
+    answer->body = take_slices(buffer, grant, leading);
+    if (call->grpc != NULL) {
+        call->grant = grant;
+        rpc__grant_ref(grant);
+        rpc__grant_watch_call(grant, call->grpc);
+    } else if (call->origin != NULL) {
+        rpc__grant_watch_stream(grant, call->origin->stream);
+    }
+    return call->grpc != NULL || call->origin != NULL;
 }
 
 static void on_copy_sent(void *context) {

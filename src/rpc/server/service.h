@@ -51,7 +51,9 @@ struct wire_writer;
 struct rpc__appender {
     size_t (*item_bytes)(const struct kv_item *item);
     void (*put_item)(struct wire_writer *w, const struct kv_item *item);
-    void (*put_results)(struct wire_writer *w, const struct kv_result *txn); /* without writes */
+    void (*put_results)(struct wire_writer *w, const struct kv_result *txn);
+    size_t
+        blank_results; /* that the rest is encoded with: 1 if the request is a single operation */
 };
 
 struct rpc__method {
@@ -63,7 +65,7 @@ struct rpc__method {
     unsigned flags;
     const void *codec;                    /* each service defines its type */
     rpc__responder *on_response;          /* optional */
-    const struct rpc__appender *appender; /* optional, for ranges and transactions */
+    const struct rpc__appender *appender; /* optional, for methods that return items */
 };
 
 /* Whether the server receives the one message before it calls the handler. */
