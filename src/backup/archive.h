@@ -90,8 +90,10 @@ MUST_USE enum status backup_replay(struct backup_archive *archive,
                                    struct store_restore **ret_restore, uint64_t *ret_at_ms);
 
 /* Apply the segments that follow the state in `restore`, as far as they lead. An unreadable one is
- * a warning: compare the state with backup_last_index() afterwards. */
+ * a warning: compare the state with backup_last_index() afterwards. `visit` sees each entry
+ * first. */
 MUST_USE enum status backup_continue(struct backup_archive *archive, uint64_t cluster_id,
-                                     struct store_restore *restore);
+                                     struct store_restore *restore, kv_entry_visit *visit,
+                                     void *context);
 
 #endif

@@ -13,6 +13,8 @@ struct replay {
     uint64_t at_ms;      /* the same, but not after the target */
     bool is_past_time;   /* the next entry is later than the target */
     size_t fault_count;
+    kv_entry_visit *visit; /* may be NULL */
+    void *context;
 };
 
 static const struct kv_meta *meta_of(const struct replay *r) {
@@ -94,7 +96,9 @@ static enum status apply_segment(struct replay *r, struct backup_object *segment
         r->is_past_time = stops_before(r, &c.entry, &date);
         if (r->is_past_time)
             break;
-        enum status status = store_restore_apply(r->restore, &c.entry);
+        enum status status = r->visit ? r->visit(r->context, &c.entry) : STATUS_OK;
+        if (status == STATUS_OK)
+            status = store_restore_apply(r->restore, &c.entry);
         segment->is_corrupt = status == STATUS_CORRUPT;
         if (status != STATUS_OK)
             return FAILURE(&a->failure, status, "cannot apply log entry %" PRIu64 ": %s",
@@ -230,11 +234,13 @@ enum status backup_replay(struct backup_archive *archive, const struct backup_ta
 }
 
 enum status backup_continue(struct backup_archive *archive, uint64_t cluster_id,
-                            struct store_restore *restore) {
+                            struct store_restore *restore, kv_entry_visit *visit, void *context) {
     struct replay r = {.archive = archive,
                        .target.cluster_id = cluster_id,
                        .last_index = backup_last_index(archive, cluster_id),
-                       .restore = restore};
+                       .restore = restore,
+                       .visit = visit,
+                       .context = context};
     return apply_listed(&r);
 }
 

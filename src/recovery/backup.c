@@ -1,32 +1,79 @@
 /* The continuous backup as one more source beside data directories. It holds only committed
  * entries, and the lost members may have uploaded some that no survivor has. */
 #include "recovery/internal.h"
+#include "store/survivor.h"
 
 #include <inttypes.h>
 
+struct merge {
+    struct recovery *recovery;
+    struct store_survivor *survivor;
+    const struct raft_entry *archived; /* that is being compared */
+    raft_index conflict_index;         /* the first entry in which the log differs; 0: none */
+    bool is_same_term;                 /* there */
+};
+
 /* A store that is down must not prevent a recovery. */
-enum status recovery__apply_backup(struct recovery *r) {
+static bool has_cluster(const struct recovery *r) {
     struct backup_archive *backup = r->sources->backup;
     uint64_t cluster_id = r->result.info.cluster_id;
-    if (!backup || cluster_id == 0)
-        return STATUS_OK;
-    if (backup_list(backup, cluster_id) != STATUS_OK) {
+    if (backup_list(backup, cluster_id) != STATUS_OK)
         recovery__warn(r, "cannot check BACKUP_URL for newer writes: %s", backup_problem(backup));
+    else if (cluster_id == 0 || backup_totals(backup).objects == 0)
+        recovery__warn(r, "BACKUP_URL has no backup of cluster %016" PRIx64 ": check the URL",
+                       cluster_id);
+    else
+        return true;
+    return false;
+}
+
+static enum status compare_logged(void *context, const struct raft_entry *logged) {
+    struct merge *merge = context;
+    merge->is_same_term = logged->term == merge->archived->term;
+    if (!merge->is_same_term || !bytes_equal(logged->payload, merge->archived->payload))
+        merge->conflict_index = logged->index;
+    return STATUS_STALE;
+}
+
+static enum status compare_archived(void *context, const struct raft_entry *archived) {
+    struct merge *merge = context;
+    merge->recovery->result.backup_entry_count++;
+    merge->archived = archived;
+    if (merge->conflict_index != 0)
         return STATUS_OK;
-    }
-    raft_index before = recovery__meta(r)->applied_index;
-    enum status status = backup_continue(backup, cluster_id, r->restore);
+    enum status status =
+        store_survivor_entries(merge->survivor, archived->index, compare_logged, merge);
+    return status == STATUS_STALE ? STATUS_OK : status;
+}
+
+static enum status apply_backup(struct merge *merge) {
+    struct recovery *r = merge->recovery;
+    struct backup_archive *backup = r->sources->backup;
+    enum status status =
+        backup_continue(backup, r->result.info.cluster_id, r->restore, compare_archived, merge);
     if (status != STATUS_OK)
         return FAILURE(r->failure, status, "BACKUP_URL: %s. Unset it to recover without the backup",
                        backup_problem(backup));
-    r->result.backup_entry_count = recovery__meta(r)->applied_index - before;
     return STATUS_OK;
 }
 
-enum status recovery__check_backup(struct recovery *r) {
+/* A deposed leader's last entries were never committed. But one term has one leader, and the newest
+ * log of a quorum has all that was committed. Otherwise these are two histories, as after a
+ * rollback of the disks. */
+static enum status discard_log(const struct merge *merge) {
+    struct recovery *r = merge->recovery;
+    raft_index count = store_survivor_info(merge->survivor)->last_index + 1 - merge->conflict_index;
+    bool is_uncommitted = !merge->is_same_term && !r->result.is_complete;
+    failure_print(r->failure, "%s: the backup replaces the last %" PRIu64 " log entries, %s",
+                  r->result.path, count,
+                  is_uncommitted
+                      ? "which another leader has overwritten"
+                      : "which belong to another history and may be acknowledged writes");
+    return recovery__loss(r, STATUS_PRECONDITION, is_uncommitted, "Unset BACKUP_URL to keep them");
+}
+
+static enum status check_end(struct recovery *r) {
     const struct backup_archive *backup = r->sources->backup;
-    if (!backup)
-        return STATUS_OK;
     int64_t revision = backup_totals(backup).revision;
     if (backup_last_index(backup, r->result.info.cluster_id) <= recovery__meta(r)->applied_index &&
         revision <= recovery__meta(r)->revision)
@@ -36,4 +83,16 @@ enum status recovery__check_backup(struct recovery *r) {
                   ", but no readable segment continues this data",
                   revision);
     return recovery__loss(r, STATUS_PRECONDITION, false, "Use `phalanx backup restore`");
+}
+
+enum status recovery__apply_with_backup(struct recovery *r, struct store_survivor *survivor) {
+    struct merge merge = {.recovery = r, .survivor = survivor};
+    if (!has_cluster(r))
+        return recovery__apply_log(r, survivor);
+    enum status status = apply_backup(&merge);
+    if (status == STATUS_OK)
+        status = merge.conflict_index != 0 ? discard_log(&merge) : recovery__apply_log(r, survivor);
+    if (status == STATUS_OK) /* the log may have filled a gap */
+        status = apply_backup(&merge);
+    return status == STATUS_OK ? check_end(r) : status;
 }

@@ -26,13 +26,11 @@ static inline const struct kv_meta *recovery__meta(const struct recovery *r) {
     return kv_machine_meta(store_restore_machine(r->restore));
 }
 
-/* ---- The continuous backup (backup.c); without one these do nothing ------------------------- */
-
-/* Apply the archived entries that follow r->restore. */
-MUST_USE enum status recovery__apply_backup(struct recovery *r);
-
-/* Archived entries that r->restore still lacks are a loss. */
-MUST_USE enum status recovery__check_backup(struct recovery *r);
+/* Apply the rest of a survivor's log: alone, or together with `sources->backup`. */
+struct store_survivor;
+MUST_USE enum status recovery__apply_log(struct recovery *r, struct store_survivor *survivor);
+MUST_USE enum status recovery__apply_with_backup(struct recovery *r,
+                                                 struct store_survivor *survivor);
 
 /* ---- Reporting (report.c) ------------------------------------------------------------------ */
 

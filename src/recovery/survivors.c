@@ -111,23 +111,8 @@ static enum status apply(void *context, const struct raft_entry *entry) {
     return status == STATUS_OK ? recovery__progress(r, entry->payload) : status;
 }
 
-static enum status take_term(void *term, const struct raft_entry *entry) {
-    *(raft_term *)term = entry->term;
-    return STATUS_STALE;
-}
-
-/* A log that differs from the backup's last entry has nothing committed after it (thesis 3.5). */
-static enum status apply_log(struct recovery *r, const struct survivor *s) {
-    const struct kv_meta *meta = recovery__meta(r);
-    raft_term term = meta->applied_term;
-    enum status status = STATUS_OK;
-    if (r->result.backup_entry_count > 0)
-        status = store_survivor_entries(s->store, meta->applied_index, take_term, &term);
-    if (status != STATUS_OK && status != STATUS_STALE)
-        return fail(r, s, status);
-    return term == meta->applied_term
-               ? store_survivor_entries(s->store, meta->applied_index + 1, apply, r)
-               : STATUS_OK;
+enum status recovery__apply_log(struct recovery *r, struct store_survivor *survivor) {
+    return store_survivor_entries(survivor, recovery__meta(r)->applied_index + 1, apply, r);
 }
 
 static enum status read_newest(struct recovery *r, const struct survivor *all) {
@@ -146,11 +131,10 @@ static enum status read_newest(struct recovery *r, const struct survivor *all) {
     if (status == STATUS_OK)
         status = store_restore_copy(r->restore, base->store, recovery__progress, r);
     if (status == STATUS_OK)
-        status = recovery__apply_backup(r);
-    if (status == STATUS_OK)
-        status = apply_log(r, all);
+        status = r->sources->backup ? recovery__apply_with_backup(r, all->store)
+                                    : recovery__apply_log(r, all->store);
     r->result.info.bytes = r->done_bytes;
-    return status == STATUS_OK ? recovery__check_backup(r) : status;
+    return status;
 }
 
 enum status recovery__read_survivors(struct recovery *r) {

@@ -242,6 +242,34 @@ def recover_applies_a_backup_that_reaches_further(story):
 
 
 @test
+def recover_does_not_choose_between_two_histories(story):
+    archive = Archive(story)
+    server = start(story, archive, LOG_RESERVE_MB=1, STATE_OVERLAY_MB=1)
+    server.terminate()
+    copy = story.server(shutil.copytree(server.data_dir, story.directory / "copy"), STATE_FLUSH_MS=600_000)
+    put(server.start(), "original").kill()
+    copy.start().put("key", "rolled back")
+    copy.kill()
+    command = ["recover", copy.data_dir, "-data-dir", story.directory / "new"]
+    status, _, err = story.cli(*command, **archive.settings)
+    expect(status == 1 and "another history" in err, status, err)
+    expect(recover(story, archive, copy.data_dir, "-accept-loss") == {"key": "original"})
+    status, _, err = story.cli(*command, BACKUP_URL=archive.settings["BACKUP_URL"] + "-typo")
+    expect(status == 0 and "has no backup of cluster" in err, status, err)
+
+
+@test
+def recover_fills_a_gap_of_the_backup_from_the_log(story):
+    archive = Archive(story)
+    server = put(start(story, archive, LOG_RESERVE_MB=1, STATE_OVERLAY_MB=1, STATE_FLUSH_MS=600_000), "in the gap")
+    server.kill()
+    behind, segment = shutil.copytree(server.data_dir, story.directory / "behind"), archive.files("log")[-1]
+    put(server.start(), "after").kill()
+    segment.unlink()
+    expect(recover(story, archive, behind) == {"key": "after"})
+
+
+@test
 def recover_prefers_the_backup_to_a_deposed_leaders_log(story):
     archive = Archive(story)
     cluster = story.cluster(3, **archive.settings).start()
