@@ -12,6 +12,7 @@ from support import backup, expect, main, test
 from support.backup import KEY, OTHER_KEY, Archive, progress, wait_until_archived
 from support.browser import Browser, find_browser
 from support.client import CallFailed
+from support.cluster import STEADY
 from support.preload import preloading
 from support.s3 import SECRET, Bucket
 from support.shell import Shell
@@ -127,22 +128,16 @@ def a_follower_uploads_when_no_leader_can_be_elected(story):
 
 @test
 def the_archived_index_does_not_fall_when_leadership_moves(story):
-    cluster = story.cluster(3, LOG_KEEP_ENTRIES=0, STATE_FLUSH_MS=50, **Archive(story).settings).start()
-    highest = {wait_until_archived(node): 0 for node in cluster}
-    backup.Writers(story, cluster).start()
-
-    def lowest():
-        for node, before in highest.items():
-            highest[node] = progress(node)["archived_index"]
-            expect(highest[node] >= before, node.name, before, highest[node])
-        return min(highest.values())
-    for node in cluster:
-        Shell(node.address).ok("transfer-leader", node.name, "-timeout", "60s")
-        index = node.status().applied_index
-        wait_until(lambda index=index: lowest() >= index, 60, "the new leader's upload")
-    for node in cluster:
-        node.terminate()
-        expect("backup failed" not in node.log(), node.log())
+    bucket = Bucket(story)
+    cluster = story.cluster(3, **bucket.settings, **STEADY).start()
+    old = cluster.leader()
+    new = wait_until_archived(cluster.others(old)[0])
+    revision = old.standing_client().put("key", "1").revision
+    [name] = wait_until(lambda: [name for name in list(bucket.objects) if f"-{revision}-" in name], 60, "the upload")
+    bucket.responds.clear()  # the new leader learns nothing newer than its last report
+    Shell(old.address).ok("transfer-leader", new.name, "-timeout", "60s")
+    wait_until(lambda: progress(old)["lag_ms"] > 2000, 60, "reports of the new leader")
+    expect(progress(old)["archived_index"] >= int(name.split("-")[2]), name, progress(old))
 
 
 @test
