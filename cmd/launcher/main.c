@@ -52,6 +52,10 @@ int main(int argc, char **argv) {
     const char *called = (const char *)getauxval(AT_EXECFN);
     if (!realpath(called, self))
         fail(called);
+    if (strpbrk(self, ":;")) { /* they separate the loader's directories */
+        fprintf(stderr, "phalanx: cannot run %s: move it to a path without ':' or ';'\n", self);
+        return EXIT_CANNOT_RUN;
+    }
     bundled_path(self, "loader/", LAUNCHED_PROGRAM, loader);
     bundled_path(self, "", "", libraries);
     bundled_path(self, "", LAUNCHED_PROGRAM, program);
