@@ -99,6 +99,7 @@ static void report_read(struct backup_archive *a) {
 enum status backup__read(struct backup_archive *a, struct backup_object *object) {
     char name[BACKUP_NAME_BYTES];
     enum status status = a->storage->get(a->storage, backup__print_name(name, object), &a->sealed);
+    a->protection = BACKUP_PLAINTEXT;
     object->is_read = true;
     object->is_corrupt = backup__is_fault(status);
     if (status == STATUS_NOT_FOUND)

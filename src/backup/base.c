@@ -151,6 +151,10 @@ enum status backup__check_base(struct backup_archive *a, struct backup_object *b
 
 enum status backup__check_manifest(struct backup_archive *a, struct backup_object *base) {
     enum status status = backup__read(a, base);
+    if (a->protection == BACKUP_UNKNOWN_KEY && a->keys.count == 0)
+        return FAILURE(&a->failure, STATUS_PRECONDITION,
+                       "the archive is encrypted, but this member has no key: set BACKUP_KEY, or a "
+                       "new BACKUP_URL");
     if (status != STATUS_OK)
         return backup__is_fault(status) ? STATUS_STALE : status;
     bool is_current = bytes_equal(backup__bytes(&a->content), bytes_of_text(PHALANX_VERSION)) &&

@@ -155,6 +155,7 @@ static const char *decrypt(const struct gossip_keys *keys, const struct envelope
                                                        e->head_bytes, e->nonce.data, keys->keys[i]);
         return result == 0 ? NULL : "is corrupt: authentication failed";
     }
+    *ret_protection = BACKUP_UNKNOWN_KEY;
     return keys->count > 0 ? "cannot be decrypted: wrong key in BACKUP_KEY or BACKUP_KEY_FILE"
                            : "is encrypted: set BACKUP_KEY or BACKUP_KEY_FILE";
 }

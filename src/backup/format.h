@@ -38,13 +38,14 @@ uint64_t backup__random_id(void);
 
 /* ---- The envelope -------------------------------------------------------------------------- */
 
-enum backup_protection { BACKUP_PLAINTEXT, BACKUP_FIRST_KEY, BACKUP_OLDER_KEY };
+enum backup_protection { BACKUP_PLAINTEXT, BACKUP_FIRST_KEY, BACKUP_OLDER_KEY, BACKUP_UNKNOWN_KEY };
 
 /* Compress `content`, and encrypt it with the first key if there is one. False: no memory. */
 MUST_USE bool backup__seal(const struct gossip_keys *keys, const char *name, struct bytes content,
                            struct backup_buffer *ret_sealed);
 
-/* The inverse; overwrites `sealed`. Returns NULL, or what is wrong with the object. */
+/* The inverse; overwrites `sealed`. Returns NULL, or what is wrong with the object.
+ * `ret_protection` is also set if that is its key. */
 MUST_USE const char *backup__unseal(const struct gossip_keys *keys, const char *name,
                                     struct backup_buffer *sealed, struct backup_buffer *ret_content,
                                     enum backup_protection *ret_protection);

@@ -9,6 +9,7 @@
 #define BASE_MS ((uint64_t)86400 * 1000)
 #define REPLAY_BYTES_MIN (256 * MIB) /* fewer bytes of segments replay in seconds */
 #define MERGE_SEGMENTS 600
+#define CHECK_MS 900000 /* with few writes, so many segments take days */
 #define BACKOFF_MS_MAX 300000
 
 static bool is_base_due(const struct backup_uploader *u, const struct backup_shared *seen) {
@@ -20,6 +21,10 @@ static bool is_base_due(const struct backup_uploader *u, const struct backup_sha
         seen->bytes_since_base > seen->base.bytes && seen->bytes_since_base > REPLAY_BYTES_MIN;
     return seen->base_requests > 0 ||
            ((is_old || is_outweighed) && seen->flushed_index > seen->base.end.index);
+}
+
+static bool is_check_due(const struct backup_shared *seen) {
+    return seen->uploaded_at_ms > seen->checked_at_ms + CHECK_MS;
 }
 
 static enum status take_base(struct backup_uploader *u, const struct backup_shared *seen) {
@@ -59,7 +64,7 @@ static enum status check_span(struct backup_uploader *u, const struct backup_sha
         shared->until_ms = span.from.at_ms;
     if (span.until.index < seen->shipped_index)
         shared->surveyed_term = 0;
-    shared->unmerged_count = 0;
+    shared->checked_at_ms = clock_ms();
     backup__unlock(u);
     return STATUS_OK;
 }
@@ -67,8 +72,12 @@ static enum status check_span(struct backup_uploader *u, const struct backup_sha
 static enum status maintain(struct backup_uploader *u, const struct backup_shared *seen) {
     struct backup_archive *a = u->bases.archive;
     enum status status = check_span(u, seen);
-    if (status != STATUS_OK || u->config.retention_ms == 0)
+    if (status != STATUS_OK)
         return status;
+    backup__lock(u)->unmerged_count = 0;
+    backup__unlock(u);
+    if (u->config.retention_ms == 0)
+        return STATUS_OK;
     status = backup__prune(a, clock_unix_ms(), u->config.retention_ms);
     if (status == STATUS_OK)
         status = check_span(u, seen);
@@ -82,12 +91,13 @@ void *backup__run_bases(void *uploader) {
         struct backup_shared seen = backup__look(u);
         bool needs_base = is_base_due(u, &seen);
         bool needs_retry = status != STATUS_OK && seen.unmerged_count > 0;
+        bool needs_upkeep = needs_base || needs_retry || seen.unmerged_count >= MERGE_SEGMENTS;
         if (!seen.leads || seen.surveyed_term != seen.term ||
-            !(needs_base || needs_retry || seen.unmerged_count >= MERGE_SEGMENTS))
+            !(needs_upkeep || is_check_due(&seen)))
             continue;
         status = needs_base ? take_base(u, &seen) : STATUS_OK;
         if (status == STATUS_OK)
-            status = maintain(u, &seen);
+            status = needs_upkeep ? maintain(u, &seen) : check_span(u, &seen);
         backup__release(u->bases.archive);
         backup__finish(u, &u->bases, status, BACKOFF_MS_MAX);
     }

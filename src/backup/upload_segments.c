@@ -69,13 +69,18 @@ static enum status continue_span(struct backup_uploader *u, struct backup_object
     enum status status = backup__check_manifest(a, base);
     if (status != STATUS_OK && status != STATUS_STALE)
         return status;
+    if (a->protection == BACKUP_UNKNOWN_KEY)
+        log_warn("BACKUP_KEY does not decrypt the newest base: earlier points need the old key");
     base->bytes = backup__base_bytes(a, base);
     uint64_t bytes_since_base = backup__bytes_after(a, base);
     struct backup_shared *shared = backup__lock(u);
-    shared->shipped_index = span.until.index;
+    /* A new base holds the flushed entries. The others may be under a key that is gone. */
+    shared->shipped_index =
+        status == STATUS_STALE ? least(span.until.index, shared->flushed_index) : span.until.index;
     shared->from_ms = span.from.at_ms;
     shared->until_ms = span.until.at_ms;
     shared->base = *base;
+    shared->checked_at_ms = clock_ms();
     shared->bytes_since_base = bytes_since_base;
     shared->base_requests += status == STATUS_STALE;
     backup__unlock(u);
@@ -131,6 +136,7 @@ static void record_segment(struct backup_uploader *u, const struct backup_object
     shared->until_ms = object->end.at_ms;
     shared->bytes_since_base += u->segments.archive->sealed.len;
     shared->unmerged_count++;
+    shared->uploaded_at_ms = clock_ms();
     backup__marks_drop(&u->marks, object->end.index);
     backup__unlock(u);
 }

@@ -37,6 +37,8 @@ struct backup_shared {
     struct backup_object base; /* the newest, with the bytes of its parts */
     uint64_t bytes_since_base;
     uint64_t unmerged_count;
+    uint64_t uploaded_at_ms;      /* the last segment, on clock_ms() */
+    uint64_t checked_at_ms;       /* the last listing */
     uint64_t base_requests;       /* open ones */
     uint64_t unprotected_from_ms; /* since then no base leads to the new segments; 0: one does */
     uint64_t failures_total;

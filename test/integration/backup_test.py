@@ -318,6 +318,7 @@ def a_faulty_object_is_named_with_the_points_that_remain(story):
         path.unlink()
         archive.fails("verify", says=["is missing", remaining])
         archive.fails("restore", "-data-dir", story.directory / "restored", says=[remaining])
+        expect(archive.run("list")[0] == (remaining == "nothing"))
         if path == segment:
             expect(archive.keys("-revision", 2) == {"key": "a"})
         path.write_bytes(intact)
@@ -344,6 +345,22 @@ def a_new_key_takes_a_base_and_the_old_base_stands_in_for_it(story):
     archive.files("part")[-1].unlink()
     expect(archive.keys("-prefix", "key", **both) == {"key": "new"})
     archive.fails("verify", says=["is missing"], **both)
+
+
+@test
+def a_lost_key_is_replaced_but_never_dropped(story):
+    archive = Archive(story, BACKUP_KEY=KEY)
+    server = put(start(story, archive, STATE_FLUSH_MS=600_000), "unflushed")
+    server.kill()
+    files = archive.files("*")
+    server.settings["BACKUP_KEY"] = ""
+    wait_for_warning(server.start(), "this member has no key")
+    server.kill()
+    expect(archive.files("*") == files)
+    server.settings["BACKUP_KEY"] = OTHER_KEY
+    server.start().wait_for_log("backup base uploaded")
+    expect("need the old key" in put(server, "new").log())
+    expect(archive.keys(BACKUP_KEY=OTHER_KEY) == {"key": "new"})
 
 
 @test

@@ -127,6 +127,9 @@ static bool replay(struct job *job) {
 
 static enum cli_exit list(struct job *job) {
     print_archive(job, false);
+    if (!backup_next_span(job->archive, &(struct backup_span){0}))
+        return fail(job, job->invocation->arguments[0],
+                    "no complete base, so nothing is restorable");
     return CLI_EXIT_OK;
 }
 
