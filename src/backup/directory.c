@@ -1,6 +1,8 @@
 /* Objects as files. */
 #include "backup/storage.h"
 
+#include "base/check.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -51,6 +53,12 @@ static bool make_parents(char *path) {
     return is_made;
 }
 
+static int fd_of(DIR *entries) {
+    int fd = dirfd(entries);
+    CHECK(fd >= 0);
+    return fd;
+}
+
 /* Remove what killed processes were writing. A failure only costs space. */
 static void sweep(const char *folder) {
     DIR *entries = opendir(folder);
@@ -59,9 +67,9 @@ static void sweep(const char *folder) {
         return;
     for (struct dirent *entry = readdir(entries); entry; entry = readdir(entries))
         if (strncmp(entry->d_name, TEMPORARY, strlen(TEMPORARY)) == 0 &&
-            fstatat(dirfd(entries), entry->d_name, &info, 0) == 0 &&
+            fstatat(fd_of(entries), entry->d_name, &info, 0) == 0 &&
             info.st_mtime + ABANDONED_S < time(NULL))
-            (void)unlinkat(dirfd(entries), entry->d_name, 0);
+            (void)unlinkat(fd_of(entries), entry->d_name, 0);
     (void)closedir(entries);
 }
 
@@ -143,7 +151,7 @@ static enum status list(struct backup_storage *storage, const char *folder,
         if (!*folder && strspn(entry->d_name, "0123456789abcdef") != CLUSTER_DIGITS)
             continue;
         (void)snprintf(name, sizeof name, "%s%s%s", folder, entry->d_name, *folder ? "" : "/");
-        if (fstatat(dirfd(entries), entry->d_name, &info, 0) != 0)
+        if (fstatat(fd_of(entries), entry->d_name, &info, 0) != 0)
             status = errno == ENOENT ? STATUS_OK : fail(storage, "list", path);
         else if (!*folder && S_ISDIR(info.st_mode))
             status = storage->list(storage, name, visit, context);

@@ -16,8 +16,9 @@ static void make_room(struct gateway__buffer *buffer, size_t needed) {
         memmove(buffer->memory, buffer->memory + buffer->start, buffer->len);
     buffer->start = 0;
     buffer->capacity = needed + buffer->len / 2 + CAPACITY_MIN;
-    buffer->memory = realloc(buffer->memory, buffer->capacity);
-    CHECK(buffer->memory != NULL);
+    void *memory = realloc(buffer->memory, buffer->capacity);
+    CHECK(memory != NULL);
+    buffer->memory = memory;
 }
 
 void gateway__buffer_put(struct gateway__buffer *buffer, struct bytes bytes) {

@@ -31,7 +31,8 @@ static enum status put_mark(const char *directory, const char *name, const char 
     int fd =
         open(recovery__join(directory, name, path), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
     bool is_written = fd >= 0 && dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
-    enum status failed = errno == ENOSPC || errno == EDQUOT ? STATUS_DISK_FULL : STATUS_IO;
+    enum status failed =
+        !is_written && (errno == ENOSPC || errno == EDQUOT) ? STATUS_DISK_FULL : STATUS_IO;
     if (fd >= 0)
         (void)close(fd); /* it was synced */
     return is_written ? STATUS_OK : failed;
