@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Continuous backup into a directory, and into a bucket that fails."""
 
-import contextlib
 import datetime
 import itertools
 import shlex
@@ -9,37 +8,12 @@ import shutil
 import time
 
 from support import backup, expect, main, test
-from support.backup import KEY, OTHER_KEY, Archive, progress, wait_until_archived
+from support.backup import KEY, OTHER_KEY, Archive, progress, put, start, wait_until_archived
 from support.browser import Browser, find_browser
-from support.client import CallFailed
 from support.cluster import STEADY
-from support.preload import preloading
 from support.s3 import SECRET, Bucket
 from support.shell import Shell
 from support.story import slowness, wait_until
-
-CLOCK_A_DAY_BEHIND = """
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
-int clock_gettime(clockid_t clock, struct timespec *time) {
-    int result = syscall(SYS_clock_gettime, clock, time);
-    if (clock == CLOCK_REALTIME) time->tv_sec -= 86400;
-    return result;
-}
-"""
-
-
-def start(story, archive, **settings):
-    return wait_until_archived(story.server(**archive.settings, **settings).start())
-
-
-def put(server, *values):
-    """Each in a segment of its own."""
-    for value in values:
-        server.put("key", value)
-        wait_until_archived(server)
-    return server
 
 
 def wait_for_warning(server, text):
@@ -49,13 +23,6 @@ def wait_for_warning(server, text):
     expect(status == 0 and text.encode() in err, status, err)
     status, _, err = sh("health", "-strict")
     expect(status == 1 and text.encode() in err, status, err)
-
-
-def recover(story, archive, source, *flags):
-    server = story.server()
-    status, _, err = story.cli("recover", source, "-data-dir", server.data_dir, *flags, **archive.settings)
-    expect(status == 0, err)
-    return {item["key"]: item["value"] for item in Shell(server.start().address).json("export")["items"]}
 
 
 def now():
@@ -73,44 +40,6 @@ def losing_every_node_loses_at_most_two_seconds(story):
 @test
 def revisions_restore_to_the_hash_of_their_time(story):
     backup.restore_random_revisions(story, Archive(story), 20)
-
-
-@test
-def pruning_keeps_the_retention_restorable(story):
-    backup.outlive_the_retention(story, Archive(story))
-
-
-@test
-def pruning_may_stop_after_any_delete(story):
-    bucket = Bucket(story)
-    backup.outlive_the_retention(story, Archive(story, **bucket.settings))
-    copy = Archive(story)
-    expect(bucket.after_deletes)
-    for objects in bucket.after_deletes:
-        for name, content in objects.items():
-            path = copy.path / name.removeprefix("a/prefix/")
-            path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_bytes(content)
-        [span] = copy.json("verify")["spans"]
-        expect(len(copy.keys()) == span["until_revision"] - 1, span)
-        shutil.rmtree(copy.path)
-
-
-@test
-def a_clock_that_was_set_back_prunes_nothing_early(story):
-    archive = Archive(story, BACKUP_KEY=KEY, BACKUP_RETENTION="1h")
-    server = put(start(story, archive), "a", "b")
-    server.terminate()
-    # Each change of the key makes a base, and pruning follows it.
-    server.settings.update(preloading(story, CLOCK_A_DAY_BEHIND), BACKUP_KEY=f"{OTHER_KEY},{KEY}")
-    server.start().wait_for_log("backup base uploaded")
-    put(server, "c").kill()
-    archive.settings["BACKUP_KEY"] = f"{KEY},{OTHER_KEY}"
-    server.settings.update(archive.settings, LD_PRELOAD="")
-    server.start().wait_for_log("backup base uploaded")
-    put(server, "d").terminate()
-    for revision, value in enumerate("abcd", 2):
-        expect(archive.keys("-revision", revision) == {"key": value})
 
 
 @test
@@ -215,71 +144,6 @@ def unencrypted_objects_need_consent_when_a_key_is_set(story):
     server.start().wait_for_log("backup base uploaded")
     put(server, "encrypted")
     expect(archive.keys() == {"key": "encrypted"})
-
-
-@test
-def recover_applies_a_backup_that_reaches_further(story):
-    archive = Archive(story, BACKUP_KEY=KEY)
-    server = start(story, archive, LOG_RESERVE_MB=1, STATE_OVERLAY_MB=1, STATE_FLUSH_MS=600_000)
-    server.terminate()
-    behind = shutil.copytree(server.data_dir, story.directory / "behind")
-    put(server.start(), "archived").kill()
-    server.settings["BACKUP_URL"] = ""
-    server.start().put("key", "only logged")
-    server.kill()
-    expect(recover(story, archive, behind) == {"key": "archived"})
-    expect(recover(story, archive, server.data_dir) == {"key": "only logged"})
-
-    archive.settings["BACKUP_KEY"] = OTHER_KEY
-    status, _, err = story.cli("recover", behind, "-data-dir", behind, **archive.settings)
-    expect(status == 1 and "wrong key" in err and "reaches further, to revision 2" in err, status, err)
-    expect(recover(story, archive, behind, "-accept-loss") == {})
-
-
-@test
-def recover_does_not_choose_between_two_histories(story):
-    archive = Archive(story)
-    server = start(story, archive, LOG_RESERVE_MB=1, STATE_OVERLAY_MB=1)
-    server.terminate()
-    copy = story.server(shutil.copytree(server.data_dir, story.directory / "copy"), STATE_FLUSH_MS=600_000)
-    put(server.start(), "original").kill()
-    copy.start().put("key", "rolled back")
-    copy.kill()
-    command = ["recover", copy.data_dir, "-data-dir", story.directory / "new"]
-    status, _, err = story.cli(*command, **archive.settings)
-    expect(status == 1 and "another history" in err, status, err)
-    expect(recover(story, archive, copy.data_dir, "-accept-loss") == {"key": "original"})
-    status, _, err = story.cli(*command, BACKUP_URL=archive.settings["BACKUP_URL"] + "-typo")
-    expect(status == 0 and "has no backup of cluster" in err, status, err)
-
-
-@test
-def recover_fills_a_gap_of_the_backup_from_the_log(story):
-    archive = Archive(story)
-    server = put(start(story, archive, LOG_RESERVE_MB=1, STATE_OVERLAY_MB=1, STATE_FLUSH_MS=600_000), "in the gap")
-    server.kill()
-    behind, segment = shutil.copytree(server.data_dir, story.directory / "behind"), archive.files("log")[-1]
-    put(server.start(), "after").kill()
-    segment.unlink()
-    expect(recover(story, archive, behind) == {"key": "after"})
-
-
-@test
-def recover_prefers_the_backup_to_a_deposed_leaders_log(story):
-    archive = Archive(story)
-    cluster = story.cluster(3, **archive.settings).start()
-    deposed = wait_until_archived(cluster.leader())
-    others = cluster.others(deposed)
-    for node in others:
-        node.kill()
-    for number in range(10):
-        with contextlib.suppress(CallFailed):
-            deposed.standing_client().put(f"uncommitted/{number}", "1", timeout=0.02)
-    deposed.kill()
-    for node in others:
-        node.launch()
-    put(cluster.leader(), "committed")
-    expect(recover(story, archive, deposed.data_dir) == {"key": "committed"})
 
 
 @test

@@ -61,6 +61,18 @@ def wait_until_archived(server):
     return server
 
 
+def start(story, archive, **settings):
+    return wait_until_archived(story.server(**archive.settings, **settings).start())
+
+
+def put(server, *values):
+    """Each in a segment of its own."""
+    for value in values:
+        server.put("key", value)
+        wait_until_archived(server)
+    return server
+
+
 class Writers(Threads):
     def __init__(self, story, cluster):
         super().__init__(story, [node.address for node in cluster])
