@@ -57,17 +57,17 @@ static enum status apply_backup(struct merge *merge) {
     return STATUS_OK;
 }
 
-/* A deposed leader's last entries were never committed. But one term has one leader, and the newest
- * log of a quorum has all that was committed. Otherwise these are two histories, as after a
- * rollback of the disks. */
+/* A deposed leader's last entries were never committed. But its successor has a higher term, and
+ * the newest log of a quorum has all that was committed. Otherwise these are two histories. */
 static enum status discard_log(const struct merge *merge) {
     struct recovery *r = merge->recovery;
-    raft_index count = store_survivor_info(merge->survivor)->last_index + 1 - merge->conflict_index;
-    bool is_uncommitted = !merge->is_same_term && !r->result.is_complete;
+    const struct store_survivor_info *log = store_survivor_info(merge->survivor);
+    bool is_uncommitted = !merge->is_same_term && !r->result.is_complete &&
+                          log->last_term < recovery__meta(r)->applied_term;
     failure_print(r->failure, "%s: the backup replaces the last %" PRIu64 " log entries, %s",
-                  r->result.path, count,
+                  r->result.path, log->last_index + 1 - merge->conflict_index,
                   is_uncommitted
-                      ? "which another leader has overwritten"
+                      ? "which were never acknowledged, unless the disks were rolled back"
                       : "which belong to another history and may be acknowledged writes");
     return recovery__loss(r, STATUS_PRECONDITION, is_uncommitted, "Unset BACKUP_URL to keep them");
 }
