@@ -257,7 +257,8 @@ def unreceived_responses_to_writes_take_bounded_memory(story):
         stalled[-1].initial_metadata()
     expect(is_sanitized(server) or anonymous_mib(server) < 256, anonymous_mib(server))
     expect(end_of(begin_txn(client.channel, *ops))[0] == CODE.OK)
-    expect(0 < [end_of(call)[0] for call in stalled].count(CODE.OK) <= 7)
+    codes = [end_of(call)[0] for call in stalled]
+    expect(0 < codes.count(CODE.OK) <= 7 and CODE.ABORTED in codes and CODE.RESOURCE_EXHAUSTED not in codes, codes)
     expect(read(client, key=b"x", range_end=b"").kvs[0].version == 21)
 
 

@@ -47,6 +47,7 @@ struct rpc__grant {
     size_t bytes;
     LIST_ENTRY(rpc__grant) link;
     bool is_spare; /* see take_spare() */
+    bool is_of_write;
     bool is_watched;
     uint64_t received_at_ms;
     grpc_call *grpc;
@@ -139,16 +140,19 @@ static struct rpc__grant *find_stalled(const struct rpc__grant *waiting, const s
 static void unlock_and_cancel(struct rpc__grant *grant) {
     grpc_call *grpc = grant->grpc;
     struct rpc__stream *stream = grant->stream;
+    grpc_status_code code =
+        grant->is_of_write ? GRPC_STATUS_ABORTED : GRPC_STATUS_RESOURCE_EXHAUSTED;
+    const char *detail = grant->is_of_write ? RPC__RESPONSE_DROPPED : STALLED;
     set_watched(grant, false);
     grant->refs++;
     if (grpc != NULL)
         grpc_call_ref(grpc);
     pthread_mutex_unlock(&grant->budget->lock);
     if (grpc != NULL) {
-        grpc_call_cancel_with_status(grpc, GRPC_STATUS_RESOURCE_EXHAUSTED, STALLED, NULL);
+        grpc_call_cancel_with_status(grpc, code, detail, NULL);
         grpc_call_unref(grpc);
     } else {
-        rpc__stream_cancel(stream, GRPC_STATUS_RESOURCE_EXHAUSTED, STALLED);
+        rpc__stream_cancel(stream, code, detail);
     }
     rpc__grant_unref(grant, 0);
 }
@@ -266,9 +270,11 @@ enum status rpc__grant_grow(struct rpc__grant *grant, size_t bytes, bool has_wai
     return status;
 }
 
-/* With the lock. The newest response of the client that holds the most, if that is another one. */
-static struct rpc__grant *find_heaviest(const struct rpc__grant *waiting, const struct pool *pool) {
-    size_t most = pool->clients[waiting->client].bytes;
+/* With the lock. The newest response of the client that holds the most, if that is more than the
+ * client of `waiting` would hold. */
+static struct rpc__grant *find_heaviest(const struct rpc__grant *waiting, const struct pool *pool,
+                                        size_t bytes) {
+    size_t most = pool->clients[waiting->client].bytes + bytes;
     struct rpc__grant *heaviest = NULL;
     struct rpc__grant *grant;
     LIST_FOREACH (grant, &waiting->budget->watched, link) {
@@ -285,9 +291,10 @@ bool rpc__grant_force(struct rpc__grant *grant, size_t bytes) {
     struct pool *pool = &budget->pools[1];
     size_t bytes_max = pool->bytes_max + pool->bytes_max / OVERDRAFT_PART;
     pthread_mutex_lock(&budget->lock);
+    grant->is_of_write = true;
     for (size_t used = pool->all.bytes; used > 0 && used + bytes > bytes_max;) {
         struct rpc__grant *victim = find_stalled(grant, pool, false);
-        victim = victim != NULL ? victim : find_heaviest(grant, pool);
+        victim = victim != NULL ? victim : find_heaviest(grant, pool, bytes);
         if (victim == NULL) {
             pthread_mutex_unlock(&budget->lock);
             return false;

@@ -13,6 +13,12 @@
 /* The most that a response in the first pool takes. */
 #define RPC__PAGE_BYTES_MAX (8 * MIB)
 
+/* Goes with ABORTED. Clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, which would repeat a
+ * write. */
+#define RPC__RESPONSE_DROPPED \
+    "the request was executed, but its response was dropped: unsent responses exceed half of " \
+    "MEMORY_MB"
+
 struct rpc__budget;
 struct rpc__stream;
 
@@ -31,8 +37,9 @@ void rpc__grant_unref(struct rpc__grant *grant, size_t sent_bytes);
 /* Grows it to at least `bytes`, with the statuses of rpc_large_reply_reserve(). Unless it
  * `has_waited`, it overtakes those that wait only where that cannot starve them. */
 MUST_USE enum status rpc__grant_grow(struct rpc__grant *grant, size_t bytes, bool has_waited);
-/* For a response that cannot wait. It may overdraw the large pool a little, and beyond that cancels
- * responses that have stalled or whose client holds more. False: its own client holds the most. */
+/* For the response to a write. It may overdraw the large pool a little, and beyond that cancels
+ * responses that have stalled or whose client holds more. False: its own client would hold the
+ * most. */
 MUST_USE bool rpc__grant_force(struct rpc__grant *grant, size_t bytes);
 void rpc__grant_shrink(struct rpc__grant *grant, size_t bytes);
 

@@ -2,14 +2,6 @@
 
 #include "rpc/server/reply_buffer.h"
 
-/* Clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, but this write must not be repeated. */
-static const struct rpc__answer dropped = {
-    .code = GRPC_STATUS_ABORTED,
-    .detail =
-        "the write was applied, but its response was dropped: too many responses are unsent for "
-        "this MEMORY_MB",
-};
-
 size_t rpc__appended_bytes(const struct rpc_call *call, const struct kv_result *results) {
     struct wire_writer counter = wire_counter();
     if (call->method->appender != NULL && results != NULL)
@@ -20,7 +12,7 @@ size_t rpc__appended_bytes(const struct rpc_call *call, const struct kv_result *
 /* A stream or a link sends a copy, which counts in `reply_bytes`. */
 static bool reserve(struct rpc_call *call, struct rpc__grant *grant, size_t bytes) {
     struct rpc_server *server = call->queue->server;
-    if (call->grpc == NULL && atomic_load(&server->reply_bytes) > server->memory_bytes / 4)
+    if (call->grpc == NULL && atomic_load(&server->reply_bytes) > rpc__budget_limit(server->budget))
         return false;
     return rpc__grant_force(grant, bytes);
 }
@@ -40,7 +32,7 @@ void rpc__write_reply_send(struct rpc_call *call, struct rpc__answer answer,
             call->method->appender->put_results(&buffer.writer, results);
         rpc__reply_buffer_attach(&buffer, grant, call, &answer);
     } else {
-        answer = dropped;
+        answer = (struct rpc__answer){.code = GRPC_STATUS_ABORTED, .detail = RPC__RESPONSE_DROPPED};
     }
     grpc_slice_unref(head);
     rpc__grant_unref(grant, 0);

@@ -12,7 +12,7 @@
 size_t rpc__appended_bytes(const struct rpc_call *call, const struct kv_result *results);
 
 /* Sends the answer's body, which it takes, followed by `results` unless they are NULL. If there is
- * no memory, the client is told that the write was applied. */
+ * no memory, the client is told that its request was executed. */
 void rpc__write_reply_send(struct rpc_call *call, struct rpc__answer answer,
                            const struct kv_result *results);
 
