@@ -95,9 +95,10 @@ static void give_way(void) {
 
 /* After a reboot, the first requests would otherwise wait for the disk page by page. */
 static void warm(struct state_writer *w) {
+    if (!w->states) /* this node waits for another member's */
+        return;
     struct state_ref *held = state_hold(w->states);
-    if (held->store)
-        store_state_warm(held->store);
+    store_state_warm(held->store);
     state_release(w->states, held);
 }
 
