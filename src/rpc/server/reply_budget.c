@@ -243,7 +243,8 @@ static bool take_spare(struct rpc__grant *grant, size_t bytes) {
     struct rpc__budget *budget = grant->budget;
     struct pool *pool = &budget->pools[1];
     size_t awaited_bytes = clock_ms() < pool->all.awaited_until_ms ? pool->awaited_bytes : 0;
-    size_t spare_max = least(pool->bytes_max - awaited_bytes, pool->bytes_max / 2);
+    size_t spare_max =
+        least(pool->bytes_max - awaited_bytes, least(pool->bytes_max / 2, REPLY_BYTES_MAX));
     if (budget->spare_bytes + bytes > spare_max || pool->all.bytes + bytes > pool->bytes_max ||
         !is_within_share(grant, pool, bytes))
         return false;
