@@ -1,15 +1,16 @@
 #include "auth/claims.h"
 
 #include <json-c/json.h>
+#include <stdlib.h>
 
 /* Objects and lists inside of others, so that nobody can exhaust the stack. */
 #define DEPTH_MAX 8
 
 /* The caller's, by json_object_put(). NULL: it is no object. */
-static struct json_object *parse(struct bytes json) {
+static struct json_object *parse_with(struct bytes json, int flags) {
     struct json_tokener *reader = json_tokener_new_ex(DEPTH_MAX);
     CHECK(reader != NULL);
-    json_tokener_set_flags(reader, JSON_TOKENER_STRICT | JSON_TOKENER_VALIDATE_UTF8);
+    json_tokener_set_flags(reader, flags);
     struct json_object *object =
         json_tokener_parse_ex(reader, (const char *)json.data, (int)json.len);
     bool is_whole = json_tokener_get_error(reader) == json_tokener_success &&
@@ -19,6 +20,20 @@ static struct json_object *parse(struct bytes json) {
         return object;
     json_object_put(object);
     return NULL;
+}
+
+/* In strict mode, json-c 0.18 takes every byte beyond ASCII for a control character. So the syntax
+ * is checked on a copy without them. */
+static struct json_object *parse(struct bytes json) {
+    uint8_t *ascii = malloc(json.len + 1);
+    CHECK(ascii != NULL);
+    for (size_t i = 0; i < json.len; i++)
+        ascii[i] = json.data[i] < 0x80 ? json.data[i] : '?';
+    struct json_object *strict = parse_with(bytes_of(ascii, json.len), JSON_TOKENER_STRICT);
+    struct json_object *object = strict ? parse_with(json, JSON_TOKENER_VALIDATE_UTF8) : NULL;
+    json_object_put(strict);
+    free(ascii);
+    return object;
 }
 
 bool auth__claims_are_valid(struct bytes json) {
