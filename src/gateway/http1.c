@@ -17,6 +17,8 @@ struct http1 {
     bool is_parsed;                   /* to its end; the next one waits for the response */
     bool is_last;                     /* on this connection */
     bool is_in_chunk;                 /* of the response */
+    bool has_request_line;
+    bool is_after_cr; /* in that line */
 };
 
 static struct gateway__request *request_of(const llhttp_t *parser) {
@@ -130,6 +132,7 @@ static int on_body(llhttp_t *parser, const char *data, size_t len) {
 static int on_end(llhttp_t *parser) {
     struct http1 *http = parser->data;
     http->is_parsed = true;
+    http->has_request_line = false;
     if (!http->request->is_websocket)
         gateway__request_end_body(http->request);
     return HPE_PAUSED;
@@ -155,6 +158,19 @@ static void respond_malformed(struct http1 *http, llhttp_errno_t error) {
     gateway__buffer_put_text(out, "\n");
 }
 
+/* llhttp 9.2 needs a CR at the end of the request line, whatever it is told to allow. */
+static llhttp_errno_t execute(struct http1 *http, const char *data, size_t len) {
+    llhttp_errno_t error = HPE_OK;
+    for (; len > 0 && !http->has_request_line && error == HPE_OK; data++, len--) {
+        bool is_end = *data == '\n';
+        error = is_end && !http->is_after_cr ? llhttp_execute(&http->parser, "\r\n", 2)
+                                             : llhttp_execute(&http->parser, data, 1);
+        http->is_after_cr = *data == '\r';
+        http->has_request_line = is_end && http->request != NULL;
+    }
+    return error == HPE_OK ? llhttp_execute(&http->parser, data, len) : error;
+}
+
 /* False: the request is malformed. */
 static bool parse(struct http1 *http) {
     struct gateway__buffer *in = &http->connection->in;
@@ -163,7 +179,7 @@ static bool parse(struct http1 *http) {
                                            : http->connection->out.len < GATEWAY__BUFFER_BYTES;
     if (in->len == 0 || http->is_parsed || !is_wanted)
         return true;
-    llhttp_errno_t error = llhttp_execute(&http->parser, data, in->len);
+    llhttp_errno_t error = execute(http, data, in->len);
     if (error != HPE_OK && error != HPE_PAUSED) {
         respond_malformed(http, error);
         return false;
