@@ -32,6 +32,8 @@ class CallFailed(Exception):
         self.detail = error.details() or ""
         self.metadata = {key: value for key, value in error.trailing_metadata() or ()}
         self.was_not_sent = self.detail.startswith(_NEVER_SENT)
+        # gRPC 1.51 reads errno too late after connect(), and now and then takes it for a failure.
+        self.is_spurious = self.was_not_sent and self.detail.endswith("Invalid argument")
         self.is_not_applied = self.metadata.get("phalanx-outcome") == "not-applied"
         mark = ", not applied" if self.is_not_applied else ""
         super().__init__(f"{method}: {self.code.name}{mark}: {self.detail}")
@@ -87,6 +89,8 @@ class Client:
             response, call = stub.with_call(request, timeout=timeout, wait_for_ready=wait)
         except grpc.RpcError as error:
             failed = CallFailed(method, error)
+            if failed.is_spurious and not wait:
+                return self.call(method, request, response_class, timeout, wait=True)
             self.metadata = failed.metadata
             raise failed from None
         self.metadata = {key: value for key, value in call.trailing_metadata() or ()}

@@ -101,7 +101,8 @@ class Machine(Server):
 
     def inside(self):
         """A command's prefix: it runs on this host."""
-        return ["nsenter", "--target", str(self._host.pid), "--net", "--uts", "--mount"]
+        return ["nsenter", "--target", str(self._host.pid), "--net", "--uts", "--mount",
+                "--root", "--wd"]  # or it would leave a chroot
 
     def move_to(self, ip):
         """The same machine, with another address."""

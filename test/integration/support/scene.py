@@ -57,10 +57,14 @@ def stream(client, step, **metadata):
     call = client.channel.stream_stream(
         "/" + method, request_serializer=lambda message: message.SerializeToString(),
         response_deserializer=_class_of(known.output_type).FromString)
-    try:
-        yield from call(iter([request]), metadata=list(metadata.items()), timeout=60)
-    except grpc.RpcError as error:
-        raise CallFailed(method, error) from None
+    for wait in (False, True):
+        try:
+            yield from call(iter([request]), metadata=list(metadata.items()), timeout=60, wait_for_ready=wait)
+            return
+        except grpc.RpcError as error:
+            failed = CallFailed(method, error)
+            if wait or not failed.is_spurious:
+                raise failed from None
 
 
 def login(client, name, password):

@@ -7,6 +7,7 @@ import subprocess
 from support.story import Skip
 
 KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
+CA_USAGE = ("-addext", "keyUsage=keyCertSign,cRLSign")  # Python 3.13 requires it
 
 
 class Authority:
@@ -17,12 +18,12 @@ class Authority:
         self.folder.mkdir()
         self.ca = self.folder / "ca.pem"
         self._run("req", "-x509", *KEY, "-keyout", "ca.key", "-out", "ca.pem", "-days", str(days),
-                  "-subj", f"/CN={name}")
+                  "-subj", f"/CN={name}", *CA_USAGE)
 
     def renew(self):
         """The same key and name, valid for longer."""
         self._run("req", "-x509", "-key", "ca.key", "-out", "ca.new.pem", "-days", "20", "-subj",
-                  f"/CN={self.folder.name}")
+                  f"/CN={self.folder.name}", *CA_USAGE)
         os.replace(self.folder / "ca.new.pem", self.ca)
 
     def _run(self, *words):
