@@ -8,6 +8,7 @@
  *
  * Afterwards, malloc keeps what was freed in pieces; it is told to give it back. */
 #include "os/clock.h"
+#include "os/cpu_timer.h"
 #include "rpc/server/internal.h"
 #include "rpc/server/reply_budget.h"
 
@@ -19,6 +20,12 @@
 #include <unistd.h>
 
 #define TICK_MS 50
+
+/* Memory does not grow without CPU time. So after this many ticks without growth, the next one also
+ * waits until the process has used some. */
+#define CALM_TICKS 40
+#define CALM_CPU_MS 10
+#define CALM_MS_MAX 1000
 
 /* A sanitizer's own memory, several times ours, would look like an attack. */
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
@@ -48,7 +55,7 @@
 
 /* Free memory that is worth a trim, and how often it is looked for. */
 #define TRIM_BYTES (32 * MIB)
-#define TICKS_PER_TRIM 20
+#define TRIM_MS 1000
 
 /* ---- Memory -------------------------------------------------------------------------------- */
 
@@ -83,8 +90,9 @@ static void suspect(struct rpc__guard *guard, size_t grown_bytes) {
 /* What malloc holds without using it, and gives back when told to. mallinfo2() walks through what
  * is free; so not at every tick. */
 static void trim(struct rpc__guard *guard, size_t bytes) {
-    if (guard->ticks++ % TICKS_PER_TRIM != 0)
+    if (clock_ms() < guard->trim_at_ms)
         return;
+    guard->trim_at_ms = clock_ms() + TRIM_MS;
     const struct rpc_server *server = CONTAINER_OF(guard, struct rpc_server, guard);
     size_t part = server->memory_bytes / 32;
     struct mallinfo2 info = mallinfo2();
@@ -155,6 +163,7 @@ static void tick(struct rpc__guard *guard) {
         suspect(guard, grown_bytes);
     else
         guard->is_suspicious = false;
+    guard->ticks = grown_bytes == 0 ? guard->ticks + 1 : 0;
     if (grown_bytes == 0)
         trim(guard, bytes);
 }
@@ -163,8 +172,14 @@ static void tick(struct rpc__guard *guard) {
 
 static void *run(void *argument) {
     struct rpc__guard *guard = argument;
-    while (worker_sleep(&guard->worker, TICK_MS))
+    struct cpu_timer timer;
+    cpu_timer_init(&timer);
+    while (worker_sleep(&guard->worker, TICK_MS)) {
         tick(guard);
+        if (guard->ticks >= CALM_TICKS)
+            cpu_timer_wait(&timer, CALM_CPU_MS, CALM_MS_MAX);
+    }
+    cpu_timer_close(&timer);
     return NULL;
 }
 
@@ -182,6 +197,7 @@ void rpc__guard_start(struct rpc__guard *guard) {
 }
 
 void rpc__guard_stop(struct rpc__guard *guard) {
+    cpu_timer_interrupt(guard->worker.thread);
     worker_stop(&guard->worker);
     if (guard->statm >= 0)
         close(guard->statm);

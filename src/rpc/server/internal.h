@@ -142,8 +142,9 @@ struct rpc__guard {
     size_t last_bytes;           /* at the last tick */
     size_t calm_bytes;           /* what was usual lately; 0: unknown */
     uint64_t calm_message_bytes; /* messages that had arrived by then */
-    unsigned ticks;              /* without growth */
-    bool is_suspicious;          /* the last tick marked what the connections had received */
+    uint64_t trim_at_ms;
+    unsigned ticks;     /* without growth */
+    bool is_suspicious; /* the last tick marked what the connections had received */
 };
 
 /* Counted by whichever queue's thread answers. */
