@@ -4,9 +4,11 @@ import base64
 import json
 import urllib.request
 
+import grpc
 from support import expect, main, test
 from support.cluster import Cluster
 from support.etcd_member import Member, bootstrap
+from support.proto import etcd_kv
 from support.shell import ERROR, OK, Shell, run
 
 LIMIT = 10 << 20
@@ -19,6 +21,18 @@ def put(node, key, value):
 
 def holds(node, key, value):
     return Shell(node.address).ok("get", key, *PATIENT) == value
+
+
+@test
+def compressed_and_oversized_messages_are_refused(story):
+    server = story.server().start()
+    put = server.client().channel.unary_unary("/etcdserverpb.KV/Put")
+    for size, compression, code in ((1000, grpc.Compression.Gzip, grpc.StatusCode.UNIMPLEMENTED),
+                                    (30 << 20, None, grpc.StatusCode.RESOURCE_EXHAUSTED)):
+        message = etcd_kv.PutRequest(key=b"key", value=bytes(size)).SerializeToString()
+        call = put.future(message, compression=compression, timeout=60)
+        expect(call.code() == code, size, call.code(), call.details())
+    expect(not server.get("key").found)
 
 
 @test

@@ -182,7 +182,7 @@ void rpc__link_take_message(struct rpc_link *link, grpc_byte_buffer *body) {
     struct packet *packet = packet_new(link, body);
     atomic_fetch_add_explicit(&link->received_bytes, GRPC_SLICE_LENGTH(packet->body),
                               memory_order_relaxed);
-    if (!take_frames(packet)) {
+    if (GRPC_SLICE_LENGTH(packet->body) > LARGE_MESSAGE_BYTES_MAX || !take_frames(packet)) {
         log_every(1000, LOG_LEVEL_WARN, "a peer sends what cannot be understood",
                   log_text("remote", link->remote));
         rpc__link_fail(link, GRPC_STATUS_INVALID_ARGUMENT, "a frame cannot be understood");

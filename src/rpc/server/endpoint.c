@@ -1,6 +1,7 @@
 /* Listeners, and which credentials and services each of their connections gets. */
 #include "rpc/server/internal.h"
 #include "rpc/transport/credentials.h"
+#include "rpc/transport/grpc_release.h"
 #include "rpc/transport/listener.h"
 
 #include <grpc/grpc_posix.h>
@@ -80,7 +81,10 @@ static grpc_server *grpc_new(struct rpc__endpoint *endpoint) {
         integer_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
         integer_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
     };
-    grpc_channel_args args = {.num_args = sizeof list / sizeof list[0], .args = list};
+    grpc_arg all[sizeof list / sizeof list[0] + RPC__GRPC_SERVER_ARGS_MAX];
+    grpc_channel_args args = {.num_args = sizeof list / sizeof list[0], .args = all};
+    memcpy(all, list, sizeof list);
+    args.num_args += rpc__grpc_server_args(all + args.num_args);
     return grpc_server_create(&args, NULL);
 }
 
