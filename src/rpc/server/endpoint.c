@@ -79,6 +79,7 @@ static grpc_server *grpc_new(struct rpc__endpoint *endpoint) {
         /* No compression: a small message must not unpack into a huge one. */
         integer_arg(GRPC_COMPRESSION_CHANNEL_ENABLED_ALGORITHMS_BITSET, 1),
         integer_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
+        integer_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
         integer_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
     };
     grpc_arg all[sizeof list / sizeof list[0] + RPC__GRPC_SERVER_ARGS_MAX];
