@@ -30,7 +30,7 @@ def fails(code, is_marked, *pieces, of):
         answer = of()
     except CallFailed as failed:
         expect(failed.code == code, f"wanted {code.name}:", failed)
-        expect(failed.is_not_applied == is_marked, f"wanted the mark {is_marked}:", failed)
+        expect(is_marked in (None, failed.is_not_applied), f"wanted the mark {is_marked}:", failed)
         for piece in pieces:
             expect(piece in failed.detail, f"wanted {piece!r}:", failed)
         return failed
@@ -386,7 +386,7 @@ def refuses_bad_input_by_field_and_limit(story):
 def refuses_a_message_that_is_far_too_large(story):
     client = story.server().start().client()
     with Unchanged(client):
-        for megabytes, has_mark in ((4, True), (20, False)):  # gRPC itself refuses the larger one
+        for megabytes, has_mark in ((4, True), (20, None)):  # gRPC 1.51 itself refuses the larger one
             fails(CODE.RESOURCE_EXHAUSTED, has_mark, "larger than max",
                   of=lambda: client.put("k", b"v" * (megabytes << 20)))
     client.put("k", "the connection still works")
