@@ -37,10 +37,6 @@
 
 /* ---- Settings ------------------------------------------------------------------------------ */
 
-static grpc_arg integer_arg(const char *key, int value) {
-    return (grpc_arg){.type = GRPC_ARG_INTEGER, .key = (char *)key, .value.integer = value};
-}
-
 static grpc_arg quota_arg(grpc_resource_quota *quota) {
     return (grpc_arg){.type = GRPC_ARG_POINTER,
                       .key = (char *)GRPC_ARG_RESOURCE_QUOTA,
@@ -63,24 +59,24 @@ static grpc_server *grpc_new(struct rpc__endpoint *endpoint) {
     grpc_arg list[] = {
         quota_arg(server->quota),
         rpc__adoption_arg(endpoint),
-        integer_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, LARGE_MESSAGE_BYTES_MAX),
-        integer_arg(GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, -1),
-        integer_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, (int)streams),
+        rpc__integer_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, LARGE_MESSAGE_BYTES_MAX),
+        rpc__integer_arg(GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, -1),
+        rpc__integer_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, (int)streams),
         /* gRPC's own estimate gives each call a window of 4 MiB and more, wanted or not. */
-        integer_arg(GRPC_ARG_HTTP2_BDP_PROBE, 0),
-        integer_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, (int)window_bytes),
-        integer_arg(GRPC_ARG_HTTP2_WRITE_BUFFER_SIZE, TOGETHER_BYTES_MAX),
-        integer_arg(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, HANDSHAKE_MS_MAX),
-        integer_arg(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),
-        integer_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),
-        integer_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
-        integer_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
-        integer_arg(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, CLIENT_PING_MS_MIN),
+        rpc__integer_arg(GRPC_ARG_HTTP2_BDP_PROBE, 0),
+        rpc__integer_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, (int)window_bytes),
+        rpc__integer_arg(GRPC_ARG_HTTP2_WRITE_BUFFER_SIZE, TOGETHER_BYTES_MAX),
+        rpc__integer_arg(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, HANDSHAKE_MS_MAX),
+        rpc__integer_arg(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),
+        rpc__integer_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),
+        rpc__integer_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
+        rpc__integer_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
+        rpc__integer_arg(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, CLIENT_PING_MS_MIN),
         /* No compression: a small message must not unpack into a huge one. */
-        integer_arg(GRPC_COMPRESSION_CHANNEL_ENABLED_ALGORITHMS_BITSET, 1),
-        integer_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
-        integer_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
-        integer_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
+        rpc__integer_arg(GRPC_COMPRESSION_CHANNEL_ENABLED_ALGORITHMS_BITSET, 1),
+        rpc__integer_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
+        rpc__integer_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
+        rpc__integer_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
     };
     grpc_arg all[sizeof list / sizeof list[0] + RPC__GRPC_SERVER_ARGS_MAX];
     grpc_channel_args args = {.num_args = sizeof list / sizeof list[0], .args = all};

@@ -52,8 +52,8 @@ struct rpc__appender {
     size_t (*item_bytes)(const struct kv_item *item);
     void (*put_item)(struct wire_writer *w, const struct kv_item *item);
     void (*put_results)(struct wire_writer *w, const struct kv_result *txn);
-    size_t
-        blank_results; /* that the rest is encoded with: 1 if the request is a single operation */
+    /* The rest is encoded with so many empty results: 1 if the request is a single operation. */
+    size_t blank_results;
 };
 
 struct rpc__method {

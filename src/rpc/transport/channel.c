@@ -4,6 +4,7 @@
 #include "base/bounds.h"
 #include "base/check.h"
 #include "rpc/transport/credentials.h"
+#include "rpc/transport/grpc_release.h"
 
 #include <grpc/support/time.h>
 #include <stdio.h>
@@ -33,14 +34,6 @@ static void target_of(const char *address, char *ret_target) {
 
 /* ---- Channels ------------------------------------------------------------------------------ */
 
-static grpc_arg integer_arg(const char *key, int value) {
-    return (grpc_arg){
-        .type = GRPC_ARG_INTEGER,
-        .key = (char *)key, /* the core only reads it */
-        .value = {.integer = value},
-    };
-}
-
 /* What gRPC's own estimate begins with. */
 #define WINDOW_BYTES (4 * MIB)
 
@@ -49,26 +42,26 @@ grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *cred
     CHECK(rpc__address_is_valid(address));
     grpc_arg args[] = {
         /* After an outage the first attempt should find the server soon; the core adds a fifth. */
-        integer_arg("grpc.initial_reconnect_backoff_ms", 100),
-        integer_arg(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 400),
+        rpc__integer_arg("grpc.initial_reconnect_backoff_ms", 100),
+        rpc__integer_arg(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 400),
         /* Despite its name, how long one attempt to connect may take: two round trips around the
          * world, and one lost packet. */
-        integer_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 2000),
-        integer_arg(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, 1000),
+        rpc__integer_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 2000),
+        rpc__integer_arg(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, 1000),
         /* A machine that vanished is otherwise kept for many minutes. */
-        integer_arg(GRPC_ARG_KEEPALIVE_TIME_MS, (int)config->keepalive_ms),
-        integer_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, (int)config->keepalive_timeout_ms),
-        integer_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
-        integer_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, (int)config->receive_bytes_max),
-        integer_arg(GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, -1),
-        integer_arg(GRPC_ARG_HTTP2_BDP_PROBE, !config->has_fixed_window),
-        integer_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, (int)WINDOW_BYTES),
+        rpc__integer_arg(GRPC_ARG_KEEPALIVE_TIME_MS, (int)config->keepalive_ms),
+        rpc__integer_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, (int)config->keepalive_timeout_ms),
+        rpc__integer_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
+        rpc__integer_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, (int)config->receive_bytes_max),
+        rpc__integer_arg(GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, -1),
+        rpc__integer_arg(GRPC_ARG_HTTP2_BDP_PROBE, !config->has_fixed_window),
+        rpc__integer_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, (int)WINDOW_BYTES),
         /* Whether a call may be repeated is not the library's to decide. */
-        integer_arg(GRPC_ARG_ENABLE_RETRIES, 0),
-        integer_arg(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1),
+        rpc__integer_arg(GRPC_ARG_ENABLE_RETRIES, 0),
+        rpc__integer_arg(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1),
         /* A proxy that the environment names is not meant for us. */
-        integer_arg(GRPC_ARG_ENABLE_HTTP_PROXY, 0),
-        integer_arg(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
+        rpc__integer_arg(GRPC_ARG_ENABLE_HTTP_PROXY, 0),
+        rpc__integer_arg(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
         /* Tells this version from those before: see rpc_stream_may_be_of_1_0(). */
         {.type = GRPC_ARG_STRING,
          .key = (char *)GRPC_ARG_PRIMARY_USER_AGENT_STRING,

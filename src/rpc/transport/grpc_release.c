@@ -68,18 +68,14 @@ void rpc__grpc_use_certificates(grpc_tls_credentials_options *options, const cha
     grpc_tls_certificate_provider_release(provider);
 }
 
-static grpc_arg integer_arg(const char *key, int value) {
-    return (grpc_arg){.type = GRPC_ARG_INTEGER, .key = (char *)key, .value.integer = value};
-}
-
 size_t rpc__grpc_server_args(grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]) {
     /* Filters are costly here. The server accepts no compression, and checks sizes itself. */
-    ret_args[0] = integer_arg(GRPC_ARG_MINIMAL_STACK, 1);
+    ret_args[0] = rpc__integer_arg(GRPC_ARG_MINIMAL_STACK, 1);
     /* After 32 requests, the rest of a read would move to a thread pool. */
-    ret_args[1] = integer_arg("grpc.http2.max_requests_per_read", 512);
+    ret_args[1] = rpc__integer_arg("grpc.http2.max_requests_per_read", 512);
     /* The server awaits one call at a time, and a burst of 1,000 would get some cancelled. */
-    ret_args[2] = integer_arg("grpc.server.max_pending_requests", 16384);
-    ret_args[3] = integer_arg("grpc.server.max_pending_requests_hard_limit", 32768);
+    ret_args[2] = rpc__integer_arg("grpc.server.max_pending_requests", 16384);
+    ret_args[3] = rpc__integer_arg("grpc.server.max_pending_requests_hard_limit", 32768);
     return RPC__GRPC_SERVER_ARGS_MAX;
 }
 

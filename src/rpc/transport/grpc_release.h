@@ -28,6 +28,10 @@ void rpc__grpc_init(void);
 void rpc__grpc_use_certificates(grpc_tls_credentials_options *options, const char *ca,
                                 grpc_ssl_pem_key_cert_pair pair);
 
+static inline grpc_arg rpc__integer_arg(const char *key, int value) {
+    return (grpc_arg){.type = GRPC_ARG_INTEGER, .key = (char *)key, .value.integer = value};
+}
+
 /* Server settings that only this release needs. Returns their count. */
 #define RPC__GRPC_SERVER_ARGS_MAX 4
 size_t rpc__grpc_server_args(grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]);
