@@ -62,12 +62,14 @@ struct node_status {
     uint64_t state_bytes_max;  /* with more in the state, puts are refused */
     char waiting[512];         /* what a node without a cluster waits for; empty: it has one */
     bool is_ready;             /* a leader is known and the state has caught up */
+    bool is_new;               /* its data is open, and it belongs to no cluster */
     bool cannot_vote_yet;      /* it has just started, or is about to be promoted */
     bool disk_is_full;         /* writes are refused because the disk is full */
     bool has_space_alarm;      /* clients raised the alarm NOSPACE, and none has lifted it */
     bool has_corrupt_alarm;    /* the same for CORRUPT */
     uint64_t damaged_records;
-    uint64_t uptime_ms;
+    uint64_t uptime_ms; /* of the node, when this was published; 0: nothing is published yet */
+    uint64_t age_ms;    /* since then; filled in when it is read */
     /* Totals since the start. */
     uint64_t proposals_total;
     uint64_t proposals_failed_total; /* writes that were refused, or whose outcome is unknown */
