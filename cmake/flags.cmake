@@ -30,6 +30,8 @@ if(PHALANX_FUZZ)
 endif()
 
 add_library(phalanx_flags INTERFACE)
+# A stack trace names the build by this ID.
+target_link_options(phalanx_flags INTERFACE -Wl,--build-id)
 target_link_libraries(phalanx_flags INTERFACE phalanx_instrument)
 target_compile_definitions(phalanx_flags INTERFACE _GNU_SOURCE)
 # -Wswitch (in -Wall) is what we want of switches: without a default it names

@@ -30,8 +30,8 @@ doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.
 pure='assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h stdlib.h
     string.h bsd/sys/** sys/queue.h'
 
-libc="$pure arpa/** ctype.h dirent.h dlfcn.h endian.h errno.h fcntl.h float.h getopt.h ifaddrs.h
-    libgen.h linux/** locale.h malloc.h math.h net/** netdb.h netinet/** poll.h pthread.h sched.h
+libc="$pure arpa/** ctype.h dirent.h dlfcn.h endian.h errno.h execinfo.h fcntl.h float.h getopt.h ifaddrs.h
+    libgen.h link.h linux/** locale.h malloc.h math.h net/** netdb.h netinet/** poll.h pthread.h sched.h
     semaphore.h setjmp.h signal.h spawn.h stdatomic.h stdio.h strings.h sys/** syslog.h
     termios.h threads.h time.h unistd.h wchar.h"
 

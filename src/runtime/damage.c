@@ -3,6 +3,7 @@
 #include "os/exit_status.h"
 #include "os/logger.h"
 #include "os/process.h"
+#include "os/stack_trace.h"
 #include "store/store.h"
 
 #include <signal.h>
@@ -30,19 +31,22 @@ static void on_assertion(const char *what, bool is_corrupt) {
 /* A mapped file that was truncated, or that the disk cannot read, raises SIGBUS. A damaged page can
  * make LMDB raise any of these signals. The logger takes no lock and allocates nothing. */
 static void on_fault(int number) {
-    if (number == SIGBUS || store_is_in_store()) {
-        log_error("found a damaged page; this node restarts and checks its data",
-                  log_text("signal", sigabbrev_np(number)));
+    bool is_corrupt = number == SIGBUS || store_is_in_store();
+    log_error(is_corrupt ? "found a damaged page; this node restarts and checks its data"
+                         : "fatal signal; this process ends",
+              log_text("signal", sigabbrev_np(number)));
+    stack_trace_log();
+    if (is_corrupt)
         damage_start_again();
-    }
-    log_error("fatal signal; this process ends", log_text("signal", sigabbrev_np(number)));
-    (void)signal(number, SIG_DFL); /* the fault repeats at once and leaves a core */
+    (void)signal(number, SIG_DFL);
+    (void)raise(number); /* delivered when this returns, and leaves a core */
 }
 
 void damage_watch(void) {
     struct sigaction action = {.sa_handler = on_fault};
     struct sigaction before;
-    const int faults[] = {SIGBUS, SIGSEGV, SIGABRT};
+    const int faults[] = {SIGBUS, SIGSEGV, SIGABRT, SIGILL, SIGFPE, SIGTRAP, SIGSYS};
+    stack_trace_prepare();
     (void)sigemptyset(&action.sa_mask);
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
         CHECK(sigaction(faults[i], NULL, &before) == 0);
