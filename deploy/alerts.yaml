@@ -11,7 +11,7 @@ groups:
       - alert: PhalanxDiskFull
         expr: phalanx_store_disk_full == 1
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }} has no room for writes."}
+        annotations: {summary: "{{ $labels.instance }} refuses puts: its disk or its storage quota is full."}
       - alert: PhalanxDamage
         expr: increase(phalanx_store_damaged_records[1h]) > 0
         labels: {severity: critical}
@@ -52,6 +52,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "A sync takes {{ $value | printf \"%.0f\" }} ms on {{ $labels.instance }}."}
+      - alert: PhalanxQuota
+        expr: 100 * etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes >= 80 and on(instance) phalanx_ready  # LIMIT_QUOTA_PERCENT
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} uses {{ $value | printf \"%.0f\" }} % of its storage quota."}
       - alert: PhalanxDiskFills
         expr: phalanx_disk_free_bytes / (-deriv(phalanx_disk_free_bytes[1h]) > 0) / 3600 < 24  # LIMIT_DISK_HOURS
         for: 30m
@@ -114,6 +119,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} hears from nodes that it refuses."}
+      - alert: PhalanxRegionHoldsQuorum
+        expr: phalanx_raft_region_holds_quorum == 1 and on(instance) phalanx_raft_is_leader == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations: {summary: "The loss of one region would cost the quorum."}
       - alert: PhalanxLeaderMisplaced
         expr: phalanx_leader_misplaced == 1 and on(instance) phalanx_raft_is_leader == 1
         for: 30m

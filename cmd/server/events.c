@@ -124,17 +124,28 @@ static void tell_leader(struct server *s, const struct node_status *was,
 
 /* ---- The disk -------------------------------------------------------------------------------- */
 
+static bool is_over_quota(const struct server *s, struct node_status status) {
+    status.state_bytes_max = s->settings->state_bytes_max;
+    return node_status_is_over_quota(&status);
+}
+
 static void tell_disk(struct server *s, const struct node_status *was,
                       const struct node_status *is) {
     if (is->disk_is_full && !was->disk_is_full) {
-        log_warn("the disk is nearly full: writes are refused", log_u64("term", is->term),
-                 log_u64("index", is->last_index), log_u64("state_bytes", is->state_file_bytes),
+        const char *text = is_over_quota(s, *is)
+                               ? "the storage quota is exceeded: puts are refused; delete keys and "
+                                 "compact, or raise STATE_MAX_MB"
+                               : "the disk is nearly full: writes are refused";
+        log_warn(text, log_u64("term", is->term), log_u64("index", is->last_index),
+                 log_u64("state_bytes", is->state_file_bytes),
                  log_u64("state_max_bytes", s->settings->state_bytes_max));
-        server__tell(s, DEBUG_ERROR, "disk", "the disk is nearly full: writes are refused");
+        server__tell(s, DEBUG_ERROR, "disk", "%s", text);
     }
     if (!is->disk_is_full && was->disk_is_full) {
-        log_info("the disk has space again", log_u64("index", is->last_index));
-        server__tell(s, DEBUG_INFO, "disk", "the disk has space again");
+        const char *text = is_over_quota(s, *was) ? "the state is below the storage quota again"
+                                                  : "the disk has space again";
+        log_info(text, log_u64("index", is->last_index));
+        server__tell(s, DEBUG_INFO, "disk", "%s", text);
     }
     if (is->disk_is_full != was->disk_is_full)
         s->reporter.due_ms = 0; /* the leader has to know */
@@ -187,6 +198,8 @@ void server__events_syncs(struct server *s) {
 
 static void tell_finding(struct server *s, const struct node_finding *finding) {
     bool is_critical = finding->severity == NODE_CRITICAL;
+    if (strcmp(finding->about, s->status.name) == 0 || finding->about[0] == '\0')
+        log_warn("alert", log_text("name", finding->name), log_text("problem", finding->text));
     server__tell(s, is_critical ? DEBUG_ERROR : DEBUG_WARN, "finding", "%s", finding->text);
 }
 

@@ -288,8 +288,11 @@ static bool has_room(const void *context, raft_id id) {
 
 static void tell_quorum_room(struct server *s, const struct raft_configuration *members) {
     struct tolerance room = tolerance_of(members, has_room, &s->reporter.report);
-    if (s->replica)
-        replica_set_quorum_room(s->replica, room.in_reach >= room.quorum);
+    if (!s->replica)
+        return;
+    replica_set_quorum_room(s->replica, room.in_reach >= room.quorum);
+    s->reporter.is_cluster_full =
+        room.in_reach < room.quorum || !has_room(&s->reporter.report, replica_leader(s->replica));
 }
 
 static void fill_settings(struct server *s) {
@@ -437,6 +440,9 @@ void server__read_status(void *context, struct node_status *ret_status) {
     if (ret_status->waiting[0] == '\0' && s->outside_index != 0)
         snprintf(ret_status->waiting, sizeof ret_status->waiting,
                  "member add: this node was removed from its cluster");
+    if (ret_status->uptime_ms != 0)
+        ret_status->age_ms = clock_ms() - s->started_ms - ret_status->uptime_ms;
+    ret_status->is_cluster_full = s->reporter.is_cluster_full;
     ret_status->watches = read_watches(s);
     ret_status->state_bytes_max = s->settings->state_bytes_max;
     ret_status->damaged_records += scrubber_damaged(scrubber) + s->damage_found;

@@ -37,6 +37,7 @@ struct reporter {
     struct report_window syncs;
     struct report_window applies;
     struct common_format format;
+    _Atomic bool is_cluster_full; /* as in node_status */
     struct findings findings;
     struct node_findings own;  /* what this node judges and tells the others */
     struct node_report report; /* being made */

@@ -218,6 +218,10 @@ static void put_cluster(struct text_writer *w, const struct debug_view *view) {
                  report->voters_in_reach);
     debug__gauge(w, "phalanx_raft_failures_left", "Voters that may still fail before writes stop.",
                  report->failures_left);
+    const char *region = NULL;
+    debug__gauge(w, "phalanx_raft_region_holds_quorum",
+                 "1 if the loss of one region would cost the quorum.",
+                 node_report_critical_region(report, &region) > 0);
     debug__counter(w, "phalanx_raft_leader_changes_total", "Leaders that this node has seen come.",
                    report->leader_changes_total);
     debug__counter(w, "phalanx_raft_step_downs_total", "How often this node stopped leading.",

@@ -10,7 +10,7 @@ bool debug__is_ready(const struct debug_view *view) {
 }
 
 bool debug__is_ready_or_new(const struct debug_view *view) {
-    return debug__is_ready(view) || (debug__is_sound(view) && view->status.cluster_id == 0);
+    return debug__is_ready(view) || (debug__is_sound(view) && view->status.is_new);
 }
 
 static uint64_t log_length(const struct node_status *s) {
@@ -35,7 +35,9 @@ static void put_waiting_for(struct json *j, const struct debug_view *view) {
     else if (s->cannot_vote_yet)
         json_text(j, NULL, "the right to vote");
     if (s->disk_is_full)
-        json_text(j, NULL, "room on the disk");
+        json_text(j, NULL,
+                  node_status_is_over_quota(s) ? "space below the storage quota"
+                                               : "room on the disk");
     json_close(j, ']');
 }
 

@@ -65,6 +65,16 @@ void findings__voter_away(struct findings_look *look) {
                            look->view->status->name);
 }
 
+void findings__one_region(struct findings_look *look) {
+    const char *region = NULL;
+    uint32_t count = node_report_critical_region(look->view->report, &region);
+    if (count > 0)
+        findings__find(look, NULL, count,
+                       "the loss of region %s would {cost|have cost} the quorum: it {has|had} "
+                       "%" PRIu32 " of %" PRIu32 " voters",
+                       region, count, look->view->status->voter_count);
+}
+
 /* Whether messages get from a member to another one and back, as it says itself. */
 static bool reaches(const struct node_member *from, const struct node_member *to) {
     for (size_t i = 0; i < from->digest.trip_count; i++)

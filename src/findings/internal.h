@@ -69,6 +69,7 @@ const struct findings_totals *findings__before(const struct findings_look *look,
 void findings__no_leader(struct findings_look *look);
 void findings__no_failure_left(struct findings_look *look);
 void findings__voter_away(struct findings_look *look);
+void findings__one_region(struct findings_look *look);
 void findings__link_broken(struct findings_look *look);
 void findings__follower_behind(struct findings_look *look);
 void findings__late_reader(struct findings_look *look);
@@ -81,6 +82,7 @@ void findings__clocks(struct findings_look *look);
 void findings__one_way(struct findings_look *look);
 void findings__not_ready(struct findings_look *look);
 void findings__disk_full(struct findings_look *look);
+void findings__quota(struct findings_look *look);
 void findings__disk_fills(struct findings_look *look);
 void findings__damage(struct findings_look *look);
 void findings__backup(struct findings_look *look);

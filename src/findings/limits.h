@@ -27,6 +27,9 @@
 #define LIMIT_CERTIFICATE_DAYS 14
 #define LIMIT_CERTIFICATE_HOURS 24
 
+/* Of STATE_MAX_MB. */
+#define LIMIT_QUOTA_PERCENT 80
+
 /* Until the disk is full. */
 #define LIMIT_DISK_HOURS 24
 

@@ -17,9 +17,27 @@ static uint64_t per_second(uint64_t count, unsigned minutes) {
 /* ---- Its disk -------------------------------------------------------------------------------- */
 
 void findings__disk_full(struct findings_look *look) {
-    if (look->view->status->disk_is_full)
+    const struct node_status *status = look->view->status;
+    char quota[TEXT_SIZE_BYTES];
+    if (node_status_is_over_quota(status))
+        findings__find(look, findings__self(look), 0,
+                       "%s {exceeds|exceeded} its storage quota of %s and {refuses|refused} puts",
+                       status->name, text_print_size(quota, status->state_bytes_max));
+    else if (status->disk_is_full)
         findings__find(look, findings__self(look), 0, "%s {has|had} no disk space left for writes",
-                       look->view->status->name);
+                       status->name);
+}
+
+void findings__quota(struct findings_look *look) {
+    const struct node_status *status = look->view->status;
+    char quota[TEXT_SIZE_BYTES];
+    if (status->state_bytes_max == 0 || node_status_is_over_quota(status))
+        return;
+    uint64_t percent = status->state_used_bytes * 100 / status->state_bytes_max;
+    if (percent >= LIMIT_QUOTA_PERCENT)
+        findings__find(look, findings__self(look), percent,
+                       "%s {uses|used} %" PRIu64 " %% of its storage quota of %s", status->name,
+                       percent, text_print_size(quota, status->state_bytes_max));
 }
 
 void findings__disk_fills(struct findings_look *look) {

@@ -85,7 +85,7 @@ void gateway__serve_health(struct gateway__request *request) {
     const struct node_status status = status_of(request);
     bool is_serializable = has_argument(request, "serializable", "true");
     char problem[PROBLEM_BYTES_MAX] = "";
-    if (status.has_space_alarm && !has_argument(request, "exclude", "NOSPACE"))
+    if (node_status_lacks_space(&status) && !has_argument(request, "exclude", "NOSPACE"))
         respond_health(request, "ALARM NOSPACE", "");
     else if (status.has_corrupt_alarm && !has_argument(request, "exclude", "CORRUPT"))
         respond_health(request, "ALARM CORRUPT", "");

@@ -27,3 +27,24 @@ bool node_findings_have(const struct node_findings *findings, const struct node_
             return true;
     return false;
 }
+
+static uint32_t count_voters(const struct node_report *report, const char *region) {
+    uint32_t count = 0;
+    for (size_t i = 0; i < report->member_count; i++)
+        count += report->members[i].is_voter &&
+                 (!region || strcmp(report->members[i].digest.region, region) == 0);
+    return count;
+}
+
+uint32_t node_report_critical_region(const struct node_report *report, const char **ret_region) {
+    uint32_t voters = count_voters(report, NULL);
+    for (size_t i = 0; i < report->member_count && voters >= 3 && !report->is_joint; i++) {
+        const char *region = report->members[i].digest.region;
+        uint32_t count = count_voters(report, region);
+        if (region[0] != '\0' && voters - count < report->quorum) {
+            *ret_region = region;
+            return count;
+        }
+    }
+    return 0;
+}

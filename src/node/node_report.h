@@ -344,4 +344,8 @@ struct node_report {
     struct node_findings findings;
 };
 
+/* A region without which the voters have no quorum, and how many of them it has. 0: there is none,
+ * or there are fewer than three voters, which survive no loss anywhere. */
+uint32_t node_report_critical_region(const struct node_report *report, const char **ret_region);
+
 #endif

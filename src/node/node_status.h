@@ -64,7 +64,8 @@ struct node_status {
     bool is_ready;             /* a leader is known and the state has caught up */
     bool is_new;               /* its data is open, and it belongs to no cluster */
     bool cannot_vote_yet;      /* it has just started, or is about to be promoted */
-    bool disk_is_full;         /* writes are refused because the disk is full */
+    bool disk_is_full;         /* this node refuses puts: its disk or its quota is full */
+    bool is_cluster_full;      /* puts fail, as the leader or a majority of other nodes is full */
     bool has_space_alarm;      /* clients raised the alarm NOSPACE, and none has lifted it */
     bool has_corrupt_alarm;    /* the same for CORRUPT */
     uint64_t damaged_records;
@@ -82,5 +83,11 @@ struct node_status {
     uint64_t refused_messages_total;    /* of other nodes: misdirected, malformed, or not allowed */
     uint64_t refused_nodes_total;       /* refused because the node already knows too many others */
 };
+
+/* Whether the quota, and not the disk, is why `disk_is_full` is set. */
+bool node_status_is_over_quota(const struct node_status *status);
+
+/* Whether etcd's API reports the alarm NOSPACE on this node. */
+bool node_status_lacks_space(const struct node_status *status);
 
 #endif

@@ -134,7 +134,8 @@ static void fill_state(phalanx_v1_StatusResponse *to, const struct node_status *
     phalanx_v1_StatusResponse_set_log_file_bytes(to, from->log_file_bytes);
     phalanx_v1_StatusResponse_set_state_file_bytes(to, from->state_file_bytes);
     phalanx_v1_StatusResponse_set_disk_is_full(to, from->disk_is_full);
-    phalanx_v1_StatusResponse_set_has_space_alarm(to, from->has_space_alarm);
+    phalanx_v1_StatusResponse_set_has_space_alarm(to,
+                                                  from->has_space_alarm || from->is_cluster_full);
     phalanx_v1_StatusResponse_set_has_corrupt_alarm(to, from->has_corrupt_alarm);
     phalanx_v1_StatusResponse_set_damaged_records(to, from->damaged_records);
 }

@@ -246,7 +246,7 @@ static void add_errors(etcdserverpb_StatusResponse *to, const struct node_status
     } errors[] = {
         {status->leader == 0, "etcdserver: no leader"},
         {status->disk_is_full, "etcdserver: mvcc: database space exceeded"},
-        {status->has_space_alarm, "alarm:NOSPACE"},
+        {node_status_lacks_space(status), "alarm:NOSPACE"},
         {status->has_corrupt_alarm, "alarm:CORRUPT"},
     };
     for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++)

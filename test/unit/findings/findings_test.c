@@ -378,6 +378,38 @@ static void says_that_the_disk_fills_up(void **state) {
     finds("PhalanxDiskFills", "node-0", "node-0's disk will be full in 5 h");
 }
 
+static void warns_of_the_quota_and_tells_it_from_a_full_disk(void **state) {
+    (void)state;
+    status.state_bytes_max = 100 * 1000 * 1000;
+    status.state_bytes = status.state_used_bytes = 79 * 1000 * 1000;
+    pass(1);
+    finds_nothing();
+    status.state_bytes = status.state_used_bytes = 80 * 1000 * 1000;
+    pass(1);
+    finds("PhalanxQuota", "node-0", "node-0 uses 80 % of its storage quota of 100.0 MB");
+    status.disk_is_full = true;
+    pass(1);
+    finds("PhalanxDiskFull", "node-0", "node-0 has no disk space left for writes");
+    status.state_bytes = status.state_used_bytes = 101 * 1000 * 1000;
+    pass(2);
+    finds("PhalanxDiskFull", "node-0",
+          "node-0 exceeds its storage quota of 100.0 MB and refuses puts");
+    assert_null(finding_of("PhalanxQuota"));
+}
+
+static void says_that_one_region_holds_the_quorum(void **state) {
+    (void)state;
+    strcpy(report.members[0].digest.region, "jnb");
+    strcpy(report.members[1].digest.region, "ord");
+    strcpy(report.members[2].digest.region, "sin");
+    pass(MINUTE);
+    finds_nothing();
+    strcpy(report.members[2].digest.region, "ord");
+    pass(MINUTE);
+    finds("PhalanxRegionHoldsQuorum", "",
+          "the loss of region ord would cost the quorum: it has 2 of 3 voters");
+}
+
 static void tells_later_what_it_was_like_at_its_worst(void **state) {
     (void)state;
     report.sync_mean_us = 300000;
@@ -641,6 +673,8 @@ int main(void) {
         TEST(says_that_the_disk_is_damaged),
         TEST(says_that_the_disk_is_slow),
         TEST(says_that_the_disk_fills_up),
+        TEST(warns_of_the_quota_and_tells_it_from_a_full_disk),
+        TEST(says_that_one_region_holds_the_quorum),
         TEST(tells_later_what_it_was_like_at_its_worst),
         TEST(does_not_flicker_near_a_limit),
         TEST(says_that_a_node_is_not_ready),
