@@ -1,0 +1,1 @@
+phalanx_room(pki ROOMS ground gossip PRIVATE sodium crypto)

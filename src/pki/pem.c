@@ -1,0 +1,78 @@
+#include "pki/pem.h"
+
+#include "base/bounds.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define FILE_BYTES_MAX (64 * MIB)
+
+/* The shortest private key, of Ed25519, has so many characters in base64. */
+#define KEY_CHARACTERS_MIN 64
+#define BASE64 "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="
+
+bool pem_is_text(const char *source) {
+    return strstr(source, "-----BEGIN ") != NULL;
+}
+
+/* A key that has lost its first line, or that is still encoded as in a Kubernetes manifest. */
+static bool may_be_key(const char *source) {
+    return strchr(source, '\n') != NULL || strstr(source, "-----") != NULL ||
+           (source[0] != '/' && strspn(source, BASE64) >= KEY_CHARACTERS_MIN);
+}
+
+const char *pem_shown(const char *source) {
+    if (pem_is_text(source))
+        return "(PEM text)";
+    return may_be_key(source) && access(source, F_OK) != 0 ? "(hidden)" : source;
+}
+
+/* Environment files may also leave quotes around the text. */
+static char *copy_text(const char *text, size_t *ret_len) {
+    char *content = calloc(strlen(text) + 1, 1);
+    size_t len = 0;
+    if (content == NULL)
+        return NULL;
+    for (const char *c = strstr(text, "-----BEGIN "); *c != '\0'; c++) {
+        if (c[0] == '\\' && c[1] == 'n') {
+            content[len++] = '\n';
+            c++;
+        } else if (*c != '"' && *c != '\'') {
+            content[len++] = *c;
+        }
+    }
+    *ret_len = len;
+    return content;
+}
+
+static char *read_file(const char *path, size_t *ret_len) {
+    struct stat about;
+    if (stat(path, &about) != 0)
+        return NULL;
+    if (!S_ISREG(about.st_mode) || (size_t)about.st_size > FILE_BYTES_MAX) {
+        errno = S_ISDIR(about.st_mode) ? EISDIR : EINVAL;
+        return NULL;
+    }
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return NULL;
+    char *content = calloc((size_t)about.st_size + 1, 1);
+    if (content != NULL)
+        *ret_len = fread(content, 1, (size_t)about.st_size, file);
+    (void)fclose(file); /* it was only read */
+    return content;
+}
+
+char *pem_read(const char *source, size_t *ret_len) {
+    return pem_is_text(source) ? copy_text(source, ret_len) : read_file(source, ret_len);
+}
+
+void pem_free(char *content, size_t len) {
+    if (content != NULL)
+        explicit_bzero(content, len);
+    free(content);
+}
