@@ -154,6 +154,7 @@ static void port_publish(void *context, const struct node_status *status) {
     struct server *s = context;
     struct node_status is = *status;
     const char *leader = peers_client_address(s->peers, status->leader);
+    is.uptime_ms = clock_ms() - s->started_ms; /* the replica may have started later */
     server__fill_etcd_member(s, &is);
     store_state_size(s->replica_state->store, &is.state_bytes, &is.state_used_bytes);
     is.cannot_vote_yet |= readiness_awaits_promotion(s, &is);

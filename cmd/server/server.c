@@ -85,6 +85,7 @@ static void publish_alone(struct server *s) {
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
     snprintf(s->status.name, sizeof s->status.name, "%s", identity->name);
     s->status.identity = identity->id;
+    s->status.is_new = identity->cluster_id == 0;
     server__fill_etcd_member(s, &s->status);
     s->status.uptime_ms = clock_ms() - s->started_ms;
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
