@@ -199,6 +199,12 @@ struct store_state_options server__state_options(const struct settings *settings
 MUST_USE enum status server__open_stores(struct server *s);
 MUST_USE enum status server__make_replica(struct server *s);
 
+bool server__is_rebuilding(const struct server *s);
+/* Once all modules exist: start the replica, or look for a cluster. Failures are logged. */
+MUST_USE enum status server__enter_cluster(struct server *s);
+/* Adds what follows from the node's phase. From any thread, under status_mutex. */
+void server__read_lifecycle(const struct server *s, struct node_status *status);
+
 /* rebuild.c */
 void rebuild_tend(struct server *s); /* once a second */
 void rebuild_install(struct server *s, struct replica_install *install);

@@ -454,3 +454,24 @@ enum status server__make_replica(struct server *s) {
     free(runs);
     return status;
 }
+
+bool server__is_rebuilding(const struct server *s) {
+    return s->is_rebuilding;
+}
+
+enum status server__enter_cluster(struct server *s) {
+    enum status status = bootstrap_node_new(s);
+    /* A cluster that --reset-bootstrap gives up gets no replica. */
+    bool is_reset = s->bootstrap && s->settings->is_resetting_bootstrap;
+    bool has_cluster = s->summary.identity.cluster_id != 0 && !is_reset;
+    return status == STATUS_OK && has_cluster && !s->is_rebuilding ? server__make_replica(s)
+                                                                   : status;
+}
+
+void server__read_lifecycle(const struct server *s, struct node_status *status) {
+    memcpy(status->waiting, s->waiting, sizeof status->waiting);
+    if (status->waiting[0] == '\0' && s->outside_index != 0)
+        snprintf(status->waiting, sizeof status->waiting,
+                 "member add: this node was removed from its cluster");
+    status->damaged_records += s->damage_found;
+}

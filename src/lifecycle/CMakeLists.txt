@@ -1,0 +1,1 @@
+phalanx_room(lifecycle ROOMS bootstrap raft ground)
