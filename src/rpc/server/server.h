@@ -114,6 +114,11 @@ struct rpc_handlers {
     void (*on_status)(void *context, struct node_status *ret_status);
     /* The same for GetReport. NULL: such calls are UNIMPLEMENTED. */
     void (*on_report)(void *context, struct node_report *ret_report);
+    /* GetPage: `request` is the head of an HTTP request, and `authorization` names its caller, or
+     * is NULL; both are borrowed for the call. As on_request(), but answered by rpc_reply_page().
+     * NULL: such calls are UNIMPLEMENTED. */
+    enum status (*on_page)(void *context, struct rpc_call *call, struct bytes request,
+                           const char *authorization);
     /* On a completion-queue thread, with no lock held: it has handed over all requests that have
      * arrived, or many of them. NULL: nobody needs to know. */
     void (*on_pause)(void *context);
@@ -252,6 +257,8 @@ void rpc_reply(struct rpc_call *call, const struct kv_response *response);
 void rpc_reply_status(struct rpc_call *call, enum status status, bool is_not_applied,
                       const char *detail);
 void rpc_reply_members(struct rpc_call *call, const struct rpc_members *members);
+/* Copies the HTTP response. Any thread. */
+void rpc_reply_page(struct rpc_call *call, struct bytes response);
 
 /* Whether a change that was carried out is answered by rpc_reply_members(), as etcd's are. */
 bool rpc_call_wants_members(const struct rpc_call *call);
