@@ -150,6 +150,9 @@ struct raft_message {
     raft_id from;
     raft_id to;
     raft_term term; /* of a pre-vote: the term that the candidate would have */
+    /* The sender's log durably holds the committed entries up to here, so no later start of it may
+     * have fewer (replica/handshake.h). 0: not told. */
+    raft_index held_index;
     union {
         struct {
             raft_index last_index;
