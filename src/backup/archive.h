@@ -63,6 +63,26 @@ bool backup_next_span(const struct backup_archive *archive, struct backup_span *
 /* The cluster's highest index in any object; 0: it has none. */
 raft_index backup_last_index(const struct backup_archive *archive, uint64_t cluster_id);
 
+/* A listed cluster's label, from its newest readable manifest. STATUS_NOT_FOUND: it is not known,
+ * as 2.2 stored none, or the key is missing. */
+MUST_USE enum status backup_label(struct backup_archive *archive, uint64_t cluster_id,
+                                  char ret_label[NAME_BYTES_MAX]);
+
+struct backup_survey {
+    uint64_t cluster_id; /* 0: none */
+    int64_t revision;    /* its highest */
+    uint64_t at_ms;
+    uint64_t pulse; /* changes whenever one of the clusters uploads, also a heartbeat */
+};
+
+/* List the whole archive. Of the clusters other than `own_cluster_id` that have a base, and this
+ * label or an unknown one, find that with the highest revision; a known label goes first. A restore
+ * raises the revision, so that is the last of a line of clusters, whatever their clocks said.
+ *
+ * After a failure it is not known what the archive holds. */
+MUST_USE enum status backup_survey(struct backup_archive *archive, const char *label,
+                                   uint64_t own_cluster_id, struct backup_survey *ret_survey);
+
 struct backup_totals {
     uint64_t objects;
     uint64_t bytes;
@@ -80,6 +100,7 @@ struct backup_target {
     int64_t revision;                  /* stop after the entry that made it; 0: not given */
     uint64_t at_ms;                    /* stop before the first later entry; 0: not given */
     struct store_directory *directory; /* NULL: build a scratch state */
+    bool is_replacing;                 /* as store_restore_new_replacing() */
     const char *name;                  /* as for store_restore_new() */
 };
 

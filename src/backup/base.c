@@ -1,7 +1,6 @@
-/* A base: the snapshot stream in parts, and a manifest that names the release that wrote it. */
+/* A base: the snapshot stream in parts, and then its manifest. */
 #include "backup/internal.h"
 #include "os/clock.h"
-#include "version.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -105,7 +104,7 @@ enum status backup__upload_base(struct backup_spool *spool) {
         if (status != STATUS_OK)
             return status;
     }
-    return backup__write(a, &spool->base, bytes_of_text(PHALANX_VERSION));
+    return backup__write_manifest(a, &spool->base, &spool->manifest);
 }
 
 /* ---- Reading ------------------------------------------------------------------------------- */
@@ -150,14 +149,13 @@ enum status backup__check_base(struct backup_archive *a, struct backup_object *b
 }
 
 enum status backup__check_manifest(struct backup_archive *a, struct backup_object *base) {
-    enum status status = backup__read(a, base);
+    struct backup_manifest manifest;
+    enum status status = backup__read_manifest(a, base, &manifest);
     if (a->protection == BACKUP_UNKNOWN_KEY && a->keys.count == 0)
         return FAILURE(&a->failure, STATUS_PRECONDITION,
                        "the archive is encrypted, but this member has no key: set BACKUP_KEY, or a "
                        "new BACKUP_URL");
     if (status != STATUS_OK)
         return backup__is_fault(status) ? STATUS_STALE : status;
-    bool is_current = bytes_equal(backup__bytes(&a->content), bytes_of_text(PHALANX_VERSION)) &&
-                      (a->keys.count == 0 || a->protection == BACKUP_FIRST_KEY);
-    return is_current ? STATUS_OK : STATUS_STALE;
+    return manifest.is_current ? STATUS_OK : STATUS_STALE;
 }

@@ -62,6 +62,25 @@ struct backup_span backup__span_from(const struct backup_archive *a,
 uint64_t backup__base_bytes(const struct backup_archive *a, const struct backup_object *base);
 uint64_t backup__bytes_after(const struct backup_archive *a, const struct backup_object *base);
 
+/* ---- Manifests and heartbeats (manifest.c) ---------------------------------------------------------------- */
+
+struct backup_manifest {
+    uint64_t logged_ms; /* the base was taken by this logged time; UINT64_MAX: not known */
+    bool has_label;
+    char label[NAME_BYTES_MAX];
+    bool is_current; /* when read: this release would write it so, with these keys */
+};
+
+MUST_USE enum status backup__write_manifest(struct backup_archive *a,
+                                            const struct backup_object *base,
+                                            const struct backup_manifest *manifest);
+/* The statuses are those of backup__read(). */
+MUST_USE enum status backup__read_manifest(struct backup_archive *a, struct backup_object *base,
+                                           struct backup_manifest *ret_manifest);
+
+/* Overwrite the cluster's heartbeat, the only object that changes. */
+MUST_USE enum status backup__write_heartbeat(struct backup_archive *a, uint64_t cluster_id);
+
 /* ---- Bases (base.c) ------------------------------------------------------------------------ */
 
 struct backup_object backup__part_of(const struct backup_object *base, uint64_t number);
@@ -70,11 +89,12 @@ struct backup_object backup__part_of(const struct backup_object *base, uint64_t 
 struct backup_spool {
     struct backup_archive *archive;
     struct backup_object base;
+    struct backup_manifest manifest;
     int fd; /* of an unlinked file; the caller closes it unless it is negative */
     struct store_restore *checker;
 };
 
-/* The caller sets `archive` and `base.cluster_id`. */
+/* The caller sets `archive`, `manifest` and `base.cluster_id`. */
 MUST_USE enum status backup__spool_base(struct backup_spool *spool, struct store_state *state,
                                         const char *folder);
 MUST_USE enum status backup__upload_base(struct backup_spool *spool);

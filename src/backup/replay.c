@@ -43,8 +43,10 @@ static enum status start_from(struct replay *r, struct backup_object *base) {
     store_restore_free(r->restore);
     r->restore = NULL;
     r->at_ms = r->reached_ms = base->end.at_ms;
-    enum status status = directory ? store_restore_new(directory, r->target.name, &r->restore)
-                                   : store_restore_new_scratch(&r->restore);
+    enum status status = !directory ? store_restore_new_scratch(&r->restore)
+                         : r->target.is_replacing
+                             ? store_restore_new_replacing(directory, r->target.name, &r->restore)
+                             : store_restore_new(directory, r->target.name, &r->restore);
     if (status != STATUS_OK)
         return FAILURE(&r->archive->failure, STATUS_IO, "%s: %s",
                        directory ? store_directory_path(directory)

@@ -4,6 +4,7 @@
 #include "os/clock.h"
 #include "os/logger.h"
 
+#include <stdio.h>
 #include <unistd.h>
 
 #define BASE_MS ((uint64_t)86400 * 1000)
@@ -29,6 +30,8 @@ static bool is_check_due(const struct backup_shared *seen) {
 
 static enum status take_base(struct backup_uploader *u, const struct backup_shared *seen) {
     struct backup_spool spool = {.archive = u->bases.archive, .base.cluster_id = seen->cluster_id};
+    (void)snprintf(spool.manifest.label, sizeof spool.manifest.label, "%s",
+                   u->config.label ? u->config.label : "");
     CHECK(pthread_rwlock_rdlock(&u->node_lock) == 0);
     struct state_ref *state = state_hold(u->config.states);
     enum status status = backup__spool_base(&spool, state->store, u->config.data_dir);

@@ -158,6 +158,19 @@ raft_index backup_uploader_step(struct backup_uploader *uploader, const struct b
     return shipped_index;
 }
 
+void backup_uploader_take(struct backup_uploader *uploader, uint64_t ticket,
+                          struct backup_taking *ret_taking) {
+    struct backup_shared *shared = backup__lock(uploader);
+    shared->base_requests += ticket == 0;
+    *ret_taking = (struct backup_taking){.ticket = 1,
+                                         .is_done = shared->base_requests == 0,
+                                         .revision = shared->base.end.revision,
+                                         .bytes = shared->base.bytes};
+    (void)snprintf(ret_taking->problem, sizeof ret_taking->problem, "%.255s",
+                   uploader->bases.problem.text);
+    backup__unlock(uploader);
+}
+
 /* NULL: this node leads, or hears no leader. */
 static const struct node_member *find_leader(const struct node_report *report) {
     for (size_t i = 1; i < report->member_count; i++) {

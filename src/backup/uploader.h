@@ -15,6 +15,8 @@
 struct backup_uploader_config {
     struct backup_location location;
     uint64_t retention_ms; /* 0: delete nothing */
+    bool has_heartbeat;    /* show blank nodes that the cluster runs, also while it is idle */
+    const char *label;     /* of the cluster; NULL: none */
     const char *data_dir;
     struct store_log *log;
     struct state_refs *states;
@@ -39,6 +41,19 @@ struct backup_step {
 
 /* Returns the index after which the log is still needed. */
 raft_index backup_uploader_step(struct backup_uploader *uploader, const struct backup_step *step);
+
+/* A base that an operator has asked for. */
+struct backup_taking {
+    uint64_t ticket;
+    bool is_done;
+    int64_t revision;
+    uint64_t bytes;
+    char problem[256]; /* why it has failed; empty: it has not */
+};
+
+/* On the leader, from any thread. Ticket 0 asks for a base; another asks how that one fares. */
+void backup_uploader_take(struct backup_uploader *uploader, uint64_t ticket,
+                          struct backup_taking *ret_taking);
 
 /* Learn the leader's progress from the report's members, and fill in this node's. */
 void backup_uploader_report(struct backup_uploader *uploader, struct node_report *report);

@@ -13,6 +13,13 @@ struct merge {
     bool is_same_term;                 /* there */
 };
 
+int64_t recovery_backup_bump(const struct backup_archive *archive, int64_t revision) {
+    struct backup_totals totals = backup_totals(archive);
+    int64_t highest =
+        totals.revision < KV_LOAD_REVISION_MAX ? totals.revision : KV_LOAD_REVISION_MAX;
+    return recovery_safe_bump(totals.at_ms) + (highest > revision ? highest - revision : 0);
+}
+
 /* A store that is down must not prevent a recovery. */
 static bool has_cluster(const struct recovery *r) {
     struct backup_archive *backup = r->sources->backup;

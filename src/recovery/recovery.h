@@ -66,6 +66,9 @@ MUST_USE enum status recovery_read(const struct recovery_sources *sources,
  * grows with time, so a second recovery from the same source also passes the first one. */
 int64_t recovery_safe_bump(uint64_t written_at_ms);
 
+/* The bump with which `revision` passes all that any listed cluster can have reached. */
+int64_t recovery_backup_bump(const struct backup_archive *archive, int64_t revision);
+
 struct recovery_target {
     /* Without data; or one of the sources, whose data is then set aside. */
     struct store_directory *directory;

@@ -140,7 +140,6 @@ static enum cli_exit verify(struct job *job) {
     return CLI_EXIT_OK;
 }
 
-/* The new revision passes all that any cluster in the archive can have reached. */
 static enum cli_exit restore(struct job *job) {
     const char *path = job->flags->data_dir;
     enum status status = store_restore_open(path, &job->target.directory);
@@ -149,13 +148,9 @@ static enum cli_exit restore(struct job *job) {
     if (!replay(job))
         return CLI_EXIT_ERROR;
     struct kv_meta meta = *kv_machine_meta(store_restore_machine(job->restore));
-    struct backup_totals totals = backup_totals(job->archive);
-    int64_t highest =
-        totals.revision < KV_LOAD_REVISION_MAX ? totals.revision : KV_LOAD_REVISION_MAX;
     int64_t bump = 0;
     if (!job->flags->has_no_bump) {
-        bump = recovery_safe_bump(totals.at_ms) +
-               (highest > meta.revision ? highest - meta.revision : 0);
+        bump = recovery_backup_bump(job->archive, meta.revision);
         status = store_restore_bump(job->restore, bump);
     }
     if (status == STATUS_OK)

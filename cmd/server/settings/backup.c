@@ -14,6 +14,12 @@ uint64_t settings_backup_retention_ms(const struct settings *s) {
     return ms;
 }
 
+struct backup_uploader_config settings_backup_uploader(const struct settings *s) {
+    return (struct backup_uploader_config){.location = settings_backup_location(s),
+                                           .retention_ms = settings_backup_retention_ms(s),
+                                           .label = s->cluster};
+}
+
 bool settings__is_retention(const char *text) {
     uint64_t ms;
     return backup_parse_duration(text, &ms) && (ms == 0 || ms >= RETENTION_MS_MIN);

@@ -2,11 +2,14 @@
 #ifndef PHALANX_SERVER_SETTINGS_BACKUP_H
 #define PHALANX_SERVER_SETTINGS_BACKUP_H
 
-#include "backup/archive.h"
+#include "backup/uploader.h"
 #include "server/settings/settings.h"
 
 struct backup_location settings_backup_location(const struct settings *s);
 uint64_t settings_backup_retention_ms(const struct settings *s);
+
+/* The caller adds the label and the node's stores. */
+struct backup_uploader_config settings_backup_uploader(const struct settings *s);
 
 bool settings__is_retention(const char *text);
 
