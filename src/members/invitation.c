@@ -3,6 +3,7 @@
 #include "base/address.h"
 #include "base/sha256.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -16,6 +17,10 @@ void invitation_name(const struct invitation *invitation, char ret_name[static N
     char *end = stpcpy(ret_name, invitation->is_to_vote ? "" : LEARNER);
     size_t room = NAME_BYTES_MAX - 1 - (size_t)(end - ret_name);
     size_t len = strlen(invitation->address);
+    if (len > room) {
+        end += sprintf(end, "%08" PRIx32 "~", (uint32_t)invitation_id(invitation->address));
+        room = NAME_BYTES_MAX - 1 - (size_t)(end - ret_name);
+    }
     size_t kept = len < room ? len : room;
     memcpy(end, invitation->address + len - kept, kept + 1);
 }

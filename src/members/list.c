@@ -4,6 +4,7 @@
 #include "os/clock.h"
 #include "version.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -13,8 +14,8 @@
 /* While no other node has told this one under which host it is reached, it tells the host's
  * name. */
 static void find_own_address(const struct members *m, char ret_address[ADDRESS_BYTES_MAX]) {
-    char host[NAME_BYTES_MAX] = "";
-    if (m->config.address[0] == ':' && gethostname(host, sizeof host - 1) != 0)
+    char host[HOST_NAME_MAX + 1] = "";
+    if (m->config.address[0] == ':' && gethostname(host, sizeof host) != 0)
         snprintf(host, sizeof host, "localhost");
     snprintf(ret_address, ADDRESS_BYTES_MAX, "%s%s", host, m->config.address);
 }

@@ -13,12 +13,14 @@ static bool is_at(const struct members *m, raft_id id, const char *address) {
     const struct peers *peers = m->config.peers;
     const struct peers_profile *profile = peers_profile(peers, id);
     const char *claimed = peers_client_address(peers, id);
+    const char *name =
+        id == m->config.identity->id ? m->config.identity->name : peers_name(peers, id);
     if (peers_is_reached_at(peers, id, address))
         return true;
     if (m->is_guarded && !raft_configuration_find(replica_configuration(m->replica), id))
         return false;
     return (profile && urls_have_address(profile->peer_urls, address)) ||
-           (claimed && invitation_is_for(address, peers_name(peers, id), claimed));
+           (claimed && name && invitation_is_for(address, name, claimed));
 }
 
 /* An invitation of version 2.1 has no URLs, only the address in its placeholder's name. */

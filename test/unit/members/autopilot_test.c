@@ -294,6 +294,22 @@ static void a_node_may_be_invited_by_etcds_port_for_members(void **state) {
     assert_true(invitation_is_for("[fd00::2]:2380", "b", "[fd00::2]:2379"));
 }
 
+static void long_addresses_that_end_alike_get_different_names(void **state) {
+    (void)state;
+    char names[2][NAME_BYTES_MAX];
+    struct invitation invitation = {0}, read;
+    memset(invitation.address, 'x', 253);
+    memcpy(invitation.address + 253, ":2380", sizeof ":2380");
+    for (int i = 0; i < 2; i++) {
+        invitation.address[0] = (char)('a' + i);
+        invitation_name(&invitation, names[i]);
+        assert_true(invitation_read(names[i], &read));
+        assert_false(read.is_to_vote);
+        assert_non_null(strchr(read.address, '~'));
+    }
+    assert_string_not_equal(names[0], names[1]);
+}
+
 /* ---- Voting ---------------------------------------------------------------------------------- */
 
 static void a_learner_that_is_well_for_a_while_votes(void **state) {
@@ -462,6 +478,7 @@ int main(void) {
         TEST(an_invited_node_may_lose_its_directory_before_it_votes),
         TEST(an_invited_learner_stays_one),
         TEST(a_node_may_be_invited_by_its_name),
+        TEST(long_addresses_that_end_alike_get_different_names),
         TEST(a_node_may_be_invited_by_etcds_port_for_members),
         TEST(a_learner_that_is_well_for_a_while_votes),
         TEST(a_learner_that_is_behind_or_falters_waits),
