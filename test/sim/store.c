@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define CLUSTER_ID 1
@@ -18,9 +19,12 @@
  * there. */
 #define RESERVE_BYTES (256 * KIB)
 
-/* Memory, where the machine has such a folder. */
+/* Memory, where the machine has enough of it in a folder. A container's /dev/shm has only 64 MB. */
 static const char *memory_folder(void) {
-    return access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp";
+    struct statvfs shm;
+    bool is_usable = access("/dev/shm", W_OK) == 0 && statvfs("/dev/shm", &shm) == 0 &&
+                     (uint64_t)shm.f_blocks * shm.f_frsize >= 512 * MIB;
+    return is_usable ? "/dev/shm" : "/tmp";
 }
 
 /* ---- Files ----------------------------------------------------------------------------------- */
