@@ -38,7 +38,15 @@ static enum status take_truncation(struct store_log *log, raft_index from) {
     return STATUS_OK;
 }
 
-/* Skip entries at or below the cut point: they share a frame with the first entry after it. */
+/* The first frame is the one that holds the first entry after the cut point. What precedes that
+ * entry in it does not count: entries that were cut, and later ones that the frame truncates. */
+static bool precedes_first(const struct recovery *r, raft_index index) {
+    const struct store_log_index *kept = &r->log->index;
+    bool is_first_frame = r->place.frame == r->log->head.segments.start.frame;
+    return index < kept->first || (index > kept->first && kept->count == 0 && is_first_frame &&
+                                   !PLANTED(recover_truncated));
+}
+
 static enum status take_entry(struct recovery *r, const struct store_segment_record *record,
                               uint64_t offset) {
     struct store_log_index *index = &r->log->index;
@@ -46,7 +54,7 @@ static enum status take_entry(struct recovery *r, const struct store_segment_rec
                                .term = record->term,
                                .type = (enum raft_entry_type)record->type};
     struct store_log_place place = {.segment = r->segment, .offset = offset};
-    if (entry.index < index->first)
+    if (precedes_first(r, entry.index))
         return STATUS_OK;
     if (entry.index != index->first + index->count)
         return STATUS_CORRUPT;

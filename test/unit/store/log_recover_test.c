@@ -380,6 +380,32 @@ static void cut_in_the_middle_of_a_frame_keeps_the_rest(void **state) {
     fixture_close(&f);
 }
 
+/* The frame that holds the first entry after the cut begins with entries that it truncates. */
+static void cut_before_a_frame_that_rewrites_its_own_entries_opens(void **state) {
+    struct log_fixture f = {0};
+    struct seen seen;
+    raft_index first;
+    struct raft_entry lost = fixture_entry(6, 1, "payload-6-1.");
+    struct raft_entry kept = fixture_entry(5, 2, "payload-5-2.");
+    struct raft_hard_state hard = {.term = 2};
+    struct kv_log_batch append = {.entries = &lost, .entry_count = 1};
+    struct kv_log_batch rewrite = {.hard = &hard,
+                                   .truncate_from = 5,
+                                   .entries = &kept,
+                                   .entry_count = 1};
+    const struct kv_log_batch *group[] = {&append, &rewrite};
+    fixture_open(&f, *state);
+    fixture_append(&f, 1, 5, 1);
+    assert_int_equal(store_log_write(f.log, group, 2), STATUS_OK);
+    fixture_append(&f, 6, 7, 2);
+    assert_int_equal(store_log_cut(f.log, 4, &first), STATUS_OK);
+    fixture_reopen(&f, *state);
+    assert_int_equal(f.summary.first_index, 5);
+    assert_int_equal(f.summary.last_index, 7);
+    assert_int_equal(fixture_read(&f, 5, 7, &seen), STATUS_OK);
+    fixture_close(&f);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, temporary_setup, temporary_teardown)
 
 int main(void) {
@@ -400,6 +426,7 @@ int main(void) {
         TEST(start_that_was_killed_before_its_identity_begins_anew),
         TEST(segment_of_another_node_stops_the_start),
         TEST(cut_in_the_middle_of_a_frame_keeps_the_rest),
+        TEST(cut_before_a_frame_that_rewrites_its_own_entries_opens),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
