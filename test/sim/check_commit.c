@@ -19,6 +19,7 @@ static void see(struct sim_checks *checks, struct sim_node *node, raft_index ind
     if (!entry)
         sim_fail(checks->sim, "node %zu applied %llu, which its disk does not hold", node->number,
                  (unsigned long long)index);
+    CHECK(index <= checks->commit_count + 1);
     if (index > checks->commit_count)
         add(checks, entry, raft_status(node->replica->raft)->term);
     if (checks->commits[index].chain != entry->chain)

@@ -70,12 +70,13 @@ void sim_faults_close(struct sim_faults *faults) {
 }
 
 static const char *kind_name(enum sim_fault_kind kind) {
-    static const char *const names[SIM_FAULT_KINDS] = {
+    static const char *const names[] = {
         "crash", "blink",     "blackout",  "pause",     "isolate",   "split",       "partial",
         "loss",  "late",      "slow disk", "hung disk", "full disk", "broken disk", "rot",
-        "wipe",  "roll back", "loop",      "clock",     "configure", "transfer",    "night",
-        "usurp", "ambush",    "exile",     "echo",      "glut",
+        "wipe",  "roll back", "loop",      "clock",     "configure", "transfer",    "rules",
+        "night", "usurp",     "ambush",    "exile",     "echo",      "glut",
     };
+    _Static_assert(sizeof names / sizeof names[0] == SIM_FAULT_KINDS, "a name for each kind");
     return names[kind];
 }
 

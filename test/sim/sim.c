@@ -333,6 +333,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
         abort();
     sim->options = *options;
     sim->weather = sim_weather_of(options->seed, options->node_count);
+    if (options->direct)
+        options->direct(&sim->weather);
     running = sim;
     if (setjmp(sim->escape) == 0) {
         open_all(sim);

@@ -31,6 +31,7 @@ struct sim_options {
     bool is_verbose;
     bool is_blind;         /* leave out the checkers that see more than a user could */
     const bool *is_spared; /* by number of the fault: true: it does not happen; or NULL */
+    void (*direct)(struct sim_weather *weather); /* changes what the seed chose; or NULL */
 };
 
 struct sim_result {
@@ -42,6 +43,7 @@ struct sim_result {
     size_t op_count;
     size_t local_read_count; /* under a read lease */
     size_t install_count;
+    size_t partial_count; /* starts with a partly applied entry that no node had finished */
     bool is_torn;      /* some revisions were never seen, and what came after them was not judged */
     size_t loss_count; /* of identities */
     size_t unnoticed_count; /* of them, rolled back, and nobody could know */

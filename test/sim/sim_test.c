@@ -63,14 +63,47 @@ static void faults_can_be_left_out(void **state) {
     assert_true(result.digest != digest_of(1, false));
 }
 
-int main(void) {
+/* ---- Directed runs --------------------------------------------------------------------------- */
+
+static void run_directed(uint64_t seed, size_t node_count, void (*direct)(struct sim_weather *),
+                         struct sim_result *ret_result) {
+    sim_run(&(struct sim_options){.seed = seed, .node_count = node_count, .direct = direct},
+            ret_result);
+    if (ret_result->has_failed)
+        fail_msg("seed %" PRIu64 ": %s", seed, ret_result->failure);
+}
+
+static void crash_in_large_entries(struct sim_weather *weather) {
+    weather->fault_kinds = UINT64_C(1) << SIM_BLINK;
+    weather->fault_gap_us = 200000;
+    weather->storm_us = 5000000;
+    weather->has_large_entries = true;
+    weather->trader_count = SIM_TRADERS_MAX;
+}
+
+/* No other node has applied that entry, so the checkers see it only after the restart. */
+static void a_sole_node_finishes_a_partly_applied_entry_after_a_crash(void **state) {
+    (void)state;
+    size_t partial_count = 0;
+    for (uint64_t seed = 1; partial_count == 0; seed++) {
+        struct sim_result result;
+        assert_true(seed <= 200);
+        run_directed(seed, 1, crash_in_large_entries, &result);
+        partial_count += result.partial_count;
+    }
+}
+
+int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(clusters_of_any_size_hold_their_promises),
         cmocka_unit_test(clusters_of_each_size_hold_their_promises),
         cmocka_unit_test(a_replay_is_the_same_to_the_last_bit),
         cmocka_unit_test(looking_on_changes_nothing),
         cmocka_unit_test(faults_can_be_left_out),
+        cmocka_unit_test(a_sole_node_finishes_a_partly_applied_entry_after_a_crash),
     };
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
     (void)mallopt(M_MMAP_THRESHOLD, 64 * 1024); /* see main.c */
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
