@@ -205,7 +205,8 @@ static void remember(const struct log_event *event) {
     log_tail_add(event->level, event->unix_ms, text);
 }
 
-void log_write(enum log_level level, const char *event, const struct log_field *fields) {
+static void write_line(enum log_level level, const char *event, const struct log_field *fields,
+                       bool is_remembered) {
     int saved_errno = errno;
     uint64_t lost = atomic_exchange_explicit(&lost_lines, 0, memory_order_relaxed);
     const struct log_event row = {
@@ -222,8 +223,18 @@ void log_write(enum log_level level, const char *event, const struct log_field *
     if (!has_room(STDERR_FILENO, lost > 0 ? 0 : LOG_WAIT_MS_MAX) ||
         !write_whole(STDERR_FILENO, line, len))
         atomic_fetch_add_explicit(&lost_lines, lost + 1, memory_order_relaxed);
-    remember(&row);
+    if (is_remembered)
+        remember(&row);
     errno = saved_errno;
+}
+
+void log_write(enum log_level level, const char *event, const struct log_field *fields) {
+    write_line(level, event, fields, true);
+}
+
+void log_write_private(enum log_level level, const char *event, const struct log_field *fields) {
+    if (log_is_on(level))
+        write_line(level, event, fields, false);
 }
 
 /* ---- Pace ---------------------------------------------------------------------------------- */

@@ -61,6 +61,11 @@ void log_configure(enum log_level level, enum log_format format);
             LOG_LINE(level, __VA_ARGS__, log_u64("suppressed", log_suppressed), LOG_END); \
     } while (0)
 
+/* A line that goes to standard error only, and not to the tail, which /debug/log shows without a
+ * login. It takes at least one field. */
+#define log_private(level, event, ...) \
+    log_write_private((level), (event), (const struct log_field[]){__VA_ARGS__, LOG_END})
+
 /* ---- Fields -------------------------------------------------------------------------------- */
 
 enum log_kind {
@@ -129,6 +134,7 @@ bool log_is_on(enum log_level level);
 
 /* `fields` ends with LOG_END. */
 void log_write(enum log_level level, const char *event, const struct log_field *fields);
+void log_write_private(enum log_level level, const char *event, const struct log_field *fields);
 
 /* The rate limit of one log_every(). The caller zeroes it before the first use. */
 struct log_pace {

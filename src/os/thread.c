@@ -1,6 +1,9 @@
 #include "os/thread.h"
 
-#include "base/check.h"
+#include "os/logger.h"
+
+#include <stdlib.h>
+#include <unistd.h>
 
 enum status thread_try_start(const char *name, void *(*run)(void *context), void *context,
                              pthread_t *ret_thread) {
@@ -12,6 +15,9 @@ enum status thread_try_start(const char *name, void *(*run)(void *context), void
 
 pthread_t thread_start(const char *name, void *(*run)(void *context), void *context) {
     pthread_t thread;
-    CHECK(thread_try_start(name, run, context, &thread) == STATUS_OK);
-    return thread;
+    if (thread_try_start(name, run, context, &thread) == STATUS_OK)
+        return thread;
+    log_error("cannot create a thread; raise the process limit (ulimit -u, --pids-limit)",
+              log_text("thread", name));
+    _exit(EXIT_FAILURE);
 }
