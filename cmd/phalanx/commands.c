@@ -247,8 +247,9 @@ const struct cli_command cli_commands[] = {
      ASKING, cli_run_auth_disable},
     {"auth status", "", NULL, "print whether authentication is enabled", NULL, 0, 0, ASKING,
      cli_run_auth_status},
-    {"user add", "USER", NULL, "add a user",
-     "Asks for the password. Without a terminal, it is the first line of stdin. At most 72 bytes.",
+    {"user add", "USER[:PASSWORD]", NULL, "add a user",
+     "Asks for the password unless it is given. Without a terminal, it is the first line of\n"
+     "stdin. At most 72 bytes.",
      1, 1, ASKING | BIT(NO_PASSWORD), cli_run_user_add},
     {"user password", "USER", NULL, "give a user another password",
      "This ends all logins of the user.", 1, 1, ASKING, cli_run_user_password},
@@ -341,13 +342,14 @@ static enum cli_exit run_none(const struct cli_flags *flags, const char *const *
         cli_help_print(NULL, words[0]);
         return CLI_EXIT_OK;
     }
+    int shown = (int)strcspn(words[0], ":"); /* a password may follow */
     if (meant != NULL)
-        cli_error("%s%s%s: no such command; did you mean `phalanx %s`?", words[0],
-                  second[0] == '\0' ? "" : " ", second, meant);
+        cli_error("%.*s%s%.*s: no such command; did you mean `phalanx %s`?", shown, words[0],
+                  second[0] == '\0' ? "" : " ", (int)strcspn(second, ":"), second, meant);
     else if (is_group)
         cli_error("%s: which one? `phalanx help %s` lists them", words[0], words[0]);
     else
-        cli_error("%s: no such command; `phalanx help` lists them", words[0]);
+        cli_error("%.*s: no such command; `phalanx help` lists them", shown, words[0]);
     return CLI_EXIT_USAGE;
 }
 

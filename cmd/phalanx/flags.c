@@ -278,6 +278,11 @@ static const char *set_wal_dir(struct cli_flags *flags, const char *text) {
     return set_path(&flags->wal_dir, text);
 }
 
+static const char *set_directory(struct cli_flags *flags, const char *text) {
+    flags->directory = text;
+    return text[0] != '\0' ? NULL : "a directory";
+}
+
 static const char *set_time(struct cli_flags *flags, const char *text) {
     uint64_t now_ms = clock_unix_ms();
     if (!backup_parse_time(text, now_ms, &flags->at_ms))
@@ -331,13 +336,15 @@ static const struct {
     setter *set;
 } table[CLI_FLAG_COUNT] = {
     [CLI_FLAG_ADDR] = {{"addr", "HOST:PORT[,...]", NULL,
-                        "servers to ask (PHALANX_ADDR; default " ADDRESS_DEFAULT ")"},
+                        "servers; https:// requires TLS (PHALANX_ADDR; default " ADDRESS_DEFAULT
+                        ")"},
                        set_addresses},
     [CLI_FLAG_TLS_CERT] = {{"tls-cert", "FILE", NULL, "our certificate, PEM (PHALANX_TLS_CERT)"},
                            set_tls_cert},
     [CLI_FLAG_TLS_KEY] = {{"tls-key", "FILE", NULL, "its private key (PHALANX_TLS_KEY)"},
                           set_tls_key},
-    [CLI_FLAG_TLS_CA] = {{"tls-ca", "FILE", NULL, "who signed the servers' (PHALANX_TLS_CA)"},
+    [CLI_FLAG_TLS_CA] = {{"tls-ca", "FILE", NULL,
+                          "CA bundle that verifies the servers (PHALANX_TLS_CA)"},
                          set_tls_ca},
     [CLI_FLAG_TLS_NAME] = {{"tls-name", "NAME", NULL,
                             "name in the servers' certificates (PHALANX_TLS_NAME; default: host)"},
@@ -403,6 +410,8 @@ static const struct {
                               set_accept_loss},
     [CLI_FLAG_WAL_DIR] = {{"wal-dir", "DIR", NULL, "the WAL of an etcd that ran with --wal-dir"},
                           set_wal_dir},
+    [CLI_FLAG_DIR] = {{"dir", "DIR", NULL, "directory for the files; default: the current one"},
+                      set_directory},
     [CLI_FLAG_REVISION] = {{"revision", "N", NULL, "as it was at this revision"}, set_revision},
     [CLI_FLAG_TIME] = {{"time", "TIME", NULL, "as it was then: RFC 3339, or like \"10m ago\""},
                        set_time},
@@ -445,8 +454,9 @@ struct parser {
     size_t error_size;
 };
 
+/* Without the flag's value, which may be a password. */
 static bool fail(struct parser *p, const char *word, const char *what, const char *more) {
-    snprintf(p->error, p->error_size, "%s: %s%s", word, what, more);
+    snprintf(p->error, p->error_size, "%.*s: %s%s", (int)strcspn(word, "=:"), word, what, more);
     return false;
 }
 
@@ -504,6 +514,7 @@ static struct cli_flags defaults(void) {
         .user = variable_or("PHALANX_USER", ""),
         .token = variable_or("PHALANX_TOKEN", ""),
         .source_user = "",
+        .directory = ".",
         .timeout_ms = TIMEOUT_MS_DEFAULT,
     };
 }

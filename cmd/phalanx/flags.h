@@ -47,6 +47,7 @@ enum cli_flag {
     CLI_FLAG_NO_BUMP,
     CLI_FLAG_ACCEPT_LOSS,
     CLI_FLAG_WAL_DIR,
+    CLI_FLAG_DIR,
     CLI_FLAG_REVISION,
     CLI_FLAG_TIME,
     CLI_FLAG_CLUSTER,
@@ -100,6 +101,7 @@ struct cli_flags {
     bool has_no_bump;
     bool accepts_loss;
     const char *wal_dir; /* NULL: not given */
+    const char *directory;
     uint64_t at_ms;      /* since 1970; 0: not given */
     uint64_t cluster_id; /* 0: not given */
     bool allows_plaintext;
