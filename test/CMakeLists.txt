@@ -2,7 +2,7 @@
 # all rooms and with test/support/*.c and test/<kind>/support/*.c. The label in
 # ctest is the kind: `ctest -L unit`. Exit status 77 means skipped.
 
-set(rooms server cli backup recovery etcd_data debug findings series gateway members reads snapshots peers runtime rpc auth gossip bootstrap replica store watch kv raft ground)
+set(rooms server cli backup recovery etcd_data debug findings series gateway members reads snapshots peers runtime rpc auth pki gossip lifecycle admission bootstrap replica store watch kv raft ground)
 
 function(phalanx_test_support name)
   file(GLOB sources CONFIGURE_DEPENDS ${ARGN})

@@ -8,7 +8,7 @@ set -euo pipefail
 common='src/base/*.h src/node/*.h src/os/*.h'
 
 # The layers of src/rpc. Each may include itself and those before it.
-rpc_transport="$common src/raft/raft.h src/rpc/rpc.h src/rpc/transport/*.h"
+rpc_transport="$common src/admission/*.h src/pki/pem.h src/raft/raft.h src/rpc/rpc.h src/rpc/transport/*.h"
 rpc_codec="$rpc_transport src/kv/kv.h src/rpc/codec/*.h"
 rpc_client="$rpc_codec src/rpc/client/*.h"
 rpc_server="$rpc_client src/kv/pin.h src/watch/watch.h src/auth/auth.h src/rpc/nodes.h src/rpc/server/*.h"
@@ -25,6 +25,7 @@ doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
     src/peers/forwarder.h src/peers/proof.h src/members/members.h
     src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
+    src/pki/pki.h src/pki/pem.h src/admission/*.h src/lifecycle/lifecycle.h
     src/debug/debug.h src/etcd_data/bolt/bolt.h src/etcd_data/database.h src/etcd_data/wal.h"
 
 pure='assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h stdlib.h
@@ -51,7 +52,10 @@ own    | src/watch/**         | $common src/kv/kv.h src/watch/**      | watches 
 own    | src/store/**         | $common src/raft/raft.h src/kv/kv.h src/kv/load.h src/kv/record.h src/kv/memtable.h src/store/** | the stores know what they write
 own    | src/bootstrap/**     | $common src/raft/raft.h src/bootstrap/** | bootstrap knows the ground floor and the raft door
 own    | src/gossip/**        | $common src/gossip/**                 | gossip knows the ground floor and itself
-own    | src/auth/**          | $common src/kv/kv.h src/auth/**       | who calls is found out without the others
+own    | src/pki/**           | $common src/gossip/gossip.h src/pki/** | certificates and keys know no connection
+own    | src/admission/**     | src/base/*.h src/node/*.h src/admission/** | admission knows no path that asks it
+own    | src/lifecycle/**     | src/base/*.h src/node/*.h src/raft/raft.h src/raft/tolerance.h src/bootstrap/bootstrap.h src/lifecycle/** | the lifecycle decides, and its caller acts
+own    | src/auth/**          | $common src/kv/kv.h src/pki/pem.h src/auth/** | who calls is found out without the others
 own    | src/rpc/transport/** | $rpc_transport                        | the transport knows no message, client or server
 own    | src/rpc/codec/**     | $rpc_codec                            | codecs know no client or server
 own    | src/rpc/client/**    | $rpc_client                           | the client does not link the server
@@ -62,13 +66,13 @@ own    | src/rpc/peer/**      | $rpc_server src/rpc/peer/*.h          | services
 own    | src/rpc/standard/**  | $rpc_server src/rpc/standard/*.h      | services do not know each other
 own    | src/rpc/services.c   | src/rpc/**                            | it lists the services
 own    | src/rpc/*.h          | $common src/raft/raft.h src/rpc/rpc.h | public headers include no private ones
-own    | src/gateway/**       | $common $rpc src/rpc/server/codec_json.h src/rpc/server/in_process.h src/gateway/** | the gateway speaks to rpc alone
+own    | src/gateway/**       | $common $rpc src/admission/*.h src/rpc/server/codec_json.h src/rpc/server/in_process.h src/gateway/** | the gateway speaks to rpc alone
 own    | src/runtime/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/write_*.h src/watch/watch.h src/store/store.h src/runtime/** | the threads serve the replica and the stores
 own    | src/peers/**         | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/handshake.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/** | peers are reached through rpc and gossip
 own    | src/members/autopilot.* | $common src/raft/raft.h src/members/autopilot.h src/members/invitation.h | the autopilot decides by what it is shown
 own    | src/members/placement.* src/members/placement_cost.* src/members/distance.* | $common src/raft/raft.h src/members/autopilot.h src/members/distance.h src/members/placement*.h | likewise where the leader should be
 own    | src/members/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/members/** | the members are changed through the replica
-own    | src/reads/**         | $common src/kv/pin.h src/replica/replica.h src/rpc/server/large_reply.h src/runtime/*.h src/reads/** | large reads go from the replica to rpc
+own    | src/reads/**         | $common src/admission/*.h src/kv/pin.h src/replica/replica.h src/rpc/server/large_reply.h src/runtime/*.h src/reads/** | large reads go from the replica to rpc
 own    | src/snapshots/**     | $common src/raft/raft.h src/kv/kv.h src/etcd_data/checksum.h src/etcd_data/etcd_record.h src/etcd_data/bolt/writer.h src/replica/replica.h src/store/defragment.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/snapshots/** | snapshots go from the stores to rpc
 own    | src/findings/**      | $common src/findings/**               | findings are judged by the node's report
 own    | src/series/**        | $common src/series/**                 | time series know the ground floor and themselves
@@ -100,6 +104,8 @@ system | src/replica/**       | $pure stdio.h inttypes.h              | a replic
 system | src/kv/**            | $pure endian.h sys/mman.h             | the data model has no socket, thread or disk
 system | src/watch/**         | $pure                                 | watches are pure: no clock, I/O, thread or socket
 system | src/bootstrap/**     | $pure                                 | bootstrap is pure: no clock, I/O, thread or socket
+system | src/lifecycle/**     | $pure                                 | the lifecycle is pure: no clock, I/O, thread or socket
+system | src/admission/**     | $pure stdatomic.h                     | admission is pure, and takes no lock
 system | src/members/autopilot.* src/members/placement.* src/members/placement_cost.* src/members/distance.* | $pure      | the autopilot and the placement are pure
 system | src/findings/**      | $pure stdio.h inttypes.h              | findings are judged without a clock or a disk
 system | src/series/**        | $pure                                 | series are pure: no clock, I/O, thread or socket
@@ -115,11 +121,11 @@ only   | lmdb.h               | src/about/about.c src/store/lmdb/*.[ch] src/stor
 only   | phalanx_descriptor_set.h | src/rpc/standard/reflection*.c src/rpc/server/codec_json.c test/**     | descriptors are for reflection and JSON
 only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** etcd_storage/** | src/etcd_data/codec*.[ch] src/rpc/client/codec*.c src/rpc/codec/*.c src/rpc/native/codec*.c src/rpc/peer/codec*.c src/rpc/server/codec*.c src/rpc/standard/codec*.c src/rpc/codec/codec_upb.h src/rpc/etcd/codec*.c src/rpc/standard/reflection*.c test/** | generated code stays in the codec
 only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC name leaves the room
-only   | openssl/**           | src/backup/s3.c src/about/about.c src/gateway/tls.c src/gateway/fields.c src/gateway/websocket.c src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
+only   | openssl/**           | src/pki/*.c src/rpc/transport/tls_*.[ch] src/backup/s3.c src/about/about.c src/gateway/tls.c src/gateway/fields.c src/gateway/websocket.c src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
 only   | json-c/**            | src/auth/claims.c cmd/phalanx/import/json_items.c | claims and imports are read in one file each
 only   | yaml.h               | cmd/server/settings/etcd/file.c cmd/server/settings/etcd/stored_members.c | only etcd's settings are YAML or JSON
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
-only   | sodium.h             | src/backup/format.c src/backup/s3.c src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
+only   | sodium.h             | src/pki/cluster_key.c src/backup/format.c src/backup/s3.c src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
 only   | ares.h               | src/gossip/dns.c                      | name servers are asked in one file
 only   | llhttp.h             | src/gateway/http1.c                   | HTTP/1.1 is parsed in one file
 only   | nghttp2/**           | src/gateway/session.h                 | nghttp2 stays in the gateway

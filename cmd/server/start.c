@@ -191,7 +191,7 @@ static enum status use_jwt(struct server *s) {
     const char *problem, *path = s->settings->jwt_key;
     if (path[0] == '\0' || auth_use_jwt(s->auth, path, &problem) == STATUS_OK)
         return STATUS_OK;
-    log_error("cannot use JWT_KEY", log_text("file", path), log_text("problem", problem));
+    log_error("cannot use JWT_KEY", log_text("problem", problem));
     return STATUS_INVALID;
 }
 

@@ -1,5 +1,6 @@
 #include "server/settings/settings.h"
 
+#include "pki/pem.h"
 #include "server/settings/listeners.h"
 #include "server/settings/peer_list.h"
 #include "server/settings/rules.h"
@@ -59,7 +60,8 @@ static void put_refused(struct text_writer *w, const struct given *given, enum s
     const struct setting *setting = &settings__table[id];
     text_put(w, setting->name);
     text_put(w, "=");
-    put_shown(w, setting->is_secret ? "(hidden)" : given->text[id]);
+    const char *value = setting->is_pem ? pem_shown(given->text[id]) : given->text[id];
+    put_shown(w, setting->is_secret ? "(hidden)" : value);
     put_origin(w, setting, given->from[id]);
     if (given->from[id] == FROM_VARIABLE && given->source->print_origin)
         given->source->print_origin(given->source->context, setting->name, w);
@@ -237,6 +239,9 @@ static void work_out(const struct given *given, struct settings *settings) {
             2 * settings->state_overlay_bytes + 4 * settings->state_dirty_bytes;
     if (!given->text[SETTING_AUTOPILOT_JOIN])
         settings->autopilot_joins = settings_has_gossip(settings);
+    if (!given->text[SETTING_DEBUG_PAGES])
+        settings->has_debug_pages =
+            !settings_has_cluster_key(settings) || strcmp(settings->cluster_keys, "none") == 0;
     if (settings->bootstrap_expect == 0)
         settings->bootstrap_expect = settings->peer_count > 0 ? settings->peer_count : 1;
     settings->is_history_fixed =

@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #define SETTINGS_PATH_BYTES_MAX ((size_t)1024)
+#define SETTINGS_PEM_BYTES_MAX (32 * KIB) /* a path, or the PEM text itself */
 #define SETTINGS_LIST_BYTES_MAX ((size_t)2048)
 #define SETTINGS_PEERS_BYTES_MAX ((size_t)8192)
 #define SETTINGS_KEYS_BYTES_MAX ((size_t)512)
@@ -101,32 +102,35 @@ struct settings {
     char gossip_keys[SETTINGS_KEYS_BYTES_MAX];     /* the first encrypts, all decrypt; or empty */
     char gossip_key_file[SETTINGS_PATH_BYTES_MAX]; /* that holds them; settings_load() reads it */
 
+    char cluster_keys[SETTINGS_KEYS_BYTES_MAX];     /* the first signs, all are trusted; or empty */
+    char cluster_key_file[SETTINGS_PATH_BYTES_MAX]; /* that holds them; settings_load() reads it */
+
     /* TLS: all three files, or none and everything is in the clear (rpc.h). */
-    char tls_certificate[SETTINGS_PATH_BYTES_MAX];
-    char tls_key[SETTINGS_PATH_BYTES_MAX];
-    char tls_ca[SETTINGS_PATH_BYTES_MAX];
+    char tls_certificate[SETTINGS_PEM_BYTES_MAX];
+    char tls_key[SETTINGS_PEM_BYTES_MAX];
+    char tls_ca[SETTINGS_PEM_BYTES_MAX];
     char tls_name[NAME_BYTES_MAX]; /* that every node's certificate carries; or empty */
     bool tls_client_auth;          /* clients, too, need a certificate */
-    char tls_crl[SETTINGS_PATH_BYTES_MAX];
+    char tls_crl[SETTINGS_PEM_BYTES_MAX];
     char tls_client_hosts[SETTINGS_LIST_BYTES_MAX];
     enum settings_tls_version tls_version_min; /* of all listeners */
     enum settings_tls_version tls_version_max;
     char tls_ciphers[SETTINGS_LIST_BYTES_MAX]; /* IANA names, with commas; empty: the default */
 
     /* TLS between nodes, as given. settings_peer_tls() applies the defaults. */
-    char peer_tls_certificate[SETTINGS_PATH_BYTES_MAX];
-    char peer_tls_key[SETTINGS_PATH_BYTES_MAX];
-    char peer_tls_ca[SETTINGS_PATH_BYTES_MAX];
-    char peer_tls_crl[SETTINGS_PATH_BYTES_MAX];
-    char peer_dial_certificate[SETTINGS_PATH_BYTES_MAX];
-    char peer_dial_key[SETTINGS_PATH_BYTES_MAX];
+    char peer_tls_certificate[SETTINGS_PEM_BYTES_MAX];
+    char peer_tls_key[SETTINGS_PEM_BYTES_MAX];
+    char peer_tls_ca[SETTINGS_PEM_BYTES_MAX];
+    char peer_tls_crl[SETTINGS_PEM_BYTES_MAX];
+    char peer_dial_certificate[SETTINGS_PEM_BYTES_MAX];
+    char peer_dial_key[SETTINGS_PEM_BYTES_MAX];
     bool peer_tls_auth;
     char peer_tls_common_names[SETTINGS_LIST_BYTES_MAX];
     char peer_tls_hosts[SETTINGS_LIST_BYTES_MAX];
 
     uint64_t auth_token_s; /* a login expires after this time without use */
     uint64_t bcrypt_cost;
-    char jwt_key[SETTINGS_PATH_BYTES_MAX]; /* a file, for web tokens (auth.h); or empty */
+    char jwt_key[SETTINGS_PEM_BYTES_MAX]; /* a file, for web tokens (auth.h); or empty */
 
     /* What a leader does by itself (autopilot.h). */
     bool autopilot_joins;    /* adds blank nodes, and promotes those that are expected */
@@ -140,6 +144,7 @@ struct settings {
     uint64_t heartbeat_ticks;
     bool shows_keys;                           /* over HTTP */
     char debug_hosts[SETTINGS_LIST_BYTES_MAX]; /* names by which browsers call, with commas */
+    bool has_debug_pages; /* false: DEBUG_ADDR serves only probes and metrics */
     bool uses_lease_reads;
     uint64_t grpc_threads;      /* completion-queue threads */
     uint64_t grpc_streams_max;  /* concurrent calls on one client connection; 0: the default */
@@ -221,9 +226,19 @@ bool settings_has_gossip(const struct settings *s);
  * node then needs a port of its own. */
 bool settings_gossips_here(const struct settings *s);
 
-static inline bool settings_has_tls(const struct settings *s) {
-    return s->tls_certificate[0] != '\0';
+static inline bool settings_has_cluster_key(const struct settings *s) {
+    return s->cluster_keys[0] != '\0' || s->cluster_key_file[0] != '\0';
 }
+
+static inline bool settings_has_tls(const struct settings *s) {
+    return s->tls_certificate[0] != '\0' || settings_has_cluster_key(s);
+}
+
+/* Whether only holders of a key, or of a certificate with TLS_NAME, can connect as nodes. */
+bool settings_is_guarded(const struct settings *s);
+
+/* Whether CLUSTER_KEY or GOSSIP_KEY lists `none`, so that nodes without the key are accepted. */
+bool settings_lists_none(const struct settings *s);
 
 /* The rule of thumb: an election waits for at least three heartbeats. Less is allowed. */
 static inline bool settings_has_calm_elections(const struct settings *s) {

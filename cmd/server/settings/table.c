@@ -1,5 +1,6 @@
 #include "server/settings/table.h"
 
+#include "pki/pem.h"
 #include "server/settings/backup.h"
 #include "server/settings/rules.h"
 #include "server/settings/tidy.h"
@@ -11,6 +12,8 @@
 #define NAME_ALLOWED "1 to 63 characters of A-Z a-z 0-9 . _ -"
 #define ADDRESS_ALLOWED "host:port, [v6 address]:port or :port"
 #define URLS_ALLOWED "up to 4 URLs, comma-separated: http://host:port or https://host:port"
+#define KEYS_ALLOWED \
+    "up to 8 keys of 32 bytes (phalanx keygen), comma-separated, in hexadecimal or base64"
 
 static const char *const log_levels[] = {"debug", "info", "warn", "error", NULL};
 static const char *const log_formats[] = {"logfmt", "json", NULL};
@@ -33,6 +36,12 @@ _Static_assert(LOG_LEVEL_ERROR == 3 && LOG_FORMAT_JSON == 1, "positions in the l
 #define CHOICE(field, names) .type = SETTING_CHOICE, AT(field), .choices = names
 #define RULE(function, words) .is_allowed = function, .allowed = words
 #define PATH_RULE RULE(settings__is_path, "a path of 1 to 1023 bytes"), .is_path = true
+#define PEM_RULE \
+    RULE(is_pem_source, "a path, or up to 32 KiB of PEM text"), .is_path = true, .is_pem = true
+
+static bool is_pem_source(const char *text) {
+    return pem_is_text(text) || (settings__is_path(text) && strlen(text) < SETTINGS_PATH_BYTES_MAX);
+}
 
 /* clang-format off */
 const struct setting settings__table[SETTING_COUNT] = {
@@ -42,6 +51,10 @@ const struct setting settings__table[SETTING_COUNT] = {
         TEXT(peers), RULE(settings__is_peers, "up to 16 names, comma-separated: name or name=host:port")},
     [SETTING_CLUSTER] = {"CLUSTER", "", "of PEERS", "cluster label, the same on all nodes",
         TEXT(cluster), RULE(settings__is_name, NAME_ALLOWED)},
+    [SETTING_CLUSTER_KEY] = {"CLUSTER_KEY", "", NULL, "one secret for mutual TLS, gossip and admission",
+        TEXT(cluster_keys), RULE(settings__is_key_ring, KEYS_ALLOWED ", and optionally none"), .is_secret = true},
+    [SETTING_CLUSTER_KEY_FILE] = {"CLUSTER_KEY_FILE", "", NULL, "a file that holds CLUSTER_KEY",
+        TEXT(cluster_key_file), PATH_RULE},
     [SETTING_DATA_DIR] = {"DATA_DIR", "/data", NULL, "data directory",
         TEXT(data_dir), PATH_RULE},
     [SETTING_GRPC_ADDR] = {"GRPC_ADDR", "[::]:9000", NULL, "listen addresses for clients and peers",
@@ -83,15 +96,15 @@ const struct setting settings__table[SETTING_COUNT] = {
     [SETTING_BIND_PORT] = {"BIND_PORT", "7946", NULL, "gossip: UDP port to bind",
         NUMBER(bind_port, 1, 65535)},
     [SETTING_GOSSIP_KEY] = {"GOSSIP_KEY", "", NULL, "gossip: 32-byte keys; first encrypts, all decrypt",
-        TEXT(gossip_keys), RULE(settings__is_key_ring, "up to 8 keys of 32 bytes, comma-separated, in hexadecimal or base64"), .is_secret = true},
+        TEXT(gossip_keys), RULE(settings__is_key_ring, KEYS_ALLOWED ", and optionally none"), .is_secret = true},
     [SETTING_GOSSIP_KEY_FILE] = {"GOSSIP_KEY_FILE", "", NULL, "gossip: a file that holds GOSSIP_KEY",
         TEXT(gossip_key_file), PATH_RULE},
     [SETTING_TLS_CERT] = {"TLS_CERT", "", NULL, "this node's certificate (PEM)",
-        TEXT(tls_certificate), PATH_RULE},
+        TEXT(tls_certificate), PEM_RULE},
     [SETTING_TLS_KEY] = {"TLS_KEY", "", NULL, "private key of TLS_CERT (PEM)",
-        TEXT(tls_key), PATH_RULE},
+        TEXT(tls_key), PEM_RULE},
     [SETTING_TLS_CA] = {"TLS_CA", "", NULL, "CA bundle that verifies peers and clients (PEM)",
-        TEXT(tls_ca), PATH_RULE},
+        TEXT(tls_ca), PEM_RULE},
     [SETTING_TLS_NAME] = {"TLS_NAME", "", "its host", "DNS name in every node's certificate",
         TEXT(tls_name), RULE(settings__is_host, "a host name")},
     [SETTING_TLS_CLIENT_AUTH] = {"TLS_CLIENT_AUTH", "on", NULL, "require client certificates (mutual TLS)",
@@ -99,7 +112,7 @@ const struct setting settings__table[SETTING_COUNT] = {
     [SETTING_TLS_CLIENT_HOSTS] = {"TLS_CLIENT_HOSTS", "", "all", "host names allowed in client certificates",
         TEXT(tls_client_hosts), RULE(settings__is_words, "comma-separated names")},
     [SETTING_TLS_CRL] = {"TLS_CRL", "", NULL, "certificate revocation list (PEM or DER)",
-        TEXT(tls_crl), PATH_RULE},
+        TEXT(tls_crl), PEM_RULE},
     [SETTING_TLS_MIN_VERSION] = {"TLS_MIN_VERSION", "1.2", NULL, "lowest TLS version: 1.2 or 1.3",
         CHOICE(tls_version_min, tls_versions)},
     [SETTING_TLS_MAX_VERSION] = {"TLS_MAX_VERSION", "1.3", NULL, "highest TLS version: 1.2 or 1.3",
@@ -107,11 +120,11 @@ const struct setting settings__table[SETTING_COUNT] = {
     [SETTING_TLS_CIPHERS] = {"TLS_CIPHERS", "", NULL, "TLS 1.2 cipher suites, by their IANA names",
         TEXT(tls_ciphers), RULE(settings__is_words, "comma-separated names")},
     [SETTING_PEER_TLS_CERT] = {"PEER_TLS_CERT", "", "TLS_CERT", "certificate for peer connections (PEM)",
-        TEXT(peer_tls_certificate), PATH_RULE},
+        TEXT(peer_tls_certificate), PEM_RULE},
     [SETTING_PEER_TLS_KEY] = {"PEER_TLS_KEY", "", "TLS_KEY", "private key of PEER_TLS_CERT (PEM)",
-        TEXT(peer_tls_key), PATH_RULE},
+        TEXT(peer_tls_key), PEM_RULE},
     [SETTING_PEER_TLS_CA] = {"PEER_TLS_CA", "", "TLS_CA", "CA bundle that verifies peers (PEM)",
-        TEXT(peer_tls_ca), PATH_RULE},
+        TEXT(peer_tls_ca), PEM_RULE},
     [SETTING_PEER_TLS_AUTH] = {"PEER_TLS_AUTH", "on", NULL, "require a certificate on LISTEN_PEER",
         SWITCH(peer_tls_auth)},
     [SETTING_PEER_TLS_CNS] = {"PEER_TLS_CNS", "", "all", "common names allowed in peer certificates",
@@ -119,17 +132,17 @@ const struct setting settings__table[SETTING_COUNT] = {
     [SETTING_PEER_TLS_HOSTS] = {"PEER_TLS_HOSTS", "", "all", "host names allowed in peer certificates",
         TEXT(peer_tls_hosts), RULE(settings__is_words, "comma-separated names")},
     [SETTING_PEER_TLS_CRL] = {"PEER_TLS_CRL", "", NULL, "revocation list for LISTEN_PEER (PEM or DER)",
-        TEXT(peer_tls_crl), PATH_RULE},
+        TEXT(peer_tls_crl), PEM_RULE},
     [SETTING_PEER_DIAL_CERT] = {"PEER_DIAL_CERT", "", NULL, "separate certificate for outgoing connections",
-        TEXT(peer_dial_certificate), PATH_RULE},
+        TEXT(peer_dial_certificate), PEM_RULE},
     [SETTING_PEER_DIAL_KEY] = {"PEER_DIAL_KEY", "", NULL, "private key of PEER_DIAL_CERT (PEM)",
-        TEXT(peer_dial_key), PATH_RULE},
+        TEXT(peer_dial_key), PEM_RULE},
     [SETTING_AUTH_TOKEN_S] = {"AUTH_TOKEN_S", "300", NULL, "seconds until an unused login token expires",
         NUMBER(auth_token_s, 1, 315360000)},
     [SETTING_BCRYPT_COST] = {"BCRYPT_COST", "10", NULL, "cost of new password hashes",
         NUMBER(bcrypt_cost, 4, 31)},
     [SETTING_JWT_KEY] = {"JWT_KEY", "", NULL, "key that signs or verifies JSON Web Tokens (PEM)",
-        TEXT(jwt_key), PATH_RULE},
+        TEXT(jwt_key), PEM_RULE},
     [SETTING_AUTOPILOT_JOIN] = {"AUTOPILOT_JOIN", NULL, "if gossip", "add blank nodes and promote expected ones",
         SWITCH(autopilot_joins)},
     [SETTING_AUTOPILOT_REPLACE] = {"AUTOPILOT_REPLACE", "off", NULL, "replace a dead voter by a learner",
@@ -150,6 +163,8 @@ const struct setting settings__table[SETTING_COUNT] = {
         SWITCH(shows_keys)},
     [SETTING_DEBUG_HOSTS] = {"DEBUG_HOSTS", "", NULL, "additional Host headers that DEBUG_ADDR accepts",
         TEXT(debug_hosts), RULE(settings__is_hosts, "up to 16 host names, comma-separated")},
+    [SETTING_DEBUG_PAGES] = {"DEBUG_PAGES", NULL, "on", "DEBUG_ADDR serves the dashboard; CLUSTER_KEY: off",
+        SWITCH(has_debug_pages)},
     [SETTING_LEASE_READS] = {"LEASE_READS", "on", NULL, "serve linearizable reads from the leader lease",
         SWITCH(uses_lease_reads)},
     [SETTING_GRPC_THREADS] = {"GRPC_THREADS", "1", NULL, "gRPC worker threads",
@@ -191,7 +206,7 @@ const struct setting settings__table[SETTING_COUNT] = {
     [SETTING_BACKUP_URL] = {"BACKUP_URL", "", NULL, "backup to file:///path or s3://bucket/prefix",
         TEXT(backup_url), RULE(settings__is_path, "file:///path or s3://bucket/prefix")},
     [SETTING_BACKUP_KEY] = {"BACKUP_KEY", "", NULL, "backup: 32-byte keys; first encrypts, all decrypt",
-        TEXT(backup_keys), RULE(settings__is_key_ring, "up to 8 keys of 32 bytes, comma-separated, in hexadecimal or base64"), .is_secret = true},
+        TEXT(backup_keys), RULE(settings__is_key_ring, KEYS_ALLOWED), .is_secret = true},
     [SETTING_BACKUP_KEY_FILE] = {"BACKUP_KEY_FILE", "", NULL, "backup: a file that holds BACKUP_KEY",
         TEXT(backup_key_file), PATH_RULE},
     [SETTING_BACKUP_RETENTION] = {"BACKUP_RETENTION", "7d", NULL, "backup: time that stays restorable; 0: forever",
@@ -272,7 +287,7 @@ static bool read_choice(const struct setting *setting, const char *text, void *f
 
 bool settings__read(const struct setting *setting, const char *text, struct settings *settings) {
     void *field = (char *)settings + setting->offset;
-    char tidied[SETTINGS_PEERS_BYTES_MAX];
+    char tidied[SETTINGS_PEM_BYTES_MAX];
     if (strlen(text) >= sizeof tidied)
         return false;
     memcpy(tidied, text, strlen(text) + 1);
@@ -298,7 +313,9 @@ void settings__print_value(const struct setting *setting, const struct settings 
     const void *field = (const char *)settings + setting->offset;
     switch (setting->type) {
     case SETTING_TEXT:
-        text_put(w, setting->is_secret && *(const char *)field ? "(set)" : field);
+        text_put(w, setting->is_secret && *(const char *)field ? "(set)"
+                    : setting->is_pem                          ? pem_shown(field)
+                                                               : field);
         break;
     case SETTING_NUMBER: text_put_u64(w, *(const uint64_t *)field / setting->unit); break;
     case SETTING_SWITCH: text_put(w, *(const bool *)field ? "on" : "off"); break;

@@ -10,6 +10,8 @@ enum setting_id {
     SETTING_NODE_ID,
     SETTING_PEERS,
     SETTING_CLUSTER,
+    SETTING_CLUSTER_KEY,
+    SETTING_CLUSTER_KEY_FILE,
     SETTING_DATA_DIR,
     SETTING_GRPC_ADDR,
     SETTING_DEBUG_ADDR,
@@ -64,6 +66,7 @@ enum setting_id {
     SETTING_NODE_REGION,
     SETTING_DEBUG_KEYS,
     SETTING_DEBUG_HOSTS,
+    SETTING_DEBUG_PAGES,
     SETTING_LEASE_READS,
     SETTING_GRPC_THREADS,
     SETTING_GRPC_STREAMS_MAX,
@@ -112,6 +115,7 @@ struct setting {
     bool (*is_allowed)(const char *text);
     const char *allowed; /* in words, after "must be" */
     bool is_path;
+    bool is_pem;    /* a path or PEM text, which is never shown */
     bool is_secret; /* it is never shown */
 
     uint64_t min; /* number: as it is written */
