@@ -99,7 +99,12 @@ groups:
         expr: phalanx_certificates_invalid == 1
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} cannot reload its TLS files and would not restart."}
+        annotations: {summary: "The TLS files of {{ $labels.instance }} are invalid, or its peers would refuse them."}
+      - alert: PhalanxKeyOptional
+        expr: phalanx_key_none_listed == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} accepts nodes and clients without the key."}
       - alert: PhalanxCertificates
         expr: phalanx_certificates_end_timestamp_seconds > 0 and (phalanx_certificates_end_timestamp_seconds - time()) / 86400 < 14  # LIMIT_CERTIFICATE_DAYS
         labels: {severity: warning}

@@ -372,7 +372,48 @@ static void put_method(struct text_writer *w, const struct node_method *method) 
     }
 }
 
+static void put_admission(struct text_writer *w, const struct node_admission_class *classes) {
+    static const struct {
+        const char *name, *type, *help;
+    } metrics[] = {
+        {"phalanx_admission_used_bytes", "gauge", "Memory in use, by admission class."},
+        {"phalanx_admission_limit_bytes", "gauge", "Most memory that the class may use."},
+        {"phalanx_admission_waits_total", "counter",
+         "Requests and responses that waited for memory."},
+        {"phalanx_admission_refused_total", "counter",
+         "Requests refused or responses dropped for lack of memory."},
+    };
+    static const char waited[] = "phalanx_admission_wait_seconds_total";
+    for (size_t m = 0; m < sizeof metrics / sizeof metrics[0]; m++) {
+        debug__head(w, metrics[m].name, metrics[m].type, metrics[m].help);
+        for (size_t i = 0; i < NODE_ADMISSION_CLASSES_MAX && classes[i].name; i++) {
+            const uint64_t values[] = {classes[i].used_bytes, classes[i].limit_bytes,
+                                       classes[i].waits_total, classes[i].refused_total};
+            debug__sample(w, metrics[m].name, "class", classes[i].name, values[m]);
+        }
+    }
+    debug__head(w, waited, "counter", "Time spent waiting for memory.");
+    for (size_t i = 0; i < NODE_ADMISSION_CLASSES_MAX && classes[i].name; i++) {
+        debug__labelled(w, waited, &(struct debug_label){"class", classes[i].name}, 1);
+        text_put_thousandths(w, classes[i].wait_ms_total);
+        text_put(w, "\n");
+    }
+}
+
+static void put_protection(struct text_writer *w, const struct node_report *report) {
+    debug__counter(w, "phalanx_tls_handshake_failures_total",
+                   "TLS handshakes that failed, incoming and outgoing.",
+                   report->tls_refusals_total);
+    debug__gauge(w, "phalanx_key_none_listed",
+                 "1 while CLUSTER_KEY or GOSSIP_KEY lists none, and so is not required.",
+                 report->is_open_by_none);
+}
+
 static void put_connections(struct text_writer *w, const struct node_connections *connections) {
+    debug__gauge(w, "phalanx_connections_open", "Open connections of clients and peers.",
+                 connections->open);
+    debug__gauge(w, "phalanx_connections_limit", "Most connections that this node accepts.",
+                 connections->limit);
     debug__counter(w, "phalanx_connections_closed_total",
                    "Connections closed because they were silent, to let others in.",
                    connections->closed_total);
@@ -401,6 +442,8 @@ static void put_failures(struct text_writer *w, const struct node_load *load) {
 static void put_grpc(struct text_writer *w, const struct node_report *report) {
     static const char name[] = "phalanx_grpc_server_handling_seconds";
     put_connections(w, &report->connections);
+    put_admission(w, report->admission);
+    put_protection(w, report);
     debug__head(w, "phalanx_grpc_server_handled_total", "counter",
                 "Calls answered and streams ended, by method and code.");
     for (size_t i = 0; i < report->method_count; i++)

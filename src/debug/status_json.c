@@ -39,6 +39,8 @@ static void put_waiting_for(struct json *j, const struct debug_view *view) {
                   node_status_is_over_quota(s) ? "space below the storage quota"
                                                : "room on the disk");
     json_close(j, ']');
+    if (s->peer_problem[0] != '\0')
+        json_text(j, "peer_problem", s->peer_problem);
 }
 
 void debug__print_health(const struct debug_view *view, struct text_writer *w) {

@@ -89,6 +89,7 @@ void findings__backup(struct findings_look *look);
 void findings__slow_disk(struct findings_look *look);
 void findings__certificates_end(struct findings_look *look);
 void findings__certificate_files(struct findings_look *look);
+void findings__key_optional(struct findings_look *look);
 void findings__certificates(struct findings_look *look);
 void findings__sessions(struct findings_look *look);
 void findings__refused_requests(struct findings_look *look);

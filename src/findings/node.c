@@ -157,7 +157,18 @@ static void tell_certificates(struct findings_look *look, uint64_t left_s) {
 void findings__certificate_files(struct findings_look *look) {
     const struct node_member *self = findings__self(look);
     if (self && look->view->report->has_invalid_certificates)
-        findings__find(look, self, 0, "%s {cannot|could not} reload its TLS files", self->name);
+        findings__find(look, self, 0,
+                       "the TLS files of %s {are|were} invalid, or its peers would refuse its "
+                       "certificate: see its log",
+                       self->name);
+}
+
+void findings__key_optional(struct findings_look *look) {
+    if (look->view->report->is_open_by_none)
+        findings__find(look, findings__self(look), 0,
+                       "%s {accepts|accepted} nodes and clients without the key: remove none from "
+                       "CLUSTER_KEY or GOSSIP_KEY to finish the rollout",
+                       look->view->status->name);
 }
 
 void findings__certificates_end(struct findings_look *look) {

@@ -32,6 +32,7 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxLateReader",         WARNING,  LEADER, EFFECT,   0,  60, "reads",    "",                    findings__late_reader},
     {"PhalanxConnectionsRefused", WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__refused_connections},
     {"PhalanxCertificateFiles",   WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__certificate_files},
+    {"PhalanxKeyOptional",        WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__key_optional},
     {"PhalanxCertificates",       WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "certificates_end_ms", findings__certificates},
     {"PhalanxManySessions",       WARNING,  LEADER, CAUSE,   60,   0, "peers",    "",                    findings__sessions},
     {"PhalanxRefusedNodes",       WARNING,  ITSELF, CAUSE,    0,   0, "gossip",   "",                    findings__refused_nodes},

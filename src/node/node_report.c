@@ -2,6 +2,19 @@
 
 #include <string.h>
 
+const char *node_protection_name(enum node_protection protection) {
+    static const char *const names[NODE_PROTECTION_COUNT] = {
+        [NODE_CLIENT_TLS] = "client_tls",
+        [NODE_CLIENT_CERTIFICATES] = "client_certificates",
+        [NODE_PEER_TLS] = "peer_tls",
+        [NODE_GOSSIP_ENCRYPTION] = "gossip_encryption",
+        [NODE_AUTHENTICATION] = "authentication",
+        [NODE_DASHBOARD_PROTECTION] = "dashboard",
+        [NODE_BACKUP_ENCRYPTION] = "backup_encryption",
+    };
+    return names[protection];
+}
+
 const char *node_severity_name(enum node_severity severity) {
     switch (severity) {
     case NODE_WARNING: return "warning";

@@ -272,6 +272,20 @@ struct node_load {
 struct node_connections {
     uint64_t closed_total;  /* silent, closed to make place for others */
     uint64_t refused_total; /* no connection was idle, or no descriptor was free */
+    uint64_t open;
+    uint64_t limit;
+};
+
+/* What one class of work uses of MEMORY_MB. */
+#define NODE_ADMISSION_CLASSES_MAX ((size_t)16)
+
+struct node_admission_class {
+    const char *name; /* constant; NULL: this one is unused */
+    uint64_t used_bytes;
+    uint64_t limit_bytes;
+    uint64_t waits_total;
+    uint64_t wait_ms_total;
+    uint64_t refused_total;
 };
 
 /* Something that is wrong, as findings/findings.h judges it. */
@@ -303,6 +317,24 @@ struct node_findings {
 /* Whether one about the same is among them. */
 bool node_findings_have(const struct node_findings *findings, const struct node_finding *finding);
 
+enum node_protection {
+    NODE_CLIENT_TLS,
+    NODE_CLIENT_CERTIFICATES,
+    NODE_PEER_TLS,
+    NODE_GOSSIP_ENCRYPTION,
+    NODE_AUTHENTICATION,
+    NODE_DASHBOARD_PROTECTION,
+    NODE_BACKUP_ENCRYPTION,
+    NODE_PROTECTION_COUNT,
+};
+const char *node_protection_name(enum node_protection protection);
+
+/* Sets of enum node_protection, by bit. One that does not apply to this node is in neither. */
+struct node_protections {
+    uint32_t on;
+    uint32_t off;
+};
+
 struct node_report {
     uint64_t unix_ms;         /* when this report was made; 0: never */
     const char *etcd_version; /* constant: of etcd's API */
@@ -331,6 +363,10 @@ struct node_report {
     struct node_load load;
     struct node_connections connections;
     struct node_backup backup;
+    struct node_protections protections;
+    uint64_t tls_refusals_total; /* failed handshakes, incoming and outgoing */
+    bool is_open_by_none;        /* a key setting lists `none` */
+    struct node_admission_class admission[NODE_ADMISSION_CLASSES_MAX];
     bool
         has_invalid_certificates; /* TLS files cannot be reloaded; the last valid ones are in use */
     size_t member_count;          /* this node first, the others by name */

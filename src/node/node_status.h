@@ -61,6 +61,7 @@ struct node_status {
     uint64_t state_used_bytes; /* and without its free pages */
     uint64_t state_bytes_max;  /* with more in the state, puts are refused */
     char waiting[512];         /* what a node without a cluster waits for; empty: it has one */
+    char peer_problem[512];    /* why peers cannot be connected; empty: no reason is known */
     bool is_ready;             /* a leader is known and the state has caught up */
     bool is_new;               /* its data is open, and it belongs to no cluster */
     bool cannot_vote_yet;      /* it has just started, or is about to be promoted */

@@ -254,6 +254,8 @@ static struct node_status status_of(const phalanx_v1_StatusResponse *message) {
               sizeof status.leader_address);
     copy_text(phalanx_v1_StatusResponse_waiting_for(message), status.waiting,
               sizeof status.waiting);
+    copy_text(phalanx_v1_StatusResponse_peer_problem(message), status.peer_problem,
+              sizeof status.peer_problem);
     return status;
 }
 

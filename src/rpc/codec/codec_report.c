@@ -81,6 +81,17 @@ static void fill_findings(phalanx_v1_GetReportResponse *response, upb_Arena *are
     }
 }
 
+static void fill_protections(phalanx_v1_GetReportResponse *to, upb_Arena *arena,
+                             struct node_protections from) {
+    for (enum node_protection i = 0; i < NODE_PROTECTION_COUNT; i++) {
+        upb_StringView name = upb_StringView_FromString(node_protection_name(i));
+        if (from.on & 1U << i)
+            CHECK(phalanx_v1_GetReportResponse_add_protections_on(to, name, arena));
+        if (from.off & 1U << i)
+            CHECK(phalanx_v1_GetReportResponse_add_protections_off(to, name, arena));
+    }
+}
+
 grpc_slice rpc__report_encode(const struct node_report *report) {
     upb_Arena *arena = upb_Arena_New();
     phalanx_v1_GetReportResponse *response = phalanx_v1_GetReportResponse_new(arena);
@@ -95,6 +106,7 @@ grpc_slice rpc__report_encode(const struct node_report *report) {
         fill_member(member, &report->members[i]);
     }
     fill_findings(response, arena, &report->findings);
+    fill_protections(response, arena, report->protections);
     size_t size = 0;
     const char *data = phalanx_v1_GetReportResponse_serialize(response, arena, &size);
     return rpc__slice_copied(arena, data, size);
@@ -187,6 +199,25 @@ static void take_findings(const phalanx_v1_GetReportResponse *from, struct node_
         to->count += take_finding(list[i], &to->list[to->count]);
 }
 
+static uint32_t protections_of(const upb_StringView *names, size_t count) {
+    uint32_t set = 0;
+    for (size_t k = 0; k < count; k++)
+        for (enum node_protection i = 0; i < NODE_PROTECTION_COUNT; i++)
+            if (upb_StringView_IsEqual(names[k],
+                                       upb_StringView_FromString(node_protection_name(i))))
+                set |= 1U << i;
+    return set;
+}
+
+static void take_protections(const phalanx_v1_GetReportResponse *from,
+                             struct node_protections *to) {
+    size_t count = 0;
+    const upb_StringView *names = phalanx_v1_GetReportResponse_protections_on(from, &count);
+    to->on = protections_of(names, count);
+    names = phalanx_v1_GetReportResponse_protections_off(from, &count);
+    to->off = protections_of(names, count);
+}
+
 static bool take_report(const phalanx_v1_GetReportResponse *from, struct node_report *to) {
     size_t count = 0;
     const phalanx_v1_MemberReport *const *members =
@@ -205,6 +236,7 @@ static bool take_report(const phalanx_v1_GetReportResponse *from, struct node_re
     }
     to->member_count = count;
     take_findings(from, &to->findings);
+    take_protections(from, &to->protections);
     return true;
 }
 

@@ -565,7 +565,9 @@ static void says_that_tls_files_are_invalid(void **state) {
     (void)state;
     report.has_invalid_certificates = true;
     pass(1);
-    finds("PhalanxCertificateFiles", "node-0", "node-0 cannot reload its TLS files");
+    finds("PhalanxCertificateFiles", "node-0",
+          "the TLS files of node-0 are invalid, or its peers would refuse its certificate: see its "
+          "log");
 }
 
 static void says_that_nodes_are_refused(void **state) {
