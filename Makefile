@@ -110,6 +110,15 @@ migration: programs ## convert the data of etcd 3.4 to 3.7 and back, and that of
 	test/foreign/migration/run.sh etcd
 	test/foreign/migration/run.sh 1.0
 
+containers: programs ## run the image: both builders, docker run, Compose, deploy/fly.sh; needs root; STAGES= selects
+	scripts/setup.sh test
+	cmake --build --preset release --target phalanx-history
+	test/containers/run.sh containers $(STAGES)
+
+kubelet: ## run the StatefulSet and kubeadm under a real kubelet; needs root; STAGES= selects
+	scripts/setup.sh test
+	test/containers/run.sh kubelet $(STAGES)
+
 migration-kubernetes: programs ## move a running control plane from etcd, then restore under it; needs Go
 	scripts/setup.sh test
 	test/foreign/migration/run.sh kubernetes

@@ -16,6 +16,10 @@ groups:
         expr: increase(phalanx_store_damaged_records[1h]) > 0
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} read records that do not check."}
+      - alert: PhalanxStartedEmpty
+        expr: phalanx_backup_has_older_cluster == 1
+        labels: {severity: critical}
+        annotations: {summary: "The cluster started empty, but the backup holds an older one with its label."}
       - alert: PhalanxNoFailureLeft
         expr: |
           phalanx_raft_failures_left < 1 and phalanx_raft_voters_in_reach < phalanx_raft_voters

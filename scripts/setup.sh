@@ -117,7 +117,7 @@ package_packages=(
 )
 
 usage() {
-    echo "usage: scripts/setup.sh [build|test|lint|debootstrap|go|node|fuzz|browser|model|runtime|package|patroni|proxies|python-clients]" >&2
+    echo "usage: scripts/setup.sh [build|test|lint|debootstrap|containers|docker|go|node|fuzz|browser|model|runtime|package|patroni|proxies|python-clients]" >&2
     exit 2
 }
 
@@ -127,6 +127,8 @@ case "${1:-all}" in
     test) wanted=("${test_packages[@]}") ;;
     lint) wanted=("${lint_packages[@]}") ;;
     debootstrap) wanted=(debootstrap) ;;
+    containers) wanted=(binutils debootstrap iptables) ;;
+    docker) wanted=(docker.io) ;;
     go) wanted=(golang-go) ;;
     node) wanted=(npm) ;;
     fuzz) wanted=("${fuzz_packages[@]}") ;;

@@ -104,7 +104,7 @@ system | src/replica/**       | $pure stdio.h inttypes.h              | a replic
 system | src/kv/**            | $pure endian.h sys/mman.h             | the data model has no socket, thread or disk
 system | src/watch/**         | $pure                                 | watches are pure: no clock, I/O, thread or socket
 system | src/bootstrap/**     | $pure                                 | bootstrap is pure: no clock, I/O, thread or socket
-system | src/lifecycle/**     | $pure                                 | the lifecycle is pure: no clock, I/O, thread or socket
+system | src/lifecycle/**     | $pure stdio.h                         | the lifecycle is pure: no clock, I/O, thread or socket
 system | src/admission/**     | $pure stdatomic.h                     | admission is pure, and takes no lock
 system | src/members/autopilot.* src/members/placement.* src/members/placement_cost.* src/members/distance.* | $pure      | the autopilot and the placement are pure
 system | src/findings/**      | $pure stdio.h inttypes.h              | findings are judged without a clock or a disk
@@ -121,16 +121,16 @@ only   | lmdb.h               | src/about/about.c src/store/lmdb/*.[ch] src/stor
 only   | phalanx_descriptor_set.h | src/rpc/standard/reflection*.c src/rpc/server/codec_json.c test/**     | descriptors are for reflection and JSON
 only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** etcd_storage/** | src/etcd_data/codec*.[ch] src/rpc/client/codec*.c src/rpc/codec/*.c src/rpc/native/codec*.c src/rpc/peer/codec*.c src/rpc/server/codec*.c src/rpc/standard/codec*.c src/rpc/codec/codec_upb.h src/rpc/etcd/codec*.c src/rpc/standard/reflection*.c test/** | generated code stays in the codec
 only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC name leaves the room
-only   | openssl/**           | src/pki/*.c src/rpc/transport/tls_*.[ch] src/backup/s3.c src/about/about.c src/gateway/tls.c src/gateway/fields.c src/gateway/websocket.c src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
-only   | json-c/**            | src/auth/claims.c cmd/phalanx/import/json_items.c | claims and imports are read in one file each
+only   | openssl/**           | src/backup/sigv4.c src/pki/*.c src/rpc/transport/tls_*.[ch] src/backup/s3.c src/about/about.c src/gateway/tls.c src/gateway/fields.c src/gateway/websocket.c src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
+only   | json-c/**            | src/backup/credentials.c src/auth/claims.c cmd/phalanx/import/json_items.c | claims and imports are read in one file each
 only   | yaml.h               | cmd/server/settings/etcd/file.c cmd/server/settings/etcd/stored_members.c | only etcd's settings are YAML or JSON
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
-only   | sodium.h             | src/pki/cluster_key.c src/backup/format.c src/backup/s3.c src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
+only   | sodium.h             | src/backup/sigv4.c src/pki/cluster_key.c src/backup/format.c src/backup/s3.c src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
 only   | ares.h               | src/gossip/dns.c                      | name servers are asked in one file
 only   | llhttp.h             | src/gateway/http1.c                   | HTTP/1.1 is parsed in one file
 only   | nghttp2/**           | src/gateway/session.h                 | nghttp2 stays in the gateway
 only   | wslay/**             | src/gateway/websocket.c               | WebSocket is spoken in one file
-only   | curl/**              | src/backup/s3.c                       | S3 is spoken in one file
+only   | curl/**              | src/backup/s3.c src/backup/http.c     | libcurl stays in the backup
 only   | expat.h              | src/backup/s3_xml.c                   | XML is parsed in one file
 only   | zstd.h               | src/backup/format.c                   | backups are compressed in one file
 only   | zlib.h               | src/debug/gzip.c                      | answers are compressed in one file

@@ -215,11 +215,11 @@ const struct cli_command cli_commands[] = {
      "-data-dir is a new directory, or one of the DIRs, whose data is then set aside.",
      1, SIZE_MAX, BUILDING | BIT(NO_BUMP) | BIT(ALLOW_PLAINTEXT), cli_run_recover},
     {"backup list", "URL", NULL, "show the revisions and times that a backup can restore",
-     BACKUP_URL, 1, 1, BIT(OUTPUT), cli_run_backup_list},
+     BACKUP_URL, 1, 1, BIT(OUTPUT) | BIT(CLUSTER), cli_run_backup_list},
     {"backup verify", "URL", NULL, "read a whole backup, replay it and compare state hashes",
      "Exits with 1 if an object is missing or corrupt. Needs space for the state in "
      "TMPDIR.\n" BACKUP_URL,
-     1, 1, BIT(OUTPUT) | BIT(ALLOW_PLAINTEXT), cli_run_backup_verify},
+     1, 1, BIT(OUTPUT) | BIT(CLUSTER) | BIT(ALLOW_PLAINTEXT), cli_run_backup_verify},
     {"backup restore", "URL", NULL, "make a data directory from a backup, at any point in it",
      "Restores the newest point unless -revision or -time is given. The revision is bumped, so\n"
      "watchers list again. Restore one node; the others join it with empty "

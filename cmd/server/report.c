@@ -434,18 +434,15 @@ void server__read_status(void *context, struct node_status *ret_status) {
     struct server *s = context;
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
     *ret_status = s->status;
-    memcpy(ret_status->waiting, s->waiting, sizeof ret_status->waiting);
+    server__read_lifecycle(s, ret_status);
     const struct scrubber *scrubber = s->scrubber;
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
-    if (ret_status->waiting[0] == '\0' && s->outside_index != 0)
-        snprintf(ret_status->waiting, sizeof ret_status->waiting,
-                 "member add: this node was removed from its cluster");
     if (ret_status->uptime_ms != 0)
         ret_status->age_ms = clock_ms() - s->started_ms - ret_status->uptime_ms;
     ret_status->is_cluster_full = s->reporter.is_cluster_full;
     ret_status->watches = read_watches(s);
     ret_status->state_bytes_max = s->settings->state_bytes_max;
-    ret_status->damaged_records += scrubber_damaged(scrubber) + s->damage_found;
+    ret_status->damaged_records += scrubber_damaged(scrubber);
 }
 
 void server__read_report(void *context, struct node_report *ret_report) {
@@ -454,6 +451,3 @@ void server__read_report(void *context, struct node_report *ret_report) {
     /* Names of keys are data. The status has no password, and so cannot tell who may read them. */
     ret_report->load.hides_prefixes = !s->settings->shows_keys || auth_is_enabled(s->auth);
 }
-
-_Static_assert(sizeof((struct server *)0)->waiting == sizeof((struct node_status *)0)->waiting,
-               "one text");

@@ -25,7 +25,7 @@ static enum status start_writers(struct server *s) {
         log_writer_new(s->log, s->summary.last_index + 1, &s->event_queue, &s->log_writer);
     if (status == STATUS_OK)
         status = state_writer_new(s->states, &s->event_queue, s->log_writer, &s->state_writer);
-    if (status == STATUS_OK && s->settings->scrub_per_second > 0 && !s->is_rebuilding)
+    if (status == STATUS_OK && s->settings->scrub_per_second > 0 && !server__is_rebuilding(s))
         status = start_scrubber(s);
     if (status == STATUS_OK)
         status = caretaker_new(s->credentials, s->directory, &s->caretaker);
@@ -70,15 +70,13 @@ static enum status start_snapshots(struct server *s) {
 }
 
 static enum status start_backup(struct server *s) {
-    if (s->settings->backup_url[0] == '\0' || s->is_rebuilding)
+    if (s->settings->backup_url[0] == '\0' || server__is_rebuilding(s))
         return STATUS_OK;
-    const struct backup_uploader_config config = {
-        .location = settings_backup_location(s->settings),
-        .retention_ms = settings_backup_retention_ms(s->settings),
-        .data_dir = s->settings->data_dir,
-        .log = s->log,
-        .states = s->states,
-    };
+    struct backup_uploader_config config = settings_backup_uploader(s->settings);
+    config.label = s->label;
+    config.data_dir = s->settings->data_dir;
+    config.log = s->log;
+    config.states = s->states;
     return backup_uploader_new(&config, &s->backup);
 }
 
@@ -220,12 +218,7 @@ enum status server__start(struct server *s) {
     if (status == STATUS_OK)
         status = start_members(s);
     if (status == STATUS_OK)
-        status = bootstrap_node_new(s);
-    /* A cluster that --reset-bootstrap gives up gets no replica. */
-    bool is_reset = s->bootstrap && s->settings->is_resetting_bootstrap;
-    bool has_cluster = s->summary.identity.cluster_id != 0 && !is_reset;
-    if (status == STATUS_OK && has_cluster && !s->is_rebuilding)
-        status = server__make_replica(s);
+        status = server__enter_cluster(s);
     if (status == STATUS_OK)
         status = count_start(s);
     if (status != STATUS_OK)

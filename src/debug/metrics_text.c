@@ -45,6 +45,9 @@ static void put_backup(struct text_writer *w, const struct node_report *report) 
                  report->backup.problem[0] != '\0');
     debug__seconds(w, "phalanx_backup_lag_seconds",
                    "Age of the oldest applied entry that is not in the backup.", archive->lag_ms);
+    debug__seconds(w, "phalanx_backup_verified_timestamp_seconds",
+                   "When the cluster last verified its backup, since 1970; 0: not yet.",
+                   archive->verified_at_ms);
     debug__counter(w, "phalanx_backup_failures_total", "Backup tasks that failed after retries.",
                    report->backup.failures_total);
     debug__counter(w, "phalanx_backup_gaps_total",
@@ -297,6 +300,9 @@ static void put_store(struct text_writer *w, const struct node_status *s) {
     debug__counter(w, "phalanx_sessions_retired_total",
                    "Sessions that ended early, to make room for others.",
                    s->sessions_retired_total);
+    debug__gauge(w, "phalanx_backup_has_older_cluster",
+                 "1 if this cluster started empty beside the backup of an older one.",
+                 s->replaced_cluster_id != 0);
     debug__gauge(w, "phalanx_store_disk_full", "1 while writes are refused for want of room.",
                  s->disk_is_full);
 }

@@ -196,6 +196,8 @@ static void put_backup(struct json *j, const struct node_report *report) {
     json_known(j, "from_ms", archive->from_ms > 0 ? archive->from_ms : NODE_UNKNOWN);
     json_known(j, "until_ms", archive->from_ms > 0 ? archive->until_ms : NODE_UNKNOWN);
     json_u64(j, "lag_ms", archive->lag_ms);
+    json_known(j, "verified_at_ms",
+               archive->verified_at_ms > 0 ? archive->verified_at_ms : NODE_UNKNOWN);
     json_text(j, "problem", report->backup.problem);
     json_close(j, '}');
 }

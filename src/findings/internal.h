@@ -85,6 +85,7 @@ void findings__disk_full(struct findings_look *look);
 void findings__quota(struct findings_look *look);
 void findings__disk_fills(struct findings_look *look);
 void findings__damage(struct findings_look *look);
+void findings__replaced(struct findings_look *look);
 void findings__backup(struct findings_look *look);
 void findings__slow_disk(struct findings_look *look);
 void findings__certificates_end(struct findings_look *look);

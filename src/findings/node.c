@@ -50,6 +50,16 @@ void findings__disk_fills(struct findings_look *look) {
                        text_print_duration(in, full_in_ms));
 }
 
+void findings__replaced(struct findings_look *look) {
+    const struct node_status *status = look->view->status;
+    if (status->replaced_cluster_id != 0)
+        findings__find(look, NULL, 0,
+                       "this cluster started empty, but the backup {holds|held} cluster %016" PRIx64
+                       " with the same label, up to revision %" PRId64
+                       ": restore it, or move its folder out of BACKUP_URL if it is obsolete",
+                       status->replaced_cluster_id, status->replaced_revision);
+}
+
 void findings__damage(struct findings_look *look) {
     const struct node_status *status = look->view->status;
     uint64_t count = status->damaged_records - findings__before(look, 60)->damaged_records;
@@ -80,8 +90,16 @@ void findings__slow_disk(struct findings_look *look) {
 }
 
 /* Followers only repeat the leader's lag. */
+static const struct node_member *member_with_backup(const struct node_report *report) {
+    for (size_t i = 1; i < report->member_count; i++)
+        if (report->members[i].is_connected && report->members[i].digest.archive.is_enabled)
+            return &report->members[i];
+    return NULL;
+}
+
 void findings__backup(struct findings_look *look) {
     const struct node_member *self = findings__self(look);
+    const struct node_member *other = member_with_backup(look->view->report);
     const char *problem = look->view->report->backup.problem;
     char lag[TEXT_DURATION_BYTES];
     if (!self)
@@ -93,6 +111,10 @@ void findings__backup(struct findings_look *look) {
     else if (look->view->status->role == NODE_LEADER && lag_ms > LIMIT_BACKUP_LAG_S * 1000)
         findings__find(look, self, lag_ms, "the backup {is|was} %s behind",
                        text_print_duration(lag, lag_ms));
+    else if (!self->digest.archive.is_enabled && other)
+        findings__find(look, self, 0,
+                       "%s {has|had} no BACKUP_URL, but %s {has|had} one: set it on every member",
+                       self->name, other->name);
 }
 
 /* ---- Its connections ------------------------------------------------------------------------- */

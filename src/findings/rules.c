@@ -15,6 +15,7 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxNoLeader",           CRITICAL, ALL,    EFFECT,   5,   0, "topology", "",                    findings__no_leader},
     {"PhalanxDiskFull",           CRITICAL, ITSELF, CAUSE,    0,   0, "peers",    "disk_full",           findings__disk_full},
     {"PhalanxDamage",             CRITICAL, ITSELF, CAUSE,    0,   0, "timeline", "",                    findings__damage},
+    {"PhalanxStartedEmpty",       CRITICAL, ITSELF, CAUSE,    0,   0, "backup",   "",                    findings__replaced},
     {"PhalanxNoFailureLeft",      CRITICAL, LEADER, EFFECT,  10,   0, "topology", "",                    findings__no_failure_left},
     {"PhalanxCertificatesEnd",    CRITICAL, ITSELF, CAUSE,    0,   0, "peers",    "certificates_end_ms", findings__certificates_end},
     {"PhalanxOneWay",             WARNING,  ITSELF, CAUSE,   20,  60, "matrix",   "rtt_ms",              findings__one_way},

@@ -47,6 +47,9 @@ struct node_resources {
 #define NODE_RESOURCES_UNKNOWN \
     ((struct node_resources){NODE_UNKNOWN, NODE_UNKNOWN, NODE_UNKNOWN, NODE_UNKNOWN, NODE_UNKNOWN})
 
+#define NODE_ARCHIVE_KEYS_MAX ((size_t)8)
+#define NODE_BACKUP_PROBLEM_BYTES ((size_t)250)
+
 /* How far the backup reaches, as the leader knows it. */
 struct node_archive {
     bool is_enabled;
@@ -54,12 +57,21 @@ struct node_archive {
     uint64_t from_ms; /* the newest restorable span, since 1970; 0: none is known */
     uint64_t until_ms;
     uint64_t lag_ms; /* the age of the oldest applied entry that cannot be restored */
+    /* Nodes before 2.3 do not report the rest. */
+    bool has_settings;       /* false also while BACKUP_KEY_FILE cannot be read */
+    uint32_t writer;         /* the tag of the objects that this cluster uploads; 0: it may not */
+    uint64_t destination;    /* a hash of BACKUP_URL */
+    uint64_t base_id;        /* the newest base that this node has seen there; 0: none */
+    uint64_t verified_at_ms; /* the last successful verification, since 1970; 0: none is known */
+    size_t key_count;
+    uint64_t key_ids[NODE_ARCHIVE_KEYS_MAX]; /* the first encrypts */
+    char problem[NODE_BACKUP_PROBLEM_BYTES]; /* this node's own; empty: none */
 };
 
 /* This node's part in the backup. */
 struct node_backup {
-    const char *url;   /* constant; NULL: there is no backup */
-    char problem[200]; /* empty: none */
+    const char *url;                         /* constant; NULL: there is no backup */
+    char problem[NODE_BACKUP_PROBLEM_BYTES]; /* empty: none */
     uint64_t failures_total;
     uint64_t gaps_total;
 };

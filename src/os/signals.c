@@ -139,6 +139,12 @@ void signals_attach(const struct signals_handlers *handlers) {
     unlock();
 }
 
+void signals_stop(void) {
+    lock();
+    tell_to_stop();
+    unlock();
+}
+
 void signals_detach(void) {
     lock();
     state.handlers = (struct signals_handlers){0};

@@ -24,4 +24,8 @@ void signals_attach(const struct signals_handlers *handlers);
 /* Once it has returned, no handler is called any more. */
 void signals_detach(void);
 
+/* Stop the server as a first SIGTERM does, from any thread. It does not count as a request to
+ * stop, so the process may start again. */
+void signals_stop(void);
+
 #endif

@@ -51,6 +51,7 @@ struct settings_listener {
 };
 
 enum settings_tls_version { SETTINGS_TLS_1_2, SETTINGS_TLS_1_3 };
+enum settings_backup_restore { SETTINGS_RESTORE_OFF, SETTINGS_RESTORE_AUTO };
 
 /* A plain copy; texts end with a zero and are empty when unset. */
 struct settings {
@@ -171,7 +172,11 @@ struct settings {
     char backup_url[SETTINGS_PATH_BYTES_MAX]; /* empty: no backup */
     char backup_keys[2 * SETTINGS_KEYS_BYTES_MAX];
     char backup_key_file[SETTINGS_PATH_BYTES_MAX];
-    char backup_retention[NAME_BYTES_MAX]; /* a duration, as given */
+    char backup_retention[NAME_BYTES_MAX];       /* a duration, as given */
+    char backup_verify_interval[NAME_BYTES_MAX]; /* likewise */
+    enum settings_backup_restore backup_restore;
+    char backup_s3_sse[NAME_BYTES_MAX];
+    char backup_s3_kms_key_id[SETTINGS_PATH_BYTES_MAX];
 
     enum log_level log_level;
     enum log_format log_format;

@@ -18,6 +18,7 @@
 static const char *const log_levels[] = {"debug", "info", "warn", "error", NULL};
 static const char *const log_formats[] = {"logfmt", "json", NULL};
 static const char *const tls_versions[] = {"1.2", "1.3", NULL};
+static const char *const restore_modes[] = {"off", "auto", NULL};
 
 _Static_assert(sizeof(enum log_level) == sizeof(unsigned), "a choice is kept as an unsigned");
 _Static_assert(sizeof(enum log_format) == sizeof(unsigned), "a choice is kept as an unsigned");
@@ -211,6 +212,14 @@ const struct setting settings__table[SETTING_COUNT] = {
         TEXT(backup_key_file), PATH_RULE},
     [SETTING_BACKUP_RETENTION] = {"BACKUP_RETENTION", "7d", NULL, "backup: time that stays restorable; 0: forever",
         TEXT(backup_retention), RULE(settings__is_retention, "a duration such as 36h or 7d, or 0")},
+    [SETTING_BACKUP_VERIFY_INTERVAL] = {"BACKUP_VERIFY_INTERVAL", "1h", NULL, "backup: time between verifications; 0: never",
+        TEXT(backup_verify_interval), RULE(settings__is_retention, "a duration such as 30m or 6h, or 0")},
+    [SETTING_BACKUP_RESTORE] = {"BACKUP_RESTORE", "off", NULL, "auto: blank nodes restore their backup",
+        CHOICE(backup_restore, restore_modes)},
+    [SETTING_BACKUP_S3_SSE] = {"BACKUP_S3_SSE", "", NULL, "backup: aws:kms, aws:kms:dsse or AES256",
+        TEXT(backup_s3_sse), RULE(settings__is_path, "aws:kms, aws:kms:dsse or AES256")},
+    [SETTING_BACKUP_S3_KMS_KEY_ID] = {"BACKUP_S3_KMS_KEY_ID", "", NULL, "backup: KMS key for SSE-KMS; implies aws:kms",
+        TEXT(backup_s3_kms_key_id), RULE(settings__is_path, "a key ID, ARN or alias")},
     [SETTING_LOG_LEVEL] = {"LOG_LEVEL", "info", NULL, "debug, info, warn or error",
         CHOICE(log_level, log_levels)},
     [SETTING_LOG_FORMAT] = {"LOG_FORMAT", "logfmt", NULL, "logfmt or json, on stderr",
