@@ -295,12 +295,17 @@ MUST_USE bool gossip_address_complete(const char *text, const struct gossip_addr
 struct gossip_keys {
     size_t count; /* 0: datagrams are sent in clear, and sealed ones are refused */
     uint8_t keys[GOSSIP_KEYS_MAX][GOSSIP_KEY_BYTES];
+    /* The word `none` takes the place of the old key while encryption is turned on or off. */
+    bool accepts_plaintext; /* it is listed */
+    bool sends_plaintext;   /* it is the first */
 };
 
 /* Parses keys separated by commas, each of 32 bytes in base64 or hexadecimal; an empty text gives
  * none. STATUS_INVALID: `text` is malformed, nothing was written. STATUS_UNAVAILABLE: the library
  * has no source of random numbers. */
 MUST_USE enum status gossip_keys_parse(const char *text, struct gossip_keys *ret_keys);
+/* Likewise, but `none` may be listed once, beside at least one key. */
+MUST_USE enum status gossip_keys_parse_with_none(const char *text, struct gossip_keys *ret_keys);
 
 /* XChaCha20-Poly1305 with a random nonce. Version and label stay readable and are authenticated.
  * Returns the length of the packet; without keys that is the datagram itself. */
@@ -314,7 +319,7 @@ MUST_USE enum status gossip_open(const struct gossip_keys *keys, struct bytes pa
                                  size_t *ret_len);
 
 /* A tag that proves knowledge of a key outside of gossip too: keyed BLAKE2b, made with the first
- * key and checked with all. Without keys the tag is all zeros, and any tag fits. */
+ * key and checked with all. Without keys the tag is all zeros. Then, and with `none`, any tag fits. */
 #define GOSSIP_TAG_BYTES ((size_t)32)
 void gossip_tag(const struct gossip_keys *keys, struct bytes message,
                 uint8_t ret_tag[static GOSSIP_TAG_BYTES]);

@@ -26,20 +26,40 @@ static bool parse_key(const char *text, size_t len, uint8_t ret_key[static GOSSI
     return is_key && bytes == GOSSIP_KEY_BYTES;
 }
 
-enum status gossip_keys_parse(const char *text, struct gossip_keys *ret_keys) {
+static bool add_item(struct gossip_keys *keys, const char *text, size_t len) {
+    if (keys->accepts_plaintext || !bytes_equal(bytes_of(text, len), bytes_of_text("none")))
+        return keys->count < GOSSIP_KEYS_MAX && parse_key(text, len, keys->keys[keys->count++]);
+    keys->accepts_plaintext = true;
+    keys->sends_plaintext = keys->count == 0;
+    return true;
+}
+
+enum status gossip_keys_parse_with_none(const char *text, struct gossip_keys *ret_keys) {
     struct gossip_keys keys = {0};
     if (sodium_init() < 0)
         return STATUS_UNAVAILABLE;
     for (const char *at = text; *text != '\0'; at++) {
         size_t len = strcspn(at, ",");
-        if (keys.count == GOSSIP_KEYS_MAX || !parse_key(at, len, keys.keys[keys.count++]))
+        if (!add_item(&keys, at, len))
             return STATUS_INVALID;
         at += len;
         if (*at == '\0')
             break;
     }
+    if (keys.accepts_plaintext && keys.count == 0)
+        return STATUS_INVALID;
     *ret_keys = keys;
     return STATUS_OK;
+}
+
+enum status gossip_keys_parse(const char *text, struct gossip_keys *ret_keys) {
+    struct gossip_keys keys;
+    enum status status = gossip_keys_parse_with_none(text, &keys);
+    if (status == STATUS_OK && keys.accepts_plaintext)
+        return STATUS_INVALID;
+    if (status == STATUS_OK)
+        *ret_keys = keys;
+    return status;
 }
 
 /* ---- Packets --------------------------------------------------------------------------------- */
@@ -48,7 +68,7 @@ size_t gossip_seal(const struct gossip_keys *keys, struct bytes datagram,
                    uint8_t packet[static GOSSIP_PACKET_BYTES_MAX]) {
     size_t open = gossip__open_bytes(datagram);
     CHECK(open > 0 && datagram.len <= GOSSIP_DATAGRAM_BYTES_MAX);
-    if (keys->count == 0) {
+    if (keys->count == 0 || keys->sends_plaintext) {
         memcpy(packet, datagram.data, datagram.len);
         return datagram.len;
     }
@@ -84,7 +104,7 @@ enum status gossip_open(const struct gossip_keys *keys, struct bytes packet,
     if (open == 0 || packet.len > GOSSIP_PACKET_BYTES_MAX)
         return STATUS_INVALID;
     bool is_sealed = packet.data[0] & GOSSIP_SEALED;
-    if (is_sealed != (keys->count > 0))
+    if (!is_sealed && keys->count > 0 && !keys->accepts_plaintext)
         return STATUS_INVALID;
     if (!is_sealed)
         return copy_plain(packet, ret_datagram, ret_len);
@@ -118,7 +138,7 @@ void gossip_tag(const struct gossip_keys *keys, struct bytes message,
 
 bool gossip_tag_fits(const struct gossip_keys *keys, struct bytes message,
                      const uint8_t tag[static GOSSIP_TAG_BYTES]) {
-    bool does_fit = keys->count == 0;
+    bool does_fit = keys->count == 0 || keys->accepts_plaintext;
     for (size_t i = 0; i < keys->count && !does_fit; i++) {
         uint8_t right[GOSSIP_TAG_BYTES];
         make_tag(keys->keys[i], message, right);

@@ -1,0 +1,59 @@
+/* The derivation is a protocol: nodes of all versions, and issued certificates, depend on it. */
+#include "pki/pki.h"
+
+#include <sodium.h>
+#include <strings.h>
+
+#define KDF_CONTEXT "phalanx1"
+
+enum subkey { SUBKEY_GOSSIP = 1, SUBKEY_CA = 2 };
+
+_Static_assert(crypto_kdf_KEYBYTES == GOSSIP_KEY_BYTES, "a cluster key is a master key");
+
+static void derive(const uint8_t *key, enum subkey subkey, size_t len, uint8_t *ret_bytes) {
+    CHECK(crypto_kdf_derive_from_key(ret_bytes, len, subkey, KDF_CONTEXT, key) == 0);
+}
+
+void cluster_key_generate(char ret_text[static CLUSTER_KEY_TEXT_BYTES]) {
+    uint8_t key[GOSSIP_KEY_BYTES];
+    CHECK(sodium_init() >= 0);
+    crypto_kdf_keygen(key);
+    sodium_bin2hex(ret_text, CLUSTER_KEY_TEXT_BYTES, key, sizeof key);
+}
+
+enum status cluster_key_parse(const char *text, struct cluster_key *ret_key) {
+    return text[0] != '\0' ? gossip_keys_parse_with_none(text, &ret_key->ring) : STATUS_INVALID;
+}
+
+struct gossip_keys cluster_key_gossip_keys(const struct cluster_key *key) {
+    struct gossip_keys keys = key->ring;
+    for (size_t i = 0; i < keys.count; i++)
+        derive(key->ring.keys[i], SUBKEY_GOSSIP, GOSSIP_KEY_BYTES, keys.keys[i]);
+    return keys;
+}
+
+static enum status issue(const struct cluster_key *key, const struct pki_request *request,
+                         struct pki_identity *ret_identity) {
+    struct pki_ca cas[GOSSIP_KEYS_MAX];
+    for (size_t i = 0; i < key->ring.count; i++) {
+        cas[i].name = "CLUSTER_KEY"; /* a refusal names the issuer, and so the setting */
+        derive(key->ring.keys[i], SUBKEY_CA, PKI_SEED_BYTES, cas[i].seed);
+    }
+    enum status status = pki_issue(cas, key->ring.count, request, ret_identity);
+    sodium_memzero(cas, sizeof cas);
+    return status;
+}
+
+void cluster_key_issue_node(const struct cluster_key *key, const char *hosts,
+                            struct pki_identity *ret_identity) {
+    const struct pki_request request = {.hosts = hosts, .expires_at_s = PKI_NEVER};
+    CHECK(issue(key, &request, ret_identity) == STATUS_OK);
+}
+
+enum status cluster_key_issue_client(const struct cluster_key *key, const char *user,
+                                     uint64_t expires_at_s, struct pki_identity *ret_identity) {
+    const struct pki_request request = {.common_name = user, .expires_at_s = expires_at_s};
+    if (strcasecmp(user, CLUSTER_KEY_NODE_NAME) == 0)
+        return STATUS_INVALID;
+    return issue(key, &request, ret_identity);
+}
