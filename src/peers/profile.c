@@ -1,6 +1,6 @@
 /* What nodes advertise. It is the first note of a connection, and older versions ignore it. The
- * note has four byte strings: peer URLs, client URLs, client address, and the digest of a restored
- * snapshot. Later versions may append more. */
+ * note has five byte strings: peer URLs, client URLs, client address, the digest of a restored
+ * snapshot, and the standing. Later versions may append more. */
 #include "peers/internal.h"
 
 void peers__profile_send(struct peers_link *link) {
@@ -14,6 +14,7 @@ void peers__profile_send(struct peers_link *link) {
     wire_put_bytes(&w, bytes_of_text(own->client_urls));
     wire_put_bytes(&w, bytes_of_text(own->client_address));
     wire_put_bytes(&w, bytes_of(own->restored_digest, own->is_restored ? SHA256_BYTES : 0));
+    wire_put_bytes(&w, bytes_of(own->standing, own->standing_len));
     CHECK(!w.has_failed);
     peers__link_note(link, bytes_of(memory, w.len));
 }
@@ -34,6 +35,11 @@ void peers__profile_take(struct peers_peer *peer, struct bytes bytes) {
     struct bytes digest = wire_get_bytes(&r);
     if (r.has_failed)
         return;
+    struct bytes standing = wire_get_bytes(&r); /* 2.2 sends none */
+    if (!r.has_failed && standing.len > 0) {
+        profile.standing_len = least(standing.len, sizeof profile.standing);
+        memcpy(profile.standing, standing.data, profile.standing_len);
+    }
     profile.is_restored = digest.len == SHA256_BYTES;
     if (profile.is_restored)
         memcpy(profile.restored_digest, digest.data, digest.len);
