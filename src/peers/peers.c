@@ -235,6 +235,8 @@ const char *peers_address(const struct peers *peers, raft_id id) {
 
 const char *peers_name(const struct peers *peers, raft_id id) {
     const struct peers_peer *peer = peers__peer_find((struct peers *)(uintptr_t)peers, id);
+    if (id == peers->self.id)
+        return peers->config.identity->name;
     return peer ? peer->name : NULL;
 }
 
