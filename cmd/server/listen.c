@@ -77,8 +77,8 @@ static void put_host(struct text_writer *w, const char *text) {
 /* The names by which browsers may call this node: those in the settings, and the host's. */
 static void find_hosts(const struct settings *settings, char hosts[DEBUG_HOSTS_BYTES_MAX]) {
     struct text_writer w = text_writer_of(hosts, DEBUG_HOSTS_BYTES_MAX - 1);
-    char host[ADDRESS_BYTES_MAX] = "";
-    (void)gethostname(host, sizeof host - 1); /* on failure it stays empty */
+    char host[HOST_NAME_MAX + 1] = "";
+    (void)gethostname(host, sizeof host); /* on failure it stays empty */
     text_put(&w, settings->debug_hosts);
     put_host(&w, settings->advertise_address);
     put_host(&w, settings->debug_address);
@@ -151,7 +151,7 @@ static void make_gateway(struct server *s) {
 static void find_address(const char *configured, int port, bool is_found_out,
                          char address[ADDRESS_BYTES_MAX]) {
     struct address given;
-    char host[NAME_BYTES_MAX] = "localhost";
+    char host[HOST_NAME_MAX + 1] = "localhost";
     CHECK(address_split(configured, &given)); /* by its rule */
     if (!address_is_wildcard(&given)) {
         snprintf(address, ADDRESS_BYTES_MAX, given.has_brackets ? "[%s]:%d" : "%s:%d", given.host,
@@ -160,7 +160,7 @@ static void find_address(const char *configured, int port, bool is_found_out,
     }
     if (is_found_out)
         host[0] = '\0';
-    else if (gethostname(host, sizeof host - 1) != 0)
+    else if (gethostname(host, sizeof host) != 0)
         log_warn("no host name", log_errno("error", errno));
     snprintf(address, ADDRESS_BYTES_MAX, "%s:%d", host, port);
 }
