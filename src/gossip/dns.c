@@ -31,7 +31,8 @@ struct question {
     struct dns_name name;
     struct answer answer;
     bool is_open;
-    bool has_failed; /* the last look-up failed; logged once */
+    bool is_quiet;
+    _Atomic int failure; /* c-ares's status of the last look-up; logged once */
 };
 
 struct dns {
@@ -100,17 +101,15 @@ static void take_node(const struct ares_addrinfo_node *node, uint16_t port, stru
 }
 
 static void note_failure(struct question *question, int status) {
-    if (!question->has_failed)
+    if (atomic_exchange(&question->failure, status) == ARES_SUCCESS && !question->is_quiet)
         log_warn("a name cannot be looked up", log_text("name", question->name.host),
                  log_text("reason", ares_strerror(status)));
-    question->has_failed = true;
 }
 
 static void note_success(struct question *question) {
-    if (question->has_failed)
+    if (atomic_exchange(&question->failure, ARES_SUCCESS) != ARES_SUCCESS && !question->is_quiet)
         log_info("a name can be looked up again", log_text("name", question->name.host),
                  log_u64("addresses", question->answer.count));
-    question->has_failed = false;
 }
 
 static void answered(void *context, int status, int timeouts, struct ares_addrinfo *info) {
@@ -271,8 +270,10 @@ enum status dns_new(const struct dns_config *config, struct dns **ret_dns) {
         return STATUS_NO_MEMORY;
     dns->config = *config;
     snprintf(dns->name_servers, sizeof dns->name_servers, "%s", config->name_servers);
-    for (size_t i = 0; i < config->count; i++)
+    for (size_t i = 0; i < config->count; i++) {
         dns->questions[i].name = config->names[i];
+        dns->questions[i].is_quiet = config->is_quiet;
+    }
     CHECK(ares_library_init(ARES_LIB_INIT_ALL) == ARES_SUCCESS);
     if (dns->name_servers[0] != '\0' && !servers_are_sound(dns)) {
         ares_library_cleanup();
@@ -284,6 +285,18 @@ enum status dns_new(const struct dns_config *config, struct dns **ret_dns) {
     dns->thread = thread_start("dns", run, dns);
     *ret_dns = dns;
     return STATUS_OK;
+}
+
+bool dns_failure(struct dns *dns, const char **ret_name, const char **ret_reason) {
+    for (size_t i = 0; i < dns->config.count; i++) {
+        int status = atomic_load(&dns->questions[i].failure);
+        if (status == ARES_SUCCESS)
+            continue;
+        *ret_name = dns->questions[i].name.host;
+        *ret_reason = ares_strerror(status);
+        return true;
+    }
+    return false;
 }
 
 void dns_free(struct dns *dns) {

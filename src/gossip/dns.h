@@ -31,6 +31,7 @@ struct dns_config {
     const struct dns_name *names; /* copied */
     size_t count;                 /* 1 .. DNS_NAMES_MAX */
     const char *name_servers;     /* ip[:port], with commas; copied; empty: the system's */
+    bool is_quiet;                /* logs no failures */
     void *context;
     /* Called on the thread with all addresses of all names, sorted and each once: after the first
      * round, and whenever they have changed. Borrowed for the call. */
@@ -41,6 +42,8 @@ struct dns;
 
 /* Starts at once. STATUS_INVALID: `name_servers` is malformed. */
 MUST_USE enum status dns_new(const struct dns_config *config, struct dns **ret_dns);
+/* The first name whose last look-up failed, and why. False: none did. Any thread. */
+bool dns_failure(struct dns *dns, const char **ret_name, const char **ret_reason);
 /* Stops and joins the thread, without waiting for open queries. */
 void dns_free(struct dns *dns);
 

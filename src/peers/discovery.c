@@ -169,8 +169,9 @@ static void look_at_itself(struct discovery *g) {
         return;
     g->observed = status.observed;
     g->has_observed = true;
-    if (gossip_address_complete(g->meta.raft_address, &g->observed, address) &&
-        gossip_address_complete(g->meta.http_address, &g->observed, http_address))
+    if (!gossip_address_complete(g->meta.http_address, &g->observed, http_address))
+        http_address[0] = '\0'; /* there is no debug port */
+    if (gossip_address_complete(g->meta.raft_address, &g->observed, address))
         g->config.handlers.on_observed(g->config.handlers.context, address, http_address);
 }
 
