@@ -26,7 +26,7 @@ doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.
     src/peers/forwarder.h src/peers/proof.h src/members/members.h
     src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
     src/pki/pki.h src/pki/pem.h src/admission/*.h src/lifecycle/lifecycle.h
-    src/debug/debug.h src/etcd_data/bolt/bolt.h src/etcd_data/database.h src/etcd_data/wal.h"
+    src/debug/debug.h src/debug/http_server.h src/etcd_data/bolt/bolt.h src/etcd_data/database.h src/etcd_data/wal.h"
 
 pure='assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h stdlib.h
     string.h bsd/sys/** sys/queue.h'
@@ -54,7 +54,7 @@ own    | src/bootstrap/**     | $common src/raft/raft.h src/bootstrap/** | boots
 own    | src/gossip/**        | $common src/gossip/**                 | gossip knows the ground floor and itself
 own    | src/pki/**           | $common src/gossip/gossip.h src/pki/** | certificates and keys know no connection
 own    | src/admission/**     | src/base/*.h src/node/*.h src/admission/** | admission knows no path that asks it
-own    | src/lifecycle/**     | src/base/*.h src/node/*.h src/raft/raft.h src/raft/tolerance.h src/bootstrap/bootstrap.h src/lifecycle/** | the lifecycle decides, and its caller acts
+own    | src/lifecycle/**     | src/base/*.h src/os/exit_status.h src/raft/raft.h src/raft/tolerance.h src/bootstrap/bootstrap.h src/lifecycle/** | the lifecycle decides, and its caller acts
 own    | src/auth/**          | $common src/kv/kv.h src/pki/pem.h src/auth/** | who calls is found out without the others
 own    | src/rpc/transport/** | $rpc_transport                        | the transport knows no message, client or server
 own    | src/rpc/codec/**     | $rpc_codec                            | codecs know no client or server
@@ -134,7 +134,7 @@ only   | curl/**              | src/backup/s3.c src/backup/http.c     | libcurl 
 only   | expat.h              | src/backup/s3_xml.c                   | XML is parsed in one file
 only   | zstd.h               | src/backup/format.c                   | backups are compressed in one file
 only   | zlib.h               | src/debug/gzip.c                      | answers are compressed in one file
-only   | civetweb.h           | src/debug/http*.c                     | civetweb stays in its files
+only   | civetweb*.h          | src/debug/http*.c                     | civetweb stays in its files
 only   | version.h            | **                                    |
 EOT
 )

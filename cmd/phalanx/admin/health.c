@@ -13,7 +13,19 @@ struct health {
     uint64_t took_ms;
     char problem[400];          /* empty: it is healthy */
     struct node_finding backup; /* without a text: nothing is known to be wrong */
+    struct node_archive archive;
 };
+
+static void print_healthy(const struct health *health) {
+    uint64_t at_ms = health->archive.verified_at_ms, now_ms = clock_unix_ms();
+    char age[TEXT_DURATION_BYTES];
+    printf("%s is healthy (%" PRIu64 " ms)", health->address, health->took_ms);
+    if (at_ms > 0)
+        printf(", backup verified %s ago", text_print_duration(age, now_ms - least(at_ms, now_ms)));
+    else if (health->archive.is_enabled)
+        printf(", backup not verified yet");
+    putchar('\n');
+}
 
 static void print(const struct cli_flags *flags, const struct health *health) {
     bool is_healthy = health->end == CLI_EXIT_OK;
@@ -27,10 +39,12 @@ static void print(const struct cli_flags *flags, const struct health *health) {
             json_text(&json, "error", health->problem);
         if (*health->backup.text)
             json_text(&json, "backup_error", health->backup.text);
+        if (health->archive.verified_at_ms > 0)
+            json_u64(&json, "backup_verified_at_ms", health->archive.verified_at_ms);
         json_close(&json, '}');
         putchar('\n');
     } else if (is_healthy) {
-        printf("%s is healthy (%" PRIu64 " ms)\n", health->address, health->took_ms);
+        print_healthy(health);
     }
     (void)cli_output_flush(); /* keeps both outputs in order; a failure shows at the end */
     if (*health->backup.text)
@@ -64,9 +78,13 @@ static void ask_about_backup(void *context, struct rpc_client *client, uint64_t 
     struct node_report *report = calloc(1, sizeof *report);
     CHECK(report != NULL);
     rpc_client_report(client, timeout_ms, report, ret_outcome);
-    for (size_t i = 0; i < report->findings.count; i++)
-        if (strcmp(report->findings.list[i].name, "PhalanxBackup") == 0)
-            health->backup = report->findings.list[i];
+    health->archive = report->members[0].digest.archive;
+    for (size_t i = report->findings.count; i-- > 0;) { /* the worst is first */
+        const struct node_finding *finding = &report->findings.list[i];
+        if (strcmp(finding->name, "PhalanxBackup") == 0 ||
+            strcmp(finding->name, "PhalanxStartedEmpty") == 0)
+            health->backup = *finding;
+    }
     free(report);
 }
 

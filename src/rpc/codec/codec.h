@@ -38,7 +38,7 @@ grpc_slice rpc__slice_copied(struct upb_Arena *arena, const char *data, size_t s
 grpc_slice rpc__chunk_encode(struct bytes chunk);
 
 /* StatusResponse. Its size is bounded by that of its texts. */
-#define RPC__STATUS_BYTES_MAX ((size_t)2048)
+#define RPC__STATUS_BYTES_MAX ((size_t)3072)
 size_t rpc__status_encode(const struct node_status *status, uint8_t data[RPC__STATUS_BYTES_MAX]);
 
 /* Whether `body` is a message at all, for requests without fields. */

@@ -41,6 +41,8 @@ static void fill_digest(phalanx_v1_MemberReport *to, const struct node_digest *f
         phalanx_v1_MemberReport_set_sync_p99_us(to, from->sync_p99_us);
     if (from->errors_per_1000s != NODE_UNKNOWN)
         phalanx_v1_MemberReport_set_errors_per_1000s(to, from->errors_per_1000s);
+    if (from->archive.is_enabled)
+        phalanx_v1_MemberReport_set_backup_verified_at_ms(to, from->archive.verified_at_ms);
     fill_resources(to, &from->resources);
 }
 
@@ -152,6 +154,8 @@ static bool take_digest(const phalanx_v1_MemberReport *from, struct node_digest 
                                 ? phalanx_v1_MemberReport_errors_per_1000s(from)
                                 : NODE_UNKNOWN,
     };
+    to->archive.is_enabled = phalanx_v1_MemberReport_has_backup_verified_at_ms(from);
+    to->archive.verified_at_ms = phalanx_v1_MemberReport_backup_verified_at_ms(from);
     take_resources(from, &to->resources);
     return rpc__take_text(phalanx_v1_MemberReport_region(from), to->region, sizeof to->region) &&
            rpc__take_text(phalanx_v1_MemberReport_version(from), to->version, sizeof to->version);
