@@ -1,0 +1,157 @@
+/* What the files of the lifecycle share.
+ *
+ *   lifecycle.c   events in, actions out, and the invariants
+ *   open.c        what a start does about the log and the state that it finds
+ *   join.c        the way into a cluster, by bootstrap or by invitation
+ *   restored.c    what differs for a restored node
+ *   membership.c  becoming a member, and being removed
+ *   rebuild.c     replacing a corrupt state by another member's
+ *   stop.c        how the process ends
+ *   notes.c       the durable notes
+ *   peers.c       the connected nodes
+ *   waiting.c     what the node waits for, in words */
+#ifndef PHALANX_LIFECYCLE_INTERNAL_H
+#define PHALANX_LIFECYCLE_INTERNAL_H
+
+#include "base/plant.h"
+#include "base/wire.h"
+#include "lifecycle/lifecycle.h"
+
+/* Actions that wait for the caller. An event adds a few, and the caller takes them all. */
+#define LIFECYCLE_ACTIONS_MAX ((size_t)32)
+
+enum lifecycle_write { LIFECYCLE_WRITE_NONE, LIFECYCLE_WRITE_IN_FLIGHT, LIFECYCLE_WRITE_FAILED };
+
+struct lifecycle_value {
+    uint8_t data[LIFECYCLE_NOTE_BYTES_MAX];
+    size_t len;
+};
+
+struct lifecycle_stored {
+    struct lifecycle_value value;   /* the newest, durable or not */
+    struct lifecycle_value writing; /* lent to the caller */
+    enum lifecycle_write write;
+    bool is_outdated; /* `value` has changed since the write began */
+};
+
+struct lifecycle_known {
+    raft_id id;
+    char name[NAME_BYTES_MAX];
+    uint64_t cluster_id;
+    bool is_restored;
+    uint8_t digest[LIFECYCLE_DIGEST_BYTES];
+};
+
+struct lifecycle {
+    struct lifecycle_config config; /* its names point to `names` */
+    char names[MEMBERS_MAX][NAME_BYTES_MAX];
+    struct lifecycle_status status;
+    uint64_t now_ms;
+
+    /* What the start has found. */
+    bool is_given_up;  /* the directory has the mark */
+    bool has_given_up; /* in this start */
+    bool has_replayed; /* the state was replaced by an empty one in this start */
+    bool needs_state;  /* it is corrupt, and the log cannot replace it */
+    raft_id self;
+    char name[NAME_BYTES_MAX];
+    uint64_t seed;
+    raft_index first_index;
+    raft_index last_index;
+    raft_index applied_index;
+    struct raft_configuration members;
+    struct lifecycle_stored notes[LIFECYCLE_NOTE_COUNT];
+
+    /* The way into a cluster. */
+    struct bootstrap *bootstrap; /* NULL: a cluster of one, by the settings */
+    struct bootstrap_ready offered;
+    uint64_t record_number; /* of the record that is being written */
+    bool joins_only;        /* it is blank, and must not create a cluster */
+    uint64_t join_id;       /* JOINING: the cluster */
+    uint64_t invited_id;    /* the last cluster that invited this node; 0: none */
+    struct bootstrap_decision storing;
+    enum lifecycle_write store;
+
+    struct lifecycle_known peers[BOOTSTRAP_NODES_MAX];
+    size_t peer_count;
+
+    bool has_replica;
+    size_t donor_place; /* REBUILDING: which member is asked next */
+    bool is_rebuilt;    /* REBUILDING: the new state is in place */
+    enum server_exit exit_status;
+    bool is_closed;
+
+    struct lifecycle_action actions[LIFECYCLE_ACTIONS_MAX]; /* the oldest first */
+    size_t action_count;
+};
+
+/* ---- lifecycle.c ---- */
+void lifecycle__configure(struct lifecycle *l, const struct lifecycle_config *config);
+void lifecycle__do(struct lifecycle *l, struct lifecycle_action action);
+/* An action without arguments. */
+void lifecycle__ask(struct lifecycle *l, enum lifecycle_action_kind kind);
+/* Does nothing once the node is STOPPING. */
+void lifecycle__become(struct lifecycle *l, enum lifecycle_phase phase);
+/* BLANK, RESTORED or JOINING. */
+bool lifecycle__seeks_cluster(const struct lifecycle *l);
+
+/* ---- open.c ---- */
+void lifecycle__directory_opened(struct lifecycle *l, bool is_given_up);
+void lifecycle__log_opened(struct lifecycle *l, const struct lifecycle_log *log);
+void lifecycle__state_opened(struct lifecycle *l, const struct lifecycle_state *state);
+void lifecycle__notes_read(struct lifecycle *l, const struct bytes *values);
+
+/* ---- join.c ---- */
+MUST_USE enum status lifecycle__started(struct lifecycle *l);
+/* Does nothing without a bootstrap. */
+enum status lifecycle__tell_bootstrap(struct lifecycle *l, struct bootstrap_event event);
+enum status lifecycle__introduce(struct lifecycle *l, const struct lifecycle_known *peer);
+enum status lifecycle__receive(struct lifecycle *l, raft_id from, struct bytes bytes);
+void lifecycle__take_bootstrap(struct lifecycle *l, const struct bootstrap_ready *ready);
+void lifecycle__accept_invitation(struct lifecycle *l);
+void lifecycle__store_cluster(struct lifecycle *l);
+void lifecycle__cluster_stored(struct lifecycle *l, bool is_done);
+
+/* ---- restored.c ---- */
+bool lifecycle__is_restored(const struct lifecycle *l);
+/* Restored, and in no cluster yet. */
+bool lifecycle__is_detached(const struct lifecycle *l);
+bool lifecycle__is_alike(const struct lifecycle *l, const struct lifecycle_known *peer);
+void lifecycle__open_restored(struct lifecycle *l);
+bool lifecycle__is_left_behind(const struct lifecycle *l, const struct raft_configuration *applied,
+                               const struct raft_configuration *newest);
+void lifecycle__follow_restored(struct lifecycle *l, const struct raft_configuration *applied);
+
+/* ---- membership.c ---- */
+void lifecycle__open_membership(struct lifecycle *l);
+enum status lifecycle__configuration(struct lifecycle *l, const struct raft_configuration *applied,
+                                     const struct raft_configuration *newest);
+void lifecycle__outside(struct lifecycle *l, raft_index index,
+                        const struct raft_configuration *newest);
+void lifecycle__removed(struct lifecycle *l, raft_index index,
+                        const struct raft_configuration *newest);
+
+/* ---- rebuild.c ---- */
+void lifecycle__tend_rebuild(struct lifecycle *l, bool is_transferring);
+enum status lifecycle__state_offered(const struct lifecycle *l, raft_index index);
+
+/* ---- stop.c ---- */
+void lifecycle__stop(struct lifecycle *l, enum lifecycle_reason reason);
+void lifecycle__fail(struct lifecycle *l, enum server_exit exit_status);
+void lifecycle__closed(struct lifecycle *l);
+
+/* ---- notes.c ---- */
+struct bytes lifecycle__note(const struct lifecycle *l, enum lifecycle_note note);
+/* Only in memory. */
+void lifecycle__load_note(struct lifecycle *l, enum lifecycle_note note, struct bytes value);
+void lifecycle__write_note(struct lifecycle *l, enum lifecycle_note note, struct bytes value);
+void lifecycle__note_written(struct lifecycle *l, enum lifecycle_note note, bool is_done);
+void lifecycle__retry_notes(struct lifecycle *l);
+
+/* ---- peers.c ---- */
+/* NULL: it is not connected. */
+const struct lifecycle_known *lifecycle__peer(const struct lifecycle *l, raft_id id);
+enum status lifecycle__connected(struct lifecycle *l, const struct lifecycle_peer *peer);
+enum status lifecycle__disconnected(struct lifecycle *l, raft_id id);
+
+#endif

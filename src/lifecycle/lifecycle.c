@@ -1,0 +1,153 @@
+#include "lifecycle/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* ---- Shared by all files --------------------------------------------------------------------- */
+
+void lifecycle__configure(struct lifecycle *l, const struct lifecycle_config *config) {
+    CHECK(config->name_count <= MEMBERS_MAX);
+    l->config = *config;
+    for (size_t i = 0; i < config->name_count; i++) {
+        (void)snprintf(l->names[i], sizeof l->names[i], "%s", config->names[i]);
+        l->config.names[i] = l->names[i];
+    }
+}
+
+void lifecycle__do(struct lifecycle *l, struct lifecycle_action action) {
+    CHECK(l->action_count < LIFECYCLE_ACTIONS_MAX);
+    l->actions[l->action_count++] = action;
+}
+
+void lifecycle__ask(struct lifecycle *l, enum lifecycle_action_kind kind) {
+    lifecycle__do(l, (struct lifecycle_action){.kind = kind});
+}
+
+void lifecycle__become(struct lifecycle *l, enum lifecycle_phase phase) {
+    if (l->status.phase != LIFECYCLE_STOPPING)
+        l->status.phase = phase;
+}
+
+bool lifecycle__seeks_cluster(const struct lifecycle *l) {
+    return l->status.phase == LIFECYCLE_BLANK || l->status.phase == LIFECYCLE_RESTORED ||
+           l->status.phase == LIFECYCLE_JOINING;
+}
+
+struct lifecycle *lifecycle_new(const struct lifecycle_config *config) {
+    struct lifecycle *l = calloc(1, sizeof *l);
+    if (l)
+        lifecycle__configure(l, config);
+    return l;
+}
+
+void lifecycle_free(struct lifecycle *l) {
+    if (l)
+        bootstrap_free(l->bootstrap);
+    free(l);
+}
+
+/* ---- Events in ------------------------------------------------------------------------------- */
+
+static void tend(struct lifecycle *l, bool is_transferring) {
+    lifecycle__retry_notes(l);
+    if (l->store == LIFECYCLE_WRITE_FAILED)
+        lifecycle__store_cluster(l);
+    lifecycle__tend_rebuild(l, is_transferring);
+}
+
+static enum status dispatch(struct lifecycle *l, const struct lifecycle_event *e) {
+    switch (e->kind) {
+    case LIFECYCLE_EVENT_DIRECTORY_OPENED: lifecycle__directory_opened(l, e->is_given_up); break;
+    case LIFECYCLE_EVENT_LOG_OPENED: lifecycle__log_opened(l, &e->log); break;
+    case LIFECYCLE_EVENT_STATE_OPENED: lifecycle__state_opened(l, &e->state); break;
+    case LIFECYCLE_EVENT_NOTES_READ:
+        lifecycle__configure(l, e->notes.config);
+        lifecycle__notes_read(l, e->notes.values);
+        break;
+    case LIFECYCLE_EVENT_STARTED: return lifecycle__started(l);
+    case LIFECYCLE_EVENT_TIMEOUT:
+        return lifecycle__tell_bootstrap(l,
+                                         (struct bootstrap_event){.kind = BOOTSTRAP_EVENT_TIMEOUT});
+    case LIFECYCLE_EVENT_TEND: tend(l, e->is_transferring); break;
+    case LIFECYCLE_EVENT_CONNECTED: return lifecycle__connected(l, &e->peer);
+    case LIFECYCLE_EVENT_DISCONNECTED: return lifecycle__disconnected(l, e->disconnected);
+    case LIFECYCLE_EVENT_RECEIVE: return lifecycle__receive(l, e->receive.from, e->receive.bytes);
+    case LIFECYCLE_EVENT_INVITED: l->invited_id = e->cluster_id; break;
+    case LIFECYCLE_EVENT_ALONE:
+        return lifecycle__tell_bootstrap(l,
+                                         (struct bootstrap_event){.kind = BOOTSTRAP_EVENT_ALONE});
+    case LIFECYCLE_EVENT_NOTE_WRITTEN:
+        lifecycle__note_written(l, e->written.note, e->written.is_done);
+        break;
+    case LIFECYCLE_EVENT_CLUSTER_STORED: lifecycle__cluster_stored(l, e->written.is_done); break;
+    case LIFECYCLE_EVENT_CONFIGURATION:
+        return lifecycle__configuration(l, e->members.applied, e->members.newest);
+    case LIFECYCLE_EVENT_OUTSIDE: lifecycle__outside(l, e->members.index, e->members.newest); break;
+    case LIFECYCLE_EVENT_REMOVED: lifecycle__removed(l, e->members.index, e->members.newest); break;
+    case LIFECYCLE_EVENT_STATE_OFFERED: return lifecycle__state_offered(l, e->offered_index);
+    case LIFECYCLE_EVENT_STATE_INSTALLED: l->is_rebuilt |= e->written.is_done; break;
+    case LIFECYCLE_EVENT_STOP: lifecycle__stop(l, e->reason); break;
+    case LIFECYCLE_EVENT_FAILED: lifecycle__fail(l, e->exit_status); break;
+    case LIFECYCLE_EVENT_CLOSED: lifecycle__closed(l); break;
+    }
+    return STATUS_OK;
+}
+
+/* The invariants of the header. */
+static void check(const struct lifecycle *l) {
+    const struct lifecycle_status *s = &l->status;
+    bool runs_replica = s->phase == LIFECYCLE_SERVING || s->phase == LIFECYCLE_REMOVED;
+    CHECK((s->phase == LIFECYCLE_STOPPING) == (s->reason != LIFECYCLE_REASON_NONE));
+    CHECK(s->phase == LIFECYCLE_STOPPING || runs_replica == l->has_replica);
+    CHECK(!l->has_replica || (s->cluster_id != 0 && !l->needs_state));
+    CHECK(!lifecycle__seeks_cluster(l) || (s->cluster_id == 0 && l->bootstrap));
+    CHECK(s->phase != LIFECYCLE_RESTORED || lifecycle__is_restored(l));
+    CHECK(s->phase != LIFECYCLE_JOINING || l->join_id != 0);
+    CHECK(s->phase != LIFECYCLE_REBUILDING || (s->cluster_id != 0 && l->needs_state));
+    CHECK(!runs_replica || (s->phase == LIFECYCLE_REMOVED) == (s->outside_index != 0));
+}
+
+enum status lifecycle_step(struct lifecycle *l, const struct lifecycle_event *event) {
+    if (event->now_ms > l->now_ms)
+        l->now_ms = event->now_ms;
+    enum status status = dispatch(l, event);
+    lifecycle__accept_invitation(l);
+    check(l);
+    return status;
+}
+
+/* ---- Actions out ----------------------------------------------------------------------------- */
+
+bool lifecycle_ready(struct lifecycle *l, struct lifecycle_ready *ret_ready) {
+    l->offered = (struct bootstrap_ready){0};
+    if (l->bootstrap && !l->is_closed)
+        bootstrap_ready(l->bootstrap, &l->offered);
+    *ret_ready = (struct lifecycle_ready){.messages = l->offered.messages,
+                                          .message_count = l->offered.message_count};
+    if (l->action_count > 0)
+        ret_ready->action = l->actions[0];
+    return l->action_count > 0 || l->offered.message_count > 0 || l->offered.has_record ||
+           l->offered.has_decision;
+}
+
+void lifecycle_advance(struct lifecycle *l) {
+    if (l->action_count > 0)
+        memmove(l->actions, l->actions + 1, --l->action_count * sizeof *l->actions);
+    if (l->bootstrap && !l->is_closed)
+        lifecycle__take_bootstrap(l, &l->offered);
+    lifecycle__accept_invitation(l);
+    check(l);
+}
+
+uint64_t lifecycle_deadline_ms(const struct lifecycle *l) {
+    return l->bootstrap ? bootstrap_deadline_ms(l->bootstrap) : UINT64_MAX;
+}
+
+const struct lifecycle_status *lifecycle_status(const struct lifecycle *l) {
+    return &l->status;
+}
+
+bool lifecycle_is_new(const struct lifecycle *l) {
+    bool is_entering = lifecycle__seeks_cluster(l) || l->status.phase == LIFECYCLE_STORING;
+    return is_entering && l->status.cluster_id == 0;
+}

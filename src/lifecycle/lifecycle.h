@@ -1,0 +1,302 @@
+/* The lifecycle of a node: when it creates, joins, restores, repairs or leaves a cluster, and how
+ * its process ends. A pure state machine for one process: no clock, no I/O, no thread, no log line.
+ *
+ * It has the shape of the Raft engine: events go in by lifecycle_step(), actions come from
+ * lifecycle_ready(), and lifecycle_advance() follows once they were taken over. It runs the
+ * bootstrap protocol (bootstrap/bootstrap.h) for its caller.
+ *
+ *                     no cluster                a cluster is reachable
+ *      OPENING ──────────────────► BLANK or RESTORED ◄───────────► JOINING
+ *       │   │                              │ bootstrap succeeded      │ invited
+ *       │   │ corrupt state                ▼                          │
+ *       │   ▼                           STORING ◄─────────────────────┘
+ *       │  REBUILDING                      │ stored
+ *       │                                  ▼
+ *       ├─────── has a cluster ───────► SERVING
+ *       │                                  ▲ added again
+ *       └─────── was removed ─────────► REMOVED
+ *
+ * Every phase can lead to STOPPING, which is final. The process then exits or restarts.
+ *
+ * Invariants, which lifecycle_step() checks where one node can see them:
+ *
+ *  - BLANK, RESTORED and JOINING have no cluster ID and no replica. SERVING and REMOVED have both.
+ *    REBUILDING has a cluster ID and no replica.
+ *  - A replica starts only after its cluster ID is durable, and at most once.
+ *  - A corrupt log is given up only if the other voters are a quorum, in both halves of a joint
+ *    configuration. Data is set aside, never deleted.
+ *  - A node that gave up its data helps to create no cluster until it has been a member again.
+ *  - A node leaves its cluster only for a configuration that is at least as new as its own.
+ *  - Every phase between OPENING and STOPPING, except SERVING, has a reason to wait. */
+#ifndef PHALANX_LIFECYCLE_LIFECYCLE_H
+#define PHALANX_LIFECYCLE_LIFECYCLE_H
+
+#include "bootstrap/bootstrap.h"
+#include "os/exit_status.h"
+
+/* The longest text of lifecycle_waiting(), with its final zero. */
+#define LIFECYCLE_TEXT_BYTES_MAX BOOTSTRAP_TEXT_BYTES_MAX
+
+/* The digest of a restored state. */
+#define LIFECYCLE_DIGEST_BYTES ((size_t)32)
+
+#define LIFECYCLE_NOTE_BYTES_MAX BOOTSTRAP_RECORD_BYTES_MAX
+
+enum lifecycle_phase {
+    LIFECYCLE_OPENING,    /* checks the data directory */
+    LIFECYCLE_BLANK,      /* has no data and no cluster */
+    LIFECYCLE_RESTORED,   /* has restored data and no cluster */
+    LIFECYCLE_JOINING,    /* has found a cluster, and waits for its invitation */
+    LIFECYCLE_STORING,    /* writes the cluster that it has created, joined or reset */
+    LIFECYCLE_REBUILDING, /* waits for another member's state in place of its corrupt one */
+    LIFECYCLE_SERVING,
+    LIFECYCLE_REMOVED, /* runs its replica, and waits until an operator adds it again */
+    LIFECYCLE_STOPPING,
+};
+
+/* Why a node is STOPPING. */
+enum lifecycle_reason {
+    LIFECYCLE_REASON_NONE,
+    /* The caller reports these, with LIFECYCLE_EVENT_STOP. */
+    LIFECYCLE_REASON_REQUESTED,
+    LIFECYCLE_REASON_MOVED,         /* the data directory is no longer at its path */
+    LIFECYCLE_REASON_ROLLED_BACK,   /* members have confirmed that the directory is an old copy */
+    LIFECYCLE_REASON_COPY,          /* the directory is a copy, and the original counts */
+    LIFECYCLE_REASON_CORRUPT_STATE, /* found by a read or a scrub: the next start repairs it */
+    LIFECYCLE_REASON_CORRUPT_ENTRY, /* the same, but the replica cannot continue */
+    /* The lifecycle finds these. */
+    LIFECYCLE_REASON_FAILED,         /* LIFECYCLE_EVENT_FAILED */
+    LIFECYCLE_REASON_OTHER_NAME,     /* the directory belongs to another NODE_ID */
+    LIFECYCLE_REASON_INTERRUPTED,    /* a restore or --rejoin has to be repeated */
+    LIFECYCLE_REASON_LOG_NEEDED,     /* the log is corrupt, and the others are no quorum */
+    LIFECYCLE_REASON_LOG_OLDER,      /* than the state */
+    LIFECYCLE_REASON_LOG_SHORTER,    /* than the state */
+    LIFECYCLE_REASON_STATE_LOST,     /* it is corrupt, and no other node has a copy */
+    LIFECYCLE_REASON_CANNOT_JOIN,    /* the settings lead a blank node to no cluster */
+    LIFECYCLE_REASON_RESET_REFUSED,  /* --reset-bootstrap, in a cluster that has committed */
+    LIFECYCLE_REASON_NEVER_STARTED,  /* the cluster that it helped to create has no majority */
+    LIFECYCLE_REASON_REMOVED,        /* from its cluster */
+    LIFECYCLE_REASON_STATE_REPLACED, /* REBUILDING is complete */
+};
+
+/* Small durable values that are stored with the log. */
+enum lifecycle_note {
+    LIFECYCLE_NOTE_BOOTSTRAP, /* bootstrap's record */
+    LIFECYCLE_NOTE_MEMBER,    /* it has been a member: "1", or the index (u64) of its removal */
+    LIFECYCLE_NOTE_RESTORED,  /* the digest of a restored state, until its cluster is complete */
+    LIFECYCLE_NOTE_COUNT,
+};
+
+/* The key under which a note is stored. */
+const char *lifecycle_note_key(enum lifecycle_note note);
+
+struct lifecycle_config {
+    /* The members' names in PEERS; copied. A count of 0: use discovery. */
+    const char *names[MEMBERS_MAX];
+    size_t name_count;
+    size_t expect;              /* BOOTSTRAP_EXPECT, or the count of names */
+    bool is_alone;              /* no setting leads to another node */
+    bool joins_existing;        /* a blank node must not create a cluster */
+    bool has_bootstrap_problem; /* a blank node cannot use these settings */
+    bool stops_when_removed;    /* at every start, as etcd does; otherwise only once */
+    bool forces_new_cluster;    /* --force-new-cluster */
+    bool resets_bootstrap;      /* --reset-bootstrap */
+    uint64_t retry_ms;          /* as for bootstrap */
+};
+
+/* ---- Events ---------------------------------------------------------------------------------- */
+
+/* The result of store_log_open(). After a failure, only `status`, `self` and `members` count. */
+struct lifecycle_log {
+    enum status status;
+    raft_id self; /* 0: it cannot be read */
+    const char *name;
+    uint64_t cluster_id;
+    uint64_t seed; /* different for each start */
+    raft_index first_index;
+    raft_index last_index;
+    /* The newest in the log. For a corrupt log, those in the state; a count of 0: unknown. */
+    const struct raft_configuration *members;
+};
+
+/* The result of store_state_open(). */
+struct lifecycle_state {
+    enum status status;
+    raft_index applied_index;
+    bool is_partial; /* it also holds a part of the next entry */
+};
+
+/* A connected node with this cluster label. */
+struct lifecycle_peer {
+    raft_id id;
+    const char *name;
+    uint64_t cluster_id; /* 0: none */
+    struct bytes digest; /* from its LIFECYCLE_ACTION_ADVERTISE */
+};
+
+enum lifecycle_event_kind {
+    /* OPENING. The first and the last come unasked; the others complete an action. */
+    LIFECYCLE_EVENT_DIRECTORY_OPENED,
+    LIFECYCLE_EVENT_LOG_OPENED,
+    LIFECYCLE_EVENT_STATE_OPENED,
+    LIFECYCLE_EVENT_NOTES_READ,
+    LIFECYCLE_EVENT_STARTED, /* the node can now write notes and reach its peers */
+
+    LIFECYCLE_EVENT_TIMEOUT,   /* fire the timers that are due at now_ms */
+    LIFECYCLE_EVENT_TEND,      /* about once a second: repeat what has failed */
+    LIFECYCLE_EVENT_CONNECTED, /* again whenever something about the peer may be new */
+    LIFECYCLE_EVENT_DISCONNECTED,
+    LIFECYCLE_EVENT_RECEIVE, /* a message of lifecycle_ready() */
+    LIFECYCLE_EVENT_INVITED, /* by a member that knows of a committed entry */
+    LIFECYCLE_EVENT_ALONE,   /* a restored node starts alone */
+    LIFECYCLE_EVENT_NOTE_WRITTEN,
+    LIFECYCLE_EVENT_CLUSTER_STORED,
+
+    /* The replica has applied a configuration. STATUS_STALE: it is the cluster of one that a
+     * restore wrote into the state, and the caller must ignore it too. */
+    LIFECYCLE_EVENT_CONFIGURATION,
+    LIFECYCLE_EVENT_OUTSIDE, /* a peer's configuration at `index` does not have this node */
+    LIFECYCLE_EVENT_REMOVED, /* a peer's configuration at `index` has removed this node */
+
+    /* A peer has sent its state to a node without a replica. STATUS_STALE: do not install it. */
+    LIFECYCLE_EVENT_STATE_OFFERED,
+    LIFECYCLE_EVENT_STATE_INSTALLED,
+
+    LIFECYCLE_EVENT_STOP,
+    LIFECYCLE_EVENT_FAILED, /* the start, an action or the replica; the caller has logged why */
+    LIFECYCLE_EVENT_CLOSED, /* after LIFECYCLE_ACTION_STOP: the stores are closed */
+};
+
+struct lifecycle_event {
+    enum lifecycle_event_kind kind;
+    uint64_t now_ms;
+    union {
+        bool is_given_up; /* DIRECTORY_OPENED: store_directory_is_given_up() */
+        struct lifecycle_log log;
+        struct lifecycle_state state;
+        struct {
+            struct bytes values[LIFECYCLE_NOTE_COUNT]; /* empty: there is none */
+            /* Replaces the first one, because restored data of etcd may name the members. */
+            const struct lifecycle_config *config;
+        } notes;
+        bool is_transferring; /* TEND: a snapshot is in flight */
+        struct lifecycle_peer peer;
+        raft_id disconnected;
+        struct {
+            raft_id from;
+            struct bytes bytes;
+        } receive;
+        uint64_t cluster_id; /* INVITED */
+        struct {
+            enum lifecycle_note note; /* NOTE_WRITTEN */
+            bool is_done;             /* false: the disk is full */
+        } written;                    /* also CLUSTER_STORED and STATE_INSTALLED */
+        struct {
+            const struct raft_configuration *applied; /* CONFIGURATION */
+            raft_index index;                         /* OUTSIDE, REMOVED */
+            const struct raft_configuration *newest;  /* in the log; NULL: there is no replica */
+        } members;
+        raft_index offered_index;
+        enum lifecycle_reason reason; /* STOP */
+        enum server_exit exit_status; /* FAILED */
+    };
+};
+
+/* ---- Actions --------------------------------------------------------------------------------- */
+
+enum lifecycle_action_kind {
+    LIFECYCLE_ACTION_NONE,
+
+    /* The caller finishes these before it takes the next action. */
+    LIFECYCLE_ACTION_OPEN_LOG,      /* then step LOG_OPENED */
+    LIFECYCLE_ACTION_OPEN_STATE,    /* then step STATE_OPENED */
+    LIFECYCLE_ACTION_READ_NOTES,    /* then step NOTES_READ */
+    LIFECYCLE_ACTION_GIVE_UP,       /* store_directory_give_up() */
+    LIFECYCLE_ACTION_REGAIN,        /* store_directory_regain() */
+    LIFECYCLE_ACTION_SET_ASIDE,     /* store_directory_set_aside() */
+    LIFECYCLE_ACTION_DETACH,        /* store_log_detach() */
+    LIFECYCLE_ACTION_REPLAY_STATE,  /* replace the state by an empty one, for the log to fill */
+    LIFECYCLE_ACTION_DISCARD_STATE, /* close it: REBUILDING follows */
+    LIFECYCLE_ACTION_ADVERTISE,     /* tell all peers, also those that connect later */
+    LIFECYCLE_ACTION_START_REPLICA,
+
+    /* These complete later. */
+    LIFECYCLE_ACTION_WRITE_NOTE,    /* then step NOTE_WRITTEN; one write per note at a time */
+    LIFECYCLE_ACTION_STORE_CLUSTER, /* then step CLUSTER_STORED */
+    LIFECYCLE_ACTION_FETCH_STATE,   /* ask a member for a state that holds `index` */
+    LIFECYCLE_ACTION_STOP,          /* shut down gracefully, then step CLOSED */
+
+    /* The last action. Before CLOSED it ends the process at once, like a kill. */
+    LIFECYCLE_ACTION_RESTART,
+    LIFECYCLE_ACTION_EXIT,
+};
+
+/* What it points to is valid until the action has completed. */
+struct lifecycle_action {
+    enum lifecycle_action_kind kind;
+    union {
+        bool creates_cluster; /* OPEN_LOG: a new log gets a cluster of one */
+        struct bytes digest;  /* ADVERTISE; empty: none */
+        struct {
+            enum lifecycle_note note;
+            struct bytes value; /* empty: delete it */
+        } write;
+        struct {
+            uint64_t cluster_id;
+            const struct raft_configuration *members; /* its first entry; NULL: it is joined */
+        } store;
+        struct {
+            const struct raft_member *member;
+            raft_index index;
+        } fetch;
+        enum server_exit exit_status;
+    };
+};
+
+struct lifecycle_ready {
+    const struct bootstrap_message *messages; /* borrowed until lifecycle_advance() */
+    size_t message_count;
+    struct lifecycle_action action;
+};
+
+struct lifecycle_status {
+    enum lifecycle_phase phase;
+    enum lifecycle_reason reason;
+    uint64_t cluster_id;
+    bool has_been_member;
+    raft_index outside_index;  /* of the configuration that removed it; 0: none did */
+    uint64_t corruption_count; /* stores that this start has found corrupt */
+};
+
+/* ---- The state machine ----------------------------------------------------------------------- */
+
+struct lifecycle;
+
+/* NULL: no memory left. */
+struct lifecycle *lifecycle_new(const struct lifecycle_config *config);
+void lifecycle_free(struct lifecycle *l);
+
+/* Hand one event to the state machine. Borrows `event` for the call. It may be called while an
+ * action is performed, but not between lifecycle_ready() and lifecycle_advance().
+ *
+ * The statuses are those that the events name, and for STARTED, CONNECTED and RECEIVE those of
+ * bootstrap_new() and bootstrap_step(). */
+enum status lifecycle_step(struct lifecycle *l, const struct lifecycle_event *event);
+
+/* The messages to send, and the next action. False: there is nothing to do. After each step, call
+ * it and lifecycle_advance() until then. A crash between any two actions is safe. */
+bool lifecycle_ready(struct lifecycle *l, struct lifecycle_ready *ret_ready);
+void lifecycle_advance(struct lifecycle *l);
+
+/* When LIFECYCLE_EVENT_TIMEOUT is due; UINT64_MAX: no timer runs. */
+uint64_t lifecycle_deadline_ms(const struct lifecycle *l);
+
+const struct lifecycle_status *lifecycle_status(const struct lifecycle *l);
+
+/* Whether the node has yet to enter its first cluster, so that a deployment need not wait for it. */
+bool lifecycle_is_new(const struct lifecycle *l);
+
+/* What the node waits for, as one line; empty in OPENING, SERVING and STOPPING. */
+void lifecycle_waiting(const struct lifecycle *l, char text[static LIFECYCLE_TEXT_BYTES_MAX]);
+
+#endif

@@ -1,0 +1,41 @@
+/* The connected nodes. */
+#include "lifecycle/internal.h"
+
+#include <stdio.h>
+
+/* peer_count: it is not connected. */
+static size_t place_of(const struct lifecycle *l, raft_id id) {
+    size_t place = 0;
+    while (place < l->peer_count && l->peers[place].id != id)
+        place++;
+    return place;
+}
+
+const struct lifecycle_known *lifecycle__peer(const struct lifecycle *l, raft_id id) {
+    size_t place = place_of(l, id);
+    return place < l->peer_count ? &l->peers[place] : NULL;
+}
+
+enum status lifecycle__connected(struct lifecycle *l, const struct lifecycle_peer *peer) {
+    size_t place = place_of(l, peer->id);
+    if (place == BOOTSTRAP_NODES_MAX)
+        return STATUS_OVERLOAD;
+    l->peer_count += place == l->peer_count;
+    struct lifecycle_known *known = &l->peers[place];
+    *known = (struct lifecycle_known){.id = peer->id,
+                                      .cluster_id = peer->cluster_id,
+                                      .is_restored = peer->digest.len == sizeof known->digest};
+    (void)snprintf(known->name, sizeof known->name, "%s", peer->name);
+    if (known->is_restored)
+        memcpy(known->digest, peer->digest.data, sizeof known->digest);
+    return lifecycle__introduce(l, known);
+}
+
+enum status lifecycle__disconnected(struct lifecycle *l, raft_id id) {
+    size_t place = place_of(l, id);
+    if (place < l->peer_count)
+        l->peers[place] = l->peers[--l->peer_count];
+    return lifecycle__tell_bootstrap(l,
+                                     (struct bootstrap_event){.kind = BOOTSTRAP_EVENT_DISCONNECTED,
+                                                              .disconnected = id});
+}
