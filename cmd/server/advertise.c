@@ -21,7 +21,8 @@ const char *server__peer_address(const struct server *s) {
 
 /* A node that joins learns its ID from the log, and must not report another one until then. */
 void server__fill_etcd_member(const struct server *s, struct node_status *status) {
-    bool is_joining = s->settings->joins_existing && !s->has_been_member;
+    bool is_joining =
+        s->settings->joins_existing && !lifecycle_status(s->lifecycle)->has_been_member;
     status->member_id = is_joining ? 0 : members_etcd_id(s->members, status->identity);
     status->leader_member_id = members_etcd_id(s->members, status->leader);
     status->is_etcd_learner = status->role == NODE_LEARNER && !is_joining &&

@@ -2,14 +2,14 @@
  *
  *   server.c             start, the loop, stop
  *   open.c               open the data directory, and make a replica of what it holds
- *   rebuild.c            replace a damaged state by another node's
+ *   phase.c              give the lifecycle its events, and publish its phase
+ *   actions.c            perform the actions of the lifecycle
  *   listen.c             open the ports
  *   listener_upgrade.c   keeps the ports open to 2.1 during a rolling upgrade
  *   credentials.c        TLS for the ports, and for connections to peers
  *   ports.c              carry out what the replica asks for; pass on what peers and gossip report
  *   handlers.c           calls of clients and nodes, on gRPC's threads
- *   bootstrap_node.c     a blank node's way into a cluster
- *   restored_node.c      the same for a node that was restored from a snapshot
+ *   restored_node.c      whether a restored node starts alone
  *   advertise.c          the URLs, addresses and IDs under which others know this node
  *   events.c             tells the log and the timeline what happens to this node
  *   report.c             once a second: what this node knows of its cluster
@@ -21,9 +21,9 @@
 
 #include "auth/auth.h"
 #include "backup/uploader.h"
-#include "bootstrap/bootstrap.h"
 #include "debug/debug.h"
 #include "gateway/gateway.h"
+#include "lifecycle/lifecycle.h"
 #include "members/members.h"
 #include "os/exit_status.h"
 #include "os/signals.h"
@@ -56,34 +56,32 @@
 /* A note in the log's store: CLUSTER, as it was when this node joined its cluster. */
 #define LABEL_KEY "label"
 
-/* A note: this node has been a member. When it is removed, it stops, and the note then holds the
- * index (u64) of the configuration without it. The next start waits until an operator adds it. */
-#define MEMBER_KEY "member"
-
-struct member_note {
-    struct log_job job;
-    struct callback done;
-    raft_index outside_index; /* 0: it is a member */
-};
-
-/* What bootstrap asked to be written, on its way to the log's store. */
-struct bootstrap_node_write {
+/* A write to the log's store, on its way through the log writer. */
+struct server_write {
     struct log_job job;
     struct callback done;
     struct server *server;
-    uint64_t number; /* of the record */
-    uint8_t record[BOOTSTRAP_RECORD_BYTES_MAX];
-    size_t len;
-    struct bootstrap_decision decision; /* that is being carried out */
-    char label[ADDRESS_BYTES_MAX];      /* CLUSTER, kept from then on */
+    struct lifecycle_action action;
+    char label[NAME_BYTES_MAX]; /* CLUSTER, kept from then on */
+};
+
+enum actions_stage {
+    ACTIONS_OPEN,
+    ACTIONS_CLOSING, /* the modules are being freed, so events are dropped */
+    ACTIONS_CLOSED,  /* only the directory is left */
+};
+
+struct actions {
+    enum actions_stage stage;
+    bool is_performing; /* an action may cause an event, whose actions then wait */
+    struct server_write notes[LIFECYCLE_NOTE_COUNT];
+    struct server_write cluster;
+    struct server_write label;
 };
 
 struct restored_start {
-    struct settings settings;               /* with the members that etcd has stored */
     uint64_t since_at_ms;                   /* when it began to wait for the others */
     char waiting[BOOTSTRAP_TEXT_BYTES_MAX]; /* what an operator has to do; empty: nothing */
-    struct log_job job;
-    struct callback done;
 };
 
 struct listener_upgrade {
@@ -125,18 +123,13 @@ struct server {
     struct debug_server *debug;
     struct replica *replica; /* NULL: this node belongs to no cluster yet */
     struct replica_event stop;
-    bool is_stopping;
-    bool is_leaving;              /* removed from its cluster: a stop is on its way */
-    enum server_exit exit_status; /* why this process ends, once that is known */
 
-    bool joins_only;        /* it is blank, and must not bootstrap a cluster */
-    bool is_starting_again; /* the program starts again once this node has stopped */
-
-    /* The state is damaged: `states` is NULL, and there is no replica. */
-    bool is_rebuilding;
-    bool is_rebuilt;       /* the new state is in place: the program starts again */
-    size_t rebuild_next;   /* which member is asked next */
-    uint64_t damage_found; /* how often, over all starts of this node */
+    struct lifecycle *lifecycle;
+    struct actions actions;
+    struct settings restored_settings; /* with the members that etcd has stored */
+    struct restored_start restored;
+    enum server_exit exit_status; /* a start that fails may choose it; else the lifecycle does */
+    uint64_t damage_found;        /* how often, over all starts of this node */
 
     /* Where clients and nodes reach this one. Where gossip runs, ":port" until the others have told
      * at which address they see it. */
@@ -149,28 +142,7 @@ struct server {
     char label[NAME_BYTES_MAX]; /* CLUSTER: as stored on joining a cluster, else the settings' */
     uint64_t tend_ms;           /* when tend() is due next */
     uint64_t silence_ms;        /* the largest election timeout ever declared before this start */
-
-    struct member_note member_note; /* each is written at most once a run, in this order */
-    struct member_note outside_note;
-    bool has_been_member;
-    /* An earlier run was removed from the cluster by the configuration at this index. 0: it was
-     * not, or is a member again. */
-    _Atomic raft_index outside_index;
-
-    /* Bootstrap. */
-    struct bootstrap *bootstrap; /* NULL: a cluster of one, by the settings */
-    struct bootstrap_node_write record_write;
-    struct bootstrap_node_write decision_write;
-    struct bootstrap_node_write label_write;
-    struct restored_start restored;
-    uint64_t invited_id; /* the last cluster that invited this node; 0: none */
     bool has_stored_label;
-    bool is_record_stuck;   /* record_write failed on a full disk */
-    bool is_deciding;       /* decision_write is on its way, or stuck */
-    bool is_decision_stuck; /* it failed on a full disk */
-    uint64_t join_id;       /* the cluster that bootstrap says to join; 0: none */
-    bool is_dropping;       /* its cluster never started: this node starts again as a new one */
-    bool has_committed;     /* bootstrap knows that the cluster has committed an entry */
 
     /* For people. */
     struct reporter reporter;
@@ -182,7 +154,7 @@ struct server {
 
     pthread_mutex_t status_mutex;
     struct node_status status;              /* as last published */
-    char waiting[BOOTSTRAP_TEXT_BYTES_MAX]; /* node_status.waiting */
+    char waiting[LIFECYCLE_TEXT_BYTES_MAX]; /* node_status.waiting */
 };
 
 /* What the server keeps with each call, in memory that comes with it: rpc_call_user(). */
@@ -197,19 +169,29 @@ MUST_USE enum status server__start(struct server *s);
 /* open.c. Failures are logged. */
 struct store_state_options server__state_options(const struct settings *settings);
 MUST_USE enum status server__open_stores(struct server *s);
+void server__open_log(struct server *s, bool creates_cluster);
+void server__open_state(struct server *s);
+MUST_USE enum status server__read_notes(struct server *s);
 MUST_USE enum status server__make_replica(struct server *s);
 
-bool server__is_rebuilding(const struct server *s);
+/* phase.c */
+struct lifecycle_config server__lifecycle_config(const struct settings *settings);
+/* Hand an event to the lifecycle, and perform its actions. Returns the status of the step. */
+enum status server__step(struct server *s, struct lifecycle_event event);
+void server__stop(struct server *s, enum lifecycle_reason reason);
+void server__fail(struct server *s, enum server_exit exit_status);
 /* Once all modules exist: start the replica, or look for a cluster. Failures are logged. */
 MUST_USE enum status server__enter_cluster(struct server *s);
+void server__report_peer(struct server *s, raft_id id, const char *name, uint64_t cluster_id);
+void server__tick_lifecycle(struct server *s); /* in each round of the loop */
+void server__tend_lifecycle(struct server *s); /* once a second */
+bool server__is_rebuilding(const struct server *s);
 /* Adds what follows from the node's phase. From any thread, under status_mutex. */
 void server__read_lifecycle(const struct server *s, struct node_status *status);
 
-/* rebuild.c */
-void rebuild_tend(struct server *s); /* once a second */
-void rebuild_install(struct server *s, struct replica_install *install);
-void rebuild_installed(struct server *s, struct replica_install *install);
-const char *rebuild_waiting(const struct server *s); /* for people; NULL: for nothing */
+/* actions.c */
+void server__perform_actions(struct server *s);
+void server__keep_label(struct server *s);
 
 /* events.c */
 void server__tell(const struct server *s, enum debug_level level, const char *kind,
@@ -232,26 +214,8 @@ void server__fill_etcd_member(const struct server *s, struct node_status *status
 MUST_USE enum status listener_upgrade_begin(struct server *s); /* before the log writer starts */
 void listener_upgrade_tend(struct server *s);                  /* once a second */
 
-/* bootstrap_node.c */
-MUST_USE enum status bootstrap_node_new(struct server *s);
-void bootstrap_node_connected(struct server *s, raft_id id, const char *name, uint64_t cluster_id);
-void bootstrap_node_disconnected(struct server *s, raft_id id);
-/* Handlers of the peers; `server` is a struct server. */
-void bootstrap_node_receive(void *server, raft_id from, struct bytes bytes);
-void bootstrap_node_invited(void *server, uint64_t cluster_id);
-void bootstrap_node_committed(struct server *s);
-void bootstrap_node_tick(struct server *s); /* in each round of the loop */
-void bootstrap_node_tend(struct server *s); /* once a second */
-uint64_t bootstrap_node_deadline_ms(const struct server *s);
-
 /* restored_node.c */
-MUST_USE enum status restored_node_open(struct server *s); /* once the stores are open */
-bool restored_node_is_waiting(const struct server *s);     /* restored, and in no cluster yet */
 bool restored_node_starts_alone(struct server *s);
-/* Whether this is the cluster of one that a restore wrote into the state, and the log has
- * another. */
-bool restored_node_has_left(const struct server *s, const struct raft_configuration *members);
-void restored_node_follow(struct server *s, const struct raft_configuration *members);
 
 /* ports.c */
 struct replica_ports server__ports(struct server *s);

@@ -1,9 +1,10 @@
-/* Opens the data directory, checks what it holds, and makes a replica of it. */
+/* Opens the data directory, tells the lifecycle what it holds, and makes a replica of it. */
 #include "base/wire.h"
 #include "os/logger.h"
 #include "os/process.h"
 #include "recovery/recovery.h"
 #include "server/internal.h"
+#include "server/settings/etcd/stored_members.h"
 #include "store/restart.h"
 
 #include <errno.h>
@@ -49,102 +50,38 @@ static enum status set_aside(struct server *s) {
     return status;
 }
 
-/* Only the operator can know whether there is another copy of the directory. */
-static void log_other_name(const struct server *s) {
-    log_error("NODE_ID differs from the name in the data directory",
-              log_text("node_id", s->settings->node_id),
-              log_text("directory_name", s->summary.identity.name),
-              log_text("if_moved", "there is no other copy: start once with --adopt"),
-              log_text("if_copied", "or restored: start once with --rejoin, which sets identity, "
-                                    "log and state aside and joins as new"));
-}
-
-/* The others have all that was committed if they are a majority without this node. The members are
- * those in the state; if it cannot be read, the settings decide. */
-static bool others_have_it_all(struct server *s) {
-    struct raft_configuration members;
-    size_t voters = s->settings->bootstrap_expect;
-    size_t others = voters > 0 ? voters - 1 : 0;
-    if (settings_is_alone(s->settings)) /* it could not find them again */
-        return false;
-    if (store_directory_members(s->directory, &members) == STATUS_OK) {
-        const struct raft_member *self =
-            raft_configuration_find(&members, s->summary.identity.id); /* 0: it cannot be read */
-        bool is_learner = self && self->rights == RAFT_LEARNER;
-        voters = 0;
-        for (size_t i = 0; i < members.count; i++)
-            voters += members.members[i].rights != RAFT_LEARNER;
-        others = voters - (!is_learner && voters > 0);
-    }
-    return others > voters / 2;
-}
-
-/* "A node that may have forgotten an ack may return only as a new identity." It is then added as a
- * learner like any other, which takes a majority of the others. Without one it waits, and what it
- * held is not lost. */
-static enum status give_up_log(struct server *s) {
-    char name[STORE_ASIDE_NAME_BYTES] = "";
-    enum status status = store_directory_give_up(s->directory, name);
-    if (!open_failed(s, "cannot set aside what the data directory holds", status))
-        log_warn("what this node held was set aside, and it joins its cluster again as a new node",
-                 log_text("folder", name));
-    return status;
-}
-
-static bool may_create_cluster(const struct server *s) {
-    return !s->settings->joins_existing && s->settings->bootstrap_problem[0] == '\0' &&
-           !store_directory_is_given_up(s->directory);
-}
-
-static enum status try_log(struct server *s, const char *default_name) {
-    struct store_log_options options = {
+/* A new identity keeps the name of a corrupt log, where that could be read. */
+void server__open_log(struct server *s, bool creates_cluster) {
+    const struct kv_identity *identity = &s->summary.identity;
+    char name[NAME_BYTES_MAX];
+    (void)snprintf(name, sizeof name, "%s",
+                   *identity->name ? identity->name : s->settings->node_id);
+    const struct store_log_options options = {
         .name = s->settings->has_node_id ? s->settings->node_id : NULL,
-        .default_name = default_name,
+        .default_name = name,
         .adopts_name = s->settings->is_adopting,
-        .is_sole_voter = settings_is_alone(s->settings) && may_create_cluster(s),
+        .is_sole_voter = creates_cluster,
         .reserve_bytes = (size_t)s->settings->log_reserve_bytes,
     };
-    return store_log_open(s->directory, &options, &s->log, &s->summary);
-}
-
-/* The new node keeps the old one's name, where that can be read. */
-static enum status replace_log(struct server *s) {
-    char name[NAME_BYTES_MAX];
-    bool has_name = s->summary.identity.name[0] != '\0';
-    s->damage_found++;
-    (void)snprintf(name, sizeof name, "%s",
-                   has_name ? s->summary.identity.name : s->settings->node_id);
-    log_error("the log is damaged: this node may have forgotten what it promised to others",
-              log_text("problem", store_directory_problem(s->directory)));
-    if (!others_have_it_all(s)) {
-        log_error("no majority is left without this node, so its data is not touched: restore a "
-                  "backup into another directory, with phalanx snapshot restore");
-        return STATUS_CORRUPT;
-    }
-    enum status status = give_up_log(s);
-    return status == STATUS_OK ? try_log(s, name) : status;
-}
-
-static enum status open_log(struct server *s) {
-    enum status status = try_log(s, s->settings->node_id);
-    if (status == STATUS_BUSY && store_directory_is_given_up(s->directory)) {
-        status = give_up_log(s); /* giving it up was interrupted */
-        if (status == STATUS_OK)
-            status = try_log(s, s->settings->node_id);
-    }
-    if (status == STATUS_CORRUPT)
-        return replace_log(s);
-    if (status == STATUS_INVALID) {
-        s->exit_status = SERVER_EXIT_OTHER_NAME;
-        log_other_name(s);
-    } else if (status == STATUS_BUSY) {
-        s->exit_status = SERVER_EXIT_CUT_SHORT;
-        (void)open_failed(s, "work on the data directory was cut short and has to be repeated",
-                          status);
-    } else {
+    enum status status = store_log_open(s->directory, &options, &s->log, &s->summary);
+    struct raft_configuration members = s->summary.configuration;
+    if (status == STATUS_CORRUPT) {
+        log_error("the log is damaged: this node may have forgotten what it promised to others",
+                  log_text("problem", store_directory_problem(s->directory)));
+        if (store_directory_members(s->directory, &members) != STATUS_OK)
+            members.count = 0;
+    } else if (status != STATUS_BUSY && status != STATUS_INVALID) {
         (void)open_failed(s, "cannot open the log", status);
     }
-    return status;
+    server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_LOG_OPENED,
+                                             .log = {.status = status,
+                                                     .self = identity->id,
+                                                     .name = identity->name,
+                                                     .cluster_id = identity->cluster_id,
+                                                     .seed = identity->start_nonce,
+                                                     .first_index = s->summary.first_index,
+                                                     .last_index = s->summary.last_index,
+                                                     .members = &members}});
 }
 
 /* A smaller state is read completely at each start, in a few tenths of a second. */
@@ -165,62 +102,12 @@ struct store_state_options server__state_options(const struct settings *settings
     };
 }
 
-static bool has_others(const struct server *s) {
-    const struct raft_configuration *members = &s->summary.configuration;
-    return members->count > 1 ||
-           (members->count == 1 && members->members[0].id != s->summary.identity.id);
-}
-
-/* If the log reaches back to the first entry, the state is made anew from it. Otherwise another
- * member has to send its own. If there is no other member, nothing is touched. */
-static enum status replace_state(struct server *s, const struct store_state_options *options,
-                                 const char *problem, struct store_state **ret_state) {
-    s->damage_found++;
-    if (s->summary.first_index == 1) {
-        log_error("the state is damaged; it is made anew from the log",
-                  log_text("problem", problem));
-        enum status status =
-            store_log_restart_state(s->log, s->directory, &s->summary.state_generation);
-        return status == STATUS_OK ? store_state_open(s->directory, s->summary.state_generation,
-                                                      options, ret_state, &s->meta)
-                                   : status;
-    }
-    s->is_rebuilding = has_others(s);
-    if (s->is_rebuilding)
-        log_error("the state is damaged; this node serves nothing until another member has sent "
-                  "its own",
-                  log_text("problem", problem));
-    else
-        log_error("the state is damaged, and no other node has a copy: restore a backup into "
-                  "another directory, with phalanx snapshot restore",
-                  log_text("problem", problem));
-    return s->is_rebuilding ? STATUS_OK : STATUS_CORRUPT;
-}
-
 static enum status open_state(struct server *s) {
     struct store_state_options options = server__state_options(s->settings);
     struct store_state *state = NULL;
     enum status status =
         store_state_open(s->directory, s->summary.state_generation, &options, &state, &s->meta);
-    const char *problem = store_directory_problem(s->directory);
-    if (status == STATUS_STALE) {
-        log_error("the log is older than the state: put the matching log back, start once with "
-                  "--rejoin, or use phalanx recover",
-                  log_text("problem", problem));
-        return STATUS_CORRUPT;
-    }
-    if (status == STATUS_OK && s->meta.applied_index + 1 < s->summary.first_index) {
-        store_state_close(state); /* undamaged, but as useless as a damaged one */
-        problem = "it ends before the log begins";
-        status = STATUS_CORRUPT;
-    }
-    if (status == STATUS_CORRUPT) {
-        s->meta = (struct kv_meta){0};
-        status = replace_state(s, &options, problem, &state);
-        if (status == STATUS_CORRUPT || s->is_rebuilding)
-            return status;
-    }
-    if (open_failed(s, "cannot open the state", status))
+    if (status != STATUS_OK)
         return status;
     if (*store_directory_problem(s->directory) != '\0')
         log_info("removed what is not used any more",
@@ -230,6 +117,38 @@ static enum status open_state(struct server *s) {
         return STATUS_OK;
     store_state_close(state);
     return STATUS_NO_MEMORY;
+}
+
+void server__open_state(struct server *s) {
+    enum status status = open_state(s);
+    if (status != STATUS_CORRUPT && status != STATUS_STALE)
+        (void)open_failed(s, "cannot open the state", status);
+    server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_STATE_OPENED,
+                                             .state = {status, s->meta.applied_index,
+                                                       s->meta.is_partial != 0}});
+}
+
+enum status server__read_notes(struct server *s) {
+    uint8_t memory[LIFECYCLE_NOTE_COUNT][LIFECYCLE_NOTE_BYTES_MAX];
+    struct lifecycle_event event = {.kind = LIFECYCLE_EVENT_NOTES_READ};
+    for (enum lifecycle_note note = 0; note < LIFECYCLE_NOTE_COUNT; note++) {
+        size_t len = 0;
+        enum status status = store_log_note_read(s->log, bytes_of_text(lifecycle_note_key(note)),
+                                                 memory[note], sizeof memory[note], &len);
+        if (status == STATUS_OK)
+            event.notes.values[note] = bytes_of(memory[note], len);
+        else if (status != STATUS_NOT_FOUND)
+            return status;
+    }
+    if (event.notes.values[LIFECYCLE_NOTE_RESTORED].len > 0) {
+        s->restored_settings = *s->settings;
+        settings_take_stored_members(&s->restored_settings);
+        s->settings = &s->restored_settings;
+    }
+    const struct lifecycle_config config = server__lifecycle_config(s->settings);
+    event.notes.config = &config;
+    server__step(s, event);
+    return STATUS_OK;
 }
 
 /* --rejoin sets aside a directory of any version, so the format is checked after it. */
@@ -254,24 +173,6 @@ static enum status prepare_directory(struct server *s) {
     return status;
 }
 
-static enum status open_both(struct server *s) {
-    enum status status = open_directory(s);
-    if (status == STATUS_OK)
-        status = prepare_directory(s);
-    if (status == STATUS_OK)
-        status = open_log(s);
-    return status == STATUS_OK ? open_state(s) : status;
-}
-
-static enum status check_stores(const struct server *s) {
-    if (s->is_rebuilding || restart_stores_fit(&s->summary, &s->meta))
-        return STATUS_OK;
-    log_error("the log is shorter than the state: entries were lost",
-              log_u64("applied_index", s->meta.applied_index),
-              log_u64("last_index", s->summary.last_index));
-    return STATUS_CORRUPT;
-}
-
 /* A node that belongs to a cluster keeps its label, whatever CLUSTER says now. */
 static enum status find_label(struct server *s) {
     uint8_t memory[sizeof s->label];
@@ -291,14 +192,6 @@ static enum status find_label(struct server *s) {
     return STATUS_OK;
 }
 
-/* A node that gave up its log must not bootstrap a cluster. The mark stays until it has been a
- * member again. */
-static enum status find_mark(struct server *s) {
-    bool is_blank = s->summary.identity.cluster_id == 0;
-    s->joins_only = is_blank && !s->profile.is_restored && !may_create_cluster(s);
-    return s->has_been_member ? store_directory_regain(s->directory) : STATUS_OK;
-}
-
 /* Counted over all starts, since damage makes the process start again. */
 static enum status count_damage(struct server *s) {
     uint8_t memory[8];
@@ -309,7 +202,7 @@ static enum status count_damage(struct server *s) {
     uint64_t before = status == STATUS_OK ? wire_get_u64(&r) : 0;
     if (status != STATUS_OK && status != STATUS_NOT_FOUND)
         return status;
-    s->damage_found += before;
+    s->damage_found = before + lifecycle_status(s->lifecycle)->corruption_count;
     if (s->damage_found == before)
         return STATUS_OK;
     struct wire_writer w = wire_writer_of(memory, sizeof memory);
@@ -318,48 +211,37 @@ static enum status count_damage(struct server *s) {
     return status == STATUS_DISK_FULL ? STATUS_OK : status; /* losing the count does no harm */
 }
 
-static void log_outside(const struct server *s) {
-    log_warn("this node was removed from its cluster, and waits",
-             log_u64("index", s->outside_index), log_text("to_bring_it_back", "phalanx member add"),
-             log_text("to_join_as_new", "start once with --rejoin"));
-}
-
-static enum status find_membership(struct server *s) {
-    uint8_t memory[8];
-    size_t len;
-    enum status status =
-        store_log_note_read(s->log, bytes_of_text(MEMBER_KEY), memory, sizeof memory, &len);
-    s->has_been_member = status == STATUS_OK;
-    struct wire_reader r = wire_reader_of(bytes_of(memory, status == STATUS_OK ? len : 0));
-    if (r.len == sizeof memory)
-        s->outside_index = wire_get_u64(&r);
-    if (s->outside_index != 0)
-        log_outside(s);
-    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
-}
-
-enum status server__open_stores(struct server *s) {
-    enum status status = open_both(s);
-    if (status == STATUS_OK)
-        status = check_stores(s);
-    if (status != STATUS_OK)
-        return status;
-    status = restored_node_open(s);
-    if (status == STATUS_OK)
-        status = restart_declare(s->log, &s->summary.identity, settings_election_ms(s->settings),
-                                 &s->silence_ms);
+static enum status take_notes(struct server *s) {
+    enum status status = restart_declare(s->log, &s->summary.identity,
+                                         settings_election_ms(s->settings), &s->silence_ms);
     if (status == STATUS_OK)
         status = find_label(s);
-    if (status == STATUS_OK)
-        status = find_membership(s);
-    if (status == STATUS_OK)
-        status = find_mark(s);
     if (status == STATUS_OK)
         status = common_format_load(&s->reporter.format, s->log);
     if (status == STATUS_OK)
         status = count_damage(s);
     (void)open_failed(s, "cannot read or write the notes", status);
     return status;
+}
+
+enum status server__open_stores(struct server *s) {
+    const struct lifecycle_status *life = lifecycle_status(s->lifecycle);
+    enum status status = open_directory(s);
+    if (status == STATUS_OK)
+        status = prepare_directory(s);
+    if (status != STATUS_OK)
+        return status;
+    server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_DIRECTORY_OPENED,
+                                             .is_given_up =
+                                                 store_directory_is_given_up(s->directory)});
+    if (life->phase == LIFECYCLE_STOPPING)
+        return STATUS_PRECONDITION;
+    if (life->outside_index != 0)
+        log_warn("this node was removed from its cluster, and waits",
+                 log_u64("index", life->outside_index),
+                 log_text("to_bring_it_back", "phalanx member add"),
+                 log_text("to_join_as_new", "start once with --rejoin"));
+    return take_notes(s);
 }
 
 /* ---- The replica ----------------------------------------------------------------------------- */
@@ -453,25 +335,4 @@ enum status server__make_replica(struct server *s) {
     }
     free(runs);
     return status;
-}
-
-bool server__is_rebuilding(const struct server *s) {
-    return s->is_rebuilding;
-}
-
-enum status server__enter_cluster(struct server *s) {
-    enum status status = bootstrap_node_new(s);
-    /* A cluster that --reset-bootstrap gives up gets no replica. */
-    bool is_reset = s->bootstrap && s->settings->is_resetting_bootstrap;
-    bool has_cluster = s->summary.identity.cluster_id != 0 && !is_reset;
-    return status == STATUS_OK && has_cluster && !s->is_rebuilding ? server__make_replica(s)
-                                                                   : status;
-}
-
-void server__read_lifecycle(const struct server *s, struct node_status *status) {
-    memcpy(status->waiting, s->waiting, sizeof status->waiting);
-    if (status->waiting[0] == '\0' && s->outside_index != 0)
-        snprintf(status->waiting, sizeof status->waiting,
-                 "member add: this node was removed from its cluster");
-    status->damaged_records += s->damage_found;
 }

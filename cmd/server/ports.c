@@ -1,17 +1,13 @@
 /* What the replica, the peers and gossip ask of the server, or report to it. On the loop, or on the
  * thread that runs the replica in its place. */
-#include "base/wire.h"
 #include "os/logger.h"
-#include "runtime/damage.h"
 #include "server/internal.h"
 #include "server/readiness.h"
 
 #include <inttypes.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 /* ---- Ports: what the replica asks for -------------------------------------------------------- */
 
@@ -21,73 +17,20 @@ static void port_forward(void *context, struct replica_request *request, raft_id
                    peers_address(s->peers, leader));
 }
 
-static enum status write_member_note(struct log_job *job, struct store_log *log) {
-    const struct member_note *note = CONTAINER_OF(job, struct member_note, job);
-    uint8_t memory[8];
-    struct wire_writer w = wire_writer_of(memory, sizeof memory);
-    wire_put_u64(&w, note->outside_index);
-    struct bytes value = note->outside_index != 0 ? bytes_of(memory, w.len) : bytes_of_text("1");
-    return store_log_note_write(log, bytes_of_text(MEMBER_KEY), value);
-}
-
-/* On a full disk the note is lost, which costs little: a removed node idles after its next start
- * instead of stopping, or stops once more instead of waiting. */
-static void member_noted(struct callback *event) {
-    (void)event;
-}
-
-static void note_membership(struct server *s, struct member_note *note, raft_index outside_index) {
-    note->outside_index = outside_index;
-    note->job.write = write_member_note;
-    note->job.done = callback_of(&note->done, member_noted);
-    log_writer_do(s->log_writer, &note->job);
-}
-
-static void leave(struct server *s, raft_index index) {
-    if (s->is_leaving)
-        return;
-    log_info("this node was removed from its cluster, and stops", log_u64("index", index));
-    s->is_leaving = true;
-    s->exit_status = SERVER_EXIT_REMOVED;
-    note_membership(s, &s->outside_note, index);
-    CHECK(kill(getpid(), SIGTERM) == 0); /* stops as on any SIGTERM */
-}
-
-static void become_member(struct server *s) {
-    s->has_been_member = true;
-    s->outside_index = 0;
-    note_membership(s, &s->member_note, 0);
-    enum status status = store_directory_regain(s->directory);
-    if (status != STATUS_OK)
-        log_warn("cannot mark the data directory as in sync", log_status("status", status));
-}
-
-/* Only the newest configuration can remove this node: one that it replays from its log may be older
- * than its admission, or than its removal. */
-static void follow_membership(struct server *s, const struct raft_configuration *members) {
-    bool is_member = raft_configuration_find(members, s->summary.identity.id) != NULL;
-    bool is_newest = replica_configuration(s->replica)->index == members->index;
-    bool is_waiting = !s->has_been_member || s->outside_index != 0;
-    if (is_member && is_waiting && members->index > s->outside_index)
-        become_member(s);
-    if (!is_member && !is_waiting && is_newest)
-        leave(s, members->index);
-}
-
 static void tell_member(struct server *s, const struct node_status *status) {
     rpc_server_set_member(s->rpc, status->cluster_id, status->member_id, status->is_etcd_learner);
 }
 
 static void port_members(void *context, const struct raft_configuration *configuration) {
     struct server *s = context;
-    if (restored_node_has_left(s, configuration))
+    const struct lifecycle_event event = {.kind = LIFECYCLE_EVENT_CONFIGURATION,
+                                          .members = {.applied = configuration,
+                                                      .newest = replica_configuration(s->replica)}};
+    if (server__step(s, event) == STATUS_STALE)
         return;
-    restored_node_follow(s, configuration);
     server__events_members(s, configuration);
     peers_set_configuration(s->peers, configuration);
-    bootstrap_node_committed(s);
     members_set(s->members, configuration);
-    follow_membership(s, configuration);
     struct node_status status = s->status; /* responses of this step precede the next status */
     server__fill_etcd_member(s, &status);
     if (status.member_id != s->status.member_id)
@@ -183,15 +126,14 @@ static uint64_t port_stopwatch_us(void *context) {
 }
 
 static void port_fail(void *context, enum status status, raft_index index) {
-    (void)context;
     if (status == STATUS_CORRUPT) {
         log_error("the state or the log is damaged; this node starts again to replace it",
                   log_u64("index", index));
-        damage_start_again();
+        server__stop(context, LIFECYCLE_REASON_CORRUPT_ENTRY);
     }
     log_error("the state cannot follow the log; this node stops", log_status("status", status),
               log_u64("index", index));
-    _exit(server_exit_of(status));
+    server__fail(context, server_exit_of(status));
 }
 
 struct replica_ports server__ports(struct server *s) {
@@ -228,7 +170,7 @@ struct replica_ports server__ports(struct server *s) {
 
 static void on_connected(void *context, raft_id id, const char *name, uint64_t cluster_id) {
     struct server *s = context;
-    bootstrap_node_connected(s, id, name, cluster_id);
+    server__report_peer(s, id, name, cluster_id);
     members_peer_found(s->members);
     if (s->replica)
         replica_peer_found(s->replica);
@@ -245,27 +187,37 @@ static void on_peer_lost(void *context, const char *name) {
 
 static void on_disconnected(void *context, raft_id id) {
     struct server *s = context;
-    bootstrap_node_disconnected(s, id);
+    server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_DISCONNECTED,
+                                             .disconnected = id});
     if (s->replica)
         replica_peer_lost(s->replica, id);
 }
 
-/* This node was removed if it is a member by its own log, and is none by a later configuration.
- * Like etcd, phalanx-etcd stops at every start at which the members confirm that. */
-static void on_outside(void *context, raft_index index) {
-    struct server *s = context;
-    bool is_removed = s->outside_index == 0
-                          ? s->replica && replica_was_member_before(s->replica, index)
-                          : s->settings->is_etcd && index >= s->outside_index;
-    if (is_removed)
-        leave(s, index);
+static void on_bootstrap(void *context, raft_id from, struct bytes bytes) {
+    enum status status =
+        server__step(context, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_RECEIVE,
+                                                       .receive = {from, bytes}});
+    if (status != STATUS_OK)
+        log_every(10000, LOG_LEVEL_WARN, "bootstrap", log_status("status", status));
 }
 
-/* The log of a node that was removed soon after it was added may still be empty. */
+static void on_invited(void *context, uint64_t cluster_id) {
+    server__step(context, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_INVITED,
+                                                   .cluster_id = cluster_id});
+}
+
+static void report_absence(struct server *s, enum lifecycle_event_kind kind, raft_index index) {
+    const struct raft_configuration *newest = s->replica ? replica_configuration(s->replica) : NULL;
+    server__step(s, (struct lifecycle_event){.kind = kind,
+                                             .members = {.index = index, .newest = newest}});
+}
+
+static void on_outside(void *context, raft_index index) {
+    report_absence(context, LIFECYCLE_EVENT_OUTSIDE, index);
+}
+
 static void on_removed(void *context, raft_index index) {
-    struct server *s = context;
-    if (s->replica && s->outside_index == 0 && replica_configuration(s->replica)->index < index)
-        leave(s, index);
+    report_absence(context, LIFECYCLE_EVENT_REMOVED, index);
 }
 
 static void on_wanted(void *context, raft_id by, raft_index index) {
@@ -287,7 +239,7 @@ static void on_rolled_back(void *context, const char *accuser, bool is_certain) 
     }
     log_error("the data directory is an older copy: this node may have forgotten what it promised, "
               "and can only come back as a new one, with --rejoin");
-    _exit(SERVER_EXIT_ROLLED_BACK);
+    server__stop(context, LIFECYCLE_REASON_ROLLED_BACK);
 }
 
 struct peers_handlers server__peers_handlers(struct server *s) {
@@ -296,8 +248,8 @@ struct peers_handlers server__peers_handlers(struct server *s) {
                                    .on_peer_found = on_peer_found,
                                    .on_peer_lost = on_peer_lost,
                                    .on_disconnected = on_disconnected,
-                                   .on_bootstrap = bootstrap_node_receive,
-                                   .on_invited = bootstrap_node_invited,
+                                   .on_bootstrap = on_bootstrap,
+                                   .on_invited = on_invited,
                                    .on_outside = on_outside,
                                    .on_removed = on_removed,
                                    .on_wanted = on_wanted,

@@ -1,75 +1,9 @@
-/* A restored node's way into a cluster (bootstrap/restored.h). It advertises the digest of its
- * state until that cluster has all its voters. */
+/* Whether a restored node starts alone (bootstrap/restored.h). */
 #include "bootstrap/restored.h"
 #include "os/logger.h"
 #include "server/internal.h"
-#include "server/settings/etcd/stored_members.h"
-#include "store/restore.h"
 
 #include <stdio.h>
-
-/* ---- The data directory ---------------------------------------------------------------------- */
-
-static bool has_never_run(const struct store_log_summary *log) {
-    return log->last_index < log->first_index && log->configuration.count == 1 &&
-           log->configuration.index == log->last_index;
-}
-
-enum status restored_node_open(struct server *s) {
-    size_t len = 0;
-    enum status status = store_log_note_read(s->log, bytes_of_text(STORE_RESTORED_NOTE),
-                                             s->profile.restored_digest, SHA256_BYTES, &len);
-    if (status != STATUS_OK)
-        return status == STATUS_NOT_FOUND ? STATUS_OK : status;
-    s->profile.is_restored = true;
-    s->restored.since_at_ms = clock_ms();
-    s->restored.settings = *s->settings;
-    settings_take_stored_members(&s->restored.settings);
-    s->settings = &s->restored.settings;
-    if (s->settings->bootstrap_expect < 2 || s->settings->is_forcing_new_cluster ||
-        !has_never_run(&s->summary))
-        return STATUS_OK;
-    s->summary.identity.cluster_id = 0;
-    s->summary.configuration = s->summary.configuration_before = (struct raft_configuration){0};
-    s->summary.configuration_term = 0;
-    return store_log_detach(s->log);
-}
-
-bool restored_node_is_waiting(const struct server *s) {
-    return s->profile.is_restored && s->summary.identity.cluster_id == 0;
-}
-
-bool restored_node_has_left(const struct server *s, const struct raft_configuration *members) {
-    return members->count == 1 && members->members[0].id == s->summary.identity.id &&
-           members->index + 1 == s->summary.first_index &&
-           members->index != replica_configuration(s->replica)->index;
-}
-
-static enum status delete_note(struct log_job *job, struct store_log *log) {
-    (void)job;
-    return store_log_note_write(log, bytes_of_text(STORE_RESTORED_NOTE), (struct bytes){0});
-}
-
-/* After a failure, the next start deletes it. */
-static void note_deleted(struct callback *event) {
-    (void)event;
-}
-
-/* Otherwise a later restore of the same file would join this cluster, and so be undone. */
-void restored_node_follow(struct server *s, const struct raft_configuration *members) {
-    size_t voters = 0;
-    for (size_t i = 0; i < members->count; i++)
-        voters += members->members[i].rights != RAFT_LEARNER;
-    if (!s->profile.is_restored || voters < s->settings->bootstrap_expect)
-        return;
-    s->profile.is_restored = false;
-    peers_send_profile(s->peers);
-    s->restored.job.write = delete_note;
-    s->restored.job.done = callback_of(&s->restored.done, note_deleted);
-    log_writer_do(s->log_writer, &s->restored.job);
-}
-
-/* ---- The other nodes ------------------------------------------------------------------------- */
 
 static enum restored_kind kind_of(const struct server *s, raft_id id) {
     const struct peers_profile *profile = peers_profile(s->peers, id);
@@ -127,6 +61,8 @@ static void explain(struct server *s, const struct restored_view *view,
 
 bool restored_node_starts_alone(struct server *s) {
     struct restored_node nodes[BOOTSTRAP_NODES_MAX];
+    if (s->restored.since_at_ms == 0)
+        s->restored.since_at_ms = clock_ms();
     struct restored_view view = {.name = s->summary.identity.name,
                                  .others = nodes,
                                  .has_names = s->settings->peer_count > 0,

@@ -7,11 +7,9 @@
 #include "server/internal.h"
 #include "version.h"
 
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 /* How often tend() runs, and so how long the loop sleeps at most. */
 #define TEND_MS 1000
@@ -34,11 +32,12 @@ static void on_reload(void *context) {
     caretaker_hurry(((struct server *)context)->caretaker);
 }
 
-/* Where no exit status was set, the status of the start decides it. */
+/* Where the start has not chosen an exit status, its failure decides it. */
 static bool has_started(struct server *s) {
     enum status status = server__start(s);
-    if (s->exit_status == SERVER_EXIT_STOPPED)
-        s->exit_status = server_exit_of(status);
+    if (status != STATUS_OK)
+        server__fail(s, s->exit_status != SERVER_EXIT_STOPPED ? s->exit_status
+                                                              : server_exit_of(status));
     return status == STATUS_OK;
 }
 
@@ -62,6 +61,27 @@ static void refuse_history(struct replica_history *history) {
     watch_runner_take(history);
 }
 
+static void install_state(struct server *s, struct replica_install *install) {
+    const struct lifecycle_event event = {.kind = LIFECYCLE_EVENT_STATE_OFFERED,
+                                          .offered_index = install->index};
+    if (server__step(s, event) != STATUS_OK) {
+        snapshots_done(s->snapshots, install, STATUS_STALE);
+        return;
+    }
+    install->event.kind = REPLICA_INSTALLED;
+    snapshots_install(s->snapshots, install);
+}
+
+static void state_installed(struct server *s, struct replica_install *install) {
+    bool is_done = install->status == STATUS_OK;
+    if (is_done)
+        log_info("the damaged state was replaced by another node's; this node starts again",
+                 log_u64("index", install->index), log_u64("generation", install->generation));
+    server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_STATE_INSTALLED,
+                                             .written.is_done = is_done});
+    snapshots_done(s->snapshots, install, install->status);
+}
+
 static void take_without_replica(struct server *s, struct replica_event *event) {
     switch ((int)event->kind) {
     case REPLICA_REQUEST:
@@ -69,10 +89,10 @@ static void take_without_replica(struct server *s, struct replica_event *event) 
         return;
     case REPLICA_MESSAGE: peers_message_done(s->peers, (struct replica_message *)event); return;
     case REPLICA_SNAPSHOT: snapshots_refuse((struct replica_snapshot *)event); return;
-    case REPLICA_INSTALL: rebuild_install(s, (struct replica_install *)event); return;
-    case REPLICA_INSTALLED: rebuild_installed(s, (struct replica_install *)event); return;
+    case REPLICA_INSTALL: install_state(s, (struct replica_install *)event); return;
+    case REPLICA_INSTALLED: state_installed(s, (struct replica_install *)event); return;
     case REPLICA_HISTORY: refuse_history((struct replica_history *)event); return;
-    case REPLICA_STOP: s->is_stopping = true; return;
+    case REPLICA_STOP: return;
     default: CHECK(!"an event without an owner");
     }
 }
@@ -85,7 +105,7 @@ static void publish_alone(struct server *s) {
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
     snprintf(s->status.name, sizeof s->status.name, "%s", identity->name);
     s->status.identity = identity->id;
-    s->status.is_new = identity->cluster_id == 0;
+    s->status.is_new = lifecycle_is_new(s->lifecycle);
     server__fill_etcd_member(s, &s->status);
     s->status.uptime_ms = clock_ms() - s->started_ms;
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
@@ -94,10 +114,11 @@ static void publish_alone(struct server *s) {
 static void early_requests_run(struct server *s) {
     struct replica_events expired;
     publish_alone(s);
-    bool takes_none = s->is_stopping || s->is_rebuilding;
-    const char *why = s->is_stopping     ? "the server is stopping"
-                      : s->is_rebuilding ? "this node's state is damaged and is being replaced"
-                                         : "this node belongs to no cluster yet";
+    bool is_stopping = lifecycle_status(s->lifecycle)->phase == LIFECYCLE_STOPPING;
+    bool takes_none = is_stopping || server__is_rebuilding(s);
+    const char *why = is_stopping  ? "the server is stopping"
+                      : takes_none ? "this node's state is damaged and is being replaced"
+                                   : "this node belongs to no cluster yet";
     early_requests_take_expired(&s->early_requests, takes_none ? UINT64_MAX : clock_ms(), &expired);
     server__refuse_requests(&expired, why);
 }
@@ -107,6 +128,7 @@ static void say_goodbye(struct server *s) {
     if (s->leave_ms != 0)
         return;
     s->leave_ms = clock_ms() + LEAVE_MS;
+    server__stop(s, LIFECYCLE_REASON_REQUESTED);
     discovery_leave(s->discovery);
 }
 
@@ -149,12 +171,11 @@ static void sort_events(struct server *s, struct replica_events *from,
  * then. */
 static void look_for_damage(struct server *s) {
     uint64_t damaged = s->status.damaged_records + scrubber_damaged(s->scrubber);
-    if (damaged == 0 || s->is_starting_again || s->is_stopping)
+    if (damaged == 0 || lifecycle_status(s->lifecycle)->phase == LIFECYCLE_STOPPING)
         return;
     log_error("the state is damaged; this node starts again to replace it",
               log_u64("damaged", damaged));
-    s->is_starting_again = true;
-    CHECK(kill(getpid(), SIGTERM) == 0); /* stops as on any SIGTERM */
+    server__stop(s, LIFECYCLE_REASON_CORRUPT_STATE);
 }
 
 static void tell_whom_to_trust(struct server *s) {
@@ -172,8 +193,7 @@ static void tend(struct server *s) {
     peers_tend(s->peers);
     tell_whom_to_trust(s);
     discovery_tell(s->discovery, peers_label(s->peers));
-    bootstrap_node_tend(s);
-    rebuild_tend(s);
+    server__tend_lifecycle(s);
     listener_upgrade_tend(s);
     look_for_damage(s);
 }
@@ -183,14 +203,14 @@ static uint64_t next_deadline_ms(const struct server *s) {
                                       : early_requests_deadline_ms(&s->early_requests);
     if (s->replica)
         deadline_ms = earliest(deadline_ms, readers_deadline_ms(s->readers));
-    deadline_ms = earliest(deadline_ms, bootstrap_node_deadline_ms(s));
+    deadline_ms = earliest(deadline_ms, lifecycle_deadline_ms(s->lifecycle));
     deadline_ms = earliest(deadline_ms, members_deadline_ms(s->members));
     deadline_ms = earliest(deadline_ms, discovery_deadline_ms(s->discovery));
     return earliest(deadline_ms, earliest(s->tend_ms, s->reporter.due_ms));
 }
 
 static bool is_over(const struct server *s) {
-    return s->replica ? replica_is_stopped(s->replica) : s->is_stopping;
+    return s->replica ? replica_is_stopped(s->replica) : s->leave_ms != 0;
 }
 
 /* The time is read first, so that no write is dated later than its response. */
@@ -232,7 +252,7 @@ static void run_one(struct server *s, uint64_t deadline_ms) {
         run_replica(s, &events);
     else
         early_requests_run(s);
-    bootstrap_node_tick(s);
+    server__tick_lifecycle(s);
     discovery_tick(s->discovery);
     tend(s);
 }
@@ -276,8 +296,7 @@ static void take_last(struct server *s) {
 }
 
 static void stop(struct server *s) {
-    bootstrap_free(s->bootstrap);
-    s->bootstrap = NULL; /* its messages are dropped from here on */
+    s->actions.stage = ACTIONS_CLOSING;
     discovery_stop(s->discovery);
     peers_stop(s->peers);
     forwarder_free(s->forwarder);
@@ -323,27 +342,18 @@ static void serve(struct server *s) {
     loop(s);
     signals_detach();
     if (caretaker_misses_directory(s->caretaker))
-        s->exit_status = SERVER_EXIT_MOVED;
+        server__stop(s, LIFECYCLE_REASON_MOVED);
 }
 
-/* Set aside what this node holds: its cluster never started. */
-static bool begin_anew(struct server *s) {
-    char name[STORE_ASIDE_NAME_BYTES];
-    enum status status = store_directory_set_aside(s->directory, name);
-    if (status != STATUS_OK)
-        log_error("cannot set aside what the data directory holds", log_status("status", status),
-                  log_text("problem", store_directory_problem(s->directory)));
-    else
-        log_info("starts again as a new node", log_text("folder", name));
-    return status == STATUS_OK;
-}
-
-static bool run_once(const struct settings *settings, const struct credentials *credentials,
-                     int *ret_exit_status) {
+static int run(const struct settings *settings, const struct credentials *credentials) {
+    const struct lifecycle_config config = server__lifecycle_config(settings);
     struct server s = {.settings = settings,
                        .credentials = credentials,
+                       .lifecycle = lifecycle_new(&config),
                        .stop.kind = REPLICA_STOP,
                        .started_ms = clock_ms()};
+    if (!s.lifecycle)
+        return SERVER_EXIT_PASSING;
     event_queue_init(&s.event_queue);
     early_requests_init(&s.early_requests);
     CHECK(pthread_mutex_init(&s.status_mutex, NULL) == 0);
@@ -354,18 +364,17 @@ static bool run_once(const struct settings *settings, const struct credentials *
     if (is_started)
         serve(&s);
     stop(&s);
-    bool is_to_repeat = s.is_dropping && begin_anew(&s);
+    if (is_started)
+        log_info("stopped");
+    s.actions.stage = ACTIONS_CLOSED;
+    server__step(&s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_CLOSED});
     if (s.directory)
         store_directory_close(s.directory);
+    lifecycle_free(s.lifecycle);
     reporter_close(&s.reporter);
     CHECK(pthread_mutex_destroy(&s.status_mutex) == 0);
     event_queue_close(&s.event_queue);
-    if (is_started)
-        log_info("stopped");
-    if (s.is_starting_again)
-        process_start_again();
-    *ret_exit_status = s.is_dropping == is_to_repeat ? s.exit_status : SERVER_EXIT_PASSING;
-    return is_to_repeat;
+    return (int)s.exit_status;
 }
 
 int server_run(const struct settings *settings) {
@@ -376,8 +385,7 @@ int server_run(const struct settings *settings) {
     rpc_init();
     struct credentials credentials;
     if (credentials_init(&credentials, settings) == STATUS_OK)
-        while (run_once(settings, &credentials, &exit_status))
-            continue;
+        exit_status = run(settings, &credentials);
     rpc_shutdown();
     credentials_close(&credentials);
     return exit_status;

@@ -1,0 +1,135 @@
+/* Gives the lifecycle its events, and publishes what follows from its phase. */
+#include "os/logger.h"
+#include "server/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* How long a bootstrap message and its response take, with a synced write at the other node. */
+#define RETRY_MS 200
+
+_Static_assert(LIFECYCLE_TEXT_BYTES_MAX == sizeof((struct node_status *)0)->waiting, "one text");
+_Static_assert(LIFECYCLE_DIGEST_BYTES == SHA256_BYTES, "one digest");
+
+struct lifecycle_config server__lifecycle_config(const struct settings *settings) {
+    struct lifecycle_config config = {
+        .name_count = settings->peer_count,
+        .expect = settings->bootstrap_expect,
+        .is_alone = settings_is_alone(settings),
+        .joins_existing = settings->joins_existing,
+        .has_bootstrap_problem = settings->bootstrap_problem[0] != '\0',
+        .stops_when_removed = settings->is_etcd,
+        .forces_new_cluster = settings->is_forcing_new_cluster,
+        .resets_bootstrap = settings->is_resetting_bootstrap,
+        .retry_ms = RETRY_MS,
+    };
+    for (size_t i = 0; i < settings->peer_count; i++)
+        config.names[i] = settings->peers_list[i].name;
+    return config;
+}
+
+/* ---- What it publishes ----------------------------------------------------------------------- */
+
+/* A node that knows its cluster's members, and has another label, would wait for ever. */
+static void add_stranger(const struct server *s, char text[static LIFECYCLE_TEXT_BYTES_MAX]) {
+    char stranger[PEERS_STRANGER_BYTES_MAX];
+    size_t len = strlen(text);
+    if (peers_stranger(s->peers, stranger) || discovery_stranger(s->discovery, stranger))
+        (void)snprintf(text + len, LIFECYCLE_TEXT_BYTES_MAX - len,
+                       "; %s, this one has CLUSTER=%s: only nodes with the same one meet", stranger,
+                       peers_label(s->peers));
+}
+
+static void publish_waiting(struct server *s) {
+    char text[LIFECYCLE_TEXT_BYTES_MAX];
+    enum lifecycle_phase phase = lifecycle_status(s->lifecycle)->phase;
+    if (phase == LIFECYCLE_STOPPING)
+        return;
+    lifecycle_waiting(s->lifecycle, text);
+    if (lifecycle_is_new(s->lifecycle))
+        add_stranger(s, text);
+    if (phase == LIFECYCLE_RESTORED && s->restored.waiting[0] != '\0')
+        memcpy(text, s->restored.waiting, sizeof text);
+    if (strcmp(text, s->waiting) == 0)
+        return;
+    if (text[0] != '\0')
+        log_info("not serving yet", log_text("waiting", text));
+    CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
+    memcpy(s->waiting, text, sizeof text);
+    CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
+}
+
+void server__read_lifecycle(const struct server *s, struct node_status *status) {
+    memcpy(status->waiting, s->waiting, sizeof status->waiting);
+    status->damaged_records += s->damage_found;
+}
+
+bool server__is_rebuilding(const struct server *s) {
+    return lifecycle_status(s->lifecycle)->phase == LIFECYCLE_REBUILDING;
+}
+
+/* ---- Its events ------------------------------------------------------------------------------ */
+
+enum status server__step(struct server *s, struct lifecycle_event event) {
+    if (s->actions.stage == ACTIONS_CLOSING)
+        return STATUS_STALE;
+    event.now_ms = clock_ms();
+    enum status status = lifecycle_step(s->lifecycle, &event);
+    server__perform_actions(s);
+    return status;
+}
+
+void server__stop(struct server *s, enum lifecycle_reason reason) {
+    server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_STOP, .reason = reason});
+}
+
+void server__fail(struct server *s, enum server_exit exit_status) {
+    server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_FAILED,
+                                             .exit_status = exit_status});
+}
+
+enum status server__enter_cluster(struct server *s) {
+    enum status status = server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_STARTED});
+    if (status != STATUS_OK)
+        log_error("cannot take part in bootstrapping a cluster", log_status("status", status));
+    else if (lifecycle_status(s->lifecycle)->phase == LIFECYCLE_STOPPING &&
+             lifecycle_status(s->lifecycle)->reason != LIFECYCLE_REASON_NEVER_STARTED)
+        status = STATUS_INVALID;
+    publish_waiting(s);
+    return status;
+}
+
+void server__report_peer(struct server *s, raft_id id, const char *name, uint64_t cluster_id) {
+    const struct peers_profile *profile = peers_profile(s->peers, id);
+    struct lifecycle_peer peer = {.id = id, .name = name, .cluster_id = cluster_id};
+    if (profile && profile->is_restored)
+        peer.digest = bytes_of(profile->restored_digest, sizeof profile->restored_digest);
+    if (!s->has_stored_label && cluster_id != 0 && cluster_id == s->summary.identity.cluster_id)
+        server__keep_label(s);
+    server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_CONNECTED, .peer = peer});
+}
+
+/* A node's profile arrives after it has connected. */
+static void report_peers(struct server *s) {
+    raft_id ids[BOOTSTRAP_NODES_MAX];
+    size_t count = peers_connected(s->peers, ids, BOOTSTRAP_NODES_MAX);
+    for (size_t i = 0; i < count; i++)
+        server__report_peer(s, ids[i], peers_name(s->peers, ids[i]),
+                            peers_cluster_of(s->peers, ids[i]));
+}
+
+void server__tick_lifecycle(struct server *s) {
+    if (s->profile.is_restored && lifecycle_is_new(s->lifecycle)) {
+        report_peers(s);
+        if (restored_node_starts_alone(s))
+            server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_ALONE});
+    }
+    if (lifecycle_deadline_ms(s->lifecycle) <= clock_ms())
+        server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_TIMEOUT});
+    publish_waiting(s);
+}
+
+void server__tend_lifecycle(struct server *s) {
+    server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND,
+                                             .is_transferring = snapshots_is_busy(s->snapshots)});
+}
