@@ -129,6 +129,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/status.h"
+#include "debug/http_submit.h"
 #include "node/node_report.h"
 
 struct debug_server;
@@ -164,7 +165,9 @@ enum debug_level { DEBUG_INFO, DEBUG_WARN, DEBUG_ERROR };
 
 /* Borrowed for the call to debug_server_new(); `context` until debug_server_free(). */
 struct debug_server_config {
-    const char *address; /* host:port; "[::]:8080" is dual-stack; port 0: a free one */
+    /* host:port; "[::]:8080" is dual-stack; port 0: a free one. NULL: only debug_submit(). */
+    const char *address;
+    bool is_probes_only; /* on that port, all but the probes and /metrics is 403 */
     const char *region;  /* NODE_REGION; may be empty */
     const char *hosts;   /* names by which browsers may call, with commas; NULL: none */
     /* The file that keeps the history and the timeline; NULL: they end with the process. */
@@ -173,8 +176,7 @@ struct debug_server_config {
      * 503. Milliseconds; it must be well above what lies between two publications of an idle loop.
      * 0: never. */
     uint64_t stall_ms;
-    /* Copy what is published. On any of the room's threads, at any time: must not wait. Before the
-     * first publication `uptime_ms` is 0. */
+    /* Copy what is published. On any of the room's threads, at any time: must not wait. */
     void (*read_status)(void *context, struct node_status *ret_status);
     void (*read_report)(void *context, struct node_report *ret_report);
     /* The keys that begin with `prefix`, after `after` (empty: from the first on), as this node has
@@ -194,8 +196,13 @@ struct debug_server_config {
 MUST_USE enum status debug_server_new(const struct debug_server_config *config,
                                       struct debug_server **ret_server);
 
-/* The bound port, for addresses with port 0. */
+/* The bound port, for addresses with port 0; 0: there is none. */
 int debug_server_port(const struct debug_server *server);
+
+/* Serves a request whose caller was checked elsewhere, as http_submit() does. Its
+ * /debug/events ends after the first status, and has a Content-Length. */
+MUST_USE enum status debug_submit(struct debug_server *server, struct bytes request,
+                                  const char *authorization, http_done *done, void *asker);
 
 /* Add an event to the timeline. `kind` is a constant of the list above; `text` is a sentence
  * without a full stop, copied. Any thread; waits for nobody. */

@@ -1,11 +1,9 @@
 #include "debug/http_history.h"
 
 #include "debug/gzip.h"
-#include "debug/http_answer.h"
+#include "debug/http_server.h"
 #include "debug/pages.h"
 #include "os/clock.h"
-
-#include <civetweb.h>
 
 #include <ctype.h>
 #include <pthread.h>
@@ -24,28 +22,28 @@
 
 /* A parameter of the query; one that is not there leaves `ret_number` as it is. False: it is no
  * number. */
-static bool read_number(const struct mg_connection *connection, const char *name,
+static bool read_number(const struct http_exchange *exchange, const char *name,
                         uint64_t *ret_number) {
-    const char *query = mg_get_request_info(connection)->query_string;
     char text[NUMBER_BYTES_MAX];
+    struct bytes value;
     char *end;
-    int len = query ? mg_get_var(query, strlen(query), name, text, sizeof text) : -1;
-    if (len == -1)
-        return true; /* not there */
-    if (len < 1 || !isdigit((unsigned char)text[0]))
+    if (!http_parameter(exchange, name, text, sizeof text, &value))
+        return false;
+    if (!value.data)
+        return true;
+    if (!isdigit((unsigned char)text[0]))
         return false;
     *ret_number = strtoull(text, &end, 10);
     return *end == '\0';
 }
 
 /* By default the hour before its end, which is now. */
-static bool read_range(const struct mg_connection *connection, struct series_range *ret_range) {
+static bool read_range(const struct http_exchange *exchange, struct series_range *ret_range) {
     uint64_t until_ms = clock_unix_ms(), points = POINTS_DEFAULT;
-    if (!read_number(connection, "until_ms", &until_ms) ||
-        !read_number(connection, "points", &points))
+    if (!read_number(exchange, "until_ms", &until_ms) || !read_number(exchange, "points", &points))
         return false;
     uint64_t from_ms = until_ms > HOUR_MS ? until_ms - HOUR_MS : 0;
-    if (!read_number(connection, "from_ms", &from_ms) || from_ms > until_ms || points == 0)
+    if (!read_number(exchange, "from_ms", &from_ms) || from_ms > until_ms || points == 0)
         return false;
     *ret_range = (struct series_range){.from_ms = from_ms,
                                        .until_ms = until_ms,
@@ -104,28 +102,32 @@ static bool print_in_turn(struct recorder *recorder, const struct series_range *
     return is_printed;
 }
 
-static int send(struct mg_connection *connection, struct body *body, size_t len) {
-    struct http_answer answer = {.code = 200, .type = HTTP_JSON, .body = bytes_of(body->text, len)};
+static void send(struct http_exchange *exchange, struct body *body, size_t len) {
+    struct http_response answer = {.code = 200,
+                                   .type = HTTP_JSON,
+                                   .body = bytes_of(body->text, len)};
     size_t packed_len = 0;
-    if (debug__http_has(connection, "Accept-Encoding", "gzip"))
+    if (http_header_has(exchange, "Accept-Encoding", "gzip"))
         packed_len = debug__gzip(answer.body, body->packed, sizeof body->packed);
     answer.is_gzip = packed_len > 0;
     if (answer.is_gzip)
         answer.body = bytes_of(body->packed, packed_len);
-    return debug__http_send(connection, &answer);
+    http_respond(exchange, &answer);
 }
 
-int debug__http_send_history(struct mg_connection *connection, struct recorder *recorder) {
+void debug__http_send_history(struct http_exchange *exchange, struct recorder *recorder) {
     struct series_range range;
-    if (!read_range(connection, &range))
-        return debug__http_send_text(connection, 400,
-                                     "from_ms, until_ms and points are numbers, and time goes "
-                                     "forward\n");
+    if (!read_range(exchange, &range)) {
+        http_respond_text(exchange, 400,
+                          "from_ms, until_ms and points are numbers, and time goes "
+                          "forward\n");
+        return;
+    }
     struct body *body = take_pages(sizeof *body);
     struct text_writer w = text_writer_of(body ? body->text : NULL, body ? TEXT_BYTES_MAX : 0);
-    int code = print_in_turn(recorder, &range, &w)
-                   ? send(connection, body, w.len)
-                   : debug__http_send_text(connection, 503, "no memory\n");
+    if (print_in_turn(recorder, &range, &w))
+        send(exchange, body, w.len);
+    else
+        http_respond_text(exchange, 503, "no memory\n");
     give_pages_back(body, sizeof *body);
-    return code;
 }

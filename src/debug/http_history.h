@@ -4,11 +4,10 @@
 
 #include "debug/recorder.h"
 
-struct mg_connection;
+struct http_exchange;
 
 #define HTTP_HISTORY_PATH "/debug/history"
 
-/* Returns the code. */
-int debug__http_send_history(struct mg_connection *connection, struct recorder *recorder);
+void debug__http_send_history(struct http_exchange *exchange, struct recorder *recorder);
 
 #endif

@@ -4,12 +4,12 @@
 
 #include "debug/debug.h"
 
-struct mg_connection;
+struct http_exchange;
 
 #define HTTP_KEYS_PATH "/debug/keys"
 
-/* Read the keys that were asked for, and send them; returns the code. */
-int debug__http_send_keys(struct mg_connection *connection,
-                          const struct debug_server_config *config);
+/* Read the keys that were asked for, and send them. */
+void debug__http_send_keys(struct http_exchange *exchange,
+                           const struct debug_server_config *config);
 
 #endif

@@ -2,11 +2,11 @@
 #ifndef PHALANX_DEBUG_HTTP_LOG_H
 #define PHALANX_DEBUG_HTTP_LOG_H
 
-struct mg_connection;
+struct http_exchange;
 
 #define HTTP_LOG_PATH "/debug/log"
 
-/* Send the lines that were asked for; returns the code. */
-int debug__http_send_log(struct mg_connection *connection);
+/* Send the lines that were asked for. */
+void debug__http_send_log(struct http_exchange *exchange);
 
 #endif

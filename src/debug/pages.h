@@ -93,8 +93,4 @@ void debug__print_log(enum log_level level, uint64_t after, struct text_writer *
     (DEBUG_KEYS_MAX * (8 * KEY_BYTES_MAX + 6 * DEBUG_VALUE_BYTES_MAX + 256))
 void debug__print_keys(const struct debug_keys *keys, struct text_writer *w);
 
-/* The address in civetweb's words, with its final zero: "[::]:8080" becomes "+8080", which is IPv6
- * and IPv4. False: it does not fit. */
-bool debug__print_listen(const char *address, char *ret_listen, size_t capacity);
-
 #endif

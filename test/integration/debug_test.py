@@ -176,6 +176,17 @@ class DebugTest(unittest.TestCase):
             self.assertIn(b"nosniff", answer)
         self.assertEqual(self.get("/health")[0], 200)
 
+    def test_takes_requests_as_scripts_write_them(self):
+        for request in (b"GET /health HTTP/1.0\n\n", b"\r\n\r\nGET //health?x HTTP/1.1\r\nHost: x\r\n\r\n"):
+            self.assertTrue(self.raw(request).startswith(b"HTTP/1.1 200 "), request)
+
+    def test_answers_a_request_that_arrives_in_pieces(self):
+        with socket.create_connection(("127.0.0.1", self.port), timeout=patient(10)) as connection:
+            for piece in (b"GET /hea", b"lth HTTP/1.1\r\n", b"\r\n"):
+                time.sleep(0.05)
+                connection.sendall(piece)
+            self.assertTrue(connection.recv(65536).startswith(b"HTTP/1.1 200 "))
+
     def test_cuts_off_who_sends_no_request(self):
         for begun in (b"", b"GET /hea"):
             with socket.create_connection(("127.0.0.1", self.port), timeout=patient(10)) as connection:
@@ -272,9 +283,11 @@ class DebugTest(unittest.TestCase):
 
     def test_answers_a_probe_beside_streams_and_stuck_clients(self):
         streams = [self.stream()[1] for _ in range(50)]
-        stuck = [socket.create_connection(("127.0.0.1", self.port)) for _ in range(10)]
+        stuck = [socket.create_connection(("127.0.0.1", self.port)) for _ in range(300)]
         for connection in stuck:
-            connection.sendall(b"GET /hea")
+            with contextlib.suppress(ConnectionError):  # a later one has taken its place
+                connection.sendall(b"GET /hea")
+        self.assertLessEqual(len(os.listdir(f"/proc/{self.server.pid}/task")), 40)
         seconds = sorted(self.health_seconds() for _ in range(11))
         for connection in stuck + streams:
             connection.close()

@@ -73,6 +73,10 @@ bool settings__is_listen_address(const char *text) {
            (text[0] == ':' || has_sound_host(&address));
 }
 
+bool settings__is_debug_address(const char *text) {
+    return strcmp(text, "off") == 0 || settings__is_listen_address(text);
+}
+
 bool settings__is_call_address(const char *text) {
     return text[0] != ':' && settings__is_listen_address(text);
 }

@@ -12,6 +12,8 @@ bool settings__is_path(const char *text);
 
 /* host:port, a.b.c.d:port, [v6]:port, or :port for all addresses; port 0 is a free one. */
 bool settings__is_listen_address(const char *text);
+/* The same, or "off". */
+bool settings__is_debug_address(const char *text);
 /* Some of them, with commas. */
 #define SETTINGS_LISTEN_MAX 4
 bool settings__is_listen_addresses(const char *text);

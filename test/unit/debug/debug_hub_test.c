@@ -38,128 +38,63 @@ static void tell(const char *text) {
     hub_tell(&hub, &event);
 }
 
-static void gives_event(struct hub_cursor *cursor, const char *text) {
-    struct hub_piece piece;
-    assert_true(hub_next(&hub, cursor, &piece));
-    assert_true(piece.has_event);
-    assert_string_equal(piece.event.text, text);
-}
-
-static void gives_page(struct hub_cursor *cursor, const char *text) {
-    struct hub_piece piece;
-    assert_true(hub_next(&hub, cursor, &piece));
-    assert_false(piece.has_event);
-    assert_int_equal(piece.page->len, strlen(text));
-    assert_memory_equal(piece.page->text, text, strlen(text));
-    hub_release(&hub, piece.page);
+static void gives(struct hub_cursor *cursor, uint64_t now_ms, const char *text) {
+    struct bytes piece = hub_next(&hub, cursor, now_ms);
+    assert_non_null(memmem(piece.data, piece.len, text, strlen(text)));
 }
 
 /* ---- Streams --------------------------------------------------------------------------------- */
 
 static void gives_all_events_and_then_the_status(void **state) {
     (void)state;
-    struct hub_cursor cursor;
-    start(60000, 60000);
+    start(1000, 100);
     tell("one");
     tell("two");
-    assert_true(hub_enter(&hub, NULL, &cursor));
-    gives_event(&cursor, "one");
-    gives_event(&cursor, "two");
-    gives_page(&cursor, "page 1");
-    hub.config.interval_ms = 1; /* no other thread is there */
-    gives_page(&cursor, "page 2");
-    hub_leave(&hub);
+    struct hub_cursor cursor = hub_cursor_after(&hub, NULL);
+    gives(&cursor, 0, "one");
+    gives(&cursor, 0, "two");
+    gives(&cursor, 0, "page 1");
+    assert_int_equal(hub_next(&hub, &cursor, 999).len, 0);
+    gives(&cursor, 1000, "page 2");
     hub_close(&hub);
 }
 
 static void goes_on_after_the_last_event_that_was_received(void **state) {
     (void)state;
-    struct hub_cursor cursor;
-    start(60000, 60000);
+    static const char *const cases[][2] = {
+        {"1763850000123-1", "two"},
+        {"1663850000123-2", "one"}, /* of an earlier run */
+        {"1763850000123-3", "one"}, /* was never given */
+        {"nonsense", "one"},
+    };
+    start(1000, 100);
     tell("one");
     tell("two");
-    assert_true(hub_enter(&hub, "1763850000123-1", &cursor));
-    gives_event(&cursor, "two");
-    hub_leave(&hub);
-    assert_true(hub_enter(&hub, "1663850000123-2", &cursor)); /* of an earlier run */
-    gives_event(&cursor, "one");
-    hub_leave(&hub);
-    assert_true(hub_enter(&hub, "1763850000123-3", &cursor)); /* was never given */
-    gives_event(&cursor, "one");
-    hub_leave(&hub);
-    assert_true(hub_enter(&hub, "nonsense", &cursor));
-    gives_event(&cursor, "one");
-    hub_leave(&hub);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct hub_cursor cursor = hub_cursor_after(&hub, cases[i][0]);
+        gives(&cursor, 0, cases[i][1]);
+    }
     hub_close(&hub);
 }
 
 static void prints_once_for_all_streams(void **state) {
     (void)state;
-    struct hub_cursor cursors[3];
-    start(60000, 60000);
-    for (size_t i = 0; i < 3; i++) {
-        assert_true(hub_enter(&hub, NULL, &cursors[i]));
-        gives_page(&cursors[i], "page 1");
-    }
+    start(1000, 100);
+    for (uint64_t now_ms = 0; now_ms < 3; now_ms++)
+        gives(&(struct hub_cursor){0}, now_ms, "page 1");
     assert_int_equal(printed, 1);
-    for (size_t i = 0; i < 3; i++)
-        hub_leave(&hub);
     hub_close(&hub);
 }
 
 static void hurries_when_something_has_happened(void **state) {
     (void)state;
-    struct hub_cursor cursor;
-    start(600000, 1);
-    assert_true(hub_enter(&hub, NULL, &cursor));
-    gives_page(&cursor, "page 1");
+    struct hub_cursor cursor = {0};
+    start(1000, 100);
+    gives(&cursor, 0, "page 1");
     tell("one");
-    gives_event(&cursor, "one");
-    gives_page(&cursor, "page 2");
-    hub_leave(&hub);
-    hub_close(&hub);
-}
-
-static void takes_no_more_streams_than_there_are_threads_for(void **state) {
-    (void)state;
-    struct hub_cursor cursor;
-    start(60000, 60000);
-    for (unsigned i = 0; i < HUB_STREAMS_MAX; i++)
-        assert_true(hub_enter(&hub, NULL, &cursor));
-    assert_false(hub_enter(&hub, NULL, &cursor));
-    hub_leave(&hub);
-    assert_true(hub_enter(&hub, NULL, &cursor));
-    for (unsigned i = 0; i < HUB_STREAMS_MAX; i++)
-        hub_leave(&hub);
-    hub_close(&hub);
-}
-
-struct waiting {
-    struct hub_cursor cursor;
-    bool has_piece;
-};
-
-static void *wait_for_the_next(void *context) {
-    struct waiting *waiting = context;
-    struct hub_piece piece;
-    waiting->has_piece = hub_next(&hub, &waiting->cursor, &piece);
-    return NULL;
-}
-
-static void ends_every_wait_when_it_stops(void **state) {
-    (void)state;
-    struct waiting waiting = {.has_piece = true};
-    struct hub_cursor late;
-    pthread_t thread;
-    start(600000, 600000);
-    assert_true(hub_enter(&hub, NULL, &waiting.cursor));
-    gives_page(&waiting.cursor, "page 1");
-    assert_int_equal(pthread_create(&thread, NULL, wait_for_the_next, &waiting), 0);
-    hub_stop(&hub);
-    assert_int_equal(pthread_join(thread, NULL), 0);
-    assert_false(waiting.has_piece);
-    assert_false(hub_enter(&hub, NULL, &late));
-    hub_leave(&hub);
+    gives(&cursor, 1, "one");
+    assert_int_equal(hub_next(&hub, &cursor, 99).len, 0);
+    gives(&cursor, 100, "page 2");
     hub_close(&hub);
 }
 
@@ -229,8 +164,6 @@ int main(void) {
         cmocka_unit_test(goes_on_after_the_last_event_that_was_received),
         cmocka_unit_test(prints_once_for_all_streams),
         cmocka_unit_test(hurries_when_something_has_happened),
-        cmocka_unit_test(takes_no_more_streams_than_there_are_threads_for),
-        cmocka_unit_test(ends_every_wait_when_it_stops),
         cmocka_unit_test(keeps_the_newest_events),
         cmocka_unit_test(takes_events_of_an_earlier_run_with_their_ids),
         cmocka_unit_test(prints_an_event_as_one_line_of_json),

@@ -644,20 +644,6 @@ static void lists_the_other_paths(void **state) {
                         "/debug/history\n/debug/log\n");
 }
 
-static void listens_on_both_families_for_the_ipv6_wildcard(void **state) {
-    (void)state;
-    char listen[32];
-    assert_true(debug__print_listen("[::]:8080", listen, sizeof listen));
-    assert_string_equal(listen, "+8080");
-    assert_true(debug__print_listen("[::]:0", listen, sizeof listen));
-    assert_string_equal(listen, "+0");
-    assert_true(debug__print_listen("[::1]:8080", listen, sizeof listen));
-    assert_string_equal(listen, "[::1]:8080");
-    assert_true(debug__print_listen("127.0.0.1:8080", listen, sizeof listen));
-    assert_string_equal(listen, "127.0.0.1:8080");
-    assert_false(debug__print_listen("a-host-with-a-long-name.example:8080", listen, 16));
-}
-
 static void puts_commas_between_values_only(void **state) {
     (void)state;
     struct text_writer w = text_writer_of(page, DEBUG_PAGE_BYTES_MAX);
@@ -702,7 +688,6 @@ int main(void) {
         TEST(tells_peers_methods_and_states_apart),
         TEST(shows_what_the_figures_were),
         TEST(lists_the_other_paths),
-        TEST(listens_on_both_families_for_the_ipv6_wildcard),
         TEST(puts_commas_between_values_only),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,26 @@
+/* What the files behind http_server.h share. */
+#ifndef PHALANX_DEBUG_HTTP_EXCHANGE_H
+#define PHALANX_DEBUG_HTTP_EXCHANGE_H
+
+#include "debug/http_server.h"
+
+#include <civetweb.h>
+
+/* The bytes that a client has yet to get. */
+struct http_output {
+    uint8_t *data; /* malloc'd */
+    size_t len;
+    bool is_broken; /* there was no memory for some of them */
+};
+
+struct http_exchange {
+    const struct mg_request_info *request;
+    bool is_submitted;
+    struct http_output output;
+    void *stream; /* the handler's state, malloc'd; NULL: it is no stream */
+};
+
+/* Whether its method is GET or HEAD. */
+bool http__is_allowed(const struct mg_request_info *request);
+
+#endif

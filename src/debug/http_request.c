@@ -1,0 +1,76 @@
+/* What a request says. */
+#include "debug/http_exchange.h"
+#include "debug/origin.h"
+
+#include <strings.h>
+
+/* False also for a request that could not be read. */
+static bool has_method(const struct mg_request_info *request, const char *method) {
+    return request && request->request_method && strcmp(request->request_method, method) == 0;
+}
+
+bool http__is_allowed(const struct mg_request_info *request) {
+    return has_method(request, "GET") || has_method(request, "HEAD");
+}
+
+bool http_is_head(const struct http_exchange *exchange) {
+    return has_method(exchange->request, "HEAD");
+}
+
+bool http_is_submitted(const struct http_exchange *exchange) {
+    return exchange->is_submitted;
+}
+
+const char *http_path(const struct http_exchange *exchange) {
+    return exchange->request->local_uri ? exchange->request->local_uri : "";
+}
+
+const char *http_query(const struct http_exchange *exchange) {
+    return exchange->request->query_string ? exchange->request->query_string : "";
+}
+
+const char *http_client(const struct http_exchange *exchange) {
+    return exchange->request->remote_addr;
+}
+
+const char *http_header(const struct http_exchange *exchange, const char *name) {
+    const struct mg_request_info *request = exchange->request;
+    for (int i = 0; i < request->num_headers; i++)
+        if (strcasecmp(request->http_headers[i].name, name) == 0)
+            return request->http_headers[i].value;
+    return NULL;
+}
+
+bool http_header_has(const struct http_exchange *exchange, const char *name, const char *part) {
+    const char *value = http_header(exchange, name);
+    return value && strstr(value, part);
+}
+
+bool http_parameter(const struct http_exchange *exchange, const char *name, char *buffer,
+                    size_t capacity, struct bytes *ret_value) {
+    const char *query = http_query(exchange);
+    buffer[0] = '\0';
+    int len = mg_get_var(query, strlen(query), name, buffer, capacity); /* -1: absent */
+    if (len < -1)
+        return false;
+    *ret_value = len < 0 ? (struct bytes){0} : bytes_of(buffer, (size_t)len);
+    return true;
+}
+
+bool http_refuse_other_sites(struct http_exchange *exchange, const char *hosts) {
+    const struct debug_origin origin = {
+        .host = http_header(exchange, "Host"),
+        .origin = http_header(exchange, "Origin"),
+        .fetch_site = http_header(exchange, "Sec-Fetch-Site"),
+        .fetch_mode = http_header(exchange, "Sec-Fetch-Mode"),
+    };
+    if (!debug__is_known_host(origin.host, hosts))
+        http_respond_text(exchange, 421,
+                          "this name is not known here: call the node by its address, or add the "
+                          "name to DEBUG_HOSTS\n");
+    else if (debug__is_from_elsewhere(&origin))
+        http_respond_text(exchange, 403, "no page of another site may read this\n");
+    else
+        return false;
+    return true;
+}
