@@ -1,5 +1,6 @@
 #include "phalanx/output/output.h"
 
+#include "base/secret.h"
 #include <errno.h>
 #include <stdarg.h>
 #include <string.h>
@@ -106,6 +107,16 @@ void cli_error(const char *format, ...) {
     vfprintf(stderr, format, arguments);
     putc('\n', stderr);
     va_end(arguments);
+}
+
+void cli_error_hiding_secrets(const char *format, ...) {
+    char line[2048];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(line, sizeof line, format, arguments); /* may be cut */
+    va_end(arguments);
+    secret_hide(line, sizeof line);
+    cli_error("%s", line);
 }
 
 /* errno of the first failed write to stdout; 0: none failed. */

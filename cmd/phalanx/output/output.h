@@ -42,6 +42,8 @@ void cli_print_item(FILE *out, const struct kv_item *item, enum cli_encoding enc
 
 /* `phalanx: ` and the text, on stderr, as one line. */
 void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* The same for a text that quotes a flag or a variable, which may hold a secret by mistake. */
+void cli_error_hiding_secrets(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* Sends out what was printed so far. False: it could not be, so there is no use in going on. */
 bool cli_output_flush(void);

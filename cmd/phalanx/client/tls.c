@@ -1,0 +1,145 @@
+#include "phalanx/client/tls.h"
+
+#include "base/secret.h"
+#include "os/key_file.h"
+#include "phalanx/output/output.h"
+#include "pki/pki.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* ---- The cluster key ------------------------------------------------------------------------- */
+
+/* NULL: it is unset or empty. */
+static const char *variable(const char *name) {
+    const char *text = getenv(name);
+    return text && text[strspn(text, " \t\r\n")] != '\0' ? text : NULL;
+}
+
+static bool read_file(const char *name, char ret_keys[static CLI_KEYS_BYTES_MAX]) {
+    if (key_file_read(variable(name), ret_keys, CLI_KEYS_BYTES_MAX))
+        return true;
+    cli_error_hiding_secrets("%s=\"%s\": %s", name, secret_path_shown(variable(name)),
+                             strerror(errno));
+    return false;
+}
+
+/* Without what an environment file leaves around the keys. Too long a text becomes invalid. */
+static void copy_keys(const char *text, char ret_keys[static CLI_KEYS_BYTES_MAX]) {
+    size_t len = 0;
+    for (; *text != '\0' && len + 1 < CLI_KEYS_BYTES_MAX; text++)
+        if (!strchr(" \t\r\n\"'", *text))
+            ret_keys[len++] = *text;
+    ret_keys[*text == '\0' ? len : 1] = '\0';
+}
+
+bool cli_cluster_key_read(char ret_keys[static CLI_KEYS_BYTES_MAX]) {
+    const char *name = "PHALANX_CLUSTER_KEY", *file_name = "PHALANX_CLUSTER_KEY_FILE";
+    struct cluster_key key;
+    if (!variable(name) && !variable(file_name)) {
+        name = "CLUSTER_KEY";
+        file_name = "CLUSTER_KEY_FILE";
+    }
+    ret_keys[0] = '\0';
+    if (variable(name) && variable(file_name)) {
+        cli_error("%s and %s are both set; unset one", name, file_name);
+        return false;
+    }
+    if (variable(name))
+        copy_keys(variable(name), ret_keys);
+    else if (!variable(file_name))
+        return true;
+    else if (!read_file(name = file_name, ret_keys))
+        return false;
+    if (cluster_key_parse(ret_keys, &key) != STATUS_OK) {
+        cli_error("%s: must hold the cluster's keys of 32 bytes, in hexadecimal or base64", name);
+        return false;
+    }
+    return true;
+}
+
+/* ---- Credentials ----------------------------------------------------------------------------- */
+
+static bool open_credentials(const struct rpc_tls *tls, struct rpc_credentials **ret_credentials) {
+    char problem[RPC_PROBLEM_BYTES_MAX];
+    bool is_open = rpc_credentials_new(tls, problem, ret_credentials) == STATUS_OK;
+    if (!is_open)
+        cli_error_hiding_secrets("TLS: %s", problem);
+    return is_open;
+}
+
+static bool refuse_half_tls(const char *missing, const char *name) {
+    cli_error("-tls-%s (or PHALANX_TLS_%s) is missing: TLS needs -tls-ca or an https:// address, "
+              "and mutual TLS both -tls-cert and -tls-key",
+              missing, name);
+    return false;
+}
+
+static bool open_by_flags(const struct cli_flags *flags, bool has_https,
+                          struct rpc_credentials **ret_credentials) {
+    bool has_cert = flags->tls_cert[0] != '\0', has_key = flags->tls_key[0] != '\0';
+    if (flags->tls_ca[0] == '\0' && !has_https)
+        return refuse_half_tls("ca", "CA");
+    if (has_cert != has_key)
+        return has_cert ? refuse_half_tls("key", "KEY") : refuse_half_tls("cert", "CERT");
+    return open_credentials(&(struct rpc_tls){.certificate_path = flags->tls_cert,
+                                              .key_path = flags->tls_key,
+                                              .ca_path = flags->tls_ca,
+                                              .server_name = flags->tls_name},
+                            ret_credentials);
+}
+
+static bool open_as_root(const struct cluster_key *key, struct rpc_credentials **ret_credentials) {
+    static struct pki_identity identity; /* the credentials borrow it */
+    if (identity.key[0] == '\0')
+        CHECK(cluster_key_issue_client(key, "root", PKI_NEVER, &identity) == STATUS_OK);
+    return open_credentials(&(struct rpc_tls){.certificate_path = identity.certificate,
+                                              .key_path = identity.key,
+                                              .ca_path = identity.ca,
+                                              .server_name = CLUSTER_KEY_NODE_NAME},
+                            ret_credentials);
+}
+
+/* A misspelled variable must not send a password in plaintext unnoticed. */
+static void warn_of_near_misses(void) {
+    static const char *const prefixes[] = {"PHALANX_TLS", "PHALANX_CA", "PHALANX_CERT",
+                                           "PHALANX_CLUSTER_KEY", "PHALANX_CLUSTERKEY"};
+    for (char **entry = environ; *entry; entry++) {
+        size_t len = strcspn(*entry, "=");
+        const char *value = *entry + len + ((*entry)[len] == '=');
+        bool is_set = value[strspn(value, " \t\r\n")] != '\0';
+        bool is_known = strncmp(*entry, "PHALANX_CLUSTER_KEY=", len + 1) == 0 ||
+                        strncmp(*entry, "PHALANX_CLUSTER_KEY_FILE=", len + 1) == 0;
+        for (size_t i = 0; is_set && !is_known && i < sizeof prefixes / sizeof prefixes[0]; i++)
+            if (strncmp(*entry, prefixes[i], strlen(prefixes[i])) == 0)
+                cli_error("warning: %.*s is ignored, and the connection has no TLS; `phalanx help` "
+                          "lists the variables",
+                          (int)len, *entry);
+    }
+}
+
+bool cli_tls_has_flags(const struct cli_flags *flags) {
+    return flags->tls_cert[0] != '\0' || flags->tls_key[0] != '\0' || flags->tls_ca[0] != '\0' ||
+           flags->tls_name[0] != '\0';
+}
+
+bool cli_tls_open(const struct cli_flags *flags, bool uses_cluster_key,
+                  struct rpc_credentials **ret_credentials) {
+    bool has_https = strcasestr(flags->addresses, "https://") != NULL;
+    char keys[CLI_KEYS_BYTES_MAX] = "";
+    struct cluster_key key;
+    *ret_credentials = NULL;
+    if (cli_tls_has_flags(flags))
+        return open_by_flags(flags, has_https, ret_credentials);
+    if (uses_cluster_key && !cli_cluster_key_read(keys))
+        return false;
+    bool has_key = keys[0] != '\0' && cluster_key_parse(keys, &key) == STATUS_OK;
+    if (has_key && (has_https || !key.ring.sends_plaintext))
+        return open_as_root(&key, ret_credentials);
+    if (has_https)
+        return open_by_flags(flags, has_https, ret_credentials);
+    if (uses_cluster_key)
+        warn_of_near_misses();
+    return true;
+}

@@ -1,0 +1,23 @@
+/* The CLI's TLS credentials: from the -tls flags, from the cluster key, or the system's CAs. */
+#ifndef PHALANX_CLI_TLS_H
+#define PHALANX_CLI_TLS_H
+
+#include "phalanx/flags.h"
+#include "rpc/rpc.h"
+
+#define CLI_KEYS_BYTES_MAX ((size_t)512)
+
+/* Reads PHALANX_CLUSTER_KEY or PHALANX_CLUSTER_KEY_FILE, and if both are unset, the server's
+ * variables without that prefix. The text is valid for cluster_key_parse(), or empty if no key is
+ * set. False: a line on stderr says what is wrong. */
+MUST_USE bool cli_cluster_key_read(char ret_keys[static CLI_KEYS_BYTES_MAX]);
+
+/* Whether any -tls flag or its variable is set. They take precedence over the cluster key. */
+bool cli_tls_has_flags(const struct cli_flags *flags);
+
+/* The credentials for `flags->addresses`, or NULL for plaintext, which an https:// address never
+ * gets. False: a line on stderr says what is wrong. */
+MUST_USE bool cli_tls_open(const struct cli_flags *flags, bool uses_cluster_key,
+                           struct rpc_credentials **ret_credentials);
+
+#endif

@@ -1,0 +1,14 @@
+/* Files that hold secret keys, one per line. */
+#ifndef PHALANX_KEY_FILE_H
+#define PHALANX_KEY_FILE_H
+
+#include "base/check.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+
+/* The lines of the file with commas between them, without blanks, quotes, empty lines and comments.
+ * False: it cannot be read or is too long, and errno says which. */
+MUST_USE bool key_file_read(const char *path, char *ret_keys, size_t capacity);
+
+#endif
