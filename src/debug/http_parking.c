@@ -99,8 +99,11 @@ static void release(struct http_parking *parking, struct http_exchange *exchange
 
 static void drop(struct http_parking *parking, struct parked *parked) {
     TAILQ_REMOVE(&parking->parked, parked, link);
-    if (parked->fd >= 0)
-        (void)close(parked->fd); /* a failure concerns only the client */
+    if (parked->fd >= 0) {
+        /* Unread bytes would turn the close into a reset. A failure concerns only the client. */
+        (void)recv(parked->fd, NULL, HTTP_HEAD_BYTES_MAX, MSG_TRUNC | MSG_DONTWAIT);
+        (void)close(parked->fd);
+    }
     release(parking, &parked->exchange);
     free(parked);
 }

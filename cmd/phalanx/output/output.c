@@ -1,6 +1,7 @@
 #include "phalanx/output/output.h"
 
 #include "base/secret.h"
+
 #include <errno.h>
 #include <stdarg.h>
 #include <string.h>
