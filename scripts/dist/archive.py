@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Builds build/phalanx-VERSION-linux-ARCH.tar.gz, and leaves it unpacked in build/dist/root.
+The debug symbols go to build/phalanx-VERSION-symbols-ARCH.tar.gz and build/dist/symbols.
 
 Arguments go to CMake. The upb generator comes from the ordinary build in build/.
 cmd/launcher/main.c explains the layout.
@@ -23,6 +24,7 @@ SYSROOT = PREFIX / f"{platform.machine()}-conda-linux-gnu/sysroot"
 BUILD = WORK / "cmake"
 STAGE = WORK / "root"
 BUNDLE = STAGE / "lib/phalanx"
+SYMBOLS = WORK / "symbols"
 PROGRAMS = ["phalanx", "phalanx-server"]
 LIBRARY_FOLDERS = [PREFIX / "lib", SYSROOT / "lib64"]
 # conda-forge lacks wslay. Debian's build needs nothing but an old glibc.
@@ -49,6 +51,7 @@ def compile_programs(options: list[str]) -> None:
         "-DPROTOBUF_PROTOS=/usr/include", f"-DCMAKE_LIBRARY_ARCHITECTURE={platform.machine()}-linux-gnu",
         f"-DPHALANX_UPB_GENERATOR={ROOT}/build/third_party/protoc-gen-upb",
         f"-DCMAKE_C_FLAGS=--sysroot={SYSROOT} -B{SYSROOT}/usr/lib64 -Wl,-rpath-link,{search}"
+        " -Wl,--build-id"
         f" -isystem {headers} -idirafter {PREFIX}/include -ffile-prefix-map={ROOT}/=", *options)
     run("cmake", "--build", BUILD, "--target", "manual", "launchers")
 
@@ -81,6 +84,8 @@ def stage() -> set[Path]:
     for program in PROGRAMS:
         (STAGE / "bin" / program).rename(BUNDLE / program)
     shutil.copytree(BUILD / "launchers", STAGE / "bin", dirs_exist_ok=True)
+    run("cc", "-shared", "-fPIC", "-nostdlib", "-s", "-Wl,-soname,libpsl.so.5",
+        "-o", BUNDLE / "libpsl.so.5", ROOT / "scripts/dist/empty_psl.c")
     originals = bundle_libraries()
     loader = next(BUNDLE.glob("ld-linux*"))
     for program in PROGRAMS:
@@ -88,18 +93,39 @@ def stage() -> set[Path]:
     return originals
 
 
+def check_imports() -> None:
+    """A new libcurl may import more than empty_psl.c defines. This fails now, not at the first call."""
+    subprocess.run([STAGE / "bin/phalanx-server", "--version"], env={"LD_BIND_NOW": "1"},
+                   stdout=subprocess.DEVNULL, check=True)
+
+
+def keep_symbols() -> None:
+    """What resolves the module+offset lines of a stack trace."""
+    shutil.rmtree(SYMBOLS, ignore_errors=True)
+    SYMBOLS.mkdir()
+    for program in PROGRAMS:
+        run("objcopy", "--only-keep-debug", BUILD / "bin" / program, SYMBOLS / f"{program}.debug")
+
+
+def pack(folder: Path, name: str) -> None:
+    archive = ROOT / f"build/{name}.tar.gz"
+    run("tar", "--create", "--gzip", "--file", archive, "--sort=name", "--owner=0", "--group=0",
+        "--mode=go=rX", f"--transform=s/^{folder.name}/{name}/S", "-C", folder.parent, folder.name)
+    print(f"dist: {archive.relative_to(ROOT)}")
+
+
 def main() -> None:
     packages = dependencies.install(PREFIX)
     compile_programs(sys.argv[1:])
     originals = stage()
+    check_imports()
+    keep_symbols()
     version = output_of(STAGE / "bin/phalanx", "version").split()[1]
     notices.write(STAGE / "share/doc/phalanx", version,
                   [package for package in packages if originals.intersection(package.files)])
-    name = f"phalanx-{version}-linux-{output_of('dpkg', '--print-architecture').strip()}"
-    archive = ROOT / f"build/{name}.tar.gz"
-    run("tar", "--create", "--gzip", "--file", archive, "--sort=name", "--owner=0", "--group=0",
-        "--mode=go=rX", f"--transform=s/^{STAGE.name}/{name}/S", "-C", WORK, STAGE.name)
-    print(f"dist: {archive.relative_to(ROOT)}")
+    architecture = output_of("dpkg", "--print-architecture").strip()
+    pack(STAGE, f"phalanx-{version}-linux-{architecture}")
+    pack(SYMBOLS, f"phalanx-{version}-symbols-{architecture}")
 
 
 if __name__ == "__main__":
