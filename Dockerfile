@@ -1,5 +1,7 @@
-# docker build -t phalanx .                  the image
-# docker build --target test -t phalanx-test .   stops where a test fails
+# docker build -t phalanx .                    the image
+# docker build --target runtime -t phalanx .   the same; the classic builder then skips the tests
+# docker build --target test .                 fails if a test fails
+# docker build --target symbols -o symbols .   the debug symbols, for stack traces
 #
 # PHALANX_COMMIT is told by `phalanx version`, since the context has no .git.
 ARG BASE=debian:trixie-slim
@@ -16,16 +18,12 @@ COPY . .
 ARG PHALANX_COMMIT=unknown
 RUN make archive DIST_OPTIONS=-DPHALANX_COMMIT=${PHALANX_COMMIT}
 
-FROM build AS test
-RUN scripts/setup.sh test
-RUN cmake --build --preset release && \
-    ctest --test-dir build -j2 --output-on-failure -L 'unit|paper|script|sim'
-
 FROM ${BASE} AS runtime
 COPY scripts/setup.sh /tmp/
+# A new volume copies the mode of /data, so it works with any --user and without capabilities.
 RUN /tmp/setup.sh runtime && rm -rf /tmp/setup.sh /var/lib/apt/lists/* /var/cache/apt/* && \
     useradd --system --home-dir /data --shell /usr/sbin/nologin phalanx && \
-    install -d -o phalanx -g phalanx -m 0750 /data
+    install -d -o phalanx -g phalanx -m 1777 /data
 # The release archive's content: the programs bring their own libraries.
 COPY --from=build /src/build/dist/root/ /usr/local/
 COPY deploy/start.sh deploy/health.sh /usr/local/bin/
@@ -38,6 +36,18 @@ EXPOSE 9000 8080 7946/udp
 STOPSIGNAL SIGTERM
 # Bootstrap and elections are no illness: it is healthy while the process is sound.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=10s --retries=3 CMD ["/usr/local/bin/health.sh"]
-# Starts as root to take over its volume; start.sh then becomes the user phalanx.
+# Starts as root to take over its volume; start.sh then becomes the user phalanx. It passes flags
+# to the server, and runs any other command instead of it.
 # -s: where another init is there already, as on Fly.io.
 ENTRYPOINT ["/usr/bin/tini", "-s", "--", "/usr/local/bin/start.sh"]
+
+FROM scratch AS symbols
+COPY --from=build /src/build/dist/symbols/ /
+
+FROM build AS test
+RUN scripts/setup.sh test
+RUN cmake --build --preset release && \
+    ctest --test-dir build -j2 --output-on-failure -L 'unit|paper|script|sim'
+
+# The default target. The classic builder runs every stage before its target, and so the tests too.
+FROM runtime

@@ -3,11 +3,15 @@
 # HEALTHCHECK, so it needs nothing that a small image lacks.
 set -euo pipefail
 
-is_healthy() ( # host:port
-    host=${1%:*}
+connect() { # host:port
+    local host=${1%:*}
     host=${host//[\[\]]/}
     case $host in "" | :: | 0.0.0.0) host=127.0.0.1 ;; esac
-    exec 3<>"/dev/tcp/$host/${1##*:}" &&
+    exec 3<>"/dev/tcp/$host/${1##*:}"
+}
+
+is_healthy() ( # host:port
+    connect "$1" &&
         printf 'GET /health HTTP/1.0\r\nHost: localhost\r\n\r\n' >&3 &&
         read -r -t 2 _ status _ <&3 &&
         [ "$status" = 200 ]
@@ -31,5 +35,11 @@ if [ -z "${DEBUG_ADDR:-}" ] && ports=$(etcd_mode_ports) && [ -n "$ports" ]; then
         is_healthy "localhost:$port" && exit 0
     done
     exit 1
+fi
+if [ "${DEBUG_ADDR:-}" = off ]; then # there is no /health, so the client port has to do
+    address=${GRPC_ADDR:-[::]:9000}
+    address=${address%%,*}
+    (connect "${address#*://}") || exit 1
+    exit 0
 fi
 is_healthy "${DEBUG_ADDR:-[::]:8080}" || exit 1

@@ -15,8 +15,15 @@
 #   START_USER      who runs it, when this script is started as root; default phalanx
 #   PHALANX_USER    the same, if it names a system user; otherwise it is the CLI's login
 #
-# Arguments go to the server too.
+# Flags go to the server too. Any other first argument is a command to run in its place,
+# such as phalanx, phalanx-etcd or sh.
 set -eu
+
+case ${1:--} in
+    -*) ;;
+    phalanx-server) shift ;;
+    *) exec "$@" ;;
+esac
 
 server=${PHALANX_SERVER:-/usr/local/bin/phalanx-server}
 
@@ -41,6 +48,9 @@ take_from_fly() {
 
 # What the ticks come to, for whoever reads the log later.
 say_timings() {
+    for number in "$TICK_MS" "$HEARTBEAT" "$ELECTION"; do
+        case $number in 0* | *[!0-9]* | ??????????*) return 0 ;; esac # the server judges these
+    done
     heartbeat_ms=$((TICK_MS * HEARTBEAT))
     election_ms=$((TICK_MS * ELECTION))
     say "a heartbeat every $heartbeat_ms ms, an election after $election_ms to" \
@@ -52,7 +62,21 @@ say_timings() {
 # A volume's root belongs to root, and so does what an older image wrote there.
 take_over_volume() {
     mkdir -p "$DATA_DIR"
-    find "$DATA_DIR" -name lost+found -prune -o ! -user "$user" -exec chown -h "$user": {} +
+    find "$DATA_DIR" -name lost+found -prune -o ! -user "$user" -exec chown -h "$user": {} + ||
+        say "warning: cannot give $DATA_DIR to $user; that needs a writable volume and the" \
+            "capabilities CHOWN and DAC_OVERRIDE"
+}
+
+# Only a hint: a flag may name another directory, and the server reports what it cannot open.
+say_if_unwritable() {
+    for path in "$DATA_DIR" "$DATA_DIR"/*; do
+        if [ -e "$path" ] && [ ! -w "$path" ] && [ "${path##*/}" != lost+found ]; then
+            owner=$(stat -c %u "$path")
+            say "warning: user $(id -u) cannot write $path, which belongs to user $owner." \
+                "Run the container with --user $owner, or change the owner of the volume"
+            return
+        fi
+    done
 }
 
 # The exit statuses are in docs/configuration.md. 10, removed from the cluster, is not among
@@ -103,6 +127,22 @@ is_root_with_user() {
     return 1
 }
 
+# With --cap-drop ALL, root can neither become another user nor do more than one.
+may_become_user() {
+    setpriv --reuid="$user" --regid="$(id -g "$user")" --init-groups true 2>/dev/null && return 0
+    problem="becoming the user $user needs the capabilities SETUID and SETGID"
+    [ "${START_USER:-root}" = root ] || { say "START_USER=$START_USER: $problem" && exit 2; }
+    say "warning: the server runs as root, because $problem; --user $user avoids both"
+    return 1
+}
+
+# The init process stays root, and passes SIGTERM on to another user.
+say_if_unstoppable() {
+    capabilities=$(sed -n 's/^CapEff:[[:space:]]*/0x/p' /proc/self/status 2>/dev/null) || return 0
+    [ $((${capabilities:-32} & 32)) -ne 0 ] ||
+        say "warning: a graceful shutdown needs the capability KILL; add it, or run with --user $user"
+}
+
 : "${DATA_DIR:=/data}" "${GRPC_ADDR:=[::]:9000}" "${TICK_MS:=200}" "${HEARTBEAT:=5}" "${ELECTION:=20}"
 export DATA_DIR GRPC_ADDR TICK_MS HEARTBEAT ELECTION
 if [ -n "${FLY_APP_NAME:-}" ] && [ -n "${FLY_MACHINE_ID:-}" ]; then
@@ -116,10 +156,12 @@ say_timings
 # START_FLAGS is a list of words.
 # shellcheck disable=SC2086
 set -- "$server" ${START_FLAGS:-} "$@"
-if is_root_with_user; then
+if is_root_with_user && may_become_user; then
     [ "$user" != root ] || [ -n "${START_USER:-}" ] ||
         say "warning: PHALANX_USER=root runs the server as root; if it is a login, set START_USER=phalanx"
     take_over_volume
+    say_if_unstoppable
     run setpriv --reuid="$user" --regid="$(id -g "$user")" --init-groups --no-new-privs "$@"
 fi
+say_if_unwritable
 run "$@"
