@@ -4,6 +4,7 @@
 import configparser
 import os
 import re
+import shutil
 import signal
 import subprocess
 import tomllib
@@ -83,6 +84,21 @@ def fly_toml_agrees_with_the_server_and_the_image(story):
     expect(fly["build"]["dockerfile"] == "Dockerfile" and (ROOT / "Dockerfile").is_file())
 
 
+@test
+def fly_sh_rejects_bad_arguments_before_it_calls_fly(story):
+    (story.directory / "fly").write_text("#!/bin/sh\necho called >&2; exit 1\n")
+    (story.directory / "fly").chmod(0o755)
+    for words, status, cause in (("", 2, "--backup BUCKET"), ("My_App", 2, "lowercase"), ("a b", 2, "two app names"),
+                                 ("a --backup", 2, "needs a value"), ("a --org --backup b", 2, "needs a value"),
+                                 ("a --backup=", 2, "needs a value"), ("a --backup=s3://b", 2, "not a URL"),
+                                 ("a --bakup b", 2, "unknown option"), ("a --regions ord,ord,fra,lhr,sin", 2, "different"),
+                                 ("--regions=ams,ord,fra,lhr,sin a", 1, "run the same command again")):
+        done = subprocess.run([ROOT / "deploy/fly.sh", *words.split()], capture_output=True, text=True, timeout=120,
+                              env={"PATH": f"{story.directory}:{os.environ['PATH']}", "HOME": str(story.directory)})
+        expect(done.returncode == status and cause in done.stderr, words, done)
+        expect(done.stderr.count("called") == (status == 1), words, done)
+
+
 # ---- The image
 
 def instructions():
@@ -95,9 +111,9 @@ def instructions():
 def the_image_agrees_with_the_server(story):
     usual = defaults()
     said = instructions()
-    stages = [rest.split(" AS ")[1] for word, rest in said if word == "FROM"]
-    expect(stages == ["build", "test", "runtime"], stages)
-    last = dict(said[[word for word, _ in said].index("FROM"):])  # the last of each
+    stages = [rest.split()[-1] for word, rest in said if word == "FROM"]
+    expect(stages == ["build", "runtime", "symbols", "test", "runtime"], stages)
+    last = dict(said)  # the last of each
     ports = f"{port_of(usual['GRPC_ADDR'])} {port_of(usual['DEBUG_ADDR'])} {usual['BIND_PORT']}/udp"
     expect(last["EXPOSE"] == ports, last["EXPOSE"])
     expect(last["VOLUME"] == usual["DATA_DIR"], last["VOLUME"])
@@ -279,6 +295,22 @@ def elsewhere_nothing_is_assumed(story):
     expect("below three heartbeats" in said, said)
 
 
+@test
+def a_command_runs_in_place_of_the_server(story):
+    done = subprocess.run([START, "sh", "-c", "echo $0; exit 7", "two words"], capture_output=True, text=True,
+                          timeout=120, env={"PATH": os.environ["PATH"]})
+    expect((done.returncode, done.stdout, done.stderr) == (7, "two words\n", ""), done)
+    given, words, _ = start(story, "phalanx-server", "--rejoin", **FLY)
+    expect((given["NODE_ID"], words) == ("d8917e1c", ["--rejoin"]), given, words)
+
+
+@test
+def the_server_judges_timings_that_are_no_plain_numbers(story):
+    for name, value in (("TICK_MS", "100ms"), ("HEARTBEAT", "08"), ("ELECTION", "1.5"), ("TICK_MS", "9" * 30)):
+        given, _, said = start(story, **{name: value})
+        expect(given[name] == value and "a heartbeat every" not in said, name, said)
+
+
 def require_other_users(story):
     """That files can be given to them, and processes: root may, unless a container forbids it."""
     probe = story.directory / "probe"
@@ -332,6 +364,23 @@ def a_login_of_the_cli_does_not_make_the_server_root(story):
         expect((done.stdout, done.returncode) == (wanted, 0 if wanted else 2), variables, done)
         expect("secret" not in done.stderr, done.stderr)
         expect(("warning" in done.stderr) == (variables == {"PHALANX_USER": "root"}), done.stderr)
+
+
+@test
+def root_without_capabilities_starts_and_names_what_it_lacks(story):
+    require_other_users(story)
+    volume = story.directory / "volume"
+    volume.mkdir(mode=0o750)
+    shutil.chown(volume, "nobody")
+    story.directory.chmod(0o755)
+    for dropped, variable, wanted, cause in (("-all", "PHALANX_USER", "root\n", f"cannot write {volume}"),
+                                             ("-all", "START_USER", "", "SETUID and SETGID"),
+                                             ("-kill", "START_USER", "nobody\n", "capability KILL")):
+        done = subprocess.run(["setpriv", f"--bounding-set={dropped}", "sh", "-s", "--", "-un"], timeout=120,
+                              input=text("deploy/start.sh"), capture_output=True, text=True,
+                              env={"PATH": os.environ["PATH"], "PHALANX_SERVER": "id", "DATA_DIR": str(volume),
+                                   variable: "nobody"})
+        expect(done.stdout == wanted and cause in done.stderr, dropped, done)
 
 
 def stay(story, script, **environment):
