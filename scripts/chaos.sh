@@ -16,7 +16,8 @@
 #
 # ADDR is one node, such as [fdaa::1]:9000; the others are asked of it. For
 # Fly.io this runs inside the private network, as over its WireGuard, with `fly`
-# logged in. The seed decides who is restarted when, not how long things take.
+# logged in, and PHALANX_CLUSTER_KEY set if the cluster has a key. The seed decides
+# who is restarted when, not how long things take.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)

@@ -4,8 +4,11 @@ A driver has `group` (group.py), `take_down(nodes)`, `bring_back(nodes)` and `pl
 `stalls_s`, how long a write may wait at most, with the leader that there was and with a new one. None: no
 matter how long."""
 
+import os
+import pathlib
 import shutil
 import subprocess
+import tempfile
 import time
 
 from support import membership
@@ -14,7 +17,9 @@ from support.group import Group
 from support.mesh import Mesh, region_of
 from support.remote import RemoteNode
 from support.proto import cluster
-from support.story import expect, wait_until
+from support.story import CLI, expect, wait_until
+
+import grpc
 
 COMMAND_LIMIT_S = 120
 
@@ -89,6 +94,16 @@ class Emulated:
         return f"{region_of(node)} {self.troubles[region_of(node)]}"
 
 
+def use_cluster_key():
+    """With PHALANX_CLUSTER_KEY, all connections use a client certificate for root."""
+    if not os.environ.get("PHALANX_CLUSTER_KEY"):
+        return
+    with tempfile.TemporaryDirectory() as folder:
+        subprocess.run([CLI, "cert", "root"], cwd=folder, check=True, stdout=subprocess.DEVNULL)
+        files = [pathlib.Path(folder, name).read_bytes() for name in ("ca.pem", "root.key", "root.pem")]
+    RemoteNode.tls = (grpc.ssl_channel_credentials(*files), "localhost")
+
+
 class Fly:
     """The machines of an app. Their ids are the nodes' names (deploy/start.sh), and the nodes know
     each other's addresses, so ADDR is all that is needed, from inside the private network."""
@@ -100,12 +115,14 @@ class Fly:
         """Why this cannot work from here, in one line; None: it can."""
         if not shutil.which("fly"):
             return "there is no `fly` command: install flyctl, and log in with `fly auth login`"
-        client = Client(address)
+        use_cluster_key()
+        client = Client(address, *RemoteNode.tls)
         try:
             client.status(timeout=10)
         except CallFailed as failed:
             return (f"no node answers at {address} ({failed.code.name}): is the address right, and the "
-                    "private network reachable (`fly wireguard create`)?")
+                    "private network reachable (`fly wireguard create`)? If the cluster has a key, set "
+                    "PHALANX_CLUSTER_KEY")
         finally:
             client.close()
         listed = subprocess.run(["fly", "machine", "list", "--app", app], capture_output=True,

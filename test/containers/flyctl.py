@@ -1,0 +1,268 @@
+"""The flyctl commands that deploy/fly.sh, scripts/chaos.sh and the manual use, for one app.
+
+Each behaves as flyctl's source of August 2026 does without a terminal. Unknown commands and flags fail."""
+
+import argparse
+import collections
+import json
+import os
+import pathlib
+import shlex
+import socket
+import socketserver
+import threading
+import traceback
+
+import tomllib
+from fly_machines import Machine, Volume
+from support.network import TEST_ADDRESS
+from support.s3 import Bucket
+from support.story import ROOT
+
+# Command: the flags with a value, and those without.
+FLAGS = {
+    "launch": ("name region", "copy-config no-deploy ha=false"),
+    "deploy": ("app primary-region image", "ha=false"),
+    "apps list": ("", "quiet"),
+    "apps create": ("org", ""),
+    "secrets list": ("app", "json"),
+    "secrets set": ("app", "stage"),
+    "secrets import": ("app", "stage"),
+    "storage create": ("app name", ""),
+    "volumes list": ("app", "json"),
+    "volumes create": ("app region size", "yes"),
+    "volumes destroy": ("app", "yes"),
+    "scale count": ("app region max-per-region", "yes"),
+    "machine list": ("app", "json"),
+    "machine start": ("app", ""),
+    "machine stop": ("app", ""),
+    "machine kill": ("app", ""),
+    "machine clone": ("app region", ""),
+    "machine destroy": ("app", "force"),
+    "ssh console": ("app machine command", "quiet"),
+}
+
+
+class PrivateBucket(Bucket):
+    """On the machines' network."""
+
+    address_family = socket.AF_INET6
+
+    def server_bind(self):
+        self.socket.bind((TEST_ADDRESS, 0))
+        self.server_port = self.socket.getsockname()[1]
+
+
+class Failure(Exception):
+    """flyctl prints this and exits with 1."""
+
+
+def require(condition, message):
+    if not condition:
+        raise Failure(message)
+
+
+def parse(words):
+    command = next((name for name in FLAGS if words[:len(name.split())] == name.split()), None)
+    require(command, f"unknown command {words}")
+    parser = argparse.ArgumentParser(allow_abbrev=False)
+    parser.add_argument("arguments", nargs="*")
+    for flags, action in zip(FLAGS[command], ("store", "store_true"), strict=True):
+        for flag in flags.split():
+            parser.add_argument(f"--{flag}", *["-C"] * (flag == "command"), action=action)
+    given, unknown = parser.parse_known_args(words[len(command.split()):])
+    require(not unknown, f"unknown flag: {unknown}")
+    return command, given
+
+
+def as_json(objects):
+    return json.dumps(objects, indent=4) + "\n"
+
+
+class Flyctl:
+    """`before` and `after` get each command's name, and may pause or raise Failure."""
+
+    def __init__(self, app):
+        self.app = app
+        self.before = self.after = lambda command: None
+        self.configured_app = tomllib.loads((ROOT / "fly.toml").read_text())["app"]
+        flyctl = self
+
+        class Handler(socketserver.StreamRequestHandler):
+            def handle(self):
+                self.wfile.write(json.dumps(flyctl.run(*json.loads(self.rfile.readline()))).encode())
+
+        path = str(app.story.directory / "fly.sock")
+        server = socketserver.ThreadingUnixStreamServer(path, Handler)
+        server.daemon_threads = True
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        app.story.at_end(server.shutdown)
+        self.environment = {**os.environ, "FLY_STAND_IN": path, "XDG_CONFIG_HOME": str(app.story.directory),
+                            "PATH": f"{pathlib.Path(__file__).parent}:{os.environ['PATH']}"}
+
+    def run(self, words, stdin, directory, default_app):
+        """Returns the exit status, stdout and stderr."""
+        try:
+            command, given = parse(words)
+            given.stdin, given.directory = stdin, pathlib.Path(directory)
+            if "app" in given:
+                name = given.app or default_app or self.configured_app
+                require(self.app.exists and name == self.app.name, f'Could not find App "{name}"')
+            self.before(command)
+            out = getattr(self, command.replace(" ", "_"))(given)
+            self.after(command)
+            return 0, out or "", ""
+        except Failure as failure:
+            return 1, "", f"Error: {failure}\n"
+        except Exception:  # noqa: BLE001 - a fault of the stand-in has to reach the test's output
+            return 70, "", traceback.format_exc()
+
+    # ---- Apps and secrets
+
+    def apps_list(self, _):
+        return "".join(f" {name:30}\t\n" for name in [f"{self.app.name}-other", *[self.app.name] * self.app.exists])
+
+    def apps_create(self, given):
+        require(given.arguments == [self.app.name] and not self.app.exists, "Name has already been taken")
+        self.app.exists = True
+
+    def launch(self, given):
+        given.arguments, given.primary_region = [given.name], given.region
+        self.apps_create(given)
+        self.configured_app = given.name
+        if not given.no_deploy:
+            self.deploy(given)
+
+    def secrets_list(self, _):
+        return as_json([{"name": name, "digest": "0" * 16, "status": "Staged"} for name in self.app.secrets] or None)
+
+    def secrets_set(self, given):
+        require(given.arguments, "requires at least one SECRET=VALUE pair")
+        self.app.secrets.update(pair.split("=", 1) for pair in given.arguments)
+        if not given.stage:
+            self._restart_one_by_one()
+
+    def secrets_import(self, given):
+        given.arguments = given.stdin.splitlines()
+        self.secrets_set(given)
+
+    def storage_create(self, given):
+        require("BUCKET_NAME" not in self.app.secrets, "A Tigris bucket already exists for this app")
+        require(given.name == "bucket", "the mock serves only a bucket named bucket")
+        port = PrivateBucket(self.app.story).server_port
+        self.app.secrets.update(BUCKET_NAME=given.name, AWS_REGION="auto", AWS_ACCESS_KEY_ID="tid_mock",
+                                AWS_SECRET_ACCESS_KEY="tsec_mock", AWS_ENDPOINT_URL_S3=f"http://[{TEST_ADDRESS}]:{port}")
+        self._restart_one_by_one()
+
+    # ---- Volumes
+
+    def volumes_list(self, _):
+        return as_json([{"id": one.id, "name": one.name, "state": "created", "size_gb": 1, "region": one.region,
+                         "attached_machine_id": one.machine and one.machine.id} for one in self.app.volumes])
+
+    def volumes_create(self, given):
+        require(given.yes or self.app.volumes, "yes flag must be specified when not running interactively")
+        self.app.volumes.append(Volume(self.app.story, given.arguments[0], given.region))
+
+    def volumes_destroy(self, given):
+        require(given.yes, "yes flag must be specified when not running interactively")
+        volume = next((one for one in self.app.volumes if [one.id] == given.arguments), None)
+        require(volume and not volume.machine, "failed destroying volume: it is unknown or attached")
+        self.app.volumes.remove(volume)
+
+    # ---- Deploying and scaling
+
+    def _create_machine(self, region, needs_volume=False):
+        """It takes the region's first unattached volume, whatever that holds."""
+        name = self.app.config["mounts"][0]["source"]
+        free = [one for one in self.app.volumes if (one.name, one.region, one.machine) == (name, region, None)]
+        if not free:
+            require(not needs_volume, f"New machine in group 'app' needs an unattached volume in region '{region}'")
+            free.append(Volume(self.app.story, name, region))
+            self.app.volumes.append(free[0])
+        machine = Machine(self.app, free[0])
+        self.app.machines.append(machine)
+        machine.start()
+        return machine
+
+    def _wait_for_checks(self, machine):
+        require(machine.wait_for_checks(), f"timeout waiting for health checks of {machine.id}: {machine.checks}")
+
+    def _restart_one_by_one(self):
+        for machine in self.app.machines:
+            if machine.state == "started":
+                require(self.app.config["deploy"]["max_unavailable"] == 1, "the stand-in updates one at a time")
+                machine.stop()
+                machine.start()
+                self._wait_for_checks(machine)
+
+    def deploy(self, given):
+        """The image is the one that the stage `image` built."""
+        self.app.config = tomllib.loads((given.directory / "fly.toml").read_text())
+        if self.app.machines:
+            self._restart_one_by_one()
+        else:  # with a mount, exactly one machine
+            region = given.primary_region or self.app.config["primary_region"]
+            is_first = not self.app.has_complete_release
+            self._wait_for_checks(self._create_machine(region, needs_volume=not is_first or bool(self.app.volumes)))
+        self.app.has_complete_release = True
+
+    def scale_count(self, given):
+        """It does not wait for the checks. Without --region it uses the regions that have a machine."""
+        require(self.app.has_complete_release, "this app has no complete releases")
+        require(given.yes, "--yes flag must be specified when not running interactively")
+        counts = collections.Counter(machine.region for machine in self.app.machines)
+        regions = given.region.split(",") if given.region else list(counts)
+        wanted, limit = int(given.arguments[0]), int(given.max_per_region or given.arguments[0])
+        require(len(regions) * limit >= wanted, "the number of regions by the maximum per region is too low")
+        require(sum(counts[region] for region in regions) <= wanted and all(counts[one] <= limit for one in regions),
+                "the stand-in does not scale down, and flyctl would have destroyed a machine")
+        for region in regions * wanted:
+            if counts[region] < limit and sum(counts[one] for one in regions) < wanted:
+                self._create_machine(region)
+                counts[region] += 1
+
+    # ---- Machines
+
+    def _machine(self, name):
+        machine = next((one for one in self.app.machines if one.id == name), None)
+        require(machine, f"machine {name} was not found")
+        return machine
+
+    def machine_list(self, _):
+        return as_json([{"id": one.id, "name": "misty-sun", "state": one.state, "region": one.region,
+                         "private_ip": one.ip, "config": {"mounts": [{"volume": one.volume.id, "name": "nested"}]},
+                         "events": [{"id": "nested", "type": "start"}]} for one in self.app.machines])
+
+    def machine_start(self, given):
+        machine = self._machine(given.arguments[0])
+        if machine.state != "started":
+            machine.start()
+
+    def machine_stop(self, given):
+        self._machine(given.arguments[0]).stop()
+
+    def machine_kill(self, given):
+        self._machine(given.arguments[0]).kill()
+
+    def machine_clone(self, given):
+        """The clone gets a new, empty volume."""
+        source = self._machine(given.arguments[0])
+        self.app.volumes.insert(0, Volume(self.app.story, source.volume.name, given.region))
+        self._wait_for_checks(self._create_machine(given.region))
+
+    def machine_destroy(self, given):
+        """The volume stays."""
+        machine = self._machine(given.arguments[0])
+        require(given.force or machine.state == "stopped", f"machine {machine.id} currently started")
+        machine.kill()
+        self.app.machines.remove(machine)
+        machine.volume.machine = None
+
+    def ssh_console(self, given):
+        """As root, with the machine's environment and without a shell."""
+        machine = self._machine(given.machine) if given.machine else self.app.machines[0]
+        require(machine.state == "started", f"machine {machine.id} is not started")
+        done = self.app.docker.attempt("exec", machine.node, *shlex.split(given.command))
+        require(done.returncode == 0, f"{done.stdout}{done.stderr}ssh shell: exited with status {done.returncode}")
+        return done.stdout

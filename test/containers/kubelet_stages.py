@@ -1,0 +1,188 @@
+"""The StatefulSet of deploy/kubernetes, and Phalanx as kubeadm's store, under a real kubelet."""
+
+import json
+import os
+import pathlib
+import re
+import time
+
+import manual
+import yaml
+from engine import run
+from kube_node import API, PATCHES, Node, eventually
+from support import expect
+from support.story import ROOT
+
+STEADY_S = int(os.environ.get("PHALANX_STEADY_S", "600"))
+IMAGE = re.search(r"image: (\S+)", (ROOT / "deploy/kubernetes/phalanx.yaml").read_text())[1]
+WRITE = """i=0; until [ -e /tmp/stop ]; do
+    i=$((i + 1)); phalanx put written/$i value -addr phalanx:9000 >/dev/null && echo ok || echo FAILED; sleep 0.2
+done"""
+
+
+def add_volumes(node, numbers):
+    here = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}
+    for number in numbers:
+        node.run(f"mkdir -p /opt/volume-{number}/lost+found")
+        node.kubectl("create -f -", json.dumps({
+            "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": f"volume-{number}"},
+            "spec": {"capacity": {"storage": "8Gi"}, "accessModes": ["ReadWriteOnce"],
+                     "local": {"path": f"/opt/volume-{number}"},
+                     "nodeAffinity": {"required": {"nodeSelectorTerms": [here]}}}}))
+
+
+def pods(node):
+    """By name: whether it is ready. None may have restarted."""
+    items = json.loads(node.kubectl("get pods -l app.kubernetes.io/name=phalanx -o json"))["items"]
+    states = {item["metadata"]["name"]: item["status"].get("containerStatuses", [{}])[0] for item in items}
+    expect(not any(state.get("restartCount") for state in states.values()), states)
+    return {name: state.get("ready", False) for name, state in states.items()}
+
+
+def voters(node):
+    """By name: the identity."""
+    members = json.loads(node.kubectl("exec phalanx-0 -- phalanx members -o json -timeout 60s"))["members"]
+    return {member["name"]: member["identity"] for member in members if member["is_voter"]}
+
+
+def expect_serving(node, count):
+    names = [f"phalanx-{i}" for i in range(count)]
+    eventually(lambda: pods(node) == dict.fromkeys(names, True), f"{count} ready pods")
+    expect(sorted(voters(node)) == names)
+    for name in names:
+        expect(node.kubectl(f"exec {name} -- phalanx get hello -timeout 60s") == "world")
+
+
+def install(story, node):
+    """One pod gets its volume long before the others."""
+    secret, apply, *rest = manual.commands("StatefulSet")
+    add_volumes(node, [0])
+    node.run(f"{secret}; {apply}")
+    eventually(lambda: "Running" in node.kubectl("get pods"), "the first pod")
+    time.sleep(30)
+    add_volumes(node, range(1, 6))
+    for line in rest:
+        node.run(line)
+    expect_serving(node, 3)
+    keyless = node.attempt("kubectl exec phalanx-0 -- env -i /usr/local/bin/phalanx get hello")
+    expect(keyless.returncode != 0, "a client without the key was served")
+    story.say("three pods serve")
+
+
+def update_under_writes(story, node):
+    node.kubectl("create -f -", json.dumps({
+        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "writer"},
+        "spec": {"restartPolicy": "Never", "containers": [{
+            "name": "writer", "image": IMAGE, "args": ["sh", "-c", WRITE],
+            "env": [{"name": "PHALANX_CLUSTER_KEY",
+                     "valueFrom": {"secretKeyRef": {"name": "phalanx", "key": "CLUSTER_KEY"}}}]}]}}))
+    eventually(lambda: "ok" in node.attempt("kubectl logs writer").stdout, "the first put")
+    node.tag_phalanx(f"docker.io/library/{IMAGE}-next")
+    node.kubectl(f"set image statefulset phalanx phalanx={IMAGE}-next")
+    node.kubectl("rollout status statefulset phalanx --timeout 10m")
+    node.attempt("kubectl exec writer -- touch /tmp/stop")
+    node.kubectl("wait pod writer --for jsonpath={.status.phase}=Succeeded --timeout 2m")
+    results = node.kubectl("logs writer").splitlines()
+    expect(set(results) == {"ok"}, results)
+    expect(len(node.kubectl("exec phalanx-0 -- phalanx export -prefix written/").splitlines()) == len(results))
+    expect(node.kubectl("get pods -o jsonpath={..containers[*].image}").count("-next") == 3)
+    expect_serving(node, 3)
+    story.say(f"rolling update: {len(results)} puts, none failed")
+
+
+def statefulset(story):
+    node = Node(story)
+    node.init()
+    node.tag_phalanx(f"docker.io/library/{IMAGE}")
+    install(story, node)
+    end = time.monotonic() + STEADY_S
+    while time.monotonic() < end:
+        time.sleep(20)
+        expect(list(pods(node).values()) == [True] * 3)
+    story.say(f"{STEADY_S} s without a restart")
+    update_under_writes(story, node)
+
+    for line in manual.commands("Scale up"):
+        eventually(lambda line=line: node.attempt(line).returncode == 0, line)
+    expect_serving(node, 5)
+    story.say("scale-up to five voters")
+
+    lost = voters(node)["phalanx-1"]
+    for line in manual.commands("Replace a volume"):
+        node.run(line)
+    eventually(lambda: voters(node).get("phalanx-1", lost) != lost, "that the new volume votes")
+    expect_serving(node, 5)
+    story.say("lost volume")
+
+
+# ---- kubeadm
+
+def store_image(node):
+    """Of the running container; None while the API is down."""
+    done = node.attempt("kubectl -n kube-system get pod etcd-node -o json --request-timeout 10s")
+    if done.returncode != 0:
+        return None
+    pod = json.loads(done.stdout)
+    is_ready = pod["status"].get("containerStatuses", [{}])[0].get("ready")
+    return pod["spec"]["containers"][0]["image"] if is_ready else None
+
+
+def expect_store(node, image):
+    eventually(lambda: store_image(node) == image, f"that {image} is the store")
+    expect(node.kubectl("get configmap kept -o jsonpath={.data.hello}") == "world")
+    node.kubectl(f"create configmap new-{time.monotonic_ns()}")
+
+
+def upgrade(node, is_patched):
+    """To the same version, which rewrites the manifests like any other."""
+    node.run("cat >/etc/upgrade.yaml", yaml.safe_dump({
+        "apiVersion": API, "kind": "UpgradeConfiguration",
+        "timeouts": {"upgradeManifests": "5m" if is_patched else "2m"},
+        "apply": {"kubernetesVersion": node.version, "forceUpgrade": True, "skipPhases": ["addon"],
+                  "ignorePreflightErrors": ["SystemVerification", "CoreDNSMigration", "ImagePull"],
+                  "imagePullPolicy": "Never", **({"patches": {"directory": PATCHES}} if is_patched else {})}}))
+    return node.attempt("kubeadm upgrade apply --config /etc/upgrade.yaml")
+
+
+def start_node(story):
+    """With the real etcd, for the manifests that lack the patch."""
+    node = Node(story)
+    node.load_image("etcd", pathlib.Path(run(ROOT / "test/foreign/tools.sh", "etcd", timeout=3600).strip()) / "etcd")
+    return node
+
+
+def kubeadm(story):
+    node = start_node(story)
+    node.init()
+    node.kubectl("create configmap kept --from-literal hello=world")
+    expect_store(node, node.write_patch())
+    story.say("init with the patch")
+
+    image = node.write_patch("-next")
+    done = upgrade(node, is_patched=True)
+    expect(done.returncode == 0, done.stdout, done.stderr)
+    expect_store(node, image)
+    story.say("upgrade with the patch")
+
+    done = upgrade(node, is_patched=False)
+    expect(done.returncode != 0 and "rolled back" in done.stderr, done.stdout, done.stderr)
+    expect_store(node, image)
+    expect(not list(node.folder.glob("var/lib/etcd/**/*.wal")), "etcd has started")
+    story.say("upgrade without the patch: etcd exits, and kubeadm rolls back")
+
+
+def kubeadm_etcd(story):
+    """The control: without the patch the store is etcd, and adding the patch later must not hide its data."""
+    node = start_node(story)
+    node.init(is_patched=False)
+    node.kubectl("create configmap kept --from-literal hello=world")
+    done = upgrade(node, is_patched=False)
+    expect(done.returncode == 0, done.stdout, done.stderr)
+    expect_store(node, node.images["etcd"])
+    story.say("init and upgrade without the patch")
+
+    node.write_patch()
+    done = upgrade(node, is_patched=True)
+    expect(done.returncode != 0 and "rolled back" in done.stderr, done.stdout, done.stderr)
+    expect_store(node, node.images["etcd"])
+    story.say("upgrade of etcd with the patch: Phalanx refuses the data, and kubeadm rolls back")

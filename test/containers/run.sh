@@ -1,0 +1,26 @@
+#!/usr/bin/env bash
+# Tests the real image under Docker or under a kubelet. Needs root.
+#
+#   run.sh containers [STAGE...]   image classic docker-run compose fly-one-region fly-by-hand fly-again fly
+#   run.sh kubelet [STAGE...]      image statefulset kubeadm kubeadm-etcd
+#
+# Without stages, all run. The others use what `image` last left in build/containers.
+#
+#   PHALANX_DOCKER=private   start private engines although Docker runs here
+#   PHALANX_PAUSE_S          the pause between the steps of deploy/fly.sh; default 60
+#   PHALANX_STEADY_S         how long the StatefulSet must run without a restart; default 600
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+
+if [[ ! ${1:-} =~ ^(containers|kubelet)$ ]]; then
+    echo "usage: $0 containers|kubelet [STAGE...]" >&2
+    exit 2
+fi
+if [ "$(id -u)" -ne 0 ]; then
+    echo "$1: needs root, for namespaces and mounts" >&2
+    exit 1
+fi
+scripts/setup.sh containers
+# Debian's engine would replace one of another origin.
+command -v dockerd >/dev/null || [ -n "${DOCKER_HOST:-}" ] || [ -e /var/run/docker.sock ] || scripts/setup.sh docker
+PYTHONPATH=test/integration PYTHONDONTWRITEBYTECODE=1 exec /usr/bin/python3 test/containers/stages.py "$@"

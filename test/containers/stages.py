@@ -1,0 +1,42 @@
+"""Runs the stages of `make containers` or `make kubelet`, each in a process of its own. See run.sh."""
+
+import importlib
+import random
+import signal
+import subprocess
+import sys
+
+import image
+from support.story import run
+
+SUITES = {
+    "containers": {"image": "image", "classic": "image", "docker-run": "docker_stages", "compose": "docker_stages",
+                   "fly-one-region": "fly_stages", "fly-by-hand": "fly_stages", "fly-again": "fly_stages",
+                   "fly": "fly_stages"},
+    "kubelet": {"image": "image", "statefulset": "kubelet_stages", "kubeadm": "kubelet_stages",
+                "kubeadm-etcd": "kubelet_stages"},
+}
+
+
+def run_here(suite, stage):
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the story ends
+    function = getattr(importlib.import_module(SUITES[suite][stage]), stage.replace("-", "_"))
+    result = run(function, random.SystemRandom().randrange(10**9))
+    print(result, flush=True)
+    return result.startswith("ok")
+
+
+def main(suite, *stages):
+    if unknown := set(stages) - set(SUITES[suite]):
+        sys.exit(f"{suite}: no stage {', '.join(unknown)}; there are {', '.join(SUITES[suite])}")
+    stages = list(stages or SUITES[suite])
+    if not image.ARCHIVE.exists() and not {"image"} <= set(stages) and stages != ["classic"]:
+        stages.insert(0, "image")
+    if len(stages) == 1:
+        return run_here(suite, stages[0])
+    return all(subprocess.run([sys.executable, __file__, suite, stage], check=False).returncode == 0
+               for stage in stages)
+
+
+if __name__ == "__main__":
+    sys.exit(not main(*sys.argv[1:]))
