@@ -85,6 +85,7 @@ soak: build ## long runs: API stress, crashes, power cuts, damage, rude clients,
 	PHALANX_ROUNDS=200 /usr/bin/python3 test/integration/damage_random_test.py
 	PHALANX_ROUNDS=1 PHALANX_RUDE_SECONDS=3600 /usr/bin/python3 \
 	  test/integration/rude_client_test.py survives_all_of_them_at_once_and_can_be_emptied
+	/usr/bin/python3 test/integration/bootstrap_soak.py
 	/usr/bin/python3 test/integration/soak.py --runs 20 --seconds 300
 	/usr/bin/python3 test/integration/soak.py --holders --runs 10 --seconds 300
 
@@ -115,7 +116,7 @@ containers: programs ## run the image: both builders, docker run, Compose, deplo
 	cmake --build --preset release --target phalanx-history
 	test/containers/run.sh containers $(STAGES)
 
-kubelet: ## run the StatefulSet and kubeadm under a real kubelet; needs root; STAGES= selects
+kubelet: programs ## run the StatefulSet and kubeadm under a real kubelet; needs root; STAGES= selects
 	scripts/setup.sh test
 	test/containers/run.sh kubelet $(STAGES)
 
