@@ -38,30 +38,41 @@ void rpc_connections_read(struct node_connections *ret_connections);
 
 struct ssl_ctx_st; /* OpenSSL's SSL_CTX */
 
-/* PEM files, and whom a listener accepts. A text is unset if it is NULL or empty. */
+/* Certificates, and whom a connection accepts. A text is unset if it is NULL or empty. Each path may
+ * also be the PEM text itself (pki/pem.h). */
 struct rpc_tls {
     /* The certificate with any intermediate ones, and its key. A client may have neither. */
     const char *certificate_path;
     const char *key_path;
-    const char *ca_path; /* verifies the other side */
+    const char *ca_path; /* verifies the other side; unset: the system's CAs */
     /* A DNS name that is in the certificate of every node, whatever the node's address. Clients
      * expect it of servers, and only its holders may act as nodes. Unset: clients expect the host
      * that they have dialled, and every certificate may be a node's. */
     const char *server_name;
 
-    /* The rest applies to listeners. Lists have commas. */
+    /* These apply to listeners. */
     bool admits_uncertified;       /* a client needs no certificate */
     bool ignores_certificates;     /* and is not asked for one */
     bool admits_uncertified_nodes; /* nor does a node, unless there is a `server_name` */
-    const char *common_names;      /* a certificate needs one of them as its CN */
+
+    /* These apply to the other side, whoever connects. Lists have commas. */
+    const char *common_names; /* a certificate needs one of them as its CN */
     const char *hosts;    /* a certificate must be valid for one of these names or IP addresses */
     const char *crl_path; /* revoked certificates, PEM or DER */
     const char *ciphers;  /* of TLS 1.2, by their IANA names */
     bool refuses_tls_1_2;
     bool refuses_tls_1_3;
+
+    /* A node's own certificate must pass the checks of peers with the same settings. */
+    bool is_node;          /* the servers that it connects to must be nodes */
+    bool serves_peers;     /* peers verify it as a server's, */
+    const char *own_hosts; /* valid for one of these, unless there is a `server_name` */
+    bool dials_peers;      /* peers verify it as a client's */
+    bool is_alone;         /* neither happens before this process dials its first peer */
 };
 
-/* The last valid content of the files. A thread reloads them every second, for new connections.
+/* The last valid content of the files. A thread reloads them every second, for new connections. A
+ * certificate that peers would refuse never replaces one that they accept.
  * All functions may be called on any thread. */
 struct rpc_credentials;
 
@@ -74,7 +85,7 @@ MUST_USE enum status rpc_credentials_new(const struct rpc_tls *tls,
 /* After the servers and clients that use them. */
 void rpc_credentials_free(struct rpc_credentials *credentials);
 
-/* Checks the files in the same way, and does nothing else. */
+/* Checks the files in the same way, and also fails if peers would refuse the certificate. */
 MUST_USE enum status rpc_check_tls(const struct rpc_tls *tls,
                                    char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
 
@@ -82,7 +93,10 @@ struct rpc_credentials_status {
     const struct rpc_tls *tls;
     /* Since 1970: when the first certificate of the chain in use expires, or the last CA. */
     uint64_t expires_at_s;
-    char problem[RPC_PROBLEM_BYTES_MAX]; /* why the files cannot be reloaded; empty: they can */
+    uint64_t reloads_total;
+    char certificate[RPC_PROBLEM_BYTES_MAX]; /* describes the one in use */
+    char problem[RPC_PROBLEM_BYTES_MAX];     /* why the files cannot be reloaded; empty: they can */
+    char refusal[RPC_PROBLEM_BYTES_MAX]; /* why peers refuse the one in use; empty: they do not */
 };
 void rpc_credentials_read(struct rpc_credentials *credentials,
                           struct rpc_credentials_status *ret_status);
@@ -90,6 +104,18 @@ void rpc_credentials_read(struct rpc_credentials *credentials,
 /* A server context that enforces all of rpc_tls, for one connection. It has no ALPN callback.
  * The caller frees its reference. */
 struct ssl_ctx_st *rpc_credentials_ssl_context(struct rpc_credentials *credentials);
+
+/* TLS handshakes of this process that failed, in either direction. Any thread. */
+uint64_t rpc_tls_failures_total(void);
+
+/* Why a dial of nodes.h gets no link. */
+struct rpc_dial_problem {
+    char text[RPC_PROBLEM_BYTES_MAX]; /* "address: reason"; empty: none is known */
+    bool is_refusal;                  /* else the peer is unreachable */
+};
+struct rpc_dial;
+/* Any thread. NULL has no problem. */
+struct rpc_dial_problem rpc_dial_problem(struct rpc_dial *dial);
 
 /* ---- Outcomes ------------------------------------------------------------------------------ */
 

@@ -3,6 +3,7 @@
 #include "rpc/peer/link.h"
 #include "rpc/transport/channel.h"
 #include "rpc/transport/credentials.h"
+#include "rpc/transport/outcome.h"
 
 #include <grpc/support/time.h>
 #include <stdio.h>
@@ -13,8 +14,12 @@
 #define PAUSE_MS_MIN 20
 #define PAUSE_MS_MAX 400
 
-/* How often a link that cannot connect checks for other credentials. */
+/* How often a link that cannot connect checks for other credentials, and asks for the reason. */
 #define CREDENTIALS_MS 500
+
+/* gRPC tells why it cannot connect only to a call that does not wait for a connection. So a link
+ * that waits in vain is replaced by one such call from time to time. */
+enum asking { ASKING_NOT, ASKING_NEXT, ASKING_NOW };
 
 /*   idle -- woken or the pause is over --> linked -- the link is over --> pausing
  *                                                                            |
@@ -35,11 +40,12 @@ struct rpc_dial {
     char channel_address[ADDRESS_BYTES_MAX];
     struct rpc_link *link; /* NULL: pausing */
     unsigned pause_ms;
-    bool has_told; /* that it is refused */
+    enum asking asking;
 
     pthread_mutex_t lock;
     pthread_cond_t changed;
     char address[ADDRESS_BYTES_MAX];
+    struct rpc_dial_problem problem;
     bool has_moved;
     bool is_waking;
     bool is_stopping;
@@ -48,38 +54,62 @@ struct rpc_dial {
 
 static void go_on(struct rpc_dial *dial);
 
+/* ---- Why there is no link ------------------------------------------------------------------ */
+
+static void set_problem(struct rpc_dial *dial, const struct rpc_dial_problem *problem) {
+    pthread_mutex_lock(&dial->lock);
+    dial->problem = *problem;
+    pthread_mutex_unlock(&dial->lock);
+}
+
+struct rpc_dial_problem rpc_dial_problem(struct rpc_dial *dial) {
+    if (dial == NULL)
+        return (struct rpc_dial_problem){0};
+    pthread_mutex_lock(&dial->lock);
+    const struct rpc_dial_problem problem = dial->problem;
+    pthread_mutex_unlock(&dial->lock);
+    return problem;
+}
+
+/* Of a link that never came up. Logs each change of the reason. */
+static void note_end(struct rpc_dial *dial, const struct rpc_link *link) {
+    struct rpc_dial_problem problem;
+    char reason[RPC_PROBLEM_BYTES_MAX];
+    if (link->end.code == GRPC_STATUS_OK || link->end.code == GRPC_STATUS_CANCELLED)
+        return;
+    problem.is_refusal = rpc__connect_problem(&link->end, dial->credentials != NULL, reason);
+    snprintf(problem.text, sizeof problem.text, "%.200s: %.300s", link->dialled, reason);
+    if (strcmp(problem.text, dial->problem.text) != 0)
+        LOG_LINE(problem.is_refusal ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "cannot connect to a peer",
+                 log_text("address", link->dialled), log_text("reason", reason), LOG_END);
+    set_problem(dial, &problem);
+}
+
 /* ---- Opening ------------------------------------------------------------------------------- */
 
 static bool has_mark(const grpc_metadata_array *metadata) {
     return rpc__metadata_find(metadata, RPC__EXCHANGE_MARK).len > 0;
 }
 
-/* False: it ends. */
-static bool is_with_node(struct rpc_link *link) {
-    bool is_node = rpc__credentials_is_node(link->dial->credentials, link->grpc);
-    if (!is_node)
-        (void)grpc_call_cancel_with_status(link->grpc, GRPC_STATUS_PERMISSION_DENIED,
-                                           "the certificate there does not name a node", NULL);
-    return is_node;
-}
-
 static void on_opened(struct rpc__event *event, bool is_ok) {
     struct rpc_link *link = CONTAINER_OF(event, struct rpc_link, opened);
     link->is_opening = false;
-    if (is_ok && has_mark(&link->end.initial) && is_with_node(link)) {
+    if (is_ok && has_mark(&link->end.initial)) {
+        set_problem(link->dial, &(struct rpc_dial_problem){0});
         rpc__link_metadata_read(link, &link->end.initial);
         rpc__link_up(link);
     }
     rpc__link_go_on(link);
 }
 
-/* Waits for a connection as long as it takes. */
+/* Waits for a connection as long as it takes, unless it only asks why there is none. */
 static void start(struct rpc_link *link) {
     grpc_op end = rpc__await_end(&link->end);
     struct rpc__link_metadata metadata;
     grpc_op begin[2] = {rpc__link_metadata_init(link, &metadata), rpc__await_opening(&link->end)};
-    begin[0].flags =
-        GRPC_INITIAL_METADATA_WAIT_FOR_READY | GRPC_INITIAL_METADATA_WAIT_FOR_READY_EXPLICITLY_SET;
+    if (link->dial->asking != ASKING_NOW)
+        begin[0].flags = GRPC_INITIAL_METADATA_WAIT_FOR_READY |
+                         GRPC_INITIAL_METADATA_WAIT_FOR_READY_EXPLICITLY_SET;
     link->opened.run = on_opened;
     link->is_opening = true;
     rpc__batch_start(link->grpc, &end, 1, &link->closed);
@@ -109,27 +139,17 @@ static void pause_a_little(struct rpc_dial *dial, bool was_good) {
     rpc__timer_set(dial->queue, &dial->timer, dial->pause_ms);
 }
 
-/* Once, until it is let in. */
-static void tell_refusal(struct rpc_dial *dial, const struct rpc_link *link) {
-    bool is_refused = link->end.code == GRPC_STATUS_PERMISSION_DENIED;
-    if (is_refused && !dial->has_told) {
-        char address[ADDRESS_BYTES_MAX];
-        pthread_mutex_lock(&dial->lock);
-        snprintf(address, sizeof address, "%s", dial->address);
-        pthread_mutex_unlock(&dial->lock);
-        log_warn("a node and this one do not come together", log_text("address", address),
-                 log_bytes("reason", bytes_of(GRPC_SLICE_START_PTR(link->end.detail),
-                                              GRPC_SLICE_LENGTH(link->end.detail))));
-    }
-    dial->has_told = is_refused;
-}
-
 void rpc__dial_over(struct rpc_link *link) {
     struct rpc_dial *dial = link->dial;
     CHECK(dial->link == link);
     dial->link = NULL;
-    tell_refusal(dial, link);
-    pause_a_little(dial, atomic_load(&link->is_known));
+    if (!link->is_up)
+        note_end(dial, link);
+    if (dial->asking != ASKING_NOT && !link->is_up)
+        rpc__timer_set(dial->queue, &dial->timer, 0);
+    else
+        pause_a_little(dial, atomic_load(&link->is_known));
+    dial->asking = dial->asking == ASKING_NEXT ? ASKING_NOW : ASKING_NOT;
     go_on(dial);
 }
 
@@ -148,13 +168,17 @@ static void move(struct rpc_dial *dial, const char *address) {
         rpc__timer_set(dial->queue, &dial->timer, 0);
 }
 
+static bool has_failed(const struct rpc_dial *dial) {
+    return grpc_channel_check_connectivity_state(dial->channel, 0) ==
+           GRPC_CHANNEL_TRANSIENT_FAILURE;
+}
+
 /* During an upgrade the peer may have finished it already, so the two credentials take turns. */
 static struct rpc_credentials *next_credentials(const struct rpc_dial *dial) {
     struct rpc_credentials *preferred = rpc_server_dial_credentials(dial->server);
-    grpc_connectivity_state state = grpc_channel_check_connectivity_state(dial->channel, 0);
     if (!atomic_load(&dial->server->is_upgrading))
         return preferred;
-    if (dial->link == NULL || state != GRPC_CHANNEL_TRANSIENT_FAILURE)
+    if (dial->link == NULL || !has_failed(dial))
         return dial->credentials;
     return dial->credentials == preferred ? dial->server->dial_credentials : preferred;
 }
@@ -172,8 +196,12 @@ static void on_timer(struct rpc__timer *timer) {
         move(dial, address);
         return;
     }
-    if (dial->link == NULL)
+    if (dial->link == NULL) {
         open_link(dial);
+    } else if (dial->asking == ASKING_NOT && has_failed(dial)) {
+        dial->asking = ASKING_NEXT;
+        rpc_link_cancel(dial->link);
+    }
     rpc__timer_set(dial->queue, timer, CREDENTIALS_MS);
 }
 
@@ -244,6 +272,7 @@ enum status rpc_dial_new(struct rpc_server *server, const struct rpc_dial_config
     struct rpc_dial *dial = calloc(1, sizeof *dial);
     if (dial == NULL)
         return STATUS_NO_MEMORY;
+    rpc__credentials_expect_peers();
     dial->server = server;
     dial->queue = next_queue(server);
     dial->user = config->user;

@@ -37,6 +37,10 @@ static void target_of(const char *address, char *ret_target) {
 /* What gRPC's own estimate begins with. */
 #define WINDOW_BYTES (4 * MIB)
 
+static grpc_arg text_arg(const char *key, const char *text) {
+    return (grpc_arg){.type = GRPC_ARG_STRING, .key = (char *)key, .value.string = (char *)text};
+}
+
 grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *credentials,
                                const struct rpc__channel_config *config) {
     CHECK(rpc__address_is_valid(address));
@@ -63,19 +67,23 @@ grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *cred
         rpc__integer_arg(GRPC_ARG_ENABLE_HTTP_PROXY, 0),
         rpc__integer_arg(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
         /* Tells this version from those before: see rpc_stream_may_be_of_1_0(). */
-        {.type = GRPC_ARG_STRING,
-         .key = (char *)GRPC_ARG_PRIMARY_USER_AGENT_STRING,
-         .value.string = (char *)"phalanx"},
-        /* The last: only where there is a name. */
-        {.type = GRPC_ARG_STRING, .key = (char *)GRPC_SSL_TARGET_NAME_OVERRIDE_ARG},
+        text_arg(GRPC_ARG_PRIMARY_USER_AGENT_STRING, "phalanx"),
+        {.key = NULL}, /* room for the next two */
+        {.key = NULL},
     };
-    size_t count = sizeof args / sizeof args[0];
+    grpc_channel_args channel_args = {.num_args = sizeof args / sizeof args[0] - 2, .args = args};
+    struct address parts;
+    CHECK(address_split(address, &parts));
     const char *name = rpc__credentials_server_name(credentials);
-    args[count - 1].value.string = (char *)name;
-    grpc_channel_args channel_args = {.num_args = name != NULL ? count : count - 1, .args = args};
+    if (name == NULL && config->route != NULL) {
+        args[channel_args.num_args++] = text_arg(GRPC_ARG_DEFAULT_AUTHORITY, address);
+        name = parts.host;
+    }
+    if (name != NULL && credentials != NULL)
+        args[channel_args.num_args++] = text_arg(GRPC_SSL_TARGET_NAME_OVERRIDE_ARG, name);
     char target[3 * ADDRESS_BYTES_MAX + 8];
-    target_of(address, target);
-    grpc_channel_credentials *tls = rpc__channel_credentials_new(credentials);
+    target_of(config->route != NULL ? config->route : address, target);
+    grpc_channel_credentials *tls = rpc__channel_credentials_new(credentials, parts.host);
     grpc_channel *channel = grpc_channel_create(target, tls, &channel_args);
     grpc_channel_credentials_release(tls);
     CHECK(channel != NULL);

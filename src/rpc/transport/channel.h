@@ -17,6 +17,9 @@ struct rpc__channel_config {
     size_t receive_bytes_max; /* one message */
     /* Spares the pings by which gRPC sizes the window, and the wakeups that they cause. */
     bool has_fixed_window;
+    /* ip:port to connect to, in place of resolving the address; NULL: none. TLS and the server
+     * still get the address. */
+    const char *route;
 };
 
 /* host:port or [IPv6]:port. */

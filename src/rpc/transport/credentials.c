@@ -1,11 +1,16 @@
 #include "rpc/transport/credentials.h"
 
 #include "os/worker.h"
+#include "pki/pem.h"
+#include "rpc/transport/tls_client.h"
 #include "rpc/transport/tls_context.h"
+#include "rpc/transport/tls_failures.h"
 
 #include <grpc/grpc_security_constants.h>
+#include <grpc/support/alloc.h>
 #include <openssl/ssl.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -18,6 +23,7 @@ struct loaded {
     SSL_CTX *grpc;
     SSL_CTX *http;
     uint64_t expires_at_s;
+    char certificate[RPC__REASON_BYTES_MAX]; /* its description */
 };
 
 struct rpc_credentials {
@@ -26,7 +32,48 @@ struct rpc_credentials {
     struct worker worker; /* writes the fields below, under its mutex */
     struct loaded loaded;
     char problem[RPC_PROBLEM_BYTES_MAX];
+    char refusal[RPC_PROBLEM_BYTES_MAX];
 };
+
+static atomic_bool has_peers;
+
+/* ---- A node's own certificate -------------------------------------------------------------- */
+
+void rpc__credentials_expect_peers(void) {
+    atomic_store(&has_peers, true);
+}
+
+/* `host`: where a server was dialled. */
+static struct rpc__tls_rules rules_of(const struct rpc_tls *tls, bool is_server, const char *host) {
+    bool has_name = rpc__tls_is_set(tls->server_name);
+    const char *dialled = has_name ? tls->server_name : host;
+    return (struct rpc__tls_rules){.is_server = is_server,
+                                   .common_names = tls->common_names,
+                                   .hosts = tls->hosts,
+                                   .node_name = tls->is_node ? tls->server_name : NULL,
+                                   .dialled = is_server ? dialled : NULL};
+}
+
+/* Returns the verifier's error, and writes `ret_refusal` if there is one. */
+static int check_own(const struct rpc_tls *tls, const struct loaded *loaded,
+                     char ret_refusal[static RPC_PROBLEM_BYTES_MAX]) {
+    const struct rpc__tls_rules as_server = rules_of(tls, true, tls->own_hosts);
+    const struct rpc__tls_rules as_client = rules_of(tls, false, NULL);
+    const char *chain = loaded->files.data[RPC__TLS_CERTIFICATE];
+    char reason[RPC__REASON_BYTES_MAX];
+    int error = X509_V_OK;
+    if (tls->is_alone && !atomic_load(&has_peers))
+        return error;
+    if (tls->serves_peers)
+        error = rpc__tls_verify_pem(loaded->grpc, chain, &as_server, reason);
+    if (tls->dials_peers && error == X509_V_OK)
+        error = rpc__tls_verify_pem(loaded->grpc, chain, &as_client, reason);
+    if (error != X509_V_OK)
+        snprintf(ret_refusal, RPC_PROBLEM_BYTES_MAX,
+                 "peers would refuse %.200s: the certificate %s", pem_shown(tls->certificate_path),
+                 reason);
+    return error;
+}
 
 /* ---- Loading ------------------------------------------------------------------------------- */
 
@@ -48,6 +95,12 @@ static int ignore_server_name(SSL *ssl, int *alert, void *argument) {
     return SSL_TLSEXT_ERR_NOACK;
 }
 
+static int observe_hello(SSL *ssl, int *ret_alert, void *argument) {
+    (void)ret_alert, (void)argument;
+    rpc__tls_observe(ssl);
+    return SSL_CLIENT_HELLO_SUCCESS;
+}
+
 static void unload(struct loaded *loaded) {
     rpc__tls_files_close(&loaded->files);
     SSL_CTX_free(loaded->grpc);
@@ -62,20 +115,38 @@ static bool make_contexts(const struct rpc_tls *tls, struct loaded *loaded,
         return false;
     SSL_CTX_set_alpn_select_cb(loaded->grpc, select_h2, NULL);
     SSL_CTX_set_tlsext_servername_callback(loaded->grpc, ignore_server_name);
+    SSL_CTX_set_client_hello_cb(loaded->http, observe_hello, NULL);
     loaded->expires_at_s = rpc__tls_expires_at_s(&loaded->files);
+    rpc__tls_describe(loaded->files.data[RPC__TLS_CERTIFICATE], loaded->certificate);
     return true;
 }
 
+/* A new revocation list applies even if it revokes this node, because it may revoke others too. */
+static bool may_replace(const struct rpc_credentials *c, const struct loaded *next,
+                        char ret_problem[static RPC_PROBLEM_BYTES_MAX]) {
+    char refusal[RPC_PROBLEM_BYTES_MAX], ignored[RPC_PROBLEM_BYTES_MAX];
+    int error = check_own(&c->tls, next, refusal);
+    bool is_same = strcmp(next->certificate, c->loaded.certificate) == 0;
+    if (error == X509_V_OK || (error == X509_V_ERR_CERT_REVOKED && is_same) ||
+        check_own(&c->tls, &c->loaded, ignored) != X509_V_OK)
+        return true;
+    memcpy(ret_problem, refusal, sizeof refusal);
+    return false;
+}
+
 static void reload(struct rpc_credentials *c) {
-    char problem[RPC_PROBLEM_BYTES_MAX] = "";
+    char problem[RPC_PROBLEM_BYTES_MAX] = "", refusal[RPC_PROBLEM_BYTES_MAX] = "";
     struct loaded other = {0};
     static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER;
     pthread_mutex_lock(&one_at_a_time);
     bool is_renewed = rpc__tls_files_read(&c->tls, problem, &other.files) &&
                       !rpc__tls_files_equal(&other.files, &c->loaded.files) &&
-                      make_contexts(&c->tls, &other, problem);
+                      make_contexts(&c->tls, &other, problem) && may_replace(c, &other, problem);
+    if (is_renewed || c->refusal[0] != '\0') /* it may have become valid */
+        (void)check_own(&c->tls, is_renewed ? &other : &c->loaded, refusal);
     worker_lock(&c->worker);
     memcpy(c->problem, problem, sizeof problem);
+    memcpy(c->refusal, refusal, sizeof refusal);
     if (is_renewed) {
         struct loaded old = c->loaded;
         c->loaded = other;
@@ -94,18 +165,26 @@ static void *run(void *context) {
     return NULL;
 }
 
+static const char *system_bundle(void) {
+    const char *path = getenv(X509_get_default_cert_file_env());
+    return rpc__tls_is_set(path) ? path : X509_get_default_cert_file();
+}
+
 enum status rpc_credentials_new(const struct rpc_tls *tls,
                                 char ret_problem[static RPC_PROBLEM_BYTES_MAX],
                                 struct rpc_credentials **ret_credentials) {
     struct rpc_credentials *c = calloc(1, sizeof *c);
     CHECK(c != NULL);
     c->tls = *tls;
-    if (!rpc__tls_files_read(tls, ret_problem, &c->loaded.files) ||
+    if (!rpc__tls_is_set(tls->ca_path))
+        c->tls.ca_path = system_bundle();
+    if (!rpc__tls_files_read(&c->tls, ret_problem, &c->loaded.files) ||
         !make_contexts(&c->tls, &c->loaded, ret_problem)) {
         unload(&c->loaded);
         free(c);
         return STATUS_INVALID;
     }
+    (void)check_own(&c->tls, &c->loaded, c->refusal); /* there is no better one to use */
     worker_start(&c->worker, "certificates", run, c);
     *ret_credentials = c;
     return STATUS_OK;
@@ -123,7 +202,8 @@ enum status rpc_check_tls(const struct rpc_tls *tls,
                           char ret_problem[static RPC_PROBLEM_BYTES_MAX]) {
     struct loaded loaded = {0};
     bool is_valid = rpc__tls_files_read(tls, ret_problem, &loaded.files) &&
-                    make_contexts(tls, &loaded, ret_problem);
+                    make_contexts(tls, &loaded, ret_problem) &&
+ check_own(tls, &loaded, ret_problem) == X509_V_OK;
     unload(&loaded);
     return is_valid ? STATUS_OK : STATUS_INVALID;
 }
@@ -132,7 +212,10 @@ void rpc_credentials_read(struct rpc_credentials *c, struct rpc_credentials_stat
     worker_lock(&c->worker);
     ret_status->tls = &c->tls;
     ret_status->expires_at_s = c->loaded.expires_at_s;
+    ret_status->reloads_total = atomic_load(&c->generation);
+    memcpy(ret_status->certificate, c->loaded.certificate, sizeof c->loaded.certificate);
     memcpy(ret_status->problem, c->problem, sizeof c->problem);
+    memcpy(ret_status->refusal, c->refusal, sizeof c->refusal);
     worker_unlock(&c->worker);
 }
 
@@ -157,12 +240,11 @@ SSL_CTX *rpc_credentials_ssl_context(struct rpc_credentials *c) {
 
 static int on_client_hello(SSL *ssl, int *ret_alert, void *argument) {
     struct rpc_credentials *c = argument;
+    rpc__tls_observe(ssl);
     worker_lock(&c->worker);
     SSL_CTX *context = SSL_set_SSL_CTX(ssl, c->loaded.grpc);
     worker_unlock(&c->worker);
-    if (context == NULL ||
-        !SSL_set_min_proto_version(ssl, SSL_CTX_get_min_proto_version(context)) ||
-        !SSL_set_max_proto_version(ssl, SSL_CTX_get_max_proto_version(context))) {
+    if (context == NULL || !rpc__tls_copy_protocol(context, ssl)) {
         *ret_alert = SSL_AD_INTERNAL_ERROR;
         return SSL_CLIENT_HELLO_ERROR;
     }
@@ -217,12 +299,13 @@ void rpc__credentials_add_port(struct rpc_credentials *c, grpc_server *server,
 
 /* ---- Outgoing connections ------------------------------------------------------------------ */
 
-/* grpc_ssl_credentials_create() would refuse wildcards and subject names that 2.1 accepts. */
-grpc_channel_credentials *rpc__channel_credentials_new(struct rpc_credentials *c) {
+grpc_channel_credentials *rpc__channel_credentials_new(struct rpc_credentials *c, const char *host) {
     if (c == NULL)
         return grpc_insecure_credentials_create();
     grpc_tls_credentials_options *options = grpc_tls_credentials_options_create();
+    const struct rpc__tls_rules rules = rules_of(&c->tls, true, host);
     worker_lock(&c->worker);
+    rpc__tls_client_configure(options, c->loaded.grpc, &rules);
     rpc__grpc_use_certificates(options, c->loaded.files.data[RPC__TLS_CA], pair_of(c));
     worker_unlock(&c->worker);
     return grpc_tls_credentials_create(options);
@@ -260,6 +343,12 @@ static bool has_name(grpc_auth_context *context, const char *name) {
     return false;
 }
 
+static void report_pretender(grpc_call *call) {
+    char *peer = grpc_call_get_peer(call);
+    rpc__tls_report(peer, "the client calls as a peer, but its certificate does not name a node");
+    gpr_free(peer);
+}
+
 bool rpc__credentials_is_node(const struct rpc_credentials *c, grpc_call *call) {
     const char *name = rpc__credentials_server_name(c);
     if (c == NULL || (name == NULL && c->tls.admits_uncertified_nodes))
@@ -268,6 +357,8 @@ bool rpc__credentials_is_node(const struct rpc_credentials *c, grpc_call *call) 
     bool is_node =
         context != NULL && (name != NULL ? has_name(context, name) : has_shown_one(context));
     grpc_auth_context_release(context);
+    if (!is_node)
+        report_pretender(call);
     return is_node;
 }
 

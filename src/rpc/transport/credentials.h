@@ -12,17 +12,19 @@
 void rpc__credentials_add_port(struct rpc_credentials *credentials, grpc_server *server,
                                const char *address);
 
-/* For one channel; the caller's to release. They keep the files as they are now, so the channel has
+/* For one channel to `host`; the caller's to release. They keep the files as they are now, so the channel has
  * to be replaced before it reconnects if the generation has changed. */
-grpc_channel_credentials *rpc__channel_credentials_new(struct rpc_credentials *credentials);
+grpc_channel_credentials *rpc__channel_credentials_new(struct rpc_credentials *credentials, const char *host);
 uint64_t rpc__credentials_generation(const struct rpc_credentials *credentials);
 
 /* The name that every server's certificate carries; NULL: that of the host dialled. */
 const char *rpc__credentials_server_name(const struct rpc_credentials *credentials);
 
-/* Whether the other side, caller or called, may speak as a node. With TLS it needs a certificate,
- * and the name in it if there is one. The core would also take a wildcard's server for it, or a
- * subject's. */
+/* This process has a peer: see rpc_tls.is_alone. */
+void rpc__credentials_expect_peers(void);
+
+/* Whether a caller may speak as a node; if not, that is logged. With TLS it needs a certificate,
+ * and the name in it if there is one. */
 bool rpc__credentials_is_node(const struct rpc_credentials *credentials, grpc_call *call);
 
 /* The common name in the certificate of who calls; returns its length. 0: there is none, or it is

@@ -19,6 +19,14 @@
 #warning "adopt.c is untested with this gRPC: run rpc_server_test and tls_test.py before use"
 #endif
 
+/* Replaces the curves that gRPC sets, unless it is empty. With P-256 alone, TLS 1.2 refuses
+ * certificates on other curves. */
+#if PHALANX_GRPC_MINOR >= 83
+#define RPC__GRPC_CURVES ""
+#else
+#define RPC__GRPC_CURVES "P-256:X25519:P-384:P-521"
+#endif
+
 /* grpc_init(), with quiet logging and the fastest settings of this release. Call it before any
  * thread starts. GRPC_VERBOSITY, GRPC_TRACE and GRPC_EXPERIMENTS take precedence. */
 void rpc__grpc_init(void);

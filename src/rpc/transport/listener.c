@@ -5,6 +5,7 @@
 #include "os/logger.h"
 #include "os/thread.h"
 #include "rpc/transport/connections.h"
+#include "rpc/transport/tls_failures.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -181,6 +182,8 @@ static bool look(struct rpc__listener *listener, int fd, enum rpc__protocol *ret
         return len < 0 && (errno == EAGAIN || errno == EINTR);
     struct bytes first = bytes_of(listener->first, (size_t)len);
     *ret_protocol = is_tls(listener) ? rpc__protocol_of_tls(first) : rpc__protocol_of(first);
+    if (is_tls(listener) && *ret_protocol != RPC__PROTOCOL_OPEN)
+        rpc__tls_announce(fd, first);
     return true;
 }
 

@@ -2,6 +2,7 @@
 #include "rpc/transport/outcome.h"
 
 #include "rpc/transport/metadata.h"
+#include "rpc/transport/tls_client.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -96,6 +97,17 @@ void rpc__outcome_set_detail(struct rpc_outcome *ret_outcome, struct bytes detai
     keep_printable(ret_outcome->detail);
 }
 
+/* The core's introduction to our verifier's reason would leave no room for the reason. */
+static void read_detail(grpc_slice slice, struct rpc_outcome *ret_outcome) {
+    char text[4 * sizeof ret_outcome->detail];
+    slice_copy(slice, text, sizeof text);
+    char *introduction = strstr(text, "Custom verification check failed");
+    const char *reason = introduction != NULL ? strstr(introduction, RPC__SERVER_REFUSED) : NULL;
+    if (reason != NULL)
+        memmove(introduction, reason, strlen(reason) + 1);
+    rpc__outcome_set_detail(ret_outcome, bytes_of_text(text));
+}
+
 void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_outcome) {
     ret_outcome->code = (enum rpc_code)end->code;
     ret_outcome->is_not_applied = false;
@@ -103,13 +115,55 @@ void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_
     ret_outcome->detail[0] = '\0';
     ret_outcome->index = 0;
     read_trailing(&end->trailing, ret_outcome);
-    rpc__outcome_set_detail(ret_outcome, bytes_of(GRPC_SLICE_START_PTR(end->detail),
-                                                  GRPC_SLICE_LENGTH(end->detail)));
+    read_detail(end->detail, ret_outcome);
     ret_outcome->is_not_applied |= was_never_sent(ret_outcome);
     ret_outcome->is_cut_off = was_cut_off(ret_outcome);
     if (ret_outcome->is_cut_off)
         snprintf(ret_outcome->detail, sizeof ret_outcome->detail,
                  "the connection was lost before the answer came");
+}
+
+#define COMPARE ". Compare CLUSTER_KEY and the TLS settings, and see the log there"
+
+static const struct cause {
+    const char *words; /* in gRPC's text */
+    const char *explanation;
+    bool is_network;
+} causes[] = {
+    {"DNS resolution failed", "DNS look-up failed", true},
+    {"errors resolving", "DNS look-up failed", true},
+    {"Connection refused", "connection refused", true},
+    {"unreachable", "network unreachable", true},
+    {"No route to host", "no route to host", true},
+    {"imed out", "connection timed out", true},
+    {"imeout", "connection timed out", true},
+    {"wrong version number", "the peer does not use TLS" COMPARE, false},
+    {"http1.x server", "the port serves HTTP, not peers", false},
+};
+
+static struct cause cause_of(const struct rpc_outcome *outcome, bool has_tls) {
+    const char *refusal = strstr(outcome->detail, RPC__SERVER_REFUSED);
+    if (refusal != NULL)
+        return (struct cause){.explanation = refusal};
+    for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++)
+        if (strstr(outcome->detail, causes[i].words) != NULL)
+            return causes[i];
+    if (!was_never_sent(outcome))
+        return (struct cause){.explanation = outcome->detail,
+                              .is_network = outcome->code == RPC_UNAVAILABLE};
+    return (struct cause){
+        .explanation = has_tls ? "the peer closed the connection: it may refuse this node's TLS "
+                                 "certificate, or use no TLS" COMPARE
+                               : "the peer closed the connection: it may require TLS" COMPARE};
+}
+
+bool rpc__connect_problem(const struct rpc__call_end *end, bool has_tls,
+                          char ret_problem[static RPC_PROBLEM_BYTES_MAX]) {
+    struct rpc_outcome outcome;
+    rpc__outcome_fill(end, &outcome);
+    struct cause cause = cause_of(&outcome, has_tls);
+    snprintf(ret_problem, RPC_PROBLEM_BYTES_MAX, "%s", cause.explanation);
+    return !cause.is_network;
 }
 
 void rpc__outcome_set(struct rpc_outcome *ret_outcome, enum rpc_code code, bool is_not_applied,

@@ -9,6 +9,11 @@
 /* What became of a call that has ended. */
 void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_outcome);
 
+/* Why a call got no connection or was refused, in an operator's terms. The text stays the same
+ * while the cause does. True: it is a refusal, not an outage. */
+bool rpc__connect_problem(const struct rpc__call_end *end, bool has_tls,
+                          char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
+
 /* An outcome of our own making. */
 void rpc__outcome_set(struct rpc_outcome *ret_outcome, enum rpc_code code, bool is_not_applied,
                       const char *detail);

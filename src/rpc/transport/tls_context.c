@@ -1,5 +1,11 @@
 #include "rpc/transport/tls_context.h"
 
+#include "pki/pem.h"
+#include "rpc/transport/grpc_release.h"
+#include "rpc/transport/tls_failures.h"
+#include "rpc/transport/tls_verify.h"
+
+#include <errno.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/rand.h>
@@ -8,11 +14,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 
-#define FILE_BYTES_MAX (64 * MIB)
-#define ITEM_BYTES_MAX 256
 #define CIPHERS_BYTES_MAX 4096
 
 /* Forward secrecy and AEAD, as HTTP/2 requires. */
@@ -25,30 +28,15 @@ static const char *path_of(const struct rpc_tls *tls, enum rpc__tls_file file) {
     return paths[file];
 }
 
-static char *read_file(const char *path, size_t *ret_len) {
-    struct stat about;
-    if (stat(path, &about) != 0 || !S_ISREG(about.st_mode) ||
-        (size_t)about.st_size > FILE_BYTES_MAX)
-        return NULL;
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return NULL;
-    char *data = calloc((size_t)about.st_size + 1, 1);
-    if (data != NULL)
-        *ret_len = fread(data, 1, (size_t)about.st_size, file);
-    (void)fclose(file); /* it was only read */
-    return data;
-}
-
 bool rpc__tls_files_read(const struct rpc_tls *tls, char ret_problem[static RPC_PROBLEM_BYTES_MAX],
                          struct rpc__tls_files *ret_files) {
     struct rpc__tls_files files = {0};
     for (enum rpc__tls_file i = 0; i < RPC__TLS_FILES; i++) {
         if (!rpc__tls_is_set(path_of(tls, i)))
             continue;
-        files.data[i] = read_file(path_of(tls, i), &files.len[i]);
+        files.data[i] = pem_read(path_of(tls, i), &files.len[i]);
         if (files.data[i] == NULL) {
-            snprintf(ret_problem, RPC_PROBLEM_BYTES_MAX, "%.400s cannot be read", path_of(tls, i));
+            snprintf(ret_problem, RPC_PROBLEM_BYTES_MAX, "%.400s cannot be read: %s", pem_shown(path_of(tls, i)), strerror(errno));
             rpc__tls_files_close(&files);
             return false;
         }
@@ -65,11 +53,8 @@ bool rpc__tls_files_equal(const struct rpc__tls_files *a, const struct rpc__tls_
 }
 
 void rpc__tls_files_close(struct rpc__tls_files *files) {
-    for (size_t i = 0; i < RPC__TLS_FILES; i++) {
-        if (files->data[i] != NULL)
-            explicit_bzero(files->data[i], files->len[i]);
-        free(files->data[i]);
-    }
+    for (size_t i = 0; i < RPC__TLS_FILES; i++)
+        pem_free(files->data[i], files->len[i]);
 }
 
 /* ---- Their content ------------------------------------------------------------------------- */
@@ -82,28 +67,11 @@ static bool has_read_all(void) {
     return ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
 }
 
-/* NULL: there is none, or one is invalid. Stops at a zero, as gRPC does. */
-static STACK_OF(X509) * parse_certificates(const char *pem) {
-    STACK_OF(X509) *all = sk_X509_new_null();
-    BIO *bio = BIO_new_mem_buf(pem != NULL ? pem : "", -1);
-    X509 *certificate;
-    CHECK(all != NULL && bio != NULL);
-    while ((certificate = PEM_read_bio_X509_AUX(bio, NULL, NULL, no_passphrase)) != NULL)
-        CHECK(sk_X509_push(all, certificate) > 0);
-    bool is_valid = has_read_all() && sk_X509_num(all) > 0;
-    BIO_free(bio);
-    ERR_clear_error();
-    if (is_valid)
-        return all;
-    sk_X509_pop_free(all, X509_free);
-    return NULL;
-}
-
 /* Each returns what is wrong with the file, or NULL. */
 typedef const char *file_user(SSL_CTX *context, struct bytes file);
 
 static const char *use_certificate(SSL_CTX *context, struct bytes file) {
-    STACK_OF(X509) *chain = parse_certificates((const char *)file.data);
+    STACK_OF(X509) *chain = rpc__tls_parse_certificates((const char *)file.data);
     if (chain == NULL)
         return "holds no certificate in PEM, or an incomplete one";
     X509 *leaf = sk_X509_shift(chain);
@@ -129,7 +97,7 @@ static const char *use_key(SSL_CTX *context, struct bytes file) {
 }
 
 static const char *use_ca(SSL_CTX *context, struct bytes file) {
-    STACK_OF(X509) *all = parse_certificates((const char *)file.data);
+    STACK_OF(X509) *all = rpc__tls_parse_certificates((const char *)file.data);
     bool is_valid = all != NULL;
     for (int i = 0; is_valid && i < sk_X509_num(all); i++)
         is_valid =
@@ -169,7 +137,7 @@ static uint64_t end_of(const X509 *certificate) {
 }
 
 static uint64_t expiry_of(const char *pem, bool wants_last) {
-    STACK_OF(X509) *all = parse_certificates(pem);
+    STACK_OF(X509) *all = rpc__tls_parse_certificates(pem);
     uint64_t found = UINT64_MAX;
     for (int i = 0; i < sk_X509_num(all); i++) {
         uint64_t end = end_of(sk_X509_value(all, i));
@@ -188,78 +156,20 @@ uint64_t rpc__tls_expires_at_s(const struct rpc__tls_files *files) {
 
 /* ---- Who is accepted ----------------------------------------------------------------------- */
 
-/* Takes the next item of a list, without the spaces around it. False: there is none. */
-static bool take_item(const char **list, char ret_item[static ITEM_BYTES_MAX]) {
-    const char *item = *list + strspn(*list, ", ");
-    size_t len = strcspn(item, ",");
-    *list = item + len;
-    while (len > 0 && item[len - 1] == ' ')
-        len--;
-    snprintf(ret_item, ITEM_BYTES_MAX, "%.*s", (int)len, item);
-    return len > 0;
-}
-
-static bool has_common_name(X509 *certificate, const char *name) {
-    const X509_NAME *subject = X509_get_subject_name(certificate);
-    int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-    if (at < 0)
-        return false;
-    uint8_t *text = NULL;
-    int len =
-        ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
-    bool is_equal = len > 0 && bytes_equal(bytes_of(text, (size_t)len), bytes_of_text(name));
-    OPENSSL_free(text);
-    return is_equal;
-}
-
-static bool has_host(X509 *certificate, const char *host) {
-    unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
-    return X509_check_ip_asc(certificate, host, 0) == 1 ||
-           X509_check_host(certificate, host, 0, flags, NULL) == 1;
-}
-
-static bool is_listed(X509 *certificate, const char *list,
-                      bool (*matches)(X509 *certificate, const char *item)) {
-    char item[ITEM_BYTES_MAX];
-    if (!rpc__tls_is_set(list))
-        return true;
-    while (take_item(&list, item))
-        if (matches(certificate, item))
-            return true;
-    return false;
-}
-
-/* OpenSSL's own check would refuse everybody once the list is outdated, and everybody of a CA that
- * has no list. */
-static bool is_revoked(X509_STORE_CTX *store, X509 *certificate) {
-    STACK_OF(X509_CRL) *lists = X509_STORE_CTX_get1_crls(store, X509_get_issuer_name(certificate));
-    bool is_found = false;
-    for (int i = 0; i < sk_X509_CRL_num(lists) && !is_found; i++)
-        is_found = X509_CRL_get0_by_cert(sk_X509_CRL_value(lists, i), NULL, certificate) == 1;
-    sk_X509_CRL_pop_free(lists, X509_CRL_free);
-    return is_found;
-}
-
-static int verify(X509_STORE_CTX *store, void *argument) {
+static int verify_client(X509_STORE_CTX *store, void *argument) {
     const struct rpc_tls *tls = argument;
-    if (X509_verify_cert(store) != 1)
-        return 0;
-    STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
-    X509 *leaf = X509_STORE_CTX_get0_cert(store);
-    int error = X509_V_OK;
-    if (!is_listed(leaf, tls->common_names, has_common_name) ||
-        !is_listed(leaf, tls->hosts, has_host))
-        error = X509_V_ERR_CERT_REJECTED;
-    for (int i = 0; i < sk_X509_num(chain); i++)
-        if (is_revoked(store, sk_X509_value(chain, i)))
-            error = X509_V_ERR_CERT_REVOKED;
-    X509_STORE_CTX_set_error(store, error);
-    return error == X509_V_OK;
+    const struct rpc__tls_rules rules = {.common_names = tls->common_names, .hosts = tls->hosts};
+    char reason[RPC__REASON_BYTES_MAX];
+    if (rpc__tls_verify(store, &rules, reason) == X509_V_OK)
+        return 1;
+    rpc__tls_refuse_certificate(
+        X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()), reason);
+    return 0;
 }
 
 /* OpenSSL's name for a cipher suite; NULL: it has none. */
 static const char *cipher_of(const char *iana_name) {
-    char name[ITEM_BYTES_MAX + sizeof "_SHA256"];
+    char name[RPC__ITEM_BYTES_MAX + sizeof "_SHA256"];
     const char *last = strrchr(iana_name, '_'); /* Go also spells ChaCha20's without the hash */
     bool is_short = last != NULL && strcmp(last, "_POLY1305") == 0;
     snprintf(name, sizeof name, "%s%s", iana_name, is_short ? "_SHA256" : "");
@@ -269,8 +179,8 @@ static const char *cipher_of(const char *iana_name) {
 
 /* etcd accepts RC4 and 3DES, which OpenSSL is built without. They are left out. */
 static bool check_ciphers(const char *list, char ret_problem[static RPC_PROBLEM_BYTES_MAX]) {
-    char item[ITEM_BYTES_MAX];
-    while (list != NULL && take_item(&list, item)) {
+    char item[RPC__ITEM_BYTES_MAX];
+    while (list != NULL && rpc__tls_take_item(&list, item)) {
         if (cipher_of(item) == NULL && !strstr(item, "_RC4_") && !strstr(item, "_3DES_")) {
             snprintf(ret_problem, RPC_PROBLEM_BYTES_MAX, "%s is not a known cipher suite", item);
             return false;
@@ -279,16 +189,21 @@ static bool check_ciphers(const char *list, char ret_problem[static RPC_PROBLEM_
     return true;
 }
 
+static void add_cipher(char names[static CIPHERS_BYTES_MAX], const char *name) {
+    size_t len = strlen(names);
+    if (strncmp(name, "TLS_", 4) != 0) /* those are of TLS 1.3 */
+        snprintf(names + len, CIPHERS_BYTES_MAX - len, "%s:", name);
+}
+
 /* False: the list leaves no cipher suite for TLS 1.2. */
 static bool set_ciphers(SSL_CTX *context, const char *list) {
-    char names[CIPHERS_BYTES_MAX] = "", item[ITEM_BYTES_MAX];
+    char names[CIPHERS_BYTES_MAX] = "", item[RPC__ITEM_BYTES_MAX];
     if (!rpc__tls_is_set(list))
         return SSL_CTX_set_cipher_list(context, CIPHERS_DEFAULT) == 1;
-    while (take_item(&list, item)) {
+    while (rpc__tls_take_item(&list, item)) {
         const char *known = cipher_of(item);
-        size_t len = strlen(names);
-        if (known != NULL && strncmp(known, "TLS_", 4) != 0) /* those are of TLS 1.3 */
-            snprintf(names + len, sizeof names - len, "%s:", known);
+        if (known != NULL)
+            add_cipher(names, known);
     }
     return SSL_CTX_set_cipher_list(context, names) == 1;
 }
@@ -304,7 +219,7 @@ static void set_policy(SSL_CTX *context, const struct rpc_tls *tls) {
                        NULL);
     if (tls->admits_uncertified && tls->ignores_certificates)
         SSL_CTX_set_verify(context, SSL_VERIFY_NONE, NULL);
-    SSL_CTX_set_cert_verify_callback(context, verify, (void *)tls);
+    SSL_CTX_set_cert_verify_callback(context, verify_client, (void *)tls);
     /* A resumed session skips verification, so none may outlive the files that verified it. */
     uint8_t id[SSL_MAX_SID_CTX_LENGTH];
     CHECK(RAND_bytes(id, sizeof id) == 1);
@@ -325,11 +240,23 @@ SSL_CTX *rpc__tls_context_new(const struct rpc_tls *tls, const struct rpc__tls_f
             problem =
                 users[i](context, (struct bytes){(const uint8_t *)files->data[i], files->len[i]});
         if (problem != NULL)
-            snprintf(ret_problem, RPC_PROBLEM_BYTES_MAX, "%.400s %s", path_of(tls, i), problem);
+            snprintf(ret_problem, RPC_PROBLEM_BYTES_MAX, "%.400s %s", pem_shown(path_of(tls, i)), problem);
     }
     ERR_clear_error();
     if (problem == NULL)
         return context;
     SSL_CTX_free(context);
     return NULL;
+}
+
+bool rpc__tls_copy_protocol(SSL_CTX *context, SSL *ssl) {
+    char names[CIPHERS_BYTES_MAX] = "";
+    STACK_OF(SSL_CIPHER) *ciphers = SSL_CTX_get_ciphers(context);
+    long version_min = SSL_CTX_get_min_proto_version(context);
+    for (int i = 0; i < sk_SSL_CIPHER_num(ciphers); i++)
+        add_cipher(names, SSL_CIPHER_get_name(sk_SSL_CIPHER_value(ciphers, i)));
+    return SSL_set_min_proto_version(ssl, version_min) &&
+           SSL_set_max_proto_version(ssl, SSL_CTX_get_max_proto_version(context)) &&
+           (version_min == TLS1_3_VERSION || SSL_set_cipher_list(ssl, names)) &&
+           (RPC__GRPC_CURVES[0] == '\0' || SSL_set1_groups_list(ssl, RPC__GRPC_CURVES));
 }

@@ -34,6 +34,10 @@ struct ssl_ctx_st *rpc__tls_context_new(const struct rpc_tls *tls,
                                         const struct rpc__tls_files *files,
                                         char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
 
+/* Gives one of gRPC's connections the versions and cipher suites of `context`, and all curves. */
+struct ssl_st;
+MUST_USE bool rpc__tls_copy_protocol(struct ssl_ctx_st *context, struct ssl_st *ssl);
+
 /* As in rpc_credentials_status. */
 uint64_t rpc__tls_expires_at_s(const struct rpc__tls_files *files);
 

@@ -1,0 +1,29 @@
+/* Counts TLS handshakes that fail, and logs those of incoming connections with their address and
+ * reason. Whoever makes an outgoing connection gets the reason as the status of its call. All
+ * functions may be called on any thread. */
+#ifndef PHALANX_RPC_TRANSPORT_TLS_FAILURES_H
+#define PHALANX_RPC_TRANSPORT_TLS_FAILURES_H
+
+#include "base/bytes.h"
+
+#include <stdbool.h>
+
+struct ssl_st;
+
+/* gRPC runs TLS over memory, so OpenSSL does not know the socket. The listener therefore announces
+ * each connection with its `first` bytes, and the ClientHello's random value identifies it later. */
+void rpc__tls_announce(int fd, struct bytes first);
+
+/* In the ClientHello callback: reports this handshake unless it completes. */
+void rpc__tls_observe(struct ssl_st *ssl);
+/* Explains why an observed handshake is about to fail: "the certificate" and `reason`. */
+void rpc__tls_refuse_certificate(struct ssl_st *ssl, const char *reason);
+
+/* A connection uses TLS on a plaintext port, or the reverse. */
+void rpc__tls_report_scheme(int fd, bool has_tls);
+/* Any other refusal of an incoming connection from `address`, host:port. */
+void rpc__tls_report(const char *address, const char *reason);
+
+void rpc__tls_count_outgoing(void);
+
+#endif

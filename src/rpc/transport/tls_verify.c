@@ -1,0 +1,273 @@
+#include "rpc/transport/tls_verify.h"
+
+#include "rpc/transport/tls_context.h"
+
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#define NAME_SHOWN_BYTES 80
+
+/* ---- Texts ----------------------------------------------------------------------------------- */
+
+bool rpc__tls_take_item(const char **list, char ret_item[static RPC__ITEM_BYTES_MAX]) {
+    const char *item = *list + strspn(*list, ", ");
+    size_t len = strcspn(item, ",");
+    *list = item + len;
+    while (len > 0 && item[len - 1] == ' ')
+        len--;
+    snprintf(ret_item, RPC__ITEM_BYTES_MAX, "%.*s", (int)len, item);
+    return len > 0;
+}
+
+STACK_OF(X509) * rpc__tls_parse_certificates(const char *pem) {
+    static char no_passphrase[] = "";
+    STACK_OF(X509) *all = sk_X509_new_null();
+    BIO *bio = BIO_new_mem_buf(pem != NULL ? pem : "", -1);
+    X509 *certificate;
+    CHECK(all != NULL && bio != NULL);
+    while ((certificate = PEM_read_bio_X509_AUX(bio, NULL, NULL, no_passphrase)) != NULL)
+        CHECK(sk_X509_push(all, certificate) > 0);
+    bool has_read_all = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+    BIO_free(bio);
+    ERR_clear_error();
+    if (has_read_all && sk_X509_num(all) > 0)
+        return all;
+    sk_X509_pop_free(all, X509_free);
+    return NULL;
+}
+
+/* Bytes that are not printable are escaped. */
+static const char *print_name(const X509_NAME *name, char text[static NAME_SHOWN_BYTES]) {
+    return X509_NAME_oneline(name, text, NAME_SHOWN_BYTES) != NULL ? text : "";
+}
+
+void rpc__tls_describe(const char *pem, char ret_text[static RPC__REASON_BYTES_MAX]) {
+    char subject[NAME_SHOWN_BYTES], issuer[NAME_SHOWN_BYTES], date[32] = "";
+    struct tm end;
+    STACK_OF(X509) *chain = rpc__tls_parse_certificates(pem);
+    ret_text[0] = '\0';
+    if (chain == NULL)
+        return;
+    X509 *leaf = sk_X509_value(chain, 0);
+    BIGNUM *number = ASN1_INTEGER_to_BN(X509_get0_serialNumber(leaf), NULL);
+    char *serial = number != NULL ? BN_bn2hex(number) : NULL;
+    if (ASN1_TIME_to_tm(X509_get0_notAfter(leaf), &end) == 1)
+        (void)strftime(date, sizeof date, "%F", &end); /* it fits */
+    snprintf(ret_text, RPC__REASON_BYTES_MAX, "subject %s, issuer %s, serial %.40s, expires %.10s",
+             print_name(X509_get_subject_name(leaf), subject),
+             print_name(X509_get_issuer_name(leaf), issuer), serial != NULL ? serial : "", date);
+    OPENSSL_free(serial);
+    BN_free(number);
+    sk_X509_pop_free(chain, X509_free);
+}
+
+/* ---- Names ----------------------------------------------------------------------------------- */
+
+typedef bool name_matcher(struct bytes name, const char *wanted);
+
+static bool is_identical(struct bytes name, const char *wanted) {
+    return bytes_equal(name, bytes_of_text(wanted));
+}
+
+static bool is_same_host(struct bytes name, const char *host) {
+    return name.len == strlen(host) && strncasecmp((const char *)name.data, host, name.len) == 0;
+}
+
+/* As gRPC matches a server's name: a final dot is optional, and a wildcard stands for one label,
+ * also before a single one. */
+static bool covers_host(struct bytes name, const char *host) {
+    char plain[RPC__ITEM_BYTES_MAX];
+    size_t len = strlen(host);
+    snprintf(plain, sizeof plain, "%.*s", (int)(len - (len > 0 && host[len - 1] == '.')), host);
+    if (name.len > 0 && name.data[name.len - 1] == '.')
+        name.len--;
+    const char *domain = strchr(plain, '.');
+    if (name.len > 2 && name.data[0] == '*' && domain != NULL && domain != plain)
+        return is_same_host(bytes_of(name.data + 1, name.len - 1), domain);
+    return is_same_host(name, plain);
+}
+
+static bool common_name_matches(X509 *certificate, name_matcher *matches, const char *wanted) {
+    const X509_NAME *subject = X509_get_subject_name(certificate);
+    int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    if (at < 0)
+        return false;
+    uint8_t *text = NULL;
+    int len =
+        ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+    bool is_match = len > 0 && matches(bytes_of(text, (size_t)len), wanted);
+    OPENSSL_free(text);
+    return is_match;
+}
+
+static bool dns_name_matches(X509 *certificate, name_matcher *matches, const char *wanted) {
+    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    bool is_match = false;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names) && !is_match; i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        is_match = name->type == GEN_DNS &&
+                   matches(bytes_of(ASN1_STRING_get0_data(name->d.dNSName),
+                                    (size_t)ASN1_STRING_length(name->d.dNSName)),
+                           wanted);
+    }
+    GENERAL_NAMES_free(names);
+    return is_match;
+}
+
+static bool is_anything(struct bytes name, const char *wanted) {
+    (void)name, (void)wanted;
+    return true;
+}
+
+static bool has_common_name(X509 *certificate, const char *name) {
+    return common_name_matches(certificate, is_identical, name);
+}
+
+static bool has_host(X509 *certificate, const char *host) {
+    unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
+    return X509_check_ip_asc(certificate, host, 0) == 1 ||
+           X509_check_host(certificate, host, 0, flags, NULL) == 1;
+}
+
+static bool has_node_name(X509 *certificate, const char *name) {
+    return dns_name_matches(certificate, is_same_host, name);
+}
+
+/* The subject counts only in a certificate without DNS names (RFC 6125, 6.4.4). */
+static bool serves_host(X509 *certificate, const char *dialled) {
+    char host[RPC__ITEM_BYTES_MAX];
+    snprintf(host, sizeof host, "%.*s", (int)strcspn(dialled, "%"), dialled); /* an IPv6 zone */
+    if (X509_check_ip_asc(certificate, host, 0) == 1)
+        return true;
+    return dns_name_matches(certificate, is_anything, "")
+               ? dns_name_matches(certificate, covers_host, host)
+               : common_name_matches(certificate, covers_host, host);
+}
+
+static bool is_listed(X509 *certificate, const char *list,
+                      bool (*matches)(X509 *certificate, const char *item)) {
+    char item[RPC__ITEM_BYTES_MAX];
+    if (!rpc__tls_is_set(list))
+        return true;
+    while (rpc__tls_take_item(&list, item))
+        if (matches(certificate, item))
+            return true;
+    return false;
+}
+
+static int check_names(X509 *leaf, const struct rpc__tls_rules *rules, char *ret_reason) {
+    const struct {
+        const char *list;
+        bool (*matches)(X509 *certificate, const char *item);
+        const char *failure;
+    } checks[] = {
+        {rules->node_name, has_node_name, "does not name a node: its SANs lack TLS_NAME"},
+        {rules->dialled, serves_host, "is not valid for the host name"},
+        {rules->common_names, has_common_name, "has none of the allowed common names"},
+        {rules->hosts, has_host, "has none of the allowed host names"},
+    };
+    char subject[NAME_SHOWN_BYTES];
+    for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
+        if (is_listed(leaf, checks[i].list, checks[i].matches))
+            continue;
+        snprintf(ret_reason, RPC__REASON_BYTES_MAX, "%s %.100s (subject %s)", checks[i].failure,
+                 checks[i].list, print_name(X509_get_subject_name(leaf), subject));
+        return X509_V_ERR_CERT_REJECTED;
+    }
+    return X509_V_OK;
+}
+
+/* ---- Chains ---------------------------------------------------------------------------------- */
+
+/* OpenSSL's own check would refuse everybody once the list is outdated, and everybody of a CA that
+ * has no list. */
+static bool is_revoked(X509_STORE_CTX *store, X509 *certificate) {
+    STACK_OF(X509_CRL) *lists = X509_STORE_CTX_get1_crls(store, X509_get_issuer_name(certificate));
+    bool is_found = false;
+    for (int i = 0; i < sk_X509_CRL_num(lists) && !is_found; i++)
+        is_found = X509_CRL_get0_by_cert(sk_X509_CRL_value(lists, i), NULL, certificate) == 1;
+    sk_X509_CRL_pop_free(lists, X509_CRL_free);
+    return is_found;
+}
+
+static int check_chain(X509_STORE_CTX *store) {
+    if (X509_verify_cert(store) != 1) {
+        int error = X509_STORE_CTX_get_error(store);
+        return error != X509_V_OK ? error : X509_V_ERR_UNSPECIFIED;
+    }
+    STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        X509_STORE_CTX_set_current_cert(store, sk_X509_value(chain, i));
+        if (is_revoked(store, sk_X509_value(chain, i)))
+            return X509_V_ERR_CERT_REVOKED;
+    }
+    return X509_V_OK;
+}
+
+static const char *failure_of(int error, bool is_server) {
+    switch (error) {
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+    case X509_V_ERR_CERT_SIGNATURE_FAILURE: return "is signed by a CA that is not trusted";
+    case X509_V_ERR_CERT_HAS_EXPIRED: return "has expired";
+    case X509_V_ERR_CERT_NOT_YET_VALID: return "is not valid yet";
+    case X509_V_ERR_CERT_REVOKED: return "is revoked";
+    case X509_V_ERR_INVALID_PURPOSE:
+        return is_server ? "lacks the key usage serverAuth" : "lacks the key usage clientAuth";
+    default: return NULL;
+    }
+}
+
+/* It names the certificate at fault, which may be a CA's. */
+static void explain_chain(X509_STORE_CTX *store, int error, bool is_server, char *ret_reason) {
+    char subject[NAME_SHOWN_BYTES], issuer[NAME_SHOWN_BYTES];
+    X509 *culprit = X509_STORE_CTX_get_current_cert(store);
+    if (culprit == NULL)
+        culprit = X509_STORE_CTX_get0_cert(store);
+    const char *failure = failure_of(error, is_server);
+    snprintf(ret_reason, RPC__REASON_BYTES_MAX, "%s%.60s (issuer %s, subject %s)",
+             failure != NULL ? "" : "is invalid: ",
+             failure != NULL ? failure : X509_verify_cert_error_string(error),
+             print_name(X509_get_issuer_name(culprit), issuer),
+             print_name(X509_get_subject_name(culprit), subject));
+}
+
+int rpc__tls_verify(X509_STORE_CTX *store, const struct rpc__tls_rules *rules,
+                    char ret_reason[static RPC__REASON_BYTES_MAX]) {
+    /* An intermediate CA, or the certificate itself, may be the trust anchor. */
+    X509_STORE_CTX_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
+    int error = check_chain(store);
+    if (error != X509_V_OK)
+        explain_chain(store, error, rules->is_server, ret_reason);
+    else
+        error = check_names(X509_STORE_CTX_get0_cert(store), rules, ret_reason);
+    X509_STORE_CTX_set_error(store, error);
+    return error;
+}
+
+int rpc__tls_verify_pem(SSL_CTX *context, const char *chain,
+                        const struct rpc__tls_rules *rules,
+                        char ret_reason[static RPC__REASON_BYTES_MAX]) {
+    STACK_OF(X509) *all = rpc__tls_parse_certificates(chain);
+    if (all == NULL) {
+        snprintf(ret_reason, RPC__REASON_BYTES_MAX, "is missing or malformed");
+        return X509_V_ERR_UNSPECIFIED;
+    }
+    X509_STORE_CTX *store = X509_STORE_CTX_new();
+    CHECK(store != NULL);
+    CHECK(X509_STORE_CTX_init(store, SSL_CTX_get_cert_store(context), sk_X509_value(all, 0), all));
+    CHECK(X509_STORE_CTX_set_default(store, rules->is_server ? "ssl_server" : "ssl_client"));
+    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(store),
+                                     SSL_CTX_get_security_level(context));
+    int error = rpc__tls_verify(store, rules, ret_reason);
+    X509_STORE_CTX_free(store);
+    sk_X509_pop_free(all, X509_free);
+    ERR_clear_error();
+    return error;
+}

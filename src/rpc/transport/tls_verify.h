@@ -1,0 +1,41 @@
+/* The one verifier of certificates. It judges clients and peers that connect, servers that this
+ * process connects to, and a node's own certificate before it is used. */
+#ifndef PHALANX_RPC_TRANSPORT_TLS_VERIFY_H
+#define PHALANX_RPC_TRANSPORT_TLS_VERIFY_H
+
+#include <openssl/ssl.h>
+#include <stdbool.h>
+
+#define RPC__REASON_BYTES_MAX ((size_t)256)
+
+/* What a certificate needs besides a valid chain to a trusted CA that revokes none of its links.
+ * Lists have commas. A rule is off if it is NULL or empty. */
+struct rpc__tls_rules {
+    bool is_server; /* its key usage, if it limits that, includes serverAuth; else clientAuth */
+    const char *common_names; /* one is its CN */
+    const char *hosts;        /* a SAN is valid for one */
+    const char *node_name;    /* a SAN is exactly this */
+    const char *dialled;      /* it is valid for one, as a server's */
+};
+
+/* Verifies the certificate in `store`, which knows the CAs and the purpose. Returns X509_V_OK, or
+ * an error that `ret_reason` explains, as what follows "the certificate". */
+int rpc__tls_verify(X509_STORE_CTX *store, const struct rpc__tls_rules *rules,
+                    char ret_reason[static RPC__REASON_BYTES_MAX]);
+
+/* Likewise for a chain in PEM, as `context` would in a handshake. */
+int rpc__tls_verify_pem(SSL_CTX *context, const char *chain,
+                        const struct rpc__tls_rules *rules,
+                        char ret_reason[static RPC__REASON_BYTES_MAX]);
+
+/* NULL: there is none, or one is invalid. Stops at a zero, as gRPC does. */
+STACK_OF(X509) * rpc__tls_parse_certificates(const char *pem);
+
+/* Subject, issuer, serial number and expiry of the first certificate, for the log. */
+void rpc__tls_describe(const char *pem, char ret_text[static RPC__REASON_BYTES_MAX]);
+
+#define RPC__ITEM_BYTES_MAX 256
+/* Takes the next item of a list, without the spaces around it. False: there is none. */
+bool rpc__tls_take_item(const char **list, char ret_item[static RPC__ITEM_BYTES_MAX]);
+
+#endif
