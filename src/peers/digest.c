@@ -67,6 +67,15 @@ static void put_archive(struct wire_writer *w, const struct node_archive *archiv
     wire_put_u64(w, archive->from_ms);
     wire_put_u64(w, archive->until_ms);
     wire_put_u64(w, archive->lag_ms);
+    wire_put_u8(w, archive->has_settings);
+    wire_put_u32(w, archive->writer);
+    wire_put_u64(w, archive->destination);
+    wire_put_u64(w, archive->base_id);
+    wire_put_u64(w, archive->verified_at_ms);
+    wire_put_u8(w, (uint8_t)archive->key_count);
+    for (size_t i = 0; i < archive->key_count; i++)
+        wire_put_u64(w, archive->key_ids[i]);
+    wire_put_text(w, archive->problem);
 }
 
 static void get_archive(struct wire_reader *r, struct node_archive *archive) {
@@ -75,6 +84,18 @@ static void get_archive(struct wire_reader *r, struct node_archive *archive) {
     archive->from_ms = wire_get_u64(r);
     archive->until_ms = wire_get_u64(r);
     archive->lag_ms = wire_get_u64(r);
+    if (r->len == 0) /* before 2.3 */
+        return;
+    archive->has_settings = wire_get_u8(r) != 0;
+    archive->writer = wire_get_u32(r);
+    archive->destination = wire_get_u64(r);
+    archive->base_id = wire_get_u64(r);
+    archive->verified_at_ms = wire_get_u64(r);
+    archive->key_count = wire_get_u8(r);
+    r->has_failed |= archive->key_count > NODE_ARCHIVE_KEYS_MAX;
+    for (size_t i = 0; i < archive->key_count && !r->has_failed; i++)
+        archive->key_ids[i] = wire_get_u64(r);
+    wire_get_text(r, archive->problem, sizeof archive->problem);
 }
 
 size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t capacity) {
