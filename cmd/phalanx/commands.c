@@ -229,6 +229,13 @@ const struct cli_command cli_commands[] = {
      "  phalanx backup export URL -prefix app/ -time '10m ago' | phalanx import\n"
      "Leases are left out. Needs space for the state in TMPDIR.\n" BACKUP_URL,
      1, 1, POINT | BIT(PREFIX) | BIT(HEX) | BIT(BASE64), cli_run_backup_export},
+    {"keygen", "", NULL, "print a new random key",
+     "For CLUSTER_KEY, GOSSIP_KEY or BACKUP_KEY. Needs no server.", 0, 0, 0, cli_run_keygen},
+    {"cert", "NAME", NULL, "issue a client certificate from the cluster key",
+     "Writes ca.pem, NAME.pem and NAME.key, for etcdctl or any gRPC client. Needs no server, only\n"
+     "PHALANX_CLUSTER_KEY or PHALANX_CLUSTER_KEY_FILE. NAME is the user once authentication is\n"
+     "enabled. The certificate expires after -ttl, by default 365d.",
+     1, 1, BIT(TTL) | BIT(DIR) | BIT(OUTPUT), cli_run_cert},
     {"login", "USER", NULL, "log in, and print a token for further commands",
      "  export PHALANX_TOKEN=$(phalanx login ann)\n"
      "Every server of the cluster takes the token, until 5 minutes after its last use there. "

@@ -85,6 +85,8 @@ enum cli_exit cli_run_backup_list(const struct cli_invocation *invocation);
 enum cli_exit cli_run_backup_verify(const struct cli_invocation *invocation);
 enum cli_exit cli_run_backup_restore(const struct cli_invocation *invocation);
 enum cli_exit cli_run_backup_export(const struct cli_invocation *invocation);
+enum cli_exit cli_run_keygen(const struct cli_invocation *invocation);
+enum cli_exit cli_run_cert(const struct cli_invocation *invocation);
 enum cli_exit cli_run_login(const struct cli_invocation *invocation);
 enum cli_exit cli_run_auth_enable(const struct cli_invocation *invocation);
 enum cli_exit cli_run_auth_disable(const struct cli_invocation *invocation);

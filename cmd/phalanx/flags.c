@@ -56,7 +56,8 @@ static double parse_ms(const char *text, double usual_ms) {
     const struct {
         const char *name;
         double ms;
-    } units[] = {{"", usual_ms}, {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}};
+    } units[] = {{"", usual_ms}, {"ms", 1},      {"s", 1000},
+                 {"m", 60000},   {"h", 3600000}, {"d", 86400000}};
     size_t digits = strspn(text, "0123456789.");
     char *end = NULL;
     double amount = strtod(text, &end);

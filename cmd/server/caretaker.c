@@ -2,13 +2,13 @@
 
 #include "os/clock.h"
 #include "os/logger.h"
+#include "os/signals.h"
 #include "os/worker.h"
+#include "pki/pem.h"
 #include "series/disk_trend.h"
 
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 /* Time between two checks of the directory. What is acknowledged in between may be lost. */
 #define DIRECTORY_MS 1000
@@ -22,8 +22,10 @@ struct caretaker {
     const struct credentials *credentials;
     struct store_directory *directory;
     struct worker worker;
-    uint64_t warned_ms;     /* when the log last told of certificates; 0: never */
-    uint64_t invalid_at_ms; /* when it last told of invalid files */
+    uint64_t warned_ms;                  /* when the log last told of certificates; 0: never */
+    uint64_t invalid_at_ms;              /* when it last told of invalid files */
+    char problem[RPC_PROBLEM_BYTES_MAX]; /* that it told */
+    uint64_t loads_logged[CREDENTIALS_USES];
     _Atomic bool has_invalid_certificates;
     _Atomic bool is_hurried;
     _Atomic uint64_t certificates_end_s; /* 0: there are none */
@@ -44,39 +46,60 @@ static void warn(struct caretaker *c, const struct rpc_tls *tls, uint64_t end_s)
     c->warned_ms = clock_ms();
     if (left_s == 0)
         log_error("a certificate has expired: no new connection succeeds",
-                  log_text("tls_cert", tls->certificate_path));
+                  log_text("tls_cert", pem_shown(tls->certificate_path)));
     else
         log_warn("a certificate expires soon: renew it in its place",
-                 log_u64("days_left", left_s / DAY_S), log_text("tls_cert", tls->certificate_path),
-                 log_text("tls_ca", tls->ca_path));
+                 log_u64("days_left", left_s / DAY_S),
+                 log_text("tls_cert", pem_shown(tls->certificate_path)),
+                 log_text("tls_ca", pem_shown(tls->ca_path)));
 }
 
-static void report_problem(struct caretaker *c, const char *problem, bool is_hurried) {
-    bool is_invalid = problem[0] != '\0';
-    bool was_invalid = atomic_exchange(&c->has_invalid_certificates, is_invalid);
-    if (was_invalid && !is_invalid)
+static void report_problem(struct caretaker *c, const struct rpc_credentials_status *status,
+                           bool is_hurried) {
+    bool is_refused = status->problem[0] == '\0' && status->refusal[0] != '\0';
+    const char *problem = is_refused ? status->refusal : status->problem;
+    bool is_new = strcmp(problem, c->problem) != 0;
+    atomic_store(&c->has_invalid_certificates, problem[0] != '\0');
+    memcpy(c->problem, problem, sizeof c->problem);
+    if (is_new && problem[0] == '\0')
         log_info("the certificates can be read again");
-    if (!is_invalid || (was_invalid && !is_hurried && clock_ms() < c->invalid_at_ms + INVALID_MS))
+    if (problem[0] == '\0' ||
+        (!is_new && !is_hurried && clock_ms() < c->invalid_at_ms + INVALID_MS))
         return;
     c->invalid_at_ms = clock_ms();
-    log_warn("the certificates cannot be read: the last valid ones stay in use",
-             log_text("problem", problem));
+    if (is_refused)
+        log_error("the certificate in use is invalid: replace it", log_text("problem", problem));
+    else
+        log_warn("the certificates cannot be read or used: the last valid ones stay in use",
+                 log_text("problem", problem));
+}
+
+static void report_load(struct caretaker *c, enum credentials_use use,
+                        const struct rpc_credentials_status *status) {
+    static const char *const uses[CREDENTIALS_USES] = {"client listener", "peer listener",
+                                                       "dialling"};
+    if (c->loads_logged[use] == status->reloads_total + 1)
+        return;
+    c->loads_logged[use] = status->reloads_total + 1;
+    log_info(status->reloads_total > 0 ? "TLS certificates reloaded" : "TLS certificates loaded",
+             log_text("use", uses[use]), log_text("certificate", status->certificate));
 }
 
 static void look_at_certificates(struct caretaker *c) {
     struct rpc_credentials_status status, first = {0}, invalid = {0};
-    for (size_t i = 0; i < CREDENTIALS_USES; i++) {
+    for (enum credentials_use i = 0; i < CREDENTIALS_USES; i++) {
         if (c->credentials->of[i] == NULL)
             continue;
         rpc_credentials_read(c->credentials->of[i], &status);
+        report_load(c, i, &status);
         if (first.tls == NULL || status.expires_at_s < first.expires_at_s)
             first = status;
-        if (status.problem[0] != '\0')
+        if (status.problem[0] != '\0' || status.refusal[0] != '\0')
             invalid = status;
     }
     if (first.tls == NULL)
         return;
-    report_problem(c, invalid.problem, atomic_exchange(&c->is_hurried, false));
+    report_problem(c, &invalid, atomic_exchange(&c->is_hurried, false));
     bool is_renewed =
         first.expires_at_s != atomic_exchange(&c->certificates_end_s, first.expires_at_s);
     if (is_renewed || c->warned_ms + DAY_S * 1000 <= clock_ms())
@@ -91,7 +114,7 @@ static void look_at_directory(struct caretaker *c) {
     log_error("the data directory was moved, removed or replaced: this node stops",
               log_text("data_dir", store_directory_path(c->directory)));
     atomic_store(&c->misses_directory, true);
-    CHECK(kill(getpid(), SIGTERM) == 0); /* stops as on any SIGTERM */
+    signals_stop();
 }
 
 static void look_at_disk(struct caretaker *c) {

@@ -4,7 +4,7 @@
  * - The data directory must stay in its place. If it was moved, removed or replaced, the next
  *   start would not find what is written now, so the server stops.
  * - Certificates expire. When less than CARETAKER_WARN_DAYS are left, the log warns at the start
- *   and once a day. It also warns while their files cannot be reloaded.
+ *   and once a day. It also reports each reload, and warns while the files are invalid.
  * - The disk fills up. */
 #ifndef PHALANX_SERVER_CARETAKER_H
 #define PHALANX_SERVER_CARETAKER_H
@@ -29,7 +29,7 @@ void caretaker_hurry(struct caretaker *caretaker);
 /* Fill in what was found last of the disk and the certificates. Any thread; does not wait. */
 void caretaker_read(const struct caretaker *caretaker, struct node_resources *resources);
 
-/* Whether TLS files are invalid, so that their last valid content is in use. Any thread. */
+/* Whether TLS files are invalid, or peers would refuse their certificate. Any thread. */
 bool caretaker_has_invalid_certificates(const struct caretaker *caretaker);
 
 /* Whether the data directory is not where it was. Any thread. */

@@ -2,6 +2,7 @@
 #ifndef PHALANX_SERVER_CREDENTIALS_H
 #define PHALANX_SERVER_CREDENTIALS_H
 
+#include "pki/pki.h"
 #include "rpc/rpc.h"
 #include "server/settings/settings.h"
 
@@ -14,11 +15,16 @@ enum credentials_use {
 
 struct credentials {
     struct rpc_credentials *of[CREDENTIALS_USES]; /* NULL: that use has no TLS */
+    struct gossip_keys gossip_keys;               /* GOSSIP_KEY, or else derived from CLUSTER_KEY */
+    /* Texts that `of` borrows. */
+    struct pki_identity issued; /* from CLUSTER_KEY, once in a process */
+    char own_hosts[4 * ADDRESS_BYTES_MAX];
 };
 
-/* The files and policy for one use, borrowed from the settings. False: it has no TLS. */
-bool credentials_describe(const struct settings *settings, enum credentials_use use,
-                          struct rpc_tls *ret_tls);
+/* What --check-config does: loads the files, and verifies this node's certificate as its peers
+ * would. STATUS_INVALID: `ret_problem` says why it fails. */
+MUST_USE enum status credentials_check(const struct settings *settings,
+                                       char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
 
 /* Loads them all, and logs a failure. credentials_close() follows in either case. */
 MUST_USE enum status credentials_init(struct credentials *credentials,

@@ -68,6 +68,10 @@ static enum status bind_rpc(struct server *s) {
     return status;
 }
 
+static bool has_debug_port(const struct settings *settings) {
+    return strcmp(settings->debug_address, "off") != 0;
+}
+
 static void put_host(struct text_writer *w, const char *text) {
     struct address address;
     text_put(w, ",");
@@ -81,7 +85,8 @@ static void find_hosts(const struct settings *settings, char hosts[DEBUG_HOSTS_B
     (void)gethostname(host, sizeof host); /* on failure it stays empty */
     text_put(&w, settings->debug_hosts);
     put_host(&w, settings->advertise_address);
-    put_host(&w, settings->debug_address);
+    if (has_debug_port(settings))
+        put_host(&w, settings->debug_address);
     put_host(&w, host);
     hosts[w.len] = '\0';
 }
@@ -92,7 +97,8 @@ static enum status bind_debug(struct server *s) {
     find_hosts(s->settings, hosts);
     snprintf(history_path, sizeof history_path, "%s/history", s->settings->data_dir);
     struct debug_server_config config = {
-        .address = s->settings->debug_address,
+        .address = has_debug_port(s->settings) ? s->settings->debug_address : NULL,
+        .is_probes_only = !s->settings->has_debug_pages,
         .region = s->settings->node_region,
         .hosts = hosts,
         .history_path = history_path,
@@ -184,7 +190,9 @@ static void find_addresses(struct server *s) {
     else
         find_address(settings->grpc_address, rpc_server_port(s->rpc), has_gossip, s->address);
     find_peer_address(s);
-    find_address(settings->debug_address, debug_server_port(s->debug), has_gossip, s->http_address);
+    if (has_debug_port(settings))
+        find_address(settings->debug_address, debug_server_port(s->debug), has_gossip,
+                     s->http_address);
 }
 
 enum status server__listen(struct server *s) {

@@ -392,6 +392,8 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     fill_gossip(s, now_ms);
     rpc_connections_read(&report->connections);
     report->has_invalid_certificates = caretaker_has_invalid_certificates(s->caretaker);
+    report->tls_refusals_total = rpc_tls_failures_total();
+    report->is_open_by_none = settings_lists_none(s->settings);
     if (s->replica)
         report->step_downs_total = replica_raft(s->replica)->step_downs_total;
     report->leader_changes_total = s->leader_changes_total;
@@ -401,12 +403,23 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     judge(s, status, now_ms);
 }
 
+static void explain_peers(struct server *s) {
+    char text[sizeof s->reporter.peer_problem] = "";
+    struct text_writer w = text_writer_of(text, sizeof text - 1);
+    peers_explain(s->peers, &w);
+    discovery_explain(s->discovery, &w);
+    CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
+    memcpy(s->reporter.peer_problem, text, sizeof text);
+    CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
+}
+
 void reporter_tend(struct server *s, uint64_t now_ms) {
     struct reporter *reporter = &s->reporter;
     struct node_status status;
     if (now_ms < reporter->due_ms)
         return;
     reporter->due_ms = now_ms + REPORT_MS;
+    explain_peers(s);
     server__read_status(s, &status);
     server__events_syncs(s);
     fill(s, &status, now_ms);
@@ -435,6 +448,7 @@ void server__read_status(void *context, struct node_status *ret_status) {
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
     *ret_status = s->status;
     server__read_lifecycle(s, ret_status);
+    memcpy(ret_status->peer_problem, s->reporter.peer_problem, sizeof ret_status->peer_problem);
     const struct scrubber *scrubber = s->scrubber;
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
     if (ret_status->uptime_ms != 0)

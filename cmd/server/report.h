@@ -37,7 +37,8 @@ struct reporter {
     struct report_window syncs;
     struct report_window applies;
     struct common_format format;
-    _Atomic bool is_cluster_full; /* as in node_status */
+    _Atomic bool is_cluster_full;                                     /* as in node_status */
+    char peer_problem[sizeof((struct node_status *)0)->peer_problem]; /* under status_mutex */
     struct findings findings;
     struct node_findings own;  /* what this node judges and tells the others */
     struct node_report report; /* being made */

@@ -111,7 +111,7 @@ static enum status start_peers(struct server *s) {
         .target_count = find_targets(s, targets),
         .members = s->summary.configuration,
         .keys = s->keys,
-        .is_guarded = s->keys.count > 0 || s->settings->tls_name[0] != '\0',
+        .is_guarded = settings_is_guarded(s->settings),
         .election_ms = settings_election_ms(s->settings),
         .log = s->log,
         .event_queue = &s->event_queue,
@@ -131,7 +131,7 @@ static enum status start_discovery(struct server *s) {
         .port_count = settings_gossips_here(settings) ? SEED_PORTS : 1,
         .tick_ms = settings->tick_ms,
         .region = settings->node_region,
-        .keys = settings->gossip_keys,
+        .keys = s->keys,
         .name_servers = settings->discovery_servers,
         .names = names,
         .name_count = seed_names_read(settings, names),
@@ -155,7 +155,7 @@ static enum status start_members(struct server *s) {
         .region = settings->node_region,
         .election_ms = settings_election_ms(settings),
         .learners_max = settings->learners_max,
-        .knows_nodes = settings->tls_name[0] != '\0' || settings->gossip_keys[0] != '\0',
+        .knows_nodes = settings_is_guarded(settings),
         .autopilot = {.expect = settings->bootstrap_expect,
                       .name_count = settings->peer_count,
                       .joins = settings->autopilot_joins,
@@ -202,9 +202,8 @@ enum status server__start(struct server *s) {
         status = server__listen(s);
     if (status != STATUS_OK)
         return status;
-    status = gossip_keys_parse(s->settings->gossip_keys, &s->keys);
-    if (status == STATUS_OK)
-        status = start_writers(s);
+    s->keys = s->credentials->gossip_keys;
+    status = start_writers(s);
     if (status == STATUS_OK)
         status = start_snapshots(s);
     if (status == STATUS_OK)

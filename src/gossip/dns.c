@@ -31,7 +31,6 @@ struct question {
     struct dns_name name;
     struct answer answer;
     bool is_open;
-    bool is_quiet;
     _Atomic int failure; /* c-ares's status of the last look-up; logged once */
 };
 
@@ -101,13 +100,13 @@ static void take_node(const struct ares_addrinfo_node *node, uint16_t port, stru
 }
 
 static void note_failure(struct question *question, int status) {
-    if (atomic_exchange(&question->failure, status) == ARES_SUCCESS && !question->is_quiet)
+    if (atomic_exchange(&question->failure, status) == ARES_SUCCESS)
         log_warn("a name cannot be looked up", log_text("name", question->name.host),
                  log_text("reason", ares_strerror(status)));
 }
 
 static void note_success(struct question *question) {
-    if (atomic_exchange(&question->failure, ARES_SUCCESS) != ARES_SUCCESS && !question->is_quiet)
+    if (atomic_exchange(&question->failure, ARES_SUCCESS) != ARES_SUCCESS)
         log_info("a name can be looked up again", log_text("name", question->name.host),
                  log_u64("addresses", question->answer.count));
 }
@@ -270,10 +269,8 @@ enum status dns_new(const struct dns_config *config, struct dns **ret_dns) {
         return STATUS_NO_MEMORY;
     dns->config = *config;
     snprintf(dns->name_servers, sizeof dns->name_servers, "%s", config->name_servers);
-    for (size_t i = 0; i < config->count; i++) {
+    for (size_t i = 0; i < config->count; i++)
         dns->questions[i].name = config->names[i];
-        dns->questions[i].is_quiet = config->is_quiet;
-    }
     CHECK(ares_library_init(ARES_LIB_INIT_ALL) == ARES_SUCCESS);
     if (dns->name_servers[0] != '\0' && !servers_are_sound(dns)) {
         ares_library_cleanup();

@@ -31,7 +31,6 @@ struct dns_config {
     const struct dns_name *names; /* copied */
     size_t count;                 /* 1 .. DNS_NAMES_MAX */
     const char *name_servers;     /* ip[:port], with commas; copied; empty: the system's */
-    bool is_quiet;                /* logs no failures */
     void *context;
     /* Called on the thread with all addresses of all names, sorted and each once: after the first
      * round, and whenever they have changed. Borrowed for the call. */

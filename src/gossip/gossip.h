@@ -318,6 +318,9 @@ MUST_USE enum status gossip_open(const struct gossip_keys *keys, struct bytes pa
                                  uint8_t ret_datagram[static GOSSIP_PACKET_BYTES_MAX],
                                  size_t *ret_len);
 
+/* Why gossip_open() refused `packet`, about its sender; NULL: it is no gossip at all. */
+const char *gossip_open_problem(const struct gossip_keys *keys, struct bytes packet);
+
 /* A tag that proves knowledge of a key outside of gossip too: keyed BLAKE2b, made with the first
  * key and checked with all. Without keys the tag is all zeros. Then, and with `none`, any tag fits. */
 #define GOSSIP_TAG_BYTES ((size_t)32)

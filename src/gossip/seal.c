@@ -120,6 +120,17 @@ enum status gossip_open(const struct gossip_keys *keys, struct bytes packet,
     return STATUS_INVALID;
 }
 
+const char *gossip_open_problem(const struct gossip_keys *keys, struct bytes packet) {
+    if (gossip__open_bytes(packet) == 0 || (packet.data[0] & ~GOSSIP_SEALED) != GOSSIP_VERSION)
+        return NULL;
+    if (!(packet.data[0] & GOSSIP_SEALED))
+        return "gossips without a key, and this node's CLUSTER_KEY or GOSSIP_KEY does not list "
+               "none";
+    return keys->count > 0
+               ? "gossips with a key that is not in this node's CLUSTER_KEY or GOSSIP_KEY"
+               : "gossips with a key, and this node has no CLUSTER_KEY or GOSSIP_KEY";
+}
+
 /* ---- Tags ------------------------------------------------------------------------------------ */
 
 static void make_tag(const uint8_t *key, struct bytes message,

@@ -128,7 +128,14 @@ static void take_accusation(struct peers_link *link) {
         handlers->on_rolled_back(handlers->context, link->name, verdict == HANDSHAKE_CONVICTED);
 }
 
+static void note_refusal(struct peers *peers, const char *name, const char *reason) {
+    peers__problem_note(&peers->refusal, "%s: %s", name, reason);
+    snprintf(peers->refused_name, sizeof peers->refused_name, "%s", name);
+}
+
 static void refuse(struct peers_link *link) {
+    if (link->handshake.state != HANDSHAKE_SELF)
+        note_refusal(link->peers, link->name, handshake_state_text(link->handshake.state));
     log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN, "connection refused",
               log_text("reason", handshake_state_text(link->handshake.state)),
               log_text("peer", link->name), log_hex("identity", link->handshake.peer),
@@ -179,6 +186,8 @@ static void report_connected(struct peers_link *link) {
     if (!is_connected(link->peers, link->peer))
         report_found(link);
     link->is_seen = true;
+    if (strcmp(link->name, link->peers->refused_name) == 0)
+        link->peers->refusal.until_at_ms = 0;
     peers__profile_send(link);
     handlers->on_connected(handlers->context, link->peer->id, link->peer->name,
                            link->handshake.heard.cluster_id);
@@ -378,6 +387,7 @@ static bool check_label(struct peers_link *link, const struct rpc_hello *hello) 
     }
     snprintf(peers->stranger, sizeof peers->stranger, "%.*s has CLUSTER=%.*s", (int)NAME_BYTES_MAX,
              hello->name, (int)NAME_BYTES_MAX, hello->cluster_label);
+    note_refusal(peers, hello->name, "it has another label in CLUSTER");
     log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN, "connection refused: the peer has another CLUSTER",
               log_text("label", hello->cluster_label), log_text("peer", hello->name),
               log_text("remote", rpc_link_remote(link->rpc)));
@@ -413,9 +423,11 @@ static bool has_room_for(struct peers_link *link, const struct rpc_hello *hello,
 
 static void take_hello(struct peers_link *link, const struct rpc_hello *hello,
                        enum handshake_seal seal) {
-    if (hello->refusal != RPC_REFUSAL_NONE)
+    if (hello->refusal != RPC_REFUSAL_NONE) {
+        note_refusal(link->peers, hello->name, hello->refusal_text);
         log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN, "a peer refuses this node",
                   log_text("reason", hello->refusal_text), log_text("peer", hello->name));
+    }
     if (!check_label(link, hello) || !has_room_for(link, hello, seal))
         return;
     snprintf(link->name, sizeof link->name, "%s", hello->name);

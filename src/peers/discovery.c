@@ -6,6 +6,7 @@
 #include "os/clock.h"
 #include "os/logger.h"
 #include "peers/packet_queue.h"
+#include "peers/problem.h"
 #include "runtime/callback.h"
 
 #include <errno.h>
@@ -26,7 +27,7 @@
 _Static_assert(GOSSIP_PACKET_BYTES_MAX == UDP_BYTES_MAX, "what is sealed is what is sent");
 _Static_assert(GOSSIP_SEEDS_MAX == DNS_ADDRESSES_MAX, "all that is looked up is asked");
 
-/* How often the log says that gossip's table is full. */
+/* How often the log says that gossip's table is full, or that keys differ. */
 #define REFUSED_LOG_MS 60000
 
 /* Results of DNS look-ups, on their way to the loop. */
@@ -42,7 +43,6 @@ struct discovery {
     struct discovery_config config;
     char label[NAME_BYTES_MAX];
     struct gossip_meta meta;
-    struct gossip_keys keys;
     struct gossip *machine;
     struct udp *udp;
     struct dns *dns;
@@ -56,6 +56,8 @@ struct discovery {
     struct packet_queue packet_queue;
     struct callback arrived;
     struct looked_up looked_up;
+    pthread_mutex_t mismatch_mutex;
+    struct peers_problem mismatch; /* of keys */
 };
 
 /* ---- From threads ---------------------------------------------------------------------------- */
@@ -63,12 +65,27 @@ struct discovery {
 static void take_packets(struct callback *event);
 static void take_seeds(struct callback *event);
 
+static void refuse_datagram(struct discovery *g, const struct gossip_address *from,
+                            struct bytes bytes) {
+    char address[GOSSIP_ADDRESS_TEXT_BYTES_MAX];
+    const char *reason = gossip_open_problem(&g->config.keys, bytes);
+    packet_queue_drop(&g->packet_queue);
+    if (reason == NULL)
+        return;
+    gossip_address_print(from, address);
+    CHECK(pthread_mutex_lock(&g->mismatch_mutex) == 0);
+    peers__problem_note(&g->mismatch, "%s %s", address, reason);
+    CHECK(pthread_mutex_unlock(&g->mismatch_mutex) == 0);
+    log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN, "gossip refused: the keys differ",
+              log_text("remote", address), log_text("reason", reason));
+}
+
 /* On the socket's thread. What no key decrypts is dropped here. */
 static void on_datagram(void *context, const struct gossip_address *from, struct bytes bytes) {
     struct discovery *g = context;
     struct packet packet = {.from = *from};
-    if (gossip_open(&g->keys, bytes, packet.bytes, &packet.len) != STATUS_OK)
-        packet_queue_drop(&g->packet_queue);
+    if (gossip_open(&g->config.keys, bytes, packet.bytes, &packet.len) != STATUS_OK)
+        refuse_datagram(g, from, bytes);
     else if (packet_queue_put(&g->packet_queue, &packet))
         event_queue_post(g->config.event_queue, callback_of(&g->arrived, take_packets));
 }
@@ -102,7 +119,7 @@ static void note_known(struct discovery *g) {
 
 static void send_datagram(struct discovery *g, const struct gossip_datagram *datagram) {
     uint8_t packet[GOSSIP_PACKET_BYTES_MAX];
-    size_t len = gossip_seal(&g->keys, datagram->bytes, packet);
+    size_t len = gossip_seal(&g->config.keys, datagram->bytes, packet);
     udp_send(g->udp, &datagram->to, bytes_of(packet, len));
 }
 
@@ -338,6 +355,35 @@ bool discovery_stranger(const struct discovery *g, char ret_text[static PEERS_ST
     return true;
 }
 
+/* A node that cannot decrypt does not respond, so its sender sees only silence. */
+static bool is_unanswered(const struct discovery *g) {
+    struct gossip_status status;
+    gossip_status(g->machine, &status);
+    return status.alive == 0 && g->seed_count > (status.counts.from_self > 0 ? 1 : 0);
+}
+
+void discovery_explain(struct discovery *g, struct text_writer *w) {
+    char text[ADDRESS_BYTES_MAX + PEERS_STRANGER_BYTES_MAX];
+    const char *name, *reason;
+    if (!g)
+        return;
+    CHECK(pthread_mutex_lock(&g->mismatch_mutex) == 0);
+    peers__problem_put(&g->mismatch, w);
+    CHECK(pthread_mutex_unlock(&g->mismatch_mutex) == 0);
+    if (g->dns && dns_failure(g->dns, &name, &reason)) {
+        snprintf(text, sizeof text, "%s: DNS look-up failed: %s", name, reason);
+        peers__problem_put_text(text, w);
+    }
+    if (!is_unanswered(g))
+        return;
+    if (discovery_stranger(g, text))
+        peers__problem_put_text(text, w);
+    else if (w->len == 0 && g->name_count > 0)
+        peers__problem_put_text("no seed responds to gossip: they are down, UDP is blocked, or "
+                                "their CLUSTER, CLUSTER_KEY or GOSSIP_KEY differs",
+                                w);
+}
+
 bool discovery_needs_seed(const struct discovery *g, size_t expected) {
     struct gossip_status status;
     if (!g || g->name_count == 0)
@@ -416,10 +462,9 @@ enum status discovery_new(const struct discovery_config *config, struct discover
     g->config = *config;
     CHECK(packet_queue_init(&g->packet_queue) == STATUS_OK);
     CHECK(pthread_mutex_init(&g->looked_up.mutex, NULL) == 0);
+    CHECK(pthread_mutex_init(&g->mismatch_mutex, NULL) == 0);
     snprintf(g->label, sizeof g->label, "%s", config->label);
-    enum status status = gossip_keys_parse(config->keys, &g->keys);
-    if (status == STATUS_OK)
-        status = bind_socket(g);
+    enum status status = bind_socket(g);
     if (status == STATUS_OK)
         status = make_machine(g);
     if (status != STATUS_OK) {
@@ -474,6 +519,7 @@ void discovery_free(struct discovery *g) {
     discovery_stop(g);
     gossip_free(g->machine);
     CHECK(pthread_mutex_destroy(&g->looked_up.mutex) == 0);
+    CHECK(pthread_mutex_destroy(&g->mismatch_mutex) == 0);
     packet_queue_close(&g->packet_queue);
     free(g);
 }

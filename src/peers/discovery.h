@@ -43,7 +43,7 @@ struct discovery_config {
     uint16_t port_count; /* tries so many ports from bind_port on, takes the first free one */
     uint64_t tick_ms;
     const char *region;
-    const char *keys;             /* GOSSIP_KEY */
+    struct gossip_keys keys;
     const char *name_servers;     /* DISCOVERY_SERVER */
     const struct dns_name *names; /* looked up repeatedly; copied */
     size_t name_count;
@@ -81,6 +81,9 @@ bool discovery_has_left(const struct discovery *g);
 
 /* A node of another cluster label was heard: "ADDRESS has CLUSTER=LABEL". False: none was. */
 bool discovery_stranger(const struct discovery *g, char ret_text[static PEERS_STRANGER_BYTES_MAX]);
+
+/* Adds why gossip finds no nodes, as peers_explain() does. */
+void discovery_explain(struct discovery *g, struct text_writer *w);
 
 /* Whether some of the `expected` nodes could run unnoticed: no seed has responded, this node is not
  * a seed itself, and there are too few seeds to name all the others. */

@@ -7,6 +7,7 @@
  *   discovered.c    nodes found by gossip
  *   listed.c        the peer URLs in the member list
  *   profile.c       what nodes advertise
+ *   problem.c       why nodes do not connect
  *   trust.c         whose messages count
  *   voucher.c       signed statements of members about the membership, kept to be passed on
  *   address_book.c  what is known of each node, and stored in the log's store */
@@ -15,6 +16,7 @@
 
 #include "base/wire.h"
 #include "peers/peers.h"
+#include "peers/problem.h"
 #include "peers/proof.h"
 #include "runtime/callback.h"
 
@@ -109,7 +111,9 @@ struct peers {
     struct peers_peer peers[HANDSHAKE_PEERS_MAX];
     size_t peer_count;
     char label[ADDRESS_BYTES_MAX];
-    char stranger[PEERS_STRANGER_BYTES_MAX];  /* peers_stranger(); empty: none */
+    char stranger[PEERS_STRANGER_BYTES_MAX]; /* peers_stranger(); empty: none */
+    struct peers_problem refusal;
+    char refused_name[NAME_BYTES_MAX];        /* of the node that `refusal` is about */
     struct peers_target targets[MEMBERS_MAX]; /* config.target_count of them */
     struct rpc_dial *dials[MEMBERS_MAX];      /* same index as `targets` */
     struct peers_finding found[PEERS_FOUND_MAX];

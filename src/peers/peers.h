@@ -10,6 +10,7 @@
 #define PHALANX_PEERS_PEERS_H
 
 #include "base/sha256.h"
+#include "base/text.h"
 #include "base/url.h"
 #include "node/node_report.h"
 #include "peers/proof.h"
@@ -78,7 +79,7 @@ struct peers_config {
     size_t target_count;                 /* up to MEMBERS_MAX */
     struct raft_configuration members;   /* the newest in the log; count 0: none */
     struct gossip_keys keys;             /* GOSSIP_KEY: nodes without it are refused */
-    bool is_guarded;                     /* GOSSIP_KEY or TLS_NAME keeps strangers away */
+    bool is_guarded;                     /* a key or TLS_NAME keeps strangers away */
     bool may_adopt_label;            /* CLUSTER is not set: may take a bootstrapped node's label */
     bool has_stored_label;           /* else it takes the label of the other members */
     uint64_t election_ms;            /* how soon a lost peer must be noticed */
@@ -160,6 +161,10 @@ const char *peers_label(const struct peers *peers);
 /* The newest node that was refused for another label: "NAME has CLUSTER=LABEL". False: none was. */
 #define PEERS_STRANGER_BYTES_MAX (2 * NAME_BYTES_MAX + 32)
 bool peers_stranger(const struct peers *peers, char ret_text[static PEERS_STRANGER_BYTES_MAX]);
+
+/* Adds why nodes do not connect: DNS, the network, TLS, keys or labels. Between peers_start() and
+ * peers_stop(). */
+void peers_explain(const struct peers *peers, struct text_writer *w);
 
 /* Whether the replica may process this message. False: it was refused and is already freed. */
 bool peers_lets_in(struct peers *peers, struct replica_message *message);

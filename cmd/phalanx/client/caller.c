@@ -348,7 +348,7 @@ const char *cli_caller_hint(const struct rpc_outcome *outcome) {
     } hints[] = {
         {RPC_UNAVAILABLE, "cannot connect: Socket closed",
          " (if it speaks TLS: -tls-ca is missing, or -tls-cert and -tls-key)"},
-        {RPC_UNAVAILABLE, "Hostname Verification",
+        {RPC_UNAVAILABLE, "is not valid for the host name",
          " (-tls-name is missing: a name in the server's certificate)"},
         {RPC_UNAVAILABLE, "wrong version number",
          " (it speaks no TLS: leave out -tls-cert, -tls-key and -tls-ca)"},

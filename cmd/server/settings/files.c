@@ -6,6 +6,7 @@
 #include "server/credentials.h"
 #include "server/settings/rules.h"
 #include "server/settings/tidy.h"
+#include "server/settings/tls.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -40,32 +41,39 @@ static bool read_list(const char *path, char *text, size_t capacity) {
     return is_read;
 }
 
-enum status settings__read_key_file(struct settings *settings,
-                                    char ret_error[SETTINGS_ERROR_BYTES_MAX]) {
+static enum status read_keys(const char *name, const char *path,
+                             char ret_keys[SETTINGS_KEYS_BYTES_MAX], char *ret_error) {
     char keys[SETTINGS_KEYS_BYTES_MAX];
-    const char *path = settings->gossip_key_file;
     if (path[0] == '\0')
         return STATUS_OK;
-    if (!read_list(path, keys, sizeof keys)) {
-        snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "GOSSIP_KEY_FILE=\"%.400s\": %s", path,
-                 strerror(errno));
-        return STATUS_INVALID;
+    bool is_read = read_list(path, keys, sizeof keys);
+    if (is_read && settings__is_key_ring(keys)) {
+        memcpy(ret_keys, keys, sizeof keys);
+        return STATUS_OK;
     }
-    if (!settings__is_key_ring(keys)) {
-        snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX,
-                 "GOSSIP_KEY_FILE=\"%.400s\": must hold up to 8 keys of 32 bytes, a line each, in "
-                 "hexadecimal or base64",
-                 path);
-        return STATUS_INVALID;
-    }
-    memcpy(settings->gossip_keys, keys, sizeof keys);
-    return STATUS_OK;
+    snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "%s=\"%.400s\": %s", name, path,
+             is_read ? "must hold up to 8 keys of 32 bytes, a line each, in hexadecimal or base64"
+                     : strerror(errno));
+    return STATUS_INVALID;
+}
+
+enum status settings__read_key_file(struct settings *settings,
+                                    char ret_error[SETTINGS_ERROR_BYTES_MAX]) {
+    enum status status =
+        read_keys("GOSSIP_KEY_FILE", settings->gossip_key_file, settings->gossip_keys, ret_error);
+    if (status == STATUS_OK)
+        status = read_keys("CLUSTER_KEY_FILE", settings->cluster_key_file, settings->cluster_keys,
+                           ret_error);
+    if (status == STATUS_OK)
+        settings__apply_cluster_key(settings);
+    return status;
 }
 
 /* Whatever looks like one: a flag given twice has a value that does not count. */
 bool settings__hide_secrets(const struct settings *settings, int argc, char *const *argv) {
     bool has_any = false;
-    bool has_keys = settings->gossip_keys[0] != '\0' || settings->backup_keys[0] != '\0';
+    bool has_keys = settings->gossip_keys[0] != '\0' || settings->backup_keys[0] != '\0' ||
+                    settings->cluster_keys[0] != '\0';
     for (int i = 1; has_keys && i < argc; i++) {
         char *equals = argv[i][0] == '-' ? strchr(argv[i], '=') : NULL;
         char *value = equals ? equals + 1 : argv[i];
@@ -81,15 +89,10 @@ bool settings__hide_secrets(const struct settings *settings, int argc, char *con
 
 static enum status check_tls(const struct settings *settings, char *ret_error) {
     char problem[RPC_PROBLEM_BYTES_MAX];
-    struct rpc_tls tls;
-    for (enum credentials_use use = 0; use < CREDENTIALS_USES; use++) {
-        if (credentials_describe(settings, use, &tls) &&
-            rpc_check_tls(&tls, problem) != STATUS_OK) {
-            snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "TLS: %s", problem);
-            return STATUS_INVALID;
-        }
-    }
-    return STATUS_OK;
+    if (credentials_check(settings, problem) == STATUS_OK)
+        return STATUS_OK;
+    snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "TLS: %s", problem);
+    return STATUS_INVALID;
 }
 
 static enum status check_jwt(const struct settings *settings, char *ret_error) {

@@ -4,7 +4,7 @@
 
 #include "server/settings/settings.h"
 
-/* Take GOSSIP_KEY from GOSSIP_KEY_FILE where that is set: lines count as commas.
+/* Take GOSSIP_KEY and CLUSTER_KEY from their files, where those are set: lines count as commas.
  *
  * STATUS_INVALID  `ret_error` holds one line, as settings_parse() makes it. */
 MUST_USE enum status settings__read_key_file(struct settings *settings,

@@ -81,7 +81,7 @@ static bool add_urls(struct builder *b, enum setting_id id, unsigned services) {
     const char *list = settings__text(b->settings, id);
     struct url url;
     while (url_take(&list, &url)) {
-        if (url.has_tls && tls.certificate[0] == '\0')
+        if (url.has_tls && tls.certificate[0] == '\0' && !settings_has_cluster_key(b->settings))
             return settings__conflict(b->conflict, id, "given with a certificate: https needs %s",
                                       is_peer ? "PEER_TLS_CERT (etcd's --peer-cert-file)"
                                               : "TLS_CERT (etcd's --cert-file)");
@@ -152,7 +152,8 @@ bool settings__make_listeners(struct settings *settings, struct settings__confli
         !add_urls(&b, SETTING_LISTEN_PEER, SETTINGS_SERVES_PEERS) ||
         !add_urls(&b, SETTING_LISTEN_HTTP, SETTINGS_SERVES_HTTP) ||
         !add_urls(&b, SETTING_LISTEN_METRICS, SETTINGS_SERVES_METRICS) ||
-        !check_port(&b, SETTING_DEBUG_ADDR, settings->debug_address))
+        (strcmp(settings->debug_address, "off") != 0 &&
+         !check_port(&b, SETTING_DEBUG_ADDR, settings->debug_address)))
         return false;
     list_grpc_addresses(settings);
     default_to_first(settings->advertise_address, settings->advertise_client_urls);

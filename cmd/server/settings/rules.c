@@ -166,5 +166,5 @@ bool settings__is_servers(const char *text) {
 
 bool settings__is_key_ring(const char *text) {
     struct gossip_keys keys;
-    return gossip_keys_parse(text, &keys) == STATUS_OK && keys.count > 0;
+    return gossip_keys_parse_with_none(text, &keys) == STATUS_OK && keys.count > 0;
 }

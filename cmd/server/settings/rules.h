@@ -41,7 +41,7 @@ bool settings__is_hosts(const char *text);
 /* Comma-separated: v4, v4:port, v6 or [v6]:port. */
 bool settings__is_servers(const char *text);
 
-/* Comma-separated, at most GOSSIP_KEYS_MAX: 32 bytes in hexadecimal or base64. */
+/* Comma-separated, at most GOSSIP_KEYS_MAX: 32 bytes in hexadecimal or base64, and maybe `none`. */
 bool settings__is_key_ring(const char *text);
 
 /* Comma-separated, at most MEMBERS_MAX: host, host:port, v6 or [v6]:port. */

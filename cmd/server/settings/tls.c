@@ -1,6 +1,7 @@
 #include "server/settings/tls.h"
 
 #include "base/url.h"
+#include "gossip/gossip.h"
 
 static const char *or_else(const char *text, const char *fallback) {
     return text[0] != '\0' ? text : fallback;
@@ -46,15 +47,41 @@ struct settings_tls settings_peer_tls(const struct settings *s) {
     };
 }
 
+/* Empty if `text` is, and until a key file is read. */
+static struct gossip_keys keys_of(const char *text) {
+    struct gossip_keys keys = {0};
+    return gossip_keys_parse_with_none(text, &keys) == STATUS_OK ? keys : (struct gossip_keys){0};
+}
+
+static bool accepts_plaintext_peers(const struct settings *s) {
+    for (size_t i = 0; i < s->listener_count; i++)
+        if ((s->listeners[i].services & SETTINGS_SERVES_PEERS) && s->listeners[i].has_plaintext)
+            return true;
+    return false;
+}
+
 bool settings_dials_with_tls(const struct settings *s) {
     const char *urls = s->advertise_peer_urls;
     struct url url;
-    if (url_take(&urls, &url) && url.has_tls)
-        return true;
-    for (size_t i = 0; i < s->listener_count; i++)
-        if ((s->listeners[i].services & SETTINGS_SERVES_PEERS) && s->listeners[i].has_plaintext)
-            return false;
-    return true;
+    if (settings_has_cluster_key(s))
+        return !keys_of(s->cluster_keys).sends_plaintext;
+    return (url_take(&urls, &url) && url.has_tls) || !accepts_plaintext_peers(s);
+}
+
+bool settings_lists_none(const struct settings *s) {
+    return keys_of(s->cluster_keys).accepts_plaintext || keys_of(s->gossip_keys).accepts_plaintext;
+}
+
+bool settings_is_guarded(const struct settings *s) {
+    struct gossip_keys gossip = keys_of(s->gossip_keys);
+    bool has_node_name = s->tls_name[0] != '\0' || settings_has_cluster_key(s);
+    return (gossip.count > 0 && !gossip.accepts_plaintext) ||
+           (has_node_name && !accepts_plaintext_peers(s));
+}
+
+void settings__apply_cluster_key(struct settings *s) {
+    for (size_t i = 0; i < s->listener_count && keys_of(s->cluster_keys).accepts_plaintext; i++)
+        s->listeners[i].has_plaintext = true;
 }
 
 /* ---- Checks -------------------------------------------------------------------------------- */
@@ -76,13 +103,30 @@ static bool check_client_files(const struct settings *s, struct settings__confli
                                             SETTING_COUNT};
     enum setting_id given = find(s, files, true);
     enum setting_id missing = find(s, files, false);
-    if (given == SETTING_COUNT && is_set(s, SETTING_TLS_NAME) && !is_set(s, SETTING_PEER_TLS_CERT))
+    if (given == SETTING_COUNT && is_set(s, SETTING_TLS_NAME) &&
+        !is_set(s, SETTING_PEER_TLS_CERT) && !settings_has_cluster_key(s))
         given = SETTING_TLS_NAME;
     if (given == SETTING_COUNT || missing == SETTING_COUNT)
         return true;
     return settings__conflict(ret_conflict, given,
                               "given together with TLS_CERT, TLS_KEY and TLS_CA: %s is missing",
                               settings__table[missing].name);
+}
+
+/* The key provides all certificates, and decides alone who is a node. */
+static bool check_cluster_key(const struct settings *s, struct settings__conflict *ret_conflict) {
+    static const enum setting_id replaced[] = {SETTING_TLS_CERT,         SETTING_TLS_KEY,
+                                               SETTING_TLS_CA,           SETTING_TLS_CRL,
+                                               SETTING_TLS_CLIENT_HOSTS, SETTING_PEER_TLS_CERT,
+                                               SETTING_PEER_TLS_KEY,     SETTING_PEER_TLS_CA,
+                                               SETTING_PEER_TLS_CRL,     SETTING_PEER_TLS_CNS,
+                                               SETTING_PEER_TLS_HOSTS,   SETTING_PEER_DIAL_CERT,
+                                               SETTING_PEER_DIAL_KEY,    SETTING_COUNT};
+    enum setting_id given = find(s, replaced, true);
+    if (is_set(s, SETTING_CLUSTER_KEY) && is_set(s, SETTING_CLUSTER_KEY_FILE))
+        given = SETTING_CLUSTER_KEY_FILE;
+    return !settings_has_cluster_key(s) || given == SETTING_COUNT ||
+           settings__conflict(ret_conflict, given, "given without CLUSTER_KEY");
 }
 
 bool settings__check_tls(const struct settings *s, struct settings__conflict *ret_conflict) {
@@ -97,6 +141,8 @@ bool settings__check_tls(const struct settings *s, struct settings__conflict *re
         {SETTING_PEER_DIAL_CERT, SETTING_PEER_DIAL_KEY},
         {SETTING_PEER_DIAL_KEY, SETTING_PEER_DIAL_CERT},
     };
+    if (!check_cluster_key(s, ret_conflict))
+        return false;
     for (size_t i = 0; i < sizeof needs / sizeof needs[0]; i++)
         if (is_set(s, needs[i].id) && !is_set(s, needs[i].needed))
             return settings__conflict(ret_conflict, needs[i].id, "given together with %s",
@@ -136,6 +182,12 @@ bool settings__check_tls_use(const struct settings *s, struct settings__conflict
                                                SETTING_PEER_TLS_HOSTS, SETTING_PEER_DIAL_CERT,
                                                SETTING_COUNT};
     enum setting_id given = find(s, of_peers, true);
+    if (settings_has_cluster_key(s))
+        return !accepts_plaintext_peers(s) ||
+               settings__conflict(
+                   ret_conflict,
+                   is_set(s, SETTING_LISTEN_PEER) ? SETTING_LISTEN_PEER : SETTING_LISTEN_CLIENT,
+                   "https URLs with CLUSTER_KEY; CLUSTER_KEY=none,KEY also accepts plaintext");
     if (given != SETTING_COUNT && !has_peer_tls_listener(s))
         return settings__conflict(ret_conflict, given,
                                   "given with an https URL in LISTEN_PEER, on a port of its own");

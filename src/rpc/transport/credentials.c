@@ -203,7 +203,7 @@ enum status rpc_check_tls(const struct rpc_tls *tls,
     struct loaded loaded = {0};
     bool is_valid = rpc__tls_files_read(tls, ret_problem, &loaded.files) &&
                     make_contexts(tls, &loaded, ret_problem) &&
- check_own(tls, &loaded, ret_problem) == X509_V_OK;
+                    check_own(tls, &loaded, ret_problem) == X509_V_OK;
     unload(&loaded);
     return is_valid ? STATUS_OK : STATUS_INVALID;
 }
@@ -299,7 +299,8 @@ void rpc__credentials_add_port(struct rpc_credentials *c, grpc_server *server,
 
 /* ---- Outgoing connections ------------------------------------------------------------------ */
 
-grpc_channel_credentials *rpc__channel_credentials_new(struct rpc_credentials *c, const char *host) {
+grpc_channel_credentials *rpc__channel_credentials_new(struct rpc_credentials *c,
+                                                       const char *host) {
     if (c == NULL)
         return grpc_insecure_credentials_create();
     grpc_tls_credentials_options *options = grpc_tls_credentials_options_create();

@@ -61,7 +61,10 @@ static void use_verifier(grpc_tls_credentials_options *options, SSL_CTX *context
     struct verifier *verifier = malloc(sizeof *verifier);
     CHECK(verifier != NULL && SSL_CTX_up_ref(context) == 1);
     *verifier = (struct verifier){
-        .table = {.user_data = verifier, .verify = verify, .cancel = cancel, .destruct = verifier_free},
+        .table = {.user_data = verifier,
+                  .verify = verify,
+                  .cancel = cancel,
+                  .destruct = verifier_free},
         .context = context,
         .rules = {.is_server = true,
                   .common_names = copy_of(rules->common_names),

@@ -36,7 +36,8 @@ bool rpc__tls_files_read(const struct rpc_tls *tls, char ret_problem[static RPC_
             continue;
         files.data[i] = pem_read(path_of(tls, i), &files.len[i]);
         if (files.data[i] == NULL) {
-            snprintf(ret_problem, RPC_PROBLEM_BYTES_MAX, "%.400s cannot be read: %s", pem_shown(path_of(tls, i)), strerror(errno));
+            snprintf(ret_problem, RPC_PROBLEM_BYTES_MAX, "%.400s cannot be read: %s",
+                     pem_shown(path_of(tls, i)), strerror(errno));
             rpc__tls_files_close(&files);
             return false;
         }
@@ -162,8 +163,9 @@ static int verify_client(X509_STORE_CTX *store, void *argument) {
     char reason[RPC__REASON_BYTES_MAX];
     if (rpc__tls_verify(store, &rules, reason) == X509_V_OK)
         return 1;
-    rpc__tls_refuse_certificate(
-        X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()), reason);
+    rpc__tls_refuse_certificate(X509_STORE_CTX_get_ex_data(store,
+                                                           SSL_get_ex_data_X509_STORE_CTX_idx()),
+                                reason);
     return 0;
 }
 
@@ -240,7 +242,8 @@ SSL_CTX *rpc__tls_context_new(const struct rpc_tls *tls, const struct rpc__tls_f
             problem =
                 users[i](context, (struct bytes){(const uint8_t *)files->data[i], files->len[i]});
         if (problem != NULL)
-            snprintf(ret_problem, RPC_PROBLEM_BYTES_MAX, "%.400s %s", pem_shown(path_of(tls, i)), problem);
+            snprintf(ret_problem, RPC_PROBLEM_BYTES_MAX, "%.400s %s", pem_shown(path_of(tls, i)),
+                     problem);
     }
     ERR_clear_error();
     if (problem == NULL)

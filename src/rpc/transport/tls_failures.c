@@ -97,7 +97,8 @@ static void print_remote(int fd, char ret_address[static ADDRESS_TEXT_BYTES]) {
         return;
     }
     const char *shown = strncmp(host, mapped, strlen(mapped)) == 0 ? host + strlen(mapped) : host;
-    snprintf(ret_address, ADDRESS_TEXT_BYTES, strchr(shown, ':') ? "[%s]:%s" : "%s:%s", shown, port);
+    snprintf(ret_address, ADDRESS_TEXT_BYTES, strchr(shown, ':') ? "[%s]:%s" : "%s:%s", shown,
+             port);
 }
 
 void rpc__tls_report_scheme(int fd, bool has_tls) {

@@ -108,10 +108,10 @@ static bool dns_name_matches(X509 *certificate, name_matcher *matches, const cha
     bool is_match = false;
     for (int i = 0; i < sk_GENERAL_NAME_num(names) && !is_match; i++) {
         const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
-        is_match = name->type == GEN_DNS &&
-                   matches(bytes_of(ASN1_STRING_get0_data(name->d.dNSName),
-                                    (size_t)ASN1_STRING_length(name->d.dNSName)),
-                           wanted);
+        is_match =
+            name->type == GEN_DNS && matches(bytes_of(ASN1_STRING_get0_data(name->d.dNSName),
+                                                      (size_t)ASN1_STRING_length(name->d.dNSName)),
+                                             wanted);
     }
     GENERAL_NAMES_free(names);
     return is_match;
@@ -251,8 +251,7 @@ int rpc__tls_verify(X509_STORE_CTX *store, const struct rpc__tls_rules *rules,
     return error;
 }
 
-int rpc__tls_verify_pem(SSL_CTX *context, const char *chain,
-                        const struct rpc__tls_rules *rules,
+int rpc__tls_verify_pem(SSL_CTX *context, const char *chain, const struct rpc__tls_rules *rules,
                         char ret_reason[static RPC__REASON_BYTES_MAX]) {
     STACK_OF(X509) *all = rpc__tls_parse_certificates(chain);
     if (all == NULL) {

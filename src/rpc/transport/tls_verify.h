@@ -24,8 +24,7 @@ int rpc__tls_verify(X509_STORE_CTX *store, const struct rpc__tls_rules *rules,
                     char ret_reason[static RPC__REASON_BYTES_MAX]);
 
 /* Likewise for a chain in PEM, as `context` would in a handshake. */
-int rpc__tls_verify_pem(SSL_CTX *context, const char *chain,
-                        const struct rpc__tls_rules *rules,
+int rpc__tls_verify_pem(SSL_CTX *context, const char *chain, const struct rpc__tls_rules *rules,
                         char ret_reason[static RPC__REASON_BYTES_MAX]);
 
 /* NULL: there is none, or one is invalid. Stops at a zero, as gRPC does. */

@@ -89,7 +89,6 @@ static struct node *given_node(const char *its_label, const char *keys, const ch
         .port_count = 1,
         .tick_ms = 10,
         .region = "",
-        .keys = keys,
         .name_servers = "",
         .names = &seed,
         .name_count = node_count > 1,
@@ -106,6 +105,7 @@ static struct node *given_node(const char *its_label, const char *keys, const ch
                      .on_seeds = on_seeds,
                      .on_observed = on_observed},
     };
+    assert_int_equal(gossip_keys_parse_with_none(keys, &config.keys), STATUS_OK);
     enum status status = STATUS_BUSY;
     while (status == STATUS_BUSY) {
         config.bind_port = n->port = (uint16_t)next_port++;

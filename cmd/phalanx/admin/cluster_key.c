@@ -1,0 +1,133 @@
+/* keygen and cert, which need no server. */
+#include "os/clock.h"
+#include "phalanx/client/tls.h"
+#include "phalanx/commands.h"
+#include "phalanx/output/output.h"
+#include "pki/pki.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define TTL_S_DEFAULT ((uint64_t)365 * 86400)
+
+enum cli_exit cli_run_keygen(const struct cli_invocation *invocation) {
+    char key[CLUSTER_KEY_TEXT_BYTES];
+    (void)invocation;
+    cluster_key_generate(key);
+    puts(key);
+    return CLI_EXIT_OK;
+}
+
+/* ---- cert ------------------------------------------------------------------------------------ */
+
+struct file {
+    const char *field; /* in the output */
+    const char *name;
+    const char *suffix;
+    const char *text;
+    mode_t mode;
+    char path[PATH_MAX];
+    char temporary[PATH_MAX + 8]; /* empty: there is none */
+};
+
+enum { FILE_COUNT = 3 };
+
+/* False: errno says why. */
+static bool write_temporary(struct file *file, const char *directory) {
+    int len =
+        snprintf(file->path, sizeof file->path, "%s/%s%s", directory, file->name, file->suffix);
+    errno = ENAMETOOLONG;
+    if ((size_t)len >= sizeof file->path)
+        return false;
+    snprintf(file->temporary, sizeof file->temporary, "%s.XXXXXX", file->path);
+    int fd = mkstemp(file->temporary);
+    if (fd < 0) {
+        file->temporary[0] = '\0';
+        return false;
+    }
+    bool is_written = fchmod(fd, file->mode) == 0 && dprintf(fd, "%s", file->text) > 0;
+    return close(fd) == 0 && is_written;
+}
+
+/* Programs may be reloading these files, so all are complete before the first is replaced. */
+static bool write_files(struct file *files, const char *directory) {
+    const struct file *failed = NULL;
+    (void)mkdir(directory, 0777); /* mostly it exists, and otherwise the first file fails */
+    for (size_t i = 0; i < FILE_COUNT && failed == NULL; i++)
+        failed = write_temporary(&files[i], directory) ? NULL : &files[i];
+    for (size_t i = 0; i < FILE_COUNT && failed == NULL; i++)
+        failed = rename(files[i].temporary, files[i].path) == 0 ? NULL : &files[i];
+    if (failed == NULL)
+        return true;
+    cli_error("cannot write %s: %s", failed->path, strerror(errno));
+    for (size_t i = 0; i < FILE_COUNT; i++)
+        (void)unlink(files[i].temporary); /* some do not exist */
+    return false;
+}
+
+static void print_files(const struct file *files, uint64_t expires_at_s, bool is_json) {
+    char expires[32];
+    struct tm parts;
+    struct json json = {.w = cli_stdout()};
+    CHECK(gmtime_r(&(time_t){(time_t)expires_at_s}, &parts) != NULL);
+    CHECK(strftime(expires, sizeof expires, "%FT%TZ", &parts) > 0);
+    if (!is_json) {
+        printf("wrote %s, %s and %s; the certificate expires at %s\n", files[0].path, files[1].path,
+               files[2].path, expires);
+        return;
+    }
+    json_open(&json, NULL, '{');
+    for (size_t i = 0; i < FILE_COUNT; i++)
+        json_text(&json, files[i].field, files[i].path);
+    json_text(&json, "expires_at", expires);
+    json_close(&json, '}');
+    putchar('\n');
+}
+
+static bool read_key(struct cluster_key *ret_key) {
+    char text[512];
+    if (!cli_cluster_key_read(text))
+        return false;
+    if (cluster_key_parse(text, ret_key) == STATUS_OK)
+        return true;
+    cli_error("PHALANX_CLUSTER_KEY or PHALANX_CLUSTER_KEY_FILE must hold the nodes' CLUSTER_KEY");
+    return false;
+}
+
+/* The name is part of two file names, which must not be that of the CA. */
+static bool is_file_name(const char *name) {
+    return strchr(name, '/') == NULL && strcasecmp(name, "ca") != 0;
+}
+
+enum cli_exit cli_run_cert(const struct cli_invocation *invocation) {
+    const struct cli_flags *flags = invocation->flags;
+    const char *name = invocation->arguments[0];
+    bool has_ttl = flags->given & CLI_FLAG_BIT(CLI_FLAG_TTL);
+    uint64_t expires_at_s =
+        clock_unix_ms() / 1000 + (has_ttl ? (uint64_t)flags->ttl_s : TTL_S_DEFAULT);
+    struct cluster_key key;
+    struct pki_identity issued;
+    if (!read_key(&key))
+        return CLI_EXIT_USAGE;
+    if (!is_file_name(name) ||
+        cluster_key_issue_client(&key, name, expires_at_s, &issued) != STATUS_OK) {
+        cli_error(
+            "NAME must be 1 to %zu characters of UTF-8 without a slash, and neither ca nor %s",
+            PKI_COMMON_NAME_LEN_MAX, CLUSTER_KEY_NODE_NAME);
+        return CLI_EXIT_USAGE;
+    }
+    struct file files[FILE_COUNT] = {
+        {.field = "ca", .name = "ca", .suffix = ".pem", .text = issued.ca, .mode = 0644},
+        {.field = "cert", .name = name, .suffix = ".pem", .text = issued.certificate, .mode = 0644},
+        {.field = "key", .name = name, .suffix = ".key", .text = issued.key, .mode = 0600},
+    };
+    if (!write_files(files, flags->directory))
+        return CLI_EXIT_ERROR;
+    print_files(files, expires_at_s, flags->is_json);
+    return CLI_EXIT_OK;
+}

@@ -1,0 +1,19 @@
+/* The newest reason why nodes do not connect, for probes. It expires unless it recurs. */
+#ifndef PHALANX_PEERS_PROBLEM_H
+#define PHALANX_PEERS_PROBLEM_H
+
+#include "base/text.h"
+
+struct peers_problem {
+    char text[384];
+    uint64_t until_at_ms; /* on clock_ms() */
+};
+
+void peers__problem_note(struct peers_problem *problem, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Add to a list with semicolons, unless the text is empty or expired, or does not fit. */
+void peers__problem_put(const struct peers_problem *problem, struct text_writer *w);
+void peers__problem_put_text(const char *text, struct text_writer *w);
+
+#endif
