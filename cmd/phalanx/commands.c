@@ -1,6 +1,8 @@
 #include "phalanx/commands.h"
 
+#include "phalanx/aliases.h"
 #include "phalanx/client/login.h"
+#include "phalanx/context.h"
 #include "phalanx/output/output.h"
 #include "phalanx/suggest.h"
 
@@ -9,10 +11,7 @@
 
 #define BIT(flag) CLI_FLAG_BIT(CLI_FLAG_##flag)
 
-/* Every command that asks a server. */
-#define ASKING \
-    (BIT(ADDR) | BIT(USER) | BIT(TIMEOUT) | BIT(OUTPUT) | BIT(TLS_CERT) | BIT(TLS_KEY) | \
-     BIT(TLS_CA) | BIT(TLS_NAME))
+#define ASKING CLI_CONNECTION_FLAGS
 #define WRITING (ASKING | BIT(PREV_REVISION) | BIT(REQUEST_ID) | BIT(HEX) | BIT(BASE64))
 /* Nodes and how to name them; shared by the commands that change the cluster. */
 #define NODE_NAMES \
@@ -100,7 +99,7 @@ const struct cli_command cli_commands[] = {
     {"lease list", "", NULL, "print all leases", NULL, 0, 0, ASKING, cli_run_lease_list},
     {"lease show", "ID", NULL, "print the time that a lease has left, and its keys", NULL, 1, 1,
      ASKING | BIT(HEX) | BIT(BASE64), cli_run_lease_show},
-    {"compact", "REVISION", NULL, "forget what was before a revision",
+    {"compact", "REVISION", NULL, "discard the history before a revision",
      "Reads and watches of older revisions then fail. The servers do it by themselves, too.", 1, 1,
      ASKING, cli_run_compact},
     {"export", "", NULL, "print all keys as they are at one moment",
@@ -244,14 +243,14 @@ const struct cli_command cli_commands[] = {
      "better\n"
      "off with PHALANX_USER=NAME:PASSWORD, as they then log in again by themselves.",
      1, 1, ASKING & ~BIT(USER), cli_run_login},
-    {"auth enable", "", NULL, "let only users in",
+    {"auth enable", "", NULL, "require authentication",
      "Needs a user root with the role root, who may do everything:\n"
      "  phalanx user add root\n"
      "  phalanx user grant root root\n"
      "From then on each request needs a login, whichever API and node it comes to.",
      0, 0, ASKING, cli_run_auth_enable},
-    {"auth disable", "", NULL, "let everybody in", "Users, roles and permissions stay.", 0, 0,
-     ASKING, cli_run_auth_disable},
+    {"auth disable", "", NULL, "stop requiring authentication",
+     "Users, roles and permissions stay.", 0, 0, ASKING, cli_run_auth_disable},
     {"auth status", "", NULL, "print whether authentication is enabled", NULL, 0, 0, ASKING,
      cli_run_auth_status},
     {"user add", "USER[:PASSWORD]", NULL, "add a user",
@@ -282,6 +281,15 @@ const struct cli_command cli_commands[] = {
     {"role list", "", NULL, "list all roles", NULL, 0, 0, ASKING, cli_run_role_list},
     {"role show", "ROLE", NULL, "list what a role permits", NULL, 1, 1,
      ASKING | BIT(HEX) | BIT(BASE64), cli_run_role_show},
+    {"context save", "NAME", NULL, "save an address and its credentials under a name",
+     "Saves -addr, -user and the -tls flags, or their variables, and PHALANX_CLUSTER_KEY or its\n"
+     "_FILE, in a file that only you can read. -context NAME then stands for them.",
+     1, 1, ASKING & ~(BIT(OUTPUT) | BIT(TIMEOUT)), cli_run_context_save},
+    {"context use", "NAME", NULL, "use a context whenever no address is given",
+     "The name none ends that.", 1, 1, 0, cli_run_context_use},
+    {"context list", "", NULL, "list the contexts; a star marks the one in use", NULL, 0, 0, 0,
+     cli_run_context_list},
+    {"context delete", "NAME", NULL, "delete a context", NULL, 1, 1, 0, cli_run_context_delete},
     {"version", "", NULL, "print the program's version", NULL, 0, 0, BIT(OUTPUT), cli_run_version},
     {"completion", "SHELL", "bash zsh fish", "print a script that completes commands",
      "bash: source <(phalanx completion bash)\n"
@@ -294,22 +302,23 @@ const struct cli_command cli_commands[] = {
 
 /* ---- Finding ------------------------------------------------------------------------------- */
 
-/* How many of the words are the command's name; 0: they are not. */
-static size_t words_matched(const struct cli_command *command, const char *const *words,
-                            size_t count) {
-    const char *space = strchr(command->name, ' ');
+size_t cli_words_matched(const char *name, const char *const *words, size_t count) {
+    const char *space = strchr(name, ' ');
     if (space == NULL)
-        return count >= 1 && strcmp(words[0], command->name) == 0 ? 1 : 0;
-    size_t len = (size_t)(space - command->name);
-    bool is_named = count >= 2 && strlen(words[0]) == len &&
-                    memcmp(words[0], command->name, len) == 0 && strcmp(words[1], space + 1) == 0;
+        return count >= 1 && strcmp(words[0], name) == 0 ? 1 : 0;
+    size_t len = (size_t)(space - name);
+    bool is_named = count >= 2 && strlen(words[0]) == len && memcmp(words[0], name, len) == 0 &&
+                    strcmp(words[1], space + 1) == 0;
     return is_named ? 2 : 0;
 }
 
 const struct cli_command *cli_command_find(const char *const *words, size_t count,
                                            size_t *ret_words) {
+    const char *alias = cli_alias_command(words, count, ret_words);
     for (const struct cli_command *command = cli_commands; command->name != NULL; command++) {
-        size_t matched = words_matched(command, words, count);
+        if (alias != NULL && strcmp(command->name, alias) == 0)
+            return command;
+        size_t matched = alias == NULL ? cli_words_matched(command->name, words, count) : 0;
         if (matched == 0)
             continue;
         *ret_words = matched;
@@ -373,20 +382,11 @@ static const struct cli_command *only_taker(uint64_t flag) {
     return taker;
 }
 
-/* Which command is meant when this one gets a flag that it does not take; NULL: unknown. What
- * etcdctl's `get --prefix` does is a scan here. */
-static const char *meant_with(const struct cli_command *command, enum cli_flag flag) {
-    if (flag == CLI_FLAG_PREFIX && strcmp(command->name, "get") == 0)
-        return "scan";
-    const struct cli_command *taker = only_taker(CLI_FLAG_BIT(flag));
-    return taker != NULL ? taker->name : NULL;
-}
-
 static void refuse_flag(const struct cli_command *command, enum cli_flag flag) {
     const char *name = cli_flag_info(flag)->name;
-    const char *meant = meant_with(command, flag);
-    if (meant != NULL)
-        cli_error("%s: takes no -%s; `phalanx %s` does", command->name, name, meant);
+    const struct cli_command *taker = only_taker(CLI_FLAG_BIT(flag));
+    if (taker != NULL)
+        cli_error("%s: takes no -%s; `phalanx %s` does", command->name, name, taker->name);
     else
         cli_error("%s: takes no -%s; see `phalanx help %s`", command->name, name, command->name);
 }
@@ -427,6 +427,8 @@ static enum cli_exit run_words(struct cli_flags *flags, const char *const *words
         return CLI_EXIT_OK;
     }
     if (!flags_fit(command, flags) || !arguments_fit(command, count - named))
+        return CLI_EXIT_USAGE;
+    if ((command->flags & BIT(CONTEXT)) != 0 && !cli_context_apply(flags))
         return CLI_EXIT_USAGE;
     if ((command->flags & BIT(USER)) != 0 && !cli_login_complete(flags))
         return CLI_EXIT_USAGE;

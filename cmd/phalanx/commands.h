@@ -32,6 +32,9 @@ struct cli_command {
 /* All of them, ending with one without a name. */
 extern const struct cli_command cli_commands[];
 
+/* How many of the first words are `name`, which has one or two; 0: they are not. */
+size_t cli_words_matched(const char *name, const char *const *words, size_t count);
+
 /* The command that the first words name, and how many of them do. NULL: none. */
 const struct cli_command *cli_command_find(const char *const *words, size_t count,
                                            size_t *ret_words);
@@ -104,6 +107,10 @@ enum cli_exit cli_run_role_grant(const struct cli_invocation *invocation);
 enum cli_exit cli_run_role_revoke(const struct cli_invocation *invocation);
 enum cli_exit cli_run_role_list(const struct cli_invocation *invocation);
 enum cli_exit cli_run_role_show(const struct cli_invocation *invocation);
+enum cli_exit cli_run_context_save(const struct cli_invocation *invocation);
+enum cli_exit cli_run_context_use(const struct cli_invocation *invocation);
+enum cli_exit cli_run_context_list(const struct cli_invocation *invocation);
+enum cli_exit cli_run_context_delete(const struct cli_invocation *invocation);
 enum cli_exit cli_run_version(const struct cli_invocation *invocation);
 enum cli_exit cli_run_completion(const struct cli_invocation *invocation);
 enum cli_exit cli_run_help(const struct cli_invocation *invocation);

@@ -2,6 +2,7 @@
 
 #include "backup/times.h"
 #include "os/clock.h"
+#include "phalanx/aliases.h"
 #include "phalanx/commands.h"
 #include "phalanx/suggest.h"
 
@@ -102,6 +103,11 @@ static const char *set_addresses(struct cli_flags *flags, const char *text) {
     return text[0] != '\0' ? NULL : "host:port[,host:port...]";
 }
 
+static const char *set_context(struct cli_flags *flags, const char *text) {
+    flags->context = text;
+    return text[0] != '\0' ? NULL : "a name";
+}
+
 static const char *set_path(const char **path, const char *text) {
     *path = text;
     return text[0] != '\0' ? NULL : "a file";
@@ -135,7 +141,9 @@ static const char *set_user(struct cli_flags *flags, const char *text) {
 
 static const char *set_output(struct cli_flags *flags, const char *text) {
     flags->is_json = strcmp(text, "json") == 0;
-    return flags->is_json || strcmp(text, "text") == 0 ? NULL : "text or json";
+    bool is_text =
+        strcmp(text, "text") == 0 || strcmp(text, "simple") == 0 || strcmp(text, "table") == 0;
+    return flags->is_json || is_text ? NULL : "text or json";
 }
 
 static const char *set_timeout(struct cli_flags *flags, const char *text) {
@@ -143,8 +151,9 @@ static const char *set_timeout(struct cli_flags *flags, const char *text) {
 }
 
 static const char *set_consistency(struct cli_flags *flags, const char *text) {
-    flags->is_stale = strcmp(text, "stale") == 0;
-    return flags->is_stale || strcmp(text, "linearizable") == 0 ? NULL : "linearizable or stale";
+    flags->is_stale = strcmp(text, "stale") == 0 || strcmp(text, "s") == 0;
+    bool is_linearizable = strcmp(text, "linearizable") == 0 || strcmp(text, "l") == 0;
+    return flags->is_stale || is_linearizable ? NULL : "linearizable or stale";
 }
 
 /* A number from 0 on. Returns NULL, or `wanted` if the text is none. */
@@ -340,6 +349,9 @@ static const struct {
                         "servers; https:// requires TLS (PHALANX_ADDR; default " ADDRESS_DEFAULT
                         ")"},
                        set_addresses},
+    [CLI_FLAG_CONTEXT] = {{"context", "NAME", NULL,
+                           "saved address and credentials (PHALANX_CONTEXT)"},
+                          set_context},
     [CLI_FLAG_TLS_CERT] = {{"tls-cert", "FILE", NULL, "our certificate, PEM (PHALANX_TLS_CERT)"},
                            set_tls_cert},
     [CLI_FLAG_TLS_KEY] = {{"tls-key", "FILE", NULL, "its private key (PHALANX_TLS_KEY)"},
@@ -434,8 +446,9 @@ const struct cli_flag_info *cli_flag_info(enum cli_flag flag) {
 
 /* CLI_FLAG_COUNT: there is none of that name. */
 static enum cli_flag flag_named(const char *name, size_t len) {
-    if (len == 1 && name[0] == 'h')
-        return CLI_FLAG_HELP;
+    const char *alias = cli_alias_flag(name, len);
+    if (alias != NULL)
+        return flag_named(alias, strlen(alias));
     for (unsigned i = 0; i < CLI_FLAG_COUNT; i++)
         if (strlen(table[i].info.name) == len && memcmp(table[i].info.name, name, len) == 0)
             return (enum cli_flag)i;
@@ -450,6 +463,7 @@ struct parser {
     size_t next;
     const char **arguments; /* so far */
     size_t argument_count;
+    bool has_bare_prefix; /* -prefix came without a value */
     struct cli_flags flags;
     char *error;
     size_t error_size;
@@ -468,17 +482,40 @@ static bool fail_unknown(struct parser *p, const char *word, const char *name, s
     return fail(p, word, "unknown flag; did you mean -", meant);
 }
 
-/* -prefix has a value, unless a command stands before it that has the prefix as its argument. */
+/* -prefix has a value, unless a command stands before it that has the prefix as its argument. And
+ * -rev is etcdctl's name for the -from of a watch. */
 static enum cli_flag choose_meaning(const struct parser *p, enum cli_flag flag) {
     size_t named = 0;
     const struct cli_command *command = cli_command_find(p->arguments, p->argument_count, &named);
-    bool is_argument = command != NULL && (command->flags & CLI_FLAG_BIT(CLI_FLAG_IS_PREFIX)) != 0;
-    return flag == CLI_FLAG_PREFIX && is_argument ? CLI_FLAG_IS_PREFIX : flag;
+    uint64_t taken = command != NULL ? command->flags : 0;
+    if (flag == CLI_FLAG_PREFIX && (taken & CLI_FLAG_BIT(CLI_FLAG_IS_PREFIX)))
+        return CLI_FLAG_IS_PREFIX;
+    return flag == CLI_FLAG_REV && (taken & CLI_FLAG_BIT(CLI_FLAG_FROM)) ? CLI_FLAG_FROM : flag;
+}
+
+static const char *name_of(const char *word) {
+    return word + (word[1] == '-' ? 2 : 1);
+}
+
+/* One of our flags is never a value: it follows another one when a shell variable was unset. */
+static bool has_value(const struct parser *p) {
+    if (p->next == p->count)
+        return false;
+    const char *word = p->words[p->next];
+    return word[0] != '-' ||
+           flag_named(name_of(word), strcspn(name_of(word), "=")) == CLI_FLAG_COUNT;
+}
+
+static bool fail_without_value(struct parser *p, enum cli_flag flag) {
+    snprintf(p->error, p->error_size,
+             "-%s: needs a value: %s; write one that looks like a flag as -%s=VALUE",
+             table[flag].info.name, table[flag].info.argument, table[flag].info.name);
+    return false;
 }
 
 /* The word just taken is a flag. */
 static bool parse_flag(struct parser *p, const char *word) {
-    const char *name = word + (word[1] == '-' ? 2 : 1);
+    const char *name = name_of(word);
     size_t len = strcspn(name, "=");
     enum cli_flag flag = choose_meaning(p, flag_named(name, len));
     if (flag == CLI_FLAG_COUNT)
@@ -486,14 +523,31 @@ static bool parse_flag(struct parser *p, const char *word) {
     const char *text = name[len] == '=' ? name + len + 1 : NULL;
     if (text == NULL && table[flag].info.argument == NULL)
         text = "true";
-    if (text == NULL && p->next == p->count)
-        return fail(p, word, "needs a value: ", table[flag].info.argument);
+    if (text == NULL && !has_value(p)) {
+        p->has_bare_prefix |= flag == CLI_FLAG_PREFIX;
+        return flag == CLI_FLAG_PREFIX || fail_without_value(p, flag);
+    }
     if (text == NULL)
         text = p->words[p->next++];
     const char *wanted = table[flag].set(&p->flags, text);
     if (wanted != NULL)
         return fail(p, word, "must be ", wanted);
     p->flags.given |= CLI_FLAG_BIT(flag);
+    return true;
+}
+
+/* etcdctl's `get KEY --prefix` is `scan -prefix KEY` here. */
+static bool take_prefix_as_etcdctl(struct parser *p) {
+    bool is_get = cli_words_matched("get", p->arguments, p->argument_count) > 0;
+    bool is_scan = cli_words_matched("scan", p->arguments, p->argument_count) > 0;
+    if (p->has_bare_prefix) {
+        if (!(is_get || is_scan) || p->argument_count != 2 || p->flags.prefix != NULL)
+            return fail_without_value(p, CLI_FLAG_PREFIX);
+        p->flags.prefix = p->arguments[--p->argument_count];
+        p->flags.given |= CLI_FLAG_BIT(CLI_FLAG_PREFIX);
+    }
+    if (is_get && p->flags.prefix != NULL)
+        p->arguments[0] = "scan";
     return true;
 }
 
@@ -505,19 +559,33 @@ static const char *variable_or(const char *name, const char *fallback) {
     return text != NULL && text[0] != '\0' ? text : fallback;
 }
 
-static struct cli_flags defaults(void) {
-    return (struct cli_flags){
-        .addresses = variable_or("PHALANX_ADDR", ADDRESS_DEFAULT),
-        .tls_cert = variable_or("PHALANX_TLS_CERT", ""),
-        .tls_key = variable_or("PHALANX_TLS_KEY", ""),
-        .tls_ca = variable_or("PHALANX_TLS_CA", ""),
-        .tls_name = variable_or("PHALANX_TLS_NAME", ""),
-        .user = variable_or("PHALANX_USER", ""),
-        .token = variable_or("PHALANX_TOKEN", ""),
-        .source_user = "",
-        .directory = ".",
-        .timeout_ms = TIMEOUT_MS_DEFAULT,
+void cli_flags_read_variables(struct cli_flags *flags) {
+    const struct {
+        enum cli_flag flag;
+        const char **field;
+        const char *variable;
+    } fields[] = {
+        {CLI_FLAG_CONTEXT, &flags->context, "PHALANX_CONTEXT"},
+        {CLI_FLAG_TLS_CERT, &flags->tls_cert, "PHALANX_TLS_CERT"},
+        {CLI_FLAG_TLS_KEY, &flags->tls_key, "PHALANX_TLS_KEY"},
+        {CLI_FLAG_TLS_CA, &flags->tls_ca, "PHALANX_TLS_CA"},
+        {CLI_FLAG_TLS_NAME, &flags->tls_name, "PHALANX_TLS_NAME"},
+        {CLI_FLAG_USER, &flags->user, "PHALANX_USER"},
     };
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++)
+        if ((flags->given & CLI_FLAG_BIT(fields[i].flag)) == 0)
+            *fields[i].field = variable_or(fields[i].variable, "");
+    if ((flags->given & CLI_FLAG_BIT(CLI_FLAG_ADDR)) == 0)
+        flags->addresses = variable_or("PHALANX_ADDR", ADDRESS_DEFAULT);
+    flags->token = variable_or("PHALANX_TOKEN", "");
+}
+
+static struct cli_flags defaults(void) {
+    struct cli_flags flags = {.source_user = "",
+                              .directory = ".",
+                              .timeout_ms = TIMEOUT_MS_DEFAULT};
+    cli_flags_read_variables(&flags);
+    return flags;
 }
 
 /* A dash alone is stdin, and -5 is a number. */
@@ -546,6 +614,8 @@ bool cli_flags_parse(size_t count, const char *const *words, struct cli_flags *r
         else if (!parse_flag(&p, word))
             return false;
     }
+    if (!take_prefix_as_etcdctl(&p))
+        return false;
     *ret_flags = p.flags;
     *ret_argument_count = p.argument_count;
     return true;

@@ -11,6 +11,7 @@
 
 enum cli_flag {
     CLI_FLAG_ADDR,
+    CLI_FLAG_CONTEXT,
     CLI_FLAG_TLS_CERT,
     CLI_FLAG_TLS_KEY,
     CLI_FLAG_TLS_CA,
@@ -61,9 +62,17 @@ enum cli_flag {
 /* A set of flags, by their numbers. */
 #define CLI_FLAG_BIT(flag) (UINT64_C(1) << (flag))
 
+/* Those of every command that calls a server. */
+#define CLI_CONNECTION_FLAGS \
+    (CLI_FLAG_BIT(CLI_FLAG_ADDR) | CLI_FLAG_BIT(CLI_FLAG_CONTEXT) | CLI_FLAG_BIT(CLI_FLAG_USER) | \
+     CLI_FLAG_BIT(CLI_FLAG_TIMEOUT) | CLI_FLAG_BIT(CLI_FLAG_OUTPUT) | \
+     CLI_FLAG_BIT(CLI_FLAG_TLS_CERT) | CLI_FLAG_BIT(CLI_FLAG_TLS_KEY) | \
+     CLI_FLAG_BIT(CLI_FLAG_TLS_CA) | CLI_FLAG_BIT(CLI_FLAG_TLS_NAME))
+
 struct cli_flags {
     uint64_t given; /* set of those on the command line; the others have their defaults */
     const char *addresses;
+    const char *context;  /* its name; empty: none was named */
     const char *tls_cert; /* paths; all three, or all empty: in the clear */
     const char *tls_key;
     const char *tls_ca;
@@ -124,6 +133,9 @@ MUST_USE bool cli_parse_ttl(const char *text, int64_t *ret_ttl_s);
 
 /* A lease's number, in hexadecimal digits as etcd's users know it. */
 MUST_USE bool cli_parse_lease(const char *text, int64_t *ret_lease);
+
+/* Read the connection's variables again, for the flags that were not given. */
+void cli_flags_read_variables(struct cli_flags *flags);
 
 /* Splits the words of a command line into flags and arguments. `ret_arguments` has room for `count`
  * pointers; they point into `words`. False: `ret_error` says what is wrong, in one line. */

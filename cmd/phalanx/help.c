@@ -1,6 +1,7 @@
 #include "phalanx/commands.h"
 
 #include "about/about.h"
+#include "phalanx/examples.h"
 #include "phalanx/output/output.h"
 #include "phalanx/suggest.h"
 #include "version.h"
@@ -8,8 +9,27 @@
 #include <stdio.h>
 #include <string.h>
 
-static void print_flags(uint64_t flags) {
-    printf("\nFlags, before or after the arguments, with one dash or two; -- ends them:\n");
+#define COMMON_FLAGS (CLI_CONNECTION_FLAGS | CLI_FLAG_BIT(CLI_FLAG_HELP))
+
+/* The sections of the list, by the first words of their commands. The last one has all others. */
+static const struct {
+    const char *title;
+    const char *words;
+} sections[] = {
+    {"Keys", " put get delete scan watch history txn "},
+    {"Monitoring", " health status top dashboard "},
+    {"Locks and leases", " lock elect lease "},
+    {"Backup, import and recovery", " export import snapshot backup recover compact "},
+    {"Membership and placement", " members member transfer-leader leader reads "},
+    {"Security", " keygen cert login auth user role "},
+    {"Other", ""},
+};
+
+#define SECTION_COUNT (sizeof sections / sizeof sections[0])
+
+static void print_flags(const char *title, uint64_t flags) {
+    if (flags != 0)
+        printf("\n%s\n", title);
     for (unsigned i = 0; i < CLI_FLAG_COUNT; i++) {
         if ((flags & CLI_FLAG_BIT(i)) == 0)
             continue;
@@ -20,17 +40,35 @@ static void print_flags(uint64_t flags) {
 }
 
 static void print_command(const struct cli_command *command) {
+    const char *example = cli_example_of(command->name);
+    uint64_t flags = command->flags | CLI_FLAG_BIT(CLI_FLAG_HELP);
     printf("phalanx %s%s%s [flags]: %s\n", command->name, command->arguments[0] == '\0' ? "" : " ",
            command->arguments, command->summary);
+    printf("\nExample: phalanx %s%s%s\n", command->name, example[0] == '\0' ? "" : " ", example);
     if (command->details != NULL)
         printf("\n%s\n", command->details);
-    print_flags(command->flags | CLI_FLAG_BIT(CLI_FLAG_HELP));
+    print_flags("Flags, of this command:", flags & ~COMMON_FLAGS);
+    print_flags(
+        "Flags, common; all go before or after the arguments, with one dash or two; -- ends them:",
+        flags & COMMON_FLAGS);
 }
 
-/* Those of one group, or all. */
-static void print_list(const char *group) {
+static size_t section_of(const struct cli_command *command) {
+    char word[32];
+    size_t i = 0;
+    snprintf(word, sizeof word, " %.*s ", (int)strcspn(command->name, " "), command->name);
+    while (i + 1 < SECTION_COUNT && strstr(sections[i].words, word) == NULL)
+        i++;
+    return i;
+}
+
+/* `group`: only the commands that begin so; or NULL. */
+static void print_section(size_t section, const char *group) {
+    if (group == NULL)
+        printf("\n%s:\n", sections[section].title);
     for (const struct cli_command *command = cli_commands; command->name != NULL; command++) {
-        if (group != NULL && strncmp(command->name, group, strlen(group)) != 0)
+        if (section_of(command) != section ||
+            (group != NULL && strncmp(command->name, group, strlen(group)) != 0))
             continue;
         int width = printf("  %s %s", command->name, command->arguments);
         printf("%*s  %s\n", width < 26 ? 26 - width : 0, "", command->summary);
@@ -42,8 +80,10 @@ void cli_help_print(const struct cli_command *command, const char *word) {
         print_command(command);
         return;
     }
-    printf("phalanx COMMAND [arguments] [flags]: the command line of a Phalanx cluster\n\n");
-    print_list(word);
+    printf("phalanx COMMAND [arguments] [flags]: the command line of a Phalanx cluster\n%s",
+           word != NULL ? "\n" : "");
+    for (size_t i = 0; i < SECTION_COUNT; i++)
+        print_section(i, word);
     if (word != NULL)
         return;
     printf("\n`phalanx help COMMAND` tells the flags. All that ask a server take -addr\n"

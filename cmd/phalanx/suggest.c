@@ -23,7 +23,6 @@ static const struct synonym commands[] = {
     {"write", "put"},
     {"read", "get"},
     {"cat", "get"},
-    {"del", "delete"},
     {"rm", "delete"},
     {"remove", "delete"},
     {"unset", "delete"},
@@ -34,19 +33,15 @@ static const struct synonym commands[] = {
     {"range", "scan"},
     {"info", "status"},
     {"ping", "status"},
-    {"health", "status"},
     {"endpoint", "status"},
     {"cluster", "status -all"},
-    {"member list", "members"},
     {"member ls", "members"},
     {"member update", "member replace"},
     {"nodes", "members"},
     {"peers", "members"},
     {"operator", "members"},
     {"join", "member add"},
-    {"move-leader", "transfer-leader"},
     {"failover", "transfer-leader"},
-    {"snapshot status", "snapshot inspect"},
     {"save", "snapshot save"},
     {"backup", "snapshot save"},
     {"restore", "snapshot restore"},
@@ -56,7 +51,6 @@ static const struct synonym commands[] = {
 };
 
 static const struct synonym flags[] = {
-    {"endpoints", "addr"},
     {"endpoint", "addr"},
     {"address", "addr"},
     {"host", "addr"},
@@ -64,27 +58,19 @@ static const struct synonym flags[] = {
     {"server", "addr"},
     {"p", "addr"},
     {"port", "addr"},
-    {"cacert", "tls-ca"},
     {"ca-file", "tls-ca"},
-    {"cert", "tls-cert"},
     {"client-cert", "tls-cert"},
-    {"key", "tls-key"},
     {"client-key", "tls-key"},
     {"tls-server-name", "tls-name"},
-    {"w", "o"},
-    {"write-out", "o"},
     {"output", "o"},
     {"format", "o"},
     {"json", "o json"},
-    {"command-timeout", "timeout"},
     {"dial-timeout", "timeout"},
     {"recurse", "prefix"},
-    {"rev", "from"},
     {"stale", "consistency stale"},
     {"cas", "prev-revision"},
     {"modify-index", "prev-revision"},
     {"data", "data-dir"},
-    {"name", "node-id"},
     {"v", "version"},
 };
 
@@ -122,14 +108,6 @@ static bool is_slip(const char *word, size_t len, const char *name, size_t name_
 
 /* ---- Commands ------------------------------------------------------------------------------ */
 
-/* Whether the first words are those of `name`, which has one or two. */
-static bool are_words(const char *name, const char *const *words, size_t count) {
-    size_t len = strcspn(name, " ");
-    if (strlen(words[0]) != len || memcmp(words[0], name, len) != 0)
-        return false;
-    return name[len] == '\0' || (count > 1 && strcmp(words[1], name + len + 1) == 0);
-}
-
 /* Whether the first words are nearly those of `name`. What begins like "member add" does not mean
  * "members". */
 static bool are_slips(const char *name, const char *const *words, size_t count) {
@@ -143,7 +121,7 @@ static bool are_slips(const char *name, const char *const *words, size_t count) 
 
 const char *cli_suggest_command(const char *const *words, size_t count) {
     for (size_t i = 0; count > 0 && i < sizeof commands / sizeof commands[0]; i++)
-        if (are_words(commands[i].theirs, words, count))
+        if (cli_words_matched(commands[i].theirs, words, count) > 0)
             return commands[i].ours;
     for (const struct cli_command *c = cli_commands; count > 0 && c->name != NULL; c++)
         if (are_slips(c->name, words, count))

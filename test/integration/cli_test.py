@@ -175,15 +175,12 @@ def ends_with_2_when_called_wrongly(story):
 def knows_what_others_call_it(story):
     """Who comes from Redis, etcd or Consul, and who mistypes, is told the right word."""
     sh = Shell("127.0.0.1:1")
-    for words, meant in ((("set", "k", "v"), "put"), (("del", "k"), "delete"), (("rm", "k"), "delete"),
-                         (("ls",), "scan"), (("kv", "get", "k"), "get"), (("member", "list"), "members"),
-                         (("snapshot", "status", "f"), "snapshot inspect"), (("gte", "k"), "get"),
+    for words, meant in ((("set", "k", "v"), "put"), (("rm", "k"), "delete"),
+                         (("ls",), "scan"), (("kv", "get", "k"), "get"), (("gte", "k"), "get"),
                          (("snapshto", "save", "f"), "snapshot save")):
         sh.fails(USAGE, *words, says=[f"did you mean `phalanx {meant}`?"])
-    for flag, meant in (("--endpoints=a:1", "-addr"), ("-w", "-o"), ("-cacert", "-tls-ca"),
-                        ("-timeuot", "-timeout")):
+    for flag, meant in (("--host=a:1", "-addr"), ("-format", "-o"), ("-timeuot", "-timeout")):
         sh.fails(USAGE, "get", "k", flag, says=[f"did you mean {meant}"])
-    sh.fails(USAGE, "get", "-prefix", "k", says=["`phalanx scan` does"])
     sh.fails(USAGE, "frobnicate", says=["`phalanx help` lists them"])
     for flag in ("-version", "--version"):
         expect(sh.ok(flag) == sh.ok("version"), flag)

@@ -1,0 +1,232 @@
+#include "phalanx/context.h"
+
+#include "os/text_file.h"
+#include "phalanx/commands.h"
+#include "phalanx/output/output.h"
+#include "pki/pem.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define FOLDER "contexts/"
+#define CURRENT "current"
+#define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
+
+enum { ADDR, USER, TLS_NAME, CLUSTER_KEY, TLS_CERT, TLS_KEY, TLS_CA, CLUSTER_KEY_FILE, COUNT };
+enum { FIRST_PATH = TLS_CERT };
+
+static const char *const variables[COUNT] = {
+    "PHALANX_ADDR",     "PHALANX_USER",    "PHALANX_TLS_NAME", "PHALANX_CLUSTER_KEY",
+    "PHALANX_TLS_CERT", "PHALANX_TLS_KEY", "PHALANX_TLS_CA",   "PHALANX_CLUSTER_KEY_FILE",
+};
+
+/* ---- Files ----------------------------------------------------------------------------------- */
+
+static const char *variable(const char *name) {
+    const char *text = getenv(name);
+    return text != NULL ? text : "";
+}
+
+static const char *path_of(const char *folder, const char *name, char path[static PATH_MAX]) {
+    const char *config = variable("XDG_CONFIG_HOME");
+    snprintf(path, PATH_MAX, "%s%s/phalanx/%s%s", *config ? config : variable("HOME"),
+             *config ? "" : "/.config", folder, name);
+    return path;
+}
+
+static bool is_name(const char *name) {
+    size_t len = strspn(name, NAME_LETTERS);
+    if (len > 0 && len < 64 && name[len] == '\0' && name[0] != '.' && strcmp(name, "none") != 0)
+        return true;
+    cli_error("context: a name has 1 to 63 characters of A-Z a-z 0-9 . _ -, and is not none");
+    return false;
+}
+
+static enum cli_exit fail(const char *name, const char *path) {
+    if (errno == ENOENT) {
+        cli_error("context %s: no such context; `phalanx context list` shows them", name);
+        return CLI_EXIT_NOT_FOUND;
+    }
+    cli_error("context %s: %s: %s", name, path, strerror(errno));
+    return CLI_EXIT_ERROR;
+}
+
+/* Empty: there is none. */
+static const char *current_name(char target[static PATH_MAX]) {
+    char path[PATH_MAX];
+    ssize_t len = readlink(path_of("", CURRENT, path), target, PATH_MAX - 1);
+    target[len > 0 ? len : 0] = '\0';
+    return len > 0 ? basename(target) : "";
+}
+
+/* Whoever uses the folders next reports a failure. */
+static void make_folders(char *path) {
+    for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        (void)mkdir(path, 0700);
+        *slash = '/';
+    }
+}
+
+/* ---- Reading --------------------------------------------------------------------------------- */
+
+static bool take_line(char *line) {
+    line[strcspn(line, "\n")] = '\0';
+    line += strspn(line, " \t");
+    char *equals = strchr(line, '=');
+    if (line[0] == '\0' || line[0] == '#' || equals == NULL)
+        return line[0] == '\0' || line[0] == '#';
+    *equals = '\0';
+    for (size_t i = 0; i < COUNT; i++)
+        if (strcmp(line, variables[i]) == 0)
+            return setenv(line, equals + 1, true) == 0;
+    return false;
+}
+
+static bool take_lines(FILE *file, const char *path) {
+    char *line = NULL;
+    size_t capacity = 0;
+    size_t number = 1;
+    bool is_valid = true;
+    while (getline(&line, &capacity, file) >= 0 && (is_valid = take_line(line)))
+        number++;
+    free(line);
+    is_valid = is_valid && !ferror(file);
+    if (!is_valid)
+        cli_error("%s, line %zu: must be like PHALANX_ADDR=host:port", path, number);
+    return is_valid;
+}
+
+static void forget_credentials(void) {
+    static const char *const others[] = {"PHALANX_TOKEN", "CLUSTER_KEY", "CLUSTER_KEY_FILE"};
+    for (size_t i = 0; i < COUNT; i++)
+        CHECK(unsetenv(variables[i]) == 0);
+    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
+        CHECK(unsetenv(others[i]) == 0);
+}
+
+bool cli_context_apply(struct cli_flags *flags) {
+    char target[PATH_MAX], path[PATH_MAX];
+    bool has_address = (flags->given & CLI_FLAG_BIT(CLI_FLAG_ADDR)) || *variable(variables[ADDR]);
+    const char *name = *flags->context || has_address ? flags->context : current_name(target);
+    if (name[0] == '\0' || strcmp(name, "none") == 0)
+        return true;
+    if (!is_name(name))
+        return false;
+    int fd = open(path_of(FOLDER, name, path), O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        fail(name, path);
+        return false;
+    }
+    FILE *file = text_file_open(fd);
+    forget_credentials();
+    bool is_read = take_lines(file, path);
+    (void)fclose(file); /* both were only read */
+    (void)close(fd);
+    cli_flags_read_variables(flags);
+    return is_read;
+}
+
+/* ---- Commands -------------------------------------------------------------------------------- */
+
+/* A path becomes absolute. A line feed, as in PEM text, becomes the two characters \n. */
+static bool write_variable(FILE *file, size_t index, const char *value) {
+    char path[PATH_MAX];
+    if (value[0] == '\0')
+        return true;
+    if (index >= FIRST_PATH && !pem_is_text(value)) {
+        if (realpath(value, path) == NULL) {
+            cli_error("context save: %s: %s", pem_shown(value), strerror(errno));
+            return false;
+        }
+        value = path;
+    }
+    fprintf(file, "%s=", variables[index]);
+    for (; *value != '\0'; value++)
+        if (*value == '\n')
+            fputs("\\n", file);
+        else
+            fputc(*value, file);
+    fputc('\n', file);
+    return true;
+}
+
+static bool write_variables(FILE *file, const struct cli_flags *flags) {
+    const char *const values[COUNT] = {
+        flags->addresses, flags->user,    flags->tls_name, variable(variables[CLUSTER_KEY]),
+        flags->tls_cert,  flags->tls_key, flags->tls_ca,   variable(variables[CLUSTER_KEY_FILE]),
+    };
+    for (size_t i = 0; i < COUNT; i++)
+        if (!write_variable(file, i, values[i]))
+            return false;
+    return true;
+}
+
+enum cli_exit cli_run_context_save(const struct cli_invocation *invocation) {
+    const char *name = invocation->arguments[0];
+    char path[PATH_MAX], draft[PATH_MAX];
+    if (!is_name(name))
+        return CLI_EXIT_USAGE;
+    path_of(FOLDER, ".XXXXXX", draft);
+    make_folders(draft);
+    int fd = mkostemp(draft, O_CLOEXEC); /* only its owner can read it */
+    FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
+    bool is_valid = file == NULL || write_variables(file, invocation->flags);
+    bool is_written = file != NULL && fclose(file) == 0;
+    if (is_valid && is_written && rename(draft, path_of(FOLDER, name, path)) == 0)
+        return CLI_EXIT_OK;
+    if (is_valid)
+        cli_error("context save: %s: %s", draft, strerror(errno));
+    (void)unlink(draft); /* it may not exist */
+    return CLI_EXIT_ERROR;
+}
+
+enum cli_exit cli_run_context_use(const struct cli_invocation *invocation) {
+    const char *name = invocation->arguments[0];
+    bool is_none = strcmp(name, "none") == 0;
+    char path[PATH_MAX], target[PATH_MAX];
+    if (!is_none && !is_name(name))
+        return CLI_EXIT_USAGE;
+    if (!is_none && access(path_of(FOLDER, name, path), R_OK) != 0)
+        return fail(name, path);
+    snprintf(target, sizeof target, FOLDER "%s", name);
+    if ((unlink(path_of("", CURRENT, path)) != 0 && errno != ENOENT) ||
+        (!is_none && symlink(target, path) != 0))
+        return fail(name, path);
+    return CLI_EXIT_OK;
+}
+
+enum cli_exit cli_run_context_list(const struct cli_invocation *invocation) {
+    char path[PATH_MAX], target[PATH_MAX];
+    const char *current = current_name(target);
+    struct dirent **entries = NULL;
+    int count = scandir(path_of(FOLDER, "", path), &entries, NULL, alphasort);
+    (void)invocation;
+    if (count < 0 && errno != ENOENT)
+        return fail("list", path);
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+        if (name[0] != '.')
+            printf("%c %s\n", strcmp(name, current) == 0 ? '*' : ' ', name);
+        free(entries[i]);
+    }
+    free((void *)entries);
+    return CLI_EXIT_OK;
+}
+
+enum cli_exit cli_run_context_delete(const struct cli_invocation *invocation) {
+    const char *name = invocation->arguments[0];
+    char path[PATH_MAX], target[PATH_MAX];
+    if (!is_name(name))
+        return CLI_EXIT_USAGE;
+    if (unlink(path_of(FOLDER, name, path)) != 0 ||
+        (strcmp(name, current_name(target)) == 0 && unlink(path_of("", CURRENT, path)) != 0))
+        return fail(name, path);
+    return CLI_EXIT_OK;
+}

@@ -1,0 +1,17 @@
+/* Named contexts. Each is a file of the CLI's connection variables, one NAME=value a line, in
+ * $XDG_CONFIG_HOME/phalanx/contexts. The symbolic link `current` beside that folder names the one
+ * in use. */
+#ifndef PHALANX_CLI_CONTEXT_H
+#define PHALANX_CLI_CONTEXT_H
+
+#include "phalanx/flags.h"
+
+/* Put the context that was named, or else the current one, into the environment and `flags`.
+ *
+ * Credentials must not reach another cluster. So a context replaces the variables of all
+ * credentials, and the current one applies only if no address is given. Flags always win.
+ *
+ * False: it cannot be read, and a line on stderr says why. */
+MUST_USE bool cli_context_apply(struct cli_flags *flags);
+
+#endif

@@ -1,0 +1,68 @@
+#include "phalanx/examples.h"
+
+#include <string.h>
+
+static const struct {
+    const char *command;
+    const char *rest;
+} examples[] = {
+    {"put", "config/color blue"},
+    {"get", "config/color"},
+    {"delete", "config/ -prefix -dry-run"},
+    {"scan", "-prefix config/ -keys-only"},
+    {"watch", "config/ -prefix"},
+    {"history", "config/color"},
+    {"txn", "'version(owner) = 0' then 'put owner ann' else 'get owner'"},
+    {"lock", "nightly-backup -- ./backup.sh"},
+    {"elect", "scheduler host-1 -- ./scheduler"},
+    {"lease grant", "30s"},
+    {"lease revoke", "694d7aa3b8f1c204"},
+    {"lease keep-alive", "694d7aa3b8f1c204"},
+    {"lease show", "694d7aa3b8f1c204"},
+    {"compact", "1000"},
+    {"export", "-o json > keys.json"},
+    {"import", "keys.json"},
+    {"health", "-strict"},
+    {"status", "-all"},
+    {"member add", "node-4"},
+    {"member promote", "node-4"},
+    {"member remove", "node-1"},
+    {"member replace", "node-1 node-4"},
+    {"transfer-leader", "node-2"},
+    {"leader pin", "lhr,fra"},
+    {"reads set", "config/ everywhere"},
+    {"reads remove", "config/"},
+    {"snapshot save", "backup.snap"},
+    {"snapshot inspect", "backup.snap"},
+    {"snapshot restore", "backup.snap -data-dir /data -node-id node-1"},
+    {"recover", "/data -data-dir /data"},
+    {"backup list", "s3://bucket/prefix"},
+    {"backup verify", "s3://bucket/prefix"},
+    {"backup restore", "s3://bucket/prefix -time '10m ago' -data-dir /data"},
+    {"backup export", "s3://bucket/prefix -prefix config/ -o json"},
+    {"cert", "ann -ttl 90d"},
+    {"login", "ann"},
+    {"user add", "ann"},
+    {"user password", "ann"},
+    {"user delete", "ann"},
+    {"user grant", "ann reader"},
+    {"user revoke", "ann reader"},
+    {"user show", "ann"},
+    {"role add", "reader"},
+    {"role delete", "reader"},
+    {"role grant", "reader read config/ -prefix"},
+    {"role revoke", "reader config/ -prefix"},
+    {"role show", "reader"},
+    {"context save", "prod -addr db.example.com:9000 -tls-ca ca.pem"},
+    {"context use", "prod"},
+    {"context delete", "prod"},
+    {"completion", "bash"},
+    {"help", "put"},
+};
+
+const char *cli_example_of(const char *command) {
+    for (size_t i = 0; i < sizeof examples / sizeof examples[0]; i++)
+        if (strcmp(examples[i].command, command) == 0)
+            return examples[i].rest;
+    return "";
+}

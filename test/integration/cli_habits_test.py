@@ -1,0 +1,87 @@
+#!/usr/bin/env python3
+"""etcdctl's spellings, flags after unset variables, the help's order, and named contexts."""
+
+import json
+import re
+import shlex
+
+from support import expect, main, test
+from support.shell import NOT_FOUND, OK, USAGE, Shell, run
+
+
+@test
+def takes_etcdctls_spellings(story):
+    server = story.server().start()
+    sh = Shell(server.address)
+    for key in ("a/1", "a/2", "b"):
+        sh.ok("put", key, "value")
+    listed = sh.ok("scan", "-prefix", "a/")
+    expect(listed.count(b"\n") == 2, listed)
+    for words in (("scan", "a/", "--prefix"), ("get", "a/", "--prefix"), ("get", "--prefix", "a/"),
+                  ("scan", "a/", "--prefix", "--consistency=s")):
+        expect(sh.ok(*words) == listed, words)
+    status, out, _ = run(f"--endpoints=http://{server.address}", "member", "list", "-w", "json")
+    expect(status == OK and json.loads(out)["members"][0]["name"] == "node-1", out)
+    expect(b"healthy" in sh.ok("endpoint", "health"))
+    sh.ok("del", "a/", "--prefix")
+    expect(sh.ok("scan", "-keys-only") == b"b\n")
+
+
+@test
+def never_takes_a_flag_for_a_value(story):
+    sh = Shell(story.server().start().address)
+    for words in (("export", "-prefix", "-hex"), ("scan", "-prefix", "--keys-only"),
+                  ("export", "-prefix", "-o=json"), ("get", "k", "-user", "-w", "json"),
+                  ("watch", "k", "-exec", "-prefix"), ("snapshot", "restore", "f", "-data-dir", "-help")):
+        sh.fails(USAGE, *words, says=["needs a value"])
+    sh.ok("put", "--", "-hex", "value")
+    expect(sh.ok("export", "-prefix=-hex").startswith(b"-hex\tvalue"))
+
+
+@test
+def the_help_has_sections_examples_and_own_flags_first(story):
+    sh = Shell("127.0.0.1:1")
+    listing = sh.ok("help").decode()
+    expect(re.findall(r"(?m)^(\w[\w ,]+):$", listing)[:2] == ["Keys", "Monitoring"], listing)
+    for command, arguments in re.findall(r"(?m)^  ([a-z-]+(?: [a-z-]+)?) (\S*)", listing):
+        example = re.search(r"(?m)^Example: phalanx (.*)$", sh.ok("help", *command.split()).decode())[1]
+        expect(example != command or arguments[:1] in ("", "["), command, "has no example")
+        words = shlex.split(re.split(" > | -- ", example)[0])
+        expect(sh.ok(*words, "-help").startswith(f"phalanx {command}".encode()), example)
+    text = sh.ok("help", "put").decode()
+    expect(text.index("  -ttl") < text.index("  -addr"), text)
+
+
+@test
+def contexts_keep_addresses_and_credentials(story):
+    first, second = (story.server().start() for _ in range(2))
+    first.put("where", "first")
+    second.put("where", "second")
+    sh = Shell(first.address)
+    sh.ok("user", "add", "root", stdin=b"secret\n")
+    sh.ok("user", "grant", "root", "root")
+    sh.ok("auth", "enable")
+
+    def call(*words, **environment):
+        return run(*words, HOME=str(story.directory), XDG_CONFIG_HOME="", **environment)[:2]
+
+    expect(call("context", "save", "one", "-addr", first.address, "-user", "root:secret") == (OK, b""))
+    expect(call("context", "save", "two", PHALANX_ADDR=second.address) == (OK, b""))
+    saved = story.directory / ".config/phalanx/contexts/one"
+    expect(saved.stat().st_mode & 0o077 == 0)
+    expect(call("get", "where", "-context", "one", PHALANX_ADDR=second.address) == (OK, b"first"))
+    expect(call("context", "use", "one")[0] == OK and call("context", "list")[1] == b"* one\n  two\n")
+    expect(call("get", "where") == (OK, b"first"))
+    expect(call("get", "where", PHALANX_CONTEXT="two") == (OK, b"second"))
+    expect(call("get", "where", "-addr", first.address)[0] != OK, "the password went elsewhere")
+    saved.write_text("\ufeff# edited\r\n" + saved.read_text().replace("\n", "\r\n"))
+    expect(call("get", "where") == (OK, b"first"))
+    saved.write_text(saved.read_text() + "PHALANX_TLS_CAA=ca.pem")
+    expect(call("get", "where")[0] == USAGE, "a misspelled protection was ignored")
+    expect(call("context", "use", "three")[0] == NOT_FOUND)
+    expect(call("context", "save", "../x")[0] == USAGE)
+    expect(call("context", "delete", "one")[0] == OK and call("context", "list")[1] == b"  two\n")
+
+
+if __name__ == "__main__":
+    main()
