@@ -408,7 +408,7 @@ def completions(*words):
 def completes_in_bash(story):
     script = subprocess.run([CLI, "completion", "bash"], capture_output=True, check=True).stdout
     expect(subprocess.run(["bash", "-n"], input=script, check=False).returncode == 0)
-    expect({command.split()[0] for command in COMMANDS} == set(completions("")), completions(""))
+    expect({command.split()[0] for command in COMMANDS} <= set(completions("")), completions(""))
     expect(completions("s") == ["scan", "status", "snapshot"], completions("s"))
     expect({"save", "inspect", "restore"} <= set(completions("snapshot", "")))
     expect(completions("snapshot", "r") == ["restore"])

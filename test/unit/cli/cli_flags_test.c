@@ -84,7 +84,7 @@ static void an_unknown_flag_is_named(void **state) {
     (void)state;
     struct parsed p;
     assert_false(PARSE(&p, "get", "-frob=1", "k"));
-    assert_non_null(strstr(p.error, "-frob=1: unknown flag"));
+    assert_non_null(strstr(p.error, "-frob: unknown flag")); /* the value may be a password */
     assert_false(PARSE(&p, "---o", "json"));
     assert_false(PARSE(&p, "-keys", "k")); /* no abbreviations: they would change with us */
 }
