@@ -1,5 +1,6 @@
 #include "server/report.h"
 
+#include "os/logger.h"
 #include "os/process.h"
 #include "raft/tolerance.h"
 #include "server/internal.h"
@@ -425,6 +426,9 @@ void reporter_tend(struct server *s, uint64_t now_ms) {
     fill(s, &status, now_ms);
     server__events_findings(s, &reporter->published, &reporter->report);
     readiness_notify(s, &status);
+    if (s->settings->is_etcd && status.is_ready && !reporter->was_ready)
+        log_info("ready to serve client requests"); /* etcd's words, which tools wait for */
+    reporter->was_ready |= status.is_ready;
     reporter->reports++;
     CHECK(pthread_mutex_lock(&reporter->mutex) == 0);
     reporter->published = reporter->report;

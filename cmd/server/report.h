@@ -26,6 +26,7 @@ struct report_window {
 struct reporter {
     uint64_t due_ms;     /* when the next report is to be made, on the loop's clock */
     uint64_t reports;    /* made */
+    bool was_ready;      /* at one of them */
     uint64_t counted_ms; /* when the following were taken */
     uint64_t writes;
     uint64_t reads;

@@ -44,6 +44,21 @@ static void put_identity(struct text_writer *w, const struct debug_view *view) {
         debug__sample(w, "etcd_server_version", "server_version", view->report.etcd_version, 1);
 }
 
+static void put_cluster_version(struct text_writer *w, const char *version) {
+    char minor[VERSION_BYTES_MAX];
+    debug__head(w, "etcd_cluster_version", "gauge",
+                "Always 1; the label is the API's minor version.");
+    if (version == NULL)
+        return;
+    snprintf(minor, sizeof minor, "%.*s", (int)(strrchr(version, '.') - version), version);
+    debug__sample(w, "etcd_cluster_version", "cluster_version", minor, 1);
+}
+
+static void put_descriptors(struct text_writer *w, const struct process_use *use) {
+    debug__gauge(w, "os_fd_used", "Open file descriptors.", use->open_files);
+    debug__gauge(w, "os_fd_limit", "Limit of open file descriptors.", use->open_files_max);
+}
+
 static void put_disk(struct text_writer *w, const struct debug_view *view) {
     debug__histogram(w, "etcd_disk_wal_fsync_duration_seconds", "Synced writes of the log.",
                      &view->report.syncs);
@@ -108,6 +123,22 @@ static void put_trips(struct text_writer *w, const struct node_report *report) {
         const struct node_member *peer = &report->members[i];
         if (!is_superseded(report, peer))
             debug__durations(w, name, "To", print_id(peer, id), &peer->trips);
+    }
+}
+
+static void put_active_peers(struct text_writer *w, const struct debug_view *view) {
+    static const char name[] = "etcd_network_active_peers";
+    const struct node_report *report = &view->report;
+    char local[17], remote[17];
+    snprintf(local, sizeof local, "%" PRIx64, view->status.member_id);
+    debug__head(w, name, "gauge", "1 while the peer is connected.");
+    for (size_t i = 1; i < report->member_count; i++) {
+        const struct node_member *peer = &report->members[i];
+        const struct debug_label labels[] = {{"Local", local}, {"Remote", print_id(peer, remote)}};
+        if (is_superseded(report, peer))
+            continue;
+        debug__labelled(w, name, labels, 2);
+        text_put(w, peer->is_connected ? "1\n" : "0\n");
     }
 }
 
@@ -226,9 +257,12 @@ static void put_methods(struct text_writer *w, const struct node_report *report)
 void debug__put_etcd_metrics(struct text_writer *w, const struct debug_view *view) {
     put_server(w, view);
     put_identity(w, view);
+    put_cluster_version(w, view->report.etcd_version);
+    put_descriptors(w, &view->process);
     put_disk(w, view);
     put_store(w, &view->status);
     put_trips(w, &view->report);
+    put_active_peers(w, view);
     put_peer_traffic(w, &view->report);
     put_traffic(w, &view->report);
     put_methods(w, &view->report);

@@ -5,7 +5,7 @@ import re
 import socket
 
 from support import expect, main, test
-from support.as_etcd import request
+from support.as_etcd import Node, request
 from support.story import patient, wait_until
 
 
@@ -53,6 +53,8 @@ def metrics_and_probes_show_lost_members(story):
     leader.put("a", "x" * 100000)
     wait_until(lambda: sum(sent > 100000 for sent in samples("sent_bytes").values()) == 2, 20,
                "that the bytes to both peers are counted")
+    expect(re.findall(r"(?m)^etcd_network_active_peers{.*} (\d)", leader.http("/metrics")[1]) == ["1", "1"])
+    expect(0 < leader.metric("os_fd_used") < leader.metric("os_fd_limit"))
     expect(all(samples("received_bytes").values()))
     request(port, "/v3/auth/user/add", {"name": "root", "options": {"no_password": True}})
     request(port, "/v3/auth/user/grant", {"user": "root", "role": "root"})
@@ -65,6 +67,13 @@ def metrics_and_probes_show_lost_members(story):
                    "failures to the member that is down")
     wait_until(lambda: request(port, "/readyz")[0] == 503, 30, "that the lost quorum shows")
     expect(request(port, "/livez")[0] == 200)
+
+
+@test
+def phalanx_etcd_logs_what_tools_wait_for(story):
+    node = Node(story)
+    node.server.wait_for_log("ready to serve client requests")
+    node.put("key", "value")
 
 
 if __name__ == "__main__":
