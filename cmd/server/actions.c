@@ -149,10 +149,11 @@ static void store_cluster(struct server *s, const struct lifecycle_action *actio
 
 /* ---- Peers and the replica ------------------------------------------------------------------- */
 
-static void advertise(struct server *s, const struct lifecycle_action *action) {
-    s->profile.is_restored = action->digest.len > 0;
-    if (s->profile.is_restored)
-        memcpy(s->profile.restored_digest, action->digest.data, sizeof s->profile.restored_digest);
+static void advertise(struct server *s, const struct lifecycle_profile *profile) {
+    s->profile.is_restored = profile->digest.len > 0;
+    memcpy(s->profile.restored_digest, profile->digest.data, profile->digest.len);
+    s->profile.standing_len = profile->standing.len;
+    memcpy(s->profile.standing, profile->standing.data, profile->standing.len);
     if (s->peers)
         peers_send_profile(s->peers);
 }
@@ -246,6 +247,10 @@ static void log_reason(const struct server *s, const struct lifecycle_status *li
         log_warn("the cluster that this node helped to bootstrap never started",
                  log_hex("cluster_id", life->cluster_id));
         break;
+    case LIFECYCLE_REASON_SUPERSEDED:
+        log_warn("the cluster has started from another member's restore, which has every write of "
+                 "this one: this node restarts and fetches that data");
+        break;
     case LIFECYCLE_REASON_REMOVED:
         log_info("this node was removed from its cluster, and stops",
                  log_u64("index", life->outside_index));
@@ -295,7 +300,7 @@ static void perform(struct server *s, const struct lifecycle_action *action) {
     case LIFECYCLE_ACTION_DETACH: check(s, cannot_note, detach(s)); break;
     case LIFECYCLE_ACTION_REPLAY_STATE: check(s, "cannot open the state", replay_state(s)); break;
     case LIFECYCLE_ACTION_DISCARD_STATE: discard_state(s); break;
-    case LIFECYCLE_ACTION_ADVERTISE: advertise(s, action); break;
+    case LIFECYCLE_ACTION_ADVERTISE: advertise(s, &action->profile); break;
     case LIFECYCLE_ACTION_START_REPLICA:
         check(s, "cannot start the replica", start_replica(s));
         break;

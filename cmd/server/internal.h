@@ -9,7 +9,6 @@
  *   credentials.c        TLS for the ports, and for connections to peers
  *   ports.c              carry out what the replica asks for; pass on what peers and gossip report
  *   handlers.c           calls of clients and nodes, on gRPC's threads
- *   restored_node.c      whether a restored node starts alone
  *   advertise.c          the URLs, addresses and IDs under which others know this node
  *   events.c             tells the log and the timeline what happens to this node
  *   report.c             once a second: what this node knows of its cluster
@@ -79,11 +78,6 @@ struct actions {
     struct server_write label;
 };
 
-struct restored_start {
-    uint64_t since_at_ms;                   /* when it began to wait for the others */
-    char waiting[BOOTSTRAP_TEXT_BYTES_MAX]; /* what an operator has to do; empty: nothing */
-};
-
 struct listener_upgrade {
     bool is_running;
     struct log_job job; /* records its end */
@@ -127,7 +121,6 @@ struct server {
     struct lifecycle *lifecycle;
     struct actions actions;
     struct settings restored_settings; /* with the members that etcd has stored */
-    struct restored_start restored;
     enum server_exit exit_status; /* a start that fails may choose it; else the lifecycle does */
     uint64_t damage_found;        /* how often, over all starts of this node */
 
@@ -213,9 +206,6 @@ void server__fill_etcd_member(const struct server *s, struct node_status *status
 /* listener_upgrade.c */
 MUST_USE enum status listener_upgrade_begin(struct server *s); /* before the log writer starts */
 void listener_upgrade_tend(struct server *s);                  /* once a second */
-
-/* restored_node.c */
-bool restored_node_starts_alone(struct server *s);
 
 /* ports.c */
 struct replica_ports server__ports(struct server *s);

@@ -10,6 +10,7 @@
 
 _Static_assert(LIFECYCLE_TEXT_BYTES_MAX == sizeof((struct node_status *)0)->waiting, "one text");
 _Static_assert(LIFECYCLE_DIGEST_BYTES == SHA256_BYTES, "one digest");
+_Static_assert(LIFECYCLE_STANDING_BYTES <= sizeof((struct peers_profile *)0)->standing, "it fits");
 
 struct lifecycle_config server__lifecycle_config(const struct settings *settings) {
     struct lifecycle_config config = {
@@ -48,11 +49,11 @@ static void publish_waiting(struct server *s) {
     lifecycle_waiting(s->lifecycle, text);
     if (lifecycle_is_new(s->lifecycle))
         add_stranger(s, text);
-    if (phase == LIFECYCLE_RESTORED && s->restored.waiting[0] != '\0')
-        memcpy(text, s->restored.waiting, sizeof text);
     if (strcmp(text, s->waiting) == 0)
         return;
-    if (text[0] != '\0')
+    if (lifecycle_status(s->lifecycle)->is_refusing)
+        log_error("refuses to form a cluster", log_text("problem", text));
+    else if (text[0] != '\0')
         log_info("not serving yet", log_text("waiting", text));
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
     memcpy(s->waiting, text, sizeof text);
@@ -99,17 +100,29 @@ enum status server__enter_cluster(struct server *s) {
     return status;
 }
 
-void server__report_peer(struct server *s, raft_id id, const char *name, uint64_t cluster_id) {
-    const struct peers_profile *profile = peers_profile(s->peers, id);
-    struct lifecycle_peer peer = {.id = id, .name = name, .cluster_id = cluster_id};
-    if (profile && profile->is_restored)
-        peer.digest = bytes_of(profile->restored_digest, sizeof profile->restored_digest);
-    if (!s->has_stored_label && cluster_id != 0 && cluster_id == s->summary.identity.cluster_id)
-        server__keep_label(s);
-    server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_CONNECTED, .peer = peer});
+static struct lifecycle_profile profile_of(const struct peers_profile *profile) {
+    if (!profile)
+        return (struct lifecycle_profile){0};
+    return (struct lifecycle_profile){.digest = bytes_of(profile->restored_digest,
+                                                         profile->is_restored ? SHA256_BYTES : 0),
+                                      .standing =
+                                          bytes_of(profile->standing, profile->standing_len)};
 }
 
-/* A node's profile arrives after it has connected. */
+/* A node's profile arrives after it has connected. Until then, a restored node would look blank, or
+ * like a member of another cluster. */
+void server__report_peer(struct server *s, raft_id id, const char *name, uint64_t cluster_id) {
+    const struct peers_profile *profile = peers_profile(s->peers, id);
+    bool is_pending =
+        !profile && kv_format_of_version(peers_version(s->peers, id)) >= KV_FORMAT_2_2;
+    if (!s->has_stored_label && cluster_id != 0 && cluster_id == s->summary.identity.cluster_id)
+        server__keep_label(s);
+    if (!is_pending || (cluster_id != 0 && !s->profile.is_restored))
+        server__step(s,
+                     (struct lifecycle_event){.kind = LIFECYCLE_EVENT_CONNECTED,
+                                              .peer = {id, name, cluster_id, profile_of(profile)}});
+}
+
 static void report_peers(struct server *s) {
     raft_id ids[BOOTSTRAP_NODES_MAX];
     size_t count = peers_connected(s->peers, ids, BOOTSTRAP_NODES_MAX);
@@ -119,17 +132,15 @@ static void report_peers(struct server *s) {
 }
 
 void server__tick_lifecycle(struct server *s) {
-    if (s->profile.is_restored && lifecycle_is_new(s->lifecycle)) {
+    if (!s->replica)
         report_peers(s);
-        if (restored_node_starts_alone(s))
-            server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_ALONE});
-    }
     if (lifecycle_deadline_ms(s->lifecycle) <= clock_ms())
         server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_TIMEOUT});
     publish_waiting(s);
 }
 
 void server__tend_lifecycle(struct server *s) {
+    report_peers(s);
     server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND,
                                              .is_transferring = snapshots_is_busy(s->snapshots)});
 }

@@ -38,7 +38,7 @@ static void decline(struct bootstrap *f, raft_id to, struct bootstrap_key key) {
 }
 
 static bool is_as_expected(const struct bootstrap *f, const struct raft_configuration *c) {
-    if (c->count != f->expect)
+    if (c->count != f->expect || c->members[c->count - 1].rights == RAFT_LEARNER)
         return false;
     for (size_t i = 0; f->has_names && i < c->count; i++) {
         bool is_named = false;
@@ -58,6 +58,8 @@ static enum bootstrap_reason refusal(const struct bootstrap *f,
         return REASON_HOLDS;
     if (f->cluster_id != 0 || bootstrap__clustered(f))
         return REASON_CLUSTERED;
+    if (f->plan.is_set)
+        return c->members[0].id == f->plan.proposer ? REASON_NONE : REASON_MEMBERS;
     if (!is_as_expected(f, c))
         return REASON_MEMBERS;
     return bootstrap__is_crowd(f, &candidates) ? REASON_CROWD : REASON_NONE;

@@ -38,6 +38,11 @@ size_t bootstrap__place(const struct bootstrap *f, raft_id id) {
     return MEMBERS_MAX;
 }
 
+bool bootstrap__is_witness(const struct bootstrap *f) {
+    size_t place = bootstrap__place(f, f->state.self);
+    return place < MEMBERS_MAX && f->state.configuration.members[place].rights == RAFT_LEARNER;
+}
+
 bool bootstrap__is_majority(const struct bootstrap *f, uint32_t members) {
     return 2 * (size_t)__builtin_popcount(members) > f->state.configuration.count;
 }
@@ -142,7 +147,8 @@ static void take_config(struct bootstrap *f, const struct bootstrap_config *conf
     f->start_ms = f->held_ms = f->now_ms = config->now_ms;
     f->random = mix(config->seed, config->self);
     f->cluster_id = config->cluster_id;
-    f->has_committed = config->cluster_id != 0 && config->has_committed;
+    f->has_committed =
+        config->cluster_id != 0 && (config->has_committed || bootstrap__is_witness(f));
     f->told.cluster_id = config->cluster_id;
     if (config->cluster_id != 0)
         f->told.kind = f->state.is_started ? BOOTSTRAP_FOUND : BOOTSTRAP_JOIN;
@@ -175,8 +181,10 @@ static void reconsider(struct bootstrap *f) {
     if (!f->is_eligible)
         return;
     uint64_t choice = 0;
-    for (size_t i = 0; i < f->expect; i++)
-        choice = mix(choice, candidates.list[i].id);
+    struct raft_configuration members;
+    bootstrap__choose_members(f, &members);
+    for (size_t i = 0; i < members.count; i++)
+        choice = mix(choice, members.members[i].id);
     uint64_t settled_ms = f->now_ms + (f->has_names ? 0 : SETTLE_RETRIES * f->retry_ms);
     if ((!was_eligible || choice != f->choice) && f->propose_ms < settled_ms)
         f->propose_ms = settled_ms;
@@ -276,9 +284,13 @@ static bool is_all_durable(const struct bootstrap *f) {
 }
 
 static struct bootstrap_decision found(const struct bootstrap *f) {
-    return (struct bootstrap_decision){.kind = BOOTSTRAP_FOUND,
-                                       .cluster_id = bootstrap__cluster_id(f->state.key),
-                                       .configuration = f->state.configuration};
+    uint64_t cluster_id = bootstrap__cluster_id(f->state.key);
+    struct raft_configuration voters = f->state.configuration;
+    if (bootstrap__is_witness(f))
+        return (struct bootstrap_decision){.kind = BOOTSTRAP_JOIN, .cluster_id = cluster_id};
+    while (voters.members[voters.count - 1].rights == RAFT_LEARNER)
+        voters.count--;
+    return (struct bootstrap_decision){BOOTSTRAP_FOUND, cluster_id, voters};
 }
 
 static struct bootstrap_decision decision_of_member(const struct bootstrap *f) {
@@ -379,18 +391,13 @@ static enum status join(struct bootstrap *f, uint64_t cluster_id) {
         decision.cluster_id != cluster_id || !is_told(f, &decision))
         return STATUS_BUSY;
     f->cluster_id = cluster_id;
+    f->has_committed = f->state.is_started; /* a witness, and only such clusters invite */
     return STATUS_OK;
 }
 
 static void note_committed(struct bootstrap *f) {
     if (f->state.is_started && f->cluster_id == bootstrap__cluster_id(f->state.key))
         f->has_committed = true;
-}
-
-static void expect_only_self(struct bootstrap *f) {
-    f->has_names = true;
-    f->expect = 1;
-    memcpy(f->names[0], f->name, sizeof f->names[0]);
 }
 
 static enum status dispatch(struct bootstrap *f, const struct bootstrap_event *event) {
@@ -402,7 +409,7 @@ static enum status dispatch(struct bootstrap *f, const struct bootstrap_event *e
     case BOOTSTRAP_EVENT_DURABLE: return note_durable(f, event->durable);
     case BOOTSTRAP_EVENT_COMMITTED: note_committed(f); break;
     case BOOTSTRAP_EVENT_JOINED: return join(f, event->cluster_id);
-    case BOOTSTRAP_EVENT_ALONE: expect_only_self(f); break;
+    case BOOTSTRAP_EVENT_PLAN: f->plan = *event->plan; break;
     case BOOTSTRAP_EVENT_RESET: return bootstrap__reset(f);
     }
     return STATUS_OK;

@@ -31,7 +31,11 @@
  * proposal, which it may only do once that is dead. So two clusters never both have a majority, if
  * the set of names is fixed, or if there are fewer than 2N blank starts (or up to N/2 machines more
  * than N, however often they are wiped). The protocol ends whenever fewer than half of the members
- * are lost without a successor of the same name. Otherwise the operator needs --reset-bootstrap. */
+ * are lost without a successor of the same name. Otherwise the operator needs --reset-bootstrap.
+ *
+ * With a plan, the caller chooses the proposer and the members instead of step 1. Some members may
+ * be witnesses. They take part in steps 2 to 4 like the others, so they cannot help to start a
+ * second cluster. But they are no initial voters: they join the cluster once it runs. */
 #ifndef PHALANX_BOOTSTRAP_BOOTSTRAP_H
 #define PHALANX_BOOTSTRAP_BOOTSTRAP_H
 
@@ -94,6 +98,14 @@ struct bootstrap_node {
     uint64_t cluster_id; /* the cluster to which it belongs; 0: it is blank */
 };
 
+struct bootstrap_plan {
+    bool is_set;      /* false: follow step 1 */
+    raft_id proposer; /* the only node whose proposal this one accepts; 0: none */
+    /* What this node proposes; a count of 0: nothing. First the voters, this node with the smallest
+     * identity among them; then the witnesses, as RAFT_LEARNER; each in the order of identities. */
+    struct raft_configuration members;
+};
+
 enum bootstrap_event_kind {
     BOOTSTRAP_EVENT_TIMEOUT,   /* fire the timers that are due at now_ms */
     BOOTSTRAP_EVENT_CONNECTED, /* a node is reachable; again whenever something about it is new */
@@ -111,9 +123,9 @@ enum bootstrap_event_kind {
      * event: it must not acknowledge what is about to be dropped. STATUS_PRECONDITION: this node
      * belongs to a cluster that has a committed entry, or that it joined. */
     BOOTSTRAP_EVENT_RESET,
-    /* From now on this node expects only itself (restored.h). A proposal that it holds still comes
-     * first, and so does a cluster that it can join. */
-    BOOTSTRAP_EVENT_ALONE,
+    /* Replaces the plan. A proposal that this node holds still comes first, and so does a cluster
+     * that it can join. */
+    BOOTSTRAP_EVENT_PLAN,
 };
 
 struct bootstrap_event {
@@ -126,8 +138,9 @@ struct bootstrap_event {
             raft_id from;
             struct bytes bytes;
         } receive;
-        uint64_t durable;    /* the record's number */
-        uint64_t cluster_id; /* joined */
+        uint64_t durable;                  /* the record's number */
+        uint64_t cluster_id;               /* joined */
+        const struct bootstrap_plan *plan; /* copied */
     };
 };
 
@@ -145,7 +158,7 @@ struct bootstrap_record {
 
 enum bootstrap_decision_kind {
     BOOTSTRAP_WAIT, /* nothing to do yet; bootstrap_waiting() says why */
-    BOOTSTRAP_JOIN, /* `cluster_id` exists and is reachable: ask it to add this node */
+    BOOTSTRAP_JOIN, /* `cluster_id` is reachable, or this node is its witness: wait to be invited */
     /* This node is an initial member of `cluster_id`. Write log entry 1, which is
      * raft_configuration_encode() of `configuration` and the same on all initial members, together
      * with the cluster's id. The decision was durable here before it was told. It is told again
@@ -161,8 +174,9 @@ enum bootstrap_decision_kind {
 
 struct bootstrap_decision {
     enum bootstrap_decision_kind kind;
-    uint64_t cluster_id;                     /* JOIN, FOUND, DROP */
-    struct raft_configuration configuration; /* FOUND: N voters in the order of their identities */
+    uint64_t cluster_id; /* JOIN, FOUND, DROP */
+    struct raft_configuration
+        configuration; /* FOUND: the voters in the order of their identities */
 };
 
 struct bootstrap_ready {

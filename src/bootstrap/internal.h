@@ -139,6 +139,7 @@ struct bootstrap {
     char names[MEMBERS_MAX][NAME_BYTES_MAX];
     bool has_names;
     size_t expect;
+    struct bootstrap_plan plan;
     uint64_t retry_ms;
     uint64_t start_ms; /* start of this process */
 
@@ -197,6 +198,7 @@ uint64_t bootstrap__cluster_id(struct bootstrap_key key);
 /* A member's place in the held proposal; MEMBERS_MAX: it is no member. */
 size_t bootstrap__place(const struct bootstrap *f, raft_id id);
 bool bootstrap__is_majority(const struct bootstrap *f, uint32_t members);
+bool bootstrap__is_witness(const struct bootstrap *f); /* of the held proposal */
 bool bootstrap__is_held(const struct bootstrap *f, struct bootstrap_key key);
 
 /* Returns below 0, 0 or above 0. */
@@ -229,6 +231,8 @@ bool bootstrap__is_crowd(const struct bootstrap *f, const struct bootstrap_candi
 /* Whether it is this node that must propose, at once or after a wait. */
 bool bootstrap__is_eligible(const struct bootstrap *f,
                             const struct bootstrap_candidates *candidates);
+void bootstrap__choose_members(const struct bootstrap *f,
+                               struct raft_configuration *ret_configuration);
 void bootstrap__propose(struct bootstrap *f);
 void bootstrap__collect_again(struct bootstrap *f);
 void bootstrap__accepted(struct bootstrap *f, raft_id from);
@@ -278,7 +282,7 @@ struct bootstrap_votes {
 };
 void bootstrap__votes_put(struct wire_writer *w, const struct bootstrap_votes *votes);
 MUST_USE bool bootstrap__votes_get(struct wire_reader *r, struct bootstrap_votes *ret_votes);
-/* Whether it has N voters, ordered by identity, each with a name of its own. */
+/* Whether it has the order of a plan, and each member has a name of its own. */
 bool bootstrap__configuration_is_sound(const struct raft_configuration *configuration);
 size_t bootstrap__content_encode(const struct bootstrap_content *content,
                                  uint8_t data[static BOOTSTRAP_MESSAGE_BYTES_MAX]);

@@ -56,16 +56,20 @@ static bool has_configuration(enum bootstrap_kind kind) {
     return kind == BOOTSTRAP_PROPOSE || kind == BOOTSTRAP_STARTED;
 }
 
+static bool follows(const struct raft_member *member, const struct raft_member *before) {
+    return member->rights == before->rights ? member->id > before->id
+                                            : member->rights == RAFT_LEARNER;
+}
+
 bool bootstrap__configuration_is_sound(const struct raft_configuration *configuration) {
     const struct raft_member *members = configuration->members;
-    if (configuration->is_joint || configuration->count == 0)
+    if (configuration->is_joint || configuration->count == 0 || members[0].rights != RAFT_VOTER_NEW)
         return false;
     for (size_t i = 0; i < configuration->count; i++) {
-        if (members[i].rights != RAFT_VOTER_NEW || members[i].name[0] == '\0' ||
-            (i > 0 && members[i].id <= members[i - 1].id))
+        if (members[i].name[0] == '\0' || (i > 0 && !follows(&members[i], &members[i - 1])))
             return false;
         for (size_t j = 0; j < i; j++)
-            if (strcmp(members[i].name, members[j].name) == 0)
+            if (members[i].id == members[j].id || strcmp(members[i].name, members[j].name) == 0)
                 return false;
     }
     return true;

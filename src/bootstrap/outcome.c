@@ -22,7 +22,7 @@ void bootstrap__become_started(struct bootstrap *f) {
 static void let_go(struct bootstrap *f) {
     struct bootstrap_state *s = &f->state;
     CHECK(s->is_held && s->floor >= s->key.number);
-    if (s->is_started)
+    if (s->is_started && !bootstrap__is_witness(f))
         s->dropped_cluster = bootstrap__cluster_id(s->key);
     s->is_held = s->is_started = false;
     s->key = (struct bootstrap_key){0};
@@ -75,17 +75,26 @@ static bool may_drop(const struct bootstrap *f) {
            !(f->state.is_started && f->has_committed && !PLANTED(drop_committed));
 }
 
+/* A witness may change its identity as it joins, so its absence says nothing about the cluster. But
+ * one of two voters that has not started knows that nothing was committed. It may give up when the
+ * ballots can have no majority. */
 void bootstrap__count_gone(struct bootstrap *f) {
     if (!may_drop(f))
         return;
     const struct raft_configuration *configuration = &f->state.configuration;
-    size_t gone = 0;
+    size_t gone = 0, voters = 0, gone_voters = 0;
     for (size_t i = 0; i < configuration->count; i++) {
         const struct raft_member *member = &configuration->members[i];
         uint64_t since_ms = f->heard_ms[i] > f->held_ms ? f->heard_ms[i] : f->held_ms;
-        gone += ((f->left >> i) & 1) || bootstrap__was_wiped(f, member->id, member->name, since_ms);
+        bool is_gone =
+            ((f->left >> i) & 1) || bootstrap__was_wiped(f, member->id, member->name, since_ms);
+        gone += is_gone;
+        voters += member->rights != RAFT_LEARNER;
+        gone_voters += is_gone && member->rights != RAFT_LEARNER;
     }
-    if (2 * gone >= configuration->count || (PLANTED(drop_when_one_is_gone) && gone > 0))
+    bool is_needed = !f->state.is_started && !bootstrap__is_witness(f) && voters <= 2;
+    if (2 * gone_voters >= voters || (is_needed && 2 * gone >= configuration->count) ||
+        (PLANTED(drop_when_one_is_gone) && gone > 0))
         bootstrap__close(f);
 }
 

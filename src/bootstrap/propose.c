@@ -2,13 +2,20 @@
 
 bool bootstrap__is_eligible(const struct bootstrap *f,
                             const struct bootstrap_candidates *candidates) {
-    return f->cluster_id == 0 && !f->state.is_held && !bootstrap__clustered(f) &&
-           candidates->count >= f->expect && !bootstrap__is_crowd(f, candidates) &&
+    if (f->cluster_id != 0 || f->state.is_held || bootstrap__clustered(f))
+        return false;
+    if (f->plan.is_set)
+        return f->plan.members.count > 0;
+    return candidates->count >= f->expect && !bootstrap__is_crowd(f, candidates) &&
            candidates->list[0].id == f->state.self;
 }
 
-static void choose_members(const struct bootstrap *f,
-                           struct raft_configuration *ret_configuration) {
+void bootstrap__choose_members(const struct bootstrap *f,
+                               struct raft_configuration *ret_configuration) {
+    if (f->plan.is_set) {
+        *ret_configuration = f->plan.members;
+        return;
+    }
     struct bootstrap_candidates candidates;
     bootstrap__candidates(f, &candidates);
     CHECK(candidates.count >= f->expect);
@@ -34,7 +41,7 @@ void bootstrap__propose(struct bootstrap *f) {
     s->promised = (struct bootstrap_ballot){.leader = s->self};
     s->accepted = (struct bootstrap_ballot){0};
     s->value = VALUE_NONE;
-    choose_members(f, &s->configuration);
+    bootstrap__choose_members(f, &s->configuration);
     CHECK(s->configuration.members[0].id == s->self);
     bootstrap__mark(f);
     bootstrap__become(f, BOOTSTRAP_COLLECTING, f->now_ms + CANCEL_RETRIES * f->retry_ms);

@@ -3,7 +3,8 @@
  *   lifecycle.c   events in, actions out, and the invariants
  *   open.c        what a start does about the log and the state that it finds
  *   join.c        the way into a cluster, by bootstrap or by invitation
- *   restored.c    what differs for a restored node
+ *   restored.c    what a restored node stores and advertises
+ *   plan.c        with whom a node without a cluster may create one
  *   membership.c  becoming a member, and being removed
  *   rebuild.c     replacing a corrupt state by another member's
  *   stop.c        how the process ends
@@ -34,12 +35,43 @@ struct lifecycle_stored {
     bool is_outdated; /* `value` has changed since the write began */
 };
 
+/* Where a restored state came from. States of one family differ by their revision bump, or are
+ * survivors of one cluster. A cluster starts from the one whose log went furthest. */
+struct lifecycle_origin {
+    uint64_t family; /* 0: none, so only an equal digest fits */
+    raft_term term;
+    raft_index index;
+};
+
+struct lifecycle_standing {
+    bool is_restored;
+    uint8_t digest[LIFECYCLE_DIGEST_BYTES];
+    struct lifecycle_origin origin;
+    bool can_witness; /* blank, and it has forgotten no promise */
+};
+
 struct lifecycle_known {
     raft_id id;
     char name[NAME_BYTES_MAX];
     uint64_t cluster_id;
-    bool is_restored;
-    uint8_t digest[LIFECYCLE_DIGEST_BYTES];
+    struct lifecycle_standing standing;
+};
+
+/* Why a node without a cluster does not simply follow bootstrap. */
+enum lifecycle_obstacle {
+    LIFECYCLE_OBSTACLE_NONE,
+    LIFECYCLE_OBSTACLE_DIFFERENT, /* a node has restored unrelated data */
+    LIFECYCLE_OBSTACLE_OLDER,     /* a cluster has started from less than this node has */
+    LIFECYCLE_OBSTACLE_FOREIGN,   /* most nodes belong to another cluster */
+    LIFECYCLE_OBSTACLE_MINORITY,  /* too few nodes are connected */
+    LIFECYCLE_OBSTACLE_LATE,      /* it gives the other nodes time to start */
+    LIFECYCLE_OBSTACLE_PROPOSER,  /* another node is to propose */
+};
+
+struct lifecycle_verdict {
+    enum lifecycle_obstacle obstacle;
+    char name[NAME_BYTES_MAX]; /* of the node that causes it; empty: not known */
+    size_t count;              /* MINORITY: the nodes that could take part */
 };
 
 struct lifecycle {
@@ -69,6 +101,10 @@ struct lifecycle {
     bool joins_only;        /* it is blank, and must not create a cluster */
     uint64_t join_id;       /* JOINING: the cluster */
     uint64_t invited_id;    /* the last cluster that invited this node; 0: none */
+    struct lifecycle_standing standing;
+    uint8_t advertised[LIFECYCLE_STANDING_BYTES];
+    struct lifecycle_verdict verdict;
+    uint64_t propose_at_ms; /* when a majority may go on without the rest; 0: there is none */
     struct bootstrap_decision storing;
     enum lifecycle_write store;
 
@@ -106,21 +142,25 @@ MUST_USE enum status lifecycle__started(struct lifecycle *l);
 /* Does nothing without a bootstrap. */
 enum status lifecycle__tell_bootstrap(struct lifecycle *l, struct bootstrap_event event);
 enum status lifecycle__introduce(struct lifecycle *l, const struct lifecycle_known *peer);
-enum status lifecycle__receive(struct lifecycle *l, raft_id from, struct bytes bytes);
 void lifecycle__take_bootstrap(struct lifecycle *l, const struct bootstrap_ready *ready);
 void lifecycle__accept_invitation(struct lifecycle *l);
 void lifecycle__store_cluster(struct lifecycle *l);
 void lifecycle__cluster_stored(struct lifecycle *l, bool is_done);
 
 /* ---- restored.c ---- */
-bool lifecycle__is_restored(const struct lifecycle *l);
-/* Restored, and in no cluster yet. */
-bool lifecycle__is_detached(const struct lifecycle *l);
-bool lifecycle__is_alike(const struct lifecycle *l, const struct lifecycle_known *peer);
+struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile *profile);
+bool lifecycle__is_alike(const struct lifecycle_standing *a, const struct lifecycle_standing *b);
+/* Whether a cluster that starts from `a` has every write of `b`. */
+bool lifecycle__covers(const struct lifecycle_standing *a, const struct lifecycle_standing *b);
 void lifecycle__open_restored(struct lifecycle *l);
 bool lifecycle__is_left_behind(const struct lifecycle *l, const struct raft_configuration *applied,
                                const struct raft_configuration *newest);
 void lifecycle__follow_restored(struct lifecycle *l, const struct raft_configuration *applied);
+void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known *peer);
+
+/* ---- plan.c ---- */
+/* Gives bootstrap its plan, and sets the verdict. */
+void lifecycle__plan(struct lifecycle *l);
 
 /* ---- membership.c ---- */
 void lifecycle__open_membership(struct lifecycle *l);
@@ -151,6 +191,8 @@ void lifecycle__retry_notes(struct lifecycle *l);
 /* ---- peers.c ---- */
 /* NULL: it is not connected. */
 const struct lifecycle_known *lifecycle__peer(const struct lifecycle *l, raft_id id);
+/* Whether the settings allow it as an initial member. */
+bool lifecycle__is_expected(const struct lifecycle *l, const struct lifecycle_known *peer);
 enum status lifecycle__connected(struct lifecycle *l, const struct lifecycle_peer *peer);
 enum status lifecycle__disconnected(struct lifecycle *l, raft_id id);
 

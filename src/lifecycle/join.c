@@ -4,7 +4,7 @@
 
 static void seek_cluster(struct lifecycle *l) {
     l->join_id = 0;
-    lifecycle__become(l, lifecycle__is_restored(l) ? LIFECYCLE_RESTORED : LIFECYCLE_BLANK);
+    lifecycle__become(l, l->standing.is_restored ? LIFECYCLE_RESTORED : LIFECYCLE_BLANK);
 }
 
 static void start_replica(struct lifecycle *l) {
@@ -18,16 +18,13 @@ static void start_replica(struct lifecycle *l) {
 
 /* PEERS names the first members. Without it, the nodes that are found first become them. */
 static enum status make_bootstrap(struct lifecycle *l) {
-    struct bytes record = lifecycle__note(l, LIFECYCLE_NOTE_BOOTSTRAP);
-    l->joins_only &= record.len == 0; /* the others may depend on what it has accepted */
     const struct bootstrap_config config = {
         .self = l->self,
         .name = l->name,
         .names = l->config.name_count > 0 && !l->joins_only ? l->config.names : NULL,
         .name_count = l->config.name_count,
-        /* One that only joins never sees another blank node. */
         .expect = l->joins_only ? MEMBERS_MAX : l->config.expect,
-        .record = record,
+        .record = lifecycle__note(l, LIFECYCLE_NOTE_BOOTSTRAP),
         .cluster_id = l->status.cluster_id,
         .has_committed = l->applied_index > 0 || l->first_index > 1,
         .retry_ms = l->config.retry_ms,
@@ -77,27 +74,15 @@ enum status lifecycle__tell_bootstrap(struct lifecycle *l, struct bootstrap_even
     return l->bootstrap ? bootstrap_step(l->bootstrap, &event) : STATUS_OK;
 }
 
+/* A restored node can join only a cluster that has all of its data, so bootstrap learns of no
+ * other. */
 enum status lifecycle__introduce(struct lifecycle *l, const struct lifecycle_known *peer) {
+    bool is_hidden = l->standing.is_restored && l->status.cluster_id == 0 &&
+                     !lifecycle__covers(&peer->standing, &l->standing);
     const struct bootstrap_event event = {.kind = BOOTSTRAP_EVENT_CONNECTED,
-                                          .connected = {peer->id, peer->name, peer->cluster_id}};
-    bool is_of_use = lifecycle__is_detached(l) ? lifecycle__is_alike(l, peer)
-                                               : !l->joins_only || peer->cluster_id != 0;
-    return is_of_use ? lifecycle__tell_bootstrap(l, event) : STATUS_OK;
-}
-
-/* Only nodes with equal states may start a cluster together. A node in a cluster proposes nothing,
- * and may know the outcome of a proposal. */
-static bool listens_to(const struct lifecycle *l, raft_id id) {
-    const struct lifecycle_known *peer = lifecycle__peer(l, id);
-    if (!lifecycle__is_detached(l))
-        return !l->joins_only;
-    return peer && (lifecycle__is_alike(l, peer) || peer->cluster_id != 0);
-}
-
-enum status lifecycle__receive(struct lifecycle *l, raft_id from, struct bytes bytes) {
-    const struct bootstrap_event event = {.kind = BOOTSTRAP_EVENT_RECEIVE,
-                                          .receive = {from, bytes}};
-    return listens_to(l, from) ? lifecycle__tell_bootstrap(l, event) : STATUS_OK;
+                                          .connected = {peer->id, peer->name,
+                                                        is_hidden ? 0 : peer->cluster_id}};
+    return lifecycle__tell_bootstrap(l, event);
 }
 
 /* ---- Its decisions --------------------------------------------------------------------------- */
@@ -127,9 +112,31 @@ void lifecycle__cluster_stored(struct lifecycle *l, bool is_done) {
     start_replica(l);
 }
 
+/* What the cluster that this node joins has started from. NULL: no member says so. */
+static const struct lifecycle_standing *base_of_cluster(const struct lifecycle *l) {
+    for (size_t i = 0; i < l->peer_count; i++)
+        if (l->peers[i].cluster_id == l->join_id && l->peers[i].standing.is_restored)
+            return &l->peers[i].standing;
+    return NULL;
+}
+
+/* Raft assumes that equal log positions mean equal states. So a node whose state differs from the
+ * cluster's first one sets it aside, and returns blank. */
+static bool keeps_its_state(struct lifecycle *l) {
+    const struct lifecycle_standing *base = base_of_cluster(l);
+    if (!base || !lifecycle__covers(base, &l->standing))
+        return false;
+    if (lifecycle__is_alike(base, &l->standing) || PLANTED(join_with_other_state))
+        return true;
+    lifecycle__stop(l, LIFECYCLE_REASON_SUPERSEDED);
+    return false;
+}
+
 /* An invitation may arrive before bootstrap has decided to join. */
 void lifecycle__accept_invitation(struct lifecycle *l) {
     if (l->status.phase != LIFECYCLE_JOINING || l->join_id != l->invited_id)
+        return;
+    if (l->standing.is_restored && !keeps_its_state(l))
         return;
     const struct bootstrap_event event = {.kind = BOOTSTRAP_EVENT_JOINED, .cluster_id = l->join_id};
     if (lifecycle__tell_bootstrap(l, event) == STATUS_OK)

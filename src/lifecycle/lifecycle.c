@@ -1,5 +1,7 @@
 #include "lifecycle/internal.h"
 
+#include "base/deadline.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -71,11 +73,12 @@ static enum status dispatch(struct lifecycle *l, const struct lifecycle_event *e
     case LIFECYCLE_EVENT_TEND: tend(l, e->is_transferring); break;
     case LIFECYCLE_EVENT_CONNECTED: return lifecycle__connected(l, &e->peer);
     case LIFECYCLE_EVENT_DISCONNECTED: return lifecycle__disconnected(l, e->disconnected);
-    case LIFECYCLE_EVENT_RECEIVE: return lifecycle__receive(l, e->receive.from, e->receive.bytes);
-    case LIFECYCLE_EVENT_INVITED: l->invited_id = e->cluster_id; break;
-    case LIFECYCLE_EVENT_ALONE:
+    case LIFECYCLE_EVENT_RECEIVE:
         return lifecycle__tell_bootstrap(l,
-                                         (struct bootstrap_event){.kind = BOOTSTRAP_EVENT_ALONE});
+                                         (struct bootstrap_event){.kind = BOOTSTRAP_EVENT_RECEIVE,
+                                                                  .receive = {e->receive.from,
+                                                                              e->receive.bytes}});
+    case LIFECYCLE_EVENT_INVITED: l->invited_id = e->cluster_id; break;
     case LIFECYCLE_EVENT_NOTE_WRITTEN:
         lifecycle__note_written(l, e->written.note, e->written.is_done);
         break;
@@ -101,7 +104,7 @@ static void check(const struct lifecycle *l) {
     CHECK(s->phase == LIFECYCLE_STOPPING || runs_replica == l->has_replica);
     CHECK(!l->has_replica || (s->cluster_id != 0 && !l->needs_state));
     CHECK(!lifecycle__seeks_cluster(l) || (s->cluster_id == 0 && l->bootstrap));
-    CHECK(s->phase != LIFECYCLE_RESTORED || lifecycle__is_restored(l));
+    CHECK(s->phase != LIFECYCLE_RESTORED || l->standing.is_restored);
     CHECK(s->phase != LIFECYCLE_JOINING || l->join_id != 0);
     CHECK(s->phase != LIFECYCLE_REBUILDING || (s->cluster_id != 0 && l->needs_state));
     CHECK(!runs_replica || (s->phase == LIFECYCLE_REMOVED) == (s->outside_index != 0));
@@ -111,6 +114,7 @@ enum status lifecycle_step(struct lifecycle *l, const struct lifecycle_event *ev
     if (event->now_ms > l->now_ms)
         l->now_ms = event->now_ms;
     enum status status = dispatch(l, event);
+    lifecycle__plan(l);
     lifecycle__accept_invitation(l);
     check(l);
     return status;
@@ -140,7 +144,8 @@ void lifecycle_advance(struct lifecycle *l) {
 }
 
 uint64_t lifecycle_deadline_ms(const struct lifecycle *l) {
-    return l->bootstrap ? bootstrap_deadline_ms(l->bootstrap) : UINT64_MAX;
+    uint64_t deadline_ms = l->bootstrap ? bootstrap_deadline_ms(l->bootstrap) : UINT64_MAX;
+    return l->propose_at_ms > l->now_ms ? earliest(deadline_ms, l->propose_at_ms) : deadline_ms;
 }
 
 const struct lifecycle_status *lifecycle_status(const struct lifecycle *l) {
@@ -149,5 +154,5 @@ const struct lifecycle_status *lifecycle_status(const struct lifecycle *l) {
 
 bool lifecycle_is_new(const struct lifecycle *l) {
     bool is_entering = lifecycle__seeks_cluster(l) || l->status.phase == LIFECYCLE_STORING;
-    return is_entering && l->status.cluster_id == 0;
+    return is_entering && l->status.cluster_id == 0 && !l->is_given_up;
 }

@@ -26,6 +26,9 @@
  *  - A corrupt log is given up only if the other voters are a quorum, in both halves of a joint
  *    configuration. Data is set aside, never deleted.
  *  - A node that gave up its data helps to create no cluster until it has been a member again.
+ *  - A restored node that expects others creates a cluster only together with a majority of them,
+ *    and each node promises durably to help with one cluster. Silence never counts. So a second
+ *    cluster needs a majority of directories that belong to none.
  *  - A node leaves its cluster only for a configuration that is at least as new as its own.
  *  - Every phase between OPENING and STOPPING, except SERVING, has a reason to wait. */
 #ifndef PHALANX_LIFECYCLE_LIFECYCLE_H
@@ -39,6 +42,9 @@
 
 /* The digest of a restored state. */
 #define LIFECYCLE_DIGEST_BYTES ((size_t)32)
+
+/* What else a node advertises, in an encoding of this module. */
+#define LIFECYCLE_STANDING_BYTES ((size_t)25)
 
 #define LIFECYCLE_NOTE_BYTES_MAX BOOTSTRAP_RECORD_BYTES_MAX
 
@@ -75,6 +81,7 @@ enum lifecycle_reason {
     LIFECYCLE_REASON_CANNOT_JOIN,    /* the settings lead a blank node to no cluster */
     LIFECYCLE_REASON_RESET_REFUSED,  /* --reset-bootstrap, in a cluster that has committed */
     LIFECYCLE_REASON_NEVER_STARTED,  /* the cluster that it helped to create has no majority */
+    LIFECYCLE_REASON_SUPERSEDED,     /* the cluster starts from another restore of its data */
     LIFECYCLE_REASON_REMOVED,        /* from its cluster */
     LIFECYCLE_REASON_STATE_REPLACED, /* REBUILDING is complete */
 };
@@ -83,7 +90,9 @@ enum lifecycle_reason {
 enum lifecycle_note {
     LIFECYCLE_NOTE_BOOTSTRAP, /* bootstrap's record */
     LIFECYCLE_NOTE_MEMBER,    /* it has been a member: "1", or the index (u64) of its removal */
-    LIFECYCLE_NOTE_RESTORED,  /* the digest of a restored state, until its cluster is complete */
+    /* A restore writes one of these (store/restore.h). It stays until the cluster is complete. */
+    LIFECYCLE_NOTE_RESTORED,
+    LIFECYCLE_NOTE_RELATED,
     LIFECYCLE_NOTE_COUNT,
 };
 
@@ -126,12 +135,18 @@ struct lifecycle_state {
     bool is_partial; /* it also holds a part of the next entry */
 };
 
+/* What a node advertises. Both are empty for a blank node of a version before 2.3. */
+struct lifecycle_profile {
+    struct bytes digest; /* of its restored state; empty: none */
+    struct bytes standing;
+};
+
 /* A connected node with this cluster label. */
 struct lifecycle_peer {
     raft_id id;
     const char *name;
     uint64_t cluster_id; /* 0: none */
-    struct bytes digest; /* from its LIFECYCLE_ACTION_ADVERTISE */
+    struct lifecycle_profile profile;
 };
 
 enum lifecycle_event_kind {
@@ -148,7 +163,6 @@ enum lifecycle_event_kind {
     LIFECYCLE_EVENT_DISCONNECTED,
     LIFECYCLE_EVENT_RECEIVE, /* a message of lifecycle_ready() */
     LIFECYCLE_EVENT_INVITED, /* by a member that knows of a committed entry */
-    LIFECYCLE_EVENT_ALONE,   /* a restored node starts alone */
     LIFECYCLE_EVENT_NOTE_WRITTEN,
     LIFECYCLE_EVENT_CLUSTER_STORED,
 
@@ -235,8 +249,8 @@ enum lifecycle_action_kind {
 struct lifecycle_action {
     enum lifecycle_action_kind kind;
     union {
-        bool creates_cluster; /* OPEN_LOG: a new log gets a cluster of one */
-        struct bytes digest;  /* ADVERTISE; empty: none */
+        bool creates_cluster;             /* OPEN_LOG: a new log gets a cluster of one */
+        struct lifecycle_profile profile; /* ADVERTISE */
         struct {
             enum lifecycle_note note;
             struct bytes value; /* empty: delete it */
@@ -263,6 +277,7 @@ struct lifecycle_status {
     enum lifecycle_phase phase;
     enum lifecycle_reason reason;
     uint64_t cluster_id;
+    bool is_refusing; /* to form a cluster, until an operator acts */
     bool has_been_member;
     raft_index outside_index;  /* of the configuration that removed it; 0: none did */
     uint64_t corruption_count; /* stores that this start has found corrupt */

@@ -6,6 +6,7 @@ const char *lifecycle_note_key(enum lifecycle_note note) {
         [LIFECYCLE_NOTE_BOOTSTRAP] = "bootstrap",
         [LIFECYCLE_NOTE_MEMBER] = "member",
         [LIFECYCLE_NOTE_RESTORED] = "restored",
+        [LIFECYCLE_NOTE_RELATED] = "related",
     };
     return keys[note];
 }

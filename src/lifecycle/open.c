@@ -134,6 +134,5 @@ void lifecycle__notes_read(struct lifecycle *l, const struct bytes *values) {
         lifecycle__load_note(l, note, values[note]);
     lifecycle__open_restored(l);
     lifecycle__open_membership(l);
-    l->joins_only =
-        l->status.cluster_id == 0 && !lifecycle__is_restored(l) && !may_create_cluster(l);
+    l->joins_only = l->status.cluster_id == 0 && !l->standing.is_restored && !may_create_cluster(l);
 }

@@ -16,6 +16,13 @@ const struct lifecycle_known *lifecycle__peer(const struct lifecycle *l, raft_id
     return place < l->peer_count ? &l->peers[place] : NULL;
 }
 
+bool lifecycle__is_expected(const struct lifecycle *l, const struct lifecycle_known *peer) {
+    for (size_t i = 0; i < l->config.name_count; i++)
+        if (strcmp(l->names[i], peer->name) == 0)
+            return true;
+    return l->config.name_count == 0;
+}
+
 enum status lifecycle__connected(struct lifecycle *l, const struct lifecycle_peer *peer) {
     size_t place = place_of(l, peer->id);
     if (place == BOOTSTRAP_NODES_MAX)
@@ -24,10 +31,9 @@ enum status lifecycle__connected(struct lifecycle *l, const struct lifecycle_pee
     struct lifecycle_known *known = &l->peers[place];
     *known = (struct lifecycle_known){.id = peer->id,
                                       .cluster_id = peer->cluster_id,
-                                      .is_restored = peer->digest.len == sizeof known->digest};
+                                      .standing = lifecycle__standing_of(&peer->profile)};
     (void)snprintf(known->name, sizeof known->name, "%s", peer->name);
-    if (known->is_restored)
-        memcpy(known->digest, peer->digest.data, sizeof known->digest);
+    lifecycle__adopt_restored(l, known);
     return lifecycle__introduce(l, known);
 }
 

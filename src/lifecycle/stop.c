@@ -25,6 +25,7 @@ static const struct ending endings[] = {
     [LIFECYCLE_REASON_CANNOT_JOIN] = {SERVER_EXIT_SETTINGS},
     [LIFECYCLE_REASON_RESET_REFUSED] = {SERVER_EXIT_SETTINGS},
     [LIFECYCLE_REASON_NEVER_STARTED] = {.restarts = true, .last = LIFECYCLE_ACTION_SET_ASIDE},
+    [LIFECYCLE_REASON_SUPERSEDED] = {.restarts = true, .last = LIFECYCLE_ACTION_GIVE_UP},
     [LIFECYCLE_REASON_REMOVED] = {SERVER_EXIT_REMOVED},
     [LIFECYCLE_REASON_STATE_REPLACED] = {.is_immediate = true, .restarts = true},
 };
@@ -82,6 +83,8 @@ void lifecycle__closed(struct lifecycle *l) {
     CHECK(l->status.phase == LIFECYCLE_STOPPING && !l->is_closed);
     enum lifecycle_action_kind last = endings[l->status.reason].last;
     l->is_closed = true;
+    if (last == LIFECYCLE_ACTION_SET_ASIDE && l->standing.is_restored)
+        last = LIFECYCLE_ACTION_GIVE_UP; /* or an empty cluster could take the data's place */
     if (last != LIFECYCLE_ACTION_NONE)
         lifecycle__ask(l, last);
     end(l);

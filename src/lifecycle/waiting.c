@@ -3,7 +3,9 @@
 
 #include <stdio.h>
 
-/* NULL: bootstrap knows. */
+#define SAY(text, ...) (void)snprintf(text, LIFECYCLE_TEXT_BYTES_MAX, __VA_ARGS__)
+
+/* NULL: the plan or bootstrap knows. */
 static const char *fixed_reason(const struct lifecycle *l) {
     switch (l->status.phase) {
     case LIFECYCLE_OPENING:
@@ -20,17 +22,56 @@ static const char *fixed_reason(const struct lifecycle *l) {
     case LIFECYCLE_RESTORED:
     case LIFECYCLE_JOINING: break;
     }
-    if (!l->joins_only)
+    if (!l->joins_only || l->verdict.obstacle != LIFECYCLE_OBSTACLE_NONE)
         return NULL;
     return l->config.joins_existing
                ? "waiting for a member of the existing cluster"
-               : "its log was damaged: it waits for its cluster to take it in as a new node";
+               : "its data was set aside: it waits for its cluster to take it in as a new node";
+}
+
+static void explain_verdict(const struct lifecycle *l, char *text) {
+    const char *name = l->verdict.name;
+    switch (l->verdict.obstacle) {
+    case LIFECYCLE_OBSTACLE_NONE: (void)bootstrap_waiting(l->bootstrap, text); break;
+    case LIFECYCLE_OBSTACLE_DIFFERENT:
+        SAY(text,
+            "%s was restored from a different snapshot than %s: restore the same data with the "
+            "same flags on every member",
+            name, l->standing.is_restored ? "this node" : "another member");
+        break;
+    case LIFECYCLE_OBSTACLE_OLDER:
+        SAY(text,
+            "this node was recovered with newer writes than %s, whose cluster has already started. "
+            "To keep them, stop the other members and start them once with --rejoin; to discard "
+            "them, start this node once with --rejoin",
+            name);
+        break;
+    case LIFECYCLE_OBSTACLE_FOREIGN:
+        SAY(text,
+            "this node was restored, and %s belongs to another cluster: restore it too, or empty "
+            "this data directory to join it",
+            name);
+        break;
+    case LIFECYCLE_OBSTACLE_MINORITY:
+        SAY(text,
+            "this node was restored, and has %zu of the %zu nodes that are a majority: %s has to "
+            "start first, restored or blank. To go on without the others, start only this node "
+            "once with --force-new-cluster",
+            l->verdict.count, l->config.expect / 2 + 1, *name ? name : "another member or a seed");
+        break;
+    case LIFECYCLE_OBSTACLE_LATE:
+        SAY(text, "this node was restored, and waits a few seconds for the remaining members");
+        break;
+    case LIFECYCLE_OBSTACLE_PROPOSER:
+        SAY(text, "waiting for %s, which was restored, to create the cluster", name);
+        break;
+    }
 }
 
 void lifecycle_waiting(const struct lifecycle *l, char text[static LIFECYCLE_TEXT_BYTES_MAX]) {
     const char *reason = fixed_reason(l);
     if (reason)
-        (void)snprintf(text, LIFECYCLE_TEXT_BYTES_MAX, "%s", reason);
+        SAY(text, "%s", reason);
     else
-        (void)bootstrap_waiting(l->bootstrap, text);
+        explain_verdict(l, text);
 }

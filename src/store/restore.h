@@ -98,12 +98,17 @@ MUST_USE enum status store_restore_bump(struct store_restore *restore, int64_t a
 
 /* ---- The result ---------------------------------------------------------------------------- */
 
-/* The log's note with the digest of a STORE_RESTORE_SHARED state, without its members. */
+/* The log's notes for the roles below. Both begin with the digest of the state, without its
+ * members. The second continues with three u64: the family, and the term and index of the state. */
 #define STORE_RESTORED_NOTE "restored"
+#define STORE_RELATED_NOTE "related"
 
 enum store_restore_role {
     STORE_RESTORE_SHARED, /* nodes that restored equal states bootstrap one cluster together */
-    STORE_RESTORE_ALONE,  /* the node serves at once; others join with empty directories */
+    /* The same, and they agree on one state of their family. A family is the survivors of one
+     * cluster, or else the states that were equal before their bump. */
+    STORE_RESTORE_RELATED,
+    STORE_RESTORE_ALONE, /* the node serves at once; others join with empty directories */
 };
 
 /* Make the directory usable, durably. The machine is gone afterwards. */

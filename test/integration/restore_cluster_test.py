@@ -2,8 +2,10 @@
 """Restored members form one cluster, never several."""
 
 import json
+import os
 
 from support import expect, main, test
+from support.cluster import TIMINGS
 from support.etcd_member import Member, bootstrap
 from support.membership import admit
 from support.shell import Shell
@@ -51,19 +53,71 @@ def members_restored_from_one_file_form_one_cluster(story):
 
 
 @test
-def a_partition_leaves_one_writable_and_the_others_join_it(story):
+def a_majority_starts_and_a_partitioned_member_waits_for_it(story):
     cluster = story.cluster(3)
-    a, b, _ = cluster
+    a, b, c = cluster
     restore(*backups(story, "saved"), *cluster)
     cluster.isolate(a)
     cluster.launch()
-    a.wait_until_ready().put("key", "newer")
-    b.wait_for_log("a has to start first")
-    expect(b.status().cluster_id == 0)
-    b.kill()
-    b.launch()
+    b.wait_until_ready().put("key", "newer")
+    a.wait_for_log("has 1 of the 2 nodes .* b has to start first")
+    expect(a.status().cluster_id == 0 and b.status().cluster_id == c.status().cluster_id)
+    a.kill()
+    a.launch()
     cluster.heal()
     expect_one_cluster(cluster, b"newer")
+
+
+@test
+def two_members_that_find_each_other_by_gossip_form_one_cluster(story):
+    nodes = [story.server(NODE_ID=f"n{number}", PEERS="n1,n2,n3", CLUSTER=f"gossip-{os.getpid()}", **TIMINGS)
+             for number in (1, 2, 3)]
+    n1, n2, late = nodes
+    restore(*backups(story, "saved"), *nodes)
+    n2.launch().wait_for_log("msg=serving")
+    revisions = [node.wait_until_ready().put("key", "newer").revision for node in (n1.launch(), n2)]
+    expect(revisions[0] < revisions[1] and n1.status().cluster_id == n2.status().cluster_id, revisions)
+    late.start().wait_for_status(lambda status: status.voter_count == 3, 60, "three voters")
+
+
+@test
+def survivors_that_are_recovered_separately_start_from_the_newest(story):
+    cluster = story.cluster(3).start()
+    behind, ahead, lost = cluster
+    behind.kill()
+    ahead.put("key", "newest")
+    for node in (ahead, lost):
+        node.kill()
+    lost.wipe()
+    for node in (ahead, behind):
+        expect(story.cli("recover", node.data_dir, "-data-dir", node.data_dir).status == 0)
+    behind.launch().wait_for_log("has to start first")
+    ahead.launch()
+    ahead.wait_until_ready().wait_for_status(lambda status: status.voter_count == 2, 60, "two voters")
+    lost.launch().wait_for_log("msg=serving")
+    admit(lost, lambda: ahead)
+    expect_one_cluster(cluster, b"newest")
+
+
+@test
+def a_late_survivor_with_newer_writes_keeps_them(story):
+    cluster = story.cluster(3).start()
+    behind, ahead, lost = cluster
+    behind.kill()
+    ahead.put("key", "newest")
+    for node in (ahead, lost):
+        node.kill()
+    lost.wipe()
+    for node in (ahead, behind):
+        expect(story.cli("recover", node.data_dir, "-data-dir", node.data_dir).status == 0)
+    lost.launch()
+    behind.start()
+    ahead.launch().wait_for_log("level=error .*recovered with newer writes than a")
+    for node in (behind, lost):
+        node.kill()
+    for node in (behind, lost):
+        node.launch("--rejoin")
+    expect(ahead.wait_until_ready().get("key").value == b"newest")
 
 
 @test

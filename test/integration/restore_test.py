@@ -39,9 +39,9 @@ def restored(story, path):
     first = cluster["a"]
     told = Shell("").json("snapshot", "restore", path, "-data-dir", str(first.data_dir),
                           "-node-id", first.name)
-    first.start()
+    cluster.launch()
+    first.wait_until_ready()
     for node in cluster.others(first):
-        node.launch()
         node.wait_for_log("msg=serving")
         admit(node, lambda: first)
     return cluster, told

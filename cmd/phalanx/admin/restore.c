@@ -96,6 +96,7 @@ static void print_target(const char *path, const struct recovery_target *target,
            name ? name : "");
     printf("  add more  start others on empty directories with this node's address in PEERS, then\n"
            "            `phalanx member add` and `phalanx member promote` each of them\n");
+    printf("  note      with PEERS or BOOTSTRAP_EXPECT, it serves once a majority has started\n");
     if (target->role == STORE_RESTORE_SHARED)
         printf("  or        restore the same source on every member, then start all with PEERS\n");
     else
@@ -156,7 +157,7 @@ enum cli_exit cli_run_snapshot_restore(const struct cli_invocation *invocation) 
 
 enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
     const struct cli_flags *flags = invocation->flags;
-    struct recovery_target target = {.bump = flags->bump_revision, .role = STORE_RESTORE_ALONE};
+    struct recovery_target target = {.bump = flags->bump_revision, .role = STORE_RESTORE_RELATED};
     struct cli_sources s;
     if (flags->has_no_bump && (flags->bump_revision > 0 || flags->marks_compacted))
         return usage(invocation, "-no-bump excludes -bump-revision and -mark-compacted");

@@ -1,6 +1,8 @@
 #include "store/restore.h"
 
+#include "base/mix.h"
 #include "base/sha256.h"
+#include "base/wire.h"
 #include "store/restore/staging.h"
 #include "store/restore/survivor.h"
 #include "store/state/build.h"
@@ -12,7 +14,9 @@
 struct store_restore {
     struct store_directory *directory; /* NULL: there is nothing to install or to clean up */
     bool is_replacing;
-    bool has_entries_1; /* the base is a directory of version 1.0, and so are the entries */
+    bool has_entries_1;     /* the base is a directory of version 1.0, and so are the entries */
+    uint64_t source_id;     /* the cluster of a survivor; 0: the base is something else */
+    uint64_t bumped_family; /* as it was before the bump; 0: there was none */
     char name[NAME_BYTES_MAX];
     char aside[STORE_ASIDE_NAME_BYTES];
     struct store_build build;
@@ -142,6 +146,7 @@ enum status store_restore_copy(struct store_restore *restore, struct store_survi
         status = store__build_start(&restore->build, copy.origin);
     if (status == STATUS_OK)
         status = finish_entry(restore);
+    restore->source_id = survivor->info.cluster_id;
     restore->has_entries_1 = survivor->info.is_version_1;
     /* An empty store of version 1.0 had revision 0, and conditional writes in its log count so. */
     if (status == STATUS_OK && restore->has_entries_1)
@@ -191,12 +196,20 @@ enum status store_restore_end_versions(struct store_restore *restore) {
     return store__draft_flush(restore->build.draft);
 }
 
+static uint64_t family_of(struct store_restore *restore, bool is_bumped) {
+    const struct kv_meta *meta = kv_machine_meta(store_restore_machine(restore));
+    uint64_t source =
+        restore->source_id != 0 ? restore->source_id : meta->hash ^ mix_bits(meta->applied_index);
+    return mix_bits(source + is_bumped) | 1;
+}
+
 enum status store_restore_bump(struct store_restore *restore, int64_t amount) {
     struct kv_machine *machine = store_restore_machine(restore);
     int64_t revision = kv_machine_meta(machine)->revision;
     const struct kv_auth_status *auth;
     if (amount <= 0 || amount > KV_LOAD_REVISION_MAX - revision)
         return STATUS_INVALID;
+    restore->bumped_family = family_of(restore, true);
     enum status status = kv_load_revision(machine, revision + amount, revision + amount);
     if (status == STATUS_OK)
         status = kv_machine_auth(machine, &auth);
@@ -236,17 +249,32 @@ static void digest_of(const struct kv_meta *meta, uint8_t ret_digest[SHA256_BYTE
     sha256_finish(&hash, ret_digest);
 }
 
+#define NOTE_BYTES (SHA256_BYTES + 3 * sizeof(uint64_t))
+
+static struct store_note note_of(enum store_restore_role role, const struct kv_meta *meta,
+                                 uint64_t family, uint8_t memory[NOTE_BYTES]) {
+    struct wire_writer w = wire_writer_of(memory + SHA256_BYTES, NOTE_BYTES - SHA256_BYTES);
+    digest_of(meta, memory);
+    if (role != STORE_RESTORE_RELATED)
+        return (struct store_note){bytes_of_text(STORE_RESTORED_NOTE),
+                                   bytes_of(memory, SHA256_BYTES)};
+    wire_put_u64(&w, family);
+    wire_put_u64(&w, meta->applied_term);
+    wire_put_u64(&w, meta->applied_index);
+    return (struct store_note){bytes_of_text(STORE_RELATED_NOTE), bytes_of(memory, NOTE_BYTES)};
+}
+
 static enum status stage(struct store_restore *restore, enum store_restore_role role) {
     struct kv_machine *machine = store_restore_machine(restore);
     const struct kv_meta *meta = kv_machine_meta(machine);
-    uint8_t digest[SHA256_BYTES];
-    const struct store_note note = {bytes_of_text(STORE_RESTORED_NOTE),
-                                    bytes_of(digest, sizeof digest)};
+    uint64_t family =
+        restore->bumped_family != 0 ? restore->bumped_family : family_of(restore, false);
+    uint8_t memory[NOTE_BYTES];
     struct store_log_head head;
     if (meta->applied_index == 0) /* the members need an entry */
         kv_load_position(machine, 1, 1);
     enum status status = kv_load_configuration(machine, NULL);
-    digest_of(meta, digest);
+    const struct store_note note = note_of(role, meta, family, memory);
     if (status == STATUS_OK)
         status = make_head(restore, meta, &head);
     if (status == STATUS_OK)
@@ -255,7 +283,7 @@ static enum status stage(struct store_restore *restore, enum store_restore_role 
         status = store__draft_finish(restore->build.draft, meta);
     if (status == STATUS_OK)
         status = store__log_create(restore->directory, STORE_STAGED_LOG, &head,
-                                   role == STORE_RESTORE_SHARED ? &note : NULL);
+                                   role == STORE_RESTORE_ALONE ? NULL : &note);
     return status;
 }
 

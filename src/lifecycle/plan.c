@@ -1,0 +1,175 @@
+/* With whom a node without a cluster may create one.
+ *
+ * Blank nodes among themselves follow bootstrap's own rule. Once a restored node is connected, the
+ * one with the newest data proposes, and among equals the smallest identity. It needs a majority of
+ * the expected nodes. Those with its digest become the first voters; blank ones, and those with
+ * another state of its family, are witnesses. Any two majorities share a node, and bootstrap lets
+ * that node help with one cluster only. */
+#include "lifecycle/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* How long a majority waits for the remaining nodes, in multiples of retry_ms. One of those may
+ * have newer data. */
+#define LATE_RETRIES 25
+
+static void hinder(struct lifecycle *l, enum lifecycle_obstacle obstacle, const char *name) {
+    l->verdict.obstacle = obstacle;
+    (void)snprintf(l->verdict.name, sizeof l->verdict.name, "%s", name);
+    l->status.is_refusing = obstacle == LIFECYCLE_OBSTACLE_DIFFERENT ||
+                            obstacle == LIFECYCLE_OBSTACLE_OLDER ||
+                            obstacle == LIFECYCLE_OBSTACLE_FOREIGN;
+}
+
+/* ---- The proposer ---------------------------------------------------------------------------- */
+
+static bool precedes(const struct lifecycle_known *a, const struct lifecycle_known *b) {
+    return lifecycle__covers(&a->standing, &b->standing) &&
+           (!lifecycle__covers(&b->standing, &a->standing) || a->id < b->id);
+}
+
+static bool are_related(const struct lifecycle_standing *a, const struct lifecycle_standing *b) {
+    return lifecycle__covers(a, b) || lifecycle__covers(b, a);
+}
+
+/* NULL: no restored node is connected, or two have unrelated data. */
+static const struct lifecycle_known *find_proposer(struct lifecycle *l,
+                                                   const struct lifecycle_known *self) {
+    const struct lifecycle_known *best = self->standing.is_restored ? self : NULL;
+    for (size_t i = 0; i < l->peer_count; i++) {
+        const struct lifecycle_known *peer = &l->peers[i];
+        if (!peer->standing.is_restored || !lifecycle__is_expected(l, peer))
+            continue;
+        if (best && !are_related(&peer->standing, &best->standing)) {
+            hinder(l, LIFECYCLE_OBSTACLE_DIFFERENT, peer->name);
+            return NULL;
+        }
+        if (peer->cluster_id == 0 && (!best || precedes(peer, best)))
+            best = peer;
+    }
+    return best;
+}
+
+/* A restored node creates no cluster beside one of its family, or beside a majority. */
+static bool sees_other_cluster(struct lifecycle *l) {
+    size_t foreign = 0;
+    for (size_t i = 0; i < l->peer_count; i++) {
+        const struct lifecycle_known *peer = &l->peers[i];
+        if (peer->cluster_id == 0 || peer->standing.is_restored || !lifecycle__is_expected(l, peer))
+            continue;
+        if (++foreign > l->config.expect / 2)
+            hinder(l, LIFECYCLE_OBSTACLE_FOREIGN, peer->name);
+    }
+    for (size_t i = 0; i < l->peer_count; i++) {
+        const struct lifecycle_known *peer = &l->peers[i];
+        if (peer->cluster_id == 0 || !peer->standing.is_restored ||
+            !lifecycle__is_expected(l, peer))
+            continue;
+        bool is_joinable = lifecycle__covers(&peer->standing, &l->standing);
+        hinder(l, is_joinable ? LIFECYCLE_OBSTACLE_NONE : LIFECYCLE_OBSTACLE_OLDER, peer->name);
+        return true;
+    }
+    return l->status.is_refusing;
+}
+
+/* ---- Its proposal ---------------------------------------------------------------------------- */
+
+static bool has_name(const struct raft_configuration *members, const char *name) {
+    for (size_t i = 0; i < members->count; i++)
+        if (strcmp(members->members[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+static void add_member(struct raft_configuration *members, const struct lifecycle_known *node,
+                       unsigned rights) {
+    struct raft_member *member = &members->members[members->count++];
+    *member = (struct raft_member){.id = node->id, .rights = rights};
+    memcpy(member->name, node->name, sizeof member->name);
+}
+
+static void add_peers(const struct lifecycle *l, unsigned rights,
+                      struct raft_configuration *members) {
+    for (size_t i = 0; i < l->peer_count && members->count < l->config.expect; i++) {
+        const struct lifecycle_known *peer = &l->peers[i];
+        bool is_fit = rights == RAFT_LEARNER
+                          ? peer->standing.is_restored || peer->standing.can_witness
+                          : lifecycle__is_alike(&peer->standing, &l->standing);
+        if (is_fit && peer->cluster_id == 0 && lifecycle__is_expected(l, peer) &&
+            !has_name(members, peer->name))
+            add_member(members, peer, rights);
+    }
+}
+
+static int compare_members(const void *left, const void *right) {
+    const struct raft_member *a = left;
+    const struct raft_member *b = right;
+    if (a->rights != b->rights)
+        return a->rights == RAFT_LEARNER ? 1 : -1;
+    return (a->id > b->id) - (a->id < b->id);
+}
+
+static const char *missing_name(const struct lifecycle *l,
+                                const struct raft_configuration *members) {
+    for (size_t i = 0; i < l->config.name_count; i++)
+        if (!has_name(members, l->names[i]))
+            return l->names[i];
+    return "";
+}
+
+static void plan_as_restored(struct lifecycle *l, const struct lifecycle_known *self,
+                             const struct lifecycle_known *proposer, uint64_t propose_at_ms,
+                             struct bootstrap_plan *plan) {
+    struct raft_configuration members = {0};
+    add_member(&members, self, RAFT_VOTER_NEW);
+    add_peers(l, RAFT_VOTER_NEW, &members);
+    add_peers(l, RAFT_LEARNER, &members);
+    qsort(members.members, members.count, sizeof *members.members, compare_members);
+    plan->proposer = proposer->id;
+    if (2 * members.count <= l->config.expect && !PLANTED(alone_in_silence)) {
+        hinder(l, LIFECYCLE_OBSTACLE_MINORITY, missing_name(l, &members));
+        l->verdict.count = members.count;
+        return;
+    }
+    l->propose_at_ms =
+        propose_at_ms != 0 ? propose_at_ms : l->now_ms + LATE_RETRIES * l->config.retry_ms;
+    if (proposer != self)
+        hinder(l, LIFECYCLE_OBSTACLE_PROPOSER, proposer->name);
+    else if (members.count < l->config.expect && l->now_ms < l->propose_at_ms)
+        hinder(l, LIFECYCLE_OBSTACLE_LATE, "");
+    else if (members.members[0].id == self->id)
+        plan->members = members;
+    if (PLANTED(witnesses_promise_nothing))
+        while (plan->members.count > 0 &&
+               plan->members.members[plan->members.count - 1].rights == RAFT_LEARNER)
+            plan->members.count--;
+}
+
+static void plan_as_blank(struct lifecycle *l, const struct lifecycle_known *proposer,
+                          struct bootstrap_plan *plan) {
+    plan->is_set = proposer || l->joins_only || l->status.is_refusing;
+    if (!proposer || !l->standing.can_witness)
+        return;
+    plan->proposer = proposer->id;
+    if (l->status.phase == LIFECYCLE_BLANK)
+        hinder(l, LIFECYCLE_OBSTACLE_PROPOSER, proposer->name);
+}
+
+void lifecycle__plan(struct lifecycle *l) {
+    struct bootstrap_plan plan = {.is_set = true};
+    struct lifecycle_known self = {.id = l->self, .standing = l->standing};
+    uint64_t propose_at_ms = l->propose_at_ms; /* it lasts only as long as the majority */
+    l->propose_at_ms = 0;
+    hinder(l, LIFECYCLE_OBSTACLE_NONE, "");
+    if (!lifecycle__seeks_cluster(l))
+        return;
+    memcpy(self.name, l->name, sizeof self.name);
+    const struct lifecycle_known *proposer = find_proposer(l, &self);
+    if (!l->standing.is_restored)
+        plan_as_blank(l, proposer, &plan);
+    else if (proposer && !sees_other_cluster(l))
+        plan_as_restored(l, &self, proposer, propose_at_ms, &plan);
+    const struct bootstrap_event event = {.kind = BOOTSTRAP_EVENT_PLAN, .plan = &plan};
+    CHECK(lifecycle__tell_bootstrap(l, event) == STATUS_OK);
+}
