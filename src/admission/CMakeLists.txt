@@ -1,0 +1,1 @@
+phalanx_room(admission ROOMS ground)

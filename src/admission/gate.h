@@ -1,0 +1,89 @@
+/* Where requests wait for memory, so that small ones never wait for bulk data.
+ *
+ *   outside -- enter --> waiting -- next --> admitted -- arrive --> admitted -- leave --> outside
+ *
+ * gRPC reveals the size of a message only after it has received all of it. So the gate predicts the
+ * size from what the same client last sent to the same method, and has three lanes:
+ *
+ *   small    uses the class of small requests, or that of bulk requests while nobody waits there
+ *   new      no prediction yet: uses half of the small class, or alternates with the bulk lane
+ *   bulk     uses the class of bulk requests only
+ *
+ * Within a lane, clients take turns. Each thread that receives has a gate of its own, with an equal
+ * part of both classes, and only that thread may use it. */
+#ifndef PHALANX_ADMISSION_GATE_H
+#define PHALANX_ADMISSION_GATE_H
+
+#include "admission/queue.h"
+
+/* A small message fits the smallest HTTP/2 window, so it is in memory before it is asked for. */
+#define ADMISSION_SMALL_BYTES_MAX (64 * KIB)
+
+/* A message that is known to be this small, such as a forwarded renewal, never waits. */
+#define ADMISSION_EXEMPT_BYTES_MAX ((size_t)256)
+
+/* Each request counts this much more than its message. */
+#define ADMISSION_REQUEST_BYTES ((size_t)256)
+
+#define ADMISSION_SIZE_UNKNOWN SIZE_MAX
+
+#define ADMISSION_PREDICTIONS 4096
+
+enum admission_lane { ADMISSION_LANE_SMALL, ADMISSION_LANE_NEW, ADMISSION_LANE_BULK };
+#define ADMISSION_LANES 3
+
+enum admission_place { ADMISSION_OUTSIDE, ADMISSION_WAITING, ADMISSION_ADMITTED };
+
+/* One message's way through the gate. The owner sets the first four while it is outside. */
+struct admission_ticket {
+    struct admission_entry entry; /* its client */
+    uint32_t method;              /* any number that tells the methods apart */
+    bool is_small_method;         /* its messages are small unless the client shows otherwise */
+    size_t message_bytes;         /* or ADMISSION_SIZE_UNKNOWN */
+
+    enum admission_place place;
+    enum admission_lane lane;
+    enum admission_class class; /* once admitted, like the next */
+    size_t taken_bytes;
+};
+
+struct admission_prediction {
+    admission_client client;
+    uint16_t method;
+    uint8_t doubt; /* small messages that must still come before the next counts as small */
+    bool is_set;
+};
+
+struct admission_gate {
+    struct admission *admission;
+    size_t small_bytes, small_bytes_max;
+    size_t bulk_bytes, bulk_bytes_max;
+    bool is_bulks_turn; /* before the new lane */
+    struct admission_queue lanes[ADMISSION_LANES];
+    struct admission_prediction predictions[ADMISSION_PREDICTIONS];
+};
+
+/* For a gate that is all zeros; `gate_count` gates share the classes. */
+void admission_gate_init(struct admission_gate *gate, struct admission *admission,
+                         size_t gate_count);
+
+/* True: the ticket is admitted. Otherwise it waits for admission_gate_next(). */
+MUST_USE bool admission_gate_enter(struct admission_gate *gate, struct admission_ticket *ticket);
+/* Admits a part of a message that was admitted as a whole, and had `whole_bytes`. */
+void admission_gate_enter_part(struct admission_gate *gate, struct admission_ticket *ticket,
+                               size_t whole_bytes);
+
+bool admission_gate_has_waiting(const struct admission_gate *gate);
+/* Admits the ticket whose turn it is, or returns NULL. Call it after each of the functions below,
+ * until it does. */
+struct admission_ticket *admission_gate_next(struct admission_gate *gate);
+
+/* The message is here. This corrects the prediction, and what the ticket holds if it is admitted. */
+void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket *ticket,
+                           size_t bytes);
+/* The message of an admitted ticket is late: it and its client's next one count as bulk. */
+void admission_gate_demote(struct admission_gate *gate, struct admission_ticket *ticket);
+/* For a ticket in any place. */
+void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *ticket);
+
+#endif

@@ -1,0 +1,44 @@
+/* A queue in which clients take turns, however many entries each has. One thread at a time. */
+#ifndef PHALANX_ADMISSION_QUEUE_H
+#define PHALANX_ADMISSION_QUEUE_H
+
+#include "admission/admission.h"
+
+#include <sys/queue.h>
+
+#define ADMISSION_QUEUE_BUCKETS 128
+
+/* Part of what waits. Only `client` is public. */
+struct admission_entry {
+    admission_client client;
+    struct admission_entry *older; /* a ring of the client's entries */
+    struct admission_entry *newer;
+    bool is_oldest; /* of its client, which it represents in these lists: */
+    TAILQ_ENTRY(admission_entry) turn;
+    LIST_ENTRY(admission_entry) bucket;
+};
+
+struct admission_queue {
+    TAILQ_HEAD(, admission_entry) turns;
+    LIST_HEAD(, admission_entry) buckets[ADMISSION_QUEUE_BUCKETS];
+};
+
+void admission_queue_init(struct admission_queue *queue);
+void admission_queue_add(struct admission_queue *queue, struct admission_entry *entry);
+/* If it was its client's oldest entry, that client goes to the back. */
+void admission_queue_remove(struct admission_queue *queue, struct admission_entry *entry);
+
+/* The oldest entry of the client whose turn it is, and that of the client after it; or NULL. */
+static inline struct admission_entry *admission_queue_first(const struct admission_queue *queue) {
+    return TAILQ_FIRST(&queue->turns);
+}
+static inline struct admission_entry *admission_queue_next(const struct admission_entry *oldest) {
+    return TAILQ_NEXT(oldest, turn);
+}
+
+/* Offers every entry to keep(), which owns those that it returns false for. The order stays. */
+void admission_queue_filter(struct admission_queue *queue,
+                            bool (*keep)(void *context, struct admission_entry *entry),
+                            void *context);
+
+#endif

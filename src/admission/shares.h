@@ -1,0 +1,94 @@
+/* All shares of MEMORY_MB, in parts of ADMISSION_PARTS.
+ *
+ * Each class of memory has a reserve, which no other class can take. Beyond it, the class borrows
+ * from one pool, up to its maximum. The maximums therefore cannot all be reached at once; the
+ * reserves and the pool can, and the assertion at the end bounds their sum. */
+#ifndef PHALANX_ADMISSION_SHARES_H
+#define PHALANX_ADMISSION_SHARES_H
+
+#include "base/bounds.h"
+
+#define ADMISSION_PARTS 96
+
+/* Code, thread stacks and free space in the heap. */
+#define ADMISSION_PROGRAM_PARTS 4
+/* Each of the two memtables: the active one, and the one being flushed. */
+#define ADMISSION_MEMTABLE_PARTS 6
+/* Log entries that are not applied yet. */
+#define ADMISSION_UNAPPLIED_PARTS 8
+
+#define ADMISSION_POOL_PARTS 52
+/* What the standing classes may borrow together. The rest keeps responses moving. */
+#define ADMISSION_STANDING_PARTS 44
+
+/* How a class is divided among clients. */
+enum admission_rule {
+    /* First come, first served, or by a queue in front of the class. */
+    ADMISSION_IN_TURN,
+    /* A client gets half of the class, or one item of any size. */
+    ADMISSION_HALF_EACH,
+    /* Held for as long as a client likes. The last eighth is for clients that hold little. These
+     * classes never wait for the others, which give way as their responses leave. */
+    ADMISSION_STANDING,
+};
+
+/* X(identifier, label in metrics, reserve, maximum, ceiling in bytes, rule) */
+// clang-format off
+#define ADMISSION_CLASS_TABLE(X) \
+    X(CONNECTIONS,    "connections",    2, 46, SIZE_MAX,            STANDING) \
+    X(STREAMS,        "streams",        1, 28, SIZE_MAX,            STANDING) \
+    X(HTTP_CALLS,     "http_calls",     0, 14, SIZE_MAX,            STANDING) \
+    /* Requests, from before they are received until they have their responses: gate.h. */ \
+    X(SMALL_REQUESTS, "small_requests", 2,  2, SIZE_MAX,            IN_TURN) \
+    X(BULK_REQUESTS,  "bulk_requests",  5,  5, SIZE_MAX,            IN_TURN) \
+    /* Requests from followers that wait at the leader's gate. */ \
+    X(FORWARDED,      "forwarded",      0, 10, SIZE_MAX,            IN_TURN) \
+    X(HTTP_BODIES,    "http_bodies",    1, 12, SIZE_MAX,            IN_TURN) \
+    /* Unsent responses and stream messages that belong to no class below. */ \
+    X(RESPONSES,      "responses",      2, 12, REPLY_BYTES_MAX,     IN_TURN) \
+    /* Encoded watch events, counted once however many watchers get them. */ \
+    X(EVENTS,         "watch_events",   2, 24, SIZE_MAX,            HALF_EACH) \
+    /* Responses that reader threads build: up to ADMISSION_PAGE_BYTES_MAX, and larger ones. */ \
+    X(PAGES,          "pages",          4, 30, 2 * REPLY_BYTES_MAX, HALF_EACH) \
+    X(LISTS,          "lists",          0, 48, SIZE_MAX,            HALF_EACH) \
+    /* The gateway's copies of responses and their JSON, divided in the same way. */ \
+    X(HTTP_PAGES,     "http_pages",     1, 12, SIZE_MAX,            HALF_EACH) \
+    X(HTTP_LISTS,     "http_lists",     0, 12, SIZE_MAX,            HALF_EACH)
+// clang-format on
+
+#define ADMISSION_PAGE_BYTES_MAX (8 * MIB)
+
+/* The fixed costs. Those of connections are measured on idle ones; see docs/sizing.md. */
+#define ADMISSION_CONNECTION_BYTES (20 * KIB)
+#define ADMISSION_TLS_CONNECTION_BYTES (84 * KIB)
+#define ADMISSION_STREAM_BYTES (16 * KIB)
+#define ADMISSION_HTTP_CALL_BYTES (8 * KIB)
+
+#define ADMISSION__ENUMERATOR(name, ...) ADMISSION_##name,
+enum admission_class { ADMISSION_CLASS_TABLE(ADMISSION__ENUMERATOR) };
+
+// NOLINTBEGIN(bugprone-macro-parentheses): these are terms of a sum
+#define ADMISSION__PLUS_ONE(...) +1
+#define ADMISSION__PLUS_RESERVE(name, label, reserve, ...) +(reserve)
+// NOLINTEND(bugprone-macro-parentheses)
+enum {
+    ADMISSION_CLASSES = ADMISSION_CLASS_TABLE(ADMISSION__PLUS_ONE),
+    ADMISSION_RESERVED_PARTS = ADMISSION_CLASS_TABLE(ADMISSION__PLUS_RESERVE),
+};
+
+_Static_assert(ADMISSION_PROGRAM_PARTS + 2 * ADMISSION_MEMTABLE_PARTS + ADMISSION_UNAPPLIED_PARTS +
+                       ADMISSION_RESERVED_PARTS + ADMISSION_POOL_PARTS <=
+                   ADMISSION_PARTS,
+               "the shares that coincide fit MEMORY_MB");
+
+#define ADMISSION__FITS(name, label, reserve, maximum, ...) \
+    _Static_assert((reserve) <= (maximum) && (maximum) <= (reserve) + ADMISSION_POOL_PARTS, \
+                   "a class can reach its maximum");
+ADMISSION_CLASS_TABLE(ADMISSION__FITS)
+
+static inline size_t admission_parts(size_t memory_bytes, size_t parts) {
+    return memory_bytes / ADMISSION_PARTS * parts +
+           memory_bytes % ADMISSION_PARTS * parts / ADMISSION_PARTS;
+}
+
+#endif
