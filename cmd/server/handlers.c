@@ -1,6 +1,7 @@
 /* The calls of clients and other nodes. They arrive on gRPC's threads, which put them into the
  * event queue or hand them to their room, and do not wait. */
 #include "server/internal.h"
+#include "server/space_alarms.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,9 +12,17 @@ struct rpc_call *server__call_of(struct replica_request *request) {
     return ((struct server_call *)request)->rpc;
 }
 
+static void reply_alarms(struct server_call *call, struct kv_response response) {
+    struct kv_alarm alarms[SPACE_ALARMS_MAX];
+    space_alarms_add(rpc_call_context(call->rpc), call->request.request, &response, alarms);
+    rpc_reply(call->rpc, &response);
+}
+
 void server__reply(struct replica_request *request, const struct kv_response *response) {
     struct server_call *call = (struct server_call *)request;
-    if (call->rpc)
+    if (call->rpc && request->request->operation == KV_ALARM_LIST)
+        reply_alarms(call, *response);
+    else if (call->rpc)
         rpc_reply(call->rpc, response);
     else
         server__browsed(call, response);

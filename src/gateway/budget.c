@@ -1,60 +1,101 @@
 #include "gateway/budget.h"
 
-/* A response is huge if it takes more than this part of a pool. */
-#define HUGE_PART 4
+#include "base/container.h"
 
-static void pool_init(struct gateway__pool *pool) {
-    TAILQ_INIT(&pool->waiting);
-    TAILQ_INIT(&pool->granted);
-}
-
-void gateway__budget_init(struct gateway__budget *budget, size_t pool_bytes_max,
+void gateway__budget_init(struct gateway__budget *budget, struct admission *admission,
                           void (*on_grant)(struct gateway__claim *claim)) {
-    *budget = (struct gateway__budget){.pool_bytes_max = pool_bytes_max, .on_grant = on_grant};
-    pool_init(&budget->large);
-    pool_init(&budget->huge);
+    *budget = (struct gateway__budget){
+        .admission = admission,
+        .on_grant = on_grant,
+        .pools = {{.class = ADMISSION_HTTP_PAGES}, {.class = ADMISSION_HTTP_LISTS}},
+    };
+    for (size_t i = 0; i < 2; i++) {
+        admission_queue_init(&budget->pools[i].waiting);
+        TAILQ_INIT(&budget->pools[i].granted);
+    }
 }
 
-static void grant(const struct gateway__budget *budget, struct gateway__pool *pool) {
+/* A client that has its share is passed over. One that waits for a full class is not, or smaller
+ * responses could starve it. */
+static struct gateway__claim *choose(struct admission *admission,
+                                     const struct gateway__pool *pool) {
+    for (struct admission_entry *entry = admission_queue_first(&pool->waiting); entry != NULL;
+         entry = admission_queue_next(entry)) {
+        struct gateway__claim *claim = CONTAINER_OF(entry, struct gateway__claim, entry);
+        enum status status = admission_check(admission, pool->class, entry->client, claim->bytes);
+        if (status == STATUS_BUSY)
+            admission_note_shortage(admission, pool->class, claim->bytes);
+        if (status != STATUS_OVERLOAD)
+            return status == STATUS_OK ? claim : NULL;
+    }
+    return NULL;
+}
+
+static bool has_waiting(const struct gateway__pool *pool) {
+    return admission_queue_first(&pool->waiting) != NULL;
+}
+
+static void grant(struct gateway__budget *budget, struct gateway__pool *pool, uint64_t now_ms) {
     struct gateway__claim *claim;
-    while ((claim = TAILQ_FIRST(&pool->waiting)) != NULL) {
-        if (pool->granted_bytes > 0 && pool->granted_bytes + claim->bytes > budget->pool_bytes_max)
-            return;
-        TAILQ_REMOVE(&pool->waiting, claim, link);
+    while ((claim = choose(budget->admission, pool)) != NULL) {
+        admission_queue_remove(&pool->waiting, &claim->entry);
         TAILQ_INSERT_TAIL(&pool->granted, claim, link);
-        pool->granted_bytes += claim->bytes;
+        admission_take(budget->admission, pool->class, claim->entry.client, claim->bytes);
+        if (now_ms > claim->claimed_at_ms)
+            admission_count_wait(budget->admission, pool->class, now_ms - claim->claimed_at_ms);
         claim->is_granted = true;
         budget->on_grant(claim);
     }
 }
 
+bool gateway__budget_run(struct gateway__budget *budget, uint64_t now_ms) {
+    grant(budget, &budget->pools[0], now_ms);
+    grant(budget, &budget->pools[1], now_ms);
+    return has_waiting(&budget->pools[0]) || has_waiting(&budget->pools[1]);
+}
+
 bool gateway__budget_claim(struct gateway__budget *budget, struct gateway__claim *claim,
-                           size_t bytes) {
+                           size_t bytes, bool is_list, uint64_t now_ms) {
     if (claim->pool != NULL)
         return claim->is_granted;
-    bool is_huge = bytes > budget->pool_bytes_max / HUGE_PART;
-    *claim =
-        (struct gateway__claim){.pool = is_huge ? &budget->huge : &budget->large, .bytes = bytes};
-    TAILQ_INSERT_TAIL(&claim->pool->waiting, claim, link);
-    grant(budget, claim->pool);
+    *claim = (struct gateway__claim){.entry.client = claim->entry.client,
+                                     .pool = &budget->pools[is_list],
+                                     .bytes = bytes,
+                                     .claimed_at_ms = now_ms};
+    admission_queue_add(&claim->pool->waiting, &claim->entry);
+    grant(budget, claim->pool, now_ms);
     return claim->is_granted;
+}
+
+void gateway__budget_resize(struct gateway__budget *budget, struct gateway__claim *claim,
+                            size_t bytes) {
+    if (!claim->is_granted)
+        return;
+    admission_take(budget->admission, claim->pool->class, claim->entry.client, bytes);
+    admission_give_back(budget->admission, claim->pool->class, claim->entry.client, claim->bytes);
+    claim->bytes = bytes;
 }
 
 void gateway__budget_release(struct gateway__budget *budget, struct gateway__claim *claim) {
     struct gateway__pool *pool = claim->pool;
     if (pool == NULL)
         return;
-    struct gateway__claims *list = claim->is_granted ? &pool->granted : &pool->waiting;
-    TAILQ_REMOVE(list, claim, link);
+    gateway__budget_resize(budget, claim, 0);
     if (claim->is_granted)
-        pool->granted_bytes -= claim->bytes;
-    *claim = (struct gateway__claim){0};
-    grant(budget, pool);
+        TAILQ_REMOVE(&pool->granted, claim, link);
+    else
+        admission_queue_remove(&pool->waiting, &claim->entry);
+    *claim = (struct gateway__claim){.entry.client = claim->entry.client};
 }
 
-static struct gateway__claim *find_stalled(const struct gateway__pool *pool, uint64_t now_ms) {
+/* One eviction settles the shortages so far. Those who still lack memory note another. */
+static struct gateway__claim *find_stalled(const struct admission *admission,
+                                           struct gateway__pool *pool, uint64_t now_ms) {
     struct gateway__claim *claim;
-    if (TAILQ_EMPTY(&pool->waiting))
+    uint64_t shortages = admission_shortages(admission, pool->class);
+    bool is_short = has_waiting(pool) || shortages != pool->seen_shortages;
+    pool->seen_shortages = shortages;
+    if (!is_short)
         return NULL;
     TAILQ_FOREACH (claim, &pool->granted, link)
         if (claim->blocked_at_ms != 0 && claim->blocked_at_ms + GATEWAY__STALL_MS <= now_ms)
@@ -62,8 +103,9 @@ static struct gateway__claim *find_stalled(const struct gateway__pool *pool, uin
     return NULL;
 }
 
-struct gateway__claim *gateway__budget_find_stalled(const struct gateway__budget *budget,
+struct gateway__claim *gateway__budget_find_stalled(struct gateway__budget *budget,
                                                     uint64_t now_ms) {
-    struct gateway__claim *claim = find_stalled(&budget->large, now_ms);
-    return claim != NULL ? claim : find_stalled(&budget->huge, now_ms);
+    (void)gateway__budget_run(budget, now_ms); /* the last eviction may have been enough */
+    struct gateway__claim *claim = find_stalled(budget->admission, &budget->pools[0], now_ms);
+    return claim != NULL ? claim : find_stalled(budget->admission, &budget->pools[1], now_ms);
 }

@@ -1,52 +1,59 @@
-/* Memory for large responses on their way to clients. Pure.
+/* Large responses on their way to clients, as they wait for memory in the ledger. Pure.
  *
- * A response stays with the gRPC server until its claim is granted, first come, first served. While
- * a claim waits, clients that hold memory and do not read lose theirs: who causes the shortage pays
- * for it. Huge responses have a pool of their own, so that a long list delays no watch event. */
+ * A response stays with the gRPC server until its claim is granted; clients take turns. While memory
+ * is short, clients that hold some and do not read lose it: who causes the shortage pays for it.
+ * Lists have a class of their own, so that they delay no watch event. */
 #ifndef PHALANX_GATEWAY_BUDGET_H
 #define PHALANX_GATEWAY_BUDGET_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <sys/queue.h>
+#include "admission/queue.h"
 
 /* A client that has read nothing for this long is stalled. */
 #define GATEWAY__STALL_MS 2000
 
-/* Begins as all zeros. */
+/* Begins as all zeros, but for `entry.client`. */
 struct gateway__claim {
-    TAILQ_ENTRY(gateway__claim) link;
-    struct gateway__pool *pool; /* NULL: nothing is claimed */
+    struct admission_entry entry;
+    TAILQ_ENTRY(gateway__claim) link; /* once it is granted */
+    struct gateway__pool *pool;       /* NULL: nothing is claimed */
     size_t bytes;
     bool is_granted;
+    uint64_t claimed_at_ms;
     /* Set by the owner: since when it waits for the client to read more; 0: it does not. */
     uint64_t blocked_at_ms;
 };
 
 struct gateway__pool {
-    TAILQ_HEAD(gateway__claims, gateway__claim) waiting, granted;
-    size_t granted_bytes;
+    enum admission_class class;
+    struct admission_queue waiting;
+    TAILQ_HEAD(, gateway__claim) granted;
+    uint64_t seen_shortages;
 };
 
 struct gateway__budget {
-    size_t pool_bytes_max; /* but a claim that is alone is granted at any size */
+    struct admission *admission;
     void (*on_grant)(struct gateway__claim *claim);
-    struct gateway__pool large;
-    struct gateway__pool huge;
+    struct gateway__pool pools[2]; /* by whether they are for lists */
 };
 
-void gateway__budget_init(struct gateway__budget *budget, size_t pool_bytes_max,
+void gateway__budget_init(struct gateway__budget *budget, struct admission *admission,
                           void (*on_grant)(struct gateway__claim *claim));
 
 /* Whether the claim is granted. If not, it waits; asking again keeps its place and its size. */
 bool gateway__budget_claim(struct gateway__budget *budget, struct gateway__claim *claim,
-                           size_t bytes);
+                           size_t bytes, bool is_list, uint64_t now_ms);
+/* Corrects a granted claim to what it really holds. */
+void gateway__budget_resize(struct gateway__budget *budget, struct gateway__claim *claim,
+                            size_t bytes);
 /* For a claim in any state. */
 void gateway__budget_release(struct gateway__budget *budget, struct gateway__claim *claim);
 
+/* Grants what fits. Other threads free memory too, so repeat it soon while it returns true: claims
+ * still wait. */
+bool gateway__budget_run(struct gateway__budget *budget, uint64_t now_ms);
+
 /* The claim of a stalled client that keeps others waiting, or NULL. */
-struct gateway__claim *gateway__budget_find_stalled(const struct gateway__budget *budget,
+struct gateway__claim *gateway__budget_find_stalled(struct gateway__budget *budget,
                                                     uint64_t now_ms);
 
 #endif

@@ -240,6 +240,7 @@ static int32_t submit(struct gateway__backend *backend, struct gateway__call *ca
     gateway__fields_add(&fields, "content-type", GATEWAY__GRPC);
     gateway__fields_add(&fields, "te", "trailers");
     gateway__fields_add(&fields, RPC_CLIENT_HOST, request_of(call)->connection->host);
+    gateway__fields_add_number(&fields, RPC_CLIENT_NUMBER, request_of(call)->connection->client);
     gateway__buffer_put(&fields, gateway__buffer_bytes(metadata));
     size_t count = 0;
     nghttp2_nv *headers = gateway__session_headers(&fields, &count);

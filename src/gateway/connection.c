@@ -3,6 +3,7 @@
 #include "base/container.h"
 #include "gateway/request.h"
 #include "gateway/tls.h"
+#include "rpc/server/in_process.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -213,6 +214,7 @@ void gateway__connection_accept(struct gateway_listener *listener, int fd, bool 
     struct gateway__connection *connection =
         gateway__connection_new(listener->gateway, fd, &undecided, NULL);
     connection->listener = &listener->config;
+    connection->client = rpc_client_of_socket(fd);
     listener->gateway->client_count++;
     find_host(connection);
     set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, UNSENT_BYTES_MAX);

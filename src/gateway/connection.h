@@ -28,6 +28,7 @@ struct gateway__connection {
     struct gateway *gateway;
     const struct gateway_listener_config *listener; /* NULL: the gateway has connected */
     char host[INET6_ADDRSTRLEN];                    /* the client's address */
+    admission_client client;
     int fd;
     struct ssl_st *tls; /* or NULL */
 

@@ -8,9 +8,6 @@
 #include <stdlib.h>
 #include <strings.h>
 
-/* All requests in flight may take this part of the memory. */
-#define MEMORY_PART 2
-
 /* The page for Prometheus, about. */
 #define METRICS_BYTES (256 * KIB)
 
@@ -85,7 +82,8 @@ static void serve_version(struct gateway__request *request) {
 static void serve_metrics(struct gateway__request *request) {
     struct gateway *gateway = request->gateway;
     size_t len = 0;
-    if (!gateway__budget_claim(&gateway->budget, &request->claim, METRICS_BYTES))
+    if (!gateway__budget_claim(&gateway->budget, &request->claim, METRICS_BYTES, false,
+                               gateway->now_ms))
         return;
     char *text = gateway->config.print_metrics(gateway->config.context, &len);
     if (text == NULL) {
@@ -158,14 +156,20 @@ static void parse_target(struct gateway__request *request) {
     gateway__fields_add_query(&request->query, query);
 }
 
+static bool has_memory(const struct gateway__request *request) {
+    struct admission *admission = request->gateway->admission;
+    enum status status = admission_check(admission, ADMISSION_HTTP_CALLS,
+                                         request->connection->client, ADMISSION_HTTP_CALL_BYTES);
+    if (status != STATUS_OK)
+        admission_count_refusal(admission, ADMISSION_HTTP_CALLS);
+    return status == STATUS_OK;
+}
+
 void gateway__dispatch(struct gateway__request *request) {
     const struct gateway_listener_config *listener = request->connection->listener;
-    const struct gateway *gateway = request->gateway;
     parse_target(request);
     gateway__request_schedule(request);
-    if (gateway->request_count >
-            gateway->config.memory_bytes / MEMORY_PART / GATEWAY__REQUEST_BYTES &&
-        request->stream_id != 0)
+    if (request->stream_id != 0 && !has_memory(request))
         request->is_aborted = true; /* the number of connections bounds the other protocols */
     else if (listener->has_grpc && is_grpc(request))
         request->handler = gateway__serve_grpc;

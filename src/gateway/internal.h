@@ -35,6 +35,7 @@ STAILQ_HEAD(gateway__arrivals, gateway__arrival);
 
 struct gateway {
     struct gateway_config config;
+    struct admission *admission;
     struct rpc_json *json;
     SLIST_HEAD(, gateway_listener) listeners;
     int epoll;
@@ -49,17 +50,13 @@ struct gateway {
     LIST_HEAD(, gateway__connection) connections;
     size_t client_count; /* the connections that have a listener */
     LIST_HEAD(, gateway__backend) backends;
-    size_t request_count;
-    size_t body_bytes;             /* of all requests */
+    bool has_waiting_claims;
     struct gateway__budget budget; /* for responses */
 
     pthread_mutex_t lock; /* over these: */
     struct gateway__arrivals arrivals;
     bool is_stopping;
 };
-
-/* What a request takes besides large messages, about. */
-#define GATEWAY__REQUEST_BYTES (32 * KIB)
 
 /* Both may be repeated. */
 void gateway__schedule(struct gateway *gateway, struct gateway__task *task);

@@ -20,9 +20,8 @@
 /* How long a stop waits for responses to leave. */
 #define STOP_MS_MAX 1000
 
-/* For all request bodies together, and for each pool of responses. */
-#define MEMORY_PART 16
-#define SHARE_BYTES_MIN (16 * MIB)
+/* How often responses that wait for memory try again. */
+#define RETRY_MS 10
 
 /* ---- Tasks ----------------------------------------------------------------------------------- */
 
@@ -107,16 +106,11 @@ static void sweep(struct gateway *gateway) {
     gateway->sweep_at_ms = gateway->now_ms + SWEEP_MS;
 }
 
-static size_t memory_bytes(const struct gateway *gateway) {
-    const struct gateway__budget *budget = &gateway->budget;
-    return gateway->client_count * GATEWAY__BUFFER_BYTES +
-           gateway->request_count * GATEWAY__REQUEST_BYTES + gateway->body_bytes +
-           budget->large.granted_bytes + budget->huge.granted_bytes;
-}
-
 static int wait_ms(const struct gateway *gateway) {
     if (!TAILQ_EMPTY(&gateway->tasks))
         return 0;
+    if (gateway->has_waiting_claims)
+        return RETRY_MS;
     return gateway->client_count > 0 ? SWEEP_MS : -1;
 }
 
@@ -134,7 +128,7 @@ static void run_once(struct gateway *gateway) {
     run_tasks(gateway);
     if (gateway->now_ms >= gateway->sweep_at_ms)
         sweep(gateway);
-    rpc_server_set_http_bytes(gateway->config.server, memory_bytes(gateway));
+    gateway->has_waiting_claims = gateway__budget_run(&gateway->budget, gateway->now_ms);
 }
 
 static void *run(void *argument) {
@@ -163,11 +157,8 @@ struct gateway *gateway_new(const struct gateway_config *config) {
     struct gateway *gateway = calloc(1, sizeof *gateway);
     CHECK(gateway != NULL);
     gateway->config = *config;
-    if (config->memory_bytes == 0)
-        gateway->config.memory_bytes = SIZE_MAX;
-    size_t share = gateway->config.memory_bytes / MEMORY_PART;
-    gateway__budget_init(&gateway->budget, share < SHARE_BYTES_MIN ? SHARE_BYTES_MIN : share,
-                         on_grant);
+    gateway->admission = rpc_server_admission(config->server);
+    gateway__budget_init(&gateway->budget, gateway->admission, on_grant);
     gateway->json = rpc_json_new();
     TAILQ_INIT(&gateway->tasks);
     STAILQ_INIT(&gateway->arrivals);

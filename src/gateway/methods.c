@@ -6,6 +6,17 @@
 
 #include <stdlib.h>
 
+/* A message above this size is printed in steps, between which other requests have their turn. The
+ * text of a unary response then leaves as it is printed. */
+#define WHOLE_BYTES_MAX (128 * KIB)
+#define STEP_BYTES (64 * KIB)
+
+/* A message and its whole text take up to this many times its size, if its items are tiny. */
+#define JSON_FACTOR 8
+
+/* A larger message is a list. */
+#define PAGE_BYTES_MAX (4 * MIB)
+
 /* ---- Requests -------------------------------------------------------------------------------- */
 
 static bool is_valid_timeout(const char *text) {
@@ -86,35 +97,119 @@ static void send_messages(struct gateway__request *request) {
 
 /* ---- Responses ------------------------------------------------------------------------------- */
 
+static void fail_to_print(struct gateway__request *request) {
+    gateway__call_clear(&request->call);
+    gateway__call_fail(&request->call, RPC_INTERNAL, "the response cannot be encoded as JSON");
+}
+
+static const char *prefix_of(const struct gateway__request *request) {
+    return request->method.answers_many ? "{\"result\":" : "";
+}
+
+static const char *suffix_of(const struct gateway__request *request) {
+    return request->method.answers_many ? "}\n" : "";
+}
+
+static struct bytes message_in(const struct gateway__buffer *buffer, size_t len) {
+    return bytes_of(gateway__buffer_bytes(buffer).data + GATEWAY__PREFIX_BYTES,
+                    len - GATEWAY__PREFIX_BYTES);
+}
+
+/* The body has all of a message's text. */
+static void offer_text(struct gateway__request *request) {
+    gateway__budget_resize(&request->gateway->budget, &request->claim, request->response.body.len);
+    request->claim.blocked_at_ms = clock_ms();
+    if (request->method.answers_many && request->response.status == 0)
+        gateway__begin_stream(request, 200, GATEWAY__JSON);
+}
+
 /* Turn the first `len` bytes that the call has received into the response's body. */
-static void print_message(struct gateway__request *request, size_t len) {
-    const uint8_t *data = gateway__buffer_bytes(&request->call.in).data;
-    const struct bytes message =
-        bytes_of(data + GATEWAY__PREFIX_BYTES, len - GATEWAY__PREFIX_BYTES);
-    bool is_stream = request->method.answers_many;
+static void print_whole(struct gateway__request *request, size_t len) {
     size_t text_len = 0;
-    char *text = rpc_json_write(request->gateway->json, &request->method, message,
-                                is_stream ? "{\"result\":" : "", is_stream ? "}\n" : "", &text_len);
+    char *text =
+        rpc_json_write(request->gateway->json, &request->method, message_in(&request->call.in, len),
+                       prefix_of(request), suffix_of(request), &text_len);
     gateway__buffer_drop(&request->call.in, len);
     if (text == NULL) {
-        gateway__call_clear(&request->call);
-        gateway__call_fail(&request->call, RPC_INTERNAL, "the response cannot be encoded as JSON");
+        fail_to_print(request);
         return;
     }
     gateway__buffer_adopt(&request->response.body, text, text_len);
-    request->claim.blocked_at_ms = clock_ms();
-    if (is_stream && request->response.status == 0)
+    offer_text(request);
+}
+
+static void put_text(void *context, struct bytes text) {
+    gateway__buffer_put(context, text);
+}
+
+/* Clients expect each message of a stream in one chunk, so its text is collected first. */
+static struct gateway__buffer *output_of(struct gateway__request *request) {
+    return request->method.answers_many ? &request->text : &request->response.body;
+}
+
+static void start_printing(struct gateway__request *request, size_t len) {
+    struct bytes received = gateway__buffer_bytes(&request->call.in);
+    request->printed = request->call.in;
+    request->call.in = (struct gateway__buffer){0};
+    gateway__buffer_put(&request->call.in, bytes_of(received.data + len, received.len - len));
+    gateway__buffer_put_text(output_of(request), prefix_of(request));
+    request->printer = rpc_json_printer_new(request->gateway->json, &request->method,
+                                            message_in(&request->printed, len),
+                                            (struct rpc_json_sink){output_of(request), put_text});
+    if (!request->method.answers_many)
         gateway__begin_stream(request, 200, GATEWAY__JSON);
+}
+
+void gateway__stop_printing(struct gateway__request *request) {
+    rpc_json_printer_free(request->printer);
+    request->printer = NULL;
+    gateway__buffer_clear(&request->printed);
+    gateway__buffer_clear(&request->text);
+}
+
+static void print_step(struct gateway__request *request) {
+    struct gateway__buffer *output = output_of(request);
+    size_t end = output->len + STEP_BYTES;
+    enum status status = STATUS_BUSY;
+    while (status == STATUS_BUSY && output->len < end)
+        status = rpc_json_printer_step(request->printer);
+    if (!request->method.answers_many)
+        request->claim.blocked_at_ms = clock_ms();
+    if (status == STATUS_BUSY) {
+        if (request->method.answers_many)
+            gateway__request_schedule(request);
+        return;
+    }
+    if (status == STATUS_OK && request->method.answers_many) {
+        gateway__buffer_put_text(output, suffix_of(request));
+        gateway__buffer_clear(&request->response.body);
+        request->response.body = *output;
+        *output = (struct gateway__buffer){0};
+    }
+    gateway__stop_printing(request);
+    if (status == STATUS_OK)
+        offer_text(request);
+    else if (request->method.answers_many)
+        fail_to_print(request);
+    else
+        request->is_aborted = true; /* its status has been sent */
+}
+
+static bool claim_memory(struct gateway__request *request, size_t len) {
+    bool is_text_held = request->method.answers_many || len <= WHOLE_BYTES_MAX;
+    return gateway__budget_claim(&request->gateway->budget, &request->claim,
+                                 is_text_held ? JSON_FACTOR * len : len + len / 2,
+                                 len > PAGE_BYTES_MAX, request->gateway->now_ms);
 }
 
 static void receive_message(struct gateway__request *request) {
     struct gateway__call *call = &request->call;
     size_t len = gateway__call_next_bytes(call);
     if (len > 0 && len <= call->in.len)
-        print_message(request, len);
+        (len <= WHOLE_BYTES_MAX ? print_whole : start_printing)(request, len);
     else if (len <= GATEWAY__WINDOW_BYTES)
         gateway__call_allow(call, GATEWAY__WINDOW_BYTES);
-    else if (gateway__budget_claim(&request->gateway->budget, &request->claim, len + len / 2))
+    else if (claim_memory(request, len))
         gateway__call_allow(call, len);
 }
 
@@ -136,6 +231,10 @@ static void end_stream(struct gateway__request *request) {
 static void end_unary(struct gateway__request *request) {
     char detail[GATEWAY__DETAIL_BYTES_MAX];
     enum rpc_code code = gateway__call_status(&request->call, detail);
+    if (request->response.is_stream) { /* the message has arrived whole */
+        request->response.is_complete = true;
+        return;
+    }
     if (code == RPC_OK) {
         gateway__respond(request, 200, GATEWAY__JSON);
         return;
@@ -150,8 +249,13 @@ void gateway__serve_method(struct gateway__request *request) {
         send_messages(request);
     if (!request->call.has_started)
         return;
-    if (request->response.body.len == 0)
+    bool is_drained = request->response.body.len == 0;
+    if (is_drained && request->printer == NULL)
         receive_message(request);
+    if (is_drained && request->printer != NULL)
+        print_step(request);
+    if (request->printer != NULL || request->is_aborted)
+        return;
     if (request->call.has_ended && !request->method.answers_many)
         end_unary(request);
     else if (request->call.has_ended && request->response.body.len == 0)

@@ -13,7 +13,7 @@
 #define BODY_MS_MAX 60000
 
 /* A body of this size is never refused for lack of memory. */
-#define SMALL_BYTES_MAX (4 * KIB)
+#define SMALL_BYTES_MAX ADMISSION_HTTP_CALL_BYTES
 
 /* What a request may take in JSON beyond its size in base64. */
 #define JSON_OVERHEAD_BYTES (2 * MIB)
@@ -24,9 +24,11 @@
 /* ---- Life cycle ------------------------------------------------------------------------------ */
 
 static void charge(struct gateway__request *request) {
-    request->gateway->body_bytes -= request->charged_bytes;
+    struct admission *admission = request->gateway->admission;
+    admission_client client = request->connection->client;
+    admission_give_back(admission, ADMISSION_HTTP_BODIES, client, request->charged_bytes);
     request->charged_bytes = request->body.len + request->call.out.len;
-    request->gateway->body_bytes += request->charged_bytes;
+    admission_take(admission, ADMISSION_HTTP_BODIES, client, request->charged_bytes);
 }
 
 static void end_input(struct gateway__request *request) {
@@ -58,7 +60,9 @@ struct gateway__request *gateway__request_new(struct gateway__connection *connec
     request->connection = connection;
     request->body_due_at_ms = request->gateway->now_ms + BODY_MS_MAX;
     LIST_INSERT_HEAD(&connection->requests, request, link);
-    request->gateway->request_count++;
+    request->claim.entry.client = connection->client;
+    admission_take(request->gateway->admission, ADMISSION_HTTP_CALLS, connection->client,
+                   ADMISSION_HTTP_CALL_BYTES);
     return request;
 }
 
@@ -67,7 +71,9 @@ void gateway__request_free(struct gateway__request *request) {
     gateway__budget_release(&request->gateway->budget, &request->claim);
     gateway__unschedule(request->gateway, &request->task);
     LIST_REMOVE(request, link);
-    request->gateway->request_count--;
+    admission_give_back(request->gateway->admission, ADMISSION_HTTP_CALLS,
+                        request->connection->client, ADMISSION_HTTP_CALL_BYTES);
+    gateway__stop_printing(request);
     gateway__buffer_clear(&request->headers);
     gateway__buffer_clear(&request->query);
     gateway__buffer_clear(&request->response.headers);
@@ -84,6 +90,7 @@ void gateway__request_schedule(struct gateway__request *request) {
 static void abort_request(struct gateway__request *request) {
     request->is_aborted = true;
     request->handler = NULL;
+    gateway__stop_printing(request);
     gateway__request_schedule(request);
     gateway__budget_release(&request->gateway->budget, &request->claim);
 }
@@ -99,6 +106,7 @@ void gateway__request_evict(struct gateway__request *request) {
         request->claim.blocked_at_ms = request->gateway->now_ms - GATEWAY__STALL_MS + 1;
         return;
     }
+    admission_count_refusal(request->gateway->admission, request->claim.pool->class);
     log_every(10000, LOG_LEVEL_WARN,
               "an HTTP client does not read, and others need its memory: its request is ended",
               log_text("client", request->connection->host), log_text("path", request->path));
@@ -124,10 +132,12 @@ static const char *find_refusal(const struct gateway__request *request, size_t l
     const struct gateway *gateway = request->gateway;
     if (request->body.len + len > gateway->config.request_bytes_max / 3 * 4 + JSON_OVERHEAD_BYTES)
         return "etcdserver: request is too large";
-    bool has_room = request->charged_bytes + len <= SMALL_BYTES_MAX ||
-                    request->charged_bytes == gateway->body_bytes ||
-                    gateway->body_bytes + len <= gateway->budget.pool_bytes_max;
-    return has_room ? NULL : GATEWAY__TOO_MANY;
+    if (request->charged_bytes + len <= SMALL_BYTES_MAX ||
+        request->charged_bytes == admission_used(gateway->admission, ADMISSION_HTTP_BODIES) ||
+        admission_has_room(gateway->admission, ADMISSION_HTTP_BODIES, len))
+        return NULL;
+    admission_count_refusal(gateway->admission, ADMISSION_HTTP_BODIES);
+    return GATEWAY__TOO_MANY;
 }
 
 /* The rest of a refused body is read and dropped, as many clients do not listen before its end. */
@@ -158,7 +168,9 @@ void gateway__request_on_sent(struct gateway__request *request) {
         request->claim.blocked_at_ms = clock_ms();
         return;
     }
-    gateway__budget_release(&request->gateway->budget, &request->claim);
+    request->claim.blocked_at_ms = 0;
+    if (request->printer == NULL)
+        gateway__budget_release(&request->gateway->budget, &request->claim);
     gateway__request_schedule(request);
 }
 

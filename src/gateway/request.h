@@ -44,7 +44,7 @@ struct gateway__request {
     struct gateway__buffer body;
     bool is_body_complete;
     uint64_t body_due_at_ms; /* UINT64_MAX: the body is a stream */
-    size_t charged_bytes;    /* its part of the gateway's `body_bytes` */
+    size_t charged_bytes;    /* of ADMISSION_HTTP_BODIES */
 
     /* Runs after each change, until the response is complete. */
     void (*handler)(struct gateway__request *request);
@@ -56,6 +56,9 @@ struct gateway__request {
     const char *method_path;
     struct rpc_json_method method;
     struct gateway__splitter splitter;
+    struct rpc_json_printer *printer; /* of a large message; else NULL, and these are empty: */
+    struct gateway__buffer printed;   /* that message */
+    struct gateway__buffer text;      /* of a stream's message, until it is complete */
     /* health.c */
     size_t next_check;
     bool has_failed_check;
@@ -104,6 +107,8 @@ void gateway__begin_stream(struct gateway__request *request, int status, const c
 /* ---- The handlers ---------------------------------------------------------------------------- */
 
 void gateway__serve_method(struct gateway__request *request);
+/* Frees what that handler holds. */
+void gateway__stop_printing(struct gateway__request *request);
 void gateway__serve_grpc(struct gateway__request *request);
 void gateway__serve_health(struct gateway__request *request);
 void gateway__serve_checks(struct gateway__request *request);

@@ -78,7 +78,7 @@ static ssize_t read_body(wslay_event_context_ptr events, uint8_t *data, size_t c
     struct websocket *socket = context;
     struct gateway__buffer *body = &socket->request->response.body;
     size_t len = gateway__buffer_read(body, data, capacity);
-    socket->is_sending = body->len > 0;
+    socket->is_sending = body->len > 0 || socket->request->printer != NULL;
     *ret_is_end = !socket->is_sending;
     gateway__request_on_sent(socket->request);
     return (ssize_t)len;

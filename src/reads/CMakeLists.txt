@@ -1,1 +1,1 @@
-phalanx_room(reads ROOMS runtime rpc replica store kv raft ground)
+phalanx_room(reads ROOMS runtime rpc replica store kv raft admission ground)

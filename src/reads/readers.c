@@ -1,7 +1,7 @@
 #include "reads/readers.h"
 
+#include "admission/queue.h"
 #include "os/worker.h"
-#include "reads/fair_queue.h"
 #include "runtime/callback.h"
 
 #include <stdlib.h>
@@ -22,7 +22,7 @@
 #define QUEUES (RPC_REPLY_POOLS + 1)
 
 struct read {
-    struct fair_entry entry;
+    struct admission_entry entry;
     struct replica_request *request; /* gone once it has its response */
     struct rpc_large_reply reply;
 };
@@ -43,7 +43,7 @@ struct readers {
     struct readers_config config;
     struct replica *replica;
     struct reader threads[THREADS];
-    struct fair_queue queues[QUEUES];
+    struct admission_queue queues[QUEUES];
     size_t next_queue;
     size_t waiting;
     size_t running;
@@ -56,13 +56,13 @@ struct readers {
 /* ---- Waiting --------------------------------------------------------------------------------- */
 
 static void enqueue(struct readers *readers, size_t queue, struct read *read) {
-    fair_queue_add(&readers->queues[queue], &read->entry);
+    admission_queue_add(&readers->queues[queue], &read->entry);
     readers->waiting++;
     readers->run_at_ms = 0;
 }
 
 static void dequeue(struct readers *readers, size_t queue, struct read *read) {
-    fair_queue_remove(&readers->queues[queue], &read->entry);
+    admission_queue_remove(&readers->queues[queue], &read->entry);
     readers->waiting--;
 }
 
@@ -77,19 +77,20 @@ static void refuse(struct read *read, enum status status) {
     read_free(read);
 }
 
-static void expire(struct readers *readers, size_t queue, uint64_t now_ms) {
-    bool is_stopping = atomic_load(&readers->is_stopping);
-    struct fair_entry *entry;
-    struct fair_entry *next;
-    for (size_t i = 0; i < RPC_CLIENT_SLOTS; i++) {
-        TAILQ_FOREACH_SAFE (entry, &readers->queues[queue].clients[i].entries, link, next) {
-            struct read *read = CONTAINER_OF(entry, struct read, entry);
-            if (!is_stopping && rpc_large_reply_is_wanted(&read->reply, now_ms))
-                continue;
-            dequeue(readers, queue, read);
-            refuse(read, is_stopping ? STATUS_UNAVAILABLE : STATUS_TIMEOUT);
-        }
-    }
+struct expiry {
+    struct readers *readers;
+    uint64_t now_ms;
+};
+
+static bool keep_if_wanted(void *context, struct admission_entry *entry) {
+    const struct expiry *expiry = context;
+    struct read *read = CONTAINER_OF(entry, struct read, entry);
+    bool is_stopping = atomic_load(&expiry->readers->is_stopping);
+    if (!is_stopping && rpc_large_reply_is_wanted(&read->reply, expiry->now_ms))
+        return true;
+    expiry->readers->waiting--;
+    refuse(read, is_stopping ? STATUS_UNAVAILABLE : STATUS_TIMEOUT);
+    return false;
 }
 
 /* ---- Threads --------------------------------------------------------------------------------- */
@@ -169,7 +170,7 @@ static bool can_start(const struct readers *readers) {
     return readers->running < THREADS && retained_bytes <= readers->config.retained_bytes_max;
 }
 
-static bool has_its_threads(const struct readers *readers, unsigned client) {
+static bool has_its_threads(const struct readers *readers, admission_client client) {
     size_t count = 0;
     for (size_t i = 0; i < THREADS; i++)
         count +=
@@ -180,9 +181,9 @@ static bool has_its_threads(const struct readers *readers, unsigned client) {
 /* A client that has its share is passed over. One that waits for a full pool is not, or smaller
  * responses could starve it. */
 static struct read *choose(struct readers *readers, size_t queue) {
-    struct fair_client *client;
-    TAILQ_FOREACH (client, &readers->queues[queue].turns, link) {
-        struct read *read = CONTAINER_OF(TAILQ_FIRST(&client->entries), struct read, entry);
+    for (struct admission_entry *entry = admission_queue_first(&readers->queues[queue]);
+         entry != NULL; entry = admission_queue_next(entry)) {
+        struct read *read = CONTAINER_OF(entry, struct read, entry);
         if (has_its_threads(readers, read->entry.client))
             continue;
         enum status status = queue == NEW_READS ? STATUS_OK : rpc_large_reply_reserve(&read->reply);
@@ -217,7 +218,8 @@ void readers_run(struct readers *readers, struct replica *replica, struct state_
     if (now_ms >= readers->expire_at_ms) {
         readers->expire_at_ms = now_ms + EXPIRE_MS;
         for (size_t queue = 0; queue < QUEUES; queue++)
-            expire(readers, queue, now_ms);
+            admission_queue_filter(&readers->queues[queue], keep_if_wanted,
+                                   &(struct expiry){readers, now_ms});
     }
     start_all(readers, state);
 }
@@ -265,7 +267,7 @@ enum status readers_new(const struct readers_config *config, struct readers **re
     for (size_t i = 0; i < THREADS; i++)
         readers->threads[i].readers = readers;
     for (size_t i = 0; i < QUEUES; i++)
-        fair_queue_init(&readers->queues[i]);
+        admission_queue_init(&readers->queues[i]);
     *ret_readers = readers;
     return STATUS_OK;
 }

@@ -41,6 +41,7 @@ static void on_message(struct rpc__stream *stream, grpc_slice message) {
     struct keep_alive *keep_alive = rpc__stream_user(stream);
     struct rpc_call *call = rpc__call_inside(rpc__stream_queue(stream), rpc__stream_route(stream),
                                              keep_alive->caller, message, on_answer, stream);
+    call->client = rpc__stream_client(stream);
     call->is_forwarded = keep_alive->is_forwarded;
     keep_alive->renewals++;
     rpc__stream_ref(stream);

@@ -60,6 +60,7 @@ static void ask_for_page(struct listing *l) {
     struct rpc_call *call = rpc__call_inside(queue, route, l->caller, message, on_page, l);
     grpc_slice_unref(message);
     call->origin = &l->origin;
+    call->client = rpc__stream_client(l->origin.stream);
     rpc__stream_ref(l->origin.stream);
     rpc__call_begin_pipelined(call);
 }
@@ -185,7 +186,7 @@ void rpc__etcd_range_stream_on_call(struct rpc_call *call) {
     }
     if (rpc__refuse_stream(call))
         return;
-    struct listing first = {.origin = {.client = rpc__client_slot(call), .page_bytes = PAGE_BYTES},
+    struct listing first = {.origin = {.page_bytes = PAGE_BYTES},
                             .caller = rpc__caller_ref(call->caller),
                             .request = call->request,
                             .items_left = range->limit > 0 ? range->limit : INT64_MAX,

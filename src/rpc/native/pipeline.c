@@ -71,7 +71,8 @@ static void send_responses(struct pipeline *pipeline) {
 /* Responses count against the server's memory once they are queued, and large reads are refused
  * beyond it. Writes cannot be, so a client that does not take their responses loses its stream. */
 static void send_early(struct pipeline *pipeline) {
-    size_t bytes_max = 2 * rpc__reply_bytes_max(rpc__stream_server(pipeline->stream));
+    size_t bytes_max =
+        2 * admission_maximum(rpc__stream_admission(pipeline->stream), ADMISSION_RESPONSES);
     size_t backlog = rpc__stream_backlog(pipeline->stream);
     if (backlog > bytes_max + pipeline->largest_bytes)
         rpc__stream_cancel(pipeline->stream, GRPC_STATUS_RESOURCE_EXHAUSTED,
@@ -122,9 +123,10 @@ static void begin(struct pipeline *pipeline, const struct rpc__pipelined_request
                                              pipeline->caller, message, on_answer, question);
     grpc_slice_unref(message);
     call->origin = &pipeline->origin;
+    call->client = rpc__stream_client(pipeline->stream);
     call->deadline =
         rpc__deadline_after(request->timeout_ms > 0 ? request->timeout_ms : TIMEOUT_MS);
-    rpc__receipt_enter(call, request->message.len);
+    rpc__receive_part(call, request->message.len, GRPC_SLICE_LENGTH(pipeline->message));
     rpc__use_count(call);
     rpc__stream_count_request(pipeline->stream);
     rpc__call_begin_pipelined(call);
@@ -212,11 +214,10 @@ void rpc__pipeline_on_call(struct rpc_call *call) {
     if (rpc__refuse_stream(call))
         return;
     struct rpc__caller *caller = rpc__caller_ref(call->caller);
-    unsigned client = rpc__client_slot(call);
     struct rpc__stream *stream = rpc__stream_open(call, &kind);
     struct pipeline *pipeline = rpc__stream_user(stream);
     pipeline->stream = stream;
-    pipeline->origin = (struct rpc__origin){.stream = stream, .client = client};
+    pipeline->origin = (struct rpc__origin){.stream = stream};
     pipeline->caller = caller;
     pipeline->go_on.run = go_on;
     grpc_slice_buffer_init(&pipeline->responses);

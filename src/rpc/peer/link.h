@@ -33,6 +33,7 @@
 /* Frames that wait to be sent: appends and bytes by their size, the small ones by their number. */
 #define RPC__BULK_BYTES_MAX (8 * MIB)
 #define RPC__URGENT_MAX ((size_t)1024)
+#define RPC__SHORT_BYTES_MAX (4 * KIB)
 
 /* Bytes of frames sent as one gRPC message, so that an urgent one never waits for more than this;
  * or one frame, however large. */
@@ -53,8 +54,9 @@ STAILQ_HEAD(rpc__out_frames, rpc__out_frame);
 
 enum rpc__out_kind {
     RPC__URGENT,  /* small, and before all others */
-    RPC__BULK,    /* what the log needs; requests; bytes */
-    RPC__ANSWERS, /* to requests; one that was taken is always answered */
+    RPC__SHORT,   /* small requests and small responses, such as renewals */
+    RPC__BULK,    /* what the log needs; other requests; bytes */
+    RPC__ANSWERS, /* the other responses; a request that was taken is always answered */
 };
 
 struct rpc__out_queue {
@@ -115,7 +117,8 @@ struct rpc_link {
     size_t held_bytes;
     struct rpc__out_queue out[RPC__ANSWERS + 1];
     bool has_answers_turn;
-    size_t sending_answers_bytes; /* of what is being sent; in server->reply_bytes until then */
+    bool is_long_due;             /* the last packet left all long frames waiting */
+    size_t sending_answers_bytes; /* of what is being sent; in the ledger until then */
     struct rpc__asked_list asked[RPC__ASKED_BUCKETS];
     size_t asked_count;
 

@@ -7,6 +7,7 @@
 #include "rpc/peer/link.h"
 #include "rpc/server/caller.h"
 
+#include "base/mix.h"
 #include "os/clock.h"
 #include "rpc/client/client.h"
 #include "rpc/server/stream.h"
@@ -55,7 +56,7 @@ enum status rpc_link_forward(struct rpc_link *link, struct rpc_call *call, uint6
         return STATUS_INVALID;
     if (!atomic_load(&link->takes_requests))
         return STATUS_UNSUPPORTED;
-    if (call->held_bytes > RAFT_APPEND_BYTES_MAX)
+    if (call->message_bytes > RAFT_APPEND_BYTES_MAX)
         return STATUS_UNSUPPORTED; /* it would delay heartbeats, and end a link to version 2.1 */
     struct rpc__asked *asked = calloc(1, sizeof *asked);
     if (asked == NULL)
@@ -65,7 +66,9 @@ enum status rpc_link_forward(struct rpc_link *link, struct rpc_call *call, uint6
     asked->deadline_ms = clock_ms() + timeout_ms;
     struct rpc__out_frame *frame = rpc__out_frame_new(encode_request(call, asked->id, timeout_ms));
     pthread_mutex_lock(&link->lock);
-    enum status status = rpc__link_put(link, frame, RPC__BULK);
+    enum status status =
+        rpc__link_put(link, frame,
+                      call->message_bytes <= RPC__SHORT_BYTES_MAX ? RPC__SHORT : RPC__BULK);
     if (status == STATUS_OK) {
         LIST_INSERT_HEAD(bucket_of(link, asked->id), asked, place);
         link->asked_count++;
@@ -196,6 +199,8 @@ void rpc__link_end_asked(struct rpc_link *link) {
 struct question {
     struct rpc_link *link;
     uint64_t id;
+    size_t caller_len;
+    uint8_t caller[];
 };
 
 static void send_later(struct rpc__job *job) {
@@ -205,10 +210,11 @@ static void send_later(struct rpc__job *job) {
     rpc__link_unref(link);
 }
 
-static void put_answer(struct rpc_link *link, const struct rpc__pipelined_response *answer) {
+static void put_answer(struct rpc_link *link, const struct rpc__pipelined_response *answer,
+                       enum rpc__out_kind kind) {
     struct rpc__out_frame *frame = rpc__out_frame_new(rpc__response_frame_encode(answer));
     pthread_mutex_lock(&link->lock);
-    enum status status = rpc__link_put(link, frame, RPC__ANSWERS);
+    enum status status = rpc__link_put(link, frame, kind);
     pthread_mutex_unlock(&link->lock);
     if (status != STATUS_OK) { /* nobody waits for it any more */
         rpc__out_frame_free(frame);
@@ -224,16 +230,19 @@ static void put_answer(struct rpc_link *link, const struct rpc__pipelined_respon
 
 static void put_pieces(struct rpc_link *link, struct rpc__pipelined_response *answer,
                        struct bytes message) {
+    enum rpc__out_kind kind = message.len <= RPC__SHORT_BYTES_MAX ? RPC__SHORT : RPC__ANSWERS;
     while (message.len > PIECE_BYTES_MAX) {
-        put_answer(link, &(struct rpc__pipelined_response){
-                             .id = answer->id,
-                             .message = bytes_of(message.data, PIECE_BYTES_MAX),
-                             .has_more = true,
-                         });
+        put_answer(link,
+                   &(struct rpc__pipelined_response){
+                       .id = answer->id,
+                       .message = bytes_of(message.data, PIECE_BYTES_MAX),
+                       .has_more = true,
+                   },
+                   kind);
         message = bytes_of(message.data + PIECE_BYTES_MAX, message.len - PIECE_BYTES_MAX);
     }
     answer->message = message;
-    put_answer(link, answer);
+    put_answer(link, answer, kind);
 }
 
 static void on_answer(void *asker, const struct rpc__answer *answer) {
@@ -262,26 +271,37 @@ static bool may_forward(struct rpc_link *link, const struct rpc_call *call) {
            call->method->path == NULL || rpc__endpoint_serves(link->endpoint, call->route);
 }
 
+static void begin(struct rpc_call *call) {
+    const struct question *question = call->asker;
+    rpc__call_begin_forwarded(call, bytes_of(question->caller, question->caller_len));
+}
+
+/* Each link has its own turn, in the account that is no client's. */
+static admission_client client_of(const struct rpc_link *link) {
+    return (admission_client)(mix_bits((uintptr_t)link) * ADMISSION_ACCOUNTS);
+}
+
 void rpc__link_take_request(struct rpc_link *link, const struct rpc__pipelined_request *request,
                             const grpc_slice *body) {
-    struct question *question = malloc(sizeof *question);
+    struct question *question = malloc(sizeof *question + request->caller.len);
     CHECK(question != NULL);
-    *question = (struct question){.link = link, .id = request->id};
+    *question =
+        (struct question){.link = link, .id = request->id, .caller_len = request->caller.len};
+    if (request->caller.len > 0)
+        memcpy(question->caller, request->caller.data, request->caller.len);
     rpc__link_ref(link);
     grpc_slice message = rpc__slice_part(body, request->message);
     struct rpc_call *call =
         rpc__call_inside(link->queue, rpc__route_find(link->server, request->method), NULL, message,
                          on_answer, question);
     grpc_slice_unref(message);
-    bool has_room = rpc__receipts_has_room(link->queue);
     call->is_forwarded = true;
     call->deadline = rpc__deadline_after(request->timeout_ms);
-    rpc__receipt_enter(call, request->message.len);
+    call->client = client_of(link);
+    call->message_bytes = request->message.len;
     rpc__use_count(call);
     if (!may_forward(link, call))
         rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, "the sender is not known as a member");
-    else if (has_room)
-        rpc__call_begin_forwarded(call, request->caller);
-    else
+    else if (!rpc__receive_forwarded(call, begin))
         rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, "the leader has no memory for it now");
 }

@@ -17,7 +17,8 @@ static bool is_full(const struct rpc_link *link, enum rpc__out_kind kind, size_t
     case RPC__URGENT: return link->out[kind].count >= RPC__URGENT_MAX;
     case RPC__BULK:
         return link->out[kind].bytes + least(bytes, RAFT_APPEND_BYTES_MAX) > RPC__BULK_BYTES_MAX;
-    case RPC__ANSWERS: return false; /* the other side bounds them by its requests */
+    case RPC__SHORT:
+    case RPC__ANSWERS: return false; /* the requests in flight bound them */
     }
     return true;
 }
@@ -46,7 +47,7 @@ enum status rpc__link_put(struct rpc_link *link, struct rpc__out_frame *frame,
     queue->count++;
     queue->bytes += bytes;
     if (kind == RPC__ANSWERS)
-        atomic_fetch_add_explicit(&link->server->reply_bytes, bytes, memory_order_relaxed);
+        admission_take(link->server->admission, ADMISSION_RESPONSES, 0, bytes);
     return STATUS_OK;
 }
 
@@ -108,13 +109,16 @@ enum status rpc_link_send_bytes(struct rpc_link *link, enum rpc_bytes_kind kind,
 
 /* ---- Leaving ------------------------------------------------------------------------------- */
 
-/* The queue whose first frame goes next; NULL: none has any. Urgent ones go first, and the others
- * take turns. */
+/* The queue whose first frame goes next; NULL: none has any. Urgent ones go first. Short ones
+ * follow, unless they have just kept a long one waiting. The other two take turns. */
 static struct rpc__out_queue *next_queue(struct rpc_link *link) {
     struct rpc__out_queue *turn = &link->out[link->has_answers_turn ? RPC__ANSWERS : RPC__BULK];
     struct rpc__out_queue *other = &link->out[link->has_answers_turn ? RPC__BULK : RPC__ANSWERS];
-    struct rpc__out_queue *order[] = {&link->out[RPC__URGENT], turn, other};
-    for (size_t i = 0; i < 3; i++)
+    struct rpc__out_queue *shorts = &link->out[RPC__SHORT];
+    struct rpc__out_queue *order[] = {&link->out[RPC__URGENT], link->is_long_due ? turn : shorts,
+                                      link->is_long_due ? other : turn,
+                                      link->is_long_due ? shorts : other};
+    for (size_t i = 0; i < sizeof order / sizeof order[0]; i++)
         if (order[i]->count > 0)
             return order[i];
     return NULL;
@@ -127,7 +131,10 @@ static struct rpc__out_frame *take_frame(struct rpc_link *link, struct rpc__out_
     queue->bytes -= GRPC_SLICE_LENGTH(frame->slice);
     if (queue == &link->out[RPC__ANSWERS])
         link->sending_answers_bytes += GRPC_SLICE_LENGTH(frame->slice);
-    link->has_answers_turn = queue == &link->out[RPC__BULK];
+    if (queue >= &link->out[RPC__BULK]) {
+        link->has_answers_turn = queue == &link->out[RPC__BULK];
+        link->is_long_due = false;
+    }
     return frame;
 }
 
@@ -146,12 +153,15 @@ grpc_byte_buffer *rpc__link_take_frames(struct rpc_link *link) {
         return NULL;
     grpc_byte_buffer *body = grpc_raw_byte_buffer_create(NULL, 0);
     grpc_slice_buffer *slices = &body->data.raw.slice_buffer;
+    bool has_long = false;
     do {
+        has_long = has_long || queue >= &link->out[RPC__BULK];
         struct rpc__out_frame *frame = take_frame(link, queue);
         grpc_slice_buffer_add(slices, frame->slice); /* takes it */
         free(frame);
         queue = next_queue(link);
     } while (queue != NULL && fits(queue, slices));
+    link->is_long_due = !has_long && link->out[RPC__BULK].count + link->out[RPC__ANSWERS].count > 0;
     atomic_fetch_add_explicit(&link->sent_bytes, slices->length, memory_order_relaxed);
     return body;
 }
@@ -162,8 +172,9 @@ void rpc_link_take_traffic(struct rpc_link *link, struct node_traffic *traffic) 
 }
 
 void rpc__link_answers_away(struct rpc_link *link) {
-    atomic_fetch_sub_explicit(&link->server->reply_bytes, link->sending_answers_bytes,
-                              memory_order_relaxed);
+    if (link->sending_answers_bytes > 0)
+        admission_give_back(link->server->admission, ADMISSION_RESPONSES, 0,
+                            link->sending_answers_bytes);
     link->sending_answers_bytes = 0;
 }
 

@@ -1,11 +1,13 @@
 #include "rpc/server/internal.h"
 
 #include "rpc/server/caller.h"
+#include "rpc/server/in_process.h"
 
 #include <grpc/byte_buffer_reader.h>
 #include <grpc/support/alloc.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* A call's life:
@@ -33,6 +35,14 @@ void rpc__batch_start(grpc_call *call, const grpc_op *ops, size_t count, struct 
 
 /* ---- Arrival ------------------------------------------------------------------------------- */
 
+static admission_client client_of(const struct rpc_call *call) {
+    if (!call->endpoint->is_in_process)
+        return rpc__connection_client(rpc__connection_of(call->grpc));
+    char text[16] = "";
+    (void)rpc__in_process_metadata(call, RPC_CLIENT_NUMBER, text, sizeof text - 1); /* or 0 */
+    return (admission_client)strtoul(text, NULL, 10);
+}
+
 static void on_arrival(struct rpc__event *event, bool is_ok) {
     struct rpc_call *call = CONTAINER_OF(event, struct rpc_call, event);
     to_phase(call, RPC__PHASE_ARMED, RPC__PHASE_OPEN);
@@ -46,6 +56,7 @@ static void on_arrival(struct rpc__event *event, bool is_ok) {
     call->route = rpc__route_find(call->queue->server, rpc__slice_bytes(&call->details.method));
     call->method = call->route->method;
     call->deadline = call->details.deadline;
+    call->client = client_of(call);
     if (rpc__method_has_body(call->method)) {
         rpc__receive(call);
         return;
@@ -123,6 +134,10 @@ uint64_t rpc__call_wait_ms(const struct rpc_call *call) {
     return least((uint64_t)left_ms, wait_ms_max(call));
 }
 
+void *rpc_call_context(const struct rpc_call *call) {
+    return call->queue->server->handlers.context;
+}
+
 struct rpc_server *rpc_call_server(const struct rpc_call *call) {
     return call->queue->server;
 }
@@ -198,7 +213,7 @@ static void end(struct rpc_call *call) {
     to_phase(call, RPC__PHASE_ANSWERED, RPC__PHASE_OPEN);
     if (call->is_counted)
         atomic_fetch_sub_explicit(&server->in_flight, 1, memory_order_relaxed);
-    atomic_fetch_sub_explicit(&server->reply_bytes, call->reply_bytes, memory_order_relaxed);
+    admission_give_back(server->admission, ADMISSION_RESPONSES, call->client, call->reply_bytes);
     call->is_away = true;
     if (!call->is_receiving)
         rpc__queue_give_back(call->queue, call);
@@ -253,7 +268,19 @@ static bool is_write(const struct rpc_call *call) {
     return call->has_request && kv_request_is_write(&call->request);
 }
 
-/* All in one batch; when it has started, the call may be in use again. */
+/* A client that does not read its response must not keep the memory of its request. */
+static void release_request(struct rpc_call *call) {
+    rpc__receipt_leave(call->queue, &call->receipt);
+    if (call->message_bytes <= ADMISSION_EXEMPT_BYTES_MAX)
+        return;
+    grpc_byte_buffer_destroy(call->payload);
+    free(call->request_memory);
+    call->payload = NULL;
+    call->request_memory = NULL;
+    call->has_request = false;
+}
+
+/* All in one batch. */
 static void send(struct rpc_call *call, const struct rpc__answer *answer) {
     rpc__use_end(call, answer);
     if (call->on_answer != NULL) {
@@ -271,6 +298,7 @@ static void send(struct rpc_call *call, const struct rpc__answer *answer) {
         rpc__burst_join(&call->queue->burst, call->grpc);
     rpc__batch_start(call->grpc, ops, count, &call->event);
     rpc__ending_close(&ending);
+    release_request(call);
 }
 
 void rpc__call_answer(struct rpc_call *call, const struct rpc__answer *answer) {

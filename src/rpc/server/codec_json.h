@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/status.h"
 
 /* The descriptors. Read-only once made, from any thread. */
 struct rpc_json;
@@ -37,5 +38,22 @@ uint8_t *rpc_json_read(const struct rpc_json *json, const struct rpc_json_method
  * message. */
 char *rpc_json_write(const struct rpc_json *json, const struct rpc_json_method *method,
                      struct bytes message, const char *before, const char *after, size_t *ret_len);
+
+/* The same text in pieces, for a large response. `message` is borrowed until the printer is freed. */
+struct rpc_json_printer;
+struct rpc_json_sink {
+    void *context;
+    void (*put)(void *context, struct bytes text);
+};
+struct rpc_json_printer *rpc_json_printer_new(const struct rpc_json *json,
+                                              const struct rpc_json_method *method,
+                                              struct bytes message, struct rpc_json_sink sink);
+void rpc_json_printer_free(struct rpc_json_printer *printer);
+
+/* Prints a few kilobytes of the message, or one large value. STATUS_OK: the text is complete.
+ *
+ * STATUS_BUSY     more follows.
+ * STATUS_INVALID  it is not that message. */
+MUST_USE enum status rpc_json_printer_step(struct rpc_json_printer *printer);
 
 #endif

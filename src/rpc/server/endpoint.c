@@ -13,6 +13,7 @@
 #define WINDOW_BYTES_MIN (64 * KIB)
 #define WINDOW_BYTES_MAX (512 * KIB)
 #define WINDOW_PART 2048
+_Static_assert(ADMISSION_SMALL_BYTES_MAX <= WINDOW_BYTES_MIN, "a small message needs no question");
 
 /* Calls that one connection may have open at a time; its client holds back the rest, and reports no
  * error. The windows of all of them take a quarter of the memory. But there are never fewer than a
@@ -27,8 +28,8 @@
 #define KEEPALIVE_MS 30000
 #define KEEPALIVE_TIMEOUT_MS 10000
 
-/* So much of a stream's messages is kept back, to be written together. RPC__STREAM_BYTES has room
- * for it. */
+/* So much of a stream's messages is kept back, to be written together. ADMISSION_STREAM_BYTES
+ * has room for it. */
 #define TOGETHER_BYTES_MAX 4096
 
 /* Clients may ping this often, with or without calls. gRPC's own bound of 5 minutes cuts off those
@@ -77,6 +78,9 @@ static grpc_server *grpc_new(struct rpc__endpoint *endpoint) {
         rpc__integer_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
         rpc__integer_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
         rpc__integer_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
+        /* At the deadline gRPC would send its trailers in the middle of a large response, which
+         * clients report as a truncated message. They cancel by themselves; the gateway does not. */
+        rpc__integer_arg("grpc.enable_deadline_checking", endpoint == server->endpoints),
     };
     grpc_arg all[sizeof list / sizeof list[0] + RPC__GRPC_SERVER_ARGS_MAX];
     grpc_channel_args args = {.num_args = sizeof list / sizeof list[0], .args = all};
@@ -215,6 +219,10 @@ enum status rpc__ports_bind(struct rpc_server *server, const struct rpc_server_c
 /* On the listener's thread. */
 static void take_connection(void *context, enum rpc__protocol protocol, bool has_tls, int fd) {
     struct rpc__port *port = context;
+    if (!rpc__connection_admit(port->server->admission, fd, has_tls)) {
+        close(fd);
+        return;
+    }
     struct rpc__endpoint *endpoint = port->endpoints[has_tls];
     if (has_tls && port->upgrade != NULL && atomic_load(&port->server->is_upgrading))
         endpoint = port->upgrade;

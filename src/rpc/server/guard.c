@@ -3,10 +3,11 @@
  * A client that opens streams and resets them at once, as fast as it can, keeps gRPC's reading
  * thread from ever returning to us: some 13 KB a stream stay until it pauses, and stream limits and
  * quotas do not count them. So a thread looks at the memory of the process. When it grows far
- * beyond what a busy server needs, and by far more than what the connections have received
- * explains, the connection that received the most is closed.
+ * beyond what the ledger explains, the connection is closed that has sent the most without
+ * delivering messages. A client whose traffic is all requests is never closed.
  *
- * Afterwards, malloc keeps what was freed in pieces; it is told to give it back. */
+ * The same thread tells the queues when memory is short, and returns what closed connections and
+ * malloc no longer need. */
 #include "os/clock.h"
 #include "os/cpu_timer.h"
 #include "rpc/server/internal.h"
@@ -56,6 +57,9 @@
 /* Free memory that is worth a trim, and how often it is looked for. */
 #define TRIM_BYTES (32 * MIB)
 #define TRIM_MS 1000
+
+/* How often connections are checked for having been closed. */
+#define SWEEP_MS 2000
 
 /* ---- Memory -------------------------------------------------------------------------------- */
 
@@ -112,8 +116,7 @@ static uint64_t message_bytes(const struct rpc__guard *guard) {
 static size_t allowance(struct rpc__guard *guard) {
     struct rpc_server *server = CONTAINER_OF(guard, struct rpc_server, guard);
     return SUSPICIOUS_BYTES + REQUEST_BYTES * atomic_load(&server->in_flight) +
-           RPC__STREAM_BYTES * atomic_load(&server->streams) + atomic_load(&server->reply_bytes) +
-           atomic_load(&server->http_bytes) + rpc__budget_used(server->budget);
+           admission_used_total(server->admission);
 }
 
 /* What the bounds of everything else have let through, whoever sent it. Large responses are counted
@@ -124,7 +127,7 @@ static bool is_too_much(const struct rpc__guard *guard, size_t bytes) {
     return bytes / 3 > server->memory_bytes / 4;
 }
 
-/* First what nobody uses goes; when that is not enough, who received the most since then. */
+/* First what nobody uses goes; when that is not enough, who has the most data stuck in gRPC. */
 static void relieve(struct rpc__guard *guard) {
     uint64_t received_bytes = 0;
     size_t index = rpc__connections_mark(&received_bytes);
@@ -168,6 +171,29 @@ static void tick(struct rpc__guard *guard) {
         trim(guard, bytes);
 }
 
+/* ---- The ledger ---------------------------------------------------------------------------- */
+
+/* Streams that wait for memory note a shortage at each attempt, so this repeats until they have it. */
+static void report_shortages(struct rpc__guard *guard) {
+    struct rpc_server *server = CONTAINER_OF(guard, struct rpc_server, guard);
+    uint64_t shortages = admission_shortages(server->admission, ADMISSION_RESPONSES) +
+                         admission_shortages(server->admission, ADMISSION_EVENTS);
+    if (shortages == guard->seen_shortages)
+        return;
+    guard->seen_shortages = shortages;
+    guard->ticks = 0;
+    for (unsigned i = 0; i < server->queue_count; i++)
+        if (!atomic_exchange(&server->queues[i].is_shortage_posted, true))
+            rpc__queue_post(&server->queues[i], &server->queues[i].shortage);
+}
+
+static void sweep(struct rpc__guard *guard) {
+    if (clock_ms() < guard->sweep_at_ms)
+        return;
+    guard->sweep_at_ms = clock_ms() + SWEEP_MS;
+    rpc__connections_sweep();
+}
+
 /* ---- The thread ---------------------------------------------------------------------------- */
 
 static void *run(void *argument) {
@@ -176,6 +202,8 @@ static void *run(void *argument) {
     cpu_timer_init(&timer);
     while (worker_sleep(&guard->worker, TICK_MS)) {
         tick(guard);
+        report_shortages(guard);
+        sweep(guard);
         if (guard->ticks >= CALM_TICKS)
             cpu_timer_wait(&timer, CALM_CPU_MS, CALM_MS_MAX);
     }

@@ -16,3 +16,7 @@ size_t rpc__in_process_metadata(const struct rpc_call *call, const char *key, vo
     }
     return 0;
 }
+
+admission_client rpc_client_of_socket(int fd) {
+    return rpc__connection_client(fd);
+}

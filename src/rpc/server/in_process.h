@@ -2,7 +2,7 @@
 #ifndef PHALANX_RPC_SERVER_IN_PROCESS_H
 #define PHALANX_RPC_SERVER_IN_PROCESS_H
 
-#include <stddef.h>
+#include "admission/admission.h"
 
 struct rpc_call;
 
@@ -10,6 +10,12 @@ struct rpc_call;
  * and the common name of its verified certificate. */
 #define RPC_CLIENT_HOST "phalanx-client-host"
 #define RPC_CLIENT_NAME "phalanx-client-name-bin"
+
+/* In whose name the call takes memory: rpc_client_of_socket(), in decimal. */
+#define RPC_CLIENT_NUMBER "phalanx-client-number"
+
+/* The client on an accepted connection; 0 for -1. Any thread. */
+admission_client rpc_client_of_socket(int fd);
 
 /* The user agent of calls whose responses become JSON. */
 #define RPC_JSON_USER_AGENT "phalanx-gateway"

@@ -6,7 +6,7 @@
  *   adopt.c    connections that speak HTTP/2, given to gRPC
  *   guard.c    memory watched: who eats it is closed, what is free is given back
  *   call.c     calls: armed, arrived, answered
- *   receive.c  their messages, as many at a time as there is memory for
+ *   receive.c  their messages, through the admission gate
  *   caller.h   who sends them, and whether it may
  *   service.h  what a service consists of; method.c registers and finds its methods
  *   use.c      how often they are called, and how long they take
@@ -27,6 +27,7 @@
 #ifndef PHALANX_RPC_INTERNAL_H
 #define PHALANX_RPC_INTERNAL_H
 
+#include "admission/gate.h"
 #include "base/container.h"
 #include "base/heavy_hitters.h"
 #include "os/worker.h"
@@ -54,8 +55,8 @@
 /* Snapshots that clients read at a time. */
 #define RPC__SNAPSHOTS_MAX 4
 
-/* What an open stream takes that is silent, with what gRPC keeps for it. */
-#define RPC__STREAM_BYTES (16 * KIB)
+/* A client that has received nothing for this long has stalled. */
+#define RPC__STALL_MS 3000
 
 /* What a completion queue returns: every tag is one of these, inside of its owner. */
 struct rpc__event {
@@ -72,28 +73,37 @@ struct rpc__timer {
     void (*run)(struct rpc__timer *timer);
 };
 
-/* A stream's, to receive its next message. */
-struct rpc__turn {
-    TAILQ_ENTRY(rpc__turn) link; /* while it waits */
-    bool is_waiting;
-    void (*run)(struct rpc__turn *turn); /* starts to receive, and returns */
-};
-
-/* Messages of calls, until the calls are answered. The queue's thread's. */
-struct rpc__receipts {
-    TAILQ_HEAD(, rpc_call) waiting;   /* nobody has asked for their messages yet */
-    TAILQ_HEAD(, rpc__turn) turns;    /* of streams, likewise */
-    TAILQ_HEAD(, rpc_call) receiving; /* the first to begin comes first */
-    size_t receiving_count;
-    size_t held_bytes; /* of those that are here */
-    size_t bytes_max;
-    struct rpc__timer late;
-};
-
 /* Something to be run on a queue's thread; not posted again before it has begun. */
 struct rpc__job {
     struct rpc__job *next;
     void (*run)(struct rpc__job *job);
+};
+
+/* A message's place at the gate. */
+struct rpc__receipt {
+    struct admission_ticket ticket;
+    void (*on_admitted)(struct rpc__receipt *receipt);
+    uint64_t waits_since_ms;
+    LIST_ENTRY(rpc__receipt) link; /* while it is timed */
+    bool is_timed;                 /* it holds memory for a sender that may be slow */
+    bool is_of_stream;
+    unsigned ticks;
+};
+
+/* A stream's, to receive its next message. */
+struct rpc__turn {
+    struct rpc__receipt receipt;
+    struct rpc__queue *queue;
+    void (*run)(struct rpc__turn *turn); /* starts to receive, and returns */
+};
+
+/* The queue's thread's. */
+struct rpc__receipts {
+    LIST_HEAD(, rpc__receipt) timed;
+    struct rpc__timer tick;
+    struct rpc__job admit;
+    bool is_admitting; /* `admit` is due or running */
+    struct admission_gate gate;
 };
 
 /* Which calls and messages of a queue load.c looks at. */
@@ -126,13 +136,17 @@ struct rpc__queue {
     struct rpc__job adopt;
     atomic_bool is_to_adopt;        /* `adopt` is posted */
     LIST_HEAD(, rpc__timer) timers; /* the thread's own */
-    struct rpc__receipts receipts;
+    unsigned unsettled;             /* events since the last on_pause() */
+    struct rpc__job shortage;       /* memory is short: rpc__streams_relieve() */
+    atomic_bool is_shortage_posted;
+    uint64_t seen_shortages[2];   /* by then, of responses and of watch events */
     struct rpc__timer leaderless; /* while there are streams that need a leader */
     struct rpc__job users_job;    /* users or roles have changed, */
     atomic_bool is_users_job_posted;
     struct rpc__timer users_changed; /* which the streams are told for many changes at once */
     struct rpc__sampling sampling;
     struct rpc__burst burst;
+    struct rpc__receipts receipts;
 };
 
 /* Zeroed at first. The memory's fields are its thread's. */
@@ -143,6 +157,8 @@ struct rpc__guard {
     size_t calm_bytes;           /* what was usual lately; 0: unknown */
     uint64_t calm_message_bytes; /* messages that had arrived by then */
     uint64_t trim_at_ms;
+    uint64_t sweep_at_ms;
+    uint64_t seen_shortages;
     unsigned ticks;     /* without growth */
     bool is_suspicious; /* the last tick marked what the connections had received */
 };
@@ -259,11 +275,8 @@ struct rpc_server {
     size_t route_count;
 
     atomic_size_t in_flight; /* KV requests accepted and not yet answered; at most REQUESTS_MAX */
-    /* Answers and messages of streams that their callers have not taken; but for small ones,
-     * rpc__reply_bytes_max(). */
-    atomic_size_t reply_bytes;
-    struct rpc__budget *budget; /* of large responses, which are not counted above */
-    atomic_size_t http_bytes;   /* rpc_server_set_http_bytes() */
+    struct admission *admission;
+    struct rpc__budget *budget; /* of large responses */
     atomic_size_t streams;      /* open ones, of stream.h */
     struct rpc__demand demand;
     struct rpc__load load;
@@ -289,8 +302,6 @@ struct rpc_server {
  * has released the server, as its last touch of it. */
 void rpc__server_hold(struct rpc_server *server);
 void rpc__server_release(struct rpc_server *server);
-
-size_t rpc__reply_bytes_max(const struct rpc_server *server);
 
 /* A reference of the caller's own. */
 grpc_slice rpc__leader_ref(struct rpc_server *server);
@@ -373,21 +384,22 @@ void rpc__queue_give_back(struct rpc__queue *queue, struct rpc_call *call);
 
 /* ---- Messages of calls: receive.c ------------------------------------------------------------ */
 
-void rpc__receipts_init(struct rpc__receipts *receipts, size_t bytes_max);
+/* All on the queue's thread. */
+void rpc__receipts_init(struct rpc__queue *queue);
 /* The method's on_call() follows, once the call's message is here or will not come. */
 void rpc__receive(struct rpc_call *call);
-/* The call is answered: others may come in its place. */
-void rpc__receipt_over(struct rpc_call *call);
-void rpc__receive_next(struct rpc__queue *queue);
-/* Whether there is memory for more messages. */
-bool rpc__receipts_has_room(const struct rpc__queue *queue);
-/* Count the message of a call inside the server, which came in another way. */
-void rpc__receipt_enter(struct rpc_call *call, size_t bytes);
-/* Run a stream's turn once there is memory for messages: at once, or later. A stream that has its
- * turn may be silent for long, so it counts for nothing. */
-void rpc__turn_take(struct rpc__queue *queue, struct rpc__turn *turn);
-/* True: it was waiting, and will not be run any more. */
-bool rpc__turn_give_up(struct rpc__queue *queue, struct rpc__turn *turn);
+/* Count the message of a call inside the server, which is part of a stream's message. */
+void rpc__receive_part(struct rpc_call *call, size_t bytes, size_t whole_bytes);
+/* For a call from another node, whose `message_bytes` are here already: on_admitted() follows, at
+ * once or later. False: too many wait, and the caller has to refuse it. */
+MUST_USE bool rpc__receive_forwarded(struct rpc_call *call, rpc__handler *on_admitted);
+/* Run a stream's turn once there is memory for its next message: at once, or later. */
+void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
+                    admission_client client);
+/* The message is here. */
+void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes);
+/* It needs no memory any more, and waits for none. May be repeated. */
+void rpc__receipt_leave(struct rpc__queue *queue, struct rpc__receipt *receipt);
 
 /* ---- Calls --------------------------------------------------------------------------------- */
 
@@ -422,13 +434,9 @@ typedef void rpc__on_answer(void *asker, const struct rpc__answer *answer);
 /* The stream for which calls inside the server are made. */
 struct rpc__origin {
     struct rpc__stream *stream;
-    unsigned client;   /* rpc__client_slot() */
     size_t page_bytes; /* these two as in struct kv_request */
     bool skips_count;
 };
-
-/* The slot of the call's connection, below RPC_CLIENT_SLOTS. */
-unsigned rpc__client_slot(const struct rpc_call *call);
 
 struct rpc_call {
     struct rpc__event event; /* its arrival, then its answer being away */
@@ -438,22 +446,23 @@ struct rpc_call {
     struct rpc__route *route;
     const struct rpc__method *method; /* the route's */
     _Atomic enum rpc__phase phase;
-    bool is_counted;    /* in server->in_flight */
-    size_t reply_bytes; /* what it adds to server->reply_bytes */
+    bool is_counted;         /* in server->in_flight */
+    admission_client client; /* in whose name it takes memory */
+    size_t reply_bytes;      /* that it holds of ADMISSION_RESPONSES */
 
     grpc_call *grpc;
     gpr_timespec begun; /* when it had arrived with its message, on GPR_CLOCK_MONOTONIC */
     gpr_timespec deadline;
     grpc_metadata_array metadata;
     grpc_call_details details;
-    TAILQ_ENTRY(rpc_call) receipt; /* in a list of the queue's, until its message is here */
+    struct rpc__receipt receipt; /* until it is answered */
+    rpc__handler *on_admitted;   /* of a forwarded call that waits */
     struct rpc__event received;
     bool is_receiving;         /* gRPC has `received` */
-    bool is_late;              /* others have waited for it once already */
     bool is_given_up;          /* it was answered without its message */
     bool is_away;              /* so is that answer */
     grpc_byte_buffer *payload; /* NULL: no message came */
-    size_t held_bytes;         /* that it adds to the queue's */
+    size_t message_bytes;
 
     struct rpc__answer answer; /* while it is on its way to the queue */
     char *detail;              /* what answer.detail may point to; or NULL */
@@ -488,7 +497,7 @@ struct rpc_call *rpc__call_inside(struct rpc__queue *queue, struct rpc__route *r
                                   struct rpc__caller *caller, grpc_slice message,
                                   rpc__on_answer *on_answer, void *asker);
 
-/* The message that came with the call; false: there was none. Valid until the answer is away. */
+/* The message that came with the call; false: there was none. Valid until it is answered. */
 bool rpc__call_body(struct rpc_call *call, struct bytes *ret_body);
 
 /* Whether the caller's user agent begins with `prefix`. */

@@ -6,11 +6,26 @@
 /* How long the first permission checks wait for the node to catch up, or to give up on a leader. */
 #define FIRST_PERMIT_MS 30000
 
+/* While others fill REQUESTS_MAX, this many more are accepted from clients with few in flight. */
+#define EXTRA_REQUESTS (REQUESTS_MAX / 8)
+#define FEW_REQUESTS 64
+
+/* Renewals count as few also when a busy follower forwards them. */
+static bool is_one_of_few(const struct rpc_call *call) {
+    const struct admission *admission = call->queue->server->admission;
+    return call->method->shape == RPC__BIDI_STREAM ||
+           admission_used_by(admission, ADMISSION_SMALL_REQUESTS, call->client) +
+                   admission_used_by(admission, ADMISSION_BULK_REQUESTS, call->client) <=
+               FEW_REQUESTS * ADMISSION_REQUEST_BYTES;
+}
+
 /* Count the call among those in flight, unless there are too many. */
 static bool admit(struct rpc_call *call) {
     struct rpc_server *server = call->queue->server;
     size_t others = atomic_fetch_add_explicit(&server->in_flight, 1, memory_order_relaxed);
-    if (others >= REQUESTS_MAX) {
+    if (others >= REQUESTS_MAX &&
+        (others >= REQUESTS_MAX + EXTRA_REQUESTS || !is_one_of_few(call))) {
+        admission_count_refusal(server->admission, ADMISSION_SMALL_REQUESTS);
         atomic_fetch_sub_explicit(&server->in_flight, 1, memory_order_relaxed);
         return false;
     }
@@ -83,13 +98,15 @@ void *rpc_call_user(struct rpc_call *call) {
  * answer may have any size, so the last one may go beyond the bound. A write that took effect is
  * not refused here: write_reply.h bounds its answer. */
 static bool reserve_reply(struct rpc_call *call, size_t bytes) {
-    struct rpc_server *server = call->queue->server;
-    size_t others = atomic_fetch_add_explicit(&server->reply_bytes, bytes, memory_order_relaxed);
-    if (others > rpc__reply_bytes_max(server) && bytes > REPLY_SMALL_BYTES_MAX &&
-        !kv_request_is_write(&call->request)) {
-        atomic_fetch_sub_explicit(&server->reply_bytes, bytes, memory_order_relaxed);
+    struct admission *admission = call->queue->server->admission;
+    if (bytes > REPLY_SMALL_BYTES_MAX && !kv_request_is_write(&call->request) &&
+        admission_used(admission, ADMISSION_RESPONSES) >
+            admission_maximum(admission, ADMISSION_RESPONSES)) {
+        admission_count_refusal(admission, ADMISSION_RESPONSES);
+        admission_note_shortage(admission, ADMISSION_RESPONSES, bytes);
         return false;
     }
+    admission_take(admission, ADMISSION_RESPONSES, call->client, bytes);
     call->reply_bytes = bytes;
     return true;
 }

@@ -1,12 +1,10 @@
 #include "rpc/server/large_reply.h"
 
 #include "base/arena.h"
-#include "base/mix.h"
 #include "os/clock.h"
 #include "rpc/server/caller.h"
 #include "rpc/server/reply_buffer.h"
 
-#include <grpc/support/alloc.h>
 #include <stdio.h>
 
 /* A response that becomes JSON, or part of another message, is copied on its way. */
@@ -40,17 +38,6 @@ struct building {
 
 /* ---- Before it runs -------------------------------------------------------------------------- */
 
-unsigned rpc__client_slot(const struct rpc_call *call) {
-    if (call->grpc == NULL)
-        return call->origin != NULL ? call->origin->client : 0;
-    char *peer = grpc_call_get_peer(call->grpc);
-    uint64_t hash = 0;
-    for (const char *at = peer; *at != '\0'; at++)
-        hash = mix_bits(hash + (uint8_t)*at);
-    gpr_free(peer);
-    return (unsigned)(hash % RPC_CLIENT_SLOTS);
-}
-
 static bool is_relayed(const struct rpc_call *call) {
     if (call->grpc == NULL)
         return call->request.page_bytes == 0;
@@ -58,22 +45,22 @@ static bool is_relayed(const struct rpc_call *call) {
 }
 
 bool rpc_call_is_congested(const struct rpc_call *call) {
-    struct rpc_server *server = call->queue->server;
-    return atomic_load_explicit(&server->reply_bytes, memory_order_relaxed) >
-           rpc__reply_bytes_max(server) / 2;
+    const struct admission *admission = call->queue->server->admission;
+    return admission_used(admission, ADMISSION_RESPONSES) >
+               admission_maximum(admission, ADMISSION_RESPONSES) / 2 ||
+           !admission_has_room(admission, ADMISSION_RESPONSES, 0);
 }
 
 void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, bool is_local) {
     gpr_timespec left = gpr_time_sub(call->deadline, gpr_now(call->deadline.clock_type));
     int32_t left_ms = gpr_time_to_millis(left);
-    unsigned client = rpc__client_slot(call);
     call->is_for_leader = call->is_for_leader && !is_local;
     rpc__call_await_close(call);
     *reply = (struct rpc_large_reply){
         .call = call,
-        .client = client,
+        .client = call->client,
         .deadline_at_ms = clock_ms() + least(left_ms > 0 ? (uint64_t)left_ms : 0, WAIT_MS_MAX),
-        .grant = rpc__grant_new(call->queue->server->budget, client),
+        .grant = rpc__grant_new(call->queue->server->budget, call->client),
         .copies = is_relayed(call) ? RELAYED_COPIES : 1,
     };
 }
@@ -94,9 +81,14 @@ enum status rpc_large_reply_reserve(struct rpc_large_reply *reply) {
 
 static enum status refuse_too_large(struct building *b, size_t bytes, size_t limit) {
     char text[256];
+    struct admission *admission = b->reply->call->queue->server->admission;
+    bool is_reduced =
+        admission_limit(admission, ADMISSION_LISTS) < admission_maximum(admission, ADMISSION_LISTS);
+    admission_count_refusal(admission, ADMISSION_LISTS);
     const char *reason = limit == RESPONSE_BYTES_MAX ? "the largest gRPC message"
-                         : b->reply->copies == 1     ? "half of MEMORY_MB"
-                                                     : "an eighth of MEMORY_MB when it is relayed";
+                         : is_reduced ? "what open connections and streams leave of MEMORY_MB"
+                         : b->reply->copies == 1 ? "half of MEMORY_MB"
+                                                 : "an eighth of MEMORY_MB when it is relayed";
     (void)snprintf(text, sizeof text,
                    "the response needs %zu MiB and the limit is %zu MiB (%s): use paging with a "
                    "limit%s",
@@ -122,7 +114,7 @@ static enum status reserve(struct building *b, size_t response_bytes) {
         rpc__grant_grow(reply->grant, bytes, reply->needed_bytes > 0) == STATUS_OK)
         return STATUS_OK;
     reply->needed_bytes = least(bytes + bytes / MARGIN_PART, grant_max);
-    reply->pool = reply->needed_bytes > RPC__PAGE_BYTES_MAX;
+    reply->pool = reply->needed_bytes > ADMISSION_PAGE_BYTES_MAX;
     return STATUS_BUSY;
 }
 

@@ -4,20 +4,18 @@
 #ifndef PHALANX_RPC_SERVER_LARGE_REPLY_H
 #define PHALANX_RPC_SERVER_LARGE_REPLY_H
 
+#include "admission/admission.h"
 #include "kv/pin.h"
 #include "rpc/server/server.h"
 
 #include <stdatomic.h>
 
-/* Connections are told apart by a hash. Those that share a slot count as one client. */
-#define RPC_CLIENT_SLOTS 1024
-
-/* Responses of different pools do not compete for memory. */
+/* Pages and lists, which wait in separate queues. */
 #define RPC_REPLY_POOLS 2
 
 struct rpc_large_reply {
     struct rpc_call *call;
-    unsigned client;
+    admission_client client;
     uint64_t deadline_at_ms; /* on clock_ms() */
     unsigned pool;           /* in which it waits for memory */
     /* Private. */

@@ -67,6 +67,8 @@ static void call_clear(struct rpc_call *call) {
     call->grpc = NULL;
     call->is_counted = false;
     call->reply_bytes = 0;
+    call->message_bytes = 0;
+    call->client = 0;
 }
 
 struct rpc_call *rpc__queue_take(struct rpc__queue *queue) {
@@ -82,8 +84,7 @@ struct rpc_call *rpc__queue_take(struct rpc__queue *queue) {
 
 void rpc__queue_give_back(struct rpc__queue *queue, struct rpc_call *call) {
     call_clear(call);
-    if (call->held_bytes > 0)
-        rpc__receipt_over(call);
+    rpc__receipt_leave(queue, &call->receipt);
     atomic_store_explicit(&call->phase, RPC__PHASE_FREE, memory_order_relaxed);
     if (queue->free_count >= RPC__FREE_CALLS_MAX) {
         call_free(call);
@@ -245,17 +246,17 @@ static void run_later(struct rpc__queue *queue) {
 }
 
 /* What is there already; after it, or after many, the holder has time for what he was handed. */
-static grpc_event next_event(struct rpc__queue *queue, unsigned *unsettled) {
+static grpc_event next_event(struct rpc__queue *queue) {
     const struct rpc_handlers *handlers = &queue->server->handlers;
-    if (*unsettled > 0 && handlers->on_pause != NULL) {
+    while (queue->unsettled > 0 && handlers->on_pause != NULL) {
         grpc_event next = {.type = GRPC_QUEUE_TIMEOUT};
-        if (*unsettled < RPC__EVENTS_A_PAUSE)
+        if (queue->unsettled < RPC__EVENTS_A_PAUSE)
             next = grpc_completion_queue_next(queue->cq, gpr_time_0(GPR_CLOCK_MONOTONIC), NULL);
         if (next.type != GRPC_QUEUE_TIMEOUT)
             return next;
-        if (*unsettled > 1)
+        if (queue->unsettled > 1)
             rpc__burst_open(&queue->burst);
-        *unsettled = 0;
+        queue->unsettled = 0;
         handlers->on_pause(handlers->context);
         rpc__burst_close(&queue->burst);
         run_later(queue);
@@ -265,16 +266,15 @@ static grpc_event next_event(struct rpc__queue *queue, unsigned *unsettled) {
 
 static void *run(void *argument) {
     struct rpc__queue *queue = argument;
-    unsigned unsettled = 0;
     own_queue = queue;
     for (;;) {
-        grpc_event next = next_event(queue, &unsettled);
+        grpc_event next = next_event(queue);
         if (next.type == GRPC_QUEUE_SHUTDOWN)
             break;
         struct rpc__event *event = next.tag;
         if (next.type == GRPC_OP_COMPLETE) {
             event->run(event, next.success != 0);
-            unsettled++;
+            queue->unsettled++;
         }
         run_timers(queue);
         run_later(queue);
@@ -287,16 +287,23 @@ static void on_drain(struct rpc__job *job) {
     rpc__streams_drain(CONTAINER_OF(job, struct rpc__queue, drain));
 }
 
+static void on_shortage(struct rpc__job *job) {
+    struct rpc__queue *queue = CONTAINER_OF(job, struct rpc__queue, shortage);
+    atomic_store(&queue->is_shortage_posted, false);
+    rpc__streams_relieve(queue);
+}
+
 void rpc__queue_init(struct rpc__queue *queue, struct rpc_server *server) {
     queue->server = server;
     queue->cq = grpc_completion_queue_create_for_next(NULL);
     queue->woken.run = on_woken;
     queue->drain.run = on_drain;
+    queue->shortage.run = on_shortage;
     rpc__users_init(queue);
     LIST_INIT(&queue->timers);
     LIST_INIT(&queue->streams);
     queue->waker = waker_new(queue->cq);
-    rpc__receipts_init(&queue->receipts, server->memory_bytes / 16 / server->queue_count);
+    rpc__receipts_init(queue);
 }
 
 void rpc__queue_start(struct rpc__queue *queue) {

@@ -1,156 +1,232 @@
-/* The messages of calls on their way in, as many at a time as there is memory for.
- *
- *   arrived -- rpc__receive --> waiting --> receiving -- its message is here --> on_call()
+/* Messages on their way in, through the queue's gate (admission/gate.h).
  *
  * gRPC asks a client for all of a message once somebody wants to receive it; until then the client
- * may send no more than a window. So a call that waits costs a window, one that receives counts as
- * a large value, and one that is being worked on as much as its message has. What does not fit
- * together waits, and the clients with it.
+ * may send no more than a window. So a message is asked for only when it is admitted, and clients
+ * wait instead of failing.
  *
- * Somebody who sends slowly, or nothing, keeps others waiting. While they wait, he has a moment. */
+ * A sender that is slow or silent must not keep others waiting. A stream may be silent for ever, so
+ * it soon stops being counted. A call first leaves the class of small requests, and is then
+ * refused. */
+#include "os/clock.h"
 #include "rpc/server/caller.h"
 
-/* How long a message may take while others wait. */
-#define SLOW_MS 2000
+#define TICK_MS 50
+#define LATE_TICKS 2
+#define REFUSAL_TICKS 60
 
-/* What one that is not here yet counts as. */
-#define EXPECTED_BYTES (1 * MIB)
-
-static bool has_room(const struct rpc__receipts *receipts) {
-    return receipts->receiving_count * EXPECTED_BYTES + receipts->held_bytes < receipts->bytes_max;
+static struct admission *admission_of(const struct rpc__queue *queue) {
+    return queue->server->admission;
 }
+
+/* ---- Receipts -------------------------------------------------------------------------------- */
+
+static void start_ticking(struct rpc__queue *queue) {
+    if (!queue->receipts.tick.is_set)
+        rpc__timer_set(queue, &queue->receipts.tick, TICK_MS);
+}
+
+static void set_timed(struct rpc__queue *queue, struct rpc__receipt *receipt, bool is_timed) {
+    if (receipt->is_timed)
+        LIST_REMOVE(receipt, link);
+    if (is_timed)
+        LIST_INSERT_HEAD(&queue->receipts.timed, receipt, link);
+    receipt->is_timed = is_timed;
+    receipt->ticks = 0;
+}
+
+static void on_admit(struct rpc__job *job) {
+    struct rpc__queue *queue = CONTAINER_OF(job, struct rpc__queue, receipts.admit);
+    struct admission_ticket *ticket;
+    while ((ticket = admission_gate_next(&queue->receipts.gate)) != NULL) {
+        struct rpc__receipt *receipt = CONTAINER_OF(ticket, struct rpc__receipt, ticket);
+        admission_count_wait(admission_of(queue), ticket->class,
+                             clock_ms() - receipt->waits_since_ms);
+        receipt->on_admitted(receipt);
+        queue->unsettled++;
+    }
+    queue->receipts.is_admitting = false;
+}
+
+/* Not at once, as the caller may be in the middle of another call. */
+static void admit_later(struct rpc__queue *queue) {
+    struct rpc__receipts *receipts = &queue->receipts;
+    if (receipts->is_admitting || !admission_gate_has_waiting(&receipts->gate))
+        return;
+    receipts->is_admitting = true;
+    rpc__queue_run_later(queue, &receipts->admit);
+}
+
+static void describe(struct rpc__receipt *receipt, const struct rpc_server *server,
+                     const struct rpc__route *route, admission_client client, size_t bytes) {
+    receipt->ticket.entry.client = client;
+    receipt->ticket.method = (uint32_t)(route - server->routes);
+    receipt->ticket.is_small_method = route->bytes_max <= ADMISSION_SMALL_BYTES_MAX;
+    receipt->ticket.message_bytes = bytes;
+}
+
+static void enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
+    if (admission_gate_enter(&queue->receipts.gate, &receipt->ticket)) {
+        receipt->on_admitted(receipt);
+        return;
+    }
+    receipt->waits_since_ms = clock_ms();
+    start_ticking(queue);
+}
+
+void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes) {
+    admission_gate_arrive(&queue->receipts.gate, &receipt->ticket, bytes);
+    rpc__connection_delivered(receipt->ticket.entry.client, bytes);
+    admit_later(queue);
+}
+
+void rpc__receipt_leave(struct rpc__queue *queue, struct rpc__receipt *receipt) {
+    if (receipt->ticket.place == ADMISSION_OUTSIDE)
+        return;
+    set_timed(queue, receipt, false);
+    admission_gate_leave(&queue->receipts.gate, &receipt->ticket);
+    admit_later(queue);
+}
+
+/* ---- Calls ----------------------------------------------------------------------------------- */
 
 static void on_message(struct rpc__event *event, bool is_ok) {
     (void)is_ok; /* without a message the method says so */
     struct rpc_call *call = CONTAINER_OF(event, struct rpc_call, received);
-    struct rpc__queue *queue = call->queue;
-    struct rpc__receipts *receipts = &queue->receipts;
     call->is_receiving = false;
     if (call->is_given_up) {
         if (call->is_away)
-            rpc__queue_give_back(queue, call);
+            rpc__queue_give_back(call->queue, call);
         return;
     }
-    TAILQ_REMOVE(&receipts->receiving, call, receipt);
-    receipts->receiving_count--;
-    call->held_bytes = call->payload != NULL ? grpc_byte_buffer_length(call->payload) : 0;
-    receipts->held_bytes += call->held_bytes;
-    rpc__receive_next(queue);
+    call->message_bytes = call->payload != NULL ? grpc_byte_buffer_length(call->payload) : 0;
+    set_timed(call->queue, &call->receipt, false);
+    rpc__receipt_arrive(call->queue, &call->receipt, call->message_bytes);
     rpc__use_begin(call);
     rpc__call_begin(call);
 }
 
-static void start(struct rpc_call *call) {
-    struct rpc__receipts *receipts = &call->queue->receipts;
+static void start_receiving(struct rpc__receipt *receipt) {
+    struct rpc_call *call = CONTAINER_OF(receipt, struct rpc_call, receipt);
     grpc_op op = {.op = GRPC_OP_RECV_MESSAGE, .data.recv_message.recv_message = &call->payload};
-    TAILQ_INSERT_TAIL(&receipts->receiving, call, receipt);
-    receipts->receiving_count++;
-    call->is_late = false;
+    set_timed(call->queue, receipt, true);
     call->is_receiving = true;
     call->received.run = on_message;
     rpc__batch_start(call->grpc, &op, 1, &call->received);
 }
 
+static void enter_call(struct rpc_call *call, size_t bytes,
+                       void (*on_admitted)(struct rpc__receipt *receipt)) {
+    describe(&call->receipt, call->queue->server, call->route, call->client, bytes);
+    call->receipt.on_admitted = on_admitted;
+    enter(call->queue, &call->receipt);
+}
+
+void rpc__receive(struct rpc_call *call) {
+    enter_call(call, ADMISSION_SIZE_UNKNOWN, start_receiving);
+}
+
 /* With the answer, its message comes to an end without having come; the call is given back after
  * both. */
 static void give_up(struct rpc_call *call) {
-    struct rpc__receipts *receipts = &call->queue->receipts;
-    TAILQ_REMOVE(&receipts->receiving, call, receipt);
-    receipts->receiving_count--;
+    admission_count_refusal(admission_of(call->queue), ADMISSION_BULK_REQUESTS);
     call->is_given_up = true;
     rpc__use_begin(call);
     rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED,
                      "the message came too slowly while others waited");
 }
 
-static bool has_waiting(const struct rpc__receipts *receipts) {
-    return !TAILQ_EMPTY(&receipts->waiting) || !TAILQ_EMPTY(&receipts->turns);
+void rpc__receive_part(struct rpc_call *call, size_t bytes, size_t whole_bytes) {
+    call->message_bytes = bytes;
+    describe(&call->receipt, call->queue->server, call->route, call->client, bytes);
+    admission_gate_enter_part(&call->queue->receipts.gate, &call->receipt.ticket, whole_bytes);
 }
 
-/* Who was there at the last look already has had his moment. */
-static void on_late(struct rpc__timer *timer) {
-    struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, receipts.late);
-    struct rpc_call *call = TAILQ_FIRST(&queue->receipts.receiving);
-    if (!has_waiting(&queue->receipts))
-        return;
-    while (call != NULL) {
-        struct rpc_call *next = TAILQ_NEXT(call, receipt);
-        if (call->is_late)
-            give_up(call);
-        call->is_late = true;
-        call = next;
+static void begin_forwarded(struct rpc__receipt *receipt) {
+    struct rpc_call *call = CONTAINER_OF(receipt, struct rpc_call, receipt);
+    admission_give_back(admission_of(call->queue), ADMISSION_FORWARDED, call->client,
+                        call->message_bytes);
+    call->begun = gpr_now(GPR_CLOCK_MONOTONIC);
+    call->on_admitted(call);
+}
+
+/* The follower's own gate bounds its small requests, so they are never refused here. */
+bool rpc__receive_forwarded(struct rpc_call *call, rpc__handler *on_admitted) {
+    struct admission *admission = admission_of(call->queue);
+    size_t bytes = call->message_bytes;
+    if (bytes > ADMISSION_SMALL_BYTES_MAX &&
+        !admission_has_room(admission, ADMISSION_FORWARDED, bytes)) {
+        admission_count_refusal(admission, ADMISSION_FORWARDED);
+        return false;
     }
-    rpc__timer_set(queue, timer, SLOW_MS);
-    rpc__receive_next(queue);
+    admission_take(admission, ADMISSION_FORWARDED, call->client, bytes);
+    call->on_admitted = on_admitted;
+    enter_call(call, bytes, begin_forwarded);
+    return true;
 }
 
-void rpc__receipts_init(struct rpc__receipts *receipts, size_t bytes_max) {
-    TAILQ_INIT(&receipts->waiting);
-    TAILQ_INIT(&receipts->receiving);
-    TAILQ_INIT(&receipts->turns);
-    receipts->bytes_max = bytes_max;
-    receipts->late.run = on_late;
-}
+/* ---- Streams --------------------------------------------------------------------------------- */
 
-void rpc__receive_next(struct rpc__queue *queue) {
-    struct rpc__receipts *receipts = &queue->receipts;
-    while (!TAILQ_EMPTY(&receipts->waiting) && has_room(receipts)) {
-        struct rpc_call *call = TAILQ_FIRST(&receipts->waiting);
-        TAILQ_REMOVE(&receipts->waiting, call, receipt);
-        start(call);
+/* A stream that sends small messages is not counted while it is silent. */
+static void begin_turn(struct rpc__receipt *receipt) {
+    struct rpc__turn *turn = CONTAINER_OF(receipt, struct rpc__turn, receipt);
+    if (receipt->ticket.lane == ADMISSION_LANE_SMALL) {
+        rpc__receipt_leave(turn->queue, receipt);
+    } else {
+        set_timed(turn->queue, receipt, true);
+        start_ticking(turn->queue);
     }
-    while (!TAILQ_EMPTY(&receipts->turns) && has_room(receipts)) {
-        struct rpc__turn *turn = TAILQ_FIRST(&receipts->turns);
-        (void)rpc__turn_give_up(queue, turn);
+    turn->run(turn);
+}
+
+void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
+                    admission_client client) {
+    struct rpc__receipt *receipt = &turn->receipt;
+    rpc__receipt_leave(turn->queue, receipt);
+    describe(receipt, turn->queue->server, route, client, ADMISSION_SIZE_UNKNOWN);
+    receipt->is_of_stream = true;
+    receipt->on_admitted = begin_turn;
+    if (receipt->ticket.is_small_method || route->method->access == RPC__FOR_NODES)
         turn->run(turn);
-    }
+    else
+        enter(turn->queue, receipt);
 }
 
-static void look_for_slow_ones(struct rpc__queue *queue) {
-    if (!queue->receipts.late.is_set)
-        rpc__timer_set(queue, &queue->receipts.late, SLOW_MS);
-}
+/* ---- Slow senders ---------------------------------------------------------------------------- */
 
-void rpc__receive(struct rpc_call *call) {
-    struct rpc__receipts *receipts = &call->queue->receipts;
-    if (TAILQ_EMPTY(&receipts->waiting) && has_room(receipts)) {
-        start(call);
+static void age_stream(struct rpc__queue *queue, struct rpc__receipt *receipt) {
+    if (++receipt->ticks < LATE_TICKS)
         return;
+    rpc__receipt_leave(queue, receipt);
+}
+
+static void age_call(struct rpc__queue *queue, struct rpc__receipt *receipt) {
+    if (++receipt->ticks == LATE_TICKS && receipt->ticket.class == ADMISSION_SMALL_REQUESTS)
+        admission_gate_demote(&queue->receipts.gate, &receipt->ticket);
+    if (receipt->ticks == REFUSAL_TICKS)
+        give_up(CONTAINER_OF(receipt, struct rpc_call, receipt));
+}
+
+static void on_tick(struct rpc__timer *timer) {
+    struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, receipts.tick);
+    bool has_waiting = admission_gate_has_waiting(&queue->receipts.gate);
+    bool has_streams = false;
+    struct rpc__receipt *next = LIST_FIRST(&queue->receipts.timed);
+    while (next != NULL) {
+        struct rpc__receipt *receipt = next;
+        next = LIST_NEXT(receipt, link);
+        has_streams = has_streams || receipt->is_of_stream;
+        if (receipt->is_of_stream)
+            age_stream(queue, receipt);
+        else if (has_waiting)
+            age_call(queue, receipt);
     }
-    TAILQ_INSERT_TAIL(&receipts->waiting, call, receipt);
-    look_for_slow_ones(call->queue);
+    if (has_waiting || has_streams)
+        start_ticking(queue);
+    admit_later(queue);
 }
 
-void rpc__turn_take(struct rpc__queue *queue, struct rpc__turn *turn) {
-    struct rpc__receipts *receipts = &queue->receipts;
-    if (!has_waiting(receipts) && has_room(receipts)) {
-        turn->run(turn);
-        return;
-    }
-    TAILQ_INSERT_TAIL(&receipts->turns, turn, link);
-    turn->is_waiting = true;
-    look_for_slow_ones(queue);
-}
-
-bool rpc__turn_give_up(struct rpc__queue *queue, struct rpc__turn *turn) {
-    bool was_waiting = turn->is_waiting;
-    if (was_waiting)
-        TAILQ_REMOVE(&queue->receipts.turns, turn, link);
-    turn->is_waiting = false;
-    return was_waiting;
-}
-
-bool rpc__receipts_has_room(const struct rpc__queue *queue) {
-    return has_room(&queue->receipts);
-}
-
-void rpc__receipt_enter(struct rpc_call *call, size_t bytes) {
-    call->held_bytes = bytes;
-    call->queue->receipts.held_bytes += bytes;
-}
-
-void rpc__receipt_over(struct rpc_call *call) {
-    call->queue->receipts.held_bytes -= call->held_bytes;
-    call->held_bytes = 0;
-    rpc__receive_next(call->queue);
+void rpc__receipts_init(struct rpc__queue *queue) {
+    admission_gate_init(&queue->receipts.gate, admission_of(queue), queue->server->queue_count);
+    queue->receipts.admit.run = on_admit;
+    queue->receipts.tick.run = on_tick;
 }

@@ -1,7 +1,7 @@
-/* The memory of large responses, from before they are built until they are sent. Any thread.
+/* Ties a large response to its memory in the ledger, from before it is built until it is sent. Any
+ * thread.
  *
- * Pages and whole lists have separate pools, so a long list never delays a page. One connection
- * gets at most half of a pool, or a single response of any size that fits. While others wait, the
+ * Pages and lists are separate classes, so a long list never delays a page. While others wait, the
  * responses of a client that has stopped receiving are cancelled. */
 #ifndef PHALANX_RPC_SERVER_REPLY_BUDGET_H
 #define PHALANX_RPC_SERVER_REPLY_BUDGET_H
@@ -9,9 +9,6 @@
 #include "rpc/server/large_reply.h"
 
 #include <grpc/grpc.h>
-
-/* The most that a response in the first pool takes. */
-#define RPC__PAGE_BYTES_MAX (8 * MIB)
 
 /* Goes with ABORTED. Clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, which would repeat a
  * write. */
@@ -22,14 +19,14 @@
 struct rpc__budget;
 struct rpc__stream;
 
-struct rpc__budget *rpc__budget_new(size_t memory_bytes);
+struct rpc__budget *rpc__budget_new(struct admission *admission, size_t memory_bytes);
 /* It stays until its last grant has ended. */
 void rpc__budget_free(struct rpc__budget *budget);
-size_t rpc__budget_used(struct rpc__budget *budget);
+size_t rpc__budget_used(const struct rpc__budget *budget);
 size_t rpc__budget_limit(const struct rpc__budget *budget); /* of one grant */
 
 /* A grant is one response's part of the budget. It begins empty, with one reference. */
-struct rpc__grant *rpc__grant_new(struct rpc__budget *budget, unsigned client);
+struct rpc__grant *rpc__grant_new(struct rpc__budget *budget, admission_client client);
 void rpc__grant_ref(struct rpc__grant *grant);
 /* Gives back `sent_bytes`, or with the last reference all that is left. */
 void rpc__grant_unref(struct rpc__grant *grant, size_t sent_bytes);
@@ -37,11 +34,14 @@ void rpc__grant_unref(struct rpc__grant *grant, size_t sent_bytes);
 /* Grows it to at least `bytes`, with the statuses of rpc_large_reply_reserve(). Unless it
  * `has_waited`, it overtakes those that wait only where that cannot starve them. */
 MUST_USE enum status rpc__grant_grow(struct rpc__grant *grant, size_t bytes, bool has_waited);
-/* For the response to a write. It may overdraw the large pool a little, and beyond that cancels
+/* For the response to a write. It may exceed the class of lists a little, and beyond that cancels
  * responses that have stalled or whose client holds more. False: its own client would hold the
  * most. */
 MUST_USE bool rpc__grant_force(struct rpc__grant *grant, size_t bytes);
 void rpc__grant_shrink(struct rpc__grant *grant, size_t bytes);
+
+/* Before it is watched: the response may queue in the gateway, which evicts stalled clients itself. */
+void rpc__grant_mark_json(struct rpc__grant *grant);
 
 /* The response is on its way: cancel this call or stream if it stalls. The call is borrowed until
  * it is replaced by NULL. */

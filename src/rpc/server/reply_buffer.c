@@ -1,5 +1,7 @@
 #include "rpc/server/reply_buffer.h"
 
+#include "rpc/server/in_process.h"
+
 #include <stdlib.h>
 #include <sys/mman.h>
 
@@ -91,6 +93,8 @@ bool rpc__reply_buffer_attach(struct rpc__reply_buffer *buffer, struct rpc__gran
     answer->has_body = answer->is_granted = true;
     answer->body = take_slices(buffer, grant, leading);
     if (call->grpc != NULL) {
+        if (call->endpoint->is_in_process && rpc__call_agent_is(call, RPC_JSON_USER_AGENT))
+            rpc__grant_mark_json(grant);
         call->grant = grant;
         rpc__grant_ref(grant);
         rpc__grant_watch_call(grant, call->grpc);

@@ -6,14 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* gRPC's buffers of all connections may take half of the memory. Past it gRPC ends calls that it
- * picks itself: the last resort. */
-#define BUFFER_PART 2
-
-/* An idle connection takes about so much, and all of them a sixteenth of the memory. Some
- * descriptors are no connections. */
-#define CONNECTION_BYTES (20 * KIB)
-#define OWN_DESCRIPTORS 128
+/* gRPC's quota for its own buffers, which hold what the ledger counts as requests and connections.
+ * Past it gRPC ends calls that it picks itself: the last resort. */
+#define GRPC_QUOTA_PARTS (ADMISSION_PARTS / 2)
 
 /* What a server counts with that was not told. */
 #define MEMORY_BYTES_UNKNOWN ((size_t)8 << 30)
@@ -47,14 +42,16 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     server->upgrade_credentials = config->upgrade_credentials;
     server->is_upgrading = config->is_upgrading;
     server->quota = grpc_resource_quota_create("phalanx");
-    grpc_resource_quota_resize(server->quota, server->memory_bytes / BUFFER_PART);
+    grpc_resource_quota_resize(server->quota,
+                               admission_parts(server->memory_bytes, GRPC_QUOTA_PARTS));
     pthread_mutex_init(&server->leader_lock, NULL);
     rpc__linked_nodes_init(&server->linked_nodes);
     pthread_mutex_init(&server->stop_lock, NULL);
     pthread_cond_init(&server->stop_changed, NULL);
     rpc__adoption_init(&server->adoption);
     rpc__load_init(&server->load);
-    server->budget = rpc__budget_new(server->memory_bytes);
+    server->admission = admission_new(server->memory_bytes);
+    server->budget = rpc__budget_new(server->admission, server->memory_bytes);
 }
 
 enum status rpc_server_new(const struct rpc_server_config *config, struct rpc_server **ret_server) {
@@ -67,7 +64,7 @@ enum status rpc_server_new(const struct rpc_server_config *config, struct rpc_se
         return status;
     }
     init_fields(server, config);
-    rpc__connections_bound(OWN_DESCRIPTORS + server->memory_bytes / 16 / CONNECTION_BYTES);
+    rpc__connections_bound();
     rpc__services_open(server, config);
     for (unsigned i = 0; i < server->queue_count; i++)
         rpc__queue_init(&server->queues[i], server);
@@ -92,8 +89,8 @@ void rpc_server_start(struct rpc_server *server) {
     rpc__ports_start(server);
 }
 
-void rpc_server_set_http_bytes(struct rpc_server *server, size_t bytes) {
-    atomic_store_explicit(&server->http_bytes, bytes, memory_order_relaxed);
+struct admission *rpc_server_admission(const struct rpc_server *server) {
+    return server->admission;
 }
 
 /* ---- The leader's address ------------------------------------------------------------------ */
@@ -113,11 +110,6 @@ void rpc_server_set_leader(struct rpc_server *server, const char *address) {
     pthread_mutex_unlock(&server->leader_lock);
     grpc_slice_unref(old);
     rpc__leader_changed(server, address[0] != '\0');
-}
-
-size_t rpc__reply_bytes_max(const struct rpc_server *server) {
-    size_t part = server->memory_bytes / 8;
-    return part < REPLY_BYTES_MAX ? part : REPLY_BYTES_MAX;
 }
 
 void rpc_server_set_member(struct rpc_server *server, uint64_t cluster_id, raft_id id,
@@ -232,6 +224,7 @@ void rpc_server_free(struct rpc_server *server) {
     rpc__adoption_close(&server->adoption);
     rpc__load_close(&server->load);
     rpc__budget_free(server->budget);
+    admission_unref(server->admission);
     grpc_slice_unref(server->leader);
     pthread_cond_destroy(&server->stop_changed);
     pthread_mutex_destroy(&server->stop_lock);

@@ -3,6 +3,7 @@
 #ifndef PHALANX_RPC_SERVER_H
 #define PHALANX_RPC_SERVER_H
 
+#include "admission/admission.h"
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/status.h"
@@ -27,6 +28,7 @@ struct rpc_server;
 struct rpc_call; /* one unary request; the holder's until it is answered by one of rpc_reply...() */
 struct rpc_stream; /* one server-streaming answer; belongs to the thread that writes it */
 struct auth;       /* src/auth */
+struct node_backup_taking;
 
 /* ---- Watches ---------------------------------------------------------------------------------
  *
@@ -62,6 +64,9 @@ void rpc_watch_writer_free(struct rpc_watch_writer *writer);
  * STATUS_UNAVAILABLE  the stream is ending or over. */
 MUST_USE enum status rpc_watch_send(struct rpc_watch_writer *writer, struct rpc_watch *watch,
                                     const struct watch_answer *answer);
+
+/* Forgets the encoded events, so that their memory is free once they are sent. */
+void rpc_watch_writer_clear(struct rpc_watch_writer *writer);
 
 /* These from any thread. One request was handled; while many wait, the stream receives no more. */
 void rpc_watch_handled(struct rpc_watch *watch);
@@ -119,6 +124,8 @@ struct rpc_handlers {
      * NULL: such calls are UNIMPLEMENTED. */
     enum status (*on_page)(void *context, struct rpc_call *call, struct bytes request,
                            const char *authorization);
+    /* TakeBackup; on a gRPC thread. NULL: not served. */
+    enum status (*on_backup)(void *context, uint64_t ticket, struct node_backup_taking *ret_taking);
     /* On a completion-queue thread, with no lock held: it has handed over all requests that have
      * arrived, or many of them. NULL: nobody needs to know. */
     void (*on_pause)(void *context);
@@ -201,8 +208,11 @@ void rpc_server_end_upgrade(struct rpc_server *server);
 struct rpc_credentials *rpc_server_dial_credentials(const struct rpc_server *server);
 struct rpc_server *rpc_call_server(const struct rpc_call *call);
 
-/* Memory that HTTP/1.1 connections take, so that no gRPC client is closed for it. Any thread. */
-void rpc_server_set_http_bytes(struct rpc_server *server, size_t bytes);
+/* The `context` of the server's handlers. */
+void *rpc_call_context(const struct rpc_call *call);
+
+/* The ledger of this node's memory. It lives as long as the server. */
+struct admission *rpc_server_admission(const struct rpc_server *server);
 
 /* The address that each answer has as `phalanx-leader` from now on; empty: none known. Any
  * thread. */

@@ -1,18 +1,24 @@
 #include "rpc/server/stream.h"
 
+#include "os/clock.h"
+#include "os/logger.h"
 #include "rpc/server/caller.h"
 
 #include <grpc/byte_buffer.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* All open streams together may take this part of the memory. */
-#define MEMORY_PART 4
+/* Streams with a backlog leave the rest of their class to calls. */
+#define BACKLOG_PART 3
+
+/* Progress within a message is not visible, so a client gets a millisecond for so many bytes. */
+#define SLOWEST_BYTES_PER_MS KIB
 
 /* One message that waits to be sent. */
 struct out_message {
     STAILQ_ENTRY(out_message) next;
-    size_t bytes; /* with this struct */
+    size_t bytes;        /* with this struct */
+    size_t shared_bytes; /* of those, counted as watch events */
     size_t count;
     grpc_slice pieces[];
 };
@@ -22,7 +28,9 @@ struct rpc__stream {
     struct rpc_server *server; /* until it is down */
     struct rpc__queue *queue;  /* likewise */
     struct rpc__route *route;  /* likewise */
-    unsigned client;           /* its place in the server's load */
+    unsigned load_place;
+    struct admission *admission;
+    admission_client client;
     grpc_call *grpc;
     atomic_uint refs; /* the room's, and the owner's */
 
@@ -35,6 +43,8 @@ struct rpc__stream {
     grpc_byte_buffer *body; /* what is being received */
     int cancelled;          /* written by gRPC */
     size_t sending_bytes;
+    size_t sending_shared_bytes;
+    uint64_t stalled_since_ms; /* when a shortage first found it sending; 0: none has */
     bool is_sending;
     bool is_receiving; /* or waits for its turn */
     bool has_heard_all;
@@ -59,21 +69,29 @@ struct rpc__stream {
     char *end_detail;
     STAILQ_HEAD(, out_message) out;
     size_t out_bytes; /* with what is being sent */
+    size_t out_shared_bytes;
+    size_t wanted_bytes; /* of watch events; 0: it waits for none */
+    uint64_t waits_since_ms;
 
     max_align_t user[]; /* kind->user_bytes */
 };
 
 /* ---- Messages ------------------------------------------------------------------------------ */
 
-static struct out_message *message_new(const grpc_slice *pieces, size_t count) {
+static struct out_message *message_new(const struct rpc__stream *stream, const grpc_slice *pieces,
+                                       size_t count) {
     size_t size = sizeof(struct out_message) + count * sizeof *pieces;
     struct out_message *message = malloc(size);
     CHECK(message != NULL);
     message->bytes = size;
+    message->shared_bytes = 0;
     message->count = count;
     for (size_t i = 0; i < count; i++) {
         message->pieces[i] = grpc_slice_ref(pieces[i]);
-        message->bytes += GRPC_SLICE_LENGTH(pieces[i]);
+        size_t len = GRPC_SLICE_LENGTH(pieces[i]);
+        message->bytes += len;
+        if (stream->kind->has_shared_pieces && len > RPC__SHARED_BYTES_MIN)
+            message->shared_bytes += len;
     }
     return message;
 }
@@ -82,6 +100,14 @@ static void message_free(struct out_message *message) {
     for (size_t i = 0; i < message->count; i++)
         grpc_slice_unref(message->pieces[i]);
     free(message);
+}
+
+/* With the lock. */
+static void give_back(struct rpc__stream *stream, size_t bytes, size_t shared_bytes) {
+    stream->out_bytes -= bytes;
+    stream->out_shared_bytes -= shared_bytes;
+    admission_give_back(stream->admission, ADMISSION_RESPONSES, stream->client,
+                        bytes - shared_bytes);
 }
 
 static struct rpc__use *use_of(const struct rpc__stream *stream) {
@@ -132,6 +158,7 @@ void rpc__stream_unref(struct rpc__stream *stream) {
     if (stream->kind->on_free != NULL)
         stream->kind->on_free(stream);
     pthread_mutex_destroy(&stream->lock);
+    admission_unref(stream->admission);
     free(stream->end_detail);
     free(stream);
 }
@@ -139,14 +166,11 @@ void rpc__stream_unref(struct rpc__stream *stream) {
 /* With the lock. */
 static void drop_messages(struct rpc__stream *stream) {
     struct out_message *message;
-    size_t bytes = 0;
     while ((message = STAILQ_FIRST(&stream->out)) != NULL) {
         STAILQ_REMOVE_HEAD(&stream->out, next);
-        bytes += message->bytes;
+        give_back(stream, message->bytes, message->shared_bytes);
         message_free(message);
     }
-    stream->out_bytes -= bytes;
-    atomic_fetch_sub_explicit(&stream->server->reply_bytes, bytes, memory_order_relaxed);
 }
 
 /* No batch is under way, and from now on none will be. */
@@ -169,7 +193,9 @@ static void come_down(struct rpc__stream *stream) {
     /* Otherwise its owner may still be about to end it. */
     rpc__use_ended(server, stream->route, is_ended ? stream->end_code : GRPC_STATUS_CANCELLED,
                    is_ended ? stream->end_detail : NULL);
-    rpc__load_stream_ends(&server->load, stream->client);
+    rpc__load_stream_ends(&server->load, stream->load_place);
+    admission_give_back(stream->admission, ADMISSION_STREAMS, stream->client,
+                        ADMISSION_STREAM_BYTES);
     LIST_REMOVE(stream, place);
     stream->kind->on_over(stream);
     grpc_call_unref(stream->grpc);
@@ -183,6 +209,15 @@ static void come_down(struct rpc__stream *stream) {
 /* With the lock. */
 static bool has_room(const struct rpc__stream *stream) {
     return stream->out_bytes <= stream->kind->queue_bytes_max / 2;
+}
+
+/* With the lock. What nobody takes is bounded for all streams and answers together. */
+static bool is_full(struct rpc__stream *stream) {
+    if (stream->out_bytes > 0 && stream->out_bytes >= stream->kind->queue_bytes_max)
+        return true;
+    return stream->out_bytes > ADMISSION_STREAM_BYTES &&
+           admission_used(stream->admission, ADMISSION_RESPONSES) >
+               admission_maximum(stream->admission, ADMISSION_RESPONSES) / BACKLOG_PART;
 }
 
 /* With the lock. */
@@ -199,11 +234,28 @@ static void tell_users_changed(struct rpc__stream *stream) {
     stream->kind->on_users_changed(stream);
 }
 
+/* With the lock. */
+static bool has_wanted_memory(struct rpc__stream *stream) {
+    size_t bytes = stream->wanted_bytes;
+    if (bytes == 0)
+        return true;
+    if (admission_check(stream->admission, ADMISSION_EVENTS, stream->client, bytes) != STATUS_OK) {
+        admission_note_shortage(stream->admission, ADMISSION_EVENTS, bytes);
+        return false;
+    }
+    if (stream->waits_since_ms != 0)
+        admission_count_wait(stream->admission, ADMISSION_EVENTS,
+                             clock_ms() - stream->waits_since_ms);
+    stream->wanted_bytes = 0;
+    stream->waits_since_ms = 0;
+    return true;
+}
+
 /* A writer that was refused may go on once half of the queue is free. */
 static void tell_room(struct rpc__stream *stream) {
     pthread_mutex_lock(&stream->lock);
-    bool is_due =
-        stream->is_refused && !stream->is_ending && has_room(stream) && is_permitted(stream);
+    bool is_due = stream->is_refused && !stream->is_ending && has_room(stream) &&
+                  !is_full(stream) && is_permitted(stream) && has_wanted_memory(stream);
     if (is_due)
         stream->is_refused = false;
     pthread_mutex_unlock(&stream->lock);
@@ -243,6 +295,7 @@ static void send_message(struct rpc__stream *stream, struct out_message *message
         .data.send_message.send_message = body,
     };
     stream->sending_bytes = message->bytes;
+    stream->sending_shared_bytes = message->shared_bytes;
     count_message(stream, &use_of(stream)->sent_bytes, body);
     rpc__batch_start(stream->grpc, &op, 1, &stream->sent);
     grpc_byte_buffer_destroy(body); /* its slices have gone into the call */
@@ -284,7 +337,7 @@ static void receive_if_wanted(struct rpc__stream *stream) {
     if (!is_due)
         return;
     stream->is_receiving = true;
-    rpc__turn_take(stream->queue, &stream->turn);
+    rpc__turn_take(&stream->turn, stream->route, stream->client);
 }
 
 /* After each event. The stream may be gone afterwards. */
@@ -321,11 +374,10 @@ static void on_sent(struct rpc__event *event, bool is_ok) {
     stream->is_handled = true;
     stream->is_sending = false;
     pthread_mutex_lock(&stream->lock);
-    stream->out_bytes -= stream->sending_bytes;
+    give_back(stream, stream->sending_bytes, stream->sending_shared_bytes);
     pthread_mutex_unlock(&stream->lock);
-    atomic_fetch_sub_explicit(&stream->server->reply_bytes, stream->sending_bytes,
-                              memory_order_relaxed);
-    stream->sending_bytes = 0;
+    stream->sending_bytes = stream->sending_shared_bytes = 0;
+    stream->stalled_since_ms = 0;
     go_on(stream);
 }
 
@@ -349,6 +401,7 @@ static void handle_message(struct rpc__stream *stream, grpc_byte_buffer *body) {
         rpc__stream_cancel(stream, GRPC_STATUS_RESOURCE_EXHAUSTED, "the message is too large");
         return;
     }
+    rpc__receipt_arrive(stream->queue, &stream->turn.receipt, grpc_byte_buffer_length(body));
     count_message(stream, &use_of(stream)->received_bytes, body);
     grpc_slice message = rpc__message_take(body);
     stream->kind->on_message(stream, message);
@@ -383,8 +436,9 @@ static void on_closed(struct rpc__event *event, bool is_ok) {
     struct rpc__stream *stream = CONTAINER_OF(event, struct rpc__stream, closed);
     stream->is_handled = true;
     stream->is_closed = true;
-    if (rpc__turn_give_up(stream->queue, &stream->turn))
+    if (stream->turn.receipt.ticket.place == ADMISSION_WAITING)
         stream->is_receiving = false;
+    rpc__receipt_leave(stream->queue, &stream->turn.receipt);
     go_on(stream);
 }
 
@@ -411,6 +465,7 @@ struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__st
     struct rpc__queue *queue = call->queue;
     struct rpc__route *route = call->route;
     uint64_t users_version = call->users_version;
+    admission_client client = call->client;
     grpc_call *grpc = rpc__call_detach(call);
     struct rpc__stream *stream = calloc(1, sizeof *stream + kind->user_bytes);
     CHECK(stream != NULL); /* gRPC itself ends the process when memory is gone */
@@ -419,12 +474,17 @@ struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__st
     stream->queue = queue;
     stream->route = route;
     stream->told_version = stream->permitted_version = users_version;
-    stream->client = rpc__load_stream_begins(&queue->server->load, grpc);
+    stream->admission = queue->server->admission;
+    stream->client = client;
+    admission_ref(stream->admission);
+    admission_take(stream->admission, ADMISSION_STREAMS, client, ADMISSION_STREAM_BYTES);
+    stream->load_place = rpc__load_stream_begins(&queue->server->load, grpc);
     stream->grpc = grpc;
     stream->refs = 2;
     stream->sent.run = on_sent;
     stream->received.run = on_received;
     stream->closed.run = on_closed;
+    stream->turn.queue = queue;
     stream->turn.run = on_turn;
     stream->job.run = on_job;
     STAILQ_INIT(&stream->out);
@@ -437,11 +497,13 @@ struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__st
 }
 
 bool rpc__refuse_stream(struct rpc_call *call) {
-    const struct rpc_server *server = call->queue->server;
+    struct admission *admission = call->queue->server->admission;
     if (rpc__refuse_if_draining(call))
         return true;
-    if (atomic_load(&server->streams) < server->memory_bytes / MEMORY_PART / RPC__STREAM_BYTES)
+    if (admission_check(admission, ADMISSION_STREAMS, call->client, ADMISSION_STREAM_BYTES) ==
+        STATUS_OK)
         return false;
+    admission_count_refusal(admission, ADMISSION_STREAMS);
     rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many streams are open");
     return true;
 }
@@ -456,6 +518,47 @@ void rpc__streams_tell_users_changed(struct rpc__queue *queue) {
     struct rpc__stream *stream;
     LIST_FOREACH (stream, &queue->streams, place)
         tell_users_changed(stream);
+}
+
+/* Clients open another stream, and a watch resumes after its last event. */
+static void evict_if_stalled(struct rpc__stream *stream, enum admission_class class) {
+    uint64_t now_ms = clock_ms();
+    pthread_mutex_lock(&stream->lock);
+    size_t held_bytes = class == ADMISSION_EVENTS ? stream->out_shared_bytes
+                                                  : stream->out_bytes - stream->out_shared_bytes;
+    bool is_holder = held_bytes > ADMISSION_STREAM_BYTES && !stream->is_cancelling;
+    pthread_mutex_unlock(&stream->lock);
+    if (!is_holder || !stream->is_sending)
+        return;
+    if (stream->stalled_since_ms == 0)
+        stream->stalled_since_ms = now_ms;
+    if (now_ms - stream->stalled_since_ms <
+        RPC__STALL_MS + stream->sending_bytes / SLOWEST_BYTES_PER_MS)
+        return;
+    char peer[RPC__PEER_BYTES_MAX];
+    rpc__peer_of(stream->grpc, peer);
+    log_every(10000, LOG_LEVEL_WARN,
+              "ended a stream whose client does not read, because others need its memory",
+              log_text("client", peer), log_u64("held_bytes", held_bytes));
+    admission_count_refusal(stream->admission, class);
+    rpc__stream_cancel(stream, GRPC_STATUS_UNAVAILABLE,
+                       "the client does not read this stream, and others need its memory");
+}
+
+void rpc__streams_relieve(struct rpc__queue *queue) {
+    static const enum admission_class classes[] = {ADMISSION_RESPONSES, ADMISSION_EVENTS};
+    struct rpc__stream *stream;
+    for (size_t i = 0; i < sizeof classes / sizeof classes[0]; i++) {
+        uint64_t shortages = admission_shortages(queue->server->admission, classes[i]);
+        if (shortages == queue->seen_shortages[i])
+            continue;
+        queue->seen_shortages[i] = shortages;
+        LIST_FOREACH (stream, &queue->streams, place)
+            evict_if_stalled(stream, classes[i]);
+    }
+    LIST_FOREACH (stream, &queue->streams, place)
+        if (!stream->is_closed)
+            tell_room(stream);
 }
 
 void rpc__stream_need_leader(struct rpc__stream *stream) {
@@ -488,6 +591,14 @@ struct rpc__route *rpc__stream_route(const struct rpc__stream *stream) {
     return stream->route;
 }
 
+struct admission *rpc__stream_admission(const struct rpc__stream *stream) {
+    return stream->admission;
+}
+
+admission_client rpc__stream_client(const struct rpc__stream *stream) {
+    return stream->client;
+}
+
 void *rpc__stream_user(struct rpc__stream *stream) {
     return stream->user;
 }
@@ -496,13 +607,6 @@ void rpc__stream_receive(struct rpc__stream *stream) {
     pthread_mutex_lock(&stream->lock);
     stream->wants_message = true;
     unlock_and_post(stream);
-}
-
-/* With the lock. What nobody takes is bounded for all streams and answers together. */
-static bool is_full(struct rpc__stream *stream) {
-    size_t others = atomic_load_explicit(&stream->server->reply_bytes, memory_order_relaxed);
-    return stream->out_bytes > 0 && (stream->out_bytes >= stream->kind->queue_bytes_max ||
-                                     others > rpc__reply_bytes_max(stream->server));
 }
 
 /* With the lock. */
@@ -516,13 +620,15 @@ static enum status queue_message(struct rpc__stream *stream, struct out_message 
     }
     STAILQ_INSERT_TAIL(&stream->out, message, next);
     stream->out_bytes += message->bytes;
-    atomic_fetch_add_explicit(&stream->server->reply_bytes, message->bytes, memory_order_relaxed);
+    stream->out_shared_bytes += message->shared_bytes;
+    admission_take(stream->admission, ADMISSION_RESPONSES, stream->client,
+                   message->bytes - message->shared_bytes);
     return STATUS_OK;
 }
 
 static enum status send_pieces(struct rpc__stream *stream, const grpc_slice *pieces, size_t count,
                                bool is_rest) {
-    struct out_message *message = message_new(pieces, count);
+    struct out_message *message = message_new(stream, pieces, count);
     pthread_mutex_lock(&stream->lock);
     enum status status = queue_message(stream, message, is_rest);
     unlock_and_post(stream); /* also if it awaits permission, which is then checked at once */
@@ -540,12 +646,18 @@ enum status rpc__stream_send_rest(struct rpc__stream *stream, const grpc_slice *
     return send_pieces(stream, pieces, count, true);
 }
 
-bool rpc__stream_can_hold(struct rpc__stream *stream, size_t bytes) {
+bool rpc__stream_may_encode(struct rpc__stream *stream, size_t bytes) {
+    if (bytes <= RPC__SHARED_BYTES_MIN)
+        return true;
     pthread_mutex_lock(&stream->lock);
-    bool can_hold = !stream->is_down && bytes + atomic_load(&stream->server->reply_bytes) <=
-                                            stream->server->memory_bytes / MEMORY_PART;
+    stream->wanted_bytes = bytes;
+    bool may_encode = has_wanted_memory(stream);
+    if (!may_encode) {
+        stream->is_refused = true;
+        stream->waits_since_ms = clock_ms();
+    }
     pthread_mutex_unlock(&stream->lock);
-    return can_hold;
+    return may_encode;
 }
 
 void rpc__stream_respond(struct rpc__stream *stream, grpc_slice message) {

@@ -15,15 +15,18 @@
  * rpc__stream_unref(), in on_over() or later. The stream and its user memory live until the last
  * reference is gone. They may outlive the server.
  *
- * Memory. An open stream that is silent takes some 10 KB, most of it gRPC's. What waits to be sent
- * is bounded for each stream (`queue_bytes_max`) and for all together (with the answers that nobody
- * takes). While requests take all the memory that they may, no stream receives. */
+ * Memory. An open stream counts as ADMISSION_STREAM_BYTES. What waits to be sent is bounded for each
+ * stream (`queue_bytes_max`) and for all together. While others wait for that memory, a stream whose
+ * client has stopped reading ends with UNAVAILABLE. */
 #ifndef PHALANX_RPC_STREAM_H
 #define PHALANX_RPC_STREAM_H
 
 #include "rpc/server/internal.h"
 
 struct rpc__stream;
+
+/* Smaller pieces are counted for each stream that queues them. */
+#define RPC__SHARED_BYTES_MIN (16 * KIB)
 
 /* What a service does with its streams. Static. */
 struct rpc__stream_kind {
@@ -33,6 +36,8 @@ struct rpc__stream_kind {
      * more. 0: one message at a time, so a handler that answers each with one finds the queue
      * empty. */
     size_t queue_bytes_max;
+    /* Its pieces of more than RPC__SHARED_BYTES_MIN are watch events, and counted already. */
+    bool has_shared_pieces;
 
     /* The message that rpc__stream_receive() asked for, in one piece. Borrowed for the call; a
      * handler that keeps it longer takes a reference of the slice. */
@@ -101,11 +106,15 @@ MUST_USE enum status rpc__stream_send(struct rpc__stream *stream, const grpc_sli
 MUST_USE enum status rpc__stream_send_rest(struct rpc__stream *stream, const grpc_slice *pieces,
                                            size_t count);
 
-/* Whether the server has memory for a message of this size, beside the responses that wait. */
-bool rpc__stream_can_hold(struct rpc__stream *stream, size_t bytes);
-
 /* The same for the response to a message that was received. Takes the reference to `message`. */
 void rpc__stream_respond(struct rpc__stream *stream, grpc_slice message);
+
+/* Whether watch events of this size may be encoded for the stream. If not, on_room() follows. */
+MUST_USE bool rpc__stream_may_encode(struct rpc__stream *stream, size_t bytes);
+
+/* The ledger, which lives as long as the stream, and the stream's client in it. */
+struct admission *rpc__stream_admission(const struct rpc__stream *stream);
+admission_client rpc__stream_client(const struct rpc__stream *stream);
 
 /* End the stream with a status, after everything that is queued. The client also gets the usual
  * trailing metadata. From now on nothing is queued or received; on_over() follows once the client
@@ -137,6 +146,8 @@ bool rpc__streams_end_leaderless(struct rpc__queue *queue, bool is_to_end, const
 
 /* For the queue, whose server is stopping. */
 void rpc__streams_drain(struct rpc__queue *queue);
+/* The same when memory is short: ends stalled streams, and lets those that wait try again. */
+void rpc__streams_relieve(struct rpc__queue *queue);
 /* The same when users or roles have changed. */
 void rpc__streams_tell_users_changed(struct rpc__queue *queue);
 

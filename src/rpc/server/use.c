@@ -18,7 +18,7 @@ void rpc__use_count(struct rpc_call *call) {
     struct rpc__use *use = &call->route->use;
     call->is_pipelined = true;
     add(&use->started, 1);
-    add(&use->received_bytes, call->held_bytes);
+    add(&use->received_bytes, call->message_bytes);
 }
 
 void rpc__use_begin(struct rpc_call *call) {
@@ -27,7 +27,7 @@ void rpc__use_begin(struct rpc_call *call) {
     if (is_inside(call))
         return;
     add(&use->started, 1);
-    add(&use->received_bytes, call->held_bytes);
+    add(&use->received_bytes, call->message_bytes);
 }
 
 static uint64_t since_us(gpr_timespec begun) {
@@ -50,7 +50,7 @@ void rpc__use_end(struct rpc_call *call, const struct rpc__answer *answer) {
         count_demand(call, us);
     size_t sent_bytes = answer->has_body ? GRPC_SLICE_LENGTH(answer->body) : 0;
     sent_bytes += call->reply.data.raw.slice_buffer.length; /* the first pieces of a large one */
-    rpc__load_call(call, call->held_bytes + sent_bytes);
+    rpc__load_call(call, call->message_bytes + sent_bytes);
     if (is_inside(call))
         return;
     rpc__use_ended(call->queue->server, call->route, answer->code, answer->detail);

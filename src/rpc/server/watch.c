@@ -98,6 +98,7 @@ static void on_free(struct rpc__stream *stream) {
 static const struct rpc__stream_kind kind = {
     .user_bytes = sizeof(struct rpc_watch),
     .queue_bytes_max = QUEUE_BYTES_MAX,
+    .has_shared_pieces = true,
     .on_message = on_message,
     .on_half_close = on_half_close,
     .on_room = on_room,
@@ -231,7 +232,6 @@ void rpc__watch_create(struct rpc_watch *watch, const struct watch_wish *wish) {
 
 struct rpc_watch_writer {
     struct rpc__watch_pieces pieces[RPC__REGISTRATIONS_MAX];
-    size_t collected_bytes; /* in the parts of all streams */
 };
 
 struct rpc_watch_writer *rpc_watch_writer_new(void) {
@@ -247,13 +247,17 @@ static void clear(struct rpc__watch_pieces *pieces) {
     pieces->content = 0;
 }
 
+void rpc_watch_writer_clear(struct rpc_watch_writer *writer) {
+    for (int i = 0; i < RPC__REGISTRATIONS_MAX; i++)
+        clear(&writer->pieces[i]);
+}
+
 void rpc_watch_writer_free(struct rpc_watch_writer *writer) {
     if (writer == NULL)
         return;
-    for (int i = 0; i < RPC__REGISTRATIONS_MAX; i++) {
-        clear(&writer->pieces[i]);
+    rpc_watch_writer_clear(writer);
+    for (int i = 0; i < RPC__REGISTRATIONS_MAX; i++)
         free(writer->pieces[i].pieces);
-    }
     free(writer);
 }
 
@@ -284,15 +288,53 @@ static size_t measure_piece(const struct watch_answer *answer, size_t from) {
     return end - from;
 }
 
-static void encode(const struct rpc__watch_api *api, const struct watch_answer *answer,
+struct charged_piece {
+    grpc_slice piece;
+    struct admission *admission;
+    admission_client client;
+};
+
+static void on_piece_sent(void *context) {
+    struct charged_piece *charged = context;
+    admission_give_back(charged->admission, ADMISSION_EVENTS, charged->client,
+                        GRPC_SLICE_LENGTH(charged->piece));
+    admission_unref(charged->admission);
+    grpc_slice_unref(charged->piece);
+    free(charged);
+}
+
+/* Counts a large piece for the first stream that gets it, until the last one has sent it. */
+static grpc_slice charge(const struct rpc__stream *stream, grpc_slice piece) {
+    size_t len = GRPC_SLICE_LENGTH(piece);
+    if (len <= RPC__SHARED_BYTES_MIN)
+        return piece;
+    struct charged_piece *charged = malloc(sizeof *charged);
+    CHECK(charged != NULL);
+    *charged =
+        (struct charged_piece){piece, rpc__stream_admission(stream), rpc__stream_client(stream)};
+    admission_ref(charged->admission);
+    admission_take(charged->admission, ADMISSION_EVENTS, charged->client, len);
+    return grpc_slice_new_with_user_data(GRPC_SLICE_START_PTR(piece), len, on_piece_sent, charged);
+}
+
+/* False: the stream has to wait for memory. One that has collected parts could then wait for
+ * itself; it sends them as fragments instead. */
+static bool encode(struct rpc_watch *watch, const struct watch_answer *answer,
                    struct rpc__watch_pieces *pieces) {
+    size_t bytes = 0;
+    for (size_t i = 0; i < answer->count; i++)
+        bytes += bytes_of_event(answer->events[i], answer->has_previous);
     clear(pieces);
+    if (watch->parts.bytes == 0 && !rpc__stream_may_encode(watch->stream, bytes))
+        return false;
     for (size_t from = 0, count; from < answer->count; from += count) {
         count = measure_piece(answer, from);
-        rpc__watch_pieces_add(pieces, api->encode_events(answer->events + from, count,
-                                                         answer->has_previous));
+        grpc_slice piece =
+            watch->api->encode_events(answer->events + from, count, answer->has_previous);
+        rpc__watch_pieces_add(pieces, charge(watch->stream, piece));
     }
     pieces->content = answer->content;
+    return true;
 }
 
 static struct rpc__watch_pieces *pieces_of(struct rpc_watch_writer *writer,
@@ -312,10 +354,10 @@ enum status rpc_watch_send(struct rpc_watch_writer *writer, struct rpc_watch *wa
     bool has_events = answer->kind == WATCH_EVENTS && watch->api->encode_events != NULL;
     if (has_events && watch->caller != NULL && auth_login_has_expired(&watch->caller->login))
         end_for_rights(watch);
-    if (has_events && pieces->content != answer->content)
-        encode(watch->api, answer, pieces);
+    if (has_events && pieces->content != answer->content && !encode(watch, answer, pieces))
+        return STATUS_OVERLOAD;
     if (has_events && answer->is_part)
-        return rpc__watch_parts_send(watch, answer, pieces, &writer->collected_bytes);
+        return rpc__watch_parts_send(watch, answer, pieces);
     if (answer->kind == WATCH_COMPACTED) {
         rpc__watch_parts_clear(&watch->parts);
         atomic_store(&watch->parts.is_fragmented, false);

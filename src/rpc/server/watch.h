@@ -19,7 +19,6 @@ struct rpc__watch_pieces {
 struct rpc__watch_parts {
     struct rpc__watch_pieces pieces;
     size_t bytes;
-    size_t *total_bytes;       /* of all streams; NULL: nothing is collected */
     atomic_bool is_fragmented; /* the client has received a fragment, and not yet the last one */
 };
 
@@ -76,12 +75,10 @@ void rpc__watch_begin(struct rpc_watch *watch, struct rpc__stream *stream,
 /* Takes over a reference to `piece`. */
 void rpc__watch_pieces_add(struct rpc__watch_pieces *pieces, grpc_slice piece);
 
-/* Like the API's send(), for an answer that `is_part`. `total_bytes` counts what all streams have
- * collected. */
+/* Like the API's send(), for an answer that `is_part`. */
 MUST_USE enum status rpc__watch_parts_send(struct rpc_watch *watch,
                                            const struct watch_answer *answer,
-                                           const struct rpc__watch_pieces *pieces,
-                                           size_t *total_bytes);
+                                           const struct rpc__watch_pieces *pieces);
 void rpc__watch_parts_clear(struct rpc__watch_parts *parts);
 
 #endif

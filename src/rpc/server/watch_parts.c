@@ -14,14 +14,10 @@ static void truncate_pieces(struct rpc__watch_pieces *pieces, size_t count) {
 }
 
 void rpc__watch_parts_clear(struct rpc__watch_parts *parts) {
-    if (parts->total_bytes == NULL)
-        return;
     truncate_pieces(&parts->pieces, 1);
     free(parts->pieces.pieces);
-    *parts->total_bytes -= parts->bytes;
     parts->pieces = (struct rpc__watch_pieces){0};
     parts->bytes = 0;
-    parts->total_bytes = NULL;
 }
 
 /* Returns the bytes that were added. */
@@ -34,11 +30,13 @@ static size_t append(struct rpc__watch_pieces *to, const struct rpc__watch_piece
     return bytes;
 }
 
+/* The parts so far are counted already. There has to be room for another like this one. */
 static bool can_collect(struct rpc_watch *watch, const struct watch_answer *answer, size_t bytes) {
     struct rpc__watch_parts *parts = &watch->parts;
     size_t json_bytes = watch->is_http ? JSON_FACTOR * (parts->bytes + bytes) : 0;
     return !answer->wants_fragments && !atomic_load(&parts->is_fragmented) &&
-           rpc__stream_can_hold(watch->stream, *parts->total_bytes + bytes + json_bytes);
+           admission_has_room(rpc__stream_admission(watch->stream), ADMISSION_EVENTS,
+                              bytes + json_bytes);
 }
 
 static enum status send_collected(struct rpc_watch *watch, const struct watch_answer *answer) {
@@ -52,17 +50,14 @@ static enum status send_collected(struct rpc_watch *watch, const struct watch_an
 }
 
 enum status rpc__watch_parts_send(struct rpc_watch *watch, const struct watch_answer *answer,
-                                  const struct rpc__watch_pieces *pieces, size_t *total_bytes) {
+                                  const struct rpc__watch_pieces *pieces) {
     struct rpc__watch_parts *parts = &watch->parts;
-    if (parts->total_bytes == NULL) {
-        parts->total_bytes = total_bytes;
+    if (parts->pieces.count == 0)
         parts->pieces.count = 1;
-    }
     size_t count_before = parts->pieces.count;
     size_t bytes = append(&parts->pieces, pieces);
     if (answer->has_more && can_collect(watch, answer, bytes)) {
         parts->bytes += bytes;
-        *total_bytes += bytes;
         return STATUS_OK;
     }
     enum status status = send_collected(watch, answer);

@@ -9,10 +9,11 @@ size_t rpc__appended_bytes(const struct rpc_call *call, const struct kv_result *
     return counter.len;
 }
 
-/* A stream or a link sends a copy, which counts in `reply_bytes`. */
+/* A stream or a link sends a copy, which counts among the other responses. */
 static bool reserve(struct rpc_call *call, struct rpc__grant *grant, size_t bytes) {
     struct rpc_server *server = call->queue->server;
-    if (call->grpc == NULL && atomic_load(&server->reply_bytes) > rpc__budget_limit(server->budget))
+    if (call->grpc == NULL &&
+        admission_used(server->admission, ADMISSION_RESPONSES) > rpc__budget_limit(server->budget))
         return false;
     return rpc__grant_force(grant, bytes);
 }
@@ -20,7 +21,7 @@ static bool reserve(struct rpc_call *call, struct rpc__grant *grant, size_t byte
 void rpc__write_reply_send(struct rpc_call *call, struct rpc__answer answer,
                            const struct kv_result *results) {
     struct rpc__budget *budget = call->queue->server->budget;
-    struct rpc__grant *grant = rpc__grant_new(budget, rpc__client_slot(call));
+    struct rpc__grant *grant = rpc__grant_new(budget, call->client);
     struct rpc__reply_buffer buffer = {0};
     const grpc_slice head = answer.body;
     size_t bytes = GRPC_SLICE_LENGTH(head) + rpc__appended_bytes(call, results);

@@ -1,5 +1,5 @@
-/* The connections that were accepted, by descriptor: who received the most, and who was silent the
- * longest. One of the two is closed when memory or descriptors run short.
+/* The connections that were accepted, by descriptor: who has the most data stuck in gRPC, and who
+ * was silent the longest. One of the two is closed when memory or descriptors run short.
  *
  * A new descriptor is the lowest number that is free. So the number of a connection that is just
  * accepted tells how many descriptors are open, without counting them: clients have the numbers
@@ -13,6 +13,7 @@
 #include <grpc/support/alloc.h>
 #include <linux/tcp.h> /* glibc's own lacks the received bytes */
 #include <netinet/in.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,12 +37,31 @@
 
 #define LOGGED_EVERY_MS 10000
 
+/* A message explains this much traffic: it may have been JSON, and has headers and frames. */
+#define TRAFFIC_FACTOR 2
+#define TRAFFIC_BYTES_PER_MESSAGE 1024
+
+/* What earlier messages explain beyond their own traffic covers a request that is on its way. */
+#define CREDIT_BYTES_MAX ((int64_t)REQUEST_BYTES_MAX)
+
 /* By descriptor. A cookie names a socket for ever, so that a descriptor used again is noticed. */
 static struct {
-    _Atomic uint64_t cookie;     /* 0: none was accepted, or it is being closed */
-    _Atomic(const void *) owner; /* whom it was accepted for */
-    uint64_t received_bytes;     /* at the last mark; the guard's */
+    _Atomic uint64_t cookie;          /* 0: none was accepted, or it is being closed */
+    _Atomic(const void *) owner;      /* whom it was accepted for */
+    _Atomic uint64_t explained_bytes; /* by messages, since the last mark */
+    /* The guard's: which socket the last mark saw, its traffic, and how much was unexplained. */
+    uint64_t marked_cookie;
+    uint64_t received_bytes;
+    int64_t debt_bytes;
+    /* Under `charge_lock`: the socket that holds memory, which may have been closed since. */
+    uint64_t charged_cookie;
+    struct admission *admission; /* NULL: none does */
+    size_t charged_bytes;
 } connections[OPEN_FILES_MAX];
+
+static pthread_mutex_t charge_lock = PTHREAD_MUTEX_INITIALIZER;
+static atomic_size_t open_count;
+static atomic_size_t memory_limit; /* in connections like the newest */
 
 static atomic_size_t connections_end; /* above the highest descriptor ever accepted */
 
@@ -98,31 +118,84 @@ static uint16_t remote_port(int fd) {
     return ntohs(((const struct sockaddr_in *)&address)->sin_port);
 }
 
-/* ---- Who received the most ------------------------------------------------------------------- */
+/* ---- Memory ---------------------------------------------------------------------------------- */
+
+/* With the lock. */
+static void uncharge(size_t index) {
+    struct admission *admission = connections[index].admission;
+    if (admission == NULL)
+        return;
+    admission_give_back(admission, ADMISSION_CONNECTIONS, (admission_client)index,
+                        connections[index].charged_bytes);
+    admission_unref(admission);
+    connections[index].admission = NULL;
+    atomic_fetch_sub(&open_count, 1);
+}
+
+static void uncharge_now(size_t index) {
+    pthread_mutex_lock(&charge_lock);
+    uncharge(index);
+    pthread_mutex_unlock(&charge_lock);
+}
+
+void rpc__connections_sweep(void) {
+    size_t end = atomic_load(&connections_end);
+    for (size_t i = 0; i < end; i++) {
+        pthread_mutex_lock(&charge_lock);
+        if (connections[i].admission != NULL && cookie_of((int)i) != connections[i].charged_cookie)
+            uncharge(i);
+        pthread_mutex_unlock(&charge_lock);
+    }
+}
+
+admission_client rpc__connection_client(int fd) {
+    if (fd < 0)
+        return 0;
+    uint64_t cookie = atomic_load_explicit(&connections[fd].cookie, memory_order_relaxed);
+    return (admission_client)(cookie * ADMISSION_ACCOUNTS + (size_t)fd);
+}
+
+/* ---- Who has the most data stuck in gRPC ----------------------------------------------------- */
+
+void rpc__connection_delivered(admission_client client, size_t bytes) {
+    atomic_fetch_add_explicit(&connections[admission_account(client)].explained_bytes,
+                              TRAFFIC_FACTOR * bytes + TRAFFIC_BYTES_PER_MESSAGE,
+                              memory_order_relaxed);
+}
+
+/* Updates the debt of a connection, and returns what it has sent since the last mark. */
+static uint64_t mark(size_t index, int fd) {
+    uint64_t cookie = cookie_of(fd);
+    if (connections[index].marked_cookie != cookie) {
+        connections[index].marked_cookie = cookie;
+        connections[index].received_bytes = 0;
+        connections[index].debt_bytes = 0;
+    }
+    uint64_t total = info_of(fd).tcpi_bytes_received;
+    uint64_t bytes = total - least(total, connections[index].received_bytes);
+    int64_t debt = connections[index].debt_bytes + (int64_t)bytes -
+                   (int64_t)atomic_exchange(&connections[index].explained_bytes, 0);
+    connections[index].received_bytes += bytes;
+    connections[index].debt_bytes = debt < -CREDIT_BYTES_MAX ? -CREDIT_BYTES_MAX : debt;
+    return bytes;
+}
 
 size_t rpc__connections_mark(uint64_t *ret_bytes) {
     size_t most = 0;
-    bool is_most_a_nodes = true;
+    int64_t most_debt = 0;
     *ret_bytes = 0;
     size_t end = atomic_load(&connections_end);
     for (size_t i = 0; i < end; i++) {
         int fd = connection_open(i);
         if (fd < 0)
             continue;
-        bool is_nodes = atomic_load(&links_by_port[remote_port(fd)]) > 0;
-        uint64_t bytes = info_of(fd).tcpi_bytes_received;
+        uint64_t bytes = atomic_load(&links_by_port[remote_port(fd)]) > 0 ? 0 : mark(i, fd);
         close(fd);
-        /* Another one under this descriptor starts anew. */
-        uint64_t before = bytes < connections[i].received_bytes ? 0 : connections[i].received_bytes;
-        connections[i].received_bytes = bytes;
-        /* A node's may bring much, and must: it goes only when no client brought anything. */
-        bool is_more =
-            is_nodes == is_most_a_nodes ? bytes - before > *ret_bytes : !is_nodes && bytes > before;
-        if (!is_more)
+        if (bytes == 0 || connections[i].debt_bytes <= most_debt)
             continue;
         most = i;
-        is_most_a_nodes = is_nodes;
-        *ret_bytes = bytes - before;
+        most_debt = connections[i].debt_bytes;
+        *ret_bytes = bytes;
     }
     return most;
 }
@@ -197,9 +270,15 @@ static void close_silent(size_t index) {
     if (fd < 0)
         return;
     atomic_store(&connections[index].cookie, 0);
+    uncharge_now(index);
     shutdown(fd, SHUT_RDWR);
     close(fd);
     rpc__connections_closed();
+}
+
+static size_t connections_max(void) {
+    size_t by_memory = atomic_load(&memory_limit);
+    return least(atomic_load(&crowded_from), by_memory > 0 ? by_memory : SIZE_MAX);
 }
 
 /* True: connections were closed, and their descriptors come back at once. */
@@ -211,18 +290,18 @@ static bool make_room(void) {
     if (silent.count > 0)
         log_every(LOGGED_EVERY_MS, LOG_LEVEL_WARN,
                   "too many connections: those that were silent the longest are closed",
-                  log_u64("connections_max", atomic_load(&crowded_from)));
+                  log_u64("connections_max", connections_max()));
     return silent.count > 0;
 }
 
 /* ---- Coming in ------------------------------------------------------------------------------- */
 
-void rpc__connections_bound(size_t count) {
+void rpc__connections_bound(void) {
     struct rlimit files = {0};
     CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);
     size_t all = files.rlim_cur < OPEN_FILES_MAX ? (size_t)files.rlim_cur : OPEN_FILES_MAX;
     size_t kept = all / 4 < KEPT_MAX ? all / 4 : KEPT_MAX;
-    size_t end = count < all - kept ? count : all - kept;
+    size_t end = all - kept;
     atomic_store(&crowded_from, end);
     atomic_store(&full_from, end + kept / 4);
 }
@@ -232,14 +311,46 @@ static bool has_place(size_t index) {
     return index < atomic_load(&crowded_from) || make_room() || index < atomic_load(&full_from);
 }
 
+static void refuse(const char *reason) {
+    atomic_fetch_add(&refused_total, 1);
+    log_every(LOGGED_EVERY_MS, LOG_LEVEL_WARN, "connections are refused",
+              log_text("reason", reason), log_u64("connections_max", connections_max()));
+}
+
+static bool has_memory(const struct admission *admission, size_t bytes) {
+    return admission_has_room(admission, ADMISSION_CONNECTIONS, bytes);
+}
+
+bool rpc__connection_admit(struct admission *admission, int fd, bool has_tls) {
+    size_t index = (size_t)fd;
+    size_t bytes = has_tls ? ADMISSION_TLS_CONNECTION_BYTES : ADMISSION_CONNECTION_BYTES;
+    atomic_store(&memory_limit, admission_limit(admission, ADMISSION_CONNECTIONS) / bytes);
+    uncharge_now(index);
+    if (!has_memory(admission, bytes))
+        rpc__connections_sweep();
+    if (!has_memory(admission, bytes) && !make_room()) {
+        admission_count_refusal(admission, ADMISSION_CONNECTIONS);
+        refuse("they use all the memory that they may, and none is idle: raise MEMORY_MB");
+        return false;
+    }
+    admission_ref(admission);
+    admission_take(admission, ADMISSION_CONNECTIONS, (admission_client)index, bytes);
+    atomic_fetch_add(&open_count, 1);
+    pthread_mutex_lock(&charge_lock);
+    connections[index].charged_cookie = cookie_of(fd);
+    connections[index].admission = admission;
+    connections[index].charged_bytes = bytes;
+    pthread_mutex_unlock(&charge_lock);
+    return true;
+}
+
 bool rpc__connection_enter(const void *owner, int fd) {
     size_t index = (size_t)fd;
     if (!has_place(index)) {
-        atomic_fetch_add(&refused_total, 1);
-        log_every(LOGGED_EVERY_MS, LOG_LEVEL_WARN, "connections are refused",
-                  log_text("reason", "there are too many, and none is silent"));
+        refuse("no file descriptor is free, and no connection is idle: raise ulimit -n");
         return false;
     }
+    atomic_store(&connections[index].explained_bytes, 0);
     atomic_store(&connections[index].owner, owner);
     atomic_store(&connections[index].cookie, cookie_of(fd));
     atomic_store(&descriptors_by_port[remote_port(fd)], fd);
@@ -264,6 +375,7 @@ void rpc__connections_cut(const void *owner) {
     for (size_t i = 0; i < end; i++) {
         if (atomic_load(&connections[i].owner) != owner)
             continue;
+        uncharge_now(i);
         int fd = connection_open(i);
         if (fd < 0)
             continue;
@@ -284,6 +396,8 @@ void rpc__connection_keep(uint16_t port, bool is_kept) {
 }
 
 void rpc_connections_read(struct node_connections *ret_connections) {
-    *ret_connections = (struct node_connections){.closed_total = atomic_load(&closed_total),
+    *ret_connections = (struct node_connections){.open = atomic_load(&open_count),
+                                                 .limit = connections_max(),
+                                                 .closed_total = atomic_load(&closed_total),
                                                  .refused_total = atomic_load(&refused_total)};
 }

@@ -1,17 +1,25 @@
-/* The accepted connections of this process, and the limit on their descriptors. */
+/* The accepted connections of this process, and the limits on their descriptors and memory. */
 #ifndef PHALANX_RPC_TRANSPORT_CONNECTIONS_H
 #define PHALANX_RPC_TRANSPORT_CONNECTIONS_H
 
+#include "admission/admission.h"
 #include "rpc/rpc.h"
 
 #include <grpc/grpc.h>
 
-/* Clients have `count` descriptors at most, and leave a quarter of all there are, up to a bound, to
- * this process. */
-void rpc__connections_bound(size_t count);
+/* Clients leave a quarter of all descriptors, up to a bound, to this process. */
+void rpc__connections_bound(void);
 /* A connection was accepted for `owner`. False: there is no place for it, not even that of one that
  * was silent for a while. Any thread, like all of these. */
 MUST_USE bool rpc__connection_enter(const void *owner, int fd);
+/* Its protocol is known: take its memory. False: there is none, likewise. */
+MUST_USE bool rpc__connection_admit(struct admission *admission, int fd, bool has_tls);
+/* Give back the memory of those that have been closed, which gRPC does not report. */
+void rpc__connections_sweep(void);
+/* The client on a descriptor; 0 for -1. */
+admission_client rpc__connection_client(int fd);
+/* A message of this client has reached the server. */
+void rpc__connection_delivered(admission_client client, size_t bytes);
 /* The descriptor of the connection that brought a call; -1: unknown. gRPC may have closed it, and
  * another connection may have it. */
 int rpc__connection_of(grpc_call *call);
@@ -21,7 +29,8 @@ void rpc__connections_refused(void); /* one, for want of a descriptor */
 void rpc__connections_closed(void);  /* one that was silent, to make place for others */
 /* A link of another node goes to this port of its own: its connection is not closed for others. */
 void rpc__connection_keep(uint16_t port, bool is_kept);
-/* The connection that received the most since the last call, and how much. The guard's thread. */
+/* The client's connection that has sent the most beyond its delivered messages, and what it has sent
+ * since the last call; 0 bytes: there is none. The guard's thread. */
 size_t rpc__connections_mark(uint64_t *ret_bytes);
 void rpc__connection_shed(size_t index);
 

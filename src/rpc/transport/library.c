@@ -1,11 +1,10 @@
 /* The gRPC core as a library of this process. */
-#include "rpc/transport/connections.h"
+#include "rpc/rpc.h"
 #include "rpc/transport/grpc_release.h"
 
 #include <grpc/grpc.h>
 
 void rpc_init(void) {
-    rpc__connections_bound(OPEN_FILES_MAX);
     rpc__grpc_init();
 }
 

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/wire.h"
 #include "rpc/server/codec_json.h"
 
 static struct rpc_json *json;
@@ -84,11 +85,69 @@ static void whole_numbers_keep_every_digit(void **state) {
     assert_false(is_taken("{\"lease\":1234567890123456"));
 }
 
+#define TEXT_BYTES ((size_t)4 << 20)
+
+static void append(void *context, struct bytes text) {
+    wire_put(context, text.data, text.len);
+}
+
+/* `before`, 5,000 times `item`, and `after` are the JSON of a response; `more` is encoded. */
+static void expect_same_in_parts(const char *path, const char *before, const char *item,
+                                 const char *after, struct bytes more) {
+    static char memory[TEXT_BYTES];
+    char problem[RPC_JSON_PROBLEM_BYTES_MAX];
+    struct rpc_json_method method;
+    assert_true(rpc_json_find(json, path, &method));
+    method.request = method.response;
+    struct wire_writer text = wire_writer_of(memory, sizeof memory);
+    append(&text, bytes_of_text(before));
+    for (int i = 0; i < 5000; i++) {
+        append(&text, bytes_of_text(i > 0 ? "," : ""));
+        append(&text, bytes_of_text(item));
+    }
+    append(&text, bytes_of_text(after));
+    size_t len = 0, whole_len = 0, steps = 0;
+    uint8_t *data = rpc_json_read(json, &method, bytes_of(memory, text.len), &len, problem);
+    assert_non_null(data);
+    data = realloc(data, len + more.len);
+    memcpy(data + len, more.data, more.len);
+    const struct bytes message = bytes_of(data, len + more.len);
+
+    char *whole = rpc_json_write(json, &method, message, "", "", &whole_len);
+    text = wire_writer_of(memory, sizeof memory);
+    struct rpc_json_printer *printer =
+        rpc_json_printer_new(json, &method, message, (struct rpc_json_sink){&text, append});
+    for (size_t printed = 0; rpc_json_printer_step(printer) == STATUS_BUSY; printed = text.len)
+        steps += text.len - printed > 1000;
+    assert_true(steps >= 3);
+    assert_int_equal(text.len, whole_len);
+    assert_memory_equal(memory, whole, whole_len);
+    rpc_json_printer_free(printer);
+    free(whole);
+    free(data);
+}
+
+static void a_response_prints_the_same_in_parts(void **state) {
+    (void)state;
+    const char *item = "{\"key\":\"Zm9vYmFy\",\"version\":7}";
+    const struct bytes nothing = bytes_of_text("");
+    const struct bytes second_header_and_item = bytes_of_text("\x0a\x02\x20\x09\x12\x02\x20\x01");
+    expect_same_in_parts("/etcdserverpb.KV/Range", "{\"header\":{\"revision\":3},\"kvs\":[", item,
+                         "],\"count\":5000}", second_header_and_item);
+    expect_same_in_parts("/etcdserverpb.KV/Txn",
+                         "{\"succeeded\":true,\"responses\":[{\"response_put\":{}},"
+                         "{\"response_txn\":{\"responses\":[{\"response_range\":{\"kvs\":[",
+                         item, "],\"more\":true}}]}},{}]}", nothing);
+    expect_same_in_parts("/etcdserverpb.Lease/LeaseTimeToLive", "{\"ID\":1,\"keys\":[",
+                         "\"Zm9vYmFyYmF6\"", ",\"\"]}", nothing);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(bytes_are_base64),
         cmocka_unit_test(letters_beyond_ascii_are_no_base64),
         cmocka_unit_test(whole_numbers_keep_every_digit),
+        cmocka_unit_test(a_response_prints_the_same_in_parts),
     };
     return cmocka_run_group_tests(tests, load, unload);
 }

@@ -478,7 +478,7 @@ static void what_the_holder_does_not_take_is_refused(void **state) {
     assert_refused(call(GET, get_k()), GRPC_STATUS_UNAVAILABLE);
 }
 
-static void more_than_requests_max_are_refused(void **state) {
+static void beyond_requests_max_only_busy_clients_are_refused(void **state) {
     (void)state;
     enum { CLIENTS = 8 };
     static struct raw_call *calls[REQUESTS_MAX];
@@ -489,9 +489,14 @@ static void more_than_requests_max_are_refused(void **state) {
     for (size_t i = 0; i < REQUESTS_MAX; i++)
         calls[i] = raw_call_start(clients[i % CLIENTS], GET, get_k(), 600 * 1000);
     wait_until_held(REQUESTS_MAX);
-    assert_refused(call(GET, get_k()), GRPC_STATUS_RESOURCE_EXHAUSTED);
-    assert_refused(call(PUT, put_of(1, 1)), GRPC_STATUS_RESOURCE_EXHAUSTED);
+    struct raw_outcome other;
+    raw_call_finish(raw_call_start(clients[0], PUT, put_of(1, 1), 600 * 1000), &other);
+    assert_refused(other, GRPC_STATUS_RESOURCE_EXHAUSTED);
+    struct raw_call *bystander = raw_call_start(client, GET, get_k(), 600 * 1000);
+    wait_until_held(REQUESTS_MAX + 1);
     hold(false);
+    raw_call_finish(bystander, &other);
+    assert_int_equal(other.code, GRPC_STATUS_OK);
     for (size_t i = 0; i < REQUESTS_MAX; i++) {
         struct raw_outcome outcome;
         raw_call_finish(calls[i], &outcome);
@@ -792,17 +797,16 @@ static void a_watch_of_nobody_says_so(void **state) {
     close_watch(watch);
 }
 
-/* A quarter of the memory is for streams. */
 static void as_many_watches_as_there_is_memory_for(void **state) {
     (void)state;
-    size_t others = server->memory_bytes / 4 / RPC__STREAM_BYTES - 1;
-    atomic_fetch_add(&server->streams, others);
+    size_t others = admission_limit(server->admission, ADMISSION_STREAMS) - ADMISSION_STREAM_BYTES;
+    admission_take(server->admission, ADMISSION_STREAMS, 0, others);
     struct raw_stream *watch = open_watch("");
     (void)read_watch(watch);
     struct raw_outcome outcome;
     raw_stream_finish(open_watch(""), &outcome);
     assert_int_equal(outcome.code, GRPC_STATUS_RESOURCE_EXHAUSTED);
-    atomic_fetch_sub(&server->streams, others);
+    admission_give_back(server->admission, ADMISSION_STREAMS, 0, others);
     close_watch(watch);
 }
 
@@ -810,13 +814,13 @@ static void as_many_watches_as_there_is_memory_for(void **state) {
 static void watches_of_keys_need_memory_too(void **state) {
     (void)state;
     static const char *const paths[] = {"/phalanx.v1.KVService/Watch", "/etcdserverpb.Watch/Watch"};
-    size_t all = server->memory_bytes / 4 / RPC__STREAM_BYTES;
+    size_t all = admission_limit(server->admission, ADMISSION_STREAMS);
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         struct raw_outcome outcome;
-        atomic_fetch_add(&server->streams, all);
+        admission_take(server->admission, ADMISSION_STREAMS, 0, all);
         raw_stream_finish(raw_stream_open(client, paths[i]), &outcome);
         assert_int_equal(outcome.code, GRPC_STATUS_RESOURCE_EXHAUSTED);
-        atomic_fetch_sub(&server->streams, all);
+        admission_give_back(server->admission, ADMISSION_STREAMS, 0, all);
         raw_stream_finish(raw_stream_open(client, paths[i]), &outcome);
         assert_int_equal(outcome.code, GRPC_STATUS_UNIMPLEMENTED);
     }
@@ -927,7 +931,7 @@ int main(void) {
         SERVER_TEST(what_breaks_a_limit_is_invalid),
         SERVER_TEST(a_message_that_is_too_large_is_refused),
         SERVER_TEST(what_the_holder_does_not_take_is_refused),
-        SERVER_TEST(more_than_requests_max_are_refused),
+        SERVER_TEST(beyond_requests_max_only_busy_clients_are_refused),
         SERVER_TEST(a_cancelled_call_is_answered_without_harm),
         SERVER_TEST(a_call_whose_deadline_has_passed_is_answered_without_harm),
         SERVER_TEST(a_port_that_is_taken_is_busy),

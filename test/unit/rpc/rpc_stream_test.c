@@ -251,7 +251,7 @@ static void one_that_takes_nothing_can_be_cancelled(void **state) {
     rpc__stream_end(seen.stream, GRPC_STATUS_OK, NULL);
     rpc__stream_cancel(seen.stream, GRPC_STATUS_RESOURCE_EXHAUSTED, "too slow");
     wait_until(&seen.overs, 1);
-    assert_int_equal(atomic_load(&server->reply_bytes), 0);
+    assert_int_equal(admission_used(server->admission, ADMISSION_RESPONSES), 0);
     (void)read_and_finish(stream);
 }
 
