@@ -3,6 +3,7 @@
 #include "rpc/transport/credentials.h"
 #include "rpc/transport/grpc_release.h"
 #include "rpc/transport/listener.h"
+#include "rpc/transport/tls_failures.h"
 
 #include <grpc/grpc_posix.h>
 #include <sys/socket.h>
@@ -219,6 +220,8 @@ enum status rpc__ports_bind(struct rpc_server *server, const struct rpc_server_c
 /* On the listener's thread. */
 static void take_connection(void *context, enum rpc__protocol protocol, bool has_tls, int fd) {
     struct rpc__port *port = context;
+    if (!port->has_scheme[has_tls])
+        rpc__tls_report_scheme(fd, has_tls);
     if (!rpc__connection_admit(port->server->admission, fd, has_tls)) {
         close(fd);
         return;
