@@ -1,53 +1,96 @@
 #include "kv/lease_checks.h"
 
+#include "kv/range.h"
+
+#include <bsd/sys/queue.h>
+#include <bsd/sys/tree.h>
 #include <stdlib.h>
 
-#define CHECKS_MAX 128
+/* Some 4 MiB. A renewal that has paused continues from here in every run of the replica, so it is
+ * never the least recently used one, even if all requests in progress are such renewals. */
+#define CHECKS_MAX (2 * REQUESTS_MAX)
 
 struct checked {
+    RB_ENTRY(checked) node;
+    TAILQ_ENTRY(checked) use;
     int64_t lease;
-    int64_t auth_revision;
-    enum kv_permission_kind kind;
+    uint8_t digest[SHA256_BYTES];
     struct kv_place until;
-    size_t user_len;
-    uint8_t user[KEY_BYTES_MAX];
 };
 
 struct kv_lease_checks {
-    size_t added;
-    struct checked ring[CHECKS_MAX];
+    RB_HEAD(checked_tree, checked) tree;
+    TAILQ_HEAD(, checked) uses; /* the least recently used one first */
+    size_t count;
 };
 
-static struct checked *find(const struct kv_machine *m, const struct kv_lease_check *check) {
-    for (size_t i = 0; m->lease_checks && i < least(m->lease_checks->added, CHECKS_MAX); i++) {
-        struct checked *known = &m->lease_checks->ring[i];
-        if (known->lease == check->lease && known->kind == check->kind &&
-            known->auth_revision == m->auth.revision &&
-            bytes_equal(bytes_of(known->user, known->user_len), check->user))
-            return known;
-    }
-    return NULL;
+static int order(struct checked *a, struct checked *b) {
+    return a->lease != b->lease ? kv__order_numbers(a->lease, b->lease)
+                                : memcmp(a->digest, b->digest, sizeof a->digest);
 }
 
-struct kv_place kv__lease_checked_until(const struct kv_machine *m,
-                                        const struct kv_lease_check *check) {
-    const struct checked *known = find(m, check);
+RB_GENERATE_INTERNAL(checked_tree, checked, node, order, __attribute__((unused)) static)
+
+static struct checked checked_of(int64_t lease, const struct kv_span_set *permitted) {
+    struct checked checked = {.lease = lease};
+    memcpy(checked.digest, permitted->digest, sizeof checked.digest);
+    return checked;
+}
+
+static struct checked *find(struct kv_lease_checks *checks, struct checked like) {
+    struct checked *known = checks ? RB_FIND(checked_tree, &checks->tree, &like) : NULL;
+    if (known) {
+        TAILQ_REMOVE(&checks->uses, known, use);
+        TAILQ_INSERT_TAIL(&checks->uses, known, use);
+    }
+    return known;
+}
+
+static void forget_oldest(struct kv_lease_checks *checks) {
+    struct checked *oldest = TAILQ_FIRST(&checks->uses);
+    TAILQ_REMOVE(&checks->uses, oldest, use);
+    RB_REMOVE(checked_tree, &checks->tree, oldest);
+    checks->count--;
+    free(oldest);
+}
+
+static struct checked *add(struct kv_machine *m, struct checked like) {
+    if (!m->lease_checks) {
+        m->lease_checks = calloc(1, sizeof *m->lease_checks);
+        if (!m->lease_checks)
+            return NULL;
+        TAILQ_INIT(&m->lease_checks->uses);
+    }
+    struct kv_lease_checks *checks = m->lease_checks;
+    if (checks->count == CHECKS_MAX)
+        forget_oldest(checks);
+    struct checked *checked = malloc(sizeof *checked);
+    if (!checked)
+        return NULL;
+    *checked = like;
+    CHECK(!RB_INSERT(checked_tree, &checks->tree, checked));
+    TAILQ_INSERT_TAIL(&checks->uses, checked, use);
+    checks->count++;
+    return checked;
+}
+
+struct kv_place kv__lease_checked_until(struct kv_machine *m, int64_t lease,
+                                        const struct kv_span_set *permitted) {
+    const struct checked *known = find(m->lease_checks, checked_of(lease, permitted));
     return known ? known->until : (struct kv_place){0};
 }
 
-void kv__lease_note_checked(struct kv_machine *m, const struct kv_lease_check *check,
-                            struct kv_place until) {
-    if (!m->lease_checks)
-        m->lease_checks = calloc(1, sizeof *m->lease_checks);
-    if (!m->lease_checks || check->user.len > KEY_BYTES_MAX)
-        return;
-    struct checked *known = find(m, check);
+void kv__lease_note_checked(struct kv_machine *m, int64_t lease,
+                            const struct kv_span_set *permitted, struct kv_place until) {
+    struct checked *known = find(m->lease_checks, checked_of(lease, permitted));
     if (!known)
-        known = &m->lease_checks->ring[m->lease_checks->added++ % CHECKS_MAX];
-    *known = (struct checked){.lease = check->lease,
-                              .auth_revision = m->auth.revision,
-                              .kind = check->kind,
-                              .until = until,
-                              .user_len = check->user.len};
-    memcpy(known->user, check->user.data, check->user.len);
+        known = add(m, checked_of(lease, permitted));
+    if (known)
+        known->until = until;
+}
+
+void kv__lease_checks_free(struct kv_lease_checks *checks) {
+    while (checks && checks->count > 0)
+        forget_oldest(checks);
+    free(checks);
 }

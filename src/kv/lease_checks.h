@@ -1,25 +1,22 @@
-/* How far the keys of large leases are known to be permitted to a user.
+/* How far the keys of large leases are known to be permitted.
  *
  * To use a lease, a user needs the permission for all its keys. They are stored in the order in
- * which they were attached, so a check continues where the last one ended, until a user or role
- * changes. This only saves time: the result is that of a full check. */
+ * which they were attached, so a check continues where the last one with the same permissions
+ * ended. This only saves time: the result is that of a full check. */
 #ifndef PHALANX_KV_LEASE_CHECKS_H
 #define PHALANX_KV_LEASE_CHECKS_H
 
 #include "kv/machine.h"
+#include "kv/span_set.h"
 
-struct kv_lease_check {
-    struct bytes user;
-    int64_t lease;
-    enum kv_permission_kind kind;
-};
-
-/* All keys that were attached before this place are permitted. Zeros: nothing is known. */
-struct kv_place kv__lease_checked_until(const struct kv_machine *m,
-                                        const struct kv_lease_check *check);
+/* All keys that were attached before this place are in `permitted`. Zeros: nothing is known. */
+struct kv_place kv__lease_checked_until(struct kv_machine *m, int64_t lease,
+                                        const struct kv_span_set *permitted);
 
 /* Remembers such a place, if there is memory for it. */
-void kv__lease_note_checked(struct kv_machine *m, const struct kv_lease_check *check,
-                            struct kv_place until);
+void kv__lease_note_checked(struct kv_machine *m, int64_t lease,
+                            const struct kv_span_set *permitted, struct kv_place until);
+
+void kv__lease_checks_free(struct kv_lease_checks *checks);
 
 #endif

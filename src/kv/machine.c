@@ -2,6 +2,8 @@
 
 #include "base/mix.h"
 #include "base/plant.h"
+#include "kv/lease_checks.h"
+#include "kv/logins.h"
 #include "kv/range.h"
 #include "kv/task.h"
 
@@ -58,7 +60,8 @@ void kv_machine_free(struct kv_machine *m) {
     kv__memtable_free(m->view.frozen);
     free(m->items);
     free(m->counts);
-    free(m->lease_checks);
+    kv__lease_checks_free(m->lease_checks);
+    kv__logins_free(m->logins);
     kv__task_free(m->task);
     arena_close(&m->results);
     arena_close(&m->scratch);

@@ -32,6 +32,7 @@ struct kv_machine {
     uint64_t sessions_retired;            /* since this machine was made */
     struct kv_counts *counts;             /* NULL until the first is known */
     struct kv_lease_checks *lease_checks; /* likewise */
+    struct kv_logins *logins;             /* likewise */
     kv_range_reader *read_range;          /* for transactions on a pin; else NULL */
     /* Entries that are applied in steps (task.h). */
     struct kv_task *task;

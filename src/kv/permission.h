@@ -12,8 +12,8 @@ MUST_USE enum status kv__permission_check(struct kv_machine *m, const struct kv_
 
 /* How far the keys of a command's leases have been checked. Zeros: not at all. */
 struct kv_permission_progress {
-    size_t leases;        /* that are done, in the order in which the command names them */
-    struct kv_place next; /* of the one after those */
+    size_t leases;        /* of the command's puts, sorted by lease, those that are done */
+    struct kv_place next; /* in the lease of the next one */
 };
 
 /* The same for the command that is being applied. STATUS_BUSY: call it again after the pause. */

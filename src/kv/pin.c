@@ -1,4 +1,6 @@
 #include "kv/bookmark.h"
+#include "kv/lease_checks.h"
+#include "kv/logins.h"
 #include "kv/permission.h"
 #include "kv/pin_internal.h"
 
@@ -18,7 +20,7 @@ bool kv_machine_try_read(struct kv_machine *m, const struct kv_request *request,
                          struct kv_response *ret_response) {
     m->view.stop_at_work = may_be_large(request) ? m->view.work + work_max : 0;
     if (request->operation == KV_LEASE_RENEW && m->step_work > 0)
-        m->pause_at_work = m->view.work + m->step_work;
+        m->pause_at_work = m->view.work + least(m->step_work, work_max);
     kv_machine_read(m, request, ret_response);
     m->pause_at_work = 0;
     bool is_done = !kv__view_is_exhausted(&m->view);
@@ -44,6 +46,7 @@ enum status kv_pin_new(struct kv_machine *m, const struct kv_request *request,
     pin->machine.auth = m->auth;
     pin->machine.is_paused = m->is_paused;
     pin->machine.flush.generation = m->flush.generation;
+    kv__login_share(m, request->caller.user, &pin->machine);
     if (request->operation == KV_RANGE)
         kv__counts_find(m, &request->range, &pin->known);
     enum status status = pin_view(&m->view, &pin->machine.view);
@@ -76,7 +79,8 @@ void kv_pin_free(struct kv_machine *m, struct kv_pin *pin) {
     arena_close(&pin->machine.results);
     arena_close(&pin->machine.scratch);
     free(pin->machine.items);
-    free(pin->machine.lease_checks);
+    kv__lease_checks_free(pin->machine.lease_checks);
+    kv__logins_free(pin->machine.logins);
     free(pin);
 }
 

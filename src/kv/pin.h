@@ -14,7 +14,7 @@ struct kv_pin;
 /* Like kv_machine_read(), but gives up after `work_max` (as KV_STEP_WORK counts; at least the bytes
  * returned). False: there is no response, and the read needs a pin.
  *
- * A renewal needs the right to all keys of its lease, and each call checks one step of them. Repeat
+ * A renewal needs the right to all keys of its lease, and each call checks some of them. Repeat
  * it while the response has STATUS_BUSY. */
 MUST_USE bool kv_machine_try_read(struct kv_machine *m, const struct kv_request *request,
                                   size_t work_max, struct kv_response *ret_response);

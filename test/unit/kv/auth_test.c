@@ -1,7 +1,8 @@
 /* Users and roles: who may do what, and how that is changed. */
 #include "kv/auth.h"
 
-#include "kv/pin.h"
+#include "kv/logins.h"
+#include "kv/pin_internal.h"
 #include "support/chance.h"
 #include "support/operations.h"
 
@@ -567,6 +568,106 @@ static void the_keys_of_leases_are_checked_in_steps(void **state) {
     assert_string_equal(say(applier_write(r, &request)), OK);
 }
 
+/* ---- The cost of a check --------------------------------------------------------------------- */
+
+/* Adjacent ranges from r/0000 on, in roles of ten. */
+static void give_ranges(struct applier *r, const char *user, int count) {
+    char role[16], key[16], end[16];
+    for (int i = 0; i < count; i++) {
+        snprintf(role, sizeof role, "many%d", i / 10);
+        snprintf(key, sizeof key, "r/%04d", i);
+        snprintf(end, sizeof end, "r/%04d", i + 1);
+        if (i % 10 == 0) {
+            (void)of_role(r, KV_ROLE_ADD, role, 0, "", ""); /* it may exist */
+            assert_string_equal(of_user(r, KV_USER_GRANT, user, role), OK);
+        }
+        assert_string_equal(of_role(r, KV_ROLE_GRANT, role, KV_READ_WRITE, key, end), OK);
+    }
+}
+
+static uint64_t work_to_read(struct applier *r, const char *user, const char *end) {
+    uint64_t before = kv_machine_work(r->machine);
+    assert_string_equal(read_as(r, as(r, user), "r/0000", end), OK);
+    return kv_machine_work(r->machine) - before;
+}
+
+static void a_check_costs_the_same_with_many_ranges_and_roles(void **state) {
+    struct applier *r = *state;
+    struct kv_login login;
+    give_ranges(r, "ann", 1);
+    give_ranges(r, "bob", 1500);
+    (void)work_to_read(r, "ann", "r/0001");
+    (void)work_to_read(r, "bob", "r/1500");
+    assert_int_equal(work_to_read(r, "bob", "r/1500"), work_to_read(r, "ann", "r/0001"));
+    assert_string_equal(read_as(r, as(r, "bob"), "r/0000", "r/1501"), DENIED);
+    assert_int_equal(kv__login_find(r->machine, bytes_of_text("bob"), &login), STATUS_OK);
+    assert_int_equal(login.rights->writable.count, 1);
+}
+
+static void users_with_the_same_roles_and_their_pins_share_rights(void **state) {
+    struct applier *r = *state;
+    struct kv_login ann, bob, pinned;
+    struct kv_pin *pin;
+    assert_string_equal(of_user(r, KV_USER_GRANT, "bob", "reader"), OK);
+    const struct kv_request request = {.operation = KV_RANGE, .caller = as(r, "bob")};
+    assert_int_equal(kv_pin_new(r->machine, &request, &pin), STATUS_OK);
+    assert_int_equal(kv__login_find(r->machine, bytes_of_text("ann"), &ann), STATUS_OK);
+    assert_int_equal(kv__login_find(r->machine, bytes_of_text("bob"), &bob), STATUS_OK);
+    assert_ptr_equal(ann.rights, bob.rights);
+    assert_string_equal(of_role(r, KV_ROLE_DELETE, "reader", 0, "", ""), OK);
+    assert_string_equal(read_as(r, as(r, "bob"), "w", ""), DENIED);
+    assert_int_equal(kv__login_find(&pin->machine, bytes_of_text("bob"), &pinned), STATUS_OK);
+    assert_int_equal(kv_machine_work(&pin->machine), 0);
+    assert_int_equal(pinned.rights->readable.count, 2);
+    kv_pin_free(r->machine, pin);
+}
+
+#define MANY_LEASES 300
+#define KEYS_EACH 3
+
+static void give_many_leases(struct applier *r) {
+    assert_string_equal(of_role(r, KV_ROLE_GRANT, "reader", KV_WRITE, "box/", "box0"), OK);
+    for (int lease = 1; lease <= MANY_LEASES; lease++) {
+        const struct kv_request grant = {.operation = KV_LEASE_GRANT,
+                                         .caller = as(r, "root"),
+                                         .lease = lease};
+        assert_string_equal(say(applier_write(r, &grant)), OK);
+        for (int i = 0; i < KEYS_EACH; i++) {
+            char key[32];
+            snprintf(key, sizeof key, "box/%d/%d", lease, i);
+            assert_string_equal(lease_put_as(r, "root", key, lease), OK);
+        }
+    }
+}
+
+/* Each call checks one key. Returns how many renewals have paused. */
+static int renew_all_once(struct applier *r) {
+    int paused = 0;
+    for (int lease = 1; lease <= MANY_LEASES; lease++) {
+        const struct kv_request request = {.operation = KV_LEASE_RENEW,
+                                           .caller = as(r, "ann"),
+                                           .lease = lease};
+        struct kv_response response;
+        assert_true(kv_machine_try_read(r->machine, &request, 1, &response));
+        assert_int_equal(response.problem, KV_PROBLEM_NONE);
+        paused += response.status == STATUS_BUSY;
+    }
+    return paused;
+}
+
+static void paused_renewals_keep_their_progress_beside_others_and_new_users(void **state) {
+    struct applier *r = *state;
+    give_many_leases(r);
+    applier_flush(r);
+    applier_use_steps(r, MIB);
+    for (int i = 0; i < KEYS_EACH; i++) {
+        const char name[] = {(char)('0' + i), 0};
+        assert_int_equal(renew_all_once(r), MANY_LEASES);
+        assert_string_equal(add_user(r, name), OK);
+    }
+    assert_int_equal(renew_all_once(r), 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_keys_of_leases_are_checked_in_steps, setup,
@@ -595,6 +696,9 @@ int main(void) {
         TEST(users_and_roles_survive_a_restart),
         TEST(a_user_sees_itself_only),
         TEST(permissions_cover_a_span_together),
+        TEST(a_check_costs_the_same_with_many_ranges_and_roles),
+        TEST(users_with_the_same_roles_and_their_pins_share_rights),
+        TEST(paused_renewals_keep_their_progress_beside_others_and_new_users),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
