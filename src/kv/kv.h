@@ -404,6 +404,12 @@ static inline bool kv_request_is_write(const struct kv_request *request) {
     return request->operation <= KV_SETTING;
 }
 
+/* Whether the work of a write depends on the data. */
+static inline bool kv_request_may_be_large(const struct kv_request *request) {
+    return request->operation == KV_LEASE_REVOKE ||
+           (request->operation == KV_TXN && request->may_be_large);
+}
+
 /* Whether the request frees disk space. A transaction that only deletes does too. */
 bool kv_request_is_freeing(const struct kv_request *request);
 
@@ -464,8 +470,6 @@ unsigned kv_format_of_version(const char *version);
 bool kv_command_is_freeing(struct bytes payload);
 /* Its request's `wall_at_ms`. */
 uint64_t kv_command_wall_at_ms(struct bytes payload);
-/* Whether it revokes this lease, or changes users or roles. */
-bool kv_command_may_prevent_renewal(struct bytes payload, int64_t lease);
 /* Whether it sets a setting of the cluster. */
 bool kv_command_is_setting(struct bytes payload);
 /* Whether it changes users or roles, or switches authentication. */
@@ -595,6 +599,14 @@ bool kv_machine_can_read(const struct kv_machine *m, const struct kv_request *re
 
 /* All the work that the machine has done. */
 uint64_t kv_machine_work(const struct kv_machine *m);
+
+/* The work that a write that kv_request_may_be_large() would take on the current state. Spends at
+ * most one step on it. KV_WORK_LARGE: its keys cannot be read in that step. */
+#define KV_WORK_LARGE SIZE_MAX
+size_t kv_machine_estimate(struct kv_machine *m, const struct kv_request *request);
+
+/* Like kv_command_revoked_lease(), but 0 if one step shows that its caller may not revoke it. */
+int64_t kv_machine_revoked_lease(struct kv_machine *m, struct bytes payload);
 
 /* Whether a permitted transaction would exceed its budget on the current state. */
 bool kv_machine_is_over_budget(struct kv_machine *m, const struct kv_request *request);

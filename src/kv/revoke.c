@@ -108,13 +108,17 @@ static enum status delete_keys(struct kv_revocation *r, struct kv_changes *chang
 
 /* ---- The command --------------------------------------------------------------------------- */
 
-bool kv_command_may_prevent_renewal(struct bytes payload, int64_t lease) {
+int64_t kv_machine_revoked_lease(struct kv_machine *m, struct bytes payload) {
     struct kv_command command;
-    if (kv__command_decode(payload, &command) != STATUS_OK)
-        return true;
-    const struct kv_request *request = &command.request;
-    return request->operation == KV_AUTH_CHANGE ||
-           (request->operation == KV_LEASE_REVOKE && request->lease == lease);
+    struct kv_response response = {0};
+    if (kv__command_decode(payload, &command) != STATUS_OK ||
+        command.request.operation != KV_LEASE_REVOKE)
+        return 0;
+    arena_clear(&m->scratch);
+    m->pause_at_work = m->view.work + KV_STEP_WORK;
+    enum status status = kv__permission_check(m, &command.request, &response);
+    m->pause_at_work = 0;
+    return status == STATUS_OK && response.problem != KV_PROBLEM_NONE ? 0 : command.request.lease;
 }
 
 /* STATUS_NOT_FOUND: the lease is gone, or was granted again since. */

@@ -67,10 +67,8 @@ static void resume_entry(struct replica *r) {
 
 static void apply_entry(struct replica *r, const struct raft_entry *entry) {
     struct kv_response response;
-    if (!step_machine(r, entry, &response)) {
-        r->paused_at_ms = r->now_ms;
+    if (!step_machine(r, entry, &response))
         return;
-    }
     if (entry->type == RAFT_ENTRY_CONFIGURATION) {
         r->has_new_members = true;
         replica__tell_members(r);

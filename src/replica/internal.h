@@ -52,7 +52,12 @@ struct replica {
     struct replica_requests pending; /* writes: until their entry is applied */
     struct replica_requests asking;  /* linearizable reads: until they have a read index */
     struct replica_requests reading; /* reads: until their read index is applied */
-    uint64_t earliest_deadline_ms;   /* no request expires before it */
+    /* Writes that may be large, until the leader proposes them (write_queue.c). */
+    struct replica_requests unmeasured;
+    struct replica_requests large_writes;
+    raft_index large_index;        /* of the last large write that was proposed */
+    uint64_t measuring_work;       /* that this run has spent on measuring them */
+    uint64_t earliest_deadline_ms; /* no request expires before it */
     /* A waiting request that the leader sent back is forwarded again then, the first of them. */
     uint64_t retry_ms;
     uint64_t read_token;    /* of the last read-index request */
@@ -102,10 +107,8 @@ struct replica {
     bool has_told_members;         /* the one that the state held at the start was reported */
 
     /* The state. */
-    raft_index commit_to;     /* apply up to here, as the last raft_ready() said */
-    uint64_t paused_at_ms;    /* when the entry that is being applied first paused */
-    raft_index stalled_index; /* entries up to here have waited long behind a large one */
-    bool is_pacing; /* committed entries wait only because large ones are applied in steps */
+    raft_index commit_to; /* apply up to here, as the last raft_ready() said */
+    bool is_pacing;       /* committed entries wait only because large ones are applied in steps */
     raft_index flushed_index;
     struct replica_flush flush;
     bool is_flush_stuck;     /* came back with STATUS_DISK_FULL */
@@ -178,6 +181,13 @@ MUST_USE enum status replica__propose(struct replica *r, const struct kv_request
 bool replica__is_known_to_all(const struct replica *r, const struct kv_request *request);
 uint64_t replica__logged_ms(const struct replica *r); /* of an entry that is made now */
 
+/* Proposes a client's write on the leader, or refuses it. True: it is the last entry now. */
+bool replica__write_propose(struct replica *r, struct replica_request *request);
+
+/* write_queue.c */
+void replica__write_queue_run(struct replica *r);
+bool replica__write_queue_has_work(const struct replica *r);
+
 /* read_leases.c */
 void replica__rules_load(struct replica *r); /* a setting was applied, or another state */
 void replica__entry_note(struct replica *r,
@@ -211,7 +221,7 @@ MUST_USE bool replica__leases_answer(struct replica *r, const struct kv_request 
                                      struct kv_response *response);
 /* Whether this is a renewal whose response has to wait until an entry is applied. */
 bool replica__renewal_waits(struct replica *r, const struct kv_request *request);
-/* Whether a confirmed read is a renewal that need not wait for the large entries before it. */
+/* Whether a confirmed read is a renewal that need not wait for the entries before it. */
 bool replica__renewal_overtakes(struct replica *r, const struct replica_request *request);
 /* If a transfer has just begun, checkpoint the leases. Before raft_ready(). */
 void replica__leases_hand_over(struct replica *r);

@@ -54,57 +54,73 @@ void replica__lease_applied(struct replica *r, raft_index index,
                                    .ttl_s = response->granted_ttl_s,
                                    .granted_index = index};
     enum status status = STATUS_OK;
-    if (lease.ttl_s > 0)
+    if (lease.ttl_s > 0) {
         status = take_lease(r, &lease);
-    else
+        r->leases.scanned_index = 0; /* its revocation may follow */
+    } else {
         leases_remove(&r->leases, lease.id);
+    }
     if (status != STATUS_OK)
         r->ports->fail(r->ports->context, status, index);
 }
 
 /* ---- Clients' requests ----------------------------------------------------------------------- */
 
+/* A new leader applies all that is committed before it looks at checkpoints. So their removal need
+ * not be applied here, where it may wait behind a large entry. */
 static bool is_being_renewed(const struct replica *r, const struct lease_timer *timer) {
-    return timer->checkpoint == LEASE_CHECKPOINT_OUTDATED ||
-           timer->removal_index > kv_machine_meta(r->machine)->applied_index;
+    return timer->checkpoint == LEASE_CHECKPOINT_OUTDATED || timer->removal_index > r->commit_to;
+}
+
+/* NULL: it is no renewal, or this node has no such lease. */
+static struct lease_timer *renewed_by(struct replica *r, const struct kv_request *request) {
+    bool is_renewal = request->operation == KV_LEASE_RENEW && replica_leads(r);
+    return is_renewal ? leases_find(&r->leases, request->lease) : NULL;
 }
 
 /* An expired lease is reported as gone only once its keys are: until then a new leader might keep
  * it. */
 bool replica__renewal_waits(struct replica *r, const struct kv_request *request) {
-    if (request->operation != KV_LEASE_RENEW || !replica_leads(r))
-        return false;
-    const struct lease_timer *timer = leases_find(&r->leases, request->lease);
-    return timer &&
-           (timer->is_ending || timer->ends_ms <= r->lease_ms || is_being_renewed(r, timer));
+    const struct lease_timer *timer = renewed_by(r, request);
+    return timer && (timer->is_ending || is_being_renewed(r, timer));
 }
 
-/* Clients give a lease up when its renewals get no response for its TTL. */
+static void scan_for_revocations(struct replica *r) {
+    raft_index *scanned = &r->leases.scanned_index;
+    if (*scanned < r->pending_log.first)
+        *scanned = r->pending_log.first - 1;
+    while (*scanned < raft_status(r->raft)->commit_index) {
+        const struct raft_entry *entry = &pending_at(&r->pending_log, ++*scanned)->entry;
+        int64_t lease = entry->type == RAFT_ENTRY_COMMAND
+                            ? kv_machine_revoked_lease(r->machine, entry->payload)
+                            : 0;
+        struct lease_timer *timer = lease != 0 ? leases_find(&r->leases, lease) : NULL;
+        if (timer)
+            timer->revocation_index = entry->index;
+    }
+}
+
+/* Clients give a lease up when its renewals get no response for its TTL. So a renewal waits for no
+ * entry but the revocation of its own lease, which a faster member may have applied already. No
+ * client has been told of an entry that this leader has not applied, so the users and keys of its
+ * state are new enough for the permission check. */
 bool replica__renewal_overtakes(struct replica *r, const struct replica_request *request) {
-    raft_index next = kv_machine_meta(r->machine)->applied_index + 1;
-    int64_t lease = request->request->lease;
-    if (!r->is_pacing || request->request->operation != KV_LEASE_RENEW || !replica_leads(r) ||
-        !leases_find(&r->leases, lease) || request->index > next + APPLY_ENTRIES_PER_STEP)
+    const struct lease_timer *timer = renewed_by(r, request->request);
+    if (!timer)
         return false;
-    do { /* the next entry may be partly applied, even if the read index is before it */
-        if (!pending_holds(&r->pending_log, next))
-            return false;
-        const struct raft_entry *entry = &pending_at(&r->pending_log, next)->entry;
-        if (entry->type == RAFT_ENTRY_COMMAND &&
-            kv_command_may_prevent_renewal(entry->payload, lease))
-            return false;
-    } while (++next <= request->index);
-    return true;
+    scan_for_revocations(r);
+    return timer->revocation_index <= kv_machine_meta(r->machine)->applied_index;
 }
 
 bool replica__leases_answer(struct replica *r, const struct kv_request *request,
                             struct kv_response *response) {
     if (!replica_leads(r))
         return false;
+    struct lease_timer *timer = renewed_by(r, request);
     if (response->status != STATUS_OK || !response->is_found)
         response->ttl_s = request->operation == KV_LEASE_RENEW ? 0 : -1;
     else if (request->operation == KV_LEASE_RENEW)
-        response->ttl_s = leases_renew(&r->leases, request->lease, r->lease_ms);
+        response->ttl_s = timer ? leases_renew(&r->leases, timer, r->lease_ms) : 0;
     else
         response->ttl_s = leases_left_s(&r->leases, request->lease, r->lease_ms);
     response->lease = request->lease;
@@ -146,7 +162,8 @@ static bool propose_checkpoints(struct replica *r, const struct checkpoints *lis
     if (replica__propose(r, &request, NULL) != STATUS_OK)
         return false;
     for (size_t i = 0; i < list->count; i++)
-        leases_checkpointed(&r->leases, list->timers[i], raft_status(r->raft)->last_index);
+        leases_checkpointed(&r->leases, list->timers[i], raft_status(r->raft)->last_index,
+                            r->lease_ms);
     r->checkpointed_at_ms = r->now_ms;
     return true;
 }
@@ -193,14 +210,26 @@ static void checkpoint_due(struct replica *r) {
 
 /* ---- Expiry ---------------------------------------------------------------------------------- */
 
+static void spare_renewed(struct replica *r, const struct replica_requests *list) {
+    const struct replica_request *request;
+    TAILQ_FOREACH (request, list, link) {
+        struct lease_timer *timer = renewed_by(r, request->request);
+        if (timer)
+            leases_spare(&r->leases, timer, r->lease_ms);
+    }
+}
+
 static void revoke_ended(struct replica *r) {
+    if (!leases_ended(&r->leases, r->lease_ms))
+        return;
+    spare_renewed(r, &r->asking);
+    spare_renewed(r, &r->reading);
     struct lease_timer *timer = leases_ended(&r->leases, r->lease_ms);
     for (size_t i = 0; i < REVOKED_AT_ONCE && timer; i++) {
         struct kv_request request = replica__own_command(r, KV_LEASE_REVOKE);
         request.lease = timer->id;
         request.lease_index = timer->granted_index;
-        bool is_spared = r->is_stopping || is_being_renewed(r, timer);
-        if (!is_spared && replica__propose(r, &request, NULL) == STATUS_OK)
+        if (!r->is_stopping && replica__propose(r, &request, NULL) == STATUS_OK)
             leases_end(&r->leases, timer);
         else
             leases_retry(&r->leases, timer, r->lease_ms + REVOKE_RETRY_MS);
@@ -222,8 +251,8 @@ void replica__leases_keep(struct replica *r) {
     checkpoint_due(r);
 }
 
-/* While there are leases, a run is due at every heartbeat, since no longer pause counts for
- * them. */
+/* While there are leases, a run is due at every heartbeat, since a long gap between runs does not
+ * count for them. */
 uint64_t replica__leases_deadline_ms(const struct replica *r) {
     const struct lease_timer *timer = leases_first(&r->leases);
     if (!timer || !keeps_leases(r))

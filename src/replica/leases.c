@@ -4,6 +4,9 @@
 
 #include <stdlib.h>
 
+/* After this time, the leader looks again whether a renewal is still waiting. */
+#define SPARE_MS 100
+
 static int id_order(struct lease_timer *a, struct lease_timer *b) {
     return (a->id > b->id) - (a->id < b->id);
 }
@@ -29,6 +32,7 @@ void leases_init(struct leases *leases) {
     RB_INIT(&leases->by_end);
     RB_INIT(&leases->by_due);
     leases->checkpoint_count = 0;
+    leases->scanned_index = 0;
 }
 
 void leases_clear(struct leases *leases) {
@@ -45,11 +49,6 @@ struct lease_timer *leases_find(struct leases *leases, int64_t id) {
     return RB_FIND(leases_by_id, &leases->by_id, &key);
 }
 
-/* A time that cannot come is as good as the end of all time. */
-static uint64_t end_of(const struct lease_timer *timer, uint64_t now_ms) {
-    return now_ms + (uint64_t)timer->ttl_s * 1000;
-}
-
 static void set_checkpoint(struct leases *leases, struct lease_timer *timer,
                            enum lease_checkpoint checkpoint, uint64_t due_at_ms) {
     leases->checkpoint_count -= timer->checkpoint == LEASE_CHECKPOINT_CURRENT;
@@ -63,21 +62,21 @@ static void set_checkpoint(struct leases *leases, struct lease_timer *timer,
 }
 
 /* Whole seconds let many leases share one entry. */
-static void plan_checkpoint(struct leases *leases, struct lease_timer *timer, bool is_renewed) {
-    uint64_t ttl_ms = (uint64_t)timer->ttl_s * 1000;
-    uint64_t idle_ms = is_renewed ? least(ttl_ms / 2, LEASE_IDLE_MS_MAX) : LEASE_IDLE_MS;
-    uint64_t due_at_ms = (timer->ends_ms - ttl_ms + idle_ms + 999) / 1000 * 1000;
+static void plan_checkpoint(struct leases *leases, struct lease_timer *timer, uint64_t at_ms) {
+    uint64_t due_at_ms = (at_ms + 999) / 1000 * 1000;
     set_checkpoint(leases, timer, LEASE_CHECKPOINT_NONE,
                    timer->ttl_s >= LEASE_LONG_TTL_S ? due_at_ms : UINT64_MAX);
 }
 
-void leases_checkpointed(struct leases *leases, struct lease_timer *timer, raft_index index) {
+/* After a removal, the next checkpoint leaves time for the renewal that asked for it. */
+void leases_checkpointed(struct leases *leases, struct lease_timer *timer, raft_index index,
+                         uint64_t now_ms) {
     if (timer->checkpoint != LEASE_CHECKPOINT_OUTDATED) {
         set_checkpoint(leases, timer, LEASE_CHECKPOINT_CURRENT, UINT64_MAX);
         return;
     }
     timer->removal_index = index;
-    plan_checkpoint(leases, timer, true);
+    plan_checkpoint(leases, timer, now_ms + REQUEST_WAIT_MS_MAX);
 }
 
 enum status leases_add(struct leases *leases, const struct kv_lease *lease, uint64_t now_ms,
@@ -95,7 +94,7 @@ enum status leases_add(struct leases *leases, const struct kv_lease *lease, uint
     if (lease->ends_at_ms != 0)
         set_checkpoint(leases, timer, LEASE_CHECKPOINT_CURRENT, UINT64_MAX);
     else
-        plan_checkpoint(leases, timer, false);
+        plan_checkpoint(leases, timer, now_ms + LEASE_IDLE_MS);
     CHECK(!RB_INSERT(leases_by_id, &leases->by_id, timer));
     CHECK(!RB_INSERT(leases_by_end, &leases->by_end, timer));
     return STATUS_OK;
@@ -121,16 +120,27 @@ static void move(struct leases *leases, struct lease_timer *timer, uint64_t ends
     CHECK(!RB_INSERT(leases_by_end, &leases->by_end, timer));
 }
 
-int64_t leases_renew(struct leases *leases, int64_t id, uint64_t now_ms) {
-    struct lease_timer *timer = leases_find(leases, id);
-    if (!timer || timer->is_ending || timer->ends_ms <= now_ms)
+int64_t leases_renew(struct leases *leases, struct lease_timer *timer, uint64_t now_ms) {
+    if (timer->is_ending)
         return 0;
-    move(leases, timer, end_of(timer, now_ms));
-    if (timer->checkpoint == LEASE_CHECKPOINT_NONE)
-        plan_checkpoint(leases, timer, true);
-    else if (!PLANTED(keep_checkpoint))
+    if (timer->checkpoint != LEASE_CHECKPOINT_NONE && !PLANTED(keep_checkpoint)) {
         set_checkpoint(leases, timer, LEASE_CHECKPOINT_OUTDATED, 0);
+        return 0;
+    }
+    uint64_t ttl_ms = (uint64_t)timer->ttl_s * 1000;
+    move(leases, timer, now_ms + ttl_ms);
+    timer->spared_until_ms = 0;
+    if (timer->checkpoint == LEASE_CHECKPOINT_NONE)
+        plan_checkpoint(leases, timer, now_ms + least(ttl_ms / 2, LEASE_IDLE_MS_MAX));
     return timer->ttl_s;
+}
+
+void leases_spare(struct leases *leases, struct lease_timer *timer, uint64_t now_ms) {
+    if (timer->is_ending || timer->ends_ms > now_ms)
+        return;
+    if (timer->spared_until_ms == 0)
+        timer->spared_until_ms = timer->ends_ms + LEASE_SPARED_MS_MAX;
+    move(leases, timer, least(now_ms + SPARE_MS, timer->spared_until_ms));
 }
 
 int64_t leases_left_s(struct leases *leases, int64_t id, uint64_t now_ms) {

@@ -2,6 +2,12 @@
 
 #include <stdlib.h>
 
+/* Beyond `bytes_max`, there is this much space for small entries, and as much again for the leader's
+ * own commands. So bulk writes delay neither a lock nor the renewal or expiry of a lease. */
+#define HEADROOM_BYTES (512 * KIB)
+#define SMALL_BYTES_MAX (4 * KIB)
+#define OWN_ENTRIES ((size_t)1024)
+
 enum status pending_init(struct pending_log *pending_log, raft_index last) {
     struct pending_entry *entries = calloc(UNAPPLIED_ENTRIES_MAX, sizeof *entries);
     if (!entries)
@@ -28,16 +34,29 @@ static size_t if_large(size_t entry_bytes) {
 }
 
 /* Two places stay free for entries that the engine makes itself: a no-op and a configuration. */
-bool pending_has_room_for(const struct pending_log *pending_log, size_t count,
-                          size_t payload_bytes) {
-    size_t large_bytes = pending_log->large_bytes + (count == 1 ? if_large(payload_bytes) : 0);
-    return pending_log->last + 1 - pending_log->first + count <= UNAPPLIED_ENTRIES_MAX - 2 &&
-           pending_log->payload_bytes + payload_bytes <=
-               pending_log->bytes_max + least(large_bytes, UNAPPLIED_LARGE_BYTES);
+static bool has_places(const struct pending_log *pending_log, size_t count) {
+    return pending_log->last + 1 - pending_log->first + count <= UNAPPLIED_ENTRIES_MAX - 2;
 }
 
-bool pending_has_room(const struct pending_log *pending_log, size_t payload_bytes) {
-    return pending_has_room_for(pending_log, 1, payload_bytes);
+static bool has_bytes(const struct pending_log *pending_log, size_t count, size_t payload_bytes,
+                      size_t headroom_bytes) {
+    size_t large_bytes = pending_log->large_bytes + (count == 1 ? if_large(payload_bytes) : 0);
+    return pending_log->payload_bytes + payload_bytes <=
+           pending_log->bytes_max + least(large_bytes, UNAPPLIED_LARGE_BYTES) + headroom_bytes;
+}
+
+bool pending_has_room_for(const struct pending_log *pending_log, size_t count,
+                          size_t payload_bytes) {
+    return has_places(pending_log, count) &&
+           has_bytes(pending_log, count, payload_bytes, 2 * HEADROOM_BYTES);
+}
+
+bool pending_has_room(const struct pending_log *pending_log, size_t payload_bytes, bool is_own) {
+    if (is_own)
+        return pending_has_room_for(pending_log, 1, payload_bytes);
+    return has_places(pending_log, 1 + OWN_ENTRIES) &&
+           has_bytes(pending_log, 1, payload_bytes,
+                     payload_bytes <= SMALL_BYTES_MAX ? HEADROOM_BYTES : 0);
 }
 
 static struct pending_entry *slot(struct pending_log *pending_log, raft_index index) {
@@ -52,6 +71,11 @@ void pending_push(struct pending_log *pending_log, const struct raft_entry *entr
     pending_log->last = entry->index;
     pending_log->payload_bytes += entry->payload.len;
     pending_log->large_bytes += if_large(entry->payload.len);
+}
+
+void pending_add_work(struct pending_log *pending_log, size_t work) {
+    pending_at(pending_log, pending_log->last)->work += work;
+    pending_log->work += work;
 }
 
 bool pending_holds(const struct pending_log *pending_log, raft_index index) {
@@ -81,6 +105,7 @@ void pending_pop(struct pending_log *pending_log) {
     struct pending_entry *first = pending_at(pending_log, pending_log->first);
     pending_log->payload_bytes -= first->entry.payload.len;
     pending_log->large_bytes -= if_large(first->entry.payload.len);
+    pending_log->work -= first->work;
     if (first->entry.payload.data)
         free(payload_of(first->entry.payload.data));
     pending_log->first++;
@@ -90,6 +115,7 @@ void pending_drop_last(struct pending_log *pending_log) {
     struct pending_entry *last = pending_at(pending_log, pending_log->last);
     pending_log->payload_bytes -= last->entry.payload.len;
     pending_log->large_bytes -= if_large(last->entry.payload.len);
+    pending_log->work -= last->work;
     pending_log->last--;
     if (!last->entry.payload.data)
         return;

@@ -15,6 +15,7 @@ struct pending_payload {
 struct pending_entry {
     struct raft_entry entry;         /* pending_log owns the payload */
     struct replica_request *request; /* NULL: no client waits, or none any more */
+    size_t work;                     /* of applying it, if the leader has estimated that */
 };
 
 struct pending_log {
@@ -24,6 +25,7 @@ struct pending_log {
     size_t payload_bytes;
     size_t large_bytes;             /* of those, in entries above USUAL_ENTRY_BYTES_MAX */
     size_t bytes_max;               /* limit of payload_bytes; UNAPPLIED_BYTES_MAX by default */
+    size_t work;                    /* of all entries */
     struct pending_payload *doomed; /* truncated, but the log writer may still read them */
 };
 
@@ -31,8 +33,10 @@ struct pending_log {
 MUST_USE enum status pending_init(struct pending_log *pending_log, raft_index last);
 void pending_close(struct pending_log *pending_log);
 
-/* Whether one more payload of this size fits; or `count` of them with this many bytes in all. */
-bool pending_has_room(const struct pending_log *pending_log, size_t payload_bytes);
+/* Whether the leader may propose a payload of this size. Small ones still fit when larger ones have
+ * reached `bytes_max`, and its own commands when those of clients no longer do. */
+bool pending_has_room(const struct pending_log *pending_log, size_t payload_bytes, bool is_own);
+/* Whether `count` entries with this many bytes in all fit. */
 bool pending_has_room_for(const struct pending_log *pending_log, size_t count,
                           size_t payload_bytes);
 
@@ -43,6 +47,9 @@ void pending_payload_free(uint8_t *data);
 /* Append an entry. Takes ownership of its payload, which is from pending_payload_new() or NULL. */
 void pending_push(struct pending_log *pending_log, const struct raft_entry *entry,
                   struct replica_request *request);
+
+/* Notes the work of the newest entry. */
+void pending_add_work(struct pending_log *pending_log, size_t work);
 
 /* The entry at an index that is held. */
 struct pending_entry *pending_at(struct pending_log *pending_log, raft_index index);

@@ -33,6 +33,8 @@ static void init_fields(struct replica *r, const struct replica_config *config) 
     TAILQ_INIT(&r->pending);
     TAILQ_INIT(&r->asking);
     TAILQ_INIT(&r->reading);
+    TAILQ_INIT(&r->unmeasured);
+    TAILQ_INIT(&r->large_writes);
     TAILQ_INIT(&r->snapshots);
     TAILQ_INIT(&r->histories);
     TAILQ_INIT(&r->catch_ups);
@@ -190,11 +192,12 @@ static bool is_caught_up(const struct replica *r) {
     return kv_machine_meta(r->machine)->applied_index >= r->commit_to;
 }
 
-/* A new leader is ready once it has committed an entry of its term and applied everything before
- * it. Only then does it know the last logged time, which its own clock continues. */
+/* A new leader is ready once it has applied an entry of its term. Only then does it know the last
+ * logged time, which its own clock continues. Later entries may wait: under load some always do. */
 static void become_ready(struct replica *r) {
     const struct raft_status *raft = raft_status(r->raft);
-    if (!raft->is_leader_ready || raft->term == r->ready_term || !is_caught_up(r))
+    if (!raft->is_leader_ready || raft->term == r->ready_term ||
+        kv_machine_meta(r->machine)->applied_term != raft->term)
         return;
     r->ready_term = raft->term;
     r->logged_ms = kv_machine_meta(r->machine)->logged_ms;
@@ -210,15 +213,14 @@ static void advance_logged_time(struct replica *r, uint64_t passed_ms) {
         passed_ms < timeout_ms || PLANTED(clock_without_leader) ? passed_ms : timeout_ms;
 }
 
-/* A leader runs at every heartbeat, unless it was suspended or busy. Clients may have renewed their
- * leases meanwhile, and this has to count before any of them ends. The same holds while renewals
- * wait behind a large entry. */
+/* A longer gap between two runs means that the process was suspended. Clients may have sent
+ * renewals meanwhile that have not been read yet, so the rest of it does not count for leases. */
+#define LEASE_GAP_MS_MAX 500
+
 static void advance_lease_time(struct replica *r, uint64_t passed_ms) {
     uint64_t heartbeat_ms = r->config.raft.heartbeat_ms;
-    if (kv_machine_is_applying(r->machine) && r->now_ms >= r->paused_at_ms + heartbeat_ms)
-        r->stalled_index = r->commit_to;
-    if (kv_machine_meta(r->machine)->applied_index >= r->stalled_index)
-        r->lease_ms += passed_ms < heartbeat_ms ? passed_ms : heartbeat_ms;
+    r->lease_ms +=
+        least(passed_ms, heartbeat_ms > LEASE_GAP_MS_MAX ? heartbeat_ms : LEASE_GAP_MS_MAX);
 }
 
 /* Whether requests can proceed: this node is a ready leader, or knows another leader. */
@@ -278,6 +280,7 @@ void replica_run(struct replica *r, uint64_t now_ms, struct replica_events *even
     advance_logged_time(r, now_ms - r->now_ms);
     advance_lease_time(r, now_ms - r->now_ms);
     r->now_ms = now_ms;
+    r->measuring_work = 0;
     if (!r->has_told_members) {
         replica__tell_members(r);
         replica__tell_auth(r);
@@ -289,12 +292,13 @@ void replica_run(struct replica *r, uint64_t now_ms, struct replica_events *even
     tell_fitness(r);
     fire_timers(r);
     replica__leases_hand_over(r);
+    replica__write_queue_run(r);
     take_ready(r);
     replica__apply(r);
     watch_leader(r);
-    replica__leases_keep(r);
     replica__housekeep(r);
     replica__reads_answer(r);
+    replica__leases_keep(r);
     if (replica__gate_opens(r))
         step_all(r, &r->gate.events);
     replica__waiting_answer(r);
@@ -312,7 +316,7 @@ void replica_run(struct replica *r, uint64_t now_ms, struct replica_events *even
  * request. That leaves work to do at once. */
 static bool has_work_at_once(const struct replica *r) {
     return raft_has_work(r->raft) || replica__has_more_to_apply(r) || r->lost_count > 0 ||
-           r->has_found;
+           r->has_found || replica__write_queue_has_work(r);
 }
 
 uint64_t replica_deadline_ms(const struct replica *r) {

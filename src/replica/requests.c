@@ -6,6 +6,8 @@
 /* An index that no entry has. */
 #define NEVER UINT64_MAX
 
+#define QUEUED_TOO_LONG "the deadline passed while earlier large writes were applied"
+
 static raft_index lowest(raft_index a, raft_index b) {
     return a < b ? a : b;
 }
@@ -36,7 +38,8 @@ static void refuse(struct replica *r, struct replica_request *request, enum stat
 static uint64_t expires_at_ms(const struct replica *r, const struct replica_requests *list,
                               const struct replica_request *request) {
     bool is_committed = list == &r->pending && request->index <= r->commit_to;
-    return request->deadline_ms - (is_committed ? 0 : request->apply_ms);
+    bool is_queued = list == &r->unmeasured || list == &r->large_writes;
+    return request->deadline_ms - (is_committed || is_queued ? 0 : request->apply_ms);
 }
 
 static void enlist(struct replica *r, struct replica_requests *list,
@@ -96,7 +99,7 @@ enum status replica__propose(struct replica *r, const struct kv_request *wanted,
     proposed.has_budget = gets_budget(r, wanted);
     proposed.wall_at_ms = replica_all_support(r, KV_FORMAT_2_2) ? r->wall_at_ms : 0;
     size_t size = kv_command_size(command);
-    if (!pending_has_room(&r->pending_log, size))
+    if (!pending_has_room(&r->pending_log, size, request == NULL))
         return STATUS_OVERLOAD;
     uint8_t *payload = pending_payload_new(size);
     if (!payload)
@@ -168,27 +171,26 @@ static bool waits_for_versions(const struct replica *r, const struct kv_request 
            request->txn.len > REQUEST_BYTES_MAX;
 }
 
-static void write_request(struct replica *r, struct replica_request *request) {
-    if (is_leader(r) && waits_for_versions(r, request->request)) {
-        enlist(r, &r->waiting, request);
-        return;
-    }
-    if (is_leader(r) && !replica__is_known_to_all(r, request->request)) {
+/* False: the leader has no objection. */
+static bool leader_refuses(struct replica *r, struct replica_request *request) {
+    if (!replica__is_known_to_all(r, request->request))
         refuse(r, request, STATUS_UNSUPPORTED,
                "a member runs an older version that does not know this: upgrade all members first");
-        return;
-    }
-    if (is_leader(r) && !replica__disk_takes(r, request->request)) {
+    else if (!replica__disk_takes(r, request->request))
         refuse(r, request, STATUS_DISK_FULL, "the disk is nearly full");
-        return;
-    }
-    if (is_leader(r) && is_over_budget(r, request->request)) {
+    else if (is_over_budget(r, request->request))
         reply(r, request,
               (struct kv_response){.status = STATUS_PRECONDITION,
                                    .problem = KV_PROBLEM_TOO_MANY_KEYS,
                                    .is_not_applied = true});
-        return;
-    }
+    else
+        return false;
+    return true;
+}
+
+bool replica__write_propose(struct replica *r, struct replica_request *request) {
+    if (is_leader(r) && leader_refuses(r, request))
+        return false;
     enum status status = replica__propose(r, request->request, request);
     if (status == STATUS_OK) {
         r->status.proposals_total++;
@@ -199,6 +201,18 @@ static void write_request(struct replica *r, struct replica_request *request) {
         enlist(r, &r->waiting, request); /* until leadership is transferred */
     } else {
         refuse(r, request, STATUS_OVERLOAD, "too many writes are not yet committed");
+    }
+    return status == STATUS_OK;
+}
+
+static void write_request(struct replica *r, struct replica_request *request) {
+    if (is_leader(r) && waits_for_versions(r, request->request)) {
+        enlist(r, &r->waiting, request);
+    } else if (is_leader(r) && kv_request_may_be_large(request->request)) {
+        enlist(r, &r->unmeasured, request);
+        replica__write_queue_run(r);
+    } else {
+        (void)replica__write_propose(r, request); /* it is dealt with either way */
     }
 }
 
@@ -447,13 +461,13 @@ static void take_expired(struct replica *r, struct replica_requests *list,
     }
 }
 
-static void expire_waiting(struct replica *r) {
+static void expire_waiting(struct replica *r, struct replica_requests *list, const char *detail) {
     struct replica_requests expired;
-    take_expired(r, &r->waiting, &expired);
+    take_expired(r, list, &expired);
     struct replica_request *request;
     while ((request = TAILQ_FIRST(&expired))) {
         TAILQ_REMOVE(&expired, request, link);
-        refuse(r, request, STATUS_UNAVAILABLE, "no leader within the deadline");
+        refuse(r, request, STATUS_UNAVAILABLE, detail);
     }
 }
 
@@ -483,7 +497,9 @@ void replica__requests_expire(struct replica *r) {
     if (r->now_ms < r->earliest_deadline_ms)
         return;
     r->earliest_deadline_ms = UINT64_MAX;
-    expire_waiting(r);
+    expire_waiting(r, &r->waiting, "no leader within the deadline");
+    expire_waiting(r, &r->unmeasured, QUEUED_TOO_LONG);
+    expire_waiting(r, &r->large_writes, QUEUED_TOO_LONG);
     expire_pending(r);
     expire_reads(r, &r->asking);
     expire_reads(r, &r->reading);
@@ -491,7 +507,7 @@ void replica__requests_expire(struct replica *r) {
 
 bool replica__requests_is_idle(const struct replica *r) {
     return TAILQ_EMPTY(&r->waiting) && TAILQ_EMPTY(&r->pending) && TAILQ_EMPTY(&r->asking) &&
-           TAILQ_EMPTY(&r->reading);
+           TAILQ_EMPTY(&r->reading) && TAILQ_EMPTY(&r->unmeasured) && TAILQ_EMPTY(&r->large_writes);
 }
 
 /* Pending writes may still be applied after the next start. */

@@ -13,6 +13,7 @@
 #define KEYS 50
 #define LARGE_LEASE 1
 #define OTHER_LEASE 2
+#define THIRD_LEASE 3
 
 static struct world_client *ask_lease(struct world *w, enum kv_operation operation, int64_t lease,
                                       int64_t ttl_s) {
@@ -75,14 +76,24 @@ static void pass_time(struct world *w, uint64_t ms) {
         world_run(w);
 }
 
-static void other_leases_are_renewed_and_do_not_run_down(void **state) {
+static int64_t renew(struct world *w, int64_t lease) {
+    const struct world_client *renewal = ask_lease(w, KV_LEASE_RENEW, lease, 0);
+    world_run(w);
+    world_log_syncs(w);
+    world_run(w);
+    assert_true(renewal->is_answered);
+    return renewal->response.ttl_s;
+}
+
+static void other_leases_are_renewed_meanwhile(void **state) {
     (void)state;
     struct world *w = given_a_large_lease(1);
     const struct world_client *revocation = given_a_stalled_revocation(w);
-    const struct world_client *renewal = ask_lease(w, KV_LEASE_RENEW, OTHER_LEASE, 0);
     const struct world_client *too_late = ask_lease(w, KV_LEASE_RENEW, LARGE_LEASE, 0);
-    pass_time(w, 10000);
-    assert_int_equal(renewal->response.ttl_s, 2);
+    for (int i = 0; i < 10; i++) {
+        assert_int_equal(renew(w, OTHER_LEASE), 2);
+        pass_time(w, 1000);
+    }
     assert_false(too_late->is_answered);
     assert_true(w->status.is_ready);
     world_settle(w);
@@ -90,10 +101,143 @@ static void other_leases_are_renewed_and_do_not_run_down(void **state) {
     assert_true(too_late->is_answered);
     assert_int_equal(too_late->response.ttl_s, 0);
     assert_int_equal(meta_of(w)->lease_count, 1);
-    world_elapse_with(w, 2100, 0);
+    world_elapse_with(w, 1100, 0);
     assert_int_equal(meta_of(w)->lease_count, 0);
     world_free(w);
 }
+
+static void an_abandoned_lease_expires_right_after_it(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(1);
+    (void)given_a_stalled_revocation(w);
+    pass_time(w, 2100);
+    world_settle(w);
+    assert_int_equal(meta_of(w)->lease_count, 0);
+    world_free(w);
+}
+
+static void a_renewal_removes_its_checkpoint_meanwhile(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(1);
+    replica_set_format(w->replica, KV_FORMAT_2_2, true);
+    (void)ask_lease(w, KV_LEASE_GRANT, THIRD_LEASE, 60);
+    world_elapse_with(w, 7000, 0);
+    assert_int_equal(w->replica->leases.checkpoint_count, 2);
+    (void)given_a_stalled_revocation(w);
+    assert_int_equal(renew(w, THIRD_LEASE), 60);
+    world_power_off(w);
+    world_lead(w);
+    world_settle(w);
+    assert_int_equal(leases_left_s(&w->replica->leases, THIRD_LEASE, w->replica->lease_ms), 59);
+    world_free(w);
+}
+
+static void a_renewal_passes_many_writes_and_a_change_of_users(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(1);
+    (void)given_a_stalled_revocation(w);
+    const struct kv_request add = {.operation = KV_AUTH_CHANGE,
+                                   .auth = {.change = KV_USER_ADD, .user = bytes_of_text("ann")}};
+    (void)world_ask(w, &add, REQUEST_WAIT_MS_MAX);
+    for (size_t i = 0; i < APPLY_ENTRIES_PER_STEP + 10; i++)
+        (void)world_put(w, "k", "v");
+    while (world_raft(w)->commit_index < world_raft(w)->last_index ||
+           !STAILQ_EMPTY(&w->event_queue)) {
+        world_log_syncs(w);
+        world_run(w);
+    }
+    assert_int_equal(renew(w, OTHER_LEASE), 2);
+    world_free(w);
+}
+
+/* ---- The queue of large writes --------------------------------------------------------------- */
+
+#define COMPARES_COUNT 200
+
+/* Transactions that compare all keys, and take some ten runs each. */
+static struct world_client *ask_large_compares(struct world *w) {
+    static uint8_t data[64];
+    const struct kv_compare all[] = {{.span = {kv_smallest_key(), kv_smallest_key()},
+                                      .target = KV_COMPARE_VERSION,
+                                      .relation = KV_GREATER}};
+    const struct kv_op put[] = {a_put("0", "v")};
+    const struct kv_txn txn = {COMPARES(all), SUCCESS(put)};
+    const struct kv_request request = {.operation = KV_TXN,
+                                       .txn = bytes_of(data, kv_txn_size(&txn)),
+                                       .may_be_large = true};
+    struct world_client *client = NULL;
+    kv_txn_encode(&txn, data, request.txn.len);
+    w->replica->machine->step_work = KEYS * KV_RECORD_WORK / 10;
+    for (int i = 0; i < COMPARES_COUNT; i++) {
+        client = world_ask(w, &request, LARGE_WRITE_WAIT_MS_MAX);
+        client->replica.apply_ms = LARGE_WRITE_WAIT_MS_MAX - REQUEST_WAIT_MS_MAX;
+    }
+    return client;
+}
+
+/* One run, so one step of a large entry. */
+static void run_once_after(struct world *w, uint64_t ms) {
+    w->now_ms += ms;
+    world_log_syncs(w);
+    replica_run(w->replica, w->now_ms, &w->event_queue);
+}
+
+/* Returns the milliseconds after which the lease of 2 s is gone. */
+static uint64_t expiry_beside_large_writes(uint64_t run_ms) {
+    struct world *w = given_a_large_lease(1);
+    uint64_t granted_at_ms = w->now_ms;
+    const struct world_client *last = ask_large_compares(w);
+    while (meta_of(w)->lease_count == 2 && !last->is_answered)
+        run_once_after(w, run_ms);
+    uint64_t expiry_ms = w->now_ms - granted_at_ms;
+    world_free(w);
+    return expiry_ms;
+}
+
+static void an_expiry_waits_for_one_large_write_at_most(void **state) {
+    (void)state;
+    assert_in_range(expiry_beside_large_writes(10), 2000, 2000 + 20 * 10);
+    assert_in_range(expiry_beside_large_writes(400), 2000, 2000 + 20 * 400);
+}
+
+static void small_writes_pass_large_ones_which_are_all_applied(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(1);
+    const struct world_client *last = ask_large_compares(w);
+    const struct world_client *put = world_put(w, "k", "v");
+    for (int i = 0; i < 20; i++)
+        run_once_after(w, 10);
+    assert_true(put->is_answered);
+    while (!last->is_answered)
+        run_once_after(w, 10);
+    assert_int_equal(last->response.status, STATUS_OK);
+    world_free(w);
+}
+
+static void queued_writes_go_to_the_next_leader(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(3);
+    const struct world_client *last = ask_large_compares(w);
+    world_run(w);
+    world_depose(w);
+    assert_int_equal(last->forwarded_to, 8);
+    world_free(w);
+}
+
+static void a_queued_write_that_misses_its_deadline_is_not_applied(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(1);
+    struct world_client *last = ask_large_compares(w);
+    last->replica.deadline_ms = w->now_ms + 100;
+    last->replica.apply_ms = 0;
+    for (int i = 0; i < 10; i++)
+        run_once_after(w, 10);
+    assert_int_equal(last->response.status, STATUS_UNAVAILABLE);
+    assert_true(last->response.is_not_applied);
+    world_free(w);
+}
+
+/* ---- Restarts, deadlines and formats --------------------------------------------------------- */
 
 static void a_restart_finishes_an_entry_that_was_flushed_in_part(void **state) {
     (void)state;
@@ -154,7 +298,14 @@ static void deletes_stay_limited_while_their_tombstones_might_fill_the_disk(void
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(other_leases_are_renewed_and_do_not_run_down),
+        cmocka_unit_test(other_leases_are_renewed_meanwhile),
+        cmocka_unit_test(an_abandoned_lease_expires_right_after_it),
+        cmocka_unit_test(a_renewal_removes_its_checkpoint_meanwhile),
+        cmocka_unit_test(a_renewal_passes_many_writes_and_a_change_of_users),
+        cmocka_unit_test(an_expiry_waits_for_one_large_write_at_most),
+        cmocka_unit_test(small_writes_pass_large_ones_which_are_all_applied),
+        cmocka_unit_test(queued_writes_go_to_the_next_leader),
+        cmocka_unit_test(a_queued_write_that_misses_its_deadline_is_not_applied),
         cmocka_unit_test(a_restart_finishes_an_entry_that_was_flushed_in_part),
         cmocka_unit_test(only_a_committed_write_waits_longer),
         cmocka_unit_test(a_budget_needs_all_members_to_support_it),

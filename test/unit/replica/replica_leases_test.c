@@ -221,6 +221,72 @@ static void a_renewal_waits_until_its_checkpoint_is_removed(void **state) {
     world_free(w);
 }
 
+/* The peers answer heartbeats, and acknowledge no entry. */
+static void elapse_without_commits(struct world *w, uint64_t ms) {
+    for (uint64_t passed_ms = 0; passed_ms < ms; passed_ms += 100) {
+        world_elapse(w, 100);
+        world_answer_heartbeat(w, 8);
+        world_settle(w);
+    }
+}
+
+static void a_renewal_that_times_out_renews_nothing(void **state) {
+    (void)state;
+    struct world *w = given_a_lease(3, 60);
+    world_elapse_with(w, 30000, 0);
+    const struct world_client *renewal = ask(w, KV_LEASE_RENEW, 0);
+    elapse_without_commits(w, 4500);
+    assert_int_equal(renewal->response.status, STATUS_TIMEOUT);
+    assert_int_equal(left_s(w), 25);
+    world_free(w);
+}
+
+static void it_does_not_expire_while_its_renewal_waits(void **state) {
+    (void)state;
+    struct world *w = given_a_lease(3, 60);
+    world_elapse_with(w, 59500, 0);
+    const struct world_client *renewal = ask(w, KV_LEASE_RENEW, 0);
+    elapse_without_commits(w, 3000);
+    world_agree(w, 0);
+    assert_int_equal(renewal->response.ttl_s, 60);
+    world_free(w);
+}
+
+static void waiting_renewals_delay_its_expiry_only_so_long(void **state) {
+    (void)state;
+    struct world *w = given_a_lease(3, 60);
+    world_elapse_with(w, 59500, 0);
+    for (uint64_t ms = 0; ms < 1000 + LEASE_SPARED_MS_MAX; ms += 1000) {
+        (void)ask(w, KV_LEASE_RENEW, 0);
+        elapse_without_commits(w, 1000);
+    }
+    world_agree(w, 0);
+    assert_false(has_lease(w));
+    world_free(w);
+}
+
+static void bulk_writes_leave_space_for_small_ones_and_for_expiries(void **state) {
+    (void)state;
+    static const uint8_t value[64 * KIB];
+    struct world *w = given_a_lease(3, 2);
+    struct kv_request put = {.operation = KV_PUT, .key = bytes_of_text("k")};
+    w->replica->pending_log.bytes_max = MIB;
+    for (size_t bytes = sizeof value; bytes > 0; bytes /= 2) {
+        const struct world_client *client;
+        size_t accepted = 0;
+        put.value = bytes_of(value, bytes);
+        do {
+            client = world_ask(w, &put, 4000);
+            world_run(w);
+            accepted += !client->is_answered;
+        } while (!client->is_answered);
+        assert_true(bytes != 2 * KIB || accepted > 100);
+    }
+    elapse_without_commits(w, 2100);
+    assert_true(leases_find(&w->replica->leases, LEASE)->is_ending);
+    world_free(w);
+}
+
 static void renewals_go_on_during_a_transfer_that_fails(void **state) {
     (void)state;
     struct world *w = given_a_lease(3, 2);
@@ -330,6 +396,10 @@ int main(void) {
         cmocka_unit_test(a_refused_renewal_does_not_count),
         cmocka_unit_test(transfers_pass_the_remaining_time_on),
         cmocka_unit_test(a_renewal_waits_until_its_checkpoint_is_removed),
+        cmocka_unit_test(a_renewal_that_times_out_renews_nothing),
+        cmocka_unit_test(it_does_not_expire_while_its_renewal_waits),
+        cmocka_unit_test(waiting_renewals_delay_its_expiry_only_so_long),
+        cmocka_unit_test(bulk_writes_leave_space_for_small_ones_and_for_expiries),
         cmocka_unit_test(renewals_go_on_during_a_transfer_that_fails),
         cmocka_unit_test(a_long_lease_keeps_its_remaining_time_over_a_crash),
         cmocka_unit_test(regular_renewals_write_nothing),

@@ -1,0 +1,100 @@
+/* The work that a write would take on the current state, found with a bounded look at its keys. */
+#include "kv/lease.h"
+#include "kv/range.h"
+#include "kv/txn.h"
+
+/* Records that a put or a delete reads and writes for one key. */
+#define CHANGE_RECORDS 8
+
+struct estimate {
+    struct kv_machine *m;
+    size_t change_work; /* beyond that of finding the keys */
+};
+
+static enum status add_change(void *context, struct bytes key) {
+    struct estimate *estimate = context;
+    estimate->change_work += CHANGE_RECORDS * (KV_RECORD_WORK + key.len);
+    return STATUS_OK;
+}
+
+static enum status add_delete(void *context, const struct kv_item *item) {
+    return add_change(context, item->key);
+}
+
+static enum status add_nothing(void *context, const struct kv_item *item) {
+    (void)context;
+    (void)item;
+    return STATUS_OK;
+}
+
+static enum status walk(struct estimate *estimate, struct kv_range range, kv_item_visit *visit) {
+    struct kv_machine *m = estimate->m;
+    int64_t revision = kv__range_revision(m, &range);
+    struct kv_walk keys = {.span = range.span,
+                           .revision = revision,
+                           .is_old = kv__walk_is_old(m, revision, m->meta.revision),
+                           .wants_values = !range.is_count_only};
+    if (kv__range_problem(m, range.revision) != KV_PROBLEM_NONE)
+        return STATUS_OK;
+    return kv__range_each(m, &keys, visit, estimate);
+}
+
+static struct kv_range range_of(struct kv_span span, bool wants_values) {
+    return (struct kv_range){.span = span, .is_count_only = !wants_values};
+}
+
+static enum status add_put(struct estimate *estimate, const struct kv_put *put) {
+    estimate->change_work += put->value.len;
+    enum status status = add_change(estimate, put->key);
+    if (put->keeps_value || put->wants_previous)
+        status = walk(estimate, range_of((struct kv_span){.key = put->key}, true), add_nothing);
+    return status;
+}
+
+static enum status add_txn(struct estimate *estimate, const struct kv_txn *txn);
+
+static enum status add_op(struct estimate *estimate, const struct kv_op *op) {
+    switch (op->kind) {
+    case KV_OP_RANGE: return walk(estimate, op->range, add_nothing);
+    case KV_OP_PUT: return add_put(estimate, &op->put);
+    case KV_OP_DELETE:
+        return walk(estimate, range_of(op->delete.span, op->delete.wants_previous), add_delete);
+    case KV_OP_TXN: return add_txn(estimate, &op->txn);
+    }
+    return STATUS_CORRUPT;
+}
+
+/* Both branches count, as the compares may have another result by the time it is applied. */
+static enum status add_txn(struct estimate *estimate, const struct kv_txn *txn) {
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < txn->compare_count && status == STATUS_OK; i++) {
+        const struct kv_compare *compare = &txn->compares[i];
+        status = walk(estimate, range_of(compare->span, compare->target == KV_COMPARE_VALUE),
+                      add_nothing);
+    }
+    for (size_t i = 0; i < txn->success_count && status == STATUS_OK; i++)
+        status = add_op(estimate, &txn->success[i]);
+    for (size_t i = 0; i < txn->failure_count && status == STATUS_OK; i++)
+        status = add_op(estimate, &txn->failure[i]);
+    return status;
+}
+
+static enum status add_request(struct estimate *estimate, const struct kv_request *request) {
+    struct kv_machine *m = estimate->m;
+    if (request->operation == KV_LEASE_REVOKE)
+        return kv__lease_each_key(m, request->lease, &(struct kv_place){0}, add_change, estimate);
+    struct kv_txn txn;
+    enum status status = kv__txn_decode(request->txn, &m->scratch, &txn);
+    return status == STATUS_OK ? add_txn(estimate, &txn) : status;
+}
+
+size_t kv_machine_estimate(struct kv_machine *m, const struct kv_request *request) {
+    struct estimate estimate = {.m = m};
+    uint64_t work_before = m->view.work;
+    CHECK(kv_request_may_be_large(request));
+    arena_clear(&m->scratch);
+    m->view.stop_at_work = work_before + (m->step_work > 0 ? m->step_work : KV_STEP_WORK);
+    enum status status = add_request(&estimate, request);
+    m->view.stop_at_work = 0;
+    return status == STATUS_OK ? m->view.work - work_before + estimate.change_work : KV_WORK_LARGE;
+}

@@ -1,0 +1,75 @@
+/* The leader proposes writes that may be large only as fast as they are applied. Entries are applied
+ * in order, so whatever is in the log delays every later write and the expiry of every lease. Here
+ * such writes delay only each other.
+ *
+ *     unmeasured --estimate--> small: proposed while the log holds less than BACKLOG_WORK_MAX
+ *                          \-> large_writes: proposed once the one before it is applied */
+#include "replica/internal.h"
+
+/* The estimated work of all unapplied entries, besides one large write. Less than a second. */
+#define BACKLOG_WORK_MAX (128 * KV_STEP_WORK)
+
+/* What one run spends on estimates. */
+#define MEASURING_WORK_MAX (8 * KV_STEP_WORK)
+
+/* The time that it has waited here does not count against the time that it has to be committed. */
+static struct replica_request *take_first(struct replica *r, struct replica_requests *list) {
+    struct replica_request *request = TAILQ_FIRST(list);
+    uint64_t commit_by_ms = least(r->now_ms + REQUEST_WAIT_MS_MAX, request->deadline_ms);
+    TAILQ_REMOVE(list, request, link);
+    request->apply_ms = least(request->apply_ms, request->deadline_ms - commit_by_ms);
+    return request;
+}
+
+static bool can_propose_large(const struct replica *r) {
+    return !TAILQ_EMPTY(&r->large_writes) && !pending_holds(&r->pending_log, r->large_index);
+}
+
+static bool can_measure(const struct replica *r) {
+    return !TAILQ_EMPTY(&r->unmeasured) && r->pending_log.work < BACKLOG_WORK_MAX;
+}
+
+static void propose_large(struct replica *r) {
+    while (can_propose_large(r))
+        if (replica__write_propose(r, take_first(r, &r->large_writes)))
+            r->large_index = r->pending_log.last;
+}
+
+static void measure_next(struct replica *r) {
+    struct replica_request *request = take_first(r, &r->unmeasured);
+    uint64_t work_before = kv_machine_work(r->machine);
+    size_t work = kv_machine_estimate(r->machine, request->request);
+    r->measuring_work += kv_machine_work(r->machine) - work_before;
+    if (work == KV_WORK_LARGE) {
+        TAILQ_INSERT_TAIL(&r->large_writes, request, link);
+        propose_large(r);
+    } else if (replica__write_propose(r, request)) {
+        pending_add_work(&r->pending_log, work);
+    }
+}
+
+/* They are forwarded or refused like new requests. */
+static void give_up(struct replica *r, struct replica_requests *list) {
+    while (!TAILQ_EMPTY(list))
+        replica__request(r, take_first(r, list));
+}
+
+static bool must_give_up(const struct replica *r) {
+    return r->is_stopping || raft_status(r->raft)->role != RAFT_LEADER;
+}
+
+/* A leader that is not ready does not have the state that the writes will meet. */
+void replica__write_queue_run(struct replica *r) {
+    if (must_give_up(r)) {
+        give_up(r, &r->large_writes);
+        give_up(r, &r->unmeasured);
+    } else if (replica_leads(r)) {
+        propose_large(r);
+        while (can_measure(r) && r->measuring_work < MEASURING_WORK_MAX)
+            measure_next(r);
+    }
+}
+
+bool replica__write_queue_has_work(const struct replica *r) {
+    return replica_leads(r) && (can_propose_large(r) || can_measure(r));
+}
