@@ -81,10 +81,9 @@ list() { # kind field...
         /^    }/ { for (i = 1; i <= n; i++) printf "%s%s", value[names[i]], i < n ? " " : "\n"; split("", value) }'
 }
 
-# Runs a command line on a machine, with the app's cluster key if it has one.
+# Runs a command line on a machine, where the CLI finds the cluster key in the environment.
 on_machine() { # machine command
-    fly ssh console --app "$app" --machine "$1" --quiet --command \
-        "sh -c 'test -z \"\$CLUSTER_KEY\" || export PHALANX_CLUSTER_KEY=\"\$CLUSTER_KEY\"; $2'" </dev/null
+    fly ssh console --app "$app" --machine "$1" --quiet --command "sh -c '$2'" </dev/null
 }
 
 # ---- Steps

@@ -90,7 +90,7 @@ def resolve_stack_trace(story, docker):
     build_id = re.search(r"Build ID: (\w+)", run("readelf", "-n", SYMBOLS / "phalanx-server.debug"))[1]
     expect(build_id in log, build_id, log)
     frames = run("sh", "-ec", "\n".join(manual.commands("Stack traces")), cwd=story.directory)
-    expect(re.search(r"main at cmd/server/main\.c:\d+", frames), frames, log)
+    expect(re.search(r"main at \S*cmd/server/main\.c:\d+", frames), frames, log)
     docker("rm", "--volumes", NAME)
 
 

@@ -144,6 +144,12 @@ def upgrade(node, is_patched):
     return node.attempt("kubeadm upgrade apply --config /etc/upgrade.yaml")
 
 
+def upgrade_to(node, image):
+    done = upgrade(node, is_patched=image != node.images["etcd"])
+    expect(done.returncode == 0, done.stdout, done.stderr)
+    expect_store(node, image)
+
+
 def start_node(story):
     """With the real etcd, for the manifests that lack the patch."""
     node = Node(story)
@@ -159,30 +165,23 @@ def kubeadm(story):
     story.say("init with the patch")
 
     image = node.write_patch("-next")
-    done = upgrade(node, is_patched=True)
-    expect(done.returncode == 0, done.stdout, done.stderr)
-    expect_store(node, image)
+    upgrade_to(node, image)
     story.say("upgrade with the patch")
 
     done = upgrade(node, is_patched=False)
-    expect(done.returncode != 0 and "rolled back" in done.stderr, done.stdout, done.stderr)
+    expect(done.returncode != 0 and "rolled the state back" in done.stderr, done.stdout, done.stderr)
     expect_store(node, image)
     expect(not list(node.folder.glob("var/lib/etcd/**/*.wal")), "etcd has started")
     story.say("upgrade without the patch: etcd exits, and kubeadm rolls back")
 
 
 def kubeadm_etcd(story):
-    """The control: without the patch the store is etcd, and adding the patch later must not hide its data."""
+    """The control: without the patch the store is etcd, and adding the patch later keeps its data."""
     node = start_node(story)
     node.init(is_patched=False)
     node.kubectl("create configmap kept --from-literal hello=world")
-    done = upgrade(node, is_patched=False)
-    expect(done.returncode == 0, done.stdout, done.stderr)
-    expect_store(node, node.images["etcd"])
+    upgrade_to(node, node.images["etcd"])
     story.say("init and upgrade without the patch")
 
-    node.write_patch()
-    done = upgrade(node, is_patched=True)
-    expect(done.returncode != 0 and "rolled back" in done.stderr, done.stdout, done.stderr)
-    expect_store(node, node.images["etcd"])
-    story.say("upgrade of etcd with the patch: Phalanx refuses the data, and kubeadm rolls back")
+    upgrade_to(node, node.write_patch())
+    story.say("upgrade of etcd with the patch: Phalanx converts the data")
