@@ -193,7 +193,18 @@ static bool is_revoked(X509_STORE_CTX *store, X509 *certificate) {
     return is_found;
 }
 
+/* OpenSSL alone does not count anyExtendedKeyUsage as a usage (RFC 5280, 4.2.1.12). */
+static int allow_any_usage(int is_valid, X509_STORE_CTX *store) {
+    return is_valid ||
+           (X509_STORE_CTX_get_error(store) == X509_V_ERR_INVALID_PURPOSE &&
+            (X509_get_extension_flags(X509_STORE_CTX_get_current_cert(store)) & EXFLAG_XKUSAGE) &&
+            (X509_get_extended_key_usage(X509_STORE_CTX_get_current_cert(store)) & XKU_ANYEKU));
+}
+
 static int check_chain(X509_STORE_CTX *store) {
+    /* An intermediate CA, or the certificate itself, may be the trust anchor. */
+    X509_STORE_CTX_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
+    X509_STORE_CTX_set_verify_cb(store, allow_any_usage);
     if (X509_verify_cert(store) != 1) {
         int error = X509_STORE_CTX_get_error(store);
         return error != X509_V_OK ? error : X509_V_ERR_UNSPECIFIED;
@@ -228,7 +239,7 @@ static const char *failure_of(int error, bool is_server) {
 static void explain_chain(X509_STORE_CTX *store, int error, bool is_server, char *ret_reason) {
     char subject[NAME_SHOWN_BYTES], issuer[NAME_SHOWN_BYTES];
     X509 *culprit = X509_STORE_CTX_get_current_cert(store);
-    if (culprit == NULL)
+    if (culprit == NULL || error == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN)
         culprit = X509_STORE_CTX_get0_cert(store);
     const char *failure = failure_of(error, is_server);
     snprintf(ret_reason, RPC__REASON_BYTES_MAX, "%s%.60s (issuer %s, subject %s)",
@@ -240,8 +251,6 @@ static void explain_chain(X509_STORE_CTX *store, int error, bool is_server, char
 
 int rpc__tls_verify(X509_STORE_CTX *store, const struct rpc__tls_rules *rules,
                     char ret_reason[static RPC__REASON_BYTES_MAX]) {
-    /* An intermediate CA, or the certificate itself, may be the trust anchor. */
-    X509_STORE_CTX_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
     int error = check_chain(store);
     if (error != X509_V_OK)
         explain_chain(store, error, rules->is_server, ret_reason);
