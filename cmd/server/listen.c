@@ -139,7 +139,6 @@ static void serve_http(struct server *s, size_t index) {
 static void make_gateway(struct server *s) {
     s->gateway = gateway_new(&(struct gateway_config){
         .server = s->rpc,
-        .memory_bytes = (size_t)s->settings->memory_bytes,
         .request_bytes_max = (size_t)s->settings->request_bytes_max,
         .streams_max = (uint32_t)s->settings->grpc_streams_max,
         .debug_port = (uint16_t)debug_server_port(s->debug),
