@@ -1,5 +1,6 @@
 #include "store/directory.h"
 
+#include "store/etcd_guard.h"
 #include "store/reserve.h"
 
 #include <dirent.h>
@@ -133,23 +134,13 @@ static enum status lock(struct store_directory *directory) {
     return STATUS_IO;
 }
 
-/* etcd started on this directory would ignore our files and serve an empty store, as after a
- * `kubeadm upgrade` without our patch. It exits if `member` is no directory. Our own data is
- * safe without the file, so a failure is ignored. */
-static void keep_etcd_out(const struct store_directory *directory) {
-    int fd =
-        openat(directory->folder, "member", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, LOCK_MODE);
-    if (fd >= 0)
-        (void)close(fd); /* nothing was written to it */
-}
-
 static enum status prepare(struct store_directory *directory) {
     enum status status = store__directory_make(directory->path);
     if (status == STATUS_OK)
         status = lock(directory);
     if (status != STATUS_OK)
         return status;
-    keep_etcd_out(directory);
+    store_keep_etcd_out(directory);
     status = store__directory_sync(directory->path);
     if (status == STATUS_OK)
         status = sync_ancestors(directory->path);

@@ -4,6 +4,7 @@ fixtures` makes them."""
 
 import os
 import shutil
+import subprocess
 
 from support import expect, main, test
 from support.contents import contents, expect_equal, files_of
@@ -39,6 +40,21 @@ def a_server_converts_the_directory_of_a_single_etcd_once(story):
     expect(files_of(member) == before)
     os.utime(member / "snap/db", (0, 0))  # etcd ran again, or another backup was moved there
     expect(server.launch().exit_status() == 2 and "other data of etcd" in server.log())
+
+
+@test
+def etcd_does_not_start_on_our_directory(story):
+    fresh, converted = story.server(), story.server()
+    unpack("etcd-3.7", converted.data_dir)
+    for server, guard in ((fresh, "member"), (converted, "proxy")):
+        connect(server)
+        server.kill()
+        expect((server.data_dir / guard).is_file(), guard)
+        if shutil.which("etcd"):
+            local = [f"--{flag}-urls=http://127.0.0.1:0" for flag in ("listen-client", "listen-peer", "advertise-client")]
+            done = subprocess.run(["etcd", f"--data-dir={server.data_dir}", *local], capture_output=True,
+                                  text=True, timeout=60, check=False)
+            expect(done.returncode != 0 and "member" in done.stderr.splitlines()[-1], done.stderr)
 
 
 @test

@@ -1,0 +1,30 @@
+#include "store/etcd_guard.h"
+
+#include "store/directory.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static void create(const struct store_directory *directory, const char *name) {
+    char path[PATH_MAX];
+    if (store__directory_join(directory, name, path) != STATUS_OK)
+        return;
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
+    if (fd >= 0)
+        (void)close(fd); /* nothing was written to it */
+}
+
+static bool has_folder(const struct store_directory *directory, const char *name) {
+    char path[PATH_MAX];
+    struct stat info;
+    return store__directory_join(directory, name, path) == STATUS_OK && stat(path, &info) == 0 &&
+           S_ISDIR(info.st_mode);
+}
+
+void store_keep_etcd_out(const struct store_directory *directory) {
+    if (!has_folder(directory, "member"))
+        create(directory, "member");
+    else if (has_folder(directory, "log"))
+        create(directory, "proxy");
+}

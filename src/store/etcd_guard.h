@@ -1,0 +1,14 @@
+/* Keeps etcd from starting on a data directory of Phalanx, as `kubeadm upgrade` does without our
+ * patch. etcd would ignore our files, and serve an empty store or its own from before a conversion.
+ *
+ * etcd exits if `member` is a regular file, or if there is a `proxy` beside it. */
+#ifndef PHALANX_STORE_ETCD_GUARD_H
+#define PHALANX_STORE_ETCD_GUARD_H
+
+#include "store/store.h"
+
+/* Creates the empty file `member`. Where etcd's directory has that name, and Phalanx has data that
+ * replaces it, creates `proxy`. Our data is safe without them, so failures are ignored. */
+void store_keep_etcd_out(const struct store_directory *directory);
+
+#endif
