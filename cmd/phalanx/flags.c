@@ -434,7 +434,7 @@ static const struct {
                                    "read unencrypted objects although a key is set"},
                                   set_allow_plaintext},
     [CLI_FLAG_STRICT] = {{"strict", NULL, NULL,
-                          "also exit with 1 if the backup fails or is behind"},
+                          "also exit with 1 for a failing backup or an invalid certificate"},
                          set_strict},
     [CLI_FLAG_HELP] = {{"help", NULL, NULL, "print this help"}, set_help},
     [CLI_FLAG_VERSION] = {{"version", NULL, NULL, "print the program's version"}, set_version},

@@ -132,6 +132,7 @@ static void fill_calls(struct server *s, uint64_t now_ms) {
     report->method_count = rpc_server_read_use(s->rpc, report->methods, NODE_METHODS_MAX);
     call_rates_fill(&s->reporter.call_rates, now_ms, report);
     rpc_server_read_load(s->rpc, &report->load);
+    admission_read(rpc_server_admission(s->rpc), report->admission);
 }
 
 /* ---- Members --------------------------------------------------------------------------------- */

@@ -30,8 +30,9 @@ void findings__no_leader(struct findings_look *look) {
     else
         findings__find(look, NULL, 1,
                        "nothing {is|was} written: %s {hears|heard} %" PRIu32 " of %" PRIu32
-                       " voters, itself included, and %" PRIu32 " {are|were} needed",
-                       status->name, report->voters_in_reach, status->voter_count, report->quorum);
+                       " voters, itself included, and %" PRIu32 " {are|were} needed%s%s",
+                       status->name, report->voters_in_reach, status->voter_count, report->quorum,
+                       status->peer_problem[0] ? "; " : "", status->peer_problem);
 }
 
 #define AT_THE_EDGE "one more failure {stops|would have stopped} all writes: "

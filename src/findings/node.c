@@ -148,8 +148,8 @@ void findings__not_ready(struct findings_look *look) {
     if (status->is_ready || (status->leader == 0 && status->voter_count > 0))
         return;
     if (status->waiting[0] != '\0')
-        findings__find(look, findings__self(look), 1, "%s {is|was} not ready: %s", status->name,
-                       status->waiting);
+        findings__find(look, findings__self(look), 1, "%s {is|was} not ready: %s%s%s", status->name,
+                       status->waiting, status->peer_problem[0] ? "; " : "", status->peer_problem);
     else
         findings__find(look, findings__self(look), 0,
                        "%s {is|was} not ready: it {has|had} to catch up", status->name);

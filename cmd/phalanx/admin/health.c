@@ -13,6 +13,7 @@ struct health {
     uint64_t took_ms;
     char problem[400];          /* empty: it is healthy */
     struct node_finding backup; /* without a text: nothing is known to be wrong */
+    struct node_finding tls;    /* likewise */
     struct node_archive archive;
 };
 
@@ -39,6 +40,8 @@ static void print(const struct cli_flags *flags, const struct health *health) {
             json_text(&json, "error", health->problem);
         if (*health->backup.text)
             json_text(&json, "backup_error", health->backup.text);
+        if (*health->tls.text)
+            json_text(&json, "tls_error", health->tls.text);
         if (health->archive.verified_at_ms > 0)
             json_u64(&json, "backup_verified_at_ms", health->archive.verified_at_ms);
         json_close(&json, '}');
@@ -49,6 +52,8 @@ static void print(const struct cli_flags *flags, const struct health *health) {
     (void)cli_output_flush(); /* keeps both outputs in order; a failure shows at the end */
     if (*health->backup.text)
         cli_error("health: warning: %s", health->backup.text);
+    if (*health->tls.text)
+        cli_error("health: warning: %s", health->tls.text);
     if (!is_healthy)
         cli_error("health: %s is unhealthy: %s", health->address, health->problem);
 }
@@ -72,7 +77,7 @@ static void attempt(void *context, struct rpc_client *client, uint64_t timeout_m
         ret_outcome->code = RPC_OK;
 }
 
-static void ask_about_backup(void *context, struct rpc_client *client, uint64_t timeout_ms,
+static void ask_for_findings(void *context, struct rpc_client *client, uint64_t timeout_ms,
                              struct rpc_outcome *ret_outcome) {
     struct health *health = context;
     struct node_report *report = calloc(1, sizeof *report);
@@ -84,21 +89,26 @@ static void ask_about_backup(void *context, struct rpc_client *client, uint64_t 
         if (strcmp(finding->name, "PhalanxBackup") == 0 ||
             strcmp(finding->name, "PhalanxStartedEmpty") == 0)
             health->backup = *finding;
+        if (strcmp(finding->name, "PhalanxCertificateFiles") == 0 ||
+            strcmp(finding->name, "PhalanxCertificatesEnd") == 0)
+            health->tls = *finding;
     }
     free(report);
 }
 
 /* By default only a warning: a probe must not restart nodes because an object store is down. */
-static void examine_backup(struct cli_caller *caller, size_t index, bool is_strict,
-                           struct health *health) {
+static void examine_findings(struct cli_caller *caller, size_t index, bool is_strict,
+                             struct health *health) {
     struct rpc_outcome outcome;
-    cli_caller_ask(caller, index, ask_about_backup, health, &outcome);
+    cli_caller_ask(caller, index, ask_for_findings, health, &outcome);
     if (!is_strict || health->end != CLI_EXIT_OK ||
-        (outcome.code == RPC_OK && !*health->backup.text))
+        (outcome.code == RPC_OK && !*health->backup.text && !*health->tls.text))
         return;
     health->end = CLI_EXIT_ERROR;
     if (outcome.code == RPC_OK)
-        snprintf(health->problem, sizeof health->problem, "the backup fails or is behind");
+        snprintf(health->problem, sizeof health->problem, "%s",
+                 *health->backup.text ? "the backup fails or is behind"
+                                      : "a certificate is invalid or expires within a day");
     else
         snprintf(health->problem, sizeof health->problem, "cannot check the backup: %s",
                  outcome.detail);
@@ -131,7 +141,7 @@ static struct health examine(struct cli_caller *caller, size_t index, bool is_st
         snprintf(health.problem, sizeof health.problem, "the alarm CORRUPT is raised");
     }
     if (outcome.code == RPC_OK)
-        examine_backup(caller, index, is_strict, &health);
+        examine_findings(caller, index, is_strict, &health);
     return health;
 }
 
