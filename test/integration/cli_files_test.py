@@ -32,7 +32,7 @@ def imports_text_however_it_was_saved(story):
     sh.fails(ERROR, "import", stdin="a\t12".encode("utf-16")[:-1], says=["cannot read"])
     expect(sh.ok("export") == b"")
     for data, cause in ((b"Key\tValue\n", "header"), (b'"a"\t"1"\n', "quotes"), (b"a\t1\t\n", "columns"),
-                        (b"# a\t1\n", "comment"), (b'{"key":"a",\t"value":"1"}', "JSON")):
+                        (b"# a\t1\n", "comment"), (b'{"key":"a",\t"value":"1"}\n', "JSON")):
         sh.fails(OK, "import", stdin=data, says=["warning: line 1", cause])
 
 
@@ -41,7 +41,7 @@ def json_goes_out_and_in(story):
     sh = Shell(story.server().start().address)
     expect(sh.json("export") == {"revision": 1, "items": []})
     lines = ["efbbbf\t0d", "ff\t", f"f4\t{bytes(range(128)).hex()}", *(f"f5{i:02x}\tfe" for i in range(40))]
-    sh.ok("import", "-hex", stdin="\n".join(lines).encode())
+    sh.ok("import", "-hex", stdin="\n".join([*lines, ""]).encode())
     exported = sh.ok("export", "-o", "json")
     items = json.loads(exported)["items"]
     expect((items[0]["key"], items[0]["value"], len(items)) == ("\ufeff", "\r", 43), items[0])
@@ -58,6 +58,32 @@ def json_goes_out_and_in(story):
     sh.fails(ERROR, "import", stdin=exported[:-3], says=["truncated"])
     for data in b'{"a": "1"}', b'[{"key": "a"}]', b'[{"key": "a", "value": null}]', b"[null]":
         sh.fails(ERROR, "import", stdin=data, says=["line 1"])
+
+
+@test
+def tells_other_exports_by_their_shape(story):
+    sh = Shell(story.server().start().address)
+    etcd = {"key": "YQ==", "create_revision": 2, "mod_revision": 2, "version": 1, "value": "MQ=="}
+    own = {"key": "YQ==", "value": "MQ==", "mod_revision": 2, "create_revision": 2, "version": 1}
+    consul = [{"key": "a", "flags": 0, "value": "MQ=="}, {"key": "b/", "flags": 0, "value": None}]
+    for data, keys in (([etcd], b"a\t1\n"), (etcd, b"a\t1\n"), (consul, b"a\t1\nb/\t\n"), ([own], b"YQ==\tMQ==\n"),
+                       ([{"key": "user", "value": "YW5u"}], b"user\tYW5u\n")):
+        expect(sh("import", stdin=json.dumps(data).encode())[2] == b"" and drain(sh) == keys, data)
+    sh.fails(OK, "import", stdin=json.dumps([etcd], sort_keys=True).encode(), says=["-base64"])
+    sh.fails(OK, "import", stdin=b'[{"key": "a", "flags": 7, "value": ""}]', says=["flags"])
+
+
+@test
+def tells_of_an_export_that_has_failed(story):
+    sh = Shell(story.server().start().address)
+    sh.fails(OK, "import", stdin=b"a\t1\nb\tcut", says=["line 2", "truncated"])
+    expect(drain(sh) == b"a\t1\nb\tcut\n")
+    (story.directory / "empty").touch()
+    sh.fails(OK, "import", str(story.directory / "empty"), says=["input is empty"])
+    for command in ("export", "-addr", "127.0.0.1:1", "-timeout", "10ms"), ("backup", "export", story.directory.as_uri()):
+        status, out, _ = sh(*command, "-o", "json")
+        expect(status != OK)
+        sh.fails(ERROR, "import", stdin=out, says=["export has failed"])
 
 
 @test

@@ -16,7 +16,7 @@ PATIENT = "-timeout", "60s"
 
 
 def put(node, key, value):
-    Shell(node.address).ok("import", *PATIENT, stdin=key + b"\t" + value)
+    Shell(node.address).ok("import", *PATIENT, stdin=key + b"\t" + value + b"\n")
 
 
 def holds(node, key, value):
@@ -40,7 +40,7 @@ def the_setting_is_the_limit(story):
     for limit, settings in (1000, {"REQUEST_BYTES_MAX": 1000}), (1536 << 10, {}):
         server = story.server(**settings).start()
         put(server, b"k", b"v" * (limit - 100))
-        Shell(server.address).fails(ERROR, "import", stdin=b"k\t" + b"v" * limit, says=["too large"])
+        Shell(server.address).fails(ERROR, "import", stdin=b"k\t" + b"v" * limit + b"\n", says=["too large"])
 
 
 @test

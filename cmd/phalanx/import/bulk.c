@@ -19,6 +19,7 @@ struct export {
     struct kv_span span;
     struct cli_progress progress;
     uint64_t count;
+    bool has_begun;
 };
 
 void cli_export_begin(const struct cli_flags *flags, int64_t revision) {
@@ -29,6 +30,11 @@ void cli_export_begin(const struct cli_flags *flags, int64_t revision) {
 void cli_export_end(const struct cli_flags *flags) {
     if (flags->is_json)
         puts("\n]}");
+}
+
+void cli_export_fail(const struct cli_flags *flags) {
+    if (flags->is_json)
+        puts("{\"" CLI_EXPORT_FAILURE "\":true}");
 }
 
 /* JSON has an item on each line too, for `import` and for diff. */
@@ -56,12 +62,13 @@ static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
     cli_progress_init(&export->progress, "export", "keys", true);
     cli_pager_init(&pager, caller, "export", &export->span, export->invocation->flags->revision);
     enum cli_exit end = CLI_EXIT_OK;
-    for (bool is_first = true; end == CLI_EXIT_OK && !pager.is_at_end; is_first = false) {
+    while (end == CLI_EXIT_OK && !pager.is_at_end) {
         end = cli_pager_read(&pager);
         if (end != CLI_EXIT_OK)
             break;
-        if (is_first)
+        if (!export->has_begun)
             cli_export_begin(export->invocation->flags, pager.request.range.revision);
+        export->has_begun = true;
         print_page(export, &pager.page.result);
         if (!cli_output_flush())
             end = CLI_EXIT_ERROR; /* the reason is told at the end */
@@ -82,6 +89,8 @@ enum cli_exit cli_run_export(const struct cli_invocation *invocation) {
     CHECK(memory != NULL);
     struct export export = {.invocation = invocation, .span = kv_prefix_span(prefix.bytes, memory)};
     enum cli_exit end = cli_caller_run(flags, export_pages, &export);
+    if (!export.has_begun)
+        cli_export_fail(flags);
     free(memory);
     cli_argument_free(&prefix);
     return end;

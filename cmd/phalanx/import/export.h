@@ -9,4 +9,8 @@ void cli_export_begin(const struct cli_flags *flags, int64_t revision);
 void cli_export_item(const struct cli_flags *flags, const struct kv_item *item, bool is_first);
 void cli_export_end(const struct cli_flags *flags);
 
+/* In place of an export that has not begun. An empty output would be imported without an error. */
+#define CLI_EXPORT_FAILURE "export_failed"
+void cli_export_fail(const struct cli_flags *flags);
+
 #endif

@@ -98,6 +98,9 @@ static enum cli_exit take_line(struct cli_items *items) {
         return cli_items_refuse(items, "has a zero byte: save the file as UTF-8, or write \\x00");
     if (has_no_item(items))
         return CLI_EXIT_OK;
+    if (value[items->len - 1] != '\n')
+        cli_items_warn(items,
+                       "has no line feed, so its value may be truncated; it is imported as it is");
     value[strcspn(value, "\n")] = '\0';
     char *key = strsep(&value, "\t");
     if (!value)
@@ -124,6 +127,9 @@ static bool is_json(const char *line) {
 static enum cli_exit read_items(struct cli_items *items) {
     while (cli_items_next_line(items) && has_no_item(items))
         continue;
+    if (items->len == 0 && items->error == 0)
+        cli_error(
+            "import: warning: the input is empty; if it is an export, check that it succeeded");
     if (items->len > 0 && is_json(items->line))
         return cli_items_read_json(items);
     for (; items->len > 0; cli_items_next_line(items)) {
@@ -185,7 +191,7 @@ enum cli_exit cli_import_text(const struct cli_invocation *invocation) {
     return end;
 }
 
-/* Databases and snapshots begin with runs of zeros. An empty file may be a backup that failed. */
+/* Databases and snapshots begin with runs of zeros. */
 bool cli_import_is_text(const char *path) {
     static const uint8_t zeros[3];
     struct stat info;
@@ -197,5 +203,5 @@ bool cli_import_is_text(const char *path) {
         return false;
     ssize_t len = read(fd, head, sizeof head);
     close(fd);
-    return len > 0 && !memmem(head, (size_t)len, zeros, sizeof zeros);
+    return len >= 0 && !memmem(head, (size_t)len, zeros, sizeof zeros);
 }

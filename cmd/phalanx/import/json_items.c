@@ -1,6 +1,7 @@
-/* Reads items from JSON: the output of `export`, `scan` and `etcdctl get`, an array of items, or
+/* Reads items from JSON: the output of `export`, `scan`, `etcdctl get` and `consul kv export`, an array of items, or
  * one item after another. This file walks the outer brackets, so that an export need not fit in
  * memory; json-c parses all that is inside. */
+#include "phalanx/import/export.h"
 #include "phalanx/import/items.h"
 
 #include <json-c/json.h>
@@ -11,6 +12,15 @@ struct reader {
     size_t at; /* in the current line */
     struct json_tokener *tokener;
     enum cli_exit end; /* of the first failure */
+    bool has_warned;
+};
+
+/* Who wrote an item. */
+enum dialect {
+    DIALECT_UNKNOWN, /* its fields tell */
+    DIALECT_PLAIN,
+    DIALECT_ETCD,   /* key and value in base64; an empty value is left out */
+    DIALECT_CONSUL, /* the value in base64; an empty one may be null */
 };
 
 static bool fail(struct reader *r, const char *problem) {
@@ -69,14 +79,14 @@ static bool take_value(struct reader *r, struct json_object **ret_value) {
 /* Decode `name`, `name`_hex or `name`_base64 into memory that the caller frees. Without any of
  * them, `bytes` stays as it is. */
 static bool take_field(struct reader *r, struct json_object *item, const char *name,
-                       enum cli_encoding plain, struct bytes *bytes) {
+                       enum cli_encoding plain, bool is_nullable, struct bytes *bytes) {
     static const char *const suffixes[] = {
         [CLI_RAW] = "", [CLI_HEX] = "_hex", [CLI_BASE64] = "_base64"};
     for (enum cli_encoding form = CLI_RAW; form <= CLI_BASE64; form++) {
         char full_name[16];
         struct json_object *field = NULL;
         snprintf(full_name, sizeof full_name, "%s%s", name, suffixes[form]);
-        if (!json_object_object_get_ex(item, full_name, &field))
+        if (!json_object_object_get_ex(item, full_name, &field) || (!field && is_nullable))
             continue;
         if (bytes->data || !json_object_is_type(field, json_type_string))
             return fail(r, "the key and the value must be one string each");
@@ -95,15 +105,65 @@ static bool take_field(struct reader *r, struct json_object *item, const char *n
     return true;
 }
 
-/* etcd writes base64, and leaves an empty value out. */
-static bool put_item(struct reader *r, struct json_object *item, bool is_etcd) {
-    enum cli_encoding plain = is_etcd ? CLI_BASE64 : r->items->encoding;
+static void warn_once(struct reader *r, const char *doubt) {
+    if (!r->has_warned)
+        cli_items_warn(r->items, doubt);
+    r->has_warned = true;
+}
+
+/* From 1; 0: it has no such field. */
+static size_t position_of(struct json_object *item, const char *wanted) {
+    size_t position = 0;
+    json_object_object_foreach(item, name, value) {
+        (void)value;
+        position++;
+        if (strcmp(name, wanted) == 0)
+            return position;
+    }
+    return 0;
+}
+
+/* By the shape alone, as any word may look like base64. `export` has the same fields as etcd, but
+ * in another order. */
+static enum dialect find_dialect(struct reader *r, struct json_object *item) {
+    struct json_object *flags = json_object_object_get(item, "flags");
+    if (!json_object_is_type(item, json_type_object))
+        return DIALECT_PLAIN;
+    if (json_object_is_type(flags, json_type_int)) {
+        if (json_object_get_uint64(flags) != 0)
+            warn_once(r, "has Consul's flags, which are not imported");
+        return DIALECT_CONSUL;
+    }
+    size_t key = position_of(item, "key");
+    size_t value = position_of(item, "value");
+    size_t created = position_of(item, "create_revision");
+    size_t modified = position_of(item, "mod_revision");
+    if (key == 0 || created == 0 || modified == 0 || modified < created)
+        return DIALECT_PLAIN;
+    if ((key < created && (value == 0 || value > modified)) || position_of(item, "lease") > 0)
+        return DIALECT_ETCD;
+    if (r->items->encoding == CLI_RAW)
+        warn_once(r, "may come from etcdctl, but its fields were reordered. It is imported as it "
+                     "is; if it is in base64, use -base64");
+    return DIALECT_PLAIN;
+}
+
+static bool put_item(struct reader *r, struct json_object *item, enum dialect dialect) {
+    if (dialect == DIALECT_UNKNOWN)
+        dialect = find_dialect(r, item);
+    enum cli_encoding of_key = dialect == DIALECT_ETCD     ? CLI_BASE64
+                               : dialect == DIALECT_CONSUL ? CLI_RAW
+                                                           : r->items->encoding;
+    enum cli_encoding of_value = dialect == DIALECT_PLAIN ? of_key : CLI_BASE64;
     struct bytes key = {0};
     struct bytes value = {0};
-    if (take_field(r, item, "key", plain, &key) && take_field(r, item, "value", plain, &value)) {
+    if (take_field(r, item, "key", of_key, false, &key) &&
+        take_field(r, item, "value", of_value, dialect == DIALECT_CONSUL, &value)) {
         const struct kv_op op = {.kind = KV_OP_PUT, .put = {.key = key, .value = value}};
-        if (key.len > 0 && (value.data || is_etcd))
+        if (key.len > 0 && (value.data || dialect != DIALECT_PLAIN))
             r->end = cli_batch_add(r->items->batch, &op, 1);
+        else if (json_object_object_get(item, CLI_EXPORT_FAILURE))
+            fail(r, "the export has failed, so there is nothing to import");
         else
             fail(r, "an item must have a \"key\" and a \"value\", as `phalanx export -o json` "
                     "writes them");
@@ -114,10 +174,10 @@ static bool put_item(struct reader *r, struct json_object *item, bool is_etcd) {
 }
 
 /* After its opening bracket. */
-static bool read_array(struct reader *r, bool is_etcd) {
+static bool read_array(struct reader *r, enum dialect dialect) {
     while (peek(r) != ']') {
         struct json_object *item = NULL;
-        bool is_put = take_value(r, &item) && put_item(r, item, is_etcd);
+        bool is_put = take_value(r, &item) && put_item(r, item, dialect);
         json_object_put(item);
         if (!is_put)
             return false;
@@ -137,7 +197,7 @@ static bool read_member(struct reader *r, struct json_object *object, bool *has_
         const char *text = json_object_get_string(name);
         bool is_etcd = strcmp(text, "kvs") == 0;
         if ((is_etcd || strcmp(text, "items") == 0) && takes(r, '['))
-            *has_list = read_array(r, is_etcd);
+            *has_list = read_array(r, is_etcd ? DIALECT_ETCD : DIALECT_PLAIN);
         else if (take_value(r, &value))
             CHECK(json_object_object_add(object, text, value) == 0);
     }
@@ -159,7 +219,7 @@ static void read_object(struct reader *r) {
     while (peek(r) != '}' && read_member(r, object, &has_list) && takes(r, ','))
         continue;
     if (r->end == CLI_EXIT_OK && expect(r, '}') && !has_list && !is_empty_response(object))
-        put_item(r, object, false);
+        put_item(r, object, DIALECT_UNKNOWN);
     if (json_object_get_boolean(json_object_object_get(object, "more")))
         cli_items_warn(r->items, "ends a response that a limit cut off; the source has more keys");
     json_object_put(object);
@@ -170,7 +230,7 @@ enum cli_exit cli_items_read_json(struct cli_items *items) {
     CHECK(r.tokener != NULL);
     while (r.end == CLI_EXIT_OK && peek(&r) != EOF) {
         if (takes(&r, '['))
-            read_array(&r, false);
+            read_array(&r, DIALECT_UNKNOWN);
         else if (expect(&r, '{'))
             read_object(&r);
     }
