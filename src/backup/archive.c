@@ -5,13 +5,14 @@
 #include <strings.h>
 
 /* A malformed URL is not shown, as it may hold credentials. */
-static enum status open_storage(struct backup_archive *a, const char *url) {
+static enum status open_storage(struct backup_archive *a, const struct backup_location *location) {
+    const char *url = location->url;
     if (strlen(url) >= BACKUP_URL_BYTES_MAX)
         return FAILURE(&a->failure, STATUS_INVALID, "the URL is too long");
     if (strncasecmp(url, "file://", strlen("file://")) == 0)
         return backup__directory_new(url + strlen("file://"), &a->failure, &a->storage);
     if (strncasecmp(url, "s3://", strlen("s3://")) == 0)
-        return backup__s3_new(url + strlen("s3://"), &a->failure, &a->storage);
+        return backup__s3_new(url + strlen("s3://"), location, &a->failure, &a->storage);
     return FAILURE(&a->failure, STATUS_INVALID,
                    "the URL must be file:///path or s3://bucket/prefix");
 }
@@ -25,7 +26,7 @@ enum status backup_open(const struct backup_location *location,
         a->observer = *observer;
     enum status status = backup__read_keys(location, &a->keys, &a->failure);
     if (status == STATUS_OK)
-        status = open_storage(a, location->url);
+        status = open_storage(a, location);
     *failure = a->failure;
     if (status == STATUS_OK)
         *ret_archive = a;
@@ -38,9 +39,10 @@ void backup__release(struct backup_archive *a) {
     free(a->sealed.data);
     free(a->content.data);
     free(a->objects);
+    free(a->notes.list);
     a->sealed = a->content = (struct backup_buffer){0};
-    a->objects = NULL;
-    a->count = a->capacity = 0;
+    a->objects = a->notes.list = NULL;
+    a->count = a->capacity = a->notes.count = a->notes.capacity = 0;
 }
 
 void backup_close(struct backup_archive *archive) {
@@ -59,11 +61,27 @@ void backup_refuse_plaintext(struct backup_archive *archive) {
     archive->refuses_plaintext = archive->keys.count > 0;
 }
 
-enum status backup_check(struct backup_archive *archive) {
+static enum status try_writing(struct backup_archive *a, bool deletes) {
+    static const char name[] = "check-config";
+    if (!backup__seal(&a->keys, name, bytes_of_text(""), &a->sealed))
+        return FAILURE(&a->failure, STATUS_NO_MEMORY, "out of memory");
+    enum status status = a->storage->put(a->storage, name, backup__bytes(&a->sealed));
+    if (status != STATUS_OK)
+        return status;
+    status = a->storage->get(a->storage, name, &a->sealed);
+    if (status != STATUS_OK)
+        return status;
+    status = a->storage->remove(a->storage, name);
+    return deletes ? status : STATUS_OK;
+}
+
+enum status backup_check(struct backup_archive *archive, bool deletes) {
     struct backup_object *newest = NULL;
+    archive->storage->is_impatient = true;
     enum status status = backup_list(archive, 0);
-    if (status == STATUS_OK && archive->storage->check)
-        status = archive->storage->check(archive->storage);
+    if (status == STATUS_OK)
+        status = archive->storage->check ? archive->storage->check(archive->storage)
+                                         : try_writing(archive, deletes);
     for (size_t i = 0; i < archive->count; i++) {
         struct backup_object *object = &archive->objects[i];
         if (object->kind == BACKUP_BASE && (!newest || object->end.at_ms > newest->end.at_ms))
@@ -122,6 +140,10 @@ enum status backup__write(struct backup_archive *a, const struct backup_object *
     if (!backup__seal(&a->keys, backup__print_name(name, object), content, &a->sealed))
         return FAILURE(&a->failure, STATUS_NO_MEMORY, "out of memory");
     return a->storage->put(a->storage, name, backup__bytes(&a->sealed));
+}
+
+enum status backup__write_note(struct backup_archive *a, const struct backup_object *note) {
+    return backup__write(a, note, bytes_of_text(""));
 }
 
 enum status backup__remove(struct backup_archive *a, const struct backup_object *object) {

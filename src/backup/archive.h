@@ -14,8 +14,10 @@
 /* Borrowed for a call; NULL or empty: unset. The AWS_* variables come from the environment. */
 struct backup_location {
     const char *url;
-    const char *keys;     /* BACKUP_KEY */
-    const char *key_file; /* BACKUP_KEY_FILE */
+    const char *keys;       /* BACKUP_KEY */
+    const char *key_file;   /* BACKUP_KEY_FILE */
+    const char *sse;        /* BACKUP_S3_SSE */
+    const char *kms_key_id; /* BACKUP_S3_KMS_KEY_ID */
 };
 
 struct backup_observer {
@@ -26,7 +28,8 @@ struct backup_observer {
 
 struct backup_archive;
 
-/* Validate the settings, without accessing the store. `observer` is copied, and may be NULL. */
+/* Validate the settings, without accessing the store or its credentials.
+ * `observer` is copied, and may be NULL. */
 MUST_USE enum status backup_open(const struct backup_location *location,
                                  const struct backup_observer *observer,
                                  struct backup_archive **ret_archive, struct failure *failure);
@@ -37,8 +40,9 @@ const char *backup_problem(const struct backup_archive *archive);
  * have written them. Without this call they cause a warning. */
 void backup_refuse_plaintext(struct backup_archive *archive);
 
-/* Check that the store can be used, and that a key decrypts the newest base. Writes nothing. */
-MUST_USE enum status backup_check(struct backup_archive *archive);
+/* Check that the store can be used, and that a key decrypts the newest base. In a bucket, this
+ * writes, reads and deletes one object. `deletes`: the last must be allowed too. */
+MUST_USE enum status backup_check(struct backup_archive *archive, bool deletes);
 
 /* Read the names of one cluster's objects; 0: of all. The functions below work on them. */
 MUST_USE enum status backup_list(struct backup_archive *archive, uint64_t cluster_id);
@@ -112,7 +116,7 @@ MUST_USE enum status backup_replay(struct backup_archive *archive,
 
 /* Apply the segments that follow the state in `restore`, as far as they lead. An unreadable one is
  * a warning: compare the state with backup_last_index() afterwards. `visit` sees each entry
- * first. */
+ * first. STATUS_UNAVAILABLE: the store has failed, and `restore` can still be used. */
 MUST_USE enum status backup_continue(struct backup_archive *archive, uint64_t cluster_id,
                                      struct store_restore *restore, kv_entry_visit *visit,
                                      void *context);

@@ -70,7 +70,6 @@ enum status backup__spool_base(struct backup_spool *spool, struct store_state *s
     spool->fd = mkostemp(path, O_CLOEXEC);
     if (spool->fd < 0 || unlink(path) != 0)
         return FAILURE(&a->failure, STATUS_IO, "cannot create %s: %s", path, strerror(errno));
-    spool->base.id = backup__random_id();
     a->content.len = 0;
     enum status status = store_restore_new(NULL, NULL, &spool->checker);
     if (status == STATUS_OK)
@@ -146,16 +145,4 @@ enum status backup__check_base(struct backup_archive *a, struct backup_object *b
         status = backup__load_base(a, base, checker);
     store_restore_free(checker);
     return status;
-}
-
-enum status backup__check_manifest(struct backup_archive *a, struct backup_object *base) {
-    struct backup_manifest manifest;
-    enum status status = backup__read_manifest(a, base, &manifest);
-    if (a->protection == BACKUP_UNKNOWN_KEY && a->keys.count == 0)
-        return FAILURE(&a->failure, STATUS_PRECONDITION,
-                       "the archive is encrypted, but this member has no key: set BACKUP_KEY, or a "
-                       "new BACKUP_URL");
-    if (status != STATUS_OK)
-        return backup__is_fault(status) ? STATUS_STALE : status;
-    return manifest.is_current ? STATUS_OK : STATUS_STALE;
 }

@@ -4,22 +4,37 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+static bool append(struct backup_object **list, size_t *count, size_t *capacity,
+                   const struct backup_object *object) {
+    if (*count == *capacity) {
+        struct backup_object *grown = reallocarray(*list, 2 * *capacity + 64, sizeof *grown);
+        if (!grown)
+            return false;
+        *list = grown;
+        *capacity = 2 * *capacity + 64;
+    }
+    (*list)[(*count)++] = *object;
+    return true;
+}
+
 static bool add_object(void *context, const char *name, uint64_t bytes) {
     struct backup_archive *a = context;
     struct backup_object object;
     if (!backup__parse_name(name, &object))
         return true; /* somebody else's */
-    if (a->count == a->capacity) {
-        size_t capacity = 2 * a->capacity + 64;
-        struct backup_object *objects = reallocarray(a->objects, capacity, sizeof *objects);
-        if (!objects)
-            return false;
-        a->objects = objects;
-        a->capacity = capacity;
-    }
     object.bytes = bytes;
-    a->objects[a->count++] = object;
-    return true;
+    return object.kind < BACKUP_CLAIM
+               ? append(&a->objects, &a->count, &a->capacity, &object)
+               : append(&a->notes.list, &a->notes.count, &a->notes.capacity, &object);
+}
+
+static void drop_voided(struct backup_archive *a, const struct backup_object *note) {
+    size_t kept = 0;
+    for (size_t i = 0; i < a->count; i++)
+        if (a->objects[i].cluster_id != note->cluster_id ||
+            backup__writer_of(&a->objects[i]) != backup__writer_of(note))
+            a->objects[kept++] = a->objects[i];
+    a->count = kept;
 }
 
 static int compare_objects(const void *left, const void *right) {
@@ -39,17 +54,29 @@ static int compare_objects(const void *left, const void *right) {
     return 0;
 }
 
-enum status backup_list(struct backup_archive *archive, uint64_t cluster_id) {
-    char folder[BACKUP_NAME_BYTES] = "";
+static enum status list(struct backup_archive *a, uint64_t cluster_id, const char *kind) {
+    char prefix[BACKUP_NAME_BYTES] = "";
     if (cluster_id != 0)
-        (void)snprintf(folder, sizeof folder, "%016" PRIx64 "/", cluster_id);
-    archive->count = 0;
-    enum status status = archive->storage->list(archive->storage, folder, add_object, archive);
+        (void)snprintf(prefix, sizeof prefix, "%016" PRIx64 "/%s", cluster_id, kind);
+    a->listed_cluster_id = cluster_id;
+    a->count = a->notes.count = 0;
+    enum status status = a->storage->list(a->storage, prefix, add_object, a);
     if (status != STATUS_OK)
-        archive->count = 0;
-    if (archive->count > 0)
-        qsort(archive->objects, archive->count, sizeof *archive->objects, compare_objects);
+        a->count = a->notes.count = 0;
+    for (size_t i = 0; i < a->notes.count; i++)
+        if (a->notes.list[i].kind == BACKUP_VOID)
+            drop_voided(a, &a->notes.list[i]);
+    if (a->count > 0)
+        qsort(a->objects, a->count, sizeof *a->objects, compare_objects);
     return status;
+}
+
+enum status backup_list(struct backup_archive *archive, uint64_t cluster_id) {
+    return list(archive, cluster_id, "");
+}
+
+enum status backup__list_bases(struct backup_archive *a, uint64_t cluster_id) {
+    return list(a, cluster_id, "base-");
 }
 
 bool backup__is_usable_base(const struct backup_archive *a, const struct backup_object *object,
@@ -64,11 +91,9 @@ bool backup__is_usable_base(const struct backup_archive *a, const struct backup_
     return true;
 }
 
-struct backup_object *backup__newest_base(const struct backup_archive *a, uint64_t cluster_id,
-                                          uint64_t until_ms) {
+struct backup_object *backup__newest_base(const struct backup_archive *a, uint64_t cluster_id) {
     for (size_t i = a->count; i-- > 0;)
-        if (a->objects[i].end.at_ms <= until_ms &&
-            backup__is_usable_base(a, &a->objects[i], cluster_id))
+        if (backup__is_usable_base(a, &a->objects[i], cluster_id))
             return &a->objects[i];
     return NULL;
 }

@@ -2,6 +2,8 @@
 #include "backup/storage.h"
 
 #include "base/check.h"
+#include "base/mix.h"
+#include "os/clock.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -10,7 +12,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #define TEMPORARY ".upload-"
@@ -20,6 +21,7 @@
 struct directory {
     struct backup_storage storage;
     bool has_folder; /* the cluster's folder existed at the last put */
+    dev_t device;    /* on which a cluster's folder was last seen; 0: none was */
     char root[BACKUP_URL_BYTES_MAX];
 };
 
@@ -65,21 +67,44 @@ static void sweep(const char *folder) {
     struct stat info;
     if (!entries)
         return;
+    time_t now_s = fstat(fd_of(entries), &info) == 0 ? info.st_mtime : 0; /* the store's clock */
     for (struct dirent *entry = readdir(entries); entry; entry = readdir(entries))
         if (strncmp(entry->d_name, TEMPORARY, strlen(TEMPORARY)) == 0 &&
             fstatat(fd_of(entries), entry->d_name, &info, 0) == 0 &&
-            info.st_mtime + ABANDONED_S < time(NULL))
+            info.st_mtime + ABANDONED_S < now_s)
             (void)unlinkat(fd_of(entries), entry->d_name, 0);
     (void)closedir(entries);
 }
 
-static bool write_and_close(int fd, struct bytes bytes) {
+/* Without its mount, the path leads to a local disk, where an archive would be lost with the node. */
+static enum status check_mount(struct directory *d, const char *folder) {
+    char memory[PATH_MAX];
+    char *path = memory;
+    struct stat info;
+    (void)snprintf(memory, sizeof memory, "%s", folder);
+    bool exists = true;
+    for (; stat(path, &info) != 0; path = dirname(path)) {
+        if (errno != ENOENT)
+            return fail(&d->storage, "access", path);
+        exists = false;
+    }
+    if (exists)
+        d->device = info.st_dev;
+    else if (d->device != 0 && d->device != info.st_dev)
+        return FAILURE(d->storage.failure, STATUS_IO, "%s is no longer mounted", d->root);
+    return exists ? STATUS_OK : STATUS_NOT_FOUND;
+}
+
+static bool write_and_close(struct backup_storage *storage, int fd, struct bytes bytes) {
+    struct stat info;
     while (bytes.len > 0) {
         ssize_t len = write(fd, bytes.data, bytes.len);
         if (len <= 0)
             break;
         bytes = bytes_of(bytes.data + len, bytes.len - (size_t)len);
     }
+    if (fstat(fd, &info) == 0)
+        storage->clock_ahead_ms = info.st_mtime * 1000 - (int64_t)clock_unix_ms();
     bool is_written = bytes.len == 0 && fsync(fd) == 0;
     return close(fd) == 0 && is_written;
 }
@@ -89,9 +114,12 @@ static enum status put(struct backup_storage *storage, const char *name, struct 
     char path[PATH_MAX];
     char temporary[PATH_MAX];
     const char *folder = dirname(path_of(storage, name, path));
+    enum status status = check_mount(d, folder);
+    if (status == STATUS_IO)
+        return status;
     if (!d->has_folder) {
         sweep(folder);
-    } else if (access(folder, F_OK) != 0 && errno == ENOENT) { /* and the bases with it */
+    } else if (status == STATUS_NOT_FOUND) { /* and the bases with it */
         d->has_folder = false;
         return FAILURE(storage->failure, STATUS_IO, "%s has disappeared", folder);
     }
@@ -99,9 +127,10 @@ static enum status put(struct backup_storage *storage, const char *name, struct 
                    CLUSTER_DIGITS, name);
     int fd = make_parents(path_of(storage, name, path)) ? mkostemp(temporary, O_CLOEXEC) : -1;
     d->has_folder |= fd >= 0;
-    if (fd >= 0 && write_and_close(fd, bytes) && rename(temporary, path) == 0 && sync_parent(path))
+    if (fd >= 0 && write_and_close(storage, fd, bytes) && rename(temporary, path) == 0 &&
+        sync_parent(path))
         return STATUS_OK;
-    enum status status = fail(storage, "write to", d->root);
+    status = fail(storage, "write to", d->root);
     (void)unlink(temporary); /* if it exists */
     return status;
 }
@@ -132,10 +161,15 @@ static enum status remove_file(struct backup_storage *storage, const char *name)
     return is_gone ? STATUS_OK : fail(storage, "delete", path);
 }
 
-static enum status list(struct backup_storage *storage, const char *folder,
+static enum status list(struct backup_storage *storage, const char *prefix,
                         backup_name_visit *visit, void *context) {
     char path[PATH_MAX];
-    DIR *entries = opendir(path_of(storage, folder, path));
+    char folder[CLUSTER_DIGITS + 2];
+    (void)snprintf(folder, sizeof folder, "%.*s", CLUSTER_DIGITS + 1, prefix);
+    path_of(storage, folder, path);
+    if (*folder && check_mount((struct directory *)storage, path) == STATUS_IO)
+        return STATUS_IO;
+    DIR *entries = opendir(path);
     if (!entries)
         return errno == ENOENT ? STATUS_OK : fail(storage, "list", path);
     enum status status = STATUS_OK;
@@ -151,6 +185,8 @@ static enum status list(struct backup_storage *storage, const char *folder,
         if (!*folder && strspn(entry->d_name, "0123456789abcdef") != CLUSTER_DIGITS)
             continue;
         (void)snprintf(name, sizeof name, "%s%s%s", folder, entry->d_name, *folder ? "" : "/");
+        if (strncmp(name, prefix, strlen(prefix)) != 0)
+            continue;
         if (fstatat(fd_of(entries), entry->d_name, &info, 0) != 0)
             status = errno == ENOENT ? STATUS_OK : fail(storage, "list", path);
         else if (!*folder && S_ISDIR(info.st_mode))
@@ -195,9 +231,20 @@ enum status backup__directory_new(const char *path, struct failure *failure,
         return FAILURE(failure, STATUS_INVALID, "the URL needs an absolute path: file:///path");
     struct directory *d = calloc(1, sizeof *d);
     CHECK(d != NULL);
-    d->storage =
-        (struct backup_storage){put, get, remove_file, list, check, free_directory, failure, false};
     decode_path(path, d->root);
+    size_t len = strlen(d->root);
+    while (len > 1 && d->root[len - 1] == '/')
+        len--;
+    d->storage =
+        (struct backup_storage){.put = put,
+                                .get = get,
+                                .remove = remove_file,
+                                .list = list,
+                                .check = check,
+                                .free = free_directory,
+                                .failure = failure,
+                                .is_directory = true,
+                                .destination = mix_fnv(MIX_FNV_BASIS, bytes_of(d->root, len))};
     *ret_storage = &d->storage;
     return STATUS_OK;
 }

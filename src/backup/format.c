@@ -9,7 +9,7 @@
 
 /* ---- Names --------------------------------------------------------------------------------- */
 
-static const char *const kinds[] = {"base", "part", "log", "pack"};
+static const char *const kinds[] = {"base", "part", "log", "pack", "claim", "void", "clock"};
 
 const char *backup__print_name(char name[BACKUP_NAME_BYTES], const struct backup_object *object) {
     (void)snprintf(name, BACKUP_NAME_BYTES,
@@ -48,10 +48,8 @@ bool backup__parse_name(const char *name, struct backup_object *ret_object) {
     return true;
 }
 
-uint64_t backup__random_id(void) {
-    uint64_t id;
-    randombytes_buf(&id, sizeof id);
-    return id;
+uint64_t backup__new_id(uint32_t writer) {
+    return (uint64_t)writer << 32 | randombytes_random();
 }
 
 /* ---- The envelope -------------------------------------------------------------------------- */
@@ -67,6 +65,13 @@ uint64_t backup__random_id(void) {
 static void identify_key(const uint8_t *key, uint8_t ret_id[KEY_ID_BYTES]) {
     CHECK(crypto_generichash(ret_id, KEY_ID_BYTES, (const uint8_t *)MAGIC, strlen(MAGIC), key,
                              GOSSIP_KEY_BYTES) == 0);
+}
+
+uint64_t backup__key_id(const uint8_t key[GOSSIP_KEY_BYTES]) {
+    uint8_t id[KEY_ID_BYTES];
+    identify_key(key, id);
+    struct wire_reader r = wire_reader_of(bytes_of(id, sizeof id));
+    return wire_get_u64(&r);
 }
 
 /* Returns the length; 0: no memory. */

@@ -13,13 +13,17 @@ enum backup_kind {
     BACKUP_PART,
     BACKUP_LOG,  /* a small segment, which may be merged */
     BACKUP_PACK, /* a full or merged segment */
+    /* Notes, whose names say it all. 2.2 ignores them. */
+    BACKUP_CLAIM, /* a writer's tag begins; `first` is the term of the entry at its index */
+    BACKUP_VOID,  /* the claim with this name was a copy's, and so are all objects with its tag */
+    BACKUP_CLOCK, /* the leader's clock jumped, or was wrong, by `first` milliseconds */
 };
 
 struct backup_object {
     uint64_t cluster_id;
     uint64_t first; /* segment: its first index; base: its count of parts; part: its number */
     struct backup_point end; /* of a part, only the time of its base */
-    uint64_t id;             /* random; a base shares it with its parts */
+    uint64_t id;             /* a writer's tag, then random; a base shares it with its parts */
     enum backup_kind kind;
     /* Not in the name: */
     bool is_read;
@@ -34,11 +38,18 @@ static inline bool backup__is_segment(const struct backup_object *object) {
 #define BACKUP_NAME_BYTES 128
 const char *backup__print_name(char name[BACKUP_NAME_BYTES], const struct backup_object *object);
 bool backup__parse_name(const char *name, struct backup_object *ret_object);
-uint64_t backup__random_id(void);
+
+uint64_t backup__new_id(uint32_t writer);
+static inline uint32_t backup__writer_of(const struct backup_object *object) {
+    return (uint32_t)(object->id >> 32);
+}
 
 /* ---- The envelope -------------------------------------------------------------------------- */
 
 enum backup_protection { BACKUP_PLAINTEXT, BACKUP_FIRST_KEY, BACKUP_OLDER_KEY, BACKUP_UNKNOWN_KEY };
+
+/* Identifies a key without revealing it. */
+uint64_t backup__key_id(const uint8_t key[GOSSIP_KEY_BYTES]);
 
 /* Compress `content`, and encrypt it with the first key if there is one. False: no memory. */
 MUST_USE bool backup__seal(const struct gossip_keys *keys, const char *name, struct bytes content,
@@ -56,8 +67,12 @@ MUST_USE const char *backup__unseal(const struct gossip_keys *keys, const char *
 struct backup_mark {
     struct backup_point point;
     uint64_t hash;
-    uint64_t late_ms; /* how much earlier they may have been acknowledged */
+    uint64_t late_ms;       /* how much earlier they may have been acknowledged */
+    uint64_t applied_at_ms; /* on clock_ms(); not stored */
 };
+
+/* A smaller disagreement of two clocks is no jump. */
+#define BACKUP_CLOCK_JUMP_MS 2000
 
 static inline uint64_t backup__earliest_ms(const struct backup_mark *mark) {
     return mark->point.at_ms - least(mark->late_ms, mark->point.at_ms);

@@ -25,6 +25,12 @@ struct backup_archive {
     struct backup_object *objects;
     size_t count;
     size_t capacity;
+    struct {
+        struct backup_object *list; /* in any order */
+        size_t count;
+        size_t capacity;
+    } notes;
+    uint64_t listed_cluster_id; /* 0: all */
 };
 
 /* ---- Objects (archive.c) ------------------------------------------------------------------- */
@@ -33,6 +39,7 @@ struct backup_archive {
 MUST_USE enum status backup__read(struct backup_archive *a, struct backup_object *object);
 MUST_USE enum status backup__write(struct backup_archive *a, const struct backup_object *object,
                                    struct bytes content);
+MUST_USE enum status backup__write_note(struct backup_archive *a, const struct backup_object *note);
 MUST_USE enum status backup__remove(struct backup_archive *a, const struct backup_object *object);
 
 /* Whether a status is about one object, and not about the store or this machine. */
@@ -50,12 +57,14 @@ void backup__release(struct backup_archive *a);
 
 /* ---- The listing (catalog.c) --------------------------------------------------------------- */
 
+/* As backup_list(), but only the manifests. */
+MUST_USE enum status backup__list_bases(struct backup_archive *a, uint64_t cluster_id);
+
 /* Whether it is a base of this cluster that has all its parts and no known fault. */
 bool backup__is_usable_base(const struct backup_archive *a, const struct backup_object *object,
                             uint64_t cluster_id);
-/* The usable one with the highest index that was taken by `until_ms`; NULL: none. */
-struct backup_object *backup__newest_base(const struct backup_archive *a, uint64_t cluster_id,
-                                          uint64_t until_ms);
+/* The usable one with the highest index; NULL: none. */
+struct backup_object *backup__newest_base(const struct backup_archive *a, uint64_t cluster_id);
 struct backup_span backup__span_from(const struct backup_archive *a,
                                      const struct backup_object *base);
 /* The stored size of a base's parts, and of the segments after it. */
@@ -94,7 +103,7 @@ struct backup_spool {
     struct store_restore *checker;
 };
 
-/* The caller sets `archive`, `manifest` and `base.cluster_id`. */
+/* The caller sets `archive`, `manifest`, `base.cluster_id` and `base.id`. */
 MUST_USE enum status backup__spool_base(struct backup_spool *spool, struct store_state *state,
                                         const char *folder);
 MUST_USE enum status backup__upload_base(struct backup_spool *spool);
@@ -104,14 +113,18 @@ MUST_USE enum status backup__load_base(struct backup_archive *a, struct backup_o
                                        struct store_restore *restore);
 MUST_USE enum status backup__check_base(struct backup_archive *a, struct backup_object *base);
 
-/* STATUS_STALE: this release would not write it so, with these keys. */
-MUST_USE enum status backup__check_manifest(struct backup_archive *a, struct backup_object *base);
+/* ---- Verifying (verify.c) ------------------------------------------------------------------ */
+
+/* Read a base and the listed segments after it, without applying them: that needs no space. A
+ * fault means that they do not lead to `last_index`. */
+MUST_USE enum status backup__read_back(struct backup_archive *a, struct backup_object base,
+                                       raft_index last_index);
 
 /* ---- Deleting (prune.c) -------------------------------------------------------------------- */
 
-/* Both work on a listing of one cluster, and outdate it. They may be interrupted anywhere. */
-MUST_USE enum status backup__prune(struct backup_archive *a, uint64_t now_ms,
-                                   uint64_t retention_ms);
-MUST_USE enum status backup__merge(struct backup_archive *a);
+/* Both work on a listing of one cluster, and outdate it. They may be interrupted anywhere. `writer`
+ * is the caller's tag. Pruning keeps all that follows the logged time `expired_ms`. */
+MUST_USE enum status backup__prune(struct backup_archive *a, uint64_t expired_ms, uint32_t writer);
+MUST_USE enum status backup__merge(struct backup_archive *a, uint32_t writer);
 
 #endif

@@ -53,6 +53,8 @@ enum status backup_label(struct backup_archive *archive, uint64_t cluster_id,
         if (base.kind != BACKUP_BASE || base.cluster_id != cluster_id)
             continue;
         status = backup__read_manifest(archive, &base, &manifest);
+        if (status == STATUS_OK && !manifest.has_label)
+            break;
         if (manifest.has_label) {
             memcpy(ret_label, manifest.label, sizeof manifest.label);
             return STATUS_OK;
@@ -70,7 +72,7 @@ static const char *print_heartbeat_name(char name[BACKUP_NAME_BYTES], uint64_t c
 
 enum status backup__write_heartbeat(struct backup_archive *a, uint64_t cluster_id) {
     char name[BACKUP_NAME_BYTES];
-    uint64_t beat = backup__random_id();
+    uint64_t beat = backup__new_id(0);
     if (!backup__seal(&a->keys, print_heartbeat_name(name, cluster_id),
                       bytes_of(&beat, sizeof beat), &a->sealed))
         return FAILURE(&a->failure, STATUS_NO_MEMORY, "out of memory");

@@ -4,6 +4,7 @@ static void append(struct backup_marks *marks, struct backup_mark mark) {
     if (marks->count > 0 && marks->list[marks->count - 1].point.at_ms >> marks->shift ==
                                 mark.point.at_ms >> marks->shift) {
         uint64_t earliest_ms = backup__earliest_ms(&marks->list[--marks->count]);
+        mark.applied_at_ms = marks->list[marks->count].applied_at_ms;
         mark.late_ms = mark.point.at_ms - least(earliest_ms, backup__earliest_ms(&mark));
     }
     marks->list[marks->count++] = mark;

@@ -8,50 +8,60 @@ static bool is_unauthenticated(const struct backup_archive *a) {
 
 /* ---- Retention ----------------------------------------------------------------------------- */
 
+/* The newest base that was taken by the logged time `expired_ms`. That clock never jumps and never
+ * runs fast. A base that does not tell its logged time expires with the next one that does. */
+static enum status find_oldest(struct backup_archive *a, uint64_t expired_ms,
+                               struct backup_object **ret_oldest) {
+    for (size_t i = 1; i < a->count && a->objects[i].kind == BACKUP_BASE; i++) {
+        struct backup_object *base = &a->objects[i];
+        struct backup_manifest manifest;
+        enum status status = backup__read_manifest(a, base, &manifest);
+        if (status != STATUS_OK && !backup__is_fault(status))
+            return status;
+        if (!backup__is_usable_base(a, base, base->cluster_id) || is_unauthenticated(a) ||
+            manifest.logged_ms == UINT64_MAX)
+            continue;
+        if (manifest.logged_ms >= expired_ms)
+            break;
+        *ret_oldest = base;
+    }
+    return STATUS_OK;
+}
+
 /* `oldest` is the first base to keep. Parts without a manifest are of an interrupted upload. */
-static bool is_expired(const struct backup_object *object, const struct backup_object *oldest) {
+static bool is_expired(const struct backup_archive *a, const struct backup_object *object,
+                       const struct backup_object *oldest) {
     if (object->kind == BACKUP_BASE)
         return object < oldest;
     if (backup__is_segment(object))
         return object->end.index <= oldest->end.index;
-    for (const struct backup_object *base = oldest; base->kind == BACKUP_BASE; base++)
+    for (const struct backup_object *base = a->objects; base->kind == BACKUP_BASE; base++)
         if (base->id == object->id)
-            return false;
+            return base < oldest;
     return object->end.at_ms < oldest->end.at_ms;
 }
 
-/* A base that was taken while the clock was set back looks older than what it would replace. */
-static bool hides_recent(const struct backup_archive *a, const struct backup_object *oldest,
-                         uint64_t keep_from_ms, uint64_t now_ms) {
-    for (size_t i = 0; i < a->count; i++) {
-        const struct backup_object *object = &a->objects[i];
-        if (object->end.at_ms > keep_from_ms && object->end.at_ms <= now_ms &&
-            is_expired(object, oldest))
-            return true;
-    }
-    return false;
+/* A void note stays, as the objects that it hides do. */
+static bool is_expired_note(const struct backup_object *note, const struct backup_object *oldest,
+                            uint32_t writer) {
+    bool is_needed = note->kind == BACKUP_VOID ||
+                     (note->kind == BACKUP_CLAIM && backup__writer_of(note) == writer);
+    return !is_needed && note->end.index < oldest->end.index;
 }
 
 /* Manifests come first in the listing, so no base is ever listed without what it needs. */
-enum status backup__prune(struct backup_archive *a, uint64_t now_ms, uint64_t retention_ms) {
-    uint64_t keep_from_ms = now_ms - least(retention_ms, now_ms);
-    struct backup_object *oldest =
-        a->count > 0 ? backup__newest_base(a, a->objects->cluster_id, keep_from_ms) : NULL;
-    if (!oldest || hides_recent(a, oldest, keep_from_ms, now_ms))
-        return STATUS_OK;
-    enum status status = STATUS_OK;
-    bool is_checked = false;
-    for (size_t i = 0; i < a->count && status == STATUS_OK; i++) {
-        if (!is_expired(&a->objects[i], oldest))
-            continue;
-        if (!is_checked)
-            status = backup__check_base(a, oldest);
-        is_checked = true;
-        if (status == STATUS_OK && is_unauthenticated(a))
-            break;
-        if (status == STATUS_OK)
+enum status backup__prune(struct backup_archive *a, uint64_t expired_ms, uint32_t writer) {
+    struct backup_object *oldest = NULL;
+    enum status status = find_oldest(a, expired_ms, &oldest);
+    if (status != STATUS_OK || !oldest)
+        return status;
+    status = backup__check_base(a, oldest);
+    for (size_t i = 0; i < a->count && status == STATUS_OK; i++)
+        if (is_expired(a, &a->objects[i], oldest))
             status = backup__remove(a, &a->objects[i]);
-    }
+    for (size_t i = 0; i < a->notes.count && status == STATUS_OK; i++)
+        if (is_expired_note(&a->notes.list[i], oldest, writer))
+            status = backup__remove(a, &a->notes.list[i]);
     return status;
 }
 
@@ -72,13 +82,13 @@ static size_t end_of_run(const struct backup_archive *a, size_t first) {
 }
 
 /* Replace segments from `*next` on by one, and advance `*next`. A replay skips repeated entries. */
-static enum status merge_some(struct backup_archive *a, size_t *next, size_t end) {
+static enum status merge_some(struct backup_archive *a, size_t *next, size_t end, uint32_t writer) {
     size_t first = *next;
     struct backup_object pack = a->objects[first];
     struct backup_buffer content = {0};
     enum status status = STATUS_OK;
     pack.kind = BACKUP_PACK;
-    pack.id = backup__random_id();
+    pack.id = backup__new_id(writer);
     while (*next < end && content.len < BACKUP_CONTENT_BYTES && status == STATUS_OK) {
         struct backup_object *segment = &a->objects[(*next)++];
         status = backup__read(a, segment);
@@ -101,7 +111,7 @@ static enum status merge_some(struct backup_archive *a, size_t *next, size_t end
 }
 
 /* A corrupt segment does not stop the others. A missing one was merged by a former leader. */
-enum status backup__merge(struct backup_archive *a) {
+enum status backup__merge(struct backup_archive *a, uint32_t writer) {
     enum status result = STATUS_OK;
     for (size_t next = 0; next < a->count && !a->storage->is_cancelled;) {
         size_t end = end_of_run(a, next);
@@ -109,7 +119,7 @@ enum status backup__merge(struct backup_archive *a) {
             next++;
             continue;
         }
-        enum status status = merge_some(a, &next, end);
+        enum status status = merge_some(a, &next, end, writer);
         if (status != STATUS_OK && !backup__is_fault(status))
             return status;
         if (status == STATUS_CORRUPT)

@@ -13,6 +13,23 @@ struct parser {
     uint64_t size;
 };
 
+void backup__take_field(struct backup_s3_document *document, const char *name, const char *text) {
+    struct backup_credentials *credentials = document->credentials;
+    int len = (int)strcspn(text, "\r\n"); /* it may become a header */
+    if (strcmp(name, "Code") == 0)
+        (void)snprintf(document->code, sizeof document->code, "%.*s", len, text);
+    if (!credentials)
+        return;
+    if (strcmp(name, "AccessKeyId") == 0)
+        (void)snprintf(credentials->key_id, sizeof credentials->key_id, "%.*s", len, text);
+    if (strcmp(name, "SecretAccessKey") == 0)
+        (void)snprintf(credentials->secret, sizeof credentials->secret, "%.*s", len, text);
+    if (strcmp(name, "SessionToken") == 0 || strcmp(name, "Token") == 0)
+        (void)snprintf(credentials->token, sizeof credentials->token, "%.*s", len, text);
+    if (strcmp(name, "Expiration") == 0)
+        (void)snprintf(document->expiration, sizeof document->expiration, "%.*s", len, text);
+}
+
 static void on_start(void *context, const char *name, const char **attributes) {
     struct parser *p = context;
     (void)attributes;
@@ -38,11 +55,11 @@ static void on_end(void *context, const char *name) {
         d->is_truncated = strcmp(p->text, "true") == 0;
     else if (strcmp(name, "NextContinuationToken") == 0)
         memcpy(d->token, p->text, p->writer.len + 1);
-    else if (strcmp(name, "Code") == 0)
-        (void)snprintf(d->code, sizeof d->code, "%.63s", p->text);
     else if (strcmp(name, "Contents") == 0 && d->visit &&
              strncmp(p->key, d->prefix, strlen(d->prefix)) == 0)
         p->has_failed |= !d->visit(d->context, p->key + strlen(d->prefix), p->size);
+    else
+        backup__take_field(d, name, p->text);
 }
 
 bool backup__parse_s3(struct bytes xml, struct backup_s3_document *document) {

@@ -1,22 +1,28 @@
-/* The XML of S3's responses: a page of ListObjectsV2, or an error. */
+/* The XML of S3's and STS's responses: a page of ListObjectsV2, credentials, or an error. */
 #ifndef PHALANX_BACKUP_S3_XML_H
 #define PHALANX_BACKUP_S3_XML_H
 
+#include "backup/settings.h"
 #include "backup/storage.h"
 
-#define BACKUP_XML_TEXT_BYTES ((size_t)4096)
+#define BACKUP_XML_TEXT_BYTES BACKUP_VALUE_BYTES_MAX
 
 struct backup_s3_document {
     /* Set by the caller. `visit` receives the keys with the prefix, without it; it may be NULL. */
     const char *prefix;
     backup_name_visit *visit;
     void *context;
+    struct backup_credentials *credentials; /* receives them; may be NULL */
 
     bool is_listing;
     bool is_truncated;
     char token[BACKUP_XML_TEXT_BYTES]; /* for the next page */
     char code[64];                     /* of an error; its message may quote credentials */
+    char expiration[64];
 };
+
+/* Store a field of an error or of credentials. Others are ignored. */
+void backup__take_field(struct backup_s3_document *document, const char *name, const char *text);
 
 /* False: it is malformed, or `visit` failed. */
 bool backup__parse_s3(struct bytes xml, struct backup_s3_document *document);

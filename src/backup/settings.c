@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "os/text_file.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -141,6 +142,22 @@ enum status backup__read_bucket(const char *path, struct backup_bucket *ret_buck
     return find_url(name, ret_bucket, failure);
 }
 
+enum status backup__read_sse(const struct backup_location *location, struct backup_bucket *bucket,
+                             struct failure *failure) {
+    bool has_key = set_value(bucket->kms_key_id, location->kms_key_id);
+    if (!set_value(bucket->sse, location->sse) && has_key)
+        set_value(bucket->sse, "aws:kms");
+    bool is_kms = strcmp(bucket->sse, "aws:kms") == 0 || strcmp(bucket->sse, "aws:kms:dsse") == 0;
+    if (!is_kms && *bucket->sse && (has_key || strcmp(bucket->sse, "AES256") != 0))
+        return FAILURE(
+            failure, STATUS_INVALID,
+            "BACKUP_S3_SSE must be aws:kms or aws:kms:dsse, or AES256 without a KMS key");
+    if (!consists_of(bucket->kms_key_id, UNRESERVED ":/"))
+        return FAILURE(failure, STATUS_INVALID,
+                       "BACKUP_S3_KMS_KEY_ID must be a key ID, an ARN or an alias");
+    return STATUS_OK;
+}
+
 /* ---- Credentials --------------------------------------------------------------------------- */
 
 struct profile {
@@ -178,18 +195,91 @@ static void read_profile(struct backup_credentials *credentials) {
     (void)each_line(path, read_profile_line, &profile); /* the credentials then stay empty */
 }
 
-enum status backup__read_credentials(struct backup_credentials *ret_credentials,
-                                     struct failure *failure) {
+static void read_token_line(void *token, char *line) {
+    if (*line)
+        set_value(token, line);
+}
+
+/* Kubernetes replaces these files, so they are read for each use. */
+static enum status read_token(const char *variable, const char *path, struct backup_issuer *issuer,
+                              struct failure *failure) {
+    *issuer->token = '\0';
+    if (!each_line(path, read_token_line, issuer->token))
+        return FAILURE(failure, STATUS_INVALID, "cannot read %s: %s", variable, strerror(errno));
+    return *issuer->token ? STATUS_OK : FAILURE(failure, STATUS_INVALID, "%s is empty", variable);
+}
+
+static enum status read_web_identity(const char *path, const char *region,
+                                     struct backup_issuer *issuer, struct failure *failure) {
+    issuer->name = "STS (AWS_WEB_IDENTITY_TOKEN_FILE)";
+    if (!read_variable("AWS_ROLE_ARN", issuer->role))
+        return FAILURE(failure, STATUS_INVALID, "AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
+    if (!read_variable("AWS_ROLE_SESSION_NAME", issuer->session_name))
+        set_value(issuer->session_name, "phalanx");
+    if (!read_variable("AWS_ENDPOINT_URL_STS", issuer->url) &&
+        !read_variable("AWS_ENDPOINT_URL", issuer->url))
+        (void)snprintf(issuer->url, sizeof issuer->url, "https://sts.%.64s.amazonaws.com%s", region,
+                       strncmp(region, "cn-", strlen("cn-")) == 0 ? ".cn" : "");
+    if (strncmp(issuer->url, "http://", strlen("http://")) != 0 &&
+        strncmp(issuer->url, "https://", strlen("https://")) != 0)
+        return FAILURE(failure, STATUS_INVALID, "AWS_ENDPOINT_URL_STS must be https://host[:port]");
+    return read_token("AWS_WEB_IDENTITY_TOKEN_FILE", path, issuer, failure);
+}
+
+/* As in the AWS SDKs, plain HTTP may go only to this machine, or to the agents of ECS and EKS. */
+static bool is_container_url(const char *url) {
+    static const char *const hosts[] = {"localhost", "[::1]", "169.254.170.2", "169.254.170.23",
+                                        "[fd00:ec2::23]"};
+    char host[NAME_BYTES_MAX];
+    struct in_addr address;
+    if (strncmp(url, "http://", strlen("http://")) != 0)
+        return strncmp(url, "https://", strlen("https://")) == 0;
+    url += strlen("http://");
+    size_t len = *url == '[' ? strcspn(url, "]") + 1 : strcspn(url, ":/");
+    (void)snprintf(host, sizeof host, "%.*s", (int)len, url);
+    bool is_local = inet_pton(AF_INET, host, &address) == 1 && ntohl(address.s_addr) >> 24 == 127;
+    for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++)
+        is_local |= strcmp(host, hosts[i]) == 0;
+    return is_local && strspn(url + len, ":0123456789") == strcspn(url + len, "/");
+}
+
+static enum status read_container(struct backup_issuer *issuer, struct failure *failure) {
+    char path[BACKUP_VALUE_BYTES_MAX];
+    if (read_variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", path))
+        (void)snprintf(issuer->url, sizeof issuer->url, "http://169.254.170.2/%s",
+                       path + (*path == '/'));
+    else if (!read_variable("AWS_CONTAINER_CREDENTIALS_FULL_URI", issuer->url))
+        return FAILURE(failure, STATUS_INVALID,
+                       "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a "
+                       "readable AWS_SHARED_CREDENTIALS_FILE that has AWS_PROFILE");
+    issuer->name = "the container's endpoint (AWS_CONTAINER_CREDENTIALS_*_URI)";
+    if (!is_container_url(issuer->url))
+        return FAILURE(failure, STATUS_INVALID,
+                       "AWS_CONTAINER_CREDENTIALS_FULL_URI must use HTTPS, loopback, or the "
+                       "address of the ECS or EKS agent");
+    if (read_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", path))
+        return read_token("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", path, issuer, failure);
+    read_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN", issuer->token);
+    issuer->token[strcspn(issuer->token, "\r\n")] = '\0';
+    return STATUS_OK;
+}
+
+enum status backup__read_credentials(const char *region, struct backup_credentials *ret_credentials,
+                                     struct backup_issuer *ret_issuer, struct failure *failure) {
+    char path[BACKUP_VALUE_BYTES_MAX];
     *ret_credentials = (struct backup_credentials){0};
+    *ret_issuer = (struct backup_issuer){0};
     if (read_variable("AWS_ACCESS_KEY_ID", ret_credentials->key_id)) {
-        read_variable("AWS_SECRET_ACCESS_KEY", ret_credentials->secret);
         read_variable("AWS_SESSION_TOKEN", ret_credentials->token);
-    } else {
-        read_profile(ret_credentials);
+        return read_variable("AWS_SECRET_ACCESS_KEY", ret_credentials->secret)
+                   ? STATUS_OK
+                   : FAILURE(failure, STATUS_INVALID,
+                             "no S3 credentials: AWS_ACCESS_KEY_ID needs AWS_SECRET_ACCESS_KEY");
     }
-    if (*ret_credentials->key_id && *ret_credentials->secret)
-        return STATUS_OK;
-    return FAILURE(failure, STATUS_INVALID,
-                   "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a "
-                   "readable AWS_SHARED_CREDENTIALS_FILE that has AWS_PROFILE");
+    if (read_variable("AWS_WEB_IDENTITY_TOKEN_FILE", path))
+        return read_web_identity(path, region, ret_issuer, failure);
+    read_profile(ret_credentials);
+    return *ret_credentials->key_id && *ret_credentials->secret
+               ? STATUS_OK
+               : read_container(ret_issuer, failure);
 }

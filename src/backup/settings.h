@@ -8,18 +8,23 @@
 MUST_USE enum status backup__read_keys(const struct backup_location *location,
                                        struct gossip_keys *ret_keys, struct failure *failure);
 
-#define BACKUP_VALUE_BYTES_MAX ((size_t)4096) /* session tokens are long */
+#define BACKUP_VALUE_BYTES_MAX ((size_t)8192) /* session tokens are long */
 
 struct backup_bucket {
     char url[2 * BACKUP_VALUE_BYTES_MAX];  /* without a final slash */
     char prefix[BACKUP_URL_BYTES_MAX + 1]; /* with a final slash, or empty */
     char region[BACKUP_VALUE_BYTES_MAX];
     char ca_file[BACKUP_VALUE_BYTES_MAX]; /* empty: libcurl's default */
+    char sse[BACKUP_VALUE_BYTES_MAX];     /* empty: the bucket's default; likewise the next */
+    char kms_key_id[BACKUP_VALUE_BYTES_MAX];
 };
 
 /* `path` is "bucket/prefix". */
 MUST_USE enum status backup__read_bucket(const char *path, struct backup_bucket *ret_bucket,
                                          struct failure *failure);
+
+MUST_USE enum status backup__read_sse(const struct backup_location *location,
+                                      struct backup_bucket *bucket, struct failure *failure);
 
 struct backup_credentials {
     char key_id[BACKUP_VALUE_BYTES_MAX];
@@ -27,8 +32,20 @@ struct backup_credentials {
     char token[BACKUP_VALUE_BYTES_MAX]; /* may be empty */
 };
 
-/* From the environment, or else from the shared credentials file. Never from the network. */
-MUST_USE enum status backup__read_credentials(struct backup_credentials *ret_credentials,
+/* A service that gives temporary credentials. */
+struct backup_issuer {
+    const char *name; /* for failures; NULL: there is none */
+    char url[2 * BACKUP_VALUE_BYTES_MAX];
+    char token[BACKUP_VALUE_BYTES_MAX]; /* proves who asks; may be empty for a container */
+    char role[BACKUP_VALUE_BYTES_MAX];  /* of STS; empty: it is a container's endpoint */
+    char session_name[BACKUP_VALUE_BYTES_MAX];
+};
+
+/* The first that the environment names: keys, a web identity, a profile in the shared credentials
+ * file, or a container's endpoint. Sets the credentials or the issuer. Uses no network. */
+MUST_USE enum status backup__read_credentials(const char *region,
+                                              struct backup_credentials *ret_credentials,
+                                              struct backup_issuer *ret_issuer,
                                               struct failure *failure);
 
 #endif

@@ -18,20 +18,24 @@ struct backup_storage {
                        struct backup_buffer *ret_bytes);
     /* Succeeds for a missing object too. */
     enum status (*remove)(struct backup_storage *storage, const char *name);
-    /* In any order. `folder` is a cluster's, with its slash, or empty for all. */
-    enum status (*list)(struct backup_storage *storage, const char *folder,
+    /* In any order. `prefix` is empty, or a cluster's folder with its slash and perhaps more. */
+    enum status (*list)(struct backup_storage *storage, const char *prefix,
                         backup_name_visit *visit, void *context);
     /* Whether a put can succeed, without making one. NULL: unknown. */
     enum status (*check)(struct backup_storage *storage);
     void (*free)(struct backup_storage *storage);
     struct failure *failure;
+    bool is_directory;
+    uint64_t destination;     /* a hash of the path, or of bucket and prefix */
+    bool is_impatient;        /* by the caller: give up early, as it tries again or only tests */
+    int64_t clock_ahead_ms;   /* the store's clock, of this machine's, at the last put */
     atomic_bool is_cancelled; /* by any thread: calls end as soon as they can */
 };
 
 /* `path` is what follows the URL's scheme. */
 MUST_USE enum status backup__directory_new(const char *path, struct failure *failure,
                                            struct backup_storage **ret_storage);
-MUST_USE enum status backup__s3_new(const char *path, struct failure *failure,
-                                    struct backup_storage **ret_storage);
+MUST_USE enum status backup__s3_new(const char *path, const struct backup_location *location,
+                                    struct failure *failure, struct backup_storage **ret_storage);
 
 #endif

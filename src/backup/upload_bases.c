@@ -1,5 +1,5 @@
-/* The leader's thread for slow work: bases, pruning and merging. Only new entries make any of it
- * due, so an idle cluster sends no requests. */
+/* The thread for slow work: checks, and on the leader bases, pruning, merging and verification.
+ * None of it is scheduled by the wall clock. */
 #include "backup/uploader_internal.h"
 #include "os/clock.h"
 #include "os/logger.h"
@@ -10,29 +10,47 @@
 #define BASE_MS ((uint64_t)86400 * 1000)
 #define REPLAY_BYTES_MIN (256 * MIB) /* fewer bytes of segments replay in seconds */
 #define MERGE_SEGMENTS 600
-#define CHECK_MS 900000 /* with few writes, so many segments take days */
+#define VERIFIED_BYTES_PER_MS 100 /* on average, at most */
 #define BACKOFF_MS_MAX 300000
+
+/* ---- Bases --------------------------------------------------------------------------------- */
 
 static bool is_base_due(const struct backup_uploader *u, const struct backup_shared *seen) {
     uint64_t retention_ms = u->config.retention_ms;
     uint64_t interval_ms = retention_ms > 0 ? least(retention_ms / 2, BASE_MS) : BASE_MS;
-    bool is_old = seen->until_ms > seen->base.end.at_ms + interval_ms &&
-                  clock_unix_ms() > seen->base.end.at_ms + interval_ms;
+    bool is_old = seen->logged_ms - least(seen->base_logged_ms, seen->logged_ms) > interval_ms;
     bool is_outweighed =
         seen->bytes_since_base > seen->base.bytes && seen->bytes_since_base > REPLAY_BYTES_MIN;
-    return seen->base_requests > 0 ||
-           ((is_old || is_outweighed) && seen->flushed_index > seen->base.end.index);
+    if (seen->base_requests > seen->served_requests)
+        return seen->flushed_index >= seen->asked_index;
+    return (is_old || is_outweighed) && seen->flushed_index > seen->base.end.index;
 }
 
-static bool is_check_due(const struct backup_shared *seen) {
-    return seen->uploaded_at_ms > seen->checked_at_ms + CHECK_MS;
+static void record_base(struct backup_uploader *u, const struct backup_shared *seen,
+                        const struct backup_spool *spool) {
+    log_info("backup base uploaded", log_u64("index", spool->base.end.index),
+             log_i64("revision", spool->base.end.revision), log_u64("bytes", spool->base.bytes));
+    struct backup_shared *shared = backup__lock(u);
+    shared->base = spool->base;
+    shared->base_id = spool->base.id;
+    shared->can_read_base = true;
+    shared->base_logged_ms = spool->manifest.logged_ms;
+    shared->bytes_since_base = 0;
+    shared->is_store_clock_noted = false;
+    shared->served_requests = seen->base_requests;
+    if (shared->served_requests == shared->base_requests)
+        shared->unprotected_from_ms = 0;
+    backup__unlock(u);
 }
 
 static enum status take_base(struct backup_uploader *u, const struct backup_shared *seen) {
-    struct backup_spool spool = {.archive = u->bases.archive, .base.cluster_id = seen->cluster_id};
-    (void)snprintf(spool.manifest.label, sizeof spool.manifest.label, "%s",
-                   u->config.label ? u->config.label : "");
+    struct backup_spool spool = {.archive = u->bases.archive,
+                                 .base = {.cluster_id = seen->cluster_id,
+                                          .id = backup__new_id(seen->writer)},
+                                 .manifest.logged_ms =
+                                     seen->logged_ms + (clock_ms() - seen->logged_at_ms)};
     CHECK(pthread_rwlock_rdlock(&u->node_lock) == 0);
+    (void)snprintf(spool.manifest.label, sizeof spool.manifest.label, "%s", u->config.label);
     struct state_ref *state = state_hold(u->config.states);
     enum status status = backup__spool_base(&spool, state->store, u->config.data_dir);
     state_release(u->config.states, state);
@@ -41,68 +59,135 @@ static enum status take_base(struct backup_uploader *u, const struct backup_shar
         status = backup__upload_base(&spool);
     if (spool.fd >= 0)
         (void)close(spool.fd); /* its content is no longer needed */
-    if (status != STATUS_OK)
-        return status;
-    log_info("backup base uploaded", log_u64("index", spool.base.end.index),
-             log_i64("revision", spool.base.end.revision), log_u64("bytes", spool.base.bytes));
-    struct backup_shared *shared = backup__lock(u);
-    shared->base = spool.base;
-    shared->bytes_since_base = 0;
-    shared->base_requests -= seen->base_requests;
-    if (shared->base_requests == 0)
-        shared->unprotected_from_ms = 0;
-    backup__unlock(u);
-    return STATUS_OK;
+    if (status == STATUS_OK)
+        record_base(u, seen, &spool);
+    return status;
 }
 
-/* If objects have disappeared, a new survey uploads them again or asks for a base. */
-static enum status check_span(struct backup_uploader *u, const struct backup_shared *seen) {
-    enum status status = backup_list(u->bases.archive, seen->cluster_id);
-    if (status != STATUS_OK)
+/* ---- Upkeep -------------------------------------------------------------------------------- */
+
+/* Nothing can repair the past. A fault after the newest base is left to a verification. */
+static enum status tolerate(struct backup_uploader *u, const struct backup_shared *seen,
+                            enum status status) {
+    const struct backup_archive *a = u->bases.archive;
+    if (!backup__is_fault(status))
         return status;
-    struct backup_span span = backup__last_span(u->bases.archive);
+    log_error("backup has a corrupt object", log_text("problem", a->failure.text));
     struct backup_shared *shared = backup__lock(u);
-    shared->from_ms = span.from.at_ms;
-    if (shared->until_ms < span.from.at_ms)
-        shared->until_ms = span.from.at_ms;
-    if (span.until.index < seen->shipped_index)
-        shared->surveyed_term = 0;
-    shared->checked_at_ms = clock_ms();
+    for (size_t i = 0; i < a->count; i++)
+        if (a->objects[i].is_corrupt && a->objects[i].end.index >= seen->base.end.index)
+            shared->is_verification_wanted = true;
     backup__unlock(u);
     return STATUS_OK;
 }
 
 static enum status maintain(struct backup_uploader *u, const struct backup_shared *seen) {
     struct backup_archive *a = u->bases.archive;
-    enum status status = check_span(u, seen);
+    enum status status = STATUS_OK;
+    if (u->config.retention_ms > 0) {
+        uint64_t expired_ms = seen->logged_ms - least(u->config.retention_ms, seen->logged_ms);
+        status = tolerate(u, seen, backup__prune(a, expired_ms, seen->writer));
+        if (status == STATUS_OK)
+            status = backup__check(u, seen);
+        if (status == STATUS_OK)
+            status = tolerate(u, seen, backup__merge(a, seen->writer));
+    }
     if (status != STATUS_OK)
         return status;
     backup__lock(u)->unmerged_count = 0;
     backup__unlock(u);
-    if (u->config.retention_ms == 0)
-        return STATUS_OK;
-    status = backup__prune(a, clock_unix_ms(), u->config.retention_ms);
+    return STATUS_OK;
+}
+
+static bool is_verification_due(const struct backup_uploader *u, const struct backup_shared *seen) {
+    uint64_t interval_ms = u->config.verify_interval_ms;
+    uint64_t earned_ms = (seen->base.bytes + seen->bytes_since_base) / VERIFIED_BYTES_PER_MS;
+    uint64_t age_ms = clock_ms() - seen->verified_at_ms;
+    return seen->is_verification_wanted ||
+           (interval_ms > 0 &&
+            (seen->verified_unix_ms == 0 || (age_ms >= interval_ms && age_ms >= earned_ms)));
+}
+
+static enum status verify(struct backup_uploader *u, const struct backup_shared *seen) {
+    struct backup_archive *a = u->bases.archive;
+    enum status status = backup_list(a, seen->cluster_id);
     if (status == STATUS_OK)
-        status = check_span(u, seen);
-    return status == STATUS_OK ? backup__merge(a) : status;
+        status = backup__read_back(a, seen->base, seen->shipped_index);
+    if (backup__is_fault(status)) {
+        backup__start_span(u, true);
+        failure_print(&a->failure, "%s; a new base follows", a->failure.text);
+    }
+    struct backup_shared *shared = backup__lock(u);
+    shared->is_verification_wanted = status != STATUS_OK;
+    if (status == STATUS_OK) {
+        shared->verified_at_ms = clock_ms();
+        shared->verified_unix_ms = clock_unix_ms();
+    }
+    backup__unlock(u);
+    return status;
+}
+
+static enum status note_clock(struct backup_uploader *u, const struct backup_shared *seen) {
+    const struct backup_object note = {.cluster_id = seen->cluster_id,
+                                       .kind = BACKUP_CLOCK,
+                                       .first = seen->clock_error_ms,
+                                       .end = {.index = seen->applied_index,
+                                               .at_ms = clock_unix_ms()},
+                                       .id = backup__new_id(seen->writer)};
+    enum status status = backup__write_note(u->bases.archive, &note);
+    if (status != STATUS_OK)
+        return status;
+    backup__lock(u)->clock_error_ms = 0;
+    backup__unlock(u);
+    return STATUS_OK;
+}
+
+/* ---- The thread ---------------------------------------------------------------------------- */
+
+static bool is_in_charge(const struct backup_shared *seen) {
+    return seen->leads && backup__may_upload(seen);
+}
+
+static bool has_work(const struct backup_uploader *u, const struct backup_shared *seen) {
+    return is_in_charge(seen) && (is_base_due(u, seen) || seen->unmerged_count >= MERGE_SEGMENTS ||
+                                  seen->clock_error_ms > 0 || is_verification_due(u, seen));
+}
+
+/* Each task stays due until it has succeeded. A check has just listed the archive. */
+static enum status work(struct backup_uploader *u) {
+    struct backup_shared seen = backup__look(u);
+    if (!is_in_charge(&seen) || !u->checks.has_led)
+        return STATUS_OK;
+    enum status status = seen.clock_error_ms > 0 ? note_clock(u, &seen) : STATUS_OK;
+    if (status == STATUS_OK && is_base_due(u, &seen)) {
+        status = take_base(u, &seen);
+        backup__lock(u)->unmerged_count += MERGE_SEGMENTS;
+        backup__unlock(u);
+        seen = backup__look(u);
+        if (status == STATUS_OK && is_in_charge(&seen))
+            status = backup__check(u, &seen);
+    }
+    if (status == STATUS_OK && is_in_charge(&seen) && seen.unmerged_count >= MERGE_SEGMENTS)
+        status = maintain(u, &seen);
+    seen = backup__look(u);
+    if (status == STATUS_OK && is_in_charge(&seen) && seen.unprotected_from_ms == 0 &&
+        is_verification_due(u, &seen))
+        status = verify(u, &seen);
+    return status;
 }
 
 void *backup__run_bases(void *uploader) {
     struct backup_uploader *u = uploader;
-    enum status status = STATUS_OK;
     while (backup__wait(u, &u->bases)) {
         struct backup_shared seen = backup__look(u);
-        bool needs_base = is_base_due(u, &seen);
-        bool needs_retry = status != STATUS_OK && seen.unmerged_count > 0;
-        bool needs_upkeep = needs_base || needs_retry || seen.unmerged_count >= MERGE_SEGMENTS;
-        if (!seen.leads || seen.surveyed_term != seen.term ||
-            !(needs_upkeep || is_check_due(&seen)))
+        if (seen.cluster_id == 0 || !(backup__is_check_due(u, &seen) || has_work(u, &seen)))
             continue;
-        status = needs_base ? take_base(u, &seen) : STATUS_OK;
+        enum status status = backup__check(u, &seen);
+        uint64_t backoff_ms_max = status == STATUS_OK ? BACKOFF_MS_MAX : BACKUP_SHORT_BACKOFF_MS;
         if (status == STATUS_OK)
-            status = needs_upkeep ? maintain(u, &seen) : check_span(u, &seen);
+            status = work(u);
         backup__release(u->bases.archive);
-        backup__finish(u, &u->bases, status, BACKOFF_MS_MAX);
+        backup__finish(u, &u->bases, status, backoff_ms_max);
     }
     return NULL;
 }

@@ -1,5 +1,5 @@
 /* Continuous backup of a running node. The leader uploads its applied entries each second, takes
- * bases and prunes. Other members upload entries only while they hear no leader, and when they
+ * bases, prunes and verifies. Other members upload entries only while no leader does, and when they
  * stop. Committed entries are equal everywhere, so several uploaders only overlap.
  *
  * Two threads do the work. Call these functions on the thread that runs the replica. Only
@@ -8,15 +8,17 @@
 #define PHALANX_BACKUP_UPLOADER_H
 
 #include "backup/archive.h"
+#include "node/backup_taking.h"
 #include "node/node_report.h"
 #include "runtime/state_ref.h"
 
 /* The pointers are borrowed until backup_uploader_free(). */
 struct backup_uploader_config {
     struct backup_location location;
-    uint64_t retention_ms; /* 0: delete nothing */
-    bool has_heartbeat;    /* show blank nodes that the cluster runs, also while it is idle */
-    const char *label;     /* of the cluster; NULL: none */
+    uint64_t retention_ms;       /* 0: delete nothing */
+    uint64_t verify_interval_ms; /* 0: only after a fault, and on request */
+    bool has_heartbeat;          /* show blank nodes that the cluster runs, also while it is idle */
+    const char *label;           /* of the cluster */
     const char *data_dir;
     struct store_log *log;
     struct state_refs *states;
@@ -42,18 +44,12 @@ struct backup_step {
 /* Returns the index after which the log is still needed. */
 raft_index backup_uploader_step(struct backup_uploader *uploader, const struct backup_step *step);
 
-/* A base that an operator has asked for. */
-struct backup_taking {
-    uint64_t ticket;
-    bool is_done;
-    int64_t revision;
-    uint64_t bytes;
-    char problem[256]; /* why it has failed; empty: it has not */
-};
+/* Whether a base waits for the state to be flushed, as of the last step. */
+bool backup_uploader_awaits_flush(const struct backup_uploader *uploader);
 
 /* On the leader, from any thread. Ticket 0 asks for a base; another asks how that one fares. */
 void backup_uploader_take(struct backup_uploader *uploader, uint64_t ticket,
-                          struct backup_taking *ret_taking);
+                          struct node_backup_taking *ret_taking);
 
 /* Learn the leader's progress from the report's members, and fill in this node's. */
 void backup_uploader_report(struct backup_uploader *uploader, struct node_report *report);

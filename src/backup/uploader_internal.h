@@ -1,58 +1,111 @@
-/* What the uploader's threads share. */
+/* What the uploader's threads share.
+ *
+ * A member uploads only while three things hold: the members' settings agree with its own
+ * (agreement.h), its own look at the archive has admitted it, and it knows its position there, from
+ * a leader or from its own survey (upload_checks.c). A follower keeps all three current, so that as
+ * a new leader it uploads at once. */
 #ifndef PHALANX_BACKUP_UPLOADER_INTERNAL_H
 #define PHALANX_BACKUP_UPLOADER_INTERNAL_H
 
+#include "backup/agreement.h"
 #include "backup/internal.h"
 #include "backup/marks.h"
+#include "backup/origin.h"
 #include "backup/uploader.h"
 
 #include <pthread.h>
 
-/* Each thread has its own connection, so that a base never delays a segment. */
+/* Each thread has its own connection, so that a listing or a base never delays a segment. */
 struct backup_thread {
     pthread_t thread;
     struct backup_archive *archive;
-    uint64_t due_at_ms;
+    _Atomic uint64_t due_at_ms; /* any thread may set 0, to end a pause */
     uint64_t backoff_ms;
     struct failure problem; /* of its last task; under the mutex */
 };
 
+/* For `leader_base_id`: a leader of 2.2 does not say which base it has. */
+#define BACKUP_ANY_BASE UINT64_MAX
+
+/* Moments are on clock_ms(), unless they say otherwise. */
 struct backup_shared {
     /* From the replica. */
     uint64_t cluster_id;
-    raft_term term;
+    raft_term term; /* of the last applied entry */
     raft_index applied_index;
     raft_index flushed_index;
+    raft_index last_index;
+    uint64_t logged_ms;
+    uint64_t logged_at_ms; /* since then logged time has run on from `logged_ms` */
     bool leads;
     bool has_leader;
+    bool is_only_member;
+    uint64_t leads_since_ms;
     uint64_t leader_heard_at_ms;
 
+    /* From the other members. */
+    struct backup_agreement agreement;
+    bool is_leader_barred;   /* it uploads nothing to this member's archive */
+    uint64_t leader_base_id; /* 0: it has none */
+
+    /* This member's own view of the archive. */
+    bool has_keys; /* they are read, if there are any */
+    bool is_admitted;
+    bool is_check_wanted;
+    bool can_read_base;
+    uint64_t base_id; /* 0: it has seen none */
+
     /* The archive, as this node or the leader has last seen it. */
+    bool has_position;
+    uint32_t writer; /* the tag of this cluster's objects, passed on from leader to leader */
     raft_index shipped_index;
-    uint64_t from_ms; /* the newest span; 0: none */
+    uint64_t from_ms; /* the newest span, since 1970; 0: none */
     uint64_t until_ms;
+    uint64_t verified_unix_ms;
+    uint64_t verified_at_ms; /* 0: not yet */
 
     /* On the leader. */
-    raft_term surveyed_term;   /* in which the rest was read from the archive */
     struct backup_object base; /* the newest, with the bytes of its parts */
+    uint64_t base_logged_ms;
     uint64_t bytes_since_base;
     uint64_t unmerged_count;
-    uint64_t uploaded_at_ms;      /* the last segment, on clock_ms() */
-    uint64_t checked_at_ms;       /* the last listing */
-    uint64_t base_requests;       /* open ones */
+    uint64_t uploaded_at_ms; /* the last segment or heartbeat */
+    uint64_t base_requests;  /* so far */
+    uint64_t served_requests;
+    raft_index asked_index;       /* that an operator's base must hold */
     uint64_t unprotected_from_ms; /* since then no base leads to the new segments; 0: one does */
+    uint64_t clock_error_ms;      /* that the archive has no note of; 0: none */
+    bool is_store_clock_noted;    /* since the newest base */
+    bool is_verification_wanted;
+    bool is_confirmed; /* by an operator: this is no copy, and the folder is the right one */
     uint64_t failures_total;
     uint64_t gaps_total;
+};
+
+/* Only for the thread that takes bases. */
+struct backup_checks {
+    raft_term term; /* in which the last one succeeded */
+    bool has_led;
+    uint64_t at_ms;
+    raft_index applied_index;
+    size_t object_count;
+    uint64_t behind_since_ms; /* the leader's base is not visible yet; 0: it is */
+    struct backup_origin origin;
+    enum backup_origin_state origin_state;
 };
 
 struct backup_uploader {
     struct backup_uploader_config config;
     struct backup_thread segments;
     struct backup_thread bases;
+    struct backup_checks checks;
+    uint64_t wall_offset_ms; /* the wall clock minus clock_ms(); for the replica's thread */
+    bool awaits_flush;       /* likewise */
     atomic_bool is_stopping;
     pthread_rwlock_t node_lock; /* read-locked while a thread uses the pointers in `config` */
     pthread_mutex_t mutex;      /* for what follows; never held during I/O */
     struct backup_shared shared;
+    struct failure disagreement;
     struct backup_marks marks;
 };
 
@@ -60,15 +113,41 @@ struct backup_shared *backup__lock(struct backup_uploader *u);
 void backup__unlock(struct backup_uploader *u);
 struct backup_shared backup__look(struct backup_uploader *u);
 
+bool backup__agrees(const struct backup_shared *shared);
+bool backup__may_upload(const struct backup_shared *shared);
+
 /* Sleep until the thread should look for work. False: the uploader stops. */
 bool backup__wait(struct backup_uploader *u, const struct backup_thread *thread);
+
+#define BACKUP_SHORT_BACKOFF_MS 4000
 
 /* Record and log how a task ended. After a failure the thread pauses for up to `backoff_ms_max`. */
 void backup__finish(struct backup_uploader *u, struct backup_thread *thread, enum status status,
                     uint64_t backoff_ms_max);
 
-/* The last span of a listing of one cluster; zeros: none. */
-struct backup_span backup__last_span(const struct backup_archive *a);
+MUST_USE enum status backup__read_log(struct backup_uploader *u, raft_index first, raft_index last,
+                                      kv_entry_visit *visit, void *context);
+
+/* Under the mutex: note a jump since the last call. */
+void backup__watch_wall_clock(struct backup_uploader *u);
+
+/* Ask for a base, and continue the segments from what it will hold. */
+void backup__start_span(struct backup_uploader *u, bool is_gap);
+
+/* Compare the archive with what this member believes, and admit or bar it. On a leader it leaves a
+ * listing of the cluster in the archive of `u->bases`. */
+bool backup__is_check_due(const struct backup_uploader *u, const struct backup_shared *seen);
+MUST_USE enum status backup__check(struct backup_uploader *u, const struct backup_shared *seen);
+
+/* For the leader's listing: fail if another cluster with this ID writes there. An established
+ * cluster voids that one's objects instead, once it has proof.
+ *
+ * STATUS_PRECONDITION  this cluster must not upload.
+ * STATUS_BUSY          it goes on. */
+MUST_USE enum status backup__check_rivals(struct backup_uploader *u,
+                                          const struct backup_shared *seen);
+/* Write this cluster's claim, unless the listing has it. */
+MUST_USE enum status backup__claim(struct backup_uploader *u, const struct backup_shared *seen);
 
 void *backup__run_segments(void *uploader);
 void *backup__run_bases(void *uploader);

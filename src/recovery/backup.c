@@ -11,6 +11,7 @@ struct merge {
     const struct raft_entry *archived; /* that is being compared */
     raft_index conflict_index;         /* the first entry in which the log differs; 0: none */
     bool is_same_term;                 /* there */
+    bool is_store_down;
 };
 
 int64_t recovery_backup_bump(const struct backup_archive *archive, int64_t revision) {
@@ -20,17 +21,18 @@ int64_t recovery_backup_bump(const struct backup_archive *archive, int64_t revis
     return recovery_safe_bump(totals.at_ms) + (highest > revision ? highest - revision : 0);
 }
 
-/* A store that is down must not prevent a recovery. */
+static enum status do_without(struct recovery *r) {
+    failure_print(r->failure, "cannot check BACKUP_URL for newer writes: %s",
+                  backup_problem(r->sources->backup));
+    return recovery__loss(r, STATUS_UNAVAILABLE, false, "Try again when the store works");
+}
+
 static bool has_cluster(const struct recovery *r) {
-    struct backup_archive *backup = r->sources->backup;
     uint64_t cluster_id = r->result.info.cluster_id;
-    if (backup_list(backup, cluster_id) != STATUS_OK)
-        recovery__warn(r, "cannot check BACKUP_URL for newer writes: %s", backup_problem(backup));
-    else if (cluster_id == 0 || backup_totals(backup).objects == 0)
-        recovery__warn(r, "BACKUP_URL has no backup of cluster %016" PRIx64 ": check the URL",
-                       cluster_id);
-    else
+    if (cluster_id != 0 && backup_totals(r->sources->backup).objects > 0)
         return true;
+    recovery__warn(r, "BACKUP_URL has no backup of cluster %016" PRIx64 ": check the URL",
+                   cluster_id);
     return false;
 }
 
@@ -58,6 +60,9 @@ static enum status apply_backup(struct merge *merge) {
     struct backup_archive *backup = r->sources->backup;
     enum status status =
         backup_continue(backup, r->result.info.cluster_id, r->restore, compare_archived, merge);
+    merge->is_store_down = status == STATUS_UNAVAILABLE;
+    if (merge->is_store_down)
+        return do_without(r);
     if (status != STATUS_OK)
         return FAILURE(r->failure, status, "BACKUP_URL: %s. Unset it to recover without the backup",
                        backup_problem(backup));
@@ -94,12 +99,16 @@ static enum status check_end(struct recovery *r) {
 
 enum status recovery__apply_with_backup(struct recovery *r, struct store_survivor *survivor) {
     struct merge merge = {.recovery = r, .survivor = survivor};
+    if (backup_list(r->sources->backup, r->result.info.cluster_id) != STATUS_OK) {
+        enum status status = do_without(r);
+        return status == STATUS_OK ? recovery__apply_log(r, survivor) : status;
+    }
     if (!has_cluster(r))
         return recovery__apply_log(r, survivor);
     enum status status = apply_backup(&merge);
     if (status == STATUS_OK)
         status = merge.conflict_index != 0 ? discard_log(&merge) : recovery__apply_log(r, survivor);
-    if (status == STATUS_OK) /* the log may have filled a gap */
+    if (status == STATUS_OK && !merge.is_store_down) /* the log may have filled a gap */
         status = apply_backup(&merge);
     return status == STATUS_OK ? check_end(r) : status;
 }

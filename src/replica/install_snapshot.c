@@ -102,6 +102,10 @@ void replica_hold_log(struct replica *r, raft_index index) {
     r->held_from = index + 1;
 }
 
+void replica_ask_for_flush(struct replica *r, bool is_asked) {
+    r->is_flush_asked = is_asked;
+}
+
 raft_index replica__members_need(const struct replica *r) {
     const struct raft_configuration *members = raft_configuration(r->raft);
     bool leads = raft_status(r->raft)->role == RAFT_LEADER;

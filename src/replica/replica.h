@@ -420,6 +420,9 @@ bool replica_all_support(const struct replica *replica, unsigned format);
  * Same thread. */
 void replica_hold_log(struct replica *replica, raft_index index);
 
+/* Flush in the next run, for a base of the backup. Same thread. */
+void replica_ask_for_flush(struct replica *r, bool is_asked);
+
 /* Date the commands of the next run, for the backup. No decision depends on it. Same thread. */
 void replica_set_wall_time(struct replica *replica, uint64_t at_ms);
 

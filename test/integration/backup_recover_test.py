@@ -7,6 +7,7 @@ import shutil
 from support import expect, main, test
 from support.backup import KEY, OTHER_KEY, Archive, put, start, wait_until_archived
 from support.client import CallFailed
+from support.s3 import Bucket
 from support.shell import Shell
 
 
@@ -34,6 +35,21 @@ def recover_applies_a_backup_that_reaches_further(story):
     status, _, err = story.cli("recover", behind, "-data-dir", behind, **archive.settings)
     expect(status == 1 and "wrong key" in err and "reaches further, to revision 2" in err, status, err)
     expect(recover(story, archive, behind, "-accept-loss") == {})
+
+
+@test
+def recover_needs_consent_to_go_on_without_the_store(story):
+    bucket = Bucket(story)
+    archive = Archive(story, **bucket.settings)
+    server = start(story, archive, LOG_RESERVE_MB=1, STATE_OVERLAY_MB=1)
+    server.terminate()
+    behind = shutil.copytree(server.data_dir, story.directory / "behind")
+    put(server.start(), "archived").kill()
+    for refused in ("list-type", "/log-"):
+        bucket.refusal = lambda request, refused=refused: refused in request.path and (403, "AccessDenied")
+        status, _, err = story.cli("recover", behind, "-data-dir", behind, **archive.settings)
+        expect(status == 1 and "AccessDenied" in err and "-accept-loss" in err, status, err)
+        expect(recover(story, archive, behind, "-accept-loss") == {})
 
 
 @test

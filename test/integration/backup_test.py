@@ -8,28 +8,12 @@ import shutil
 import time
 
 from support import backup, expect, main, test
-from support.backup import KEY, OTHER_KEY, Archive, progress, put, start, wait_until_archived
+from support.backup import KEY, OTHER_KEY, Archive, now, progress, put, start, wait_for_warning, wait_until_archived
 from support.browser import Browser, find_browser
 from support.cluster import STEADY
 from support.s3 import SECRET, Bucket
 from support.shell import Shell
 from support.story import slowness, wait_until
-
-
-def wait_for_warning(server, text):
-    sh = Shell(server.address)
-    wait_until(lambda: text in server.http("/debug/status")[1], 60, text)
-    status, _, err = sh("health")
-    expect(status == 0 and text.encode() in err, status, err)
-    status, _, err = sh("health", "-strict")
-    expect(status == 1 and text.encode() in err, status, err)
-
-
-def now():
-    """A moment that shares its millisecond with no later write."""
-    moment = time.time()
-    wait_until(lambda: time.time() > moment + 0.002, 10, "the next millisecond")
-    return datetime.datetime.fromtimestamp(moment, datetime.UTC).isoformat()
 
 
 @test

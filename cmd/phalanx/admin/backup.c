@@ -21,28 +21,40 @@ struct job {
 
 /* ---- Output -------------------------------------------------------------------------------- */
 
-static void print_spans(FILE *out, const struct backup_archive *archive) {
+/* Empty: not known. A failure to read it does not make the names less true. */
+static const char *label_of(struct backup_archive *archive, const struct backup_span *span,
+                            char label[NAME_BYTES_MAX]) {
+    return backup_label(archive, span->cluster_id, label) == STATUS_OK ? label : "";
+}
+
+/* After a failure the store is not asked for labels. */
+static void print_spans(FILE *out, struct backup_archive *archive) {
+    char memory[NAME_BYTES_MAX];
     char from[BACKUP_TIME_BYTES];
     char until[BACKUP_TIME_BYTES];
     struct backup_span span = {0};
-    while (backup_next_span(archive, &span))
+    while (backup_next_span(archive, &span)) {
+        const char *label = out == stdout ? label_of(archive, &span, memory) : "";
         (void)fprintf(out,
                       "restorable: cluster %016" PRIx64 ", revisions %" PRId64 " to %" PRId64
-                      ", %s to %s%s\n",
+                      ", %s to %s%s%s%s\n",
                       span.cluster_id, span.from.revision, span.until.revision,
                       backup_print_time(from, span.from.at_ms),
-                      backup_print_time(until, span.until.at_ms),
+                      backup_print_time(until, span.until.at_ms), *label ? ", label " : "", label,
                       span.ends_at_gap ? ", then a gap" : "");
+    }
     if (span.cluster_id == 0)
         (void)fputs("restorable: nothing\n", out);
 }
 
-static void put_spans(struct json *json, const struct backup_archive *archive) {
+static void put_spans(struct json *json, struct backup_archive *archive) {
+    char label[NAME_BYTES_MAX];
     char time[BACKUP_TIME_BYTES];
     json_open(json, "spans", '[');
     for (struct backup_span span = {0}; backup_next_span(archive, &span);) {
         json_open(json, NULL, '{');
         json_hex(json, "cluster_id", span.cluster_id);
+        json_text(json, "label", label_of(archive, &span, label));
         json_i64(json, "from_revision", span.from.revision);
         json_i64(json, "until_revision", span.until.revision);
         json_text(json, "from_time", backup_print_time(time, span.from.at_ms));
@@ -211,11 +223,14 @@ static enum cli_exit run(const struct cli_invocation *invocation,
     if (!cli_sources_open_backup(&job.reporter, flags, url))
         return refuse(invocation, job.reporter.failure.text);
     job.archive = job.reporter.sources.backup;
+    bool is_restore = step == restore || step == export_keys;
     enum cli_exit end;
-    if (backup_list(job.archive, 0) != STATUS_OK)
+    if (backup_list(job.archive, is_restore ? 0 : flags->cluster_id) != STATUS_OK)
         end = fail(&job, url, backup_problem(job.archive));
     else if (backup_totals(job.archive).objects == 0)
-        end = fail(&job, url, "there is no backup at this URL");
+        end = fail(&job, url,
+                   flags->cluster_id ? "there is no backup of this cluster at this URL"
+                                     : "there is no backup at this URL");
     else
         end = step(&job);
     store_restore_free(job.restore);
@@ -242,5 +257,8 @@ enum cli_exit cli_run_backup_restore(const struct cli_invocation *invocation) {
 }
 
 enum cli_exit cli_run_backup_export(const struct cli_invocation *invocation) {
-    return run(invocation, export_keys);
+    enum cli_exit end = run(invocation, export_keys);
+    if (end != CLI_EXIT_OK)
+        cli_export_fail(invocation->flags);
+    return end;
 }

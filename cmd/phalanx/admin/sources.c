@@ -28,7 +28,9 @@ void cli_sources_init(struct cli_sources *s, const struct cli_invocation *invoca
 
 bool cli_sources_open_backup(struct cli_sources *s, const struct cli_flags *flags,
                              const char *url) {
-    const struct backup_location location = {url, getenv("BACKUP_KEY"), getenv("BACKUP_KEY_FILE")};
+    const struct backup_location location = {.url = url,
+                                             .keys = getenv("BACKUP_KEY"),
+                                             .key_file = getenv("BACKUP_KEY_FILE")};
     const struct backup_observer observer = {&s->progress, warn, show_progress};
     if (backup_open(&location, &observer, &s->sources.backup, &s->failure) != STATUS_OK)
         return false;

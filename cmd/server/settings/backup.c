@@ -5,19 +5,26 @@
 #define RETENTION_MS_MIN 1000
 
 struct backup_location settings_backup_location(const struct settings *s) {
-    return (struct backup_location){s->backup_url, s->backup_keys, s->backup_key_file};
+    return (struct backup_location){.url = s->backup_url,
+                                    .keys = s->backup_keys,
+                                    .key_file = s->backup_key_file,
+                                    .sse = s->backup_s3_sse,
+                                    .kms_key_id = s->backup_s3_kms_key_id};
 }
 
-uint64_t settings_backup_retention_ms(const struct settings *s) {
+static uint64_t duration_ms(const char *text) {
     uint64_t ms;
-    CHECK(backup_parse_duration(s->backup_retention, &ms));
+    CHECK(backup_parse_duration(text, &ms));
     return ms;
 }
 
 struct backup_uploader_config settings_backup_uploader(const struct settings *s) {
-    return (struct backup_uploader_config){.location = settings_backup_location(s),
-                                           .retention_ms = settings_backup_retention_ms(s),
-                                           .label = s->cluster};
+    return (
+        struct backup_uploader_config){.location = settings_backup_location(s),
+                                       .retention_ms = duration_ms(s->backup_retention),
+                                       .verify_interval_ms = duration_ms(s->backup_verify_interval),
+                                       .has_heartbeat = s->backup_restore == SETTINGS_RESTORE_AUTO,
+                                       .label = s->cluster};
 }
 
 bool settings__is_retention(const char *text) {
@@ -32,9 +39,11 @@ enum status settings__check_backup(const struct settings *s, bool tries_store,
     struct failure failure;
     if (!*s->backup_url)
         return STATUS_OK;
+    if (!tries_store && !*s->backup_keys)
+        location.key_file = NULL;
     enum status status = backup_open(&location, NULL, &archive, &failure);
     if (status == STATUS_OK && tries_store)
-        status = backup_check(archive);
+        status = backup_check(archive, duration_ms(s->backup_retention) > 0);
     if (status != STATUS_OK)
         (void)snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "BACKUP_URL: %.600s",
                        archive ? backup_problem(archive) : failure.text);

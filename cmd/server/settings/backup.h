@@ -6,15 +6,14 @@
 #include "server/settings/settings.h"
 
 struct backup_location settings_backup_location(const struct settings *s);
-uint64_t settings_backup_retention_ms(const struct settings *s);
 
 /* The caller adds the label and the node's stores. */
 struct backup_uploader_config settings_backup_uploader(const struct settings *s);
 
 bool settings__is_retention(const char *text);
 
-/* Validate the URL, the keys and the AWS_* variables. Only with `tries_store` is the store
- * accessed: a node must start while it is down. */
+/* Validate the URL, the keys and the AWS_* variables. Only with `tries_store` are the
+ * store, its credentials and the key file accessed: a node must start without them. */
 MUST_USE enum status settings__check_backup(const struct settings *s, bool tries_store,
                                             char ret_error[SETTINGS_ERROR_BYTES_MAX]);
 

@@ -1,18 +1,70 @@
 """A backup archive, and the scenarios that run against every kind of store."""
 
+import datetime
 import itertools
 import json
+import os
 import shutil
+import struct
 import subprocess
 import time
 
 from support.client import CallFailed, Client
+from support.preload import preloading
 from support.shell import Shell
-from support.story import SERVER, expect, wait_until
+from support.story import SERVER, expect, test, wait_until
 from support.threads import Threads
 
 KEY = "6b" * 32
 OTHER_KEY = "7c" * 32
+SEEDS = os.environ.get("BACKUP_FAULT_SEEDS")  # FIRST-LAST; `make backup-faults` sets it
+
+SHIFTED_CLOCK = """
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+static const volatile long *shift_s;
+__attribute__((constructor)) static void map_shift(void) {
+    shift_s = mmap(NULL, sizeof *shift_s, PROT_READ, MAP_SHARED, open(getenv("CLOCK_SHIFT"), O_RDONLY), 0);
+}
+int clock_gettime(clockid_t clock, struct timespec *time) {
+    int result = syscall(SYS_clock_gettime, clock, time);
+    if (clock == CLOCK_REALTIME && shift_s) time->tv_sec += *shift_s;
+    return result;
+}
+"""
+
+
+def long_test(function):
+    """Only for `make backup-faults`."""
+    return test(function) if SEEDS else function
+
+
+class Clock:
+    """The wall clock of the servers that have these settings."""
+
+    def __init__(self, story):
+        self.path = story.directory / "clock-shift"
+        self.path.write_bytes(bytes(8))
+        self.settings = {**preloading(story, SHIFTED_CLOCK), "CLOCK_SHIFT": self.path}
+
+    def shift(self, seconds):
+        with self.path.open("r+b") as file:
+            file.write(struct.pack("l", seconds))
+
+
+def now():
+    """A moment that shares its millisecond with no later write."""
+    moment = time.time()
+    wait_until(lambda: time.time() > moment + 0.002, 10, "the next millisecond")
+    return datetime.datetime.fromtimestamp(moment, datetime.UTC).isoformat()
+
+
+def is_encrypted(content):
+    return content[13 + content[12]] == 1
 
 
 class Archive:
@@ -41,6 +93,13 @@ class Archive:
     def files(self, kind):
         return sorted(self.path.glob(f"*/{kind}-*"))
 
+    def fill(self, objects):
+        """The directory, with those of a bucket."""
+        for name, content in objects.items():
+            path = self.path / name.removeprefix("a/prefix/")
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(content)
+
     def check_config(self, **changed):
         environment = self.story.server(**self.settings | changed).environment()
         done = subprocess.run([SERVER, "--check-config"], env=environment, capture_output=True, text=True, check=False)
@@ -59,6 +118,15 @@ def wait_until_archived(server):
         return backup.get("from_ms") and backup["archived_index"] >= index and not backup["problem"]
     wait_until(is_archived, 60, f"entry {index} in the archive")
     return server
+
+
+def wait_for_warning(server, text):
+    sh = Shell(server.address)
+    wait_until(lambda: text in progress(server).get("problem", ""), 60, text)
+    status, _, err = sh("health")
+    expect(status == 0 and text.encode() in err, status, err)
+    status, _, err = sh("health", "-strict")
+    expect(status == 1 and text.encode() in err, status, err)
 
 
 def start(story, archive, **settings):

@@ -163,7 +163,7 @@ static void merging_keeps_every_entry_wherever_it_is_interrupted(void **state) {
         a->storage->put = put_or_fail;
         a->storage->remove = remove_or_fail;
         calls_left = calls;
-        status = backup__merge(a);
+        status = backup__merge(a, 0);
         assert_int_equal(archived_entries(a), entries);
         assert_int_equal(status == STATUS_OK, a->count == 2);
         backup_close(a);

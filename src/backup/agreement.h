@@ -1,0 +1,30 @@
+/* Whether the members agree on where the archive is and how it is encrypted. Pure: it reads what
+ * they report about themselves. */
+#ifndef PHALANX_BACKUP_AGREEMENT_H
+#define PHALANX_BACKUP_AGREEMENT_H
+
+#include "base/failure.h"
+#include "node/node_report.h"
+
+enum backup_verdict {
+    BACKUP_UNDECIDED, /* too few members have reported */
+    BACKUP_AGREES,
+    BACKUP_TIED, /* as many members have other settings, so the archive decides */
+    BACKUP_DIFFERS,
+};
+
+struct backup_agreement {
+    enum backup_verdict verdict;      /* about the first member of the report */
+    bool has_silent_member;           /* one does not report its settings, as in 2.2 */
+    char base_holder[NAME_BYTES_MAX]; /* another that sees a base at the same URL; empty: none */
+};
+
+/* Whether `reader` finds and decrypts what `writer` uploads. */
+bool backup__can_read(const struct node_archive *reader, const struct node_archive *writer);
+
+/* The settings that most connected members can read win, and a key always wins against none.
+ * `ret_problem` explains a tie or a difference. */
+struct backup_agreement backup__compare_members(const struct node_report *report,
+                                                struct failure *ret_problem);
+
+#endif

@@ -1,0 +1,20 @@
+/* S3 credentials from the first source that the environment names (settings.h). Temporary ones are
+ * fetched and refreshed here. The instance metadata service is never asked. */
+#ifndef PHALANX_BACKUP_CREDENTIALS_H
+#define PHALANX_BACKUP_CREDENTIALS_H
+
+#include "backup/http.h"
+#include "backup/settings.h"
+
+/* Starts as zeros. Moments are on clock_ms(). */
+struct backup_session {
+    struct backup_credentials credentials;
+    uint64_t refresh_at_ms;
+    uint64_t ends_at_ms; /* 0: none were fetched, or the store has refused them */
+};
+
+/* Make `session->credentials` current. STATUS_UNAVAILABLE: another attempt may succeed. */
+MUST_USE enum status backup__refresh(struct backup_session *session, struct backup_http *http,
+                                     const char *region, struct failure *failure);
+
+#endif

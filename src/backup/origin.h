@@ -1,0 +1,27 @@
+/* What a data directory remembers about its backup, in the file `backup-origin`. A copy of the
+ * directory has the same content in another inode. */
+#ifndef PHALANX_BACKUP_ORIGIN_H
+#define PHALANX_BACKUP_ORIGIN_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum backup_origin_state {
+    BACKUP_ORIGIN_NONE,    /* it has not seen a base of this cluster at this destination */
+    BACKUP_ORIGIN_RUNNING, /* or it crashed */
+    BACKUP_ORIGIN_STOPPED, /* so the directory may be moved */
+    BACKUP_ORIGIN_COPY,    /* of a running node, or of one that went on without it */
+};
+
+struct backup_origin {
+    const char *data_dir;
+    uint64_t cluster_id;
+    uint64_t destination;
+};
+
+enum backup_origin_state backup__read_origin(const struct backup_origin *origin);
+
+/* A failure is logged: the archive's claims still protect it. */
+void backup__write_origin(const struct backup_origin *origin, enum backup_origin_state state);
+
+#endif

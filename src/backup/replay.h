@@ -1,0 +1,36 @@
+/* What restoring (replay.c) and verifying (verify.c) share. */
+#ifndef PHALANX_BACKUP_REPLAY_H
+#define PHALANX_BACKUP_REPLAY_H
+
+#include "backup/internal.h"
+
+struct backup_replay {
+    struct backup_archive *archive;
+    struct backup_target target;
+    raft_index last_index; /* in the archive, when the replay began */
+    struct store_restore *restore;
+    uint64_t reached_ms;       /* of the last applied entry */
+    uint64_t at_ms;            /* the same, but not after the target */
+    uint64_t commanded_ms;     /* of the last applied command that has its own time */
+    uint64_t next_ms;          /* of the next entry, if it is later than the target; else 0 */
+    raft_index misdated_index; /* entries before it are not later than the target */
+    bool has_warned_of_clock;
+    bool is_store_down; /* the last read failed, and not because of the object */
+    size_t fault_count;
+    kv_entry_visit *visit; /* may be NULL */
+    void *context;
+};
+
+static inline const struct kv_meta *backup__meta_of(const struct backup_replay *r) {
+    return kv_machine_meta(store_restore_machine(r->restore));
+}
+
+/* A fault of one object becomes a warning, as others may hold the same. */
+enum status backup__tolerate(struct backup_replay *r, enum status status);
+
+MUST_USE enum status backup__start_from(struct backup_replay *r, struct backup_object *base);
+
+/* Up to the target. It may list the archive again. STATUS_NOT_FOUND: there is a gap. */
+MUST_USE enum status backup__apply_segments(struct backup_replay *r);
+
+#endif

@@ -1,0 +1,268 @@
+/* Each member compares the archive with what it believes, and is then admitted or barred. A
+ * follower lists only the bases. The leader lists all objects, and finds its position in them. */
+#include "backup/settings.h"
+#include "backup/uploader_internal.h"
+#include "os/clock.h"
+#include "os/logger.h"
+
+/* The time between checks, for each thousand objects. A bucket charges for listings. */
+#define DIRECTORY_CHECK_MS 2000
+#define BUCKET_CHECK_MS 10000
+#define BUCKET_IDLE_CHECK_MS 60000
+
+/* A network file system may show a new file so much later. */
+#define VISIBLE_AFTER_MS 90000
+
+bool backup__is_check_due(const struct backup_uploader *u, const struct backup_shared *seen) {
+    const struct backup_checks *last = &u->checks;
+    bool is_directory = u->bases.archive->storage->is_directory;
+    uint64_t pages = 1 + last->object_count / 1000;
+    uint64_t idle_ms = pages * (is_directory ? DIRECTORY_CHECK_MS : BUCKET_IDLE_CHECK_MS);
+    bool is_stale = clock_ms() > last->at_ms + idle_ms;
+    if (seen->is_check_wanted || last->at_ms == 0 || last->term != seen->term ||
+        last->has_led != seen->leads)
+        return true;
+    if (!seen->leads)
+        return is_stale && (is_directory || seen->applied_index > last->applied_index);
+    return is_stale || (backup__agrees(seen) && !backup__may_upload(seen)) ||
+           (seen->applied_index > last->applied_index &&
+            seen->uploaded_at_ms > last->at_ms + pages * BUCKET_CHECK_MS);
+}
+
+/* ---- What every member checks -------------------------------------------------------------- */
+
+/* The file may be mounted after the start. The other thread uses no key before `has_keys`. */
+static enum status read_keys(struct backup_uploader *u) {
+    struct backup_archive *a = u->bases.archive;
+    CHECK(pthread_rwlock_rdlock(&u->node_lock) == 0);
+    enum status status = backup__read_keys(&u->config.location, &a->keys, &a->failure);
+    CHECK(pthread_rwlock_unlock(&u->node_lock) == 0);
+    if (status != STATUS_OK)
+        return status;
+    u->segments.archive->keys = a->keys;
+    backup__lock(u)->has_keys = true;
+    backup__unlock(u);
+    return STATUS_OK;
+}
+
+static void record_origin(struct backup_uploader *u, enum backup_origin_state state) {
+    if (u->checks.origin_state == state)
+        return;
+    u->checks.origin_state = state;
+    CHECK(pthread_rwlock_rdlock(&u->node_lock) == 0);
+    backup__write_origin(&u->checks.origin, state);
+    CHECK(pthread_rwlock_unlock(&u->node_lock) == 0);
+}
+
+/* A manifest that is corrupt, or under another key, is not current. `base` may be NULL. */
+static enum status see_base(struct backup_uploader *u, struct backup_object *base,
+                            struct backup_manifest *ret_manifest) {
+    struct backup_archive *a = u->bases.archive;
+    enum status status = base ? backup__read_manifest(a, base, ret_manifest) : STATUS_NOT_FOUND;
+    if (status != STATUS_OK && !backup__is_fault(status))
+        return status;
+    struct backup_shared *shared = backup__lock(u);
+    shared->base_id = base ? base->id : 0;
+    shared->can_read_base = base && a->protection != BACKUP_UNKNOWN_KEY;
+    backup__unlock(u);
+    return STATUS_OK;
+}
+
+static enum status refuse_key(struct backup_archive *a) {
+    return FAILURE(&a->failure, STATUS_PRECONDITION, "%s",
+                   a->keys.count == 0 ? "the archive is encrypted, but this member has no key: set "
+                                        "BACKUP_KEY, or a new BACKUP_URL"
+                                      : "BACKUP_KEY does not decrypt the archive, so this member "
+                                        "uploads nothing: set the same key on every member");
+}
+
+static enum status refuse_folder(struct backup_archive *a, const char *holder) {
+    return FAILURE(&a->failure, STATUS_PRECONDITION,
+                   "this member does not see the base that %s sees, so it uploads nothing: %s",
+                   holder,
+                   a->storage->is_directory
+                       ? "the folder of BACKUP_URL is not shared, or not mounted"
+                       : "check that all members use the same AWS_ENDPOINT_URL");
+}
+
+/* ---- A follower ---------------------------------------------------------------------------- */
+
+static struct backup_object *find_base(const struct backup_archive *a, uint64_t id) {
+    for (size_t i = a->count; i-- > 0;)
+        if (a->objects[i].id == id || id == BACKUP_ANY_BASE)
+            return &a->objects[i];
+    return NULL;
+}
+
+static bool may_see_it_later(struct backup_uploader *u, const struct backup_shared *seen) {
+    if (u->checks.behind_since_ms == 0)
+        u->checks.behind_since_ms = clock_ms();
+    return seen->is_admitted && find_base(u->bases.archive, seen->base_id) &&
+           clock_ms() < u->checks.behind_since_ms + VISIBLE_AFTER_MS;
+}
+
+static enum status check_as_follower(struct backup_uploader *u, const struct backup_shared *seen) {
+    struct backup_archive *a = u->bases.archive;
+    struct backup_manifest manifest;
+    enum status status = backup__list_bases(a, seen->cluster_id);
+    if (status != STATUS_OK)
+        return status;
+    struct backup_object *shared_base = find_base(a, seen->leader_base_id);
+    struct backup_object *base = shared_base ? shared_base : find_base(a, BACKUP_ANY_BASE);
+    if ((base ? base->id : 0) != seen->base_id)
+        status = see_base(u, base, &manifest);
+    if (status != STATUS_OK)
+        return status;
+    if (shared_base)
+        u->checks.behind_since_ms = 0;
+    else if (seen->leader_base_id != 0 && !may_see_it_later(u, seen))
+        return refuse_folder(a, "the leader");
+    if (base && !backup__look(u).can_read_base)
+        return refuse_key(a);
+    if (shared_base && seen->has_position)
+        record_origin(u, BACKUP_ORIGIN_RUNNING);
+    backup__lock(u)->is_admitted = base != NULL;
+    backup__unlock(u);
+    return STATUS_OK;
+}
+
+/* ---- The leader ---------------------------------------------------------------------------- */
+
+/* All members may have replaced a lost key, but that is certain only if all report theirs. */
+static enum status check_key(struct backup_uploader *u) {
+    struct backup_archive *a = u->bases.archive;
+    struct backup_shared now = backup__look(u);
+    if (now.base_id == 0 || now.can_read_base)
+        return STATUS_OK;
+    if (a->keys.count == 0 || now.agreement.has_silent_member)
+        return refuse_key(a);
+    log_warn("BACKUP_KEY does not decrypt the newest base: earlier points need the old key");
+    return STATUS_OK;
+}
+
+static enum status check_origin(struct backup_uploader *u, const struct backup_shared *seen,
+                                bool has_base) {
+    struct backup_archive *a = u->bases.archive;
+    enum backup_origin_state state = u->checks.origin_state;
+    if (!has_base && *seen->agreement.base_holder)
+        return refuse_folder(a, seen->agreement.base_holder);
+    if (seen->has_position || seen->is_confirmed)
+        return STATUS_OK;
+    if (has_base && state == BACKUP_ORIGIN_COPY)
+        return FAILURE(&a->failure, STATUS_PRECONDITION,
+                       "the data directory is a copy, so it uploads nothing: set a new BACKUP_URL, "
+                       "or run `phalanx backup now` if the original is gone");
+    if (!has_base && state != BACKUP_ORIGIN_NONE && a->storage->is_directory)
+        return FAILURE(&a->failure, STATUS_PRECONDITION,
+                       "the archive is missing from the folder of BACKUP_URL: check that it is "
+                       "mounted, or run `phalanx backup now` to start a new one");
+    return STATUS_OK;
+}
+
+/* `seen` is older than the listing, and the other thread may have uploaded more since. */
+static void continue_span(struct backup_uploader *u, const struct backup_shared *seen,
+                          const struct backup_object *base) {
+    struct backup_archive *a = u->bases.archive;
+    struct backup_span span = {0};
+    while (backup_next_span(a, &span))
+        continue;
+    uint64_t base_bytes = backup__base_bytes(a, base);
+    uint64_t bytes_since_base = backup__bytes_after(a, base);
+    struct backup_shared *shared = backup__lock(u);
+    if (!seen->has_position || span.until.index < seen->shipped_index) {
+        shared->shipped_index = span.until.index;
+        shared->until_ms = span.until.at_ms;
+    }
+    shared->from_ms = span.from.at_ms;
+    if (shared->until_ms < span.from.at_ms)
+        shared->until_ms = span.from.at_ms;
+    shared->base = *base;
+    shared->base.bytes = base_bytes;
+    shared->bytes_since_base = bytes_since_base;
+    backup__unlock(u);
+}
+
+/* A new base holds the flushed entries. The others may be under a key that is gone. */
+static void adopt_base(struct backup_uploader *u, const struct backup_manifest *manifest) {
+    struct backup_shared *shared = backup__lock(u);
+    shared->base_logged_ms = manifest->logged_ms;
+    if (!manifest->is_current) {
+        shared->shipped_index = least(shared->shipped_index, shared->flushed_index);
+        shared->base_requests++;
+    }
+    backup__unlock(u);
+}
+
+/* A former leader's base may have a higher index than the one that was taken to replace it. */
+static struct backup_object *choose_base(const struct backup_archive *a,
+                                         const struct backup_shared *seen, bool is_first) {
+    for (size_t i = 0; i < a->count && !is_first; i++)
+        if (a->objects[i].id == seen->base_id &&
+            backup__is_usable_base(a, &a->objects[i], seen->cluster_id))
+            return &a->objects[i];
+    return backup__newest_base(a, seen->cluster_id);
+}
+
+static enum status check_as_leader(struct backup_uploader *u, const struct backup_shared *seen) {
+    struct backup_archive *a = u->bases.archive;
+    struct backup_manifest manifest = {0};
+    enum status status = backup_list(a, seen->cluster_id);
+    bool is_first = !backup__may_upload(seen) || !u->checks.has_led || u->checks.term != seen->term;
+    struct backup_object *base = choose_base(a, seen, is_first);
+    bool is_new = is_first || (base ? base->id : 0) != seen->base_id;
+    if (status == STATUS_OK && is_new)
+        status = see_base(u, base, &manifest);
+    if (status != STATUS_OK || !backup__agrees(seen))
+        return status;
+    status = backup__check_rivals(u, seen);
+    if (status == STATUS_PRECONDITION && backup__look(u).leads)
+        record_origin(u, BACKUP_ORIGIN_COPY);
+    if (status == STATUS_OK && is_new)
+        status = check_key(u);
+    if (status == STATUS_OK)
+        status = check_origin(u, seen, base != NULL);
+    if (status == STATUS_OK)
+        status = backup__claim(u, seen);
+    if (status != STATUS_OK)
+        return status;
+
+    /* After a gap the segments lead on from a base that is still to come. */
+    bool awaits_base = seen->has_position && seen->unprotected_from_ms != 0;
+    if (base && !awaits_base)
+        continue_span(u, seen, base);
+    else if (!awaits_base)
+        backup__start_span(u, false);
+    if (base && is_new)
+        adopt_base(u, &manifest);
+    if (base)
+        record_origin(u, BACKUP_ORIGIN_RUNNING);
+    struct backup_shared *shared = backup__lock(u);
+    shared->is_admitted = shared->has_position = true;
+    backup__unlock(u);
+    return STATUS_OK;
+}
+
+enum status backup__check(struct backup_uploader *u, const struct backup_shared *seen) {
+    struct backup_checks *checks = &u->checks;
+    backup__lock(u)->is_check_wanted = false;
+    backup__unlock(u);
+    if (checks->origin.cluster_id != seen->cluster_id) {
+        checks->origin.cluster_id = seen->cluster_id;
+        checks->origin_state = backup__read_origin(&checks->origin);
+    }
+    enum status status = seen->has_keys ? STATUS_OK : read_keys(u);
+    if (status == STATUS_OK)
+        status = seen->leads ? check_as_leader(u, seen) : check_as_follower(u, seen);
+    struct backup_shared *shared = backup__lock(u);
+    shared->is_admitted &= status != STATUS_PRECONDITION;
+    shared->is_check_wanted |= status != STATUS_OK;
+    backup__unlock(u);
+    if (status != STATUS_OK)
+        return status;
+    checks->term = seen->term;
+    checks->has_led = seen->leads;
+    checks->at_ms = clock_ms();
+    checks->applied_index = seen->applied_index;
+    checks->object_count = u->bases.archive->count;
+    return STATUS_OK;
+}

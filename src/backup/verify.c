@@ -1,0 +1,110 @@
+/* Proves that an archive can be restored: all of it for an operator, its newest span for the
+ * cluster itself. */
+#include "backup/replay.h"
+
+#include <inttypes.h>
+
+/* ---- The whole archive --------------------------------------------------------------------- */
+
+/* Pruning deletes a base's manifest before anything that the base needs. What is missing once the
+ * manifest is gone too is no fault: STATUS_STALE. */
+static enum status excuse_pruning(struct backup_archive *a, struct backup_object base,
+                                  enum status status) {
+    if (status != STATUS_NOT_FOUND)
+        return status;
+    const struct failure fault = a->failure;
+    enum status again = backup__read(a, &base);
+    if (again != STATUS_OK && !backup__is_fault(again))
+        return again;
+    a->failure = fault;
+    return again == STATUS_NOT_FOUND ? STATUS_STALE : status;
+}
+
+static struct backup_object *first_base_of(const struct backup_archive *a,
+                                           const struct backup_span *span) {
+    struct backup_object *base = a->objects;
+    while (base->end.index != span->from.index ||
+           !backup__is_usable_base(a, base, span->cluster_id))
+        base++;
+    return base;
+}
+
+static enum status replay_spans(struct backup_replay *r) {
+    struct backup_archive *a = r->archive;
+    struct backup_span done = {0};
+    enum status status = STATUS_OK;
+    for (struct backup_span span = done; status == STATUS_OK && backup_next_span(a, &span);
+         span = done) {
+        const struct backup_object base = *first_base_of(a, &span);
+        r->target.cluster_id = span.cluster_id;
+        r->last_index = backup_last_index(a, span.cluster_id);
+        status = backup__start_from(r, first_base_of(a, &span));
+        if (status == STATUS_OK) {
+            status = backup__apply_segments(r);
+            done.cluster_id = span.cluster_id;
+            done.until.index = backup__meta_of(r)->applied_index;
+        }
+        status = excuse_pruning(a, base, status);
+        status = status == STATUS_STALE ? backup_list(a, a->listed_cluster_id)
+                                        : backup__tolerate(r, status);
+    }
+    return status;
+}
+
+/* For an object that no replay has needed. */
+static enum status check_object(struct backup_archive *a, size_t position) {
+    struct backup_object *object = &a->objects[position];
+    if (object->kind == BACKUP_BASE) {
+        enum status status = excuse_pruning(a, *object, backup__check_base(a, object));
+        return status == STATUS_STALE ? STATUS_OK : status;
+    }
+    if (position == 0 || a->objects[position - 1].cluster_id != object->cluster_id)
+        return FAILURE(&a->failure, STATUS_NOT_FOUND,
+                       "the base of cluster %016" PRIx64 " is missing", object->cluster_id);
+    enum status status = backup__is_segment(object) ? backup__read(a, object) : STATUS_OK;
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status; /* merged or pruned meanwhile */
+}
+
+enum status backup_verify(struct backup_archive *archive) {
+    struct backup_replay r = {.archive = archive};
+    archive->total_bytes = backup_totals(archive).bytes;
+    enum status status = replay_spans(&r);
+    store_restore_free(r.restore);
+    for (size_t i = 0; i < archive->count && status == STATUS_OK; i++)
+        if (!archive->objects[i].is_read)
+            status = backup__tolerate(&r, check_object(archive, i));
+    if (status == STATUS_OK && r.fault_count > 0)
+        return FAILURE(&archive->failure, STATUS_CORRUPT, "found %zu problem%s", r.fault_count,
+                       r.fault_count == 1 ? "" : "s");
+    return status;
+}
+
+/* ---- The newest span ----------------------------------------------------------------------- */
+
+enum status backup__read_back(struct backup_archive *a, struct backup_object base,
+                              raft_index last_index) {
+    struct failure fault = {0};
+    raft_index next = base.end.index + 1;
+    enum status status = backup__check_base(a, &base);
+    for (size_t i = 0; i < a->count && status == STATUS_OK && next <= last_index; i++) {
+        struct backup_object *segment = &a->objects[i];
+        if (!backup__is_segment(segment) || segment->first > next || segment->end.index < next)
+            continue;
+        if (a->storage->is_cancelled)
+            return STATUS_ABORTED;
+        status = backup__read(a, segment);
+        struct backup_cursor c = {.rest = backup__bytes(&a->content)};
+        while (status == STATUS_OK && backup__next_entry(&c))
+            next += c.entry.index == next;
+        if (backup__is_fault(status)) { /* another may hold the same */
+            fault = a->failure;
+            status = STATUS_OK;
+        }
+    }
+    if (status != STATUS_OK || next > last_index)
+        return status;
+    if (*fault.text)
+        return FAILURE(&a->failure, STATUS_CORRUPT, "%s", fault.text);
+    return FAILURE(&a->failure, STATUS_NOT_FOUND,
+                   "the segment with log entry %" PRIu64 " is missing", next);
+}
