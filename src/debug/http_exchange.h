@@ -4,7 +4,8 @@
 
 #include "debug/http_server.h"
 
-#include <civetweb.h>
+struct mg_connection;
+struct mg_request_info;
 
 /* The bytes that a client has yet to get. */
 struct http_output {

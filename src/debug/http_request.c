@@ -2,6 +2,8 @@
 #include "debug/http_exchange.h"
 #include "debug/origin.h"
 
+#include <civetweb.h>
+
 #include <strings.h>
 
 /* False also for a request that could not be read. */

@@ -2,6 +2,8 @@
 #include "base/text.h"
 #include "debug/http_exchange.h"
 
+#include <civetweb.h>
+
 #include <stdlib.h>
 #include <time.h>
 

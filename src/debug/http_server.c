@@ -4,6 +4,8 @@
 
 #include "base/bounds.h"
 
+#include <civetweb.h>
+
 #include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>

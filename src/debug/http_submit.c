@@ -3,7 +3,8 @@
 #include "debug/http_exchange.h"
 #include "os/worker.h"
 
-#include <stdio.h>
+#include <civetweb.h>
+
 #include <stdlib.h>
 #include <sys/queue.h>
 
