@@ -1,1 +1,1 @@
-phalanx_room(auth ROOMS ground kv PRIVATE sodium crypt crypto json-c)
+phalanx_room(auth ROOMS ground kv pki PRIVATE sodium crypt crypto json-c)

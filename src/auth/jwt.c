@@ -2,8 +2,10 @@
 
 #include "auth/claims.h"
 #include "base/json.h"
+#include "pki/pem.h"
 
 #include <openssl/ec.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/rsa.h>
@@ -64,23 +66,38 @@ static int no_passphrase(char *text, int size, int is_writing, void *context) {
     return -1;
 }
 
-static EVP_PKEY *read_key(BIO *file, bool *ret_is_private) {
-    EVP_PKEY *key = PEM_read_bio_PrivateKey(file, NULL, no_passphrase, NULL);
+/* Only its key counts: as in etcd, its issuer and its dates are not checked. */
+static EVP_PKEY *read_certificate(BIO *pem) {
+    X509 *certificate = PEM_read_bio_X509(pem, NULL, no_passphrase, NULL);
+    EVP_PKEY *key = certificate ? X509_get_pubkey(certificate) : NULL;
+    X509_free(certificate);
+    return key;
+}
+
+static EVP_PKEY *read_key(const char *text, size_t len, bool *ret_is_private) {
+    BIO *pem = BIO_new_mem_buf(text, (int)len);
+    CHECK(pem != NULL);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(pem, NULL, no_passphrase, NULL);
     *ret_is_private = key != NULL;
-    if (key == NULL && BIO_reset(file) == 0)
-        key = PEM_read_bio_PUBKEY(file, NULL, no_passphrase, NULL);
+    if (key == NULL && BIO_reset(pem) == 1)
+        key = PEM_read_bio_PUBKEY(pem, NULL, no_passphrase, NULL);
+    if (key == NULL && BIO_reset(pem) == 1)
+        key = read_certificate(pem);
+    BIO_free(pem);
+    ERR_clear_error();
     return key;
 }
 
 enum status auth__jwt_new(const char *path, const char **ret_problem, struct auth__jwt **ret_jwt) {
-    BIO *file = BIO_new_file(path, "r");
-    if (file == NULL) {
-        *ret_problem = "cannot be read";
+    size_t len = 0;
+    char *text = pem_read(path, &len);
+    if (text == NULL) {
+        *ret_problem = "cannot be read: it must be a PEM file or PEM text";
         return STATUS_INVALID;
     }
     bool is_private;
-    EVP_PKEY *key = read_key(file, &is_private);
-    BIO_free(file);
+    EVP_PKEY *key = read_key(text, len, &is_private);
+    pem_free(text, len);
     const struct algorithm *algorithm = key ? algorithm_for(key, bytes_of("", 0)) : NULL;
     if (algorithm == NULL) {
         *ret_problem = "has no key for web tokens: PEM, without a passphrase; RSA, P-256, P-384, "
