@@ -1,57 +1,33 @@
 #include "server/settings/files.h"
 
 #include "auth/auth.h"
-#include "os/text_file.h"
+#include "base/secret.h"
+#include "os/key_file.h"
+#include "pki/pem.h"
 #include "rpc/rpc.h"
 #include "server/credentials.h"
 #include "server/settings/rules.h"
-#include "server/settings/tidy.h"
 #include "server/settings/tls.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 /* ---- Secrets ------------------------------------------------------------------------------- */
 
-/* The lines of a file, with commas between them, without empty lines and comments. False: it cannot
- * be read or is too long, and errno says which. */
-static bool read_list(const char *path, char *text, size_t capacity) {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    FILE *file = text_file_open(fd);
-    struct text_writer w = text_writer_of(text, capacity - 1);
-    char line[2 * SETTINGS_KEYS_BYTES_MAX];
-    while (!w.is_cut && fgets(line, sizeof line, file)) {
-        w.is_cut = !strchr(line, '\n') && !feof(file);
-        line[strcspn(line, "#")] = '\0';
-        settings__tidy(line, false);
-        text_put(&w, w.len > 0 && line[0] != '\0' ? "," : "");
-        text_put(&w, line);
-    }
-    text[w.len] = '\0';
-    bool is_read = !w.is_cut && !ferror(file);
-    int error = w.is_cut ? EFBIG : errno;
-    (void)fclose(file); /* both were only read */
-    (void)close(fd);
-    errno = error;
-    return is_read;
-}
-
 static enum status read_keys(const char *name, const char *path,
                              char ret_keys[SETTINGS_KEYS_BYTES_MAX], char *ret_error) {
     char keys[SETTINGS_KEYS_BYTES_MAX];
     if (path[0] == '\0')
         return STATUS_OK;
-    bool is_read = read_list(path, keys, sizeof keys);
+    bool is_read = key_file_read(path, keys, sizeof keys);
     if (is_read && settings__is_key_ring(keys)) {
         memcpy(ret_keys, keys, sizeof keys);
         return STATUS_OK;
     }
-    snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "%s=\"%.400s\": %s", name, path,
+    snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "%s=\"%.400s\": %s", name,
+             secret_path_shown(path),
              is_read ? "must hold up to 8 keys of 32 bytes, a line each, in hexadecimal or base64"
                      : strerror(errno));
     return STATUS_INVALID;
@@ -74,10 +50,11 @@ bool settings__hide_secrets(const struct settings *settings, int argc, char *con
     bool has_any = false;
     bool has_keys = settings->gossip_keys[0] != '\0' || settings->backup_keys[0] != '\0' ||
                     settings->cluster_keys[0] != '\0';
-    for (int i = 1; has_keys && i < argc; i++) {
-        char *equals = argv[i][0] == '-' ? strchr(argv[i], '=') : NULL;
+    for (int i = 1; i < argc; i++) {
+        char *equals =
+            argv[i][0] == '-' && strncmp(argv[i], "---", 3) != 0 ? strchr(argv[i], '=') : NULL;
         char *value = equals ? equals + 1 : argv[i];
-        if (!settings__is_key_ring(value))
+        if (!(has_keys && settings__is_key_ring(value)) && !strstr(value, "PRIVATE KEY-----"))
             continue;
         memset(value, 'x', strlen(value));
         has_any = true;
@@ -96,11 +73,11 @@ static enum status check_tls(const struct settings *settings, char *ret_error) {
 }
 
 static enum status check_jwt(const struct settings *settings, char *ret_error) {
-    const char *problem;
-    if (settings->jwt_key[0] == '\0' || auth_check_jwt(settings->jwt_key, &problem) == STATUS_OK)
+    const char *problem, *key = settings->jwt_key;
+    if (key[0] == '\0' || auth_check_jwt(key, &problem) == STATUS_OK)
         return STATUS_OK;
-    snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "JWT_KEY=\"%.400s\": %s", settings->jwt_key,
-             problem);
+    snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX, "JWT_KEY=\"%.400s\": %s",
+             pem_is_text(key) ? pem_shown(key) : secret_path_shown(pem_shown(key)), problem);
     return STATUS_INVALID;
 }
 

@@ -6,10 +6,13 @@
 #include "server/settings/settings.h"
 #include "server/settings/table.h"
 #include "server/settings/tidy.h"
+#include "server/settings/warnings.h"
 
 #include "about/about.h"
+#include "base/secret.h"
 #include "os/memory.h"
 #include "os/process.h"
+#include "rpc/server/server.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -93,13 +96,19 @@ static const char *environment_variable(void *context, const char *name) {
     return value;
 }
 
+/* An error quotes the value that was refused, and a secret may have been put in the wrong place. */
+static void print_error(const char *program, char error[static SETTINGS_ERROR_BYTES_MAX]) {
+    secret_hide(error, SETTINGS_ERROR_BYTES_MAX);
+    fprintf(stderr, "%s: %s\n", program, error);
+}
+
 /* Returns the exit status. */
 static int check(const struct settings *s) {
     char text[OUTPUT_BYTES_MAX];
     char problem[SETTINGS_ERROR_BYTES_MAX];
     enum status status = settings__check_files(s, problem);
     if (status != STATUS_OK) {
-        fprintf(stderr, PROGRAM ": %s\n", problem);
+        print_error(PROGRAM, problem);
         return SERVER_EXIT_SETTINGS;
     }
     fwrite(text, 1, settings_print(s, text, sizeof text), stdout);
@@ -115,6 +124,13 @@ static void print_help(void) {
     fwrite(text, 1, settings_help(text, sizeof text), stdout);
 }
 
+/* Install scripts look for etcd's line. */
+static void print_version(bool is_etcd) {
+    about_print_version(PROGRAM, '\n');
+    if (is_etcd)
+        puts("etcd Version: " RPC_ETCD_VERSION);
+}
+
 /* They are part of the name, as a directory of that name may hold data already. */
 static void warn_of_odd_directory(const char *path) {
     if (strchr(" \"'~", path[0]) || path[strlen(path) - 1] == ' ')
@@ -122,6 +138,15 @@ static void warn_of_odd_directory(const char *path) {
                 PROGRAM
                 ": warning: DATA_DIR is taken literally, with its quotes, spaces or ~: [%s]\n",
                 path);
+}
+
+/* etcd's flags are not in the table, and its mode reports unknown ETCD_ variables by itself. */
+static void warn_of_mistakes(const struct settings_source *source, bool is_etcd,
+                             const struct settings *s) {
+    struct settings_source variables = *source;
+    variables.argc = is_etcd ? 1 : source->argc;
+    settings__warn_of_near_misses(&variables, s, environ, stderr);
+    settings__warn_of_unused(&variables, s, stderr);
 }
 
 /* A link of this name replaces etcd where there is no shell. */
@@ -151,16 +176,19 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
         is_etcd ? settings_parse_etcd(&source, environ, stderr, ret_settings, &request, error)
                 : settings_parse(&source, ret_settings, &request, error);
     bool has_settings = request == SETTINGS_RUN || request == SETTINGS_CHECK;
+    if (status == STATUS_OK && has_settings)
+        warn_of_mistakes(&source, is_etcd, ret_settings);
     if (status == STATUS_OK && has_settings && settings__hide_secrets(ret_settings, argc, argv))
         fputs(PROGRAM ": warning: who lists processes could read --gossip-key for a moment: "
-                      "use GOSSIP_KEY or GOSSIP_KEY_FILE; likewise for --backup-key\n",
+                      "use GOSSIP_KEY or GOSSIP_KEY_FILE; likewise for --cluster-key, --backup-key "
+                      "and PEM text\n",
               stderr);
     if (status == STATUS_OK && has_settings)
         status = settings__read_key_file(ret_settings, error);
     if (status == STATUS_OK && has_settings)
         status = settings__check_backup(ret_settings, request == SETTINGS_CHECK, error);
     if (status != STATUS_OK) {
-        fprintf(stderr, "%s: %s\n", is_etcd ? "phalanx-etcd" : PROGRAM, error);
+        print_error(is_etcd ? "phalanx-etcd" : PROGRAM, error);
         *ret_exit_status = SERVER_EXIT_SETTINGS;
         return false;
     }
@@ -174,7 +202,7 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
     case SETTINGS_CHECK: *ret_exit_status = check(ret_settings); break;
     case SETTINGS_HELP: print_help(); break;
     case SETTINGS_HELP_ETCD: settings_help_etcd(stdout); break;
-    case SETTINGS_VERSION: about_print_version(PROGRAM, '\n'); break;
+    case SETTINGS_VERSION: print_version(is_etcd); break;
     }
     return false;
 }

@@ -1,0 +1,201 @@
+#include "server/settings/warnings.h"
+
+#include "server/settings/table.h"
+#include "server/settings/tidy.h"
+
+#include <ctype.h>
+
+#define WARNING "phalanx-server: warning: "
+
+/* Longer names are not ours. */
+#define VARIABLE_BYTES_MAX 64
+
+/* In shorter names, one wrong letter gives a different word. */
+#define TYPO_LEN_MIN 6
+
+#define COUNT(array) (sizeof(array) / sizeof(array)[0])
+
+/* Whether a flag or a variable sets it to anything but its default. */
+static bool is_given(const struct settings_source *source, enum setting_id id) {
+    const struct setting *setting = &settings__table[id];
+    const char *text = settings__flag_value(source, id);
+    if (!text)
+        text = source->variable(source->context, setting->name);
+    return text && text[strspn(text, " \t\r\n\"'")] != '\0' &&
+           !(setting->fallback && strcmp(text, setting->fallback) == 0);
+}
+
+/* ---- Near misses ----------------------------------------------------------------------------- */
+
+/* What other programs call our settings, after normalize(). */
+static const struct {
+    const char *name;
+    enum setting_id id;
+} synonyms[] = {
+    {"CERT_FILE", SETTING_TLS_CERT},
+    {"KEY_FILE", SETTING_TLS_KEY},
+    {"CA_FILE", SETTING_TLS_CA},
+    {"TRUSTED_CA", SETTING_TLS_CA},
+    {"TLS_TRUSTED_CA", SETTING_TLS_CA},
+    {"TLS_CLIENT_CA", SETTING_TLS_CA},
+    {"TLS_CRT", SETTING_TLS_CERT},
+    {"TLS_PRIVATE_KEY", SETTING_TLS_KEY},
+    {"TLS_SERVER_NAME", SETTING_TLS_NAME},
+    {"SSL_KEY", SETTING_TLS_KEY},
+    {"PEER_CERT", SETTING_PEER_TLS_CERT},
+    {"PEER_KEY", SETTING_PEER_TLS_KEY},
+    {"PEER_TRUSTED_CA", SETTING_PEER_TLS_CA},
+    {"JWT_SECRET", SETTING_JWT_KEY},
+    {"JWT_PUBLIC_KEY", SETTING_JWT_KEY},
+    {"JWT_PRIVATE_KEY", SETTING_JWT_KEY},
+    {"CLUSTER_SECRET", SETTING_CLUSTER_KEY},
+    {"GOSSIP_SECRET", SETTING_GOSSIP_KEY},
+    {"GOSSIP_ENCRYPTION_KEY", SETTING_GOSSIP_KEY},
+    {"BACKUP_ENCRYPTION_KEY", SETTING_BACKUP_KEY},
+};
+
+/* What may follow a name. Others, such as Kubernetes' _SERVICE_HOST, mean something else. */
+static const char *const suffixes[] = {"",           "S",       "FILE",    "_FILE",        "_PATH",
+                                       "_PEM",       "_DATA",   "_BASE64", "CERT",         "_CERT",
+                                       "_CERT_FILE", "_BUNDLE", "IFICATE", "IFICATE_FILE", "ESS"};
+
+/* In upper case with underscores, and without a program's prefix. */
+static const char *normalize(struct bytes name, char buffer[static VARIABLE_BYTES_MAX]) {
+    static const char *const prefixes[] = {"PHALANX_", "ETCD_"};
+    for (size_t i = 0; i < name.len; i++)
+        buffer[i] = (char)(isalnum(name.data[i]) ? toupper(name.data[i]) : '_');
+    buffer[name.len] = '\0';
+    for (size_t i = 0; i < COUNT(prefixes); i++)
+        if (strncmp(buffer, prefixes[i], strlen(prefixes[i])) == 0)
+            return buffer + strlen(prefixes[i]);
+    return buffer;
+}
+
+static bool is_with_suffix(const char *word, const char *name) {
+    size_t len = strlen(name);
+    for (size_t i = 0; i < COUNT(suffixes) && strncmp(word, name, len) == 0; i++)
+        if (strcmp(word + len, suffixes[i]) == 0)
+            return true;
+    return false;
+}
+
+/* One letter is missing, added or wrong, or two have changed places. */
+static bool is_typo(const char *word, const char *name) {
+    size_t at = 0;
+    if (strlen(name) < TYPO_LEN_MIN)
+        return false;
+    while (word[at] != '\0' && word[at] == name[at])
+        at++;
+    word += at;
+    name += at;
+    if (word[0] == '\0' || name[0] == '\0')
+        return strlen(word) + strlen(name) == 1;
+    bool is_swapped = word[0] == name[1] && word[1] == name[0] && strcmp(word + 2, name + 2) == 0;
+    return is_swapped || strcmp(word + 1, name + 1) == 0 || strcmp(word + 1, name) == 0 ||
+           strcmp(word, name + 1) == 0;
+}
+
+static bool is_equal(const char *word, const char *name) {
+    return strcmp(word, name) == 0;
+}
+
+/* SETTING_COUNT: none. */
+static enum setting_id find(const char *word, bool (*matches)(const char *word, const char *name)) {
+    for (enum setting_id id = 0; id < SETTING_COUNT; id++)
+        if (matches(word, settings__table[id].name))
+            return id;
+    for (size_t i = 0; i < COUNT(synonyms) && matches == is_with_suffix; i++)
+        if (matches(word, synonyms[i].name))
+            return synonyms[i].id;
+    return SETTING_COUNT;
+}
+
+static enum setting_id find_meant(struct bytes name) {
+    char buffer[VARIABLE_BYTES_MAX];
+    if (name.len >= sizeof buffer)
+        return SETTING_COUNT;
+    const char *word = normalize(name, buffer);
+    enum setting_id id = find(word, is_equal);
+    if (id != SETTING_COUNT)
+        return bytes_equal(name, bytes_of_text(settings__table[id].name)) ? SETTING_COUNT : id;
+    id = find(word, is_with_suffix);
+    return id != SETTING_COUNT ? id : find(word, is_typo);
+}
+
+/* Whether the setting is given, or for a key, its file. */
+static bool is_covered(const struct settings_source *source, enum setting_id id) {
+    static const enum setting_id pairs[][2] = {
+        {SETTING_CLUSTER_KEY, SETTING_CLUSTER_KEY_FILE},
+        {SETTING_GOSSIP_KEY, SETTING_GOSSIP_KEY_FILE},
+        {SETTING_BACKUP_KEY, SETTING_BACKUP_KEY_FILE},
+    };
+    for (size_t i = 0; i < COUNT(pairs); i++)
+        if (id == pairs[i][0] || id == pairs[i][1])
+            return is_given(source, pairs[i][0]) || is_given(source, pairs[i][1]);
+    return is_given(source, id);
+}
+
+static bool begins_with(struct bytes name, const char *prefix) {
+    return name.len >= strlen(prefix) && memcmp(name.data, prefix, strlen(prefix)) == 0;
+}
+
+/* etcd's variables in its mode, and those of the CLI beside a node that has TLS in some way. */
+static bool is_of_another(struct bytes name, const struct settings *s) {
+    bool is_for_tls = begins_with(name, "PHALANX_TLS_") || begins_with(name, "PHALANX_CLUSTER_KEY");
+    return (s->is_etcd && begins_with(name, "ETCD_")) || (is_for_tls && settings_has_tls(s));
+}
+
+void settings__warn_of_near_misses(const struct settings_source *source, const struct settings *s,
+                                   char *const *environment, FILE *out) {
+    for (; *environment; environment++) {
+        struct bytes name;
+        const char *value = settings__split_variable(*environment, &name);
+        if (!value || value[0] == '\0' || is_of_another(name, s))
+            continue;
+        enum setting_id id = find_meant(name);
+        if (id != SETTING_COUNT && !is_covered(source, id))
+            (void)fprintf(out, WARNING "%.*s is not a setting and is ignored; did you mean %s?\n",
+                          (int)name.len, name.data, settings__table[id].name);
+    }
+}
+
+/* ---- Settings without effect ----------------------------------------------------------------- */
+
+struct dependency {
+    bool is_met;
+    const char *needed;
+    const enum setting_id *ids; /* ends with SETTING_COUNT */
+};
+
+#define IDS(...) ((const enum setting_id[]){__VA_ARGS__, SETTING_COUNT})
+
+void settings__warn_of_unused(const struct settings_source *source, const struct settings *s,
+                              FILE *out) {
+    bool has_any_tls = settings_has_tls(s) || s->peer_tls_certificate[0] != '\0';
+    bool has_debug_port = strcmp(s->debug_address, "off") != 0;
+    const struct dependency dependencies[] = {
+        {s->backup_url[0] != '\0', "BACKUP_URL",
+         IDS(SETTING_BACKUP_KEY, SETTING_BACKUP_KEY_FILE, SETTING_BACKUP_RETENTION,
+             SETTING_BACKUP_VERIFY_INTERVAL, SETTING_BACKUP_RESTORE)},
+        {strncmp(s->backup_url, "s3:", strlen("s3:")) == 0, "an s3:// BACKUP_URL",
+         IDS(SETTING_BACKUP_S3_SSE, SETTING_BACKUP_S3_KMS_KEY_ID)},
+        {has_any_tls, "TLS_CERT or CLUSTER_KEY",
+         IDS(SETTING_TLS_CLIENT_AUTH, SETTING_TLS_MIN_VERSION, SETTING_TLS_MAX_VERSION,
+             SETTING_TLS_CIPHERS)},
+        {s->tls_version_min == 0, "TLS 1.2, which TLS_MIN_VERSION excludes",
+         IDS(SETTING_TLS_CIPHERS)},
+        {has_any_tls && s->listen_peer_urls[0] != '\0', "an https URL in LISTEN_PEER",
+         IDS(SETTING_PEER_TLS_AUTH)},
+        {settings_has_gossip(s), "gossip (SEEDS or DISCOVERY_DNS)",
+         IDS(SETTING_DISCOVERY_SERVER, SETTING_BIND_ADDR, SETTING_BIND_PORT)},
+        {has_debug_port, "DEBUG_ADDR", IDS(SETTING_DEBUG_HOSTS)},
+        {s->has_debug_pages || !has_debug_port, "DEBUG_PAGES=on", IDS(SETTING_DEBUG_HOSTS)},
+    };
+    for (size_t i = 0; i < COUNT(dependencies); i++) {
+        const struct dependency *dependency = &dependencies[i];
+        for (const enum setting_id *id = dependency->ids; *id != SETTING_COUNT; id++)
+            if (!dependency->is_met && is_given(source, *id))
+                (void)fprintf(out, WARNING "%s has no effect without %s\n",
+                              settings__table[*id].name, dependency->needed);
+    }
+}

@@ -1,0 +1,20 @@
+/* Mistakes that leave the settings valid, but not what the operator meant. No warning has a
+ * value. */
+#ifndef PHALANX_SERVER_SETTINGS_WARNINGS_H
+#define PHALANX_SERVER_SETTINGS_WARNINGS_H
+
+#include "server/settings/settings.h"
+
+#include <stdio.h>
+
+/* Prints a line for each variable of `environment` that is ignored, and resembles a setting that is
+ * not given. */
+void settings__warn_of_near_misses(const struct settings_source *source,
+                                   const struct settings *settings, char *const *environment,
+                                   FILE *out);
+
+/* Prints a line for each setting that is given, and has no effect without another one. */
+void settings__warn_of_unused(const struct settings_source *source, const struct settings *settings,
+                              FILE *out);
+
+#endif
