@@ -115,28 +115,41 @@ enum cli_exit cli_run_role_list(const struct cli_invocation *invocation) {
 
 /* ---- Users ----------------------------------------------------------------------------------- */
 
+/* `given` is the password; NULL: it is read. */
 static enum cli_exit set_password(const struct cli_invocation *invocation,
-                                  enum kv_auth_change_kind change) {
+                                  enum kv_auth_change_kind change, struct bytes user,
+                                  const char *given) {
     char password[CLI_PASSWORD_BYTES_MAX] = "";
-    const char *user = invocation->arguments[0];
-    if (!invocation->flags->has_no_password && !cli_password_read_new(user, password))
+    if (!given && !invocation->flags->has_no_password &&
+        !cli_password_read_new(invocation->arguments[0], password))
         return CLI_EXIT_USAGE;
     struct order order = {.invocation = invocation,
                           .request = {.operation = KV_AUTH_CHANGE,
                                       .auth = {.change = change,
-                                               .user = bytes_of_text(user),
-                                               .password = bytes_of_text(password)}}};
+                                               .user = user,
+                                               .password =
+                                                   bytes_of_text(given ? given : password)}}};
     enum cli_exit end = run(&order);
     explicit_bzero(password, sizeof password);
     return end;
 }
 
+/* As in etcdctl, a colon begins the password, except with -no-password: a certificate's common name
+ * may have one, as system:node:a does. */
 enum cli_exit cli_run_user_add(const struct cli_invocation *invocation) {
-    return set_password(invocation, KV_USER_ADD);
+    const char *name = invocation->arguments[0];
+    const char *colon = invocation->flags->has_no_password ? NULL : strchr(name, ':');
+    if (!colon)
+        return set_password(invocation, KV_USER_ADD, bytes_of_text(name), NULL);
+    if (colon > name && colon[1] != '\0')
+        return set_password(invocation, KV_USER_ADD, bytes_of(name, (size_t)(colon - name)),
+                            colon + 1);
+    cli_error("user add: NAME:PASSWORD needs both a name and a password");
+    return CLI_EXIT_USAGE;
 }
 
 enum cli_exit cli_run_user_password(const struct cli_invocation *invocation) {
-    return set_password(invocation, KV_USER_PASSWORD);
+    return set_password(invocation, KV_USER_PASSWORD, word(invocation, 0), NULL);
 }
 
 enum cli_exit cli_run_user_delete(const struct cli_invocation *invocation) {
