@@ -17,11 +17,12 @@ struct search {
     bool may_improve; /* a failure of this round may pass */
 };
 
-static void note(struct search *search, const struct node_status *status) {
+static void note(struct search *search, const struct node_status *status, const char *route) {
     struct cli_snapshot_source *best = &search->best;
     bool is_current = search->outcome.code == RPC_OK && !search->flags.is_stale;
     if (is_current || best->address[0] == '\0' || status->applied_index > best->applied_index) {
         snprintf(best->address, sizeof best->address, "%s", search->asked);
+        snprintf(best->route, sizeof best->route, "%s", route);
         best->is_current = is_current;
         best->applied_index = status->applied_index;
     }
@@ -29,17 +30,23 @@ static void note(struct search *search, const struct node_status *status) {
         best->last_index = status->last_index;
 }
 
+static void ask_one(struct search *search, struct cli_caller *caller, size_t index) {
+    struct cli_probe probe = {.is_status_only = search->flags.is_stale};
+    cli_caller_ask(caller, index, cli_probe_attempt, &probe, &search->outcome);
+    search->may_improve |= cli_probe_exit(&search->outcome) == CLI_EXIT_UNAVAILABLE;
+    if (probe.has_status && (probe.status.cluster_id != 0 || search->best.address[0] == '\0'))
+        note(search, &probe.status, cli_routes_current(cli_caller_routes(caller, index)));
+}
+
 static void ask_each(struct search *search, const struct cli_caller *addresses) {
     struct cli_caller *caller = cli_caller_new_beside(addresses, &search->flags);
     CHECK(caller != NULL); /* the same addresses were valid before */
     search->may_improve = false;
     for (size_t i = 0; i < cli_caller_count(caller) && !search->best.is_current; i++) {
-        struct cli_probe probe = {.is_status_only = search->flags.is_stale};
         search->asked = cli_caller_address(addresses, i);
-        cli_caller_ask(caller, i, cli_probe_attempt, &probe, &search->outcome);
-        search->may_improve |= cli_probe_exit(&search->outcome) == CLI_EXIT_UNAVAILABLE;
-        if (probe.has_status && (probe.status.cluster_id != 0 || search->best.address[0] == '\0'))
-            note(search, &probe.status);
+        do
+            ask_one(search, caller, i);
+        while (!search->best.is_current && cli_routes_give_up(cli_caller_routes(caller, i)));
     }
     cli_caller_free(caller);
 }

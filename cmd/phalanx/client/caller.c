@@ -3,11 +3,14 @@
 #include "os/clock.h"
 #include "phalanx/client/login.h"
 #include "phalanx/client/retry.h"
+#include "phalanx/client/routes.h"
+#include "phalanx/client/tls.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
 /* Addresses on a command line; more are an error. */
@@ -22,7 +25,7 @@
 
 struct server {
     char address[ADDRESS_BYTES_MAX];
-    struct rpc_client *client;
+    struct cli_routes *routes;
     bool was_in_vain; /* it was asked and could not help: a later hint at it is ignored */
 };
 
@@ -53,24 +56,22 @@ static bool server_open(const struct cli_caller *caller, struct server *server, 
     memcpy(server->address, address, len);
     server->address[len] = '\0';
     server->was_in_vain = false;
-    if (rpc_client_new(server->address, &server->client) != STATUS_OK)
-        return false;
-    rpc_client_set_credentials(server->client, caller->credentials);
-    return true;
+    server->routes = cli_routes_new(server->address, caller->credentials);
+    return server->routes != NULL;
 }
 
 static void server_close(struct server *server) {
-    rpc_client_free(server->client);
-    server->client = NULL;
+    cli_routes_free(server->routes);
+    server->routes = NULL;
     server->address[0] = '\0';
 }
 
-/* What stands before an address of etcd. -tls-cert and so on decide about TLS. */
+/* What stands before an address of etcd. tls.h decides about TLS, for all addresses alike. */
 static size_t scheme_len(const char *address) {
     size_t secure = strlen("https://"), clear = strlen("http://");
-    return strncmp(address, "https://", secure) == 0 ? secure
-           : strncmp(address, "http://", clear) == 0 ? clear
-                                                     : 0;
+    return strncasecmp(address, "https://", secure) == 0 ? secure
+           : strncasecmp(address, "http://", clear) == 0 ? clear
+                                                         : 0;
 }
 
 static bool add_server(struct cli_caller *caller, const char *address, size_t len) {
@@ -78,43 +79,16 @@ static bool add_server(struct cli_caller *caller, const char *address, size_t le
         cli_error("-addr: at most %zu addresses", SERVERS_MAX);
         return false;
     }
+    if (memchr(address, '@', len) != NULL) {
+        cli_error("-addr: must not contain a user or a password; give them with -user");
+        return false;
+    }
     if (server_open(caller, &caller->servers[caller->count], address, len)) {
         caller->count++;
         return true;
     }
-    cli_error("-addr: %.*s: must be host:port or [IPv6]:port", (int)len, address);
+    cli_error_hiding_secrets("-addr: %.*s: must be host:port or [IPv6]:port", (int)len, address);
     return false;
-}
-
-/* TLS is wanted, and something of it is missing. */
-static bool refuse_half_tls(const char *missing, const char *variable) {
-    cli_error("-tls-%s (or PHALANX_TLS_%s) is missing: TLS needs -tls-ca, and mostly -tls-cert and "
-              "-tls-key",
-              missing, variable);
-    return false;
-}
-
-/* False: a line on stderr says why not. */
-static bool use_tls(const struct cli_flags *flags, struct rpc_credentials **ret_credentials) {
-    const struct rpc_tls tls = {
-        .certificate_path = flags->tls_cert,
-        .key_path = flags->tls_key,
-        .ca_path = flags->tls_ca,
-        .server_name = flags->tls_name,
-    };
-    bool has_cert = flags->tls_cert[0] != '\0', has_key = flags->tls_key[0] != '\0';
-    bool has_ca = flags->tls_ca[0] != '\0', has_name = flags->tls_name[0] != '\0';
-    if (!has_cert && !has_key && !has_ca && !has_name)
-        return true;
-    if (!has_ca)
-        return refuse_half_tls("ca", "CA");
-    if (has_cert != has_key)
-        return has_cert ? refuse_half_tls("key", "KEY") : refuse_half_tls("cert", "CERT");
-    char problem[RPC_PROBLEM_BYTES_MAX];
-    bool is_used = rpc_credentials_new(&tls, problem, ret_credentials) == STATUS_OK;
-    if (!is_used)
-        cli_error("TLS: %s", problem);
-    return is_used;
 }
 
 static struct cli_caller *caller_new(const struct cli_flags *flags,
@@ -140,12 +114,16 @@ static struct cli_caller *caller_new(const struct cli_flags *flags,
 
 struct cli_caller *cli_caller_new(const struct cli_flags *flags) {
     struct rpc_credentials *credentials = NULL;
-    return use_tls(flags, &credentials) ? caller_new(flags, credentials, true) : NULL;
+    return cli_tls_open(flags, true, &credentials) ? caller_new(flags, credentials, true) : NULL;
 }
 
 struct cli_caller *cli_caller_new_beside(const struct cli_caller *first,
                                          const struct cli_flags *flags) {
-    return caller_new(flags, first->credentials, false);
+    struct rpc_credentials *credentials = NULL;
+    /* The source of an import is another cluster, which does not know this one's key. */
+    if (flags->addresses != flags->source)
+        return caller_new(flags, first->credentials, false);
+    return cli_tls_open(flags, false, &credentials) ? caller_new(flags, credentials, true) : NULL;
 }
 
 void cli_caller_expect(struct cli_caller *caller, enum rpc_code code) {
@@ -156,7 +134,7 @@ void cli_caller_free(struct cli_caller *caller) {
     if (caller == NULL)
         return;
     for (size_t i = 0; i <= SERVERS_MAX; i++)
-        rpc_client_free(caller->servers[i].client);
+        cli_routes_free(caller->servers[i].routes);
     if (caller->owns_credentials)
         rpc_credentials_free(caller->credentials);
     free(caller);
@@ -179,6 +157,10 @@ const char *cli_caller_address(const struct cli_caller *caller, size_t index) {
     return caller->servers[index].address;
 }
 
+struct cli_routes *cli_caller_routes(const struct cli_caller *caller, size_t index) {
+    return caller->servers[index].routes;
+}
+
 enum rpc_code cli_caller_code(const struct cli_caller *caller) {
     return caller->code;
 }
@@ -187,13 +169,15 @@ enum rpc_code cli_caller_code(const struct cli_caller *caller) {
 static void ask(struct cli_caller *caller, struct server *server, cli_attempt *attempt,
                 void *context, uint64_t timeout_ms, struct rpc_outcome *ret_outcome) {
     uint64_t deadline_ms = clock_ms() + timeout_ms;
+    cli_routes_choose(server->routes, timeout_ms);
+    struct rpc_client *client = cli_routes_client(server->routes);
     for (int attempts = 0; attempts < 2; attempts++) {
         uint64_t now = clock_ms();
         uint64_t left_ms = now < deadline_ms ? deadline_ms - now : 1;
-        if (!cli_login_use(&caller->login, server->client, left_ms, ret_outcome))
+        if (!cli_login_use(&caller->login, client, left_ms, ret_outcome))
             return;
         now = clock_ms();
-        attempt(context, server->client, now < deadline_ms ? deadline_ms - now : 1, ret_outcome);
+        attempt(context, client, now < deadline_ms ? deadline_ms - now : 1, ret_outcome);
         if (!cli_login_has_ended(&caller->login, ret_outcome))
             return;
     }
@@ -211,7 +195,7 @@ static size_t find_leader(struct cli_caller *caller, const char *address) {
         if (strcmp(caller->servers[i].address, address) == 0)
             return caller->servers[i].was_in_vain ? SERVERS_MAX + 1 : i;
     struct server *guest = &caller->servers[SERVERS_MAX];
-    if (guest->client != NULL && strcmp(guest->address, address) == 0)
+    if (guest->routes != NULL && strcmp(guest->address, address) == 0)
         return guest->was_in_vain ? SERVERS_MAX + 1 : SERVERS_MAX;
     server_close(guest);
     return server_open(caller, guest, address, strlen(address)) ? SERVERS_MAX : SERVERS_MAX + 1;
@@ -233,7 +217,8 @@ struct pursuit {
 /* How long an attempt may take: all the time left for an only server, otherwise half of it, so that
  * a server that hangs leaves time for the others. */
 static uint64_t attempt_timeout(const struct pursuit *p, uint64_t left_ms) {
-    if (p->caller->count == 1 && p->asked == 0)
+    if (p->caller->count == 1 && p->asked == 0 &&
+        !cli_routes_has_several(p->caller->servers[0].routes, left_ms))
         return left_ms;
     uint64_t half_ms = left_ms / 2;
     if (half_ms >= ATTEMPT_MS_MIN)
@@ -244,6 +229,7 @@ static uint64_t attempt_timeout(const struct pursuit *p, uint64_t left_ms) {
 static void move_on(struct pursuit *p, enum cli_next next) {
     struct cli_caller *caller = p->caller;
     caller->servers[p->asked].was_in_vain = true;
+    (void)cli_routes_give_up(caller->servers[p->asked].routes); /* all get another turn */
     size_t leader =
         next == CLI_NEXT_LEADER ? find_leader(caller, p->outcome.leader) : SERVERS_MAX + 1;
     if (leader <= SERVERS_MAX)
@@ -258,7 +244,8 @@ static void pause_for_connections(struct pursuit *p) {
     struct cli_caller *caller = p->caller;
     uint64_t end_ms = clock_ms() + p->pause_ms;
     for (size_t i = 0; i < caller->count; i++)
-        if (rpc_client_connects(caller->servers[i].client, p->pause_ms / caller->count) &&
+        if (rpc_client_connects(cli_routes_client(caller->servers[i].routes),
+                                p->pause_ms / caller->count) &&
             p->hurries++ < caller->count)
             return;
     uint64_t now = clock_ms();
@@ -347,11 +334,13 @@ const char *cli_caller_hint(const struct rpc_outcome *outcome) {
         const char *hint;
     } hints[] = {
         {RPC_UNAVAILABLE, "cannot connect: Socket closed",
-         " (if it speaks TLS: -tls-ca is missing, or -tls-cert and -tls-key)"},
+         " (if it speaks TLS: PHALANX_CLUSTER_KEY or -tls-ca is missing, or -tls-cert and "
+         "-tls-key)"},
         {RPC_UNAVAILABLE, "is not valid for the host name",
          " (-tls-name is missing: a name in the server's certificate)"},
         {RPC_UNAVAILABLE, "wrong version number",
-         " (it speaks no TLS: leave out -tls-cert, -tls-key and -tls-ca)"},
+         " (it speaks no TLS: leave out -tls-cert, -tls-key and -tls-ca, https:// and the cluster "
+         "key)"},
         {RPC_UNAVAILABLE, "http1.x server", " (this is its port for HTTP: clients call GRPC_ADDR)"},
         {RPC_INVALID_ARGUMENT, "etcdserver: user name is empty", login_hint},
         {RPC_UNAUTHENTICATED, "log in first", login_hint},

@@ -3,6 +3,7 @@
 #ifndef PHALANX_CLI_CALLER_H
 #define PHALANX_CLI_CALLER_H
 
+#include "phalanx/client/routes.h"
 #include "phalanx/exit.h"
 #include "phalanx/flags.h"
 #include "rpc/client/client.h"
@@ -12,7 +13,7 @@ struct cli_caller;
 /* NULL: an address is invalid, or TLS cannot be used; a line on stderr
  * says why. */
 struct cli_caller *cli_caller_new(const struct cli_flags *flags);
-/* Another one for another thread. It borrows the TLS credentials of `first`. */
+/* Another one for another thread. It borrows the TLS credentials of `first`, unless it is for -source. */
 struct cli_caller *cli_caller_new_beside(const struct cli_caller *first,
                                          const struct cli_flags *flags);
 void cli_caller_free(struct cli_caller *caller);
@@ -65,6 +66,7 @@ const char *cli_caller_hint(const struct rpc_outcome *outcome);
 /* The addresses given, for commands that ask each of them; one attempt each, and no line. */
 size_t cli_caller_count(const struct cli_caller *caller);
 const char *cli_caller_address(const struct cli_caller *caller, size_t index);
+struct cli_routes *cli_caller_routes(const struct cli_caller *caller, size_t index);
 void cli_caller_ask(struct cli_caller *caller, size_t index, cli_attempt *attempt, void *context,
                     struct rpc_outcome *ret_outcome);
 

@@ -17,11 +17,18 @@
 
 /* ---- Clients ------------------------------------------------------------------------------- */
 
-static const struct rpc__channel_config channel_config = {
-    .keepalive_ms = KEEPALIVE_MS,
-    .keepalive_timeout_ms = KEEPALIVE_TIMEOUT_MS,
-    .receive_bytes_max = ANSWER_BYTES_MAX,
-};
+/* Replaces the channel; the calls of the old one keep what they need. */
+static void open_channel(struct rpc_client *client) {
+    const struct rpc__channel_config config = {
+        .keepalive_ms = KEEPALIVE_MS,
+        .keepalive_timeout_ms = KEEPALIVE_TIMEOUT_MS,
+        .receive_bytes_max = ANSWER_BYTES_MAX,
+        .route = client->route[0] != '\0' ? client->route : NULL,
+    };
+    if (client->channel != NULL)
+        grpc_channel_destroy(client->channel);
+    client->channel = rpc__channel_new(client->address, client->credentials, &config);
+}
 
 enum status rpc_client_new_on(struct rpc_queue *queue, const char *address,
                               struct rpc_client **ret_client) {
@@ -32,7 +39,7 @@ enum status rpc_client_new_on(struct rpc_queue *queue, const char *address,
         return STATUS_NO_MEMORY;
     client->queue = queue;
     memcpy(client->address, address, strlen(address) + 1);
-    client->channel = rpc__channel_new(address, NULL, &channel_config);
+    open_channel(client);
     client->token = grpc_empty_slice();
     LIST_INIT(&client->underway);
     pthread_mutex_lock(&queue->lock);
@@ -78,10 +85,15 @@ void rpc_client_set_credentials(struct rpc_client *client, struct rpc_credential
         (generation == client->generation ||
          grpc_channel_check_connectivity_state(client->channel, 0) == GRPC_CHANNEL_READY))
         return;
-    grpc_channel_destroy(client->channel); /* its calls keep what they need */
-    client->channel = rpc__channel_new(client->address, credentials, &channel_config);
     client->credentials = credentials;
     client->generation = generation;
+    open_channel(client);
+}
+
+void rpc_client_set_route(struct rpc_client *client, const char *route) {
+    CHECK(rpc__address_is_valid(route));
+    memcpy(client->route, route, strlen(route) + 1);
+    open_channel(client);
 }
 
 bool rpc_client_is_connected(struct rpc_client *client) {

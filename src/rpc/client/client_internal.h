@@ -51,6 +51,7 @@ struct rpc_client {
     struct rpc_queue *queue;
     bool owns_queue; /* for blocking calls */
     char address[ADDRESS_BYTES_MAX];
+    char route[ADDRESS_BYTES_MAX]; /* empty: none */
     struct rpc_credentials *credentials;
     uint64_t generation; /* of the credentials, when the channel was made */
     grpc_channel *channel;
