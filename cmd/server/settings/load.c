@@ -71,12 +71,23 @@ size_t settings_help(char *text, size_t capacity) {
     return w.len;
 }
 
+/* Nothing has opened it, so it may be the key itself. */
+static void put_unchecked_path(struct text_writer *w, const char *path) {
+    char shown[SETTINGS_PATH_BYTES_MAX];
+    snprintf(shown, sizeof shown, "%s", path);
+    secret_hide(shown, sizeof shown);
+    text_put(w, shown);
+}
+
 size_t settings_print(const struct settings *s, char *text, size_t capacity) {
     struct text_writer w = text_writer_of(text, capacity);
     for (enum setting_id id = 0; id < SETTING_COUNT; id++) {
         text_put(&w, settings__table[id].name);
         text_put(&w, "=");
-        settings__print_value(&settings__table[id], s, &w);
+        if (id == SETTING_BACKUP_KEY_FILE && s->backup_url[0] == '\0')
+            put_unchecked_path(&w, s->backup_key_file);
+        else
+            settings__print_value(&settings__table[id], s, &w);
         text_put(&w, "\n");
     }
     return w.len;
