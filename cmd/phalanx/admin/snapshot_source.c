@@ -9,6 +9,9 @@
 #define ATTEMPT_MS_MIN 500
 #define PAUSE_MS 100
 
+/* How a name that stands for several nodes counts when the timeout is shared. */
+#define NODES_PER_NAME 3
+
 struct search {
     struct cli_flags flags; /* with the timeout of one attempt */
     struct cli_snapshot_source best;
@@ -60,8 +63,10 @@ enum cli_exit cli_snapshot_choose(const struct cli_flags *flags, const struct cl
                                   struct cli_snapshot_source *ret_source) {
     struct search search = {.flags = *flags};
     uint64_t end_at_ms = clock_ms() + flags->timeout_ms;
-    search.flags.timeout_ms =
-        least(flags->timeout_ms, flags->timeout_ms / cli_caller_count(caller) + ATTEMPT_MS_MIN);
+    size_t count = cli_caller_count(caller);
+    if (count == 1 && cli_routes_has_several(cli_caller_routes(caller, 0), flags->timeout_ms))
+        count = NODES_PER_NAME;
+    search.flags.timeout_ms = least(flags->timeout_ms, flags->timeout_ms / count + ATTEMPT_MS_MIN);
     ask_each(&search, caller);
     while (!is_settled(&search) && clock_ms() + ATTEMPT_MS_MIN < end_at_ms) {
         poll(NULL, 0, PAUSE_MS);
