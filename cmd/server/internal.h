@@ -213,7 +213,7 @@ struct peers_handlers server__peers_handlers(struct server *s);
 struct discovery_handlers server__discovery_handlers(struct server *s);
 
 /* key_browser.c: called by the debug room; and the replica's answer to it. */
-enum status server__browse(void *context, const char *authorization, struct bytes prefix,
+enum status server__browse(void *context, const struct debug_client *client, struct bytes prefix,
                            struct bytes after, struct debug_keys *ret_keys);
 void server__browsed(struct server_call *call, const struct kv_response *response);
 

@@ -97,12 +97,26 @@ static enum status identify(struct server *s, const char *authorization,
         return STATUS_OK;
     if (!authorization)
         return STATUS_PRECONDITION;
+    if (strncmp(authorization, AUTH_CALLER_SCHEME, strlen(AUTH_CALLER_SCHEME)) == 0) {
+        token = bytes_of_text(authorization + strlen(AUTH_CALLER_SCHEME));
+        return auth_caller_read(s->auth, token, ret_login) == STATUS_OK ? STATUS_OK
+                                                                        : STATUS_PRECONDITION;
+    }
     if (auth_bearer_read(bytes_of_text(authorization), &token))
         return auth_token_read(s->auth, token, ret_login) == STATUS_OK ? STATUS_OK
                                                                        : STATUS_PRECONDITION;
     if (auth_basic_read(authorization, ret_login, &check.password) != STATUS_OK)
         return STATUS_PRECONDITION;
     return check_password(s, &check);
+}
+
+static void log_failed_login(const struct debug_client *client, const struct auth_login *login) {
+    auth_audit(&(struct auth_audit){.action = "Authenticate",
+                                    .from = client->address,
+                                    .via = "dashboard",
+                                    .reason = "invalid user, password or token",
+                                    .is_refused = true,
+                                    .subjects = {auth_audit_login_name(login->caller.user)}});
 }
 
 /* ---- What is there --------------------------------------------------------------------------- */
@@ -148,7 +162,7 @@ static bool find_range(struct range *range, struct bytes prefix, struct bytes af
     return request->end.len == 0 || bytes_compare(request->key, request->end) < 0;
 }
 
-enum status server__browse(void *context, const char *authorization, struct bytes prefix,
+enum status server__browse(void *context, const struct debug_client *client, struct bytes prefix,
                            struct bytes after, struct debug_keys *ret_keys) {
     struct auth_login login;
     struct range range;
@@ -157,7 +171,9 @@ enum status server__browse(void *context, const char *authorization, struct byte
         .take = take_items,
         .context = ret_keys,
     };
-    enum status status = identify(context, authorization, &login);
+    enum status status = identify(context, client->authorization, &login);
+    if (status == STATUS_PRECONDITION && client->authorization)
+        log_failed_login(client, &login);
     if (status != STATUS_OK || !find_range(&range, prefix, after, &question.request))
         return status; /* or an empty page */
     question.request.caller = login.caller;

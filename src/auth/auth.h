@@ -6,6 +6,7 @@
  *   uses.c       when each token was last used at this node
  *   jwt.c        JSON Web Tokens, which others may make, too; claims.c reads what they say
  *   password.c   passwords, on a thread of their own
+ *   audit.c      the audit log
  *   basic.c      names and passwords from browsers
  *
  * All functions may be called on any thread, and wait for nothing, unless they say so. */
@@ -30,7 +31,7 @@ void auth_free(struct auth *auth);
  * logs in. */
 void auth_configure(struct auth *auth, uint64_t token_s, unsigned bcrypt_cost);
 
-/* Take JSON Web Tokens that the key in this file has signed; if it is a private one, logins get
+/* Take JSON Web Tokens that this key has signed: a PEM file or text, or a certificate; if it is a private one, logins get
  * such tokens, too. Before anybody logs in.
  *
  * STATUS_INVALID  the file has no such key: `ret_problem` says why, as a static text. */
@@ -93,6 +94,9 @@ bool auth_bearer_read(struct bytes text, struct bytes *ret_token);
 void auth_caller_sign(struct auth *auth, const struct kv_caller *caller,
                       char ret_text[static AUTH_TOKEN_BYTES_MAX]);
 
+/* In the header "Authorization" of a request that stays within the process, before such a text. */
+#define AUTH_CALLER_SCHEME "Caller "
+
 /* STATUS_INVALID  no member says so now, or the two members do not know the same key yet. */
 MUST_USE enum status auth_caller_read(struct auth *auth, struct bytes text,
                                       struct auth_login *ret_login);
@@ -151,5 +155,33 @@ MUST_USE enum status auth_password_post(struct auth *auth, struct auth_password 
  * STATUS_INVALID  it does not say "Basic", or nobody can have such a name or password. */
 MUST_USE enum status auth_basic_read(const char *header, struct auth_login *ret_login,
                                      struct auth_password *ret_password);
+
+/* ---- The audit log --------------------------------------------------------------------------- */
+
+#define AUTH_AUDIT_SUBJECTS_MAX 5
+
+/* What an action is about, such as a user. An empty value is left out. */
+struct auth_audit_subject {
+    const char *key;
+    struct bytes value;
+};
+
+/* A change of users, roles or members, or a failed login. */
+struct auth_audit {
+    const char *action;
+    struct bytes by;    /* the user who asks; empty: nobody has logged in */
+    const char *from;   /* the client's IP address */
+    const char *via;    /* the way in */
+    const char *reason; /* why it failed; NULL: it succeeded */
+    bool is_refused;    /* it failed, and certainly had no effect */
+    struct auth_audit_subject subjects[AUTH_AUDIT_SUBJECTS_MAX];
+};
+
+/* Writes one line to the log, and not to its tail, which needs no login. Refusals are
+ * rate-limited. */
+void auth_audit(const struct auth_audit *audit);
+
+/* The name in a failed login, without a password that may follow a colon by mistake. */
+struct auth_audit_subject auth_audit_login_name(struct bytes user);
 
 #endif

@@ -154,6 +154,12 @@ struct debug_keys {
     struct debug_key keys[DEBUG_KEYS_MAX];
 };
 
+/* Who asks for keys. */
+struct debug_client {
+    const char *address;       /* its IP address; empty after debug_submit() */
+    const char *authorization; /* the request's header of that name; NULL: it has none */
+};
+
 /* Of all names by which browsers may call, with the final zero. */
 #define DEBUG_HOSTS_BYTES_MAX ((size_t)4096)
 
@@ -180,10 +186,10 @@ struct debug_server_config {
     void (*read_status)(void *context, struct node_status *ret_status);
     void (*read_report)(void *context, struct node_report *ret_report);
     /* The keys that begin with `prefix`, after `after` (empty: from the first on), as this node has
-     * them. `authorization` is the request's header of that name; NULL: it has none. On a thread
+     * them. On a thread
      * that may wait. NULL: nobody sees any. STATUS_PRECONDITION: not without a login, or not with
      * this one. Any other status than STATUS_OK: it cannot tell at the moment. */
-    enum status (*read_keys)(void *context, const char *authorization, struct bytes prefix,
+    enum status (*read_keys)(void *context, const struct debug_client *client, struct bytes prefix,
                              struct bytes after, struct debug_keys *ret_keys);
     void *context;
 };

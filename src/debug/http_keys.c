@@ -43,11 +43,12 @@ void debug__http_send_keys(struct http_exchange *exchange,
         http_respond_text(exchange, 400, "prefix and after: up to 480 bytes each\n");
         return;
     }
+    const struct debug_client client = {http_client(exchange),
+                                        http_header(exchange, "Authorization")};
     struct debug_keys *keys = calloc(1, sizeof *keys);
     enum status status = STATUS_NO_MEMORY;
     if (keys)
-        status = config->read_keys(config->context, http_header(exchange, "Authorization"), prefix,
-                                   after, keys);
+        status = config->read_keys(config->context, &client, prefix, after, keys);
     send(exchange, status, keys);
     free(keys);
 }

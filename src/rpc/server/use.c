@@ -1,6 +1,7 @@
 /* How often each method is called, how it ends, and how many bytes it takes both ways. And how long
  * it takes from its arrival to its answer: not of streams, which last as long as their caller
  * likes, but of each request on one that is answered like a call. */
+#include "rpc/server/audit.h"
 #include "rpc/server/internal.h"
 
 #include <grpc/support/time.h>
@@ -43,6 +44,7 @@ static void count_demand(const struct rpc_call *call, uint64_t us) {
 }
 
 void rpc__use_end(struct rpc_call *call, const struct rpc__answer *answer) {
+    rpc__audit(call, answer);
     struct rpc__use *use = &call->route->use;
     uint64_t us = since_us(call->begun);
     durations_add(&use->durations, us);

@@ -1,0 +1,11 @@
+/* The audit log's lines for calls. */
+#ifndef PHALANX_RPC_SERVER_AUDIT_H
+#define PHALANX_RPC_SERVER_AUDIT_H
+
+#include "rpc/server/internal.h"
+
+/* Logs a call that is being answered, if its method is RPC__AUDITED or its token was refused. The
+ * call still has its message. Queue's thread. */
+void rpc__audit(struct rpc_call *call, const struct rpc__answer *answer);
+
+#endif
