@@ -135,6 +135,13 @@ const struct cli_command cli_commands[] = {
      "What `phalanx status -all` prints, until q or Ctrl-C; once when the output is no terminal.\n"
      "Latencies are milliseconds of the last ten seconds, RTT is from the asked server and back.",
      0, 0, ASKING, cli_run_top},
+    {"dashboard", "[HOST:PORT]", NULL, "show the dashboard in a browser, with these credentials",
+     "Serves the dashboard of the server on a loopback port (default 127.0.0.1:0) until Ctrl-C, "
+     "and\n"
+     "prints its URL, which contains a secret token. Pages travel over the client port, so it "
+     "works\n"
+     "with TLS, with authentication and with DEBUG_ADDR=off.",
+     0, 1, ASKING, cli_run_dashboard},
     {"members", "", NULL, "list the cluster's members",
      "As the leader sees them: how far the log of each is known to equal the leader's, how many\n"
      "entries it lacks, and for how long nothing was heard of it. While there is no leader, any\n"
@@ -213,6 +220,9 @@ const struct cli_command cli_commands[] = {
      "With BACKUP_URL set, the writes in the continuous backup are kept too.\n"
      "-data-dir is a new directory, or one of the DIRs, whose data is then set aside.",
      1, SIZE_MAX, BUILDING | BIT(NO_BUMP) | BIT(ALLOW_PLAINTEXT), cli_run_recover},
+    {"backup now", "", NULL, "upload a new base of the backup, and wait for it",
+     "It also confirms that a moved data directory, or an empty folder, may be used.", 0, 0, ASKING,
+     cli_run_backup_now},
     {"backup list", "URL", NULL, "show the revisions and times that a backup can restore",
      BACKUP_URL, 1, 1, BIT(OUTPUT) | BIT(CLUSTER), cli_run_backup_list},
     {"backup verify", "URL", NULL, "read a whole backup, replay it and compare state hashes",
@@ -360,12 +370,14 @@ static enum cli_exit run_none(const struct cli_flags *flags, const char *const *
     }
     int shown = (int)strcspn(words[0], ":"); /* a password may follow */
     if (meant != NULL)
-        cli_error("%.*s%s%.*s: no such command; did you mean `phalanx %s`?", shown, words[0],
-                  second[0] == '\0' ? "" : " ", (int)strcspn(second, ":"), second, meant);
+        cli_error_hiding_secrets("%.*s%s%.*s: no such command; did you mean `phalanx %s`?", shown,
+                                 words[0], second[0] == '\0' ? "" : " ", (int)strcspn(second, ":"),
+                                 second, meant);
     else if (is_group)
         cli_error("%s: which one? `phalanx help %s` lists them", words[0], words[0]);
     else
-        cli_error("%.*s: no such command; `phalanx help` lists them", shown, words[0]);
+        cli_error_hiding_secrets("%.*s: no such command; `phalanx help` lists them", shown,
+                                 words[0]);
     return CLI_EXIT_USAGE;
 }
 
@@ -446,7 +458,7 @@ enum cli_exit cli_run(size_t count, const char *const *words) {
     if (cli_flags_parse(count, words, &flags, arguments, &argument_count, error, sizeof error))
         end = run_words(&flags, arguments, argument_count);
     else
-        cli_error("%s", error);
+        cli_error_hiding_secrets("%s", error);
     free(arguments);
     if (!cli_output_finish() && end == CLI_EXIT_OK)
         end = CLI_EXIT_ERROR;

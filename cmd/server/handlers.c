@@ -54,6 +54,16 @@ void server__refuse_requests(struct replica_events *requests, const char *detail
     }
 }
 
+static void reply_page(void *call, struct bytes response) {
+    rpc_reply_page(call, response);
+}
+
+static enum status on_page(void *context, struct rpc_call *call, struct bytes request,
+                           const char *authorization) {
+    const struct server *s = context;
+    return debug_submit(s->debug, request, authorization, reply_page, call);
+}
+
 static void on_pause(void *context) {
     event_queue_run_or_wake(&((struct server *)context)->event_queue);
 }
@@ -63,6 +73,7 @@ struct rpc_handlers server__handlers(struct server *s) {
                                  .on_request = on_request,
                                  .on_status = server__read_status,
                                  .on_report = server__read_report,
+                                 .on_page = on_page,
                                  .on_pause = on_pause,
                                  .members = {.context = s->members,
                                              .on_change = members_on_change,

@@ -4,6 +4,7 @@
 #include "os/process.h"
 #include "raft/tolerance.h"
 #include "server/internal.h"
+#include "server/protections.h"
 #include "server/readiness.h"
 #include "version.h"
 
@@ -469,4 +470,5 @@ void server__read_report(void *context, struct node_report *ret_report) {
     reporter_read(&s->reporter, ret_report);
     /* Names of keys are data. The status has no password, and so cannot tell who may read them. */
     ret_report->load.hides_prefixes = !s->settings->shows_keys || auth_is_enabled(s->auth);
+    ret_report->protections = protections_of(s->settings, auth_is_enabled(s->auth));
 }

@@ -202,6 +202,14 @@ static void put_backup(struct json *j, const struct node_report *report) {
     json_close(j, '}');
 }
 
+static void put_protections(struct json *j, struct node_protections protections) {
+    json_open(j, "protections", '{');
+    for (enum node_protection i = 0; i < NODE_PROTECTION_COUNT; i++)
+        if ((protections.on | protections.off) & 1U << i)
+            json_bool(j, node_protection_name(i), protections.on & 1U << i);
+    json_close(j, '}');
+}
+
 void debug__print_status(const struct debug_view *view, struct text_writer *w) {
     struct json j = {.w = w};
     json_open(&j, NULL, '{');
@@ -222,6 +230,7 @@ void debug__print_status(const struct debug_view *view, struct text_writer *w) {
     debug__put_load(&j, &view->report.load);
     debug__put_gossip(&j, &view->report);
     debug__put_mesh(&j, view);
+    put_protections(&j, view->report.protections);
     json_bool(&j, "key_browser", view->shows_keys);
     json_close(&j, '}');
     text_put(w, "\n");

@@ -11,7 +11,30 @@ struct answer {
     struct node_status status;
     char version[64];
     struct node_findings findings;
+    struct node_protections protections;
 };
+
+static bool has(uint32_t protections, enum node_protection protection) {
+    return (protections >> protection) & 1;
+}
+
+static void put_protections(struct json *json, const struct node_protections *protections) {
+    json_open(json, "protections", '{');
+    for (enum node_protection p = 0; p < NODE_PROTECTION_COUNT; p++)
+        if (has(protections->on | protections->off, p))
+            json_bool(json, node_protection_name(p), has(protections->on, p));
+    json_close(json, '}');
+}
+
+static void print_protections(const char *label, uint32_t protections) {
+    if (protections == 0)
+        return;
+    printf("  security  %s:", label);
+    for (enum node_protection p = 0; p < NODE_PROTECTION_COUNT; p++)
+        if (has(protections, p))
+            printf(" %s", node_protection_name(p));
+    putchar('\n');
+}
 
 static void print_json(const char *address, const struct answer *answer) {
     const struct node_status *s = &answer->status;
@@ -51,15 +74,21 @@ static void print_json(const char *address, const struct answer *answer) {
     json_bool(&json, "disk_is_full", s->disk_is_full);
     json_u64(&json, "damaged_records", s->damaged_records);
     json_u64(&json, "uptime_ms", s->uptime_ms);
+    json_text(&json, "peer_problem", s->peer_problem);
+    put_protections(&json, &answer->protections);
     cli_findings_put(&json, &answer->findings);
     json_close(&json, '}');
     putchar('\n');
 }
 
-static void print_version(const struct answer *answer) {
+static void print_node(const struct answer *answer) {
     uint64_t uptime_ms = answer->status.uptime_ms;
     printf("  version   %s, up %" PRIu64 ".%" PRIu64 " s\n", answer->version, uptime_ms / 1000,
            uptime_ms % 1000 / 100);
+    print_protections("on", answer->protections.on);
+    print_protections("off", answer->protections.off);
+    if (answer->status.peer_problem[0] != '\0')
+        printf("  peers     %s\n", answer->status.peer_problem);
 }
 
 /* A node that belongs to no cluster yet has nothing more to show. */
@@ -68,7 +97,7 @@ static void print_waiting(const char *address, const struct answer *answer) {
     printf("%s at %s: in no cluster yet\n", s->name, address);
     printf("  %s\n", s->waiting);
     printf("  identity  %016" PRIx64 "\n", s->identity);
-    print_version(answer);
+    print_node(answer);
 }
 
 static void print_cluster(const struct node_status *s) {
@@ -86,7 +115,7 @@ static void print_outside(const char *address, const struct answer *answer) {
     printf("%s at %s: waits to be taken in: `phalanx member add %s` does it\n", s->name, address,
            s->name);
     printf("  identity  %016" PRIx64 " in cluster %016" PRIx64 "\n", s->identity, s->cluster_id);
-    print_version(answer);
+    print_node(answer);
 }
 
 static void print_history(const struct node_status *s) {
@@ -129,18 +158,19 @@ static void print_text(const char *address, const struct answer *answer) {
     printf("%s at %s: %s of term %" PRIu64 "\n", s->name, address, node_role_name(s->role),
            s->term);
     print_cluster(s);
-    print_version(answer);
+    print_node(answer);
     print_state(s);
 }
 
 /* Nothing where the server does not tell. */
-static void ask_findings(struct rpc_client *client, uint64_t timeout_ms,
-                         struct node_findings *ret_findings) {
+static void ask_report(struct rpc_client *client, uint64_t timeout_ms, struct answer *answer) {
     static struct node_report report; /* large */
     struct rpc_outcome outcome;
     rpc_client_report(client, timeout_ms, &report, &outcome);
-    if (outcome.code == RPC_OK)
-        *ret_findings = report.findings;
+    if (outcome.code != RPC_OK)
+        return;
+    answer->findings = report.findings;
+    answer->protections = report.protections;
 }
 
 static void attempt_status(void *context, struct rpc_client *client, uint64_t timeout_ms,
@@ -149,7 +179,7 @@ static void attempt_status(void *context, struct rpc_client *client, uint64_t ti
     rpc_client_status(client, timeout_ms, &answer->status, answer->version, sizeof answer->version,
                       ret_outcome);
     if (ret_outcome->code == RPC_OK)
-        ask_findings(client, timeout_ms, &answer->findings);
+        ask_report(client, timeout_ms, answer);
 }
 
 static enum cli_exit ask_one(const struct cli_invocation *invocation, struct cli_caller *caller,

@@ -35,6 +35,7 @@ export function showBackup(status, stretch) {
     ? `The backup restores ${dayAndClock(span.fromMs)} to ${dayAndClock(span.untilMs)}.`
     : 'No restorable span is known.');
   setText(byId('backup-lag'), `Lag: ${duration(status.backup.lag_ms)}.`);
+  setText(byId('backup-verified'), status.backup.verified_at_ms === null ? 'Not verified yet.' : `Verified ${dayAndClock(status.backup.verified_at_ms)}.`);
   setText(byId('backup-hint'), isRestorable ? 'Restore this moment:' : 'This moment is outside the newest span. List all:');
   setText(byId('backup-command'), isRestorable ? restoreCommand(status, atMs) : `phalanx backup list ${forShell(status.backup.url)}`);
 }

@@ -17,6 +17,7 @@ import { createLogs } from './logs.js';
 import { createMatrix } from './matrix.js';
 import { inOrder, modelOf } from './model.js';
 import { createPeers } from './peers.js';
+import { showProtections } from './protections.js';
 import { createReads } from './reads.js';
 import { createSpans } from './spans.js';
 import { showStart } from './start.js';
@@ -32,7 +33,7 @@ const go = (atMs) => view.go({ atMs });
 const glance = (atMs) => view.glance({ atMs });
 
 const panels = [showGlance, createTopology(), createMatrix(), createSpans(), createPeers(), createLogs(), createClients()];
-const panelsOfNow = [showStart, createReads(), showStore, createGossip(), createKeys()];
+const panelsOfNow = [showStart, showProtections, createReads(), showStore, createGossip(), createKeys()];
 const stretches = [createLanes({ glance, go }), createCharts(go)];
 const showIncidents = createIncidents(go);
 const showBanner = createBanner(() => go(null));

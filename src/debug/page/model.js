@@ -7,7 +7,8 @@ import { plural } from './format.js';
 export const SILENT_MS = 3000;
 
 // The same moment on the node's own page; null for the one that sent this page, and where none is known.
-export const pageOf = ({ self, http_address: address }) => (self || !address ? null : `http://${address}/${location.search}`);
+// Through `phalanx dashboard`, whose path is a token, the other nodes' pages are out of reach.
+export const pageOf = ({ self, http_address: address }) => (self || !address || location.pathname !== '/' ? null : `http://${address}/${location.search}`);
 
 // How this node stands with another one: a word, a mark of its own shape, and a tone.
 export const LINKS = {

@@ -1,8 +1,9 @@
 // The stream of server-sent events, read by fetch rather than by EventSource: this one gives up a
 // connection that went silent, waits longer each time, and says where it left off even after the
-// server refused it.
+// server refused it. Through `phalanx dashboard`, a response ends after one status, and the page polls.
 
 const SILENCE_MS = 4000; // the server sends once a second
+const POLL_MS = 1000;
 const WAIT_MS_MIN = 500;
 const WAIT_MS_MAX = 8000;
 const LINE_LENGTH_MAX = 1 << 20;
@@ -44,6 +45,7 @@ export function openStream(url, handlers) {
     waitMs = WAIT_MS_MIN;
   }
 
+  // Why the stream was lost, or null if the response was complete.
   async function readOnce() {
     const stopper = new AbortController();
     let watch = setTimeout(() => stopper.abort(), SILENCE_MS);
@@ -55,6 +57,7 @@ export function openStream(url, handlers) {
       const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
       for (;;) {
         const { value, done } = await reader.read();
+        if (done && answer.headers.has('Content-Length')) return null;
         if (done) throw new Error('the node ended the stream');
         clearTimeout(watch);
         watch = setTimeout(() => stopper.abort(), SILENCE_MS);
@@ -82,6 +85,10 @@ export function openStream(url, handlers) {
   async function run() {
     for (;;) {
       const reason = await readOnce();
+      if (reason === null) {
+        await pause(POLL_MS);
+        continue;
+      }
       const ms = waitMs * (0.75 + Math.random() / 2);
       waitMs = Math.min(waitMs * 2, WAIT_MS_MAX);
       handlers.lost(reason);

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/status.h"
 #include "kv/kv.h"
+#include "node/backup_taking.h"
 #include "node/node_report.h"
 #include "node/revision_floor.h"
 #include "rpc/rpc.h"
@@ -36,6 +37,15 @@ void rpc_client_free(struct rpc_client *client);
  * files take effect when this is called again, which blocking calls do by themselves. Not while
  * another thread starts a call. */
 void rpc_client_set_credentials(struct rpc_client *client, struct rpc_credentials *credentials);
+
+/* Connects to `route`, an ip:port, in place of resolving the address. TLS still verifies the
+ * address. Before the first call. */
+void rpc_client_set_route(struct rpc_client *client, const char *route);
+
+enum rpc_connection { RPC_CONNECTED, RPC_CONNECTING, RPC_DISCONNECTED };
+
+/* Begins to connect unless it has, and waits up to timeout_ms for success or failure. */
+enum rpc_connection rpc_client_await(struct rpc_client *client, uint64_t timeout_ms);
 
 /* Waits up to timeout_ms until a failed connection is there again: gRPC tries only while somebody
  * waits. True: it has come. False: not in time, or it was there already. */
@@ -76,6 +86,11 @@ void rpc_client_status(struct rpc_client *client, uint64_t timeout_ms,
 void rpc_client_report(struct rpc_client *client, uint64_t timeout_ms,
                        struct node_report *ret_report, struct rpc_outcome *ret_outcome);
 
+/* ClusterService.GetPage. On RPC_OK the HTTP response is valid until the next call on this
+ * client. */
+void rpc_client_page(struct rpc_client *client, struct bytes request, uint64_t timeout_ms,
+                     struct bytes *ret_response, struct rpc_outcome *ret_outcome);
+
 /* ClusterService.GetPlacement: `placement`, and the members' names, regions and who leads. And
  * SetPlacement. */
 void rpc_client_placement(struct rpc_client *client, uint64_t timeout_ms,
@@ -93,6 +108,10 @@ void rpc_client_set_read_rule(struct rpc_client *client, struct bytes prefix, st
 /* ClusterService.RaiseRevision. */
 void rpc_client_raise_revision(struct rpc_client *client, const struct revision_floor *floor,
                                uint64_t timeout_ms, struct rpc_outcome *ret_outcome);
+
+/* ClusterService.TakeBackup; `taking` has the ticket, and is filled on RPC_OK. */
+void rpc_client_take_backup(struct rpc_client *client, struct node_backup_taking *taking,
+                            uint64_t timeout_ms, struct rpc_outcome *ret_outcome);
 
 /* Carry out a change; RPC_OK: it is committed. */
 void rpc_client_change(struct rpc_client *client, const struct rpc_change *change,

@@ -1,5 +1,7 @@
 /* One call at a time: connect, start it, and wait for its completion. */
 #include "rpc/client/client_internal.h"
+#include "rpc/client/codec_page.h"
+#include "rpc/codec/codec_backup.h"
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/codec/codec_revision.h"
 
@@ -74,6 +76,14 @@ bool rpc__client_connect(struct rpc_client *client, gpr_timespec deadline,
     else if (state != GRPC_CHANNEL_READY)
         explain(client, ret_outcome);
     return state == GRPC_CHANNEL_READY;
+}
+
+enum rpc_connection rpc_client_await(struct rpc_client *client, uint64_t timeout_ms) {
+    CHECK(client->owns_queue);
+    grpc_connectivity_state state = connect_until(client, rpc__deadline_after(timeout_ms), false);
+    if (state == GRPC_CHANNEL_READY)
+        return RPC_CONNECTED;
+    return state == GRPC_CHANNEL_CONNECTING ? RPC_CONNECTING : RPC_DISCONNECTED;
 }
 
 bool rpc_client_connects(struct rpc_client *client, uint64_t timeout_ms) {
@@ -220,6 +230,15 @@ void rpc_client_report(struct rpc_client *client, uint64_t timeout_ms,
         outcome_unreadable(ret_outcome);
 }
 
+void rpc_client_page(struct rpc_client *client, struct bytes request, uint64_t timeout_ms,
+                     struct bytes *ret_response, struct rpc_outcome *ret_outcome) {
+    struct bytes body;
+    if (ask(client, "/phalanx.v1.ClusterService/GetPage", rpc__page_request_encode(request),
+            timeout_ms, ret_outcome, &body) &&
+        !rpc__page_response_decode(body, ret_response))
+        outcome_unreadable(ret_outcome);
+}
+
 void rpc_client_placement(struct rpc_client *client, uint64_t timeout_ms,
                           struct node_report *ret_report, struct rpc_outcome *ret_outcome) {
     struct bytes body;
@@ -257,4 +276,13 @@ void rpc_client_raise_revision(struct rpc_client *client, const struct revision_
     struct bytes ignored; /* a response without fields */
     (void)ask(client, "/phalanx.v1.ClusterService/RaiseRevision", rpc__floor_encode(floor),
               timeout_ms, ret_outcome, &ignored);
+}
+
+void rpc_client_take_backup(struct rpc_client *client, struct node_backup_taking *taking,
+                            uint64_t timeout_ms, struct rpc_outcome *ret_outcome) {
+    struct bytes body;
+    if (ask(client, "/phalanx.v1.ClusterService/TakeBackup", rpc__ticket_encode(taking->ticket),
+            timeout_ms, ret_outcome, &body) &&
+        !rpc__taking_decode(body, taking))
+        outcome_unreadable(ret_outcome);
 }

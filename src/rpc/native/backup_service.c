@@ -1,0 +1,28 @@
+/* TakeBackup. It never waits: the client asks again with the ticket. */
+#include "rpc/native/service.h"
+
+#include "rpc/codec/codec_backup.h"
+#include "rpc/server/internal.h"
+
+void rpc__backup_on_call(struct rpc_call *call) {
+    const struct rpc_handlers *handlers = &call->queue->server->handlers;
+    struct node_backup_taking taking = {0};
+    struct bytes body;
+    uint64_t ticket = 0;
+    if (!rpc__call_body(call, &body) || !rpc__ticket_decode(body, &ticket)) {
+        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the body is not a TakeBackupRequest");
+        return;
+    }
+    enum status status = handlers->on_backup
+                             ? handlers->on_backup(handlers->context, ticket, &taking)
+                             : STATUS_PRECONDITION;
+    if (status != STATUS_OK) {
+        rpc__call_refuse_status(call, status,
+                                status == STATUS_PRECONDITION ? "BACKUP_URL is not set"
+                                                              : "only the leader uploads a base");
+        return;
+    }
+    rpc__call_answer(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
+                                                 .has_body = true,
+                                                 .body = rpc__taking_encode(&taking)});
+}

@@ -1,0 +1,39 @@
+/* ClusterService.GetPage: the dashboard through the client port. */
+#include "rpc/native/codec_page.h"
+#include "rpc/native/service.h"
+#include "rpc/server/caller.h"
+
+void rpc__page_on_call(struct rpc_call *call) {
+    struct rpc_server *server = call->queue->server;
+    char authorization[sizeof AUTH_CALLER_SCHEME + AUTH_TOKEN_BYTES_MAX] = AUTH_CALLER_SCHEME;
+    struct bytes body, request;
+    if (!server->handlers.on_page) {
+        rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, "this server has no dashboard");
+        return;
+    }
+    if (!rpc__call_body(call, &body) || !rpc__page_request_decode(body, &request)) {
+        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the body is not a GetPageRequest");
+        return;
+    }
+    if (rpc__refuse_if_crowded(call) || rpc__refuse_if_draining(call))
+        return;
+    bool has_caller = rpc__caller_sign(call, authorization + strlen(AUTH_CALLER_SCHEME));
+    rpc__server_hold(server);
+    enum status status = server->handlers.on_page(server->handlers.context, call, request,
+                                                  has_caller ? authorization : NULL);
+    if (status == STATUS_OK)
+        return;
+    rpc__call_refuse_status(call, status,
+                            status == STATUS_INVALID ? "http_request: must be a GET or HEAD request"
+                                                     : NULL);
+    rpc__server_release(server);
+}
+
+void rpc_reply_page(struct rpc_call *call, struct bytes response) {
+    struct rpc_server *server = call->queue->server;
+    rpc__call_return_bounded(call,
+                             &(struct rpc__answer){.code = GRPC_STATUS_OK,
+                                                   .has_body = true,
+                                                   .body = rpc__page_response_encode(response)});
+    rpc__server_release(server);
+}
