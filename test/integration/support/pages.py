@@ -34,6 +34,9 @@ TENS = ("900", "910", "808", "818")
 # They tell of an instant ago.
 LAGS = re.compile(r"phalanx (status|members)\b")
 
+# They print a line and then go on running, as in a terminal of their own.
+STAYS = re.compile(r"phalanx dashboard\b")
+
 # What a shell says of a job that was killed.
 KILLED = re.compile(r"bash: line \d+: +\d+ Killed .*\n")
 
@@ -180,6 +183,8 @@ class Session:
 
     def run_step(self, command, wanted):
         end = time.monotonic() + COMMAND_S
+        if STAYS.match(command):
+            command = f"{command.strip()} >stays.log 2>&1 & until [ -s stays.log ]; do sleep 0.05; done; cat stays.log\n"
         while True:
             _, output = self.command(command)
             got = self.as_printed(output)
