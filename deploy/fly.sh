@@ -11,6 +11,7 @@
 # A new cluster gets a CLUSTER_KEY, and so mutual TLS. Its keys are saved in
 # ~/.config/phalanx/APP.env. Run the script again after any failure: it creates only what is
 # missing, and never replaces a secret or destroys anything. It needs flyctl, logged in.
+# PHALANX_WAIT_S limits each wait for the cluster; default 300.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -36,10 +37,6 @@ usage() { # status
 reject() {
     say "$@"
     exit 2
-}
-
-count() { # word...
-    echo $#
 }
 
 has() { # word list
@@ -121,6 +118,7 @@ set_cluster_key() {
         return
     fi
     key=$(saved_key PHALANX_CLUSTER_KEY)
+    say "the new cluster requires mutual TLS; its key is in $key_file"
     stage_secrets "CLUSTER_KEY=$key"
 }
 
@@ -169,35 +167,43 @@ deploy() {
 
 # ---- Verification
 
-wait_for() { # machine command advice
+wait_for() { # advice command...
     local output deadline=$((SECONDS + wait_s))
-    until output=$(on_machine "$1" "$2" 2>&1); do
-        [ $SECONDS -lt $deadline ] || fail "'$2' still fails on machine $1 after $wait_s s: $output"$'\n'"$3"
+    until output=$("${@:2}" 2>&1); do
+        [ $SECONDS -lt $deadline ] || fail "gave up after $wait_s s: $output"$'\n'"$1"
         sleep 3
     done
 }
 
-check_placement() { # machine...
-    local voters machine most
-    voters=$(on_machine "$1" "phalanx members" | awk '$3 == "voter" || $3 == "leader" { print $1 }')
-    for machine in $voters; do
-        has "$machine" "$*" || fail "the voter $machine has no machine; run 'phalanx member replace $machine NEW'." \
+voters() { # machine
+    on_machine "$1" "phalanx members" | awk '$3 == "voter" || $3 == "leader" { print $1 }'
+}
+
+has_all_voters() { # machine
+    [ "$(voters "$1" | wc -l)" -ge $size ]
+}
+
+check_members() { # machine...
+    local names name crowded
+    wait_for "$app has fewer than $size voters; see 'phalanx members'" has_all_voters "$1"
+    names=$(voters "$1")
+    for name in $names; do
+        has "$name" "$*" || fail "the voter $name has no machine; run 'phalanx member replace $name NEW'." \
             "See 'Replace a machine' in docs/deployment.md"
     done
-    # shellcheck disable=SC2086 # a list of names
-    [ "$(count $voters)" -ge $size ] || fail "$app has fewer than $size voters; see 'phalanx members'"
-    most=$(list machine region | sort | uniq -c | sort -rn | awk 'NR == 1 && $1 > 2 { print $2 }')
-    [ -z "$most" ] || fail "losing the region $most would cost the quorum; see 'Move a machine' in docs/deployment.md"
+    crowded=$(list machine region | sort | uniq -c | awk '$1 > 2 { print $2 }')
+    [ -z "$crowded" ] ||
+        fail "losing the region $crowded would cost the quorum; see 'Move a machine' in docs/deployment.md"
 }
 
 verify() { # machine...
     local machine value=$RANDOM$RANDOM key=phalanx/fly.sh found
     for machine in "$@"; do
         say "waiting for machine $machine"
-        wait_for "$machine" "phalanx health" "See 'fly logs --app $app --machine $machine'. A new machine does not \
-start on the volume of a destroyed one: see 'Replace a machine' in docs/deployment.md"
+        wait_for "See 'fly logs --app $app --machine $machine'. A new machine does not start on the volume of a \
+destroyed one: see 'Replace a machine' in docs/deployment.md" on_machine "$machine" "phalanx health"
     done
-    check_placement "$@"
+    check_members "$@"
     on_machine "$1" "phalanx put $key $value -timeout 30s" >/dev/null
     for machine in "${@:2}"; do
         found=$(on_machine "$machine" "phalanx get $key -timeout 30s")
@@ -205,7 +211,8 @@ start on the volume of a destroyed one: see 'Replace a machine' in docs/deployme
     done
     on_machine "$1" "phalanx delete $key -timeout 30s" >/dev/null
     # shellcheck disable=SC2016 # the machine expands it
-    [ -z "$bucket" ] || wait_for "$1" 'phalanx backup list "$BACKUP_URL"' "The backup does not work: see docs/backup.md"
+    [ -z "$bucket" ] ||
+        wait_for "The backup does not work; see docs/backup.md" on_machine "$1" 'phalanx backup list "$BACKUP_URL"'
 }
 
 parse_arguments "$@"
@@ -218,8 +225,7 @@ secrets=$(list secrets name)
 set_cluster_key
 [ -z "$bucket" ] || set_up_backup
 machine_regions=$(list machine region)
-# shellcheck disable=SC2086 # a list of regions
-machine_count=$(count $machine_regions)
+machine_count=$(wc -w <<<"$machine_regions")
 [ "$machine_count" -ge $size ] || create_volumes
 start_machines
 deploy

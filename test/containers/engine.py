@@ -66,7 +66,7 @@ def start_daemon(story, data, *flags):
         daemon = subprocess.Popen(
             ["setpriv", "--pdeathsig=TERM", "dockerd", f"--data-root={data}", f"--host=unix://{socket}",
              f"--exec-root={story.directory}/exec", f"--pidfile={story.directory}/dockerd.pid",
-             "--cgroup-parent=phalanx-test", *flags],
+             f"--cgroup-parent=phalanx-{data.name}", *flags],
             stdout=output, stderr=output, start_new_session=True)
 
     def stop():
@@ -98,4 +98,4 @@ def runner(story):
     if has_own_engine():
         return Engine(["docker"])
     network.enter()
-    return start_daemon(story, story.directory / "docker")
+    return start_daemon(story, story.directory / "runner")

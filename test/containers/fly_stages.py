@@ -195,7 +195,7 @@ def fly_by_hand(story):
     operator.run("\n".join(manual.commands("Without the script")))
     expect("stays without one" in operator.run("deploy/fly.sh phalanx") and not app.secrets, app.secrets)
 
-    key = operator.cli(app.machines[0], "keygen").strip()
+    key = operator.run("fly ssh console -C 'phalanx keygen'").strip()
     _, *restarts = manual.commands("Turn on the cluster key")
     with Writer(app) as writer:
         for step in restarts:

@@ -152,10 +152,6 @@ class Node:
     def kubectl(self, words, stdin=""):
         return self.run(f"kubectl {words}", stdin)
 
-    def pod_logs(self, pattern):
-        paths = sorted(self.folder.glob(f"var/log/pods/{pattern}/*/*.log"), key=lambda path: path.stat().st_mtime)
-        return [path.read_text(errors="replace") for path in paths]
-
     def log(self, everything=True):
         """The node's logs outlast the test."""
         del everything

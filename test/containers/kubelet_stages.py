@@ -150,6 +150,18 @@ def upgrade_to(node, image):
     expect_store(node, image)
 
 
+def forget_patch(node, image):
+    def etcd_files():
+        return {path: path.stat().st_mtime for path in node.folder.glob("var/lib/etcd/member/**/*.*")}
+
+    before = etcd_files()
+    done = upgrade(node, is_patched=False)
+    expect(done.returncode != 0 and "rolled the state back" in done.stderr, done.stdout, done.stderr)
+    expect_store(node, image)
+    expect(etcd_files() == before, "etcd has started")
+    node.story.say("upgrade without the patch: etcd exits, and kubeadm rolls back")
+
+
 def start_node(story):
     """With the real etcd, for the manifests that lack the patch."""
     node = Node(story)
@@ -167,12 +179,7 @@ def kubeadm(story):
     image = node.write_patch("-next")
     upgrade_to(node, image)
     story.say("upgrade with the patch")
-
-    done = upgrade(node, is_patched=False)
-    expect(done.returncode != 0 and "rolled the state back" in done.stderr, done.stdout, done.stderr)
-    expect_store(node, image)
-    expect(not list(node.folder.glob("var/lib/etcd/**/*.wal")), "etcd has started")
-    story.say("upgrade without the patch: etcd exits, and kubeadm rolls back")
+    forget_patch(node, image)
 
 
 def kubeadm_etcd(story):
@@ -183,5 +190,7 @@ def kubeadm_etcd(story):
     upgrade_to(node, node.images["etcd"])
     story.say("init and upgrade without the patch")
 
-    upgrade_to(node, node.write_patch())
+    image = node.write_patch()
+    upgrade_to(node, image)
     story.say("upgrade of etcd with the patch: Phalanx converts the data")
+    forget_patch(node, image)
