@@ -130,7 +130,7 @@ only   | ares.h               | src/gossip/dns.c                      | name ser
 only   | llhttp.h             | src/gateway/http1.c                   | HTTP/1.1 is parsed in one file
 only   | nghttp2/**           | src/gateway/session.h                 | nghttp2 stays in the gateway
 only   | wslay/**             | src/gateway/websocket.c               | WebSocket is spoken in one file
-only   | curl/**              | src/backup/s3.c src/backup/http.c     | libcurl stays in the backup
+only   | curl/**              | src/backup/http.c                     | libcurl stays in the backup
 only   | expat.h              | src/backup/s3_xml.c                   | XML is parsed in one file
 only   | zstd.h               | src/backup/format.c                   | backups are compressed in one file
 only   | zlib.h               | src/debug/gzip.c                      | answers are compressed in one file

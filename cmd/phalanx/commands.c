@@ -3,6 +3,7 @@
 #include "phalanx/aliases.h"
 #include "phalanx/client/login.h"
 #include "phalanx/context.h"
+#include "phalanx/import/export.h"
 #include "phalanx/output/output.h"
 #include "phalanx/suggest.h"
 
@@ -427,6 +428,14 @@ static bool arguments_fit(const struct cli_command *command, size_t count) {
     return false;
 }
 
+/* A refused export must not look like an empty one to the `phalanx import` behind the pipe. */
+static enum cli_exit refuse(const struct cli_command *command, const struct cli_flags *flags) {
+    if (command != NULL &&
+        (command->run == cli_run_export || command->run == cli_run_backup_export))
+        cli_export_fail(flags);
+    return CLI_EXIT_USAGE;
+}
+
 static enum cli_exit run_words(struct cli_flags *flags, const char *const *words, size_t count) {
     size_t named = 0;
     if (count == 0)
@@ -438,12 +447,10 @@ static enum cli_exit run_words(struct cli_flags *flags, const char *const *words
         cli_help_print(command, NULL);
         return CLI_EXIT_OK;
     }
-    if (!flags_fit(command, flags) || !arguments_fit(command, count - named))
-        return CLI_EXIT_USAGE;
-    if ((command->flags & BIT(CONTEXT)) != 0 && !cli_context_apply(flags))
-        return CLI_EXIT_USAGE;
-    if ((command->flags & BIT(USER)) != 0 && !cli_login_complete(flags))
-        return CLI_EXIT_USAGE;
+    if (!flags_fit(command, flags) || !arguments_fit(command, count - named) ||
+        ((command->flags & BIT(CONTEXT)) != 0 && !cli_context_apply(flags)) ||
+        ((command->flags & BIT(USER)) != 0 && !cli_login_complete(flags)))
+        return refuse(command, flags);
     struct cli_invocation invocation = {command, flags, words + named, count - named};
     return command->run(&invocation);
 }
@@ -454,11 +461,14 @@ enum cli_exit cli_run(size_t count, const char *const *words) {
     struct cli_flags flags;
     size_t argument_count = 0;
     char error[256];
-    enum cli_exit end = CLI_EXIT_USAGE;
-    if (cli_flags_parse(count, words, &flags, arguments, &argument_count, error, sizeof error))
+    enum cli_exit end;
+    if (cli_flags_parse(count, words, &flags, arguments, &argument_count, error, sizeof error)) {
         end = run_words(&flags, arguments, argument_count);
-    else
+    } else {
+        size_t named = 0;
         cli_error_hiding_secrets("%s", error);
+        end = refuse(cli_command_find(arguments, argument_count, &named), &flags);
+    }
     free(arguments);
     if (!cli_output_finish() && end == CLI_EXIT_OK)
         end = CLI_EXIT_ERROR;

@@ -612,11 +612,10 @@ bool cli_flags_parse(size_t count, const char *const *words, struct cli_flags *r
         else if (!has_flags || !is_flag(word))
             ret_arguments[p.argument_count++] = word;
         else if (!parse_flag(&p, word))
-            return false;
+            p.error_size = 0; /* the first error is kept */
     }
-    if (!take_prefix_as_etcdctl(&p))
-        return false;
+    bool is_valid = p.error_size > 0 && take_prefix_as_etcdctl(&p);
     *ret_flags = p.flags;
     *ret_argument_count = p.argument_count;
-    return true;
+    return is_valid;
 }

@@ -138,7 +138,8 @@ MUST_USE bool cli_parse_lease(const char *text, int64_t *ret_lease);
 void cli_flags_read_variables(struct cli_flags *flags);
 
 /* Splits the words of a command line into flags and arguments. `ret_arguments` has room for `count`
- * pointers; they point into `words`. False: `ret_error` says what is wrong, in one line. */
+ * pointers; they point into `words`. False: `ret_error` says what is wrong, in one line, and
+ * the outputs hold the rest. */
 MUST_USE bool cli_flags_parse(size_t count, const char *const *words, struct cli_flags *ret_flags,
                               const char **ret_arguments, size_t *ret_argument_count,
                               char *ret_error, size_t error_size);

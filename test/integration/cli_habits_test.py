@@ -39,6 +39,14 @@ def never_takes_a_flag_for_a_value(story):
 
 
 @test
+def a_refused_export_fails_the_import_behind_it(story):
+    sh = Shell(story.server().start().address)
+    for words in (("backup", "export", "file:///none", "-time", "soon"), ("export", "extra")):
+        status, out, _ = sh(*words, "-o", "json")
+        expect(status == USAGE and sh("import", stdin=out)[0] != OK, words, out)
+
+
+@test
 def the_help_has_sections_examples_and_own_flags_first(story):
     sh = Shell("127.0.0.1:1")
     listing = sh.ok("help").decode()
