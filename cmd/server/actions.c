@@ -175,6 +175,7 @@ static void take_stored_cluster(struct server *s) {
     const struct raft_configuration *members = write->action.store.members;
     uint64_t cluster_id = write->action.store.cluster_id;
     s->has_stored_label = write->label[0] != '\0';
+    memcpy(s->label, write->label, sizeof s->label);
     s->summary.identity.cluster_id = cluster_id;
     if (members)
         take_first_entry(&s->summary, members);
@@ -251,6 +252,9 @@ static void log_reason(const struct server *s, const struct lifecycle_status *li
         log_warn("the cluster has started from another member's restore, which has every write of "
                  "this one: this node restarts and fetches that data");
         break;
+    case LIFECYCLE_REASON_RESTORED:
+        log_warn("all members were blank, so the backup is restored: this node restarts with it");
+        break;
     case LIFECYCLE_REASON_REMOVED:
         log_info("this node was removed from its cluster, and stops",
                  log_u64("index", life->outside_index));
@@ -271,7 +275,7 @@ static void restart(const struct server *s) {
 }
 
 static void exit_with(struct server *s, enum server_exit exit_status) {
-    if (s->actions.stage != ACTIONS_CLOSED)
+    if (s->actions.stage != ACTIONS_CLOSED || !archive_job_close(&s->actions.archive))
         _exit((int)exit_status);
     s->exit_status = exit_status;
 }
@@ -300,6 +304,9 @@ static void perform(struct server *s, const struct lifecycle_action *action) {
     case LIFECYCLE_ACTION_DETACH: check(s, cannot_note, detach(s)); break;
     case LIFECYCLE_ACTION_REPLAY_STATE: check(s, "cannot open the state", replay_state(s)); break;
     case LIFECYCLE_ACTION_DISCARD_STATE: discard_state(s); break;
+    case LIFECYCLE_ACTION_INSTALL_BACKUP:
+        check(s, "cannot install the restored backup", archive_job_install(&s->actions.archive));
+        break;
     case LIFECYCLE_ACTION_ADVERTISE: advertise(s, &action->profile); break;
     case LIFECYCLE_ACTION_START_REPLICA:
         check(s, "cannot start the replica", start_replica(s));
@@ -308,6 +315,10 @@ static void perform(struct server *s, const struct lifecycle_action *action) {
     case LIFECYCLE_ACTION_STORE_CLUSTER: store_cluster(s, action); break;
     case LIFECYCLE_ACTION_FETCH_STATE:
         fetch_state(s, action->fetch.member, action->fetch.index);
+        break;
+    case LIFECYCLE_ACTION_SURVEY: archive_job_start(&s->actions.archive, s, 0); break;
+    case LIFECYCLE_ACTION_REPLAY_BACKUP:
+        archive_job_start(&s->actions.archive, s, action->cluster_id);
         break;
     case LIFECYCLE_ACTION_STOP: stop(s); break;
     case LIFECYCLE_ACTION_RESTART: restart(s); break;

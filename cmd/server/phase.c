@@ -22,8 +22,10 @@ struct lifecycle_config server__lifecycle_config(const struct settings *settings
         .stops_when_removed = settings->is_etcd,
         .forces_new_cluster = settings->is_forcing_new_cluster,
         .resets_bootstrap = settings->is_resetting_bootstrap,
+        .has_backup = settings->backup_url[0] != '\0',
         .retry_ms = RETRY_MS,
     };
+    config.restores_backup = config.has_backup && settings->backup_restore == SETTINGS_RESTORE_AUTO;
     for (size_t i = 0; i < settings->peer_count; i++)
         config.names[i] = settings->peers_list[i].name;
     return config;
@@ -60,8 +62,25 @@ static void publish_waiting(struct server *s) {
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
 }
 
+static void publish_replaced(struct server *s) {
+    const struct lifecycle_status *life = lifecycle_status(s->lifecycle);
+    if (life->replaced_cluster_id == s->replaced_cluster_id)
+        return;
+    if (life->replaced_cluster_id != 0)
+        log_error("this cluster started empty, but the backup holds an older cluster with the same "
+                  "label: restore it, or move its folder out of BACKUP_URL if it is obsolete",
+                  log_hex("older_cluster_id", life->replaced_cluster_id),
+                  log_i64("older_revision", life->replaced_revision));
+    CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
+    s->replaced_cluster_id = life->replaced_cluster_id;
+    s->replaced_revision = life->replaced_revision;
+    CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
+}
+
 void server__read_lifecycle(const struct server *s, struct node_status *status) {
     memcpy(status->waiting, s->waiting, sizeof status->waiting);
+    status->replaced_cluster_id = s->replaced_cluster_id;
+    status->replaced_revision = s->replaced_revision;
     status->damaged_records += s->damage_found;
 }
 
@@ -137,6 +156,7 @@ void server__tick_lifecycle(struct server *s) {
     if (lifecycle_deadline_ms(s->lifecycle) <= clock_ms())
         server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_TIMEOUT});
     publish_waiting(s);
+    publish_replaced(s);
 }
 
 void server__tend_lifecycle(struct server *s) {

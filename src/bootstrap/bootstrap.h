@@ -221,6 +221,9 @@ void bootstrap_advance(struct bootstrap *f);
 /* When BOOTSTRAP_EVENT_TIMEOUT is due, on the clock of now_ms; UINT64_MAX: no timer runs. */
 uint64_t bootstrap_deadline_ms(const struct bootstrap *f);
 
+/* Whether this node holds no proposal, and knows of no cluster, reachable or not. */
+bool bootstrap_is_free(const struct bootstrap *f);
+
 /* What this node waits for, as one line of text, such as "waiting for 2 of 5: b, d have not been
  * seen"; empty once it belongs to a cluster. Returns the length without the final zero. */
 size_t bootstrap_waiting(const struct bootstrap *f, char text[static BOOTSTRAP_TEXT_BYTES_MAX]);

@@ -1,8 +1,12 @@
 #include "bootstrap/internal.h"
 
+bool bootstrap_is_free(const struct bootstrap *f) {
+    return f->cluster_id == 0 && !f->state.is_held && !bootstrap__clustered(f);
+}
+
 bool bootstrap__is_eligible(const struct bootstrap *f,
                             const struct bootstrap_candidates *candidates) {
-    if (f->cluster_id != 0 || f->state.is_held || bootstrap__clustered(f))
+    if (!bootstrap_is_free(f))
         return false;
     if (f->plan.is_set)
         return f->plan.members.count > 0;

@@ -75,8 +75,8 @@ static void tell_idle(struct text_writer *w, const struct bootstrap *f) {
     const struct bootstrap_known *member = bootstrap__clustered(f);
     if (member) {
         tell_clustered(w, f, member);
-    } else if (f->plan.is_set) {
-        text_put(w, "waiting for the proposal of a cluster");
+    } else if (f->plan.members.count > 0) {
+        text_put(w, "about to propose a cluster of restored nodes");
     } else if (candidates.count < f->expect) {
         tell_missing(w, f, &candidates);
     } else if (bootstrap__is_crowd(f, &candidates)) {

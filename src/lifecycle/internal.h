@@ -5,6 +5,7 @@
  *   join.c        the way into a cluster, by bootstrap or by invitation
  *   restored.c    what a restored node stores and advertises
  *   plan.c        with whom a node without a cluster may create one
+ *   archive.c     restoring a backup, or noticing that one should have been restored
  *   membership.c  becoming a member, and being removed
  *   rebuild.c     replacing a corrupt state by another member's
  *   stop.c        how the process ends
@@ -48,6 +49,7 @@ struct lifecycle_standing {
     uint8_t digest[LIFECYCLE_DIGEST_BYTES];
     struct lifecycle_origin origin;
     bool can_witness; /* blank, and it has forgotten no promise */
+    bool restores_backup;
 };
 
 struct lifecycle_known {
@@ -66,12 +68,28 @@ enum lifecycle_obstacle {
     LIFECYCLE_OBSTACLE_MINORITY,  /* too few nodes are connected */
     LIFECYCLE_OBSTACLE_LATE,      /* it gives the other nodes time to start */
     LIFECYCLE_OBSTACLE_PROPOSER,  /* another node is to propose */
+    LIFECYCLE_OBSTACLE_BACKUP,    /* the archive has to be surveyed or restored first */
 };
 
 struct lifecycle_verdict {
     enum lifecycle_obstacle obstacle;
     char name[NAME_BYTES_MAX]; /* of the node that causes it; empty: not known */
     size_t count;              /* MINORITY: the nodes that could take part */
+};
+
+enum lifecycle_job { LIFECYCLE_JOB_NONE, LIFECYCLE_JOB_SURVEY, LIFECYCLE_JOB_REPLAY };
+
+struct lifecycle_archive {
+    enum lifecycle_job job;
+    bool is_wanted; /* a survey is, at due_at_ms */
+    uint64_t due_at_ms;
+    uint64_t began_at_ms; /* the newest job */
+    bool is_known;        /* `survey` is valid */
+    bool is_written;      /* its pulse has changed between two surveys */
+    bool is_quiet;        /* it has stood still for long enough */
+    uint64_t changed_at_ms;
+    struct lifecycle_survey survey;
+    char problem[LIFECYCLE_TEXT_BYTES_MAX / 2]; /* of the newest job; empty: none */
 };
 
 struct lifecycle {
@@ -110,6 +128,8 @@ struct lifecycle {
 
     struct lifecycle_known peers[BOOTSTRAP_NODES_MAX];
     size_t peer_count;
+
+    struct lifecycle_archive archive;
 
     bool has_replica;
     size_t donor_place; /* REBUILDING: which member is asked next */
@@ -161,6 +181,17 @@ void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known
 /* ---- plan.c ---- */
 /* Gives bootstrap its plan, and sets the verdict. */
 void lifecycle__plan(struct lifecycle *l);
+
+/* ---- archive.c ---- */
+/* Before the replica starts. */
+void lifecycle__note_empty(struct lifecycle *l);
+void lifecycle__tend_archive(struct lifecycle *l);
+/* Whether a blank node must not create an empty cluster, now or at all. */
+bool lifecycle__awaits_backup(const struct lifecycle *l);
+/* The blank node that is to restore the backup; NULL: this one. */
+const struct lifecycle_known *lifecycle__restorer(const struct lifecycle *l);
+void lifecycle__surveyed(struct lifecycle *l, const struct lifecycle_survey *survey);
+enum status lifecycle__backup_replayed(struct lifecycle *l, const struct lifecycle_survey *survey);
 
 /* ---- membership.c ---- */
 void lifecycle__open_membership(struct lifecycle *l);

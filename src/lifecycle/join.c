@@ -9,6 +9,7 @@ static void seek_cluster(struct lifecycle *l) {
 
 static void start_replica(struct lifecycle *l) {
     CHECK(!l->has_replica);
+    lifecycle__note_empty(l);
     l->has_replica = true;
     lifecycle__become(l, l->status.outside_index != 0 ? LIFECYCLE_REMOVED : LIFECYCLE_SERVING);
     lifecycle__ask(l, LIFECYCLE_ACTION_START_REPLICA);

@@ -89,6 +89,8 @@ static enum status dispatch(struct lifecycle *l, const struct lifecycle_event *e
     case LIFECYCLE_EVENT_REMOVED: lifecycle__removed(l, e->members.index, e->members.newest); break;
     case LIFECYCLE_EVENT_STATE_OFFERED: return lifecycle__state_offered(l, e->offered_index);
     case LIFECYCLE_EVENT_STATE_INSTALLED: l->is_rebuilt |= e->written.is_done; break;
+    case LIFECYCLE_EVENT_SURVEYED: lifecycle__surveyed(l, &e->survey); break;
+    case LIFECYCLE_EVENT_BACKUP_REPLAYED: return lifecycle__backup_replayed(l, &e->survey);
     case LIFECYCLE_EVENT_STOP: lifecycle__stop(l, e->reason); break;
     case LIFECYCLE_EVENT_FAILED: lifecycle__fail(l, e->exit_status); break;
     case LIFECYCLE_EVENT_CLOSED: lifecycle__closed(l); break;
@@ -114,6 +116,7 @@ enum status lifecycle_step(struct lifecycle *l, const struct lifecycle_event *ev
     if (event->now_ms > l->now_ms)
         l->now_ms = event->now_ms;
     enum status status = dispatch(l, event);
+    lifecycle__tend_archive(l);
     lifecycle__plan(l);
     lifecycle__accept_invitation(l);
     check(l);
@@ -145,6 +148,8 @@ void lifecycle_advance(struct lifecycle *l) {
 
 uint64_t lifecycle_deadline_ms(const struct lifecycle *l) {
     uint64_t deadline_ms = l->bootstrap ? bootstrap_deadline_ms(l->bootstrap) : UINT64_MAX;
+    if (l->archive.is_wanted && l->archive.job == LIFECYCLE_JOB_NONE)
+        deadline_ms = earliest(deadline_ms, l->archive.due_at_ms);
     return l->propose_at_ms > l->now_ms ? earliest(deadline_ms, l->propose_at_ms) : deadline_ms;
 }
 

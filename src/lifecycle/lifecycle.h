@@ -29,6 +29,8 @@
  *  - A restored node that expects others creates a cluster only together with a majority of them,
  *    and each node promises durably to help with one cluster. Silence never counts. So a second
  *    cluster needs a majority of directories that belong to none.
+ *  - A backup is restored only while all expected nodes are connected and blank, and nothing writes
+ *    to it. With BACKUP_RESTORE=auto, an empty cluster needs a survey that found no backup.
  *  - A node leaves its cluster only for a configuration that is at least as new as its own.
  *  - Every phase between OPENING and STOPPING, except SERVING, has a reason to wait. */
 #ifndef PHALANX_LIFECYCLE_LIFECYCLE_H
@@ -82,6 +84,7 @@ enum lifecycle_reason {
     LIFECYCLE_REASON_RESET_REFUSED,  /* --reset-bootstrap, in a cluster that has committed */
     LIFECYCLE_REASON_NEVER_STARTED,  /* the cluster that it helped to create has no majority */
     LIFECYCLE_REASON_SUPERSEDED,     /* the cluster starts from another restore of its data */
+    LIFECYCLE_REASON_RESTORED,       /* the backup is ready to replace the blank data */
     LIFECYCLE_REASON_REMOVED,        /* from its cluster */
     LIFECYCLE_REASON_STATE_REPLACED, /* REBUILDING is complete */
 };
@@ -93,6 +96,7 @@ enum lifecycle_note {
     /* A restore writes one of these (store/restore.h). It stays until the cluster is complete. */
     LIFECYCLE_NOTE_RESTORED,
     LIFECYCLE_NOTE_RELATED,
+    LIFECYCLE_NOTE_EMPTY, /* "1": its cluster began empty, and may have replaced a lost one */
     LIFECYCLE_NOTE_COUNT,
 };
 
@@ -110,6 +114,8 @@ struct lifecycle_config {
     bool stops_when_removed;    /* at every start, as etcd does; otherwise only once */
     bool forces_new_cluster;    /* --force-new-cluster */
     bool resets_bootstrap;      /* --reset-bootstrap */
+    bool has_backup;            /* BACKUP_URL */
+    bool restores_backup;       /* the same, and BACKUP_RESTORE=auto */
     uint64_t retry_ms;          /* as for bootstrap */
 };
 
@@ -149,6 +155,14 @@ struct lifecycle_peer {
     struct lifecycle_profile profile;
 };
 
+/* What the archive holds of other clusters with this label: backup_survey(). */
+struct lifecycle_survey {
+    const char *problem; /* NULL: none, and the fields below are valid */
+    uint64_t cluster_id; /* 0: it holds none */
+    int64_t revision;
+    uint64_t pulse; /* changes whenever one of them writes */
+};
+
 enum lifecycle_event_kind {
     /* OPENING. The first and the last come unasked; the others complete an action. */
     LIFECYCLE_EVENT_DIRECTORY_OPENED,
@@ -175,6 +189,10 @@ enum lifecycle_event_kind {
     /* A peer has sent its state to a node without a replica. STATUS_STALE: do not install it. */
     LIFECYCLE_EVENT_STATE_OFFERED,
     LIFECYCLE_EVENT_STATE_INSTALLED,
+
+    LIFECYCLE_EVENT_SURVEYED,
+    /* With a survey from after the replay. STATUS_STALE: discard the replayed state. */
+    LIFECYCLE_EVENT_BACKUP_REPLAYED,
 
     LIFECYCLE_EVENT_STOP,
     LIFECYCLE_EVENT_FAILED, /* the start, an action or the replica; the caller has logged why */
@@ -211,6 +229,7 @@ struct lifecycle_event {
             const struct raft_configuration *newest;  /* in the log; NULL: there is no replica */
         } members;
         raft_index offered_index;
+        struct lifecycle_survey survey;
         enum lifecycle_reason reason; /* STOP */
         enum server_exit exit_status; /* FAILED */
     };
@@ -222,22 +241,25 @@ enum lifecycle_action_kind {
     LIFECYCLE_ACTION_NONE,
 
     /* The caller finishes these before it takes the next action. */
-    LIFECYCLE_ACTION_OPEN_LOG,      /* then step LOG_OPENED */
-    LIFECYCLE_ACTION_OPEN_STATE,    /* then step STATE_OPENED */
-    LIFECYCLE_ACTION_READ_NOTES,    /* then step NOTES_READ */
-    LIFECYCLE_ACTION_GIVE_UP,       /* store_directory_give_up() */
-    LIFECYCLE_ACTION_REGAIN,        /* store_directory_regain() */
-    LIFECYCLE_ACTION_SET_ASIDE,     /* store_directory_set_aside() */
-    LIFECYCLE_ACTION_DETACH,        /* store_log_detach() */
-    LIFECYCLE_ACTION_REPLAY_STATE,  /* replace the state by an empty one, for the log to fill */
-    LIFECYCLE_ACTION_DISCARD_STATE, /* close it: REBUILDING follows */
-    LIFECYCLE_ACTION_ADVERTISE,     /* tell all peers, also those that connect later */
+    LIFECYCLE_ACTION_OPEN_LOG,       /* then step LOG_OPENED */
+    LIFECYCLE_ACTION_OPEN_STATE,     /* then step STATE_OPENED */
+    LIFECYCLE_ACTION_READ_NOTES,     /* then step NOTES_READ */
+    LIFECYCLE_ACTION_GIVE_UP,        /* store_directory_give_up() */
+    LIFECYCLE_ACTION_REGAIN,         /* store_directory_regain() */
+    LIFECYCLE_ACTION_SET_ASIDE,      /* store_directory_set_aside() */
+    LIFECYCLE_ACTION_DETACH,         /* store_log_detach() */
+    LIFECYCLE_ACTION_REPLAY_STATE,   /* replace the state by an empty one, for the log to fill */
+    LIFECYCLE_ACTION_DISCARD_STATE,  /* close it: REBUILDING follows */
+    LIFECYCLE_ACTION_INSTALL_BACKUP, /* put the replayed state in place */
+    LIFECYCLE_ACTION_ADVERTISE,      /* tell all peers, also those that connect later */
     LIFECYCLE_ACTION_START_REPLICA,
 
     /* These complete later. */
     LIFECYCLE_ACTION_WRITE_NOTE,    /* then step NOTE_WRITTEN; one write per note at a time */
     LIFECYCLE_ACTION_STORE_CLUSTER, /* then step CLUSTER_STORED */
     LIFECYCLE_ACTION_FETCH_STATE,   /* ask a member for a state that holds `index` */
+    LIFECYCLE_ACTION_SURVEY,        /* then step SURVEYED; one job on the archive at a time */
+    LIFECYCLE_ACTION_REPLAY_BACKUP, /* beside the node's data; then step BACKUP_REPLAYED */
     LIFECYCLE_ACTION_STOP,          /* shut down gracefully, then step CLOSED */
 
     /* The last action. Before CLOSED it ends the process at once, like a kill. */
@@ -263,6 +285,7 @@ struct lifecycle_action {
             const struct raft_member *member;
             raft_index index;
         } fetch;
+        uint64_t cluster_id; /* REPLAY_BACKUP */
         enum server_exit exit_status;
     };
 };
@@ -279,7 +302,10 @@ struct lifecycle_status {
     uint64_t cluster_id;
     bool is_refusing; /* to form a cluster, until an operator acts */
     bool has_been_member;
-    raft_index outside_index;  /* of the configuration that removed it; 0: none did */
+    raft_index outside_index; /* of the configuration that removed it; 0: none did */
+    /* This cluster began empty, although the archive has that one with its label; 0: none. */
+    uint64_t replaced_cluster_id;
+    int64_t replaced_revision;
     uint64_t corruption_count; /* stores that this start has found corrupt */
 };
 

@@ -11,9 +11,10 @@ static bool may_create_cluster(const struct lifecycle *l) {
 /* ---- The log --------------------------------------------------------------------------------- */
 
 static void open_log(struct lifecycle *l) {
+    bool creates_cluster =
+        l->config.is_alone && may_create_cluster(l) && !l->config.restores_backup;
     lifecycle__do(l, (struct lifecycle_action){.kind = LIFECYCLE_ACTION_OPEN_LOG,
-                                               .creates_cluster =
-                                                   l->config.is_alone && may_create_cluster(l)});
+                                               .creates_cluster = creates_cluster});
 }
 
 void lifecycle__directory_opened(struct lifecycle *l, bool is_given_up) {

@@ -148,7 +148,10 @@ static void plan_as_restored(struct lifecycle *l, const struct lifecycle_known *
 
 static void plan_as_blank(struct lifecycle *l, const struct lifecycle_known *proposer,
                           struct bootstrap_plan *plan) {
-    plan->is_set = proposer || l->joins_only || l->status.is_refusing;
+    plan->is_set =
+        proposer || l->joins_only || l->status.is_refusing || lifecycle__awaits_backup(l);
+    if (l->archive.is_wanted && lifecycle__awaits_backup(l))
+        hinder(l, LIFECYCLE_OBSTACLE_BACKUP, "");
     if (!proposer || !l->standing.can_witness)
         return;
     plan->proposer = proposer->id;

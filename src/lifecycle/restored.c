@@ -2,6 +2,7 @@
 #include "lifecycle/internal.h"
 
 #define FLAG_CAN_WITNESS 1
+#define FLAG_RESTORES_BACKUP 2
 
 /* ---- Standings ------------------------------------------------------------------------------- */
 
@@ -29,7 +30,8 @@ struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile 
     struct wire_reader r = wire_reader_of(profile->standing);
     uint8_t flags = wire_get_u8(&r);
     struct lifecycle_standing standing = {.origin = get_origin(&r),
-                                          .can_witness = flags & FLAG_CAN_WITNESS};
+                                          .can_witness = flags & FLAG_CAN_WITNESS,
+                                          .restores_backup = flags & FLAG_RESTORES_BACKUP};
     take_digest(&standing, profile->digest);
     return standing;
 }
@@ -37,7 +39,8 @@ struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile 
 static void advertise(struct lifecycle *l) {
     const struct lifecycle_standing *own = &l->standing;
     struct wire_writer w = wire_writer_of(l->advertised, sizeof l->advertised);
-    wire_put_u8(&w, own->can_witness ? FLAG_CAN_WITNESS : 0);
+    wire_put_u8(&w, (uint8_t)((own->can_witness ? FLAG_CAN_WITNESS : 0) |
+                              (own->restores_backup ? FLAG_RESTORES_BACKUP : 0)));
     put_origin(&w, &own->origin);
     CHECK(!w.has_failed);
     lifecycle__do(l,
@@ -78,6 +81,8 @@ static void read_standing(struct lifecycle *l) {
     l->standing.origin = get_origin(&r);
     l->standing.can_witness =
         !l->standing.is_restored && (!l->is_given_up || PLANTED(witness_after_giving_up));
+    l->standing.restores_backup =
+        l->config.restores_backup && !l->config.joins_existing && !l->is_given_up;
 }
 
 static bool has_never_run(const struct lifecycle *l) {
@@ -119,12 +124,14 @@ void lifecycle__follow_restored(struct lifecycle *l, const struct raft_configura
 }
 
 /* The leader of a restored cluster makes a voter of each node that advertises its digest. A node
- * that has set its own restore aside is one of them, although it joins blank. */
+ * that has set its own restore aside is one of them, although it joins blank. So is every node
+ * that comes to a leader with BACKUP_RESTORE=auto, because no operator will add it. */
 void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known *peer) {
     uint8_t memory[LIFECYCLE_DIGEST_BYTES + LIFECYCLE_STANDING_BYTES];
     struct wire_writer w = wire_writer_of(memory, sizeof memory);
-    bool is_entitled = l->is_given_up && !l->status.has_been_member && !l->standing.is_restored;
-    if (!is_entitled || !l->has_replica || peer->cluster_id != l->status.cluster_id ||
+    bool is_entitled = l->is_given_up || peer->standing.restores_backup;
+    bool is_newcomer = l->has_replica && !l->status.has_been_member && !l->standing.is_restored;
+    if (!is_entitled || !is_newcomer || peer->cluster_id != l->status.cluster_id ||
         !peer->standing.is_restored)
         return;
     l->standing = peer->standing;

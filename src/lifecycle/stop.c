@@ -26,6 +26,7 @@ static const struct ending endings[] = {
     [LIFECYCLE_REASON_RESET_REFUSED] = {SERVER_EXIT_SETTINGS},
     [LIFECYCLE_REASON_NEVER_STARTED] = {.restarts = true, .last = LIFECYCLE_ACTION_SET_ASIDE},
     [LIFECYCLE_REASON_SUPERSEDED] = {.restarts = true, .last = LIFECYCLE_ACTION_GIVE_UP},
+    [LIFECYCLE_REASON_RESTORED] = {.restarts = true, .last = LIFECYCLE_ACTION_INSTALL_BACKUP},
     [LIFECYCLE_REASON_REMOVED] = {SERVER_EXIT_REMOVED},
     [LIFECYCLE_REASON_STATE_REPLACED] = {.is_immediate = true, .restarts = true},
 };

@@ -1,6 +1,7 @@
 /* What the node waits for: one line for the log, the probes and the status. */
 #include "lifecycle/internal.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #define SAY(text, ...) (void)snprintf(text, LIFECYCLE_TEXT_BYTES_MAX, __VA_ARGS__)
@@ -27,6 +28,30 @@ static const char *fixed_reason(const struct lifecycle *l) {
     return l->config.joins_existing
                ? "waiting for a member of the existing cluster"
                : "its data was set aside: it waits for its cluster to take it in as a new node";
+}
+
+static void explain_backup(const struct lifecycle *l, char *text) {
+    const struct lifecycle_archive *a = &l->archive;
+    const struct lifecycle_known *restorer = lifecycle__restorer(l);
+    uint64_t id = a->survey.cluster_id;
+    if (a->problem[0] != '\0')
+        SAY(text, "BACKUP_RESTORE=auto cannot use the backup, so no cluster is created: %s",
+            a->problem);
+    else if (!a->is_known)
+        SAY(text, "looking for a backup to restore in BACKUP_URL");
+    else if (a->job == LIFECYCLE_JOB_REPLAY)
+        SAY(text, "restoring cluster %016" PRIx64 " from the backup", id);
+    else if (a->is_quiet)
+        SAY(text, "waiting for %s to restore cluster %016" PRIx64 " from the backup",
+            restorer ? restorer->name : "this node", id);
+    else if (a->is_written)
+        SAY(text,
+            "cluster %016" PRIx64 " has this label and still writes to the backup, so it is not "
+            "restored: connect this node to its members, or give it another CLUSTER",
+            id);
+    else
+        SAY(text, "checking that cluster %016" PRIx64 " has stopped before its backup is restored",
+            id);
 }
 
 static void explain_verdict(const struct lifecycle *l, char *text) {
@@ -65,6 +90,7 @@ static void explain_verdict(const struct lifecycle *l, char *text) {
     case LIFECYCLE_OBSTACLE_PROPOSER:
         SAY(text, "waiting for %s, which was restored, to create the cluster", name);
         break;
+    case LIFECYCLE_OBSTACLE_BACKUP: explain_backup(l, text); break;
     }
 }
 
