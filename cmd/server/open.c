@@ -1,4 +1,5 @@
 /* Opens the data directory, tells the lifecycle what it holds, and makes a replica of it. */
+#include "admission/shares.h"
 #include "base/wire.h"
 #include "os/logger.h"
 #include "os/process.h"
@@ -261,15 +262,15 @@ static struct raft_config engine_config(const struct server *s, const struct raf
 
 /* Two memtables of this size may exist: one that is written, and an immutable one being flushed. */
 static size_t table_bytes(const struct settings *settings) {
-    uint64_t part = settings->memory_bytes / 16;
+    uint64_t part = admission_parts((size_t)settings->memory_bytes, ADMISSION_MEMTABLE_PARTS);
     return (size_t)(settings->state_overlay_bytes < part ? settings->state_overlay_bytes : part);
 }
 
 /* Budget for entries that are not yet applied; while they are written to the log, they are in
- * memory twice too. It is larger than the budget for unanswered requests (rpc.h), so that clients
+ * memory twice too. It is larger than the budget for unanswered requests (admission/shares.h), so that clients
  * wait before entries are refused. */
 static size_t unapplied_bytes(const struct settings *settings) {
-    size_t part = (size_t)(settings->memory_bytes / 12);
+    size_t part = admission_parts((size_t)settings->memory_bytes, ADMISSION_UNAPPLIED_PARTS);
     if (part < UNAPPLIED_BYTES_MIN)
         return UNAPPLIED_BYTES_MIN;
     return part < UNAPPLIED_BYTES_MAX ? part : UNAPPLIED_BYTES_MAX;
