@@ -1,0 +1,210 @@
+#!/usr/bin/env python3
+"""CLUSTER_KEY: one secret gives mutual TLS, encrypted gossip and the admission of nodes.
+
+`make tls` has the longer rollouts, and other projects' clients."""
+
+import base64
+import hashlib
+import json
+import re
+import ssl
+import subprocess
+
+import grpc
+
+from support import expect, keyed, main, test
+from support.client import Client
+from support.keyed import NEW, OLD, Nodes, Writer, ask
+from support.preload import preloading
+from support.story import SERVER, wait_until
+
+SHIFTED_CLOCK = """
+#define _GNU_SOURCE
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+time_t time(time_t *out) {
+    struct timespec now;
+    syscall(SYS_clock_gettime, CLOCK_REALTIME, &now);
+    now.tv_sec += OFFSET_S;
+    return out ? *out = now.tv_sec : now.tv_sec;
+}
+"""
+
+
+def single(story, key=OLD, **settings):
+    node = keyed.launch(story.server(CLUSTER_KEY=key, **settings))
+    keyed.wait_until_ready(node)
+    return node
+
+
+def issue(story, key, name, *flags):
+    """The paths of the CA, the key and the certificate."""
+    done = story.cli("cert", name, "-dir", story.directory / key[:8], "-o", "json", *flags, PHALANX_CLUSTER_KEY=key)
+    expect(done.status == 0, done)
+    return [story.directory / json.loads(done.out)[part] for part in ("ca", "key", "cert")]
+
+
+def with_files(story, node, files, *words):
+    ca, key, cert = files
+    return story.cli(*words, "-addr", node.address, "-tls-ca", ca, "-tls-key", key, "-tls-cert", cert)
+
+
+def check_config(story, **settings):
+    done = subprocess.run([SERVER, "--check-config"], env=story.server(**settings).environment(),
+                          capture_output=True, text=True, check=False)
+    return done.returncode, done.stdout + done.stderr
+
+
+def subkey(key, number, size):
+    """libsodium's crypto_kdf_derive_from_key()."""
+    return hashlib.blake2b(key=bytes.fromhex(key), digest_size=size, person=b"phalanx1",
+                           salt=number.to_bytes(8, "little")).digest()
+
+
+@test
+def only_the_key_makes_a_node_and_a_certificate_makes_a_client(story):
+    nodes = Nodes(story, 2, CLUSTER_KEY=OLD).start()
+    ca, key, cert = ann = issue(story, OLD, "ann")
+    for node in nodes:  # one forwards
+        expect(ask(story, node, OLD, "put", "k", "v").status == 0)
+        expect(with_files(story, node, ann, "get", "k").out == "v")
+    first = nodes[0]
+    for wrong in ("", NEW):
+        expect(ask(story, first, wrong, "get", "k", "-timeout", "1s").status == 4)
+    first.wait_for_log("TLS handshake failed.*does not use TLS")
+    expect(with_files(story, first, [ca, *issue(story, NEW, "root")[1:]], "get", "k", "-timeout", "1s").status == 4)
+    first.wait_for_log(r"TLS handshake failed.* remote=127.0.0.1:\d+ .*not trusted \(issuer .*CLUSTER_KEY")
+
+    strangers = [keyed.launch(nodes.another(name, **settings)) for name, settings in (
+        ("keyless", {"CLUSTER_KEY": ""}), ("wrong", {"CLUSTER_KEY": NEW}))]
+    first.wait_for_log("gossip refused: the keys differ")
+    keyed.wait_for_problem(first, "CLUSTER_KEY")
+    for stranger in strangers:
+        keyed.wait_for_problem(stranger, "CLUSTER_KEY")
+        expect("peer found" not in stranger.log())
+    pretender = keyed.launch(story.server(
+        NODE_ID="ann", PEERS=f"n0={first.address},ann=127.0.0.1:1", CLUSTER=nodes.settings["CLUSTER"],
+        TLS_CERT=cert, TLS_KEY=key, TLS_CA=ca))
+    keyed.wait_for_problem(pretender, "does not name a node")
+    client = Client(first.address, grpc.ssl_channel_credentials(*(path.read_bytes() for path in ann)), "localhost")
+    story.at_end(client.close)
+    upload = client.channel.stream_stream("/phalanx.v1.RaftService/InstallSnapshot")(iter(()), timeout=60)
+    expect(upload.code() == grpc.StatusCode.PERMISSION_DENIED, upload.code())
+    expect(len(json.loads(ask(story, first, OLD, "members", "-o", "json").out)["members"]) == 2)
+
+
+@test
+def a_certificate_names_a_user_and_the_key_is_root(story):
+    node = single(story)
+    for step in ("user add root -no-password", "user grant root root", "user add ann -no-password",
+                 "role add reader", "role grant reader read k", "user grant ann reader", "auth enable", "put k v"):
+        expect(ask(story, node, OLD, *step.split()).status == 0, step)
+    ann = issue(story, OLD, "ann")
+    expect(with_files(story, node, ann, "get", "k").out == "v")
+    expect("PERMISSION_DENIED" in with_files(story, node, ann, "put", "k", "x").err)
+    expect(ann[1].stat().st_mode & 0o777 == 0o600)
+    brief = issue(story, OLD, "root", "-ttl", "1s")
+    wait_until(lambda: with_files(story, node, brief, "get", "k", "-timeout", "1s").status != 0, 20, "its expiry")
+
+
+@test
+def a_running_cluster_turns_it_on_and_rotates_it_without_a_failed_write(story):
+    nodes = Nodes(story, 3).start()
+    writer = Writer(nodes)
+    nodes.roll(CLUSTER_KEY=f"none,{OLD}")
+    wait_until(lambda: nodes[0].metric("phalanx_key_none_listed") == 1, 20, "the alert's metric")
+    writer.use(OLD)
+    for keys in (f"{OLD},none", f"{OLD},{NEW}"):
+        nodes.roll(CLUSTER_KEY=keys)
+    expect(nodes[0].metric("phalanx_key_none_listed") == 0)
+    expect(ask(story, nodes[0], "", "get", "count", "-timeout", "1s").status == 4)
+    writer.use(f"{NEW},{OLD}")
+    for keys in (f"{NEW},{OLD}", NEW):
+        nodes.roll(CLUSTER_KEY=keys)
+    nodes.expect_gossip(NEW)
+    writer.finish(nodes[0])
+    expect(ask(story, nodes[0], f"{OLD},{NEW}", "get", "count", "-timeout", "1s").status == 4)
+
+
+@test
+def a_skipped_step_is_named_by_the_log_and_the_probe(story):
+    nodes = Nodes(story, 2).start()
+    for before, after, reason, other_reason in (
+            ("", OLD, "does not use TLS|use no TLS", "may require TLS"),
+            (OLD, NEW, "not trusted .issuer /O=Phalanx/CN=CLUSTER_KEY", "not trusted"),
+            (OLD, f"{NEW},{OLD}", "may refuse this node's TLS certificate", "not trusted")):
+        for node, keys in zip(nodes, (after, before), strict=True):
+            node.terminate()
+            node.settings["CLUSTER_KEY"] = keys
+        for node in nodes:
+            keyed.launch(node)
+        for node, words in zip(nodes, (reason, other_reason), strict=True):
+            node.wait_for_log(f"cannot connect to a peer.*({words})", 30)
+            wait_until(lambda n=node, w=words: re.search(w, keyed.peer_problem(n)), 30, words)
+            expect(node.http("/ready")[0] == 503)
+
+
+@test
+def starts_with_a_wrong_clock_a_new_address_and_after_a_restore_with_another_key(story):
+    node = single(story)
+    expect(ask(story, node, OLD, "put", "k", "v").status == 0)
+    for years, host in ((-10, "127.0.0.2"), (10, "127.0.0.3")):
+        node.terminate()
+        clock = preloading(story, SHIFTED_CLOCK.replace("OFFSET_S", str(years * 365 * 86400)))
+        keyed.wait_until_ready(keyed.launch(node, GRPC_ADDR=f"{host}:0", **clock))
+        expect(ask(story, node, OLD, "get", "k").out == "v")
+        expect(with_files(story, node, issue(story, OLD, "ann", "-ttl", "100000h"), "get", "k").out == "v")
+        expect(node.metric("phalanx_certificates_invalid") == 0)
+    snapshot, restored = story.directory / "snapshot", story.directory / "restored"
+    expect(ask(story, node, OLD, "snapshot", "save", snapshot).status == 0)
+    expect(story.cli("snapshot", "restore", snapshot, "-data-dir", restored, "-node-id", "node-1").status == 0)
+    expect(ask(story, single(story, NEW, data_dir=restored), NEW, "get", "k").out == "v")
+
+
+@test
+def neither_the_key_nor_what_is_derived_from_it_is_shown_or_stored(story):
+    key = story.cli("keygen").out.strip()
+    expect(re.fullmatch("[0-9a-f]{64}", key) and key != story.cli("keygen").out.strip())
+    settings = {"DEBUG_PAGES": "on", "BACKUP_URL": (story.directory / "backup").as_uri(), "LOG_LEVEL": "debug"}
+    node = single(story, key, **settings)
+    expect(ask(story, node, key, "put", "k", "v").status == 0)
+    wait_until(lambda: list(story.directory.glob("backup/*/base-*")), 30, "a backup")
+    texts = [node.http(path)[1] for path in ("/", "/metrics", "/debug/status", "/debug/mesh", "/debug/log", "/ready")]
+    texts += [check_config(story, CLUSTER_KEY=given, **settings)[1] for given in (key, key + "0", f"{key},nothing")]
+    texts += [story.cli("cert", "ann", PHALANX_CLUSTER_KEY=key + "0").err, ask(story, node, key, "status").out]
+    node.terminate()
+    found = [text.encode() for text in texts] + [path.read_bytes() for path in story.directory.rglob("*")
+                                                 if path.is_file() and path.stat().st_size < 2**26]
+    for secret in (bytes.fromhex(key), subkey(key, 1, 32), subkey(key, 2, 48)):
+        for form in (secret, secret.hex().encode(), base64.b64encode(secret)[:40], b"PRIVATE KEY"):
+            expect(not any(form in data for data in found), form)
+
+
+@test
+def the_derivation_never_changes(story):
+    """Nodes of all versions must agree on it."""
+    authority = ssl.create_default_context(cafile=issue(story, OLD, "ann")[0]).get_ca_certs()
+    expect(authority[0]["subject"][1] == (("commonName", "CLUSTER_KEY 515a6c4f0ebe"),), authority)
+    nodes = Nodes(story, 2, CLUSTER_KEY=OLD)
+    nodes[1].settings["GOSSIP_KEY"] = subkey(OLD, 1, 32).hex()
+    nodes.start()
+
+
+@test
+def mistakes_are_refused(story):
+    file = story.directory / "key"
+    file.write_text(f"# the new one first\n{NEW}\n{OLD}\n")
+    expect(check_config(story, CLUSTER_KEY_FILE=file, TLS_NAME="kv.example")[0] == 0)
+    for wrong in ({"CLUSTER_KEY": "none"}, {"CLUSTER_KEY": f"none,{OLD},none"}, {"CLUSTER_KEY_FILE": file},
+                  {"TLS_CERT": "a", "TLS_KEY": "b", "TLS_CA": "c"}, {"PEER_TLS_CNS": "node"},
+                  {"LISTEN_PEER": "http://127.0.0.1:2380"}, {"LISTEN_CLIENT": "http://127.0.0.1:2379"},
+                  {"BACKUP_URL": "file:///backup", "BACKUP_KEY": f"none,{OLD}"}):
+        status, text = check_config(story, **{"CLUSTER_KEY": OLD, **wrong})
+        expect(status == 2 and any(name in text for name in wrong), wrong, text)
+    for name in ("phalanx.internal", "Phalanx.Internal", "ca", "a/b", "", "x" * 65):
+        done = story.cli("cert", name, "-dir", story.directory / "none", PHALANX_CLUSTER_KEY=OLD)
+        expect(done.status == 2 and not (story.directory / "none").exists(), name, done)
+
+
+main()

@@ -1,0 +1,211 @@
+#!/usr/bin/env python3
+"""Which peers a member accepts when they connect to it, and when it connects to them.
+
+With ETCD_CONTROL set to the path of etcd, the same table runs on etcd (`make tls`)."""
+
+import contextlib
+import dataclasses
+import re
+import socket
+import ssl
+import threading
+
+from support import expect, main, test
+from support.etcd_member import CONTROL, Member
+from support.issuer import FUTURE, PAST, Issued, Issuer
+from support.story import patient, wait_until
+
+TLS_1_2 = ssl.TLSVersion.TLSv1_2
+HTTP_2 = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
+HTTP_1 = b"GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n"
+UNTRUSTED = "signed by a CA that is not trusted"
+
+
+@dataclasses.dataclass
+class Peer:
+    """`incoming` and `outgoing` are the reason that Phalanx logs for its refusal; None: it accepts."""
+
+    issued: Issued
+    incoming: str = None
+    outgoing: str = None
+    etcd_accepts: tuple = ()  # directions in which only Phalanx refuses
+    version_max: ssl.TLSVersion = ssl.TLSVersion.TLSv1_3
+    ciphers: str = "DEFAULT"
+
+    def context(self, protocol):
+        context = ssl.SSLContext(protocol)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.maximum_version = self.version_max
+        context.set_ciphers(f"{self.ciphers}:@SECLEVEL=0")
+        context.set_alpn_protocols(["http/1.1" if CONTROL else "h2"])
+        if self.issued:
+            context.load_cert_chain(*self.issued)
+        return context
+
+
+def refused(issued, reason, **more):
+    return Peer(issued, reason, reason, **more)
+
+
+class Listener:
+    """Stands in for a peer, and notes whether the member sends it data after the handshake."""
+
+    def __init__(self, story, peer):
+        self.socket = socket.create_server(("127.0.0.1", 0))
+        self.address = f"127.0.0.1:{self.socket.getsockname()[1]}"
+        self.verdicts = []
+        story.at_end(self.socket.close)
+        story.at_end(lambda: self.socket.shutdown(socket.SHUT_RDWR))
+        threading.Thread(target=self._serve, args=(peer.context(ssl.PROTOCOL_TLS_SERVER),), daemon=True).start()
+
+    def _serve(self, context):
+        with contextlib.suppress(OSError):
+            while True:
+                plain, _ = self.socket.accept()
+                try:
+                    with context.wrap_socket(plain, server_side=True) as secured:
+                        self.verdicts.append(secured.recv(1) != b"")
+                except OSError:
+                    self.verdicts.append(False)
+
+    def is_accepted(self):
+        """A loaded machine may make one attempt time out."""
+        wait_until(lambda: any(self.verdicts) or len(self.verdicts) >= 3, 60, f"connections to {self.address}")
+        return any(self.verdicts)
+
+
+def connect(member, peer):
+    """Whether the member responds, and the address that it sees."""
+    with socket.create_connection(("127.0.0.1", int(member.peer_url.rpartition(":")[2])), patient(20)) as plain:
+        address = f"127.0.0.1:{plain.getsockname()[1]}"
+        try:
+            with peer.context(ssl.PROTOCOL_TLS_CLIENT).wrap_socket(plain) as secured:
+                secured.sendall(HTTP_1 if CONTROL else HTTP_2)
+                return secured.recv(1) != b"", address
+        except (ssl.SSLError, ConnectionError):
+            return False, address
+
+
+def check(story, own, ca, peers, **flags):
+    member = Member(story, "member", peer_cert_file=own.cert, peer_key_file=own.key, peer_trusted_ca_file=ca,
+                    peer_client_cert_auth="true", **flags)
+    url = member.peer_url.replace("http:", "https:")
+    listeners = {name: Listener(story, peer) for name, peer in peers.items() if peer.issued}
+    others = "".join(f",p{number}=https://{one.address}" for number, one in enumerate(listeners.values()))
+    member.run(listen_peer_urls=url, initial_advertise_peer_urls=url, initial_cluster=f"member={url}{others}")
+    member.wait_for_log("serving peer traffic" if CONTROL else "msg=serving", 60)
+    wrong = []
+    for name, peer in peers.items():
+        results = {"incoming": connect(member, peer)}
+        if peer.issued:
+            results["outgoing"] = listeners[name].is_accepted(), listeners[name].address
+        for direction, (is_accepted, address) in results.items():
+            reason = getattr(peer, direction)
+            if is_accepted != (reason is None or bool(CONTROL and direction in peer.etcd_accepts)):
+                wrong.append(f"{name}, {direction}: {'accepted' if is_accepted else 'refused'}")
+            elif reason and not CONTROL:
+                member.wait_for_log(f"level=warn .*={re.escape(address)} reason=.*{reason}")
+    expect(not wrong, wrong)
+    if not CONTROL:
+        count = sum(bool(peer.incoming) for peer in peers.values())
+        member.is_serving()
+        wait_until(lambda: member.metric("phalanx_tls_handshake_failures_total") >= count, 20, "the counter")
+
+
+@test
+def chains_expiry_and_revocation(story):
+    root, other = Issuer(story.directory, "root"), Issuer(story.directory, "other")
+    middle, withdrawn = (Issuer(story.directory, name, root) for name in ("middle", "withdrawn"))
+    ended = Issuer(story.directory, "ended", root, dates=PAST)
+    revoked = root.issue("revoked")
+    check(story, root.issue("own"), root.ca, {
+        "by the root": Peer(root.issue("good")),
+        "with its intermediate": Peer(middle.issue("chained", chain=[middle])),
+        "without its intermediate": refused(middle.issue("alone"), UNTRUSTED),
+        "by another CA": refused(other.issue("stranger"), UNTRUSTED),
+        "with its own root": refused(other.issue("rooted", chain=[other]), UNTRUSTED),
+        "none": Peer(None, "sent no certificate"),
+        "expired": refused(root.issue("old", dates=PAST), "has expired"),
+        "not valid yet": refused(root.issue("early", dates=FUTURE), "is not valid yet"),
+        "expired intermediate": refused(ended.issue("orphan", chain=[ended]), "has expired.*CN=ended"),
+        "revoked": refused(revoked, "is revoked", etcd_accepts=("outgoing",)),
+        "revoked intermediate": refused(withdrawn.issue("heir", chain=[withdrawn]), "is revoked.*CN=withdrawn",
+                                        etcd_accepts=("outgoing",)),
+    }, peer_crl_file=root.revoke(revoked.cert, withdrawn.ca))
+
+
+@test
+def an_intermediate_ca_as_the_trust_anchor(story):
+    root = Issuer(story.directory, "root")
+    middle, sibling = (Issuer(story.directory, name, root) for name in ("middle", "sibling"))
+    check(story, middle.issue("own"), middle.ca, {
+        "alone": Peer(middle.issue("alone")),
+        "with the whole chain": Peer(middle.issue("chained", chain=[middle, root])),
+        "by the root": refused(root.issue("uncle", chain=[root]), UNTRUSTED),
+        "by a sibling": refused(sibling.issue("cousin", chain=[sibling, root]), UNTRUSTED),
+    })
+
+
+@test
+def usages_and_the_dialled_host(story):
+    root = Issuer(story.directory, "root")
+    check(story, root.issue("own"), root.ca, {
+        "no usage": Peer(root.issue("free", usage=None)),
+        "any usage": Peer(root.issue("any", usage="anyExtendedKeyUsage")),
+        "server only": Peer(root.issue("server", usage="serverAuth"), incoming="lacks the key usage clientAuth"),
+        "client only": Peer(root.issue("client", usage="clientAuth"), outgoing="lacks the key usage serverAuth"),
+        "code signing": refused(root.issue("signer", usage="codeSigning"), "lacks the key usage"),
+        "no SAN": Peer(root.issue("nameless", sans=None), outgoing="is not valid for the host name 127.0.0.1"),
+        "name only": Peer(root.issue("named", sans="DNS:localhost"), outgoing="is not valid for the host name"),
+    })
+
+
+@test
+def allowed_common_names(story):
+    root = Issuer(story.directory, "root")
+    check(story, root.issue("peer"), root.ca, {
+        "listed": Peer(root.issue("second")),
+        "other": refused(root.issue("client"), "none of the allowed common names"),
+        "capitals": refused(root.issue("PEER"), "none of the allowed common names"),
+    }, peer_cert_allowed_cn="peer,second")
+
+
+@test
+def allowed_host_names(story):
+    root = Issuer(story.directory, "root")
+    exact = root.issue("exact", sans="IP:127.0.0.1,DNS:peer.example.org")
+    check(story, exact, root.ca, {
+        "exact": Peer(exact),
+        "wildcard": Peer(root.issue("wild", sans="IP:127.0.0.1,DNS:*.example.org")),
+        "subject": refused(root.issue("peer.example.org"), "none of the allowed host names"),
+    }, peer_cert_allowed_hostname="peer.example.org")
+
+
+@test
+def key_types_in_both_versions(story):
+    root = Issuer(story.directory, "root", key="P-384")
+    issued = {key: root.issue(key, key=key) for key in ("P-256", "P-384", "P-521", "ed25519", "rsa:2048")}
+    check(story, issued["P-384"], root.ca, {
+        **{key: Peer(one) for key, one in issued.items()},
+        **{f"{key} in TLS 1.2": Peer(one, version_max=TLS_1_2) for key, one in issued.items()},
+        "RSA of 1024 bits": refused(root.issue("short", key="rsa:1024"), "too weak",
+                                    etcd_accepts=("incoming", "outgoing")),
+        "SHA-1": refused(root.issue("sha1", digest="sha1"), "too weak"),
+    })
+
+
+@test
+def versions_and_cipher_suites(story):
+    root = Issuer(story.directory, "root")
+    own = root.issue("own")
+    check(story, own, root.ca, {
+        "TLS 1.3": Peer(own),
+        "TLS 1.2": Peer(own, "unsupported protocol", "TLS", version_max=TLS_1_2),
+    }, tls_min_version="TLS1.3")
+    check(story, own, root.ca, {
+        "listed": Peer(own, version_max=TLS_1_2),
+        "other": Peer(own, "no shared cipher", "TLS", version_max=TLS_1_2, ciphers="ECDHE+AESGCM"),
+    }, cipher_suites="TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256")
+
+
+main()
