@@ -1,5 +1,6 @@
 #include "gateway/request.h"
 
+#include "admission/gate.h"
 #include "base/container.h"
 #include "base/text.h"
 #include "gateway/routes.h"
@@ -13,7 +14,10 @@
 #define BODY_MS_MAX 60000
 
 /* A body of this size is never refused for lack of memory. */
-#define SMALL_BYTES_MAX ADMISSION_HTTP_CALL_BYTES
+#define TINY_BYTES_MAX ADMISSION_HTTP_CALL_BYTES
+
+/* Bulk bodies get half of their class. On a small node they get more, up to this. */
+#define BULK_BYTES_MIN (16 * MIB)
 
 /* What a request may take in JSON beyond its size in base64. */
 #define JSON_OVERHEAD_BYTES (2 * MIB)
@@ -127,14 +131,26 @@ bool gateway__request_wants_body(const struct gateway__request *request) {
     return request->call.out.len < PENDING_BYTES_MAX;
 }
 
-/* Why the body cannot grow by `len`, or NULL. One that is alone always has room. */
+/* One that is alone always has room, and bulk bodies leave some for small ones. */
+static bool has_room(const struct gateway__request *request, size_t len) {
+    const struct admission *admission = request->gateway->admission;
+    size_t bytes = request->charged_bytes + len;
+    size_t used = admission_used(admission, ADMISSION_HTTP_BODIES);
+    size_t maximum = admission_maximum(admission, ADMISSION_HTTP_BODIES);
+    if (bytes <= TINY_BYTES_MAX || request->charged_bytes == used)
+        return true;
+    if (bytes <= ADMISSION_SMALL_BYTES_MAX)
+        return used + len <= maximum;
+    return (used + len <= maximum / 2 || used + len <= least(BULK_BYTES_MIN, maximum / 8 * 7)) &&
+           admission_has_room(admission, ADMISSION_HTTP_BODIES, len);
+}
+
+/* Why the body cannot grow by `len`, or NULL. */
 static const char *find_refusal(const struct gateway__request *request, size_t len) {
     const struct gateway *gateway = request->gateway;
     if (request->body.len + len > gateway->config.request_bytes_max / 3 * 4 + JSON_OVERHEAD_BYTES)
         return "etcdserver: request is too large";
-    if (request->charged_bytes + len <= SMALL_BYTES_MAX ||
-        request->charged_bytes == admission_used(gateway->admission, ADMISSION_HTTP_BODIES) ||
-        admission_has_room(gateway->admission, ADMISSION_HTTP_BODIES, len))
+    if (has_room(request, len))
         return NULL;
     admission_count_refusal(gateway->admission, ADMISSION_HTTP_BODIES);
     return GATEWAY__TOO_MANY;
