@@ -2,6 +2,7 @@
  * event queue or hand them to their room, and do not wait. */
 #include "server/internal.h"
 #include "server/space_alarms.h"
+#include "server/take_backup.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -74,6 +75,7 @@ struct rpc_handlers server__handlers(struct server *s) {
                                  .on_status = server__read_status,
                                  .on_report = server__read_report,
                                  .on_page = on_page,
+                                 .on_backup = server__take_backup,
                                  .on_pause = on_pause,
                                  .members = {.context = s->members,
                                              .on_change = members_on_change,
