@@ -61,6 +61,12 @@ foreach(name layering_test format_test)
   set_tests_properties(style/${name} PROPERTIES LABELS style TIMEOUT 900 SKIP_RETURN_CODE 77)
 endforeach()
 
+add_executable(engine-example ${CMAKE_SOURCE_DIR}/docs/examples/engine.c)
+target_link_libraries(engine-example PRIVATE phalanx_flags phalanx_raft)
+add_test(NAME docs/engine_example COMMAND engine-example)
+set_tests_properties(docs/engine_example PROPERTIES LABELS docs PASS_REGULAR_EXPRESSION
+  "^node 1 leads term 1\n(node [123] applies entry 2: color=blue\n)+node 3 applies entry 2")
+
 add_test(NAME model/read_lease COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/model/check.sh quick)
 set_tests_properties(model/read_lease PROPERTIES LABELS model TIMEOUT 900 SKIP_RETURN_CODE 77)
 
