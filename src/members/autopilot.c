@@ -83,8 +83,7 @@ static struct autopilot_record record_of(struct autopilot *a, const struct autop
     const struct autopilot_node *node = find_node(view, id);
     struct autopilot_record now = {.id = id, .well_ms = view->now_ms, .heard_ms = view->now_ms};
     now.is_heard = id == view->self || (node && node->is_heard);
-    now.is_well = now.is_heard &&
-                  (id == view->self || node->match_index + AUTOPILOT_LAG_MAX >= view->last_index);
+    now.is_well = now.is_heard && (id == view->self || node->is_caught_up);
     if (before && before->is_heard == now.is_heard)
         now.heard_ms = before->heard_ms;
     if (before && before->is_well && now.is_well)

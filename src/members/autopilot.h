@@ -37,9 +37,6 @@
  * persistent volume adds one with each start, and must not push out the others soon. */
 #define AUTOPILOT_REMOVED_MAX ((size_t)1024)
 
-/* A node that lacks at most so many entries has caught up. */
-#define AUTOPILOT_LAG_MAX 1000
-
 struct autopilot_config {
     size_t expect;                           /* voters */
     char names[MEMBERS_MAX][NAME_BYTES_MAX]; /* of those expected */
@@ -59,6 +56,7 @@ struct autopilot_node {
     bool is_restored; /* from the same snapshot as the leader: an initial member that came late */
     bool is_heard;    /* it answered within an election timeout */
     bool is_dead; /* gossip calls it dead, or knows it no more; true where gossip does not run */
+    bool is_caught_up; /* as in struct raft_peer_status */
     raft_index match_index;
 };
 
@@ -66,7 +64,6 @@ struct autopilot_view {
     uint64_t now_ms;
     raft_id self;
     const struct raft_configuration *members; /* the newest */
-    raft_index last_index;
     const struct autopilot_node *nodes; /* the other members, and connected nodes that are none */
     size_t node_count;
     /* Members get all data, and whoever comes may be a stranger, under any name and address. */

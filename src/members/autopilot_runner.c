@@ -88,6 +88,7 @@ static void fill_node(struct members *m, raft_id id, const char *name, struct au
     to->is_restored = peers_is_restored_alike(m->config.peers, id) &&
                       (!m->is_guarded || peers_is_target(m->config.peers, id));
     bool is_member = replica_peer_status(m->replica, id, &peer);
+    to->is_caught_up = peer.is_caught_up;
     to->match_index = peer.match_index;
     to->is_heard =
         peers_is_open(m->config.peers, id) &&
@@ -213,7 +214,6 @@ static void look(struct members *m) {
     struct autopilot_view view = {.now_ms = clock_ms(),
                                   .self = m->config.identity->id,
                                   .members = replica_configuration(m->replica),
-                                  .last_index = replica_last_index(m->replica),
                                   .nodes = nodes,
                                   .is_guarded = m->is_guarded};
     view.node_count = see_nodes(m, nodes);

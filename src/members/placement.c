@@ -16,8 +16,6 @@
 #define SLOW_TIMES 2
 #define SLOW_US 50000
 
-#define REPORT_S 3
-
 /* Times, in fifths and multiples of `wait_ms`. */
 #define PARTS 5
 #define RETURN_PARTS 1 /* back after a setback; between two attempts */
@@ -76,18 +74,15 @@ static bool is_slow(const struct placement_place *place, const struct placement_
            place->sync_us > leader->sync_us + SLOW_US;
 }
 
-/* What a member says of its log is older than what the leader says, by about REPORT_S at most. */
-static bool has_caught_up(const struct placement_view *view, const struct node_member *member) {
-    const struct node_member *leader = find_member(view, view->leader);
-    if (!leader)
-        return true;
-    uint64_t new_entries = leader->digest.writes_per_1000s * REPORT_S / 1000;
-    return member->digest.log.last + AUTOPILOT_LAG_MAX + new_entries >= leader->digest.log.last;
+static bool is_well(const struct node_member *member) {
+    return member->is_voter && member->is_connected && !member->digest.disk_is_full;
 }
 
-static bool is_well(const struct placement_view *view, const struct node_member *member) {
-    return member->is_voter && member->is_connected && !member->digest.disk_is_full &&
-           has_caught_up(view, member);
+/* Only the leader knows. One look may fall into a burst, or the first round trip of a term. */
+static bool stays_behind(struct placement_place *place, const struct node_member *member) {
+    bool was_behind = place->is_behind;
+    place->is_behind = member->progress && !member->is_caught_up;
+    return was_behind && place->is_behind;
 }
 
 /* A start that was too short to be noticed counts, too. */
@@ -98,7 +93,7 @@ static void note_health(struct placement *p, const struct placement_view *view) 
         uint64_t up_ms = view->members[i].digest.uptime_ms;
         uint64_t started_at_ms = up_ms < view->now_ms ? view->now_ms - up_ms : 0;
         place->is_slow = is_slow(place, leader);
-        if (!is_well(view, &view->members[i]) || place->is_slow)
+        if (stays_behind(place, &view->members[i]) || !is_well(&view->members[i]) || place->is_slow)
             place->well_at_ms = 0;
         else if (place->well_at_ms == 0)
             place->well_at_ms = view->now_ms;

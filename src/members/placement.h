@@ -59,6 +59,7 @@ struct placement_place {
     uint64_t costs_us[PLACEMENT_COUNTS]; /* NODE_UNKNOWN */
     uint64_t sync_us;                    /* of its log; NODE_UNKNOWN: it had nothing to write */
     bool is_slow;                        /* its disk, beside the leader's */
+    bool is_behind;                      /* it had not caught up at the last look */
     uint64_t well_at_ms;                 /* since when it could lead */
     uint64_t better_at_ms;               /* since when it is better than the leader's place */
     uint64_t left_at_ms;                 /* when it last ceased to lead */

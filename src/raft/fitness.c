@@ -51,6 +51,18 @@ static bool is_heard(const struct raft *r, const struct raft_progress *peer) {
            r->now_ms <= peer->acked_ms + r->election_timeout_ms;
 }
 
+void raft__peer_follow(struct raft *r, struct raft_progress *peer) {
+    raft__catch_up_follow(&peer->catch_up, &r->log, peer->match_index, r->now_ms,
+                          r->election_timeout_ms);
+}
+
+bool raft__is_caught_up(const struct raft *r, const struct raft_progress *peer) {
+    if (PLANTED(caught_up_by_count))
+        return is_heard(r, peer) && peer->match_index + 1000 >= r->log.last_index;
+    return is_heard(r, peer) && peer->state != RAFT_SNAPSHOT &&
+           raft__catch_up_is_done(&peer->catch_up, &r->log, r->now_ms, r->election_timeout_ms);
+}
+
 /* Whether the peer is fitter to lead than this node. */
 static bool is_fitter(const struct raft *r, const struct raft_progress *peer) {
     struct raft_fitness own = raft__fitness(r);
@@ -73,7 +85,7 @@ bool raft__others_are_fitter(const struct raft *r) {
     return raft__quorum_tally(&r->configuration, fitter_vote, r) == RAFT_TALLY_WON;
 }
 
-/* Fit before unfit, then fast before slow, then the one with the longest log. */
+/* Fit before unfit, then caught up before behind, then fast before slow, then the one with the longest log. */
 static bool is_better(const struct raft *r, const struct raft_progress *peer,
                       const struct raft_progress *best) {
     uint64_t slow_ms = r->election_timeout_ms / SLOW_SHARE;
@@ -82,6 +94,8 @@ static bool is_better(const struct raft *r, const struct raft_progress *peer,
         return true;
     if (is_unfit(&peer->fitness) != is_unfit(&best->fitness))
         return is_unfit(&best->fitness);
+    if (raft__is_caught_up(r, peer) != raft__is_caught_up(r, best))
+        return raft__is_caught_up(r, peer);
     if (is_slow != (best->fitness.write_ms > slow_ms))
         return !is_slow;
     return peer->match_index > best->match_index;
@@ -102,7 +116,8 @@ void raft__leadership_offer(struct raft *r) {
     if (r->now_ms < r->offer_after_ms || !raft__others_are_fitter(r))
         return;
     raft_id successor = raft_successor(r);
-    if (successor == 0 || raft__transfer(r, successor) != STATUS_OK)
+    if (successor == 0 || !raft__is_caught_up(r, raft__peer(r, successor)) ||
+        raft__transfer(r, successor) != STATUS_OK)
         return;
     r->is_offered = true;
     r->offer_after_ms = r->now_ms + RETRY_TIMEOUTS * r->election_timeout_ms;

@@ -297,6 +297,9 @@ void raft__commit_to(struct raft *r, raft_index index);
 /* ---- fitness.c ------------------------------------------------------------------------------- */
 struct raft_fitness raft__fitness(const struct raft *r);      /* this node's */
 void raft__write_measured(struct raft *r, uint64_t write_ms); /* a batch became durable */
+/* Update and read the peer's measure of catch_up.h. */
+void raft__peer_follow(struct raft *r, struct raft_progress *peer);
+bool raft__is_caught_up(const struct raft *r, const struct raft_progress *peer);
 /* Whether the voters that are fitter to lead than this leader could make a quorum without it. */
 bool raft__others_are_fitter(const struct raft *r);
 void raft__leadership_offer(struct raft *r); /* transfers to one of them, if so */

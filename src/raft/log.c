@@ -69,6 +69,7 @@ bool raft__log_append(struct raft_log *log, raft_term term, size_t payload_bytes
     if (is_new_run && log->run_count == RAFT_RUNS_MAX)
         return false;
     log->last_index++;
+    log->appended_bytes += payload_bytes;
     log->sizes[log->last_index % LOG_SIZES_MAX] = (uint32_t)payload_bytes;
     log->sets[log->last_index % LOG_SIZES_MAX] = (uint16_t)sets;
     if (is_new_run)

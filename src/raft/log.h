@@ -16,10 +16,11 @@ struct raft_log {
     raft_index last_index;
     struct raft_term_run *runs; /* in order of index */
     size_t run_count;
-    uint32_t *sizes;       /* by index modulo LOG_SIZES_MAX */
-    uint16_t *sets;        /* likewise; raft_sets that the entry changes */
-    raft_index sized_from; /* sizes and sets are known from here on */
-    size_t size_guess;     /* of the others */
+    uint32_t *sizes;         /* by index modulo LOG_SIZES_MAX */
+    uint16_t *sets;          /* likewise; raft_sets that the entry changes */
+    raft_index sized_from;   /* sizes and sets are known from here on */
+    size_t size_guess;       /* of the others */
+    uint64_t appended_bytes; /* all payloads since the start; a truncation does not lower it */
 };
 
 MUST_USE enum status raft__log_init(struct raft_log *log, const struct raft_config *config);

@@ -11,6 +11,7 @@
 #ifndef PHALANX_RAFT_PROGRESS_H
 #define PHALANX_RAFT_PROGRESS_H
 
+#include "raft/catch_up.h"
 #include "raft/raft.h"
 
 /* The most appends in flight to one peer: enough for some thousand a second at a latency of 300
@@ -35,6 +36,7 @@ struct raft_progress {
     uint64_t election_timeout_ms; /* as the peer declared it */
     struct raft_fitness fitness;  /* as the peer last reported it */
     bool is_lost;                 /* the connection broke, and the leader heard nothing since */
+    struct raft_catch_up catch_up;
     /* A ring, oldest first; a probe is the only one. */
     struct raft_in_flight window[WINDOW_MESSAGES_MAX];
     size_t window_first;

@@ -271,6 +271,7 @@ bool raft_peer_status(const struct raft *r, raft_id id, struct raft_peer_status 
             continue;
         *ret_status = (struct raft_peer_status){.id = id,
                                                 .is_voter = raft__is_voter(&r->configuration, id),
+                                                .is_caught_up = raft__is_caught_up(r, peer),
                                                 .state = peer->state,
                                                 .match_index = peer->match_index,
                                                 .next_index = peer->next_index,

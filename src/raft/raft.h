@@ -402,6 +402,8 @@ enum raft_progress_state { RAFT_PROBE, RAFT_REPLICATE, RAFT_SNAPSHOT };
 struct raft_peer_status {
     raft_id id;
     bool is_voter;
+    /* It is heard, and commits would wait for it no longer than an election timeout. */
+    bool is_caught_up;
     enum raft_progress_state state;
     raft_index match_index;
     raft_index next_index;

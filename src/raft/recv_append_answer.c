@@ -33,6 +33,7 @@ enum status raft__recv_append_answer(struct raft *r, const struct raft_message *
     if (peer->state == RAFT_SNAPSHOT)
         raft__progress_to_probe(peer, m->append_answer.index + 1);
     raft__progress_matched(peer, m->append_answer.index);
+    raft__peer_follow(r, peer);
     raft__commit_advance(r);
     return STATUS_OK;
 }

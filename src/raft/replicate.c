@@ -112,6 +112,7 @@ static bool has_news(const struct raft *r, const struct raft_progress *peer) {
 }
 
 static void replicate_to(struct raft *r, struct raft_progress *peer) {
+    raft__peer_follow(r, peer);
     while (raft__progress_may_send(peer) && has_news(r, peer) && r->out_count < OUT_MAX) {
         if (peer->next_index <= r->log.cut_index) {
             ask_for_snapshot(r, peer);

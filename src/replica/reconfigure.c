@@ -6,9 +6,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-/* A learner at most this many entries behind does not delay commits once it votes. */
-#define CAUGHT_UP_ENTRIES 1000
-
 static enum status explain(struct replica_change *change, enum status status, const char *format,
                            ...) __attribute__((format(printf, 3, 4)));
 
@@ -65,9 +62,13 @@ static enum status check_caught_up(const struct replica *r, struct replica_chang
     raft_index last = raft_status(r->raft)->last_index;
     if (!replica__is_heard(r, id) || !raft_peer_status(r->raft, id, &peer))
         return explain(change, STATUS_PRECONDITION, "%016" PRIx64 " is not heard", id);
-    if (peer.match_index + CAUGHT_UP_ENTRIES < last)
-        return explain(change, STATUS_PRECONDITION, "%016" PRIx64 " is %" PRIu64 " entries behind",
-                       id, last - peer.match_index);
+    if (peer.state == RAFT_SNAPSHOT)
+        return explain(change, STATUS_PRECONDITION,
+                       "%016" PRIx64 " has not caught up: it is receiving a snapshot", id);
+    if (!peer.is_caught_up)
+        return explain(change, STATUS_PRECONDITION,
+                       "%016" PRIx64 " has not caught up: it is %" PRIu64 " entries behind", id,
+                       last - peer.match_index);
     return STATUS_OK;
 }
 
@@ -224,8 +225,7 @@ static enum status configure(struct replica *r, struct replica_change *change) {
 static bool is_fit_to_lead(const struct replica *r, raft_id id) {
     struct raft_peer_status peer;
     return id != 0 && replica__is_heard(r, id) && raft_peer_status(r->raft, id, &peer) &&
-           peer.is_voter && !peer.fitness.is_full && !peer.fitness.is_damaged &&
-           peer.match_index + CAUGHT_UP_ENTRIES >= raft_status(r->raft)->last_index;
+           peer.is_voter && !peer.fitness.is_full && !peer.fitness.is_damaged && peer.is_caught_up;
 }
 
 raft_id replica__successor(const struct replica *r) {
@@ -244,12 +244,22 @@ static void set_next_leader(struct replica *r, const struct replica_change *chan
         replica__try_propose(r, &request);
 }
 
+static bool is_voter_behind(const struct replica *r, raft_id id) {
+    struct raft_peer_status peer;
+    return raft_peer_status(r->raft, id, &peer) && peer.is_voter && !peer.is_caught_up;
+}
+
+/* Writes stop during a transfer, so it begins only once the member has caught up. */
 static enum status transfer(struct replica *r, struct replica_change *change) {
     struct raft_event event = {.kind = RAFT_EVENT_TRANSFER, .now_ms = r->now_ms};
     if (change->member == 0)
         change->member = replica__successor(r);
     if (change->member == 0)
         return explain(change, STATUS_PRECONDITION, "no other voter is heard");
+    change->is_waiting = is_voter_behind(r, change->member);
+    if (change->is_waiting)
+        return r->now_ms < change->waits_until_ms ? STATUS_OK
+                                                  : check_caught_up(r, change, change->member);
     event.transferee = change->member;
     set_next_leader(r, change, change->member);
     if (change->member == raft_status(r->raft)->leader)
@@ -263,6 +273,9 @@ static enum status transfer(struct replica *r, struct replica_change *change) {
 void replica__change(struct replica *r, struct replica_change *change) {
     enum status status = STATUS_NOT_LEADER;
     bool is_transfer = change->kind == REPLICA_CHANGE_TRANSFER;
+    change->is_waiting = false;
+    change->waits_until_ms =
+        least(change->deadline_ms, r->now_ms + r->config.raft.election_timeout_ms);
     if (r->is_stopping)
         status = explain(change, STATUS_UNAVAILABLE, "the server is stopping");
     else if (r->change)
@@ -293,7 +306,16 @@ static bool is_configured(const struct replica *r) {
            r->change->value_index <= kv_machine_meta(r->machine)->applied_index;
 }
 
+static void retry_transfer(struct replica *r) {
+    bool leads = raft_status(r->raft)->role == RAFT_LEADER;
+    enum status status = leads ? transfer(r, r->change) : STATUS_NOT_LEADER;
+    if (status != STATUS_OK)
+        finish(r, r->change, status);
+}
+
 void replica__change_watch(struct replica *r) {
+    if (r->change && r->change->is_waiting)
+        retry_transfer(r);
     if (!r->change)
         return;
     bool is_transfer = r->change->kind == REPLICA_CHANGE_TRANSFER;
@@ -314,5 +336,7 @@ void replica__change_abandon(struct replica *r) {
 }
 
 uint64_t replica__change_deadline_ms(const struct replica *r) {
-    return r->change ? r->change->deadline_ms : UINT64_MAX;
+    if (!r->change)
+        return UINT64_MAX;
+    return r->change->is_waiting ? r->change->waits_until_ms : r->change->deadline_ms;
 }

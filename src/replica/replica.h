@@ -120,7 +120,9 @@ struct replica_change {
     /* The replica's own: the configuration's index and the term when it began. */
     raft_index index;
     raft_term term;
-    raft_index value_index; /* the entry that carries `value`; 0: none */
+    raft_index value_index;  /* the entry that carries `value`; 0: none */
+    bool is_waiting;         /* a transfer, for the member to catch up, */
+    uint64_t waits_until_ms; /* and is refused then */
 };
 
 /* One synced write of the log. */

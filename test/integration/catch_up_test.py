@@ -6,7 +6,7 @@ import time
 
 import grpc
 
-from support import expect, main, test
+from support import expect, main, membership, test
 from support.client import CallFailed, insist
 from support.cluster import STEADY
 from support.history import Clients, History
@@ -160,6 +160,24 @@ def a_follower_arrives_under_steady_writes_whatever_the_log_may_hold(story):
     expect(away.log().count('msg="snapshot installed"') <= 2, away.log())
     writers.stop()
     cluster.wait_level()
+
+
+@test
+def a_learner_behind_a_slow_link_is_promoted_only_with_the_data(story):
+    """The log is short in entries and long in bytes. The link carries about 5 MB/s."""
+    cluster = story.cluster(3, **STEADY).start()
+    leader = cluster.leader()
+    fill(leader, 120, size=100_000)
+    filled = leader.client().current_status().last_index
+    learner = cluster.newcomer("d", **STEADY)
+    cluster.links.slow([leader.name], ["d"], 200)
+    learner.launch()
+    wait_until(learner.is_serving, 20, "that the learner serves")
+
+    membership.add(learner, lambda: leader)
+    membership.admit(learner, lambda: leader)
+    [member] = [known for known in membership.members(leader) if known.name == "d"]
+    expect(member.match_index >= filled, "promoted at", member.match_index, "of", filled)
 
 
 def put_again(client, sequence, key):

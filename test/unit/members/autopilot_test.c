@@ -43,7 +43,10 @@ static struct autopilot_node *node(raft_id id) {
 
 /* Connected, and caught up. */
 static void given_node(raft_id id, const char *name) {
-    nodes[node_count] = (struct autopilot_node){.id = id, .is_heard = true, .match_index = 5000};
+    nodes[node_count] = (struct autopilot_node){.id = id,
+                                                .is_heard = true,
+                                                .is_caught_up = true,
+                                                .match_index = 5000};
     snprintf(nodes[node_count++].name, NAME_BYTES_MAX, "%s", name);
 }
 
@@ -63,7 +66,6 @@ static struct autopilot_change look(void) {
     struct autopilot_view view = {.now_ms = now_ms,
                                   .self = SELF,
                                   .members = &members,
-                                  .last_index = 5000,
                                   .nodes = nodes,
                                   .node_count = node_count,
                                   .is_guarded = is_guarded};
@@ -324,9 +326,9 @@ static void a_learner_that_is_well_for_a_while_votes(void **state) {
 static void a_learner_that_is_behind_or_falters_waits(void **state) {
     (void)state;
     given_member(2, "b", RAFT_LEARNER);
-    node(2)->match_index = 5000 - AUTOPILOT_LAG_MAX - 1;
+    node(2)->is_caught_up = false;
     expect_nothing(look_after(STEADY_MS));
-    node(2)->match_index++;
+    node(2)->is_caught_up = true;
     expect_nothing(look());
     now_ms += STEADY_MS - 1;
     node(2)->is_heard = false;
@@ -404,7 +406,7 @@ static void who_gossip_hears_is_not_replaced(void **state) {
 static void nobody_is_replaced_by_who_is_not_well(void **state) {
     (void)state;
     given_a_dead_voter_and_a_spare();
-    node(4)->match_index = 0;
+    node(4)->is_caught_up = false;
     expect_nothing(look_after(10 * DEAD_MS));
 }
 
@@ -412,9 +414,9 @@ static void who_is_back_under_its_name_is_not_replaced_by_others(void **state) {
     (void)state;
     given_a_dead_voter_and_a_spare();
     given_member(33, "c", RAFT_LEARNER);
-    node(33)->match_index = 0; /* it takes long to catch up */
+    node(33)->is_caught_up = false; /* it takes long to catch up */
     expect_nothing(look_after(10 * DEAD_MS));
-    node(33)->match_index = 5000;
+    node(33)->is_caught_up = true;
     expect_change(look_after(STEADY_MS), AUTOPILOT_PROMOTE, 33, 0);
 }
 

@@ -259,21 +259,20 @@ static void a_slow_disk_keeps_the_leader_away(void **state) {
 static void a_voter_that_lags_behind_does_not_lead(void **state) {
     (void)state;
     start_in(JNB);
-    for (size_t i = 0; i < CITIES; i++)
-        members[i].digest.log.last = i == LHR ? 1000 : 5000;
+    members[LHR].progress = "REPLICATE";
+    members[LHR].is_caught_up = false;
     elapse(HOUR_MS);
     assert_int_equal(leader, FRA);
 }
 
-/* What each says of its log is about a second old. */
-static void a_busy_leader_is_no_reason_to_stay(void **state) {
+static void a_voter_that_is_behind_for_moments_may_lead(void **state) {
     (void)state;
     start_in(JNB);
-    members[JNB].digest.log.last = 1000000;
-    members[JNB].digest.writes_per_1000s = 10000000;
-    for (size_t i = LHR; i < CITIES; i++)
-        members[i].digest.log.last = 1000000 - 12000;
-    elapse(HOUR_MS);
+    members[LHR].progress = "REPLICATE";
+    for (int second = 0; second < 3600; second++) {
+        members[LHR].is_caught_up = second % 3 != 0;
+        elapse(1000);
+    }
     assert_int_equal(leader, LHR);
 }
 
@@ -420,7 +419,7 @@ int main(void) {
         cmocka_unit_test_setup(a_voter_that_has_just_started_does_not_lead_yet, set_up),
         cmocka_unit_test_setup(a_slow_disk_keeps_the_leader_away, set_up),
         cmocka_unit_test_setup(a_voter_that_lags_behind_does_not_lead, set_up),
-        cmocka_unit_test_setup(a_busy_leader_is_no_reason_to_stay, set_up),
+        cmocka_unit_test_setup(a_voter_that_is_behind_for_moments_may_lead, set_up),
         cmocka_unit_test_setup(a_transfer_that_fails_is_tried_less_and_less, set_up),
         cmocka_unit_test_setup(a_leader_that_failed_leads_again_a_minute_after_its_return, set_up),
         cmocka_unit_test_setup(a_leader_that_keeps_failing_gets_less_and_less_chances, set_up),

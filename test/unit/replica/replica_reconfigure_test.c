@@ -368,6 +368,47 @@ static void refuses_to_promote_who_is_far_behind(void **state) {
     world_free(w);
 }
 
+/* It responds to heartbeats, and acknowledges no entry. */
+static void elapse_with_slow(struct world *w, uint64_t ms, raft_id slow) {
+    for (uint64_t passed_ms = 0; passed_ms < ms; passed_ms += 100) {
+        world_elapse_with(w, 100, slow);
+        world_answer_heartbeat(w, slow);
+        world_run(w);
+    }
+}
+
+static void refuses_to_promote_who_has_nothing_of_a_short_log(void **state) {
+    (void)state;
+    struct world *w = given_a_leader_of(3);
+    struct replica_change add = world_change_of(REPLICA_CHANGE_ADD, 10);
+    change_begins(w, &add);
+    world_agree(w, 10);
+    elapse_with_slow(w, 300, 10);
+    struct replica_change change = refused(w, REPLICA_CHANGE_PROMOTE, 10);
+    assert_says(&change, STATUS_PRECONDITION, "has not caught up");
+    world_free(w);
+}
+
+static void a_transfer_waits_for_a_slow_member_while_writes_go_on(void **state) {
+    (void)state;
+    for (int catches_up = 0; catches_up < 2; catches_up++) {
+        struct world *w = given_a_leader_of(3);
+        world_put(w, "k", "v");
+        elapse_with_slow(w, 1500, 8);
+        struct replica_change transfer = world_change_of(REPLICA_CHANGE_TRANSFER, 8);
+        change_begins(w, &transfer);
+        assert_int_equal(world_raft(w)->transfers_total, 0);
+        if (catches_up)
+            world_elapse_with(w, 300, 0);
+        else
+            elapse_with_slow(w, 1500, 8);
+        assert_int_equal(world_sent(w, RAFT_TIMEOUT_NOW, 8) != NULL, catches_up);
+        if (!catches_up)
+            assert_says(&transfer, STATUS_PRECONDITION, "has not caught up");
+        world_free(w);
+    }
+}
+
 static void refuses_what_would_leave_no_quorum(void **state) {
     (void)state;
     struct world *w = given_a_leader_of(3);
@@ -532,6 +573,8 @@ int main(void) {
         cmocka_unit_test(refuses_more_members_than_there_can_be),
         cmocka_unit_test(refuses_to_promote_who_was_never_heard),
         cmocka_unit_test(refuses_to_promote_who_is_far_behind),
+        cmocka_unit_test(refuses_to_promote_who_has_nothing_of_a_short_log),
+        cmocka_unit_test(a_transfer_waits_for_a_slow_member_while_writes_go_on),
         cmocka_unit_test(refuses_what_would_leave_no_quorum),
         cmocka_unit_test(refuses_to_remove_the_last_voter),
         cmocka_unit_test(refuses_a_second_change_at_a_time),
