@@ -140,6 +140,7 @@ struct replica_ports server__ports(struct server *s) {
     return (struct replica_ports){.log = {.context = s->log_writer,
                                           .submit = log_writer_submit,
                                           .cut = log_writer_cut,
+                                          .commit = log_writer_commit,
                                           .read = log_writer_read},
                                   .state = {.context = s->state_writer,
                                             .flush = state_writer_flush,

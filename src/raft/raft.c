@@ -26,7 +26,8 @@ static bool log_is_valid(const struct raft_config *config) {
 static bool config_is_valid(const struct raft_config *config) {
     return log_is_valid(config) && config->self != 0 &&
            config->cut_index <= config->applied_index &&
-           config->applied_index <= config->last_index && config->election_timeout_ms > 0 &&
+           config->applied_index <= config->last_index &&
+           config->commit_index <= config->last_index && config->election_timeout_ms > 0 &&
            config->heartbeat_ms > 0 && config->heartbeat_ms <= config->election_timeout_ms;
 }
 
@@ -76,6 +77,8 @@ static bool has_just_bootstrapped(const struct raft_config *config) {
 }
 
 static void init(struct raft *r, const struct raft_config *config) {
+    bool is_recorded = config->commit_index > config->applied_index && !PLANTED(forget_commit);
+    raft_index commit_index = is_recorded ? config->commit_index : config->applied_index;
     r->self = config->self;
     r->election_timeout_ms = config->election_timeout_ms;
     r->heartbeat_ms = config->heartbeat_ms;
@@ -93,10 +96,10 @@ static void init(struct raft *r, const struct raft_config *config) {
         .term = config->hard.term,
         .last_index = config->last_index,
         .durable_index = config->last_index,
-        .commit_index = config->applied_index,
+        .commit_index = commit_index,
         .is_member = raft_configuration_find(&config->configuration, config->self) != NULL,
     };
-    r->matched_index = config->applied_index;
+    r->matched_index = commit_index;
     r->silent_until_ms = config->now_ms + silence_ms(r, config);
     r->read_salt = raft__random(r) | (uint64_t)1 << 63; /* no token on the wire is 0 */
     r->short_timeouts = has_just_bootstrapped(config) ? SHORT_TIMEOUTS : 0;

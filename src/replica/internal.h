@@ -94,7 +94,8 @@ struct replica {
     uint64_t cut_after_ms; /* a cut that found no disk space is retried then */
     struct log_retention log_retention;
     raft_index first_index;
-    uint64_t log_free_bytes; /* free disk space when the last batch was written */
+    raft_index recorded_commit_index; /* the last that the log writer was given */
+    uint64_t log_free_bytes;          /* free disk space when the last batch was written */
 
     struct replica_outgoing outgoing;
     raft_id lost[MEMBERS_MAX]; /* peers whose connection broke since the last run */
@@ -264,6 +265,7 @@ void replica__log_done(struct replica *r, struct replica_batch *batch);
 bool replica__log_is_idle(const struct replica *r); /* no batch is with the log writer or stuck */
 /* A snapshot has replaced the log up to `index`. `is_kept`: the entries after it stay. */
 void replica__log_replaced(struct replica *r, raft_index index, bool is_kept);
+void replica__commit_record(struct replica *r); /* so that a restart applies as much again */
 void replica__cut(struct replica *r);
 void replica__cut_done(struct replica *r, struct replica_cut *cut);
 void replica__disk_retry(struct replica *r);

@@ -39,6 +39,13 @@ void replica__batch_submit(struct replica *r, const struct raft_batch *raft) {
     r->ports->log.submit(r->ports->log.context, batch);
 }
 
+void replica__commit_record(struct replica *r) {
+    if (r->commit_to <= r->recorded_commit_index || !r->ports->log.commit)
+        return;
+    r->recorded_commit_index = r->commit_to;
+    r->ports->log.commit(r->ports->log.context, r->commit_to);
+}
+
 /* ---- Pending entries follow the engine's log ------------------------------------------------- */
 
 /* A batch that is with the log writer must not change. The replica only notes which of its entries

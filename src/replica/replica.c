@@ -54,7 +54,7 @@ static void init_fields(struct replica *r, const struct replica_config *config) 
     bool is_first = !has_state && config->raft.last_index <= 1;
     r->has_past = (is_first && config->raft.configuration.count > 0) ||
                   (has_state && PLANTED(old_after_restart));
-    r->alone_ms = has_state ? config->raft.now_ms + config->alone_ms : UINT64_MAX;
+    r->alone_ms = config->raft.now_ms + config->alone_ms;
     r->format = kv_format_of_version("");
     struct read_rules rules = read_rules_default();
     local_reads_divide(&r->local_reads, &rules, 0, config->raft.last_index);
@@ -295,6 +295,7 @@ void replica_run(struct replica *r, uint64_t now_ms, struct replica_events *even
     replica__write_queue_run(r);
     take_ready(r);
     replica__apply(r);
+    replica__commit_record(r);
     watch_leader(r);
     replica__housekeep(r);
     replica__reads_answer(r);

@@ -57,10 +57,16 @@ static enum status stop_at_auth_change(void *context, const struct raft_entry *e
     return is_change ? STATUS_OVERLOAD : STATUS_OK;
 }
 
+/* Whether this node had applied anything before its start, and has applied that again. */
+static bool has_replayed(const struct replica *r) {
+    bool had_state = r->config.machine.meta.applied_index > 0 || r->config.raft.commit_index > 0;
+    return had_state && kv_machine_meta(r->machine)->applied_index >= r->config.raft.commit_index;
+}
+
 /* Before a crash this node may have enforced a change of users that its state lacks. It must not
  * fall back to the older permissions, so with such an entry in its log it waits for a leader. */
 bool replica__gate_gives_up(struct replica *r) {
-    if (r->has_past || r->now_ms < r->alone_ms)
+    if (r->has_past || r->now_ms < r->alone_ms || !has_replayed(r))
         return false;
     const struct replica_log_ports *log = &r->ports->log;
     raft_index first = kv_machine_meta(r->machine)->applied_index + 1;

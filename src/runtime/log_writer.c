@@ -23,6 +23,7 @@ struct log_writer {
     struct replica_cut *cut;   /* NULL: none asked for */
     struct replica_room *room; /* likewise */
     struct log_jobs jobs;
+    raft_index commit_index; /* to be recorded; 0: none */
     struct durations syncs;
     _Atomic uint64_t worst_us; /* the longest since log_writer_take_worst_us() */
     _Atomic uint64_t begun_us; /* when the present one has begun; 0: there is none */
@@ -34,6 +35,7 @@ struct log_work {
     struct replica_cut *cut;
     struct replica_room *room;
     struct log_jobs jobs;
+    raft_index commit_index;
 };
 
 /* A node that cannot write must not vote. */
@@ -45,7 +47,8 @@ static _Noreturn void die(const char *what, enum status status) {
 }
 
 static bool has_work(const struct log_writer *w) {
-    return !STAILQ_EMPTY(&w->batches) || w->cut || w->room || !STAILQ_EMPTY(&w->jobs);
+    return !STAILQ_EMPTY(&w->batches) || w->cut || w->room || !STAILQ_EMPTY(&w->jobs) ||
+           w->commit_index != 0;
 }
 
 /* False when the writer stops and nothing is left. */
@@ -60,6 +63,8 @@ static bool take_work(struct log_writer *w, struct log_work *ret_work) {
     STAILQ_CONCAT(&ret_work->jobs, &w->jobs);
     ret_work->cut = w->cut;
     ret_work->room = w->room;
+    ret_work->commit_index = w->commit_index;
+    w->commit_index = 0;
     w->cut = NULL;
     w->room = NULL;
     worker_unlock(&w->worker);
@@ -158,7 +163,9 @@ static void *run(void *context) {
     struct log_work work;
     (void)store_log_prepare(w->log); /* before the first clients; if it fails, a write does it */
     while (take_work(w, &work)) {
+        store_log_commit(w->log, work.commit_index);
         write_batches(w, &work.batches);
+        store_log_commit_publish(w->log);
         event_queue_run_or_wake(w->event_queue); /* reply before any long work */
         do_jobs(w, &work.jobs);
         if (work.cut)
@@ -209,6 +216,13 @@ void log_writer_cut(void *writer, struct replica_cut *cut) {
     worker_lock(&w->worker);
     CHECK(!w->cut);
     w->cut = cut;
+    worker_unlock_and_wake(&w->worker);
+}
+
+void log_writer_commit(void *writer, raft_index index) {
+    struct log_writer *w = writer;
+    worker_lock(&w->worker);
+    w->commit_index = index;
     worker_unlock_and_wake(&w->worker);
 }
 

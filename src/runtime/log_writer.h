@@ -35,6 +35,7 @@ void log_writer_free(struct log_writer *writer);
  * wait. Batches and cuts come back through the event queue. */
 void log_writer_submit(void *writer, struct replica_batch *batch);
 void log_writer_cut(void *writer, struct replica_cut *cut);
+void log_writer_commit(void *writer, raft_index index);
 enum status log_writer_read(void *writer, raft_index first, raft_index last, kv_entry_visit *visit,
                             void *visitor);
 

@@ -73,8 +73,13 @@ struct store_log {
     size_t reserve_bytes;
     struct store_log_head head; /* as stored */
     struct raft_hard_state hard;
-    struct store_segment_place next; /* the place of the next frame, in the newest segment */
-    uint8_t *frame;                  /* memory in which a frame is built */
+    raft_index commit_index;           /* store_log_commit() */
+    raft_index framed_commit_index;    /* the highest in a frame */
+    raft_index published_commit_index; /* the one in the file `commit` */
+    int commit_fd;                     /* of that file, */
+    bool has_commit_fd;                /* if it is open */
+    struct store_segment_place next;   /* the place of the next frame, in the newest segment */
+    uint8_t *frame;                    /* memory in which a frame is built */
     size_t frame_bytes;
     uint64_t overlong_bytes;     /* how much longer than usual the newest segment may become */
     struct store_segment *spare; /* the next segment, empty and open; NULL: not created yet */
@@ -109,6 +114,10 @@ MUST_USE enum status store__log_create(struct store_directory *directory, const 
                                        const struct store_note *note);
 MUST_USE enum status store__log_note_put(struct store_writer *writer,
                                          const struct store_note *note);
+
+/* Open the file `commit` once the segments are read, and take its index if the log confirms it. */
+void store__log_commit_open(struct store_log *log);
+void store__log_commit_close(struct store_log *log);
 
 /* Choose the counter and nonce of this start: one more than the last stored counter, and a random
  * number. */

@@ -56,6 +56,7 @@ struct raft_config restart_config(const struct store_log_summary *log, const str
         .run_count = run_count,
         .last_index = log->last_index,
         .applied_index = last_begun(state),
+        .commit_index = log->commit_index,
         .configuration = log->configuration,
         .configuration_before = log->configuration_before,
         .configuration_term = log->configuration_term,

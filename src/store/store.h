@@ -89,6 +89,7 @@ struct store_log_summary {
     raft_index first_index; /* of the entries kept; last_index + 1 when there are none */
     raft_index last_index;
     raft_term last_term;
+    raft_index commit_index; /* the highest that store_log_commit() has left; 0: none */
     /* The newest configuration at or below last_index, and the one before it. They come from the
      * entries that are kept, or else from the cut point. Count 0: none is known. Everything at or
      * below the cut point is committed, so nobody needs a configuration older than the newest one
@@ -170,6 +171,13 @@ MUST_USE enum status store_log_start_nonce(struct store_log *log, uint64_t count
  * STATUS_IO         the device failed, and what is on it is unknown: the process must end. */
 MUST_USE enum status store_log_write(struct store_log *log,
                                      const struct kv_log_batch *const *batches, size_t batch_count);
+
+/* Record that the entries up to `index` are committed. The log must hold them durably. The index
+ * becomes durable with the next store_log_write(), at no extra sync. store_log_commit_publish() writes
+ * it at once, without a sync, if no write has carried it: so it survives a crash of the process, and
+ * perhaps not one of the machine. Neither fails, as a lower index is always correct. */
+void store_log_commit(struct store_log *log, raft_index index);
+void store_log_commit_publish(struct store_log *log);
 
 /* Create and open the next segment's file in advance. The writing thread calls this when it has
  * time. A write that finds no such file creates it, or goes on with the current segment. The call

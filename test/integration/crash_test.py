@@ -1,6 +1,7 @@
 """kill -9 at any moment: what was acknowledged is there after the restart."""
 
 from support import expect, main, test
+from support.client import insist
 from support.story import wait_until
 
 # Flushes and cuts every few writes, so that kills fall into them too.
@@ -94,6 +95,23 @@ def starts_again_when_killed_between_the_parts_of_a_flush(story):
         check_restart(story, server, ledger)
         server.kill()
     story.say(ledger)
+
+
+@test
+def a_lone_survivor_shows_what_it_showed_before_the_crash(story):
+    cluster = story.cluster(3, STATE_FLUSH_MS=60000).start()
+    node = cluster.leader()
+    client = node.client()
+    for number in range(100):
+        revision = insist(lambda number=number: client.put(f"key/{number}", b"value")).revision
+    node.wait_for_status(lambda status: status.revision == revision)
+    for member in cluster:
+        member.kill()
+
+    node.launch()
+    wait_until(node.is_serving, 20, "that it serves")
+    expect(node.client().status().revision == revision, node.client().status())
+    expect(insist(lambda: node.client().get("key/99", stale=True)).found)
 
 
 if __name__ == "__main__":

@@ -190,6 +190,7 @@ static enum status summarize(struct store_log *log, struct store_log_summary *re
     ret_summary->first_index = log->index.first;
     ret_summary->last_index = last;
     ret_summary->last_term = last_term(log);
+    ret_summary->commit_index = log->commit_index;
     ret_summary->state_generation = log->head.state_generation;
     return STATUS_OK;
 }
@@ -209,6 +210,7 @@ static enum status open_log(struct store_log *log, struct store_directory *direc
         status = store__log_start_draw(log, &log->head.identity);
     if (status != STATUS_OK)
         return status;
+    store__log_commit_open(log);
     if (ret_summary->is_new && options->is_sole_voter)
         found_alone(log);
     name_restored_member(&log->head);
@@ -281,6 +283,7 @@ enum status store_log_open(struct store_directory *directory,
 void store_log_close(struct store_log *log) {
     if (!log)
         return;
+    store__log_commit_close(log);
     store__log_segments_close(log);
     store__log_index_close(&log->index);
     store__env_close(log->env);

@@ -32,8 +32,11 @@ static enum status take_hard(struct store_log *log, const struct store_segment_r
     return STATUS_OK;
 }
 
-static enum status take_truncation(struct store_log *log, raft_index from) {
-    raft_index first = log->index.first;
+static enum status take_truncation(struct store_log *log,
+                                   const struct store_segment_record *record) {
+    raft_index first = log->index.first, from = record->index;
+    if (from == STORE_SEGMENT_COMMIT_INDEX)
+        log->framed_commit_index = record->term;
     store__log_index_truncate(&log->index, from > first ? from : first);
     return STATUS_OK;
 }
@@ -71,7 +74,7 @@ static enum status take_record(void *context, const struct store_segment_record 
     struct recovery *r = context;
     switch (record->type) {
     case STORE_SEGMENT_HARD: return take_hard(r->log, record);
-    case STORE_SEGMENT_TRUNCATE: return take_truncation(r->log, record->index);
+    case STORE_SEGMENT_TRUNCATE: return take_truncation(r->log, record);
     case RAFT_ENTRY_NOOP:
     case RAFT_ENTRY_COMMAND:
     case RAFT_ENTRY_CONFIGURATION: return take_entry(r, record, offset);

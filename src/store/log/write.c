@@ -91,12 +91,22 @@ static enum status reserve_memory(struct store_log *log, size_t size, size_t ent
     return status;
 }
 
+/* The size of the record that ends the next frame with a new commit index; 0: there is none. */
+static size_t size_of_commit(const struct store_log *log) {
+    return log->commit_index > log->framed_commit_index ? store__segment_record_bytes(0) : 0;
+}
+
 static enum status write_frame(struct store_log *log, const struct kv_log_batch *const *batches,
                                size_t batch_count, size_t size) {
     struct store_segment *segment = store__log_newest(log);
     struct store_frame_writer w = store__frame_begin(&segment->head, &log->next, log->frame, size);
     for (size_t b = 0; b < batch_count; b++)
         add_batch(&w, batches[b]);
+    if (size_of_commit(log) > 0)
+        (void)store__frame_add(&w,
+                               &(struct store_segment_record){.type = STORE_SEGMENT_TRUNCATE,
+                                                              .index = STORE_SEGMENT_COMMIT_INDEX,
+                                                              .term = log->commit_index});
     struct bytes frame = store__frame_end(&w);
     CHECK(frame.len == size);
     enum status status = store__segment_write(segment, log->next.offset, log->frame, size);
@@ -115,7 +125,8 @@ static void follow(struct store_log *log, const struct kv_log_batch *const *batc
         follow_batch(log, batches[b], &place);
     log->room_from = log->next.offset;
     (void)pthread_mutex_unlock(&log->mutex);
-    CHECK(place.offset == log->next.offset);
+    CHECK(place.offset + size_of_commit(log) == log->next.offset);
+    log->framed_commit_index = log->commit_index;
 }
 
 /* A new segment is not essential. Without disk space, a descriptor or memory for it, the current
@@ -152,7 +163,7 @@ static void check_order(const struct store_log *log, const struct kv_log_batch *
 
 enum status store_log_write(struct store_log *log, const struct kv_log_batch *const *batches,
                             size_t batch_count) {
-    size_t size = STORE_SEGMENT_FRAME_BYTES;
+    size_t size = STORE_SEGMENT_FRAME_BYTES + size_of_commit(log);
     size_t records = 0;
     if (store__log_has_failed(log))
         return STATUS_IO;

@@ -122,11 +122,30 @@ static void the_same_inputs_give_the_same_outputs(void **state) {
     free(texts[1]);
 }
 
+static void starts_at_the_recorded_commit_index(void **state) {
+    (void)state;
+    struct raft_term_run run = {.first = 1, .term = 3};
+    struct raft_config config = solo_config(3);
+    struct raft_ready ready;
+    struct raft *r;
+    config.hard.term = 3;
+    config.runs = &run;
+    config.run_count = 1;
+    config.last_index = 5;
+    config.applied_index = 2;
+    config.commit_index = 4;
+    assert_int_equal(raft_new(&config, &r), STATUS_OK);
+    raft_ready(r, config.now_ms, &ready);
+    assert_int_equal(ready.apply_to, 4);
+    raft_free(r);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(refuses_a_config_that_contradicts_itself),
         cmocka_unit_test(refuses_runs_out_of_order),
         cmocka_unit_test(starts_where_the_state_is),
+        cmocka_unit_test(starts_at_the_recorded_commit_index),
         cmocka_unit_test(a_node_outside_the_configuration_waits),
         cmocka_unit_test(the_same_inputs_give_the_same_outputs),
     };

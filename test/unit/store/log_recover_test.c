@@ -406,6 +406,47 @@ static void cut_before_a_frame_that_rewrites_its_own_entries_opens(void **state)
     fixture_close(&f);
 }
 
+/* ---- The commit index ------------------------------------------------------------------------ */
+
+static void commit_index_comes_back_from_a_frame_or_the_hint(void **state) {
+    struct log_fixture f = {0};
+    fixture_open(&f, *state);
+    fixture_append(&f, 1, 5, 1);
+    store_log_commit(f.log, 4);
+    fixture_append(&f, 6, 7, 1);
+    store_log_commit(f.log, 7);
+    store_log_commit_publish(f.log);
+    fixture_reopen(&f, *state);
+    assert_int_equal(f.summary.commit_index, 7);
+    change(temporary_path(*state, "data/log/commit"), 8, 9, true);
+    fixture_reopen(&f, *state);
+    assert_int_equal(f.summary.commit_index, 4);
+    assert_int_equal(f.summary.last_index, 7);
+    fixture_close(&f);
+}
+
+/* As in a copy that took the segment before entry 5 was replaced, and the hint after. */
+static void hint_for_an_entry_of_another_term_is_ignored(void **state) {
+    struct log_fixture f = {0};
+    struct raft_entry entry = fixture_entry(5, 2, "other");
+    struct raft_hard_state hard = {.term = 2};
+    fixture_open(&f, *state);
+    fixture_append(&f, 1, 5, 1);
+    uint64_t from = f.log->next.offset;
+    struct kv_log_batch batch = {.hard = &hard,
+                                 .truncate_from = 5,
+                                 .entries = &entry,
+                                 .entry_count = 1};
+    assert_int_equal(fixture_write(&f, &batch), STATUS_OK);
+    store_log_commit(f.log, 5);
+    store_log_commit_publish(f.log);
+    change(segment_path(*state, 1), from, f.log->next.offset, false);
+    fixture_reopen(&f, *state);
+    assert_int_equal(f.summary.last_term, 1);
+    assert_int_equal(f.summary.commit_index, 0);
+    fixture_close(&f);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, temporary_setup, temporary_teardown)
 
 int main(void) {
@@ -427,6 +468,8 @@ int main(void) {
         TEST(segment_of_another_node_stops_the_start),
         TEST(cut_in_the_middle_of_a_frame_keeps_the_rest),
         TEST(cut_before_a_frame_that_rewrites_its_own_entries_opens),
+        TEST(commit_index_comes_back_from_a_frame_or_the_hint),
+        TEST(hint_for_an_entry_of_another_term_is_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
