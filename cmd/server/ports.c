@@ -243,6 +243,19 @@ static void on_rolled_back(void *context, const char *accuser, bool is_certain) 
     server__stop(context, LIFECYCLE_REASON_ROLLED_BACK);
 }
 
+/* It exits without a goodbye, which would speak for the original. */
+static void on_copy(void *context, const char *witness, bool is_running) {
+    log_error(is_running
+                  ? "this data directory is a copy of a member that is still running: the "
+                    "copy stops. To move a node, stop the original first; to add a node, "
+                    "start it with --rejoin; to rehearse, restore a snapshot as a new cluster"
+                  : "this data directory is an older copy: the member has acknowledged "
+                    "entries that it lacks. Start the original instead, or start this one "
+                    "as a new node with --rejoin",
+              log_text("witness", witness));
+    server__stop(context, LIFECYCLE_REASON_COPY);
+}
+
 struct peers_handlers server__peers_handlers(struct server *s) {
     return (struct peers_handlers){.context = s,
                                    .on_connected = on_connected,
@@ -254,6 +267,7 @@ struct peers_handlers server__peers_handlers(struct server *s) {
                                    .on_outside = on_outside,
                                    .on_removed = on_removed,
                                    .on_wanted = on_wanted,
+                                   .on_copy = on_copy,
                                    .on_rolled_back = on_rolled_back};
 }
 

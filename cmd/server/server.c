@@ -204,6 +204,7 @@ static uint64_t next_deadline_ms(const struct server *s) {
     if (s->replica)
         deadline_ms = earliest(deadline_ms, readers_deadline_ms(s->readers));
     deadline_ms = earliest(deadline_ms, lifecycle_deadline_ms(s->lifecycle));
+    deadline_ms = earliest(deadline_ms, peers_deadline_ms(s->peers));
     deadline_ms = earliest(deadline_ms, members_deadline_ms(s->members));
     deadline_ms = earliest(deadline_ms, discovery_deadline_ms(s->discovery));
     return earliest(deadline_ms, earliest(s->tend_ms, s->reporter.due_ms));
@@ -253,6 +254,7 @@ static void run_one(struct server *s, uint64_t deadline_ms) {
     else
         early_requests_run(s);
     server__tick_lifecycle(s);
+    peers_tick(s->peers);
     discovery_tick(s->discovery);
     tend(s);
 }

@@ -111,6 +111,7 @@ static enum status start_peers(struct server *s) {
         .targets = targets,
         .target_count = find_targets(s, targets),
         .members = s->summary.configuration,
+        .last_index = s->summary.last_index,
         .keys = s->keys,
         .is_guarded = settings_is_guarded(s->settings),
         .election_ms = settings_election_ms(s->settings),

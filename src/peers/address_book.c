@@ -13,10 +13,11 @@
  *   u64  counter of the newest start
  *   u64  nonce of the newest start
  *   u8   length of the name, and the name
- *   u8   length of the address, and the address; empty if it is longer than 255 bytes */
+ *   u8   length of the address, and the address; empty if it is longer than 255 bytes
+ *   u64  its held index (handshake.h); missing before version 2.3, which ignores it */
 #define NOTE_PREFIX "peer/"
 #define NOTE_VERSION 1
-#define NOTE_BYTES_MAX (1 + 16 + 1 + NAME_BYTES_MAX + 1 + ADDRESS_BYTES_MAX)
+#define NOTE_BYTES_MAX (1 + 16 + 1 + NAME_BYTES_MAX + 1 + ADDRESS_BYTES_MAX + 8)
 
 struct peer_note {
     struct log_job job;
@@ -105,6 +106,7 @@ static size_t encode(const struct peers_peer *peer, struct handshake_pair pair, 
     wire_put_u8(&w, (uint8_t)strlen(peer->name));
     wire_put(&w, peer->name, strlen(peer->name));
     wire_put_text(&w, strlen(peer->address) <= UINT8_MAX ? peer->address : "");
+    wire_put_u64(&w, peer->noted_held_index);
     return w.len;
 }
 
@@ -134,9 +136,13 @@ static enum status load(void *context, struct bytes key, struct bytes value) {
     if (version != NOTE_VERSION || !get_text(&r, name, sizeof name) ||
         !get_text(&r, address, sizeof address) || id == 0 || pair.counter == 0)
         return STATUS_CORRUPT;
-    if (!peers__peer_meet(peers, id, name, address))
+    struct peers_peer *peer = peers__peer_meet(peers, id, name, address);
+    if (!peer)
         return STATUS_CORRUPT;
-    return start_history_load(&peers->memory, id, pair);
+    peer->noted_held_index = r.len > 0 ? wire_get_u64(&r) : 0;
+    enum status status = start_history_load(&peers->memory, id, pair);
+    start_history_held(&peers->memory, id, peer->noted_held_index);
+    return status;
 }
 
 enum status peers__peers_load(struct peers *peers) {
@@ -185,6 +191,18 @@ void peers__notes_retry(struct peers *peers) {
             free(note);
         else
             log_writer_do(peers->config.writer, job);
+    }
+}
+
+/* Not for connected peers: snapshots of all volumes, taken seconds apart, must still start together. */
+void peers__notes_tend(struct peers *peers) {
+    for (size_t i = 0; i < peers->peer_count; i++) {
+        struct peers_peer *peer = &peers->peers[i];
+        const struct handshake_peer *known = start_history_find(&peers->memory, peer->id);
+        if (peer->links > 0 || !known || known->held_index <= peer->noted_held_index)
+            continue;
+        peer->noted_held_index = known->held_index;
+        peers__peer_note(peers, peer->id, known->newest);
     }
 }
 

@@ -60,6 +60,9 @@ static enum rpc_refusal refusal_of(enum handshake_state state) {
     case HANDSHAKE_WRONG_CLUSTER: return RPC_REFUSAL_CLUSTER;
     case HANDSHAKE_WRONG_NODE: return RPC_REFUSAL_RECEIVER;
     case HANDSHAKE_ROLLED_BACK_PEER: return RPC_REFUSAL_ROLLED_BACK;
+    case HANDSHAKE_COPY_PEER: return RPC_REFUSAL_DUPLICATE;
+    case HANDSHAKE_COPY_SELF:
+    case HANDSHAKE_KNOWS_COPY:
     case HANDSHAKE_INVALID:
     case HANDSHAKE_SELF:
     case HANDSHAKE_UNPROVEN:
@@ -81,6 +84,9 @@ static void send_hello(struct peers_link *link, const struct handshake_hello *sa
         .proof = start_of(said->proof),
         .challenge = said->challenge,
         .answer = said->answer,
+        .objection = (uint32_t)said->objection,
+        .is_asking = said->is_asking != 0,
+        .last_index = said->last_index,
         .is_blank = said->cluster_id == 0,
         .refusal = refusal_of(link->handshake.state),
     };
@@ -107,7 +113,10 @@ static struct handshake_hello heard_of(const struct rpc_hello *hello, enum hands
                                     .proof = pair_of(hello->proof),
                                     .challenge = hello->challenge,
                                     .answer = hello->answer,
-                                    .seal = seal};
+                                    .seal = seal,
+                                    .objection = hello->objection,
+                                    .is_asking = hello->is_asking,
+                                    .last_index = hello->last_index};
 }
 
 /* ---- The handshake --------------------------------------------------------------------------- */
@@ -143,6 +152,8 @@ static void refuse(struct peers_link *link) {
     end(link);
     if (link->handshake.state == HANDSHAKE_ROLLED_BACK_SELF)
         take_accusation(link);
+    if (link->handshake.state == HANDSHAKE_COPY_SELF)
+        peers__take_objection(link);
 }
 
 static bool is_connected(const struct peers *peers, const struct peers_peer *peer) {
@@ -233,6 +244,8 @@ static void pump(struct peers_link *link) {
     }
     if (handshake_take_note(&link->handshake, &id, &pair))
         peers__peer_note(link->peers, id, pair);
+    if (handshake_take_probe(&link->handshake))
+        peers__probe(link);
     if (handshake_state_is_refusal(link->handshake.state)) {
         refuse(link);
         return;
@@ -245,7 +258,7 @@ void peers__links_pump(struct peers *peers) {
     LIST_FOREACH (link, &peers->links, link) {
         if (link->is_ended)
             continue;
-        handshake_noted(&link->handshake);
+        handshake_review(&link->handshake);
         pump(link);
     }
 }
@@ -438,6 +451,7 @@ static void take_hello(struct peers_link *link, const struct rpc_hello *hello,
     struct handshake_hello heard = heard_of(hello, seal);
     handshake_receive(&link->handshake, &heard);
     pump(link);
+    peers_tick(link->peers);
 }
 
 static void on_hello(struct callback *event) {
@@ -495,7 +509,10 @@ static void on_down(struct callback *event) {
     if (link->is_seen && !is_connected(peers, peer))
         lose(peers, peer, link->handshake.state);
     rpc_link_release(link->rpc);
+    handshake_close(&link->handshake);
     free(link);
+    peers__links_pump(peers); /* a later start of that node may have waited for this */
+    peers_tick(peers);
 }
 
 /* The sender of a message must be the node that has proven its identity on that connection. */
@@ -504,7 +521,7 @@ bool peers_lets_in(struct peers *peers, struct replica_message *replica) {
     struct peers_link *link = message->link;
     if (!link->is_ended && !start_history_is_accused(&peers->memory) &&
         peers_trusts(peers, replica->message.from) &&
-        handshake_lets_in(&link->handshake, replica->message.from, replica->message.to)) {
+        handshake_lets_in(&link->handshake, &replica->message)) {
         peers__link_heard(link);
         return true;
     }

@@ -38,6 +38,21 @@ static void dial(struct peers *peers, struct peers_finding *finding) {
                   log_hex("identity", finding->id), log_text("address", finding->address));
 }
 
+/* The new address may be that of a copy of the node. The handshake finds that out only while the
+ * original stays connected. */
+static void keep_connection(const struct peers *peers, struct peers_finding *finding) {
+    if (finding->kept_dial || !peers_is_reached_at(peers, finding->id, finding->address))
+        return;
+    finding->kept_dial = finding->dial;
+    finding->dial = NULL;
+    memcpy(finding->kept_address, finding->address, sizeof finding->kept_address);
+}
+
+static void drop_kept_dial(struct peers_finding *finding) {
+    rpc_dial_free(finding->kept_dial);
+    finding->kept_dial = NULL;
+}
+
 void peers_found(void *context, raft_id id, const char *address) {
     struct peers *peers = context;
     struct peers_finding *finding = (struct peers_finding *)(uintptr_t)peers__finding(peers, id);
@@ -49,6 +64,8 @@ void peers_found(void *context, raft_id id, const char *address) {
         finding = &peers->found[peers->found_count++];
         *finding = (struct peers_finding){.id = id};
     }
+    if (strcmp(finding->address, address) != 0)
+        keep_connection(peers, finding);
     snprintf(finding->address, sizeof finding->address, "%s", address);
     finding->is_lost = false;
     if (peers->server)
@@ -65,6 +82,8 @@ void peers_lost(void *context, raft_id id) {
 void peers__found_tend(struct peers *peers) {
     for (size_t i = 0; i < peers->found_count; i++) {
         struct peers_finding *finding = &peers->found[i];
+        if (finding->kept_dial && !peers_is_reached_at(peers, finding->id, finding->kept_address))
+            drop_kept_dial(finding);
         if (!finding->is_lost || raft_configuration_find(&peers->members, finding->id))
             continue;
         rpc_dial_free(finding->dial);
@@ -79,6 +98,7 @@ void peers_forget(void *context, raft_id id) {
     struct peers_peer *peer = peers__peer_find(peers, id);
     if (!finding)
         return;
+    drop_kept_dial(finding);
     if (peer && raft_configuration_find(&peers->members, id))
         peer->dial = finding->dial;
     else
@@ -92,7 +112,9 @@ void peers__found_start(struct peers *peers) {
 }
 
 void peers__found_stop(struct peers *peers) {
-    for (size_t i = 0; i < peers->found_count; i++)
+    for (size_t i = 0; i < peers->found_count; i++) {
         rpc_dial_free(peers->found[i].dial);
+        drop_kept_dial(&peers->found[i]);
+    }
     peers->found_count = 0;
 }

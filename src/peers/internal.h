@@ -2,6 +2,7 @@
  *
  *   peers.c         the door: dialling, sending
  *   connection.c    one connection, from its first hello to its end
+ *   copies.c        the inquiry of a start, and probes
  *   ping.c          digests and round trips
  *   told.c          findings
  *   discovered.c    nodes found by gossip
@@ -18,6 +19,7 @@
 #include "peers/peers.h"
 #include "peers/problem.h"
 #include "peers/proof.h"
+#include "replica/start_inquiry.h"
 #include "runtime/callback.h"
 
 #include <stdatomic.h>
@@ -43,11 +45,12 @@ struct peers_peer {
     char address[ADDRESS_BYTES_MAX];
     char region[NAME_BYTES_MAX]; /* since this process started, like `version` */
     char version[NAME_BYTES_MAX];
-    struct rpc_dial *dial;  /* to an address that the node reported; NULL: none */
-    unsigned links;         /* connections on which it has proven its identity */
-    uint64_t heard_ms;      /* last message, on clock_ms(); 0: none since the start */
-    uint64_t lost_at_ms;    /* disconnected, and may be back at once (RETURN_MS); 0: not so */
-    struct durations trips; /* all round trips */
+    struct rpc_dial *dial;       /* to an address that the node reported; NULL: none */
+    unsigned links;              /* connections on which it has proven its identity */
+    uint64_t heard_ms;           /* last message, on clock_ms(); 0: none since the start */
+    uint64_t lost_at_ms;         /* disconnected, and may be back at once (RETURN_MS); 0: not so */
+    raft_index noted_held_index; /* as in its note */
+    struct durations trips;      /* all round trips */
     /* The newest round trips, as a ring. */
     uint64_t trips_us[PEERS_TRIPS];
     size_t trip_count;         /* all since it connected */
@@ -72,6 +75,7 @@ struct peers_link {
     struct peers_peer *peer; /* NULL: has not proven its identity */
     bool is_ended;           /* closing: whatever still arrives is ignored */
     bool is_seen;            /* on_connected() was called */
+    uint64_t probed_at_us;   /* when the node's earlier start was pinged; 0: no probe is open */
     atomic_uint waiting;     /* queued events that the loop has not handled */
     struct callback up;
     struct callback down;
@@ -84,6 +88,9 @@ struct peers_finding {
     char address[ADDRESS_BYTES_MAX];
     struct rpc_dial *dial; /* NULL: PEERS has that address, or not dialled now */
     bool is_lost;
+    /* The dial to an earlier address, while the node is connected there; NULL: none. */
+    struct rpc_dial *kept_dial;
+    char kept_address[ADDRESS_BYTES_MAX];
 };
 
 /* A peer URL of the member list that is dialled. */
@@ -106,6 +113,7 @@ struct peers {
     struct rpc_server *server;
     struct handshake_self self;
     struct start_history memory;
+    struct start_inquiry inquiry;
     struct proof_self proof;
     struct peers_links links;
     struct peers_peer peers[HANDSHAKE_PEERS_MAX];
@@ -176,6 +184,11 @@ void peers__link_note_u64(struct peers_link *link, enum peers_note note, uint64_
  * tell a non-member that it is none. */
 void peers__link_tell(struct peers_link *link);
 
+/* copies.c */
+void peers__take_objection(struct peers_link *link);
+void peers__probe(struct peers_link *link);
+void peers__probe_answered(struct peers_link *earlier, uint64_t sent_at_us);
+
 /* ping.c */
 void peers__link_heard(struct peers_link *link);
 void peers__take_talk(struct peers_link *link, enum peers_note note, struct bytes bytes);
@@ -214,6 +227,7 @@ bool peers__peers_make_room(struct peers *peers);
 struct peers_peer *peers__peer_meet(struct peers *peers, raft_id id, const char *name,
                                     const char *address);
 void peers__peer_note(struct peers *peers, raft_id id, struct handshake_pair pair);
+void peers__notes_tend(struct peers *peers);  /* store the held index of disconnected peers */
 void peers__notes_retry(struct peers *peers); /* what found no room */
 void peers__notes_drop(struct peers *peers);
 

@@ -38,12 +38,15 @@ enum status peers_new(const struct peers_config *config, struct peers **ret_peer
         .cluster_id = config->identity->cluster_id,
         .current = {.counter = config->identity->start_counter,
                     .nonce = config->identity->start_nonce},
+        .last_index = config->last_index,
         .find_start = find_start,
         .context = peers,
     };
     LIST_INIT(&peers->links);
     STAILQ_INIT(&peers->stuck_notes);
     start_history_init(&peers->memory);
+    start_inquiry_begin(&peers->inquiry, &peers->memory, &peers->members, peers->self.id,
+                        config->election_ms);
     peers->started_ms = clock_ms();
     enum status status = peers__peers_load(peers);
     if (status == STATUS_OK)
@@ -128,6 +131,7 @@ void peers_tend(struct peers *peers) {
     peers__found_tend(peers);
     peers__lost_tend(peers);
     peers__notes_retry(peers);
+    peers__notes_tend(peers);
     peers__vouchers_write(peers);
 }
 

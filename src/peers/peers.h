@@ -66,6 +66,8 @@ struct peers_handlers {
      * back or copied. From now on no Raft message is sent or accepted. `is_certain`: more than one
      * member says so, or all of them do. */
     void (*on_rolled_back)(void *context, const char *accuser, bool is_certain);
+    /* A member knows that this data directory is a copy, and the process must end. `is_running`: the original still runs; otherwise it has acknowledged more entries than this log holds. */
+    void (*on_copy)(void *context, const char *witness, bool is_running);
 };
 
 struct peers_config {
@@ -78,6 +80,7 @@ struct peers_config {
     const struct peers_target *targets;  /* copied */
     size_t target_count;                 /* up to MEMBERS_MAX */
     struct raft_configuration members;   /* the newest in the log; count 0: none */
+    raft_index last_index;               /* of the log at this start */
     struct gossip_keys keys;             /* GOSSIP_KEY: nodes without it are refused */
     bool is_guarded;                     /* a key or TLS_NAME keeps strangers away */
     bool may_adopt_label;            /* CLUSTER is not set: may take a bootstrapped node's label */
@@ -215,6 +218,10 @@ size_t peers_told(const struct peers *peers, raft_id id, const struct node_findi
 void peers_describe(const struct peers *peers, raft_id id, struct node_member *member);
 /* The connected peers, up to `max`; returns how many. */
 size_t peers_connected(const struct peers *peers, raft_id *ids, size_t max);
+
+/* Call peers_tick() at peers_deadline_ms(), on clock_ms(); more often does no harm. */
+void peers_tick(struct peers *peers);
+uint64_t peers_deadline_ms(const struct peers *peers);
 
 /* Call at least once a second. Dials nodes that it has learnt of, follows changed addresses, and
  * retries notes that failed on a full disk. */

@@ -39,12 +39,14 @@ void peers_tell(struct peers *peers, const struct node_digest *digest) {
 
 /* The token is this node's clock at the time of the ping. A time in the future is no token of this
  * node. */
-static void take_pong(struct peers_peer *peer, uint64_t token) {
+static void take_pong(struct peers_link *link, uint64_t token) {
+    struct peers_peer *peer = link->peer;
     uint64_t now_us = clock_us();
     if (token > now_us)
         return;
     peer->trips_us[peer->trip_count++ % PEERS_TRIPS] = now_us - token;
     durations_add(&peer->trips, now_us - token);
+    peers__probe_answered(link, token);
 }
 
 static void take_digest(struct peers_peer *peer, struct bytes bytes) {
@@ -65,7 +67,7 @@ void peers__take_talk(struct peers_link *link, enum peers_note note, struct byte
     else if (note == PEERS_PING && !r.has_failed)
         peers__link_note_u64(link, PEERS_PONG, token);
     else if (note == PEERS_PONG && !r.has_failed)
-        take_pong(link->peer, token);
+        take_pong(link, token);
 }
 
 /* ---- What is known --------------------------------------------------------------------------- */

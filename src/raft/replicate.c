@@ -2,7 +2,9 @@
 #include "raft/internal.h"
 
 struct raft_message raft__message(const struct raft *r, enum raft_message_kind kind, raft_id to) {
-    return (struct raft_message){.kind = kind, .from = r->self, .to = to, .term = r->hard.term};
+    raft_index held = least(r->status.commit_index, r->status.durable_index);
+    return (struct raft_message){
+        .kind = kind, .from = r->self, .to = to, .term = r->hard.term, .held_index = held};
 }
 
 void raft__send(struct raft *r, const struct raft_message *m) {

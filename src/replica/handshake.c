@@ -13,9 +13,13 @@ const char *handshake_state_text(enum handshake_state state) {
     case HANDSHAKE_WRONG_CLUSTER: return "the other side belongs to another cluster";
     case HANDSHAKE_WRONG_NODE: return "the address belongs to another node";
     case HANDSHAKE_UNPROVEN: return "the other side cannot prove its identity";
-    case HANDSHAKE_FOREIGN: return "the other side does not know this cluster's GOSSIP_KEY";
+    case HANDSHAKE_FOREIGN:
+        return "the other side does not know this cluster's GOSSIP_KEY or CLUSTER_KEY";
     case HANDSHAKE_ROLLED_BACK_PEER: return "the other side runs on an older copy of its disk";
     case HANDSHAKE_ROLLED_BACK_SELF: return "this node runs on an older copy of its disk";
+    case HANDSHAKE_COPY_PEER: return "the other side runs on a copy of a member's data directory";
+    case HANDSHAKE_COPY_SELF: return "this node runs on a copy of a member's data directory";
+    case HANDSHAKE_KNOWS_COPY: return "the other side has accepted a copy of this node";
     case HANDSHAKE_NO_ROOM: return "too many identities are in use";
     }
     return "unknown";
@@ -24,8 +28,16 @@ const char *handshake_state_text(enum handshake_state state) {
 void handshake_open(struct handshake *handshake, const struct handshake_self *self,
                     struct start_history *memory, raft_id peer, uint64_t challenge) {
     CHECK(self->id != 0 && self->current.counter != 0 && challenge != 0);
-    *handshake =
-        (struct handshake){.self = self, .memory = memory, .peer = peer, .challenge = challenge};
+    *handshake = (struct handshake){.self = self,
+                                    .memory = memory,
+                                    .peer = peer,
+                                    .challenge = challenge,
+                                    .objection = HANDSHAKE_OBJECTION_PENDING};
+    LIST_INSERT_HEAD(&memory->handshakes, handshake, link);
+}
+
+void handshake_close(struct handshake *handshake) {
+    LIST_REMOVE(handshake, link);
 }
 
 /* ---- What each side knows of the other ------------------------------------------------------- */
@@ -119,11 +131,14 @@ static bool has_blank(const struct handshake *handshake) {
 static enum handshake_state judge_start(const struct handshake *handshake) {
     struct handshake_pair newest = newest_of(handshake);
     const struct handshake_hello *heard = &handshake->heard;
-    if (newest.counter == 0 || handshake_pair_equal(heard->current, newest))
+    if (handshake_pair_equal(heard->current, newest))
         return HANDSHAKE_STORING;
+    /* If this node is the copy, the original looks rolled back to it: hear its objection first. */
     if (heard->current.counter <= newest.counter)
-        return HANDSHAKE_ROLLED_BACK_PEER;
-    if (PLANTED(gate_trusts_counter))
+        return handshake_awaits_objection(handshake) ? HANDSHAKE_HELLO : HANDSHAKE_ROLLED_BACK_PEER;
+    if (heard->is_asking)
+        return HANDSHAKE_HELLO;
+    if (newest.counter == 0 || PLANTED(gate_trusts_counter))
         return HANDSHAKE_STORING;
     if (heard->proof.counter != newest.counter)
         return HANDSHAKE_HELLO; /* not asked yet, or asked for an older one */
@@ -131,27 +146,89 @@ static enum handshake_state judge_start(const struct handshake *handshake) {
                                                       : HANDSHAKE_ROLLED_BACK_PEER;
 }
 
-/* The checks that do not depend on what this node remembers. An open handshake repeats them. */
 static enum handshake_state judge_names(const struct handshake *handshake) {
     const struct handshake_hello *heard = &handshake->heard;
     if (heard->from == handshake->self->id)
         return HANDSHAKE_SELF;
     if (heard->from != handshake->peer || (heard->to != 0 && heard->to != handshake->self->id))
         return HANDSHAKE_WRONG_NODE;
-    if (has_two_clusters(handshake))
-        return HANDSHAKE_WRONG_CLUSTER;
-    return was_rolled_back(handshake) ? HANDSHAKE_ROLLED_BACK_SELF : HANDSHAKE_HELLO;
+    return has_two_clusters(handshake) ? HANDSHAKE_WRONG_CLUSTER : HANDSHAKE_HELLO;
 }
 
-static enum handshake_state judge(const struct handshake *handshake) {
+/* ---- Copies ---------------------------------------------------------------------------------- */
+
+static bool has_open_connection(const struct handshake *handshake) {
+    const struct handshake *other;
+    LIST_FOREACH (other, &handshake->memory->handshakes, link)
+        if (other->peer == handshake->peer && other->state == HANDSHAKE_OPEN)
+            return true;
+    return false;
+}
+
+static enum handshake_objection find_objection(const struct handshake *handshake) {
+    const struct handshake_peer *peer = start_history_find(handshake->memory, handshake->peer);
+    const struct handshake_hello *heard = &handshake->heard;
+    if (!peer || has_blank(handshake) || heard->current.counter <= peer->newest.counter)
+        return HANDSHAKE_OBJECTION_NONE;
+    if (handshake->is_outlived)
+        return HANDSHAKE_OBJECTION_RUNNING;
+    if (has_open_connection(handshake) && !PLANTED(copy_displaces_running))
+        return HANDSHAKE_OBJECTION_PENDING;
+    bool is_stale = heard->objection != HANDSHAKE_OBJECTION_UNKNOWN &&
+                    heard->last_index < peer->held_index && !PLANTED(copy_displaces_longer);
+    return is_stale ? HANDSHAKE_OBJECTION_STALE : HANDSHAKE_OBJECTION_NONE;
+}
+
+static bool is_objection(uint64_t objection) {
+    return objection == HANDSHAKE_OBJECTION_RUNNING || objection == HANDSHAKE_OBJECTION_STALE;
+}
+
+/* An objection is about the start that the other side remembers. It counts only if this node
+ * descends from that start. */
+static bool is_objected_to(const struct handshake *handshake) {
+    return is_objection(handshake->heard.objection) && handshake->heard.remembered.counter != 0 &&
+           !was_rolled_back(handshake);
+}
+
+/* If another start of the peer has accepted this node's history, this node did not lose the start
+ * that it is accused of: a copy of it made that one. */
+static enum handshake_state judge_accusation(const struct handshake *handshake) {
+    const struct handshake_peer *peer = start_history_find(handshake->memory, handshake->peer);
+    bool is_contradicted = peer && peer->cleared_by.counter != 0 &&
+                           !handshake_pair_equal(peer->cleared_by, handshake->heard.current);
+    return is_contradicted && !PLANTED(copy_is_believed) ? HANDSHAKE_KNOWS_COPY
+                                                         : HANDSHAKE_ROLLED_BACK_SELF;
+}
+
+/* An open handshake repeats these checks, except that of the peer's start. */
+static enum handshake_state judge(struct handshake *handshake) {
     enum handshake_state state = judge_names(handshake);
-    if (handshake_state_is_refusal(state))
+    if (handshake_state_is_refusal(state) || !is_proven(handshake))
         return state;
-    if (!is_proven(handshake))
+    handshake->objection = find_objection(handshake);
+    if (is_objected_to(handshake))
+        return HANDSHAKE_COPY_SELF;
+    if (is_objection(handshake->objection))
+        return HANDSHAKE_COPY_PEER;
+    if (handshake->objection == HANDSHAKE_OBJECTION_PENDING)
         return HANDSHAKE_HELLO;
+    if (was_rolled_back(handshake))
+        return judge_accusation(handshake);
     if (handshake->state == HANDSHAKE_OPEN)
         return HANDSHAKE_OPEN;
     return has_blank(handshake) ? HANDSHAKE_BOOTSTRAP : judge_start(handshake);
+}
+
+bool handshake_awaits_objection(const struct handshake *handshake) {
+    return is_proven(handshake) && !handshake_state_is_refusal(handshake->state) &&
+           handshake->heard.objection == HANDSHAKE_OBJECTION_PENDING;
+}
+
+/* Only a start that this node does not doubt can clear it. */
+static bool is_cleared(const struct handshake *handshake) {
+    return !handshake_state_is_refusal(handshake->state) && !has_blank(handshake) &&
+           handshake->objection == HANDSHAKE_OBJECTION_NONE && is_addressed(handshake) &&
+           !handshake_awaits_objection(handshake);
 }
 
 /* ---- Remembering the peer's start ------------------------------------------------------------ */
@@ -181,6 +258,9 @@ static void settle(struct handshake *handshake) {
     handshake->state = judge(handshake);
     if (handshake->state == HANDSHAKE_STORING)
         handshake->state = take_note(handshake);
+    handshake->is_cleared = is_cleared(handshake);
+    if (handshake->is_cleared)
+        start_history_cleared(handshake->memory, handshake->peer, handshake->heard.current);
     if (handshake_state_is_refusal(handshake->state))
         handshake->memory->refused_connections_total++;
 }
@@ -204,24 +284,30 @@ void handshake_receive(struct handshake *handshake, const struct handshake_hello
     settle(handshake);
 }
 
-void handshake_noted(struct handshake *handshake) {
+void handshake_review(struct handshake *handshake) {
     bool is_under_way =
         handshake->state == HANDSHAKE_HELLO || handshake->state == HANDSHAKE_STORING;
     if (handshake->has_heard && is_under_way)
         settle(handshake);
 }
 
+void handshake_outlived(struct handshake *handshake) {
+    CHECK(handshake->has_probed);
+    handshake->is_outlived = true;
+    handshake_review(handshake);
+}
+
 /* ---- Output ---------------------------------------------------------------------------------- */
 
-_Static_assert(sizeof(struct handshake_hello) == 12 * sizeof(uint64_t), "compared as memory");
+_Static_assert(sizeof(struct handshake_hello) == 15 * sizeof(uint64_t), "compared as memory");
 
 /* The pair that the other side asked for. Once it remembers this start it asks no more, and the
  * last answer stays. */
 static struct handshake_pair proof_of(const struct handshake *handshake) {
     if (remembers_us(handshake))
         return handshake->said.proof;
-    bool is_asked =
-        is_proven(handshake) && is_addressed(handshake) && handshake->heard.remembered.counter != 0;
+    bool is_asked = is_proven(handshake) && is_addressed(handshake) &&
+                    handshake->heard.remembered.counter != 0 && !handshake->memory->is_asking;
     return is_asked ? own_start(handshake, handshake->heard.remembered.counter)
                     : (struct handshake_pair){0};
 }
@@ -233,8 +319,10 @@ bool handshake_take_hello(struct handshake *handshake, struct handshake_hello *r
                                     .current = handshake->self->current,
                                     .remembered = durable_of(handshake),
                                     .challenge = handshake->challenge,
-                                    .answer =
-                                        handshake->has_heard ? handshake->heard.challenge : 0};
+                                    .answer = handshake->has_heard ? handshake->heard.challenge : 0,
+                                    .objection = handshake->objection,
+                                    .is_asking = handshake->memory->is_asking,
+                                    .last_index = handshake->self->last_index};
     hello.proof = proof_of(handshake);
     bool says_no = handshake_state_is_refusal(handshake->state) && !handshake->has_said_no;
     if (handshake->has_said && !says_no && memcmp(&hello, &handshake->said, sizeof hello) == 0)
@@ -256,13 +344,22 @@ bool handshake_take_note(struct handshake *handshake, raft_id *ret_id,
     return true;
 }
 
+bool handshake_take_probe(struct handshake *handshake) {
+    bool is_due = handshake->state == HANDSHAKE_HELLO && is_proven(handshake) &&
+                  handshake->objection == HANDSHAKE_OBJECTION_PENDING && !handshake->has_probed;
+    handshake->has_probed = handshake->has_probed || is_due;
+    return is_due;
+}
+
 bool handshake_lets_out(const struct handshake *handshake, raft_id to) {
     return handshake->state == HANDSHAKE_OPEN && to == handshake->peer;
 }
 
-bool handshake_lets_in(struct handshake *handshake, raft_id from, raft_id to) {
-    bool is_let_in =
-        handshake->state == HANDSHAKE_OPEN && from == handshake->peer && to == handshake->self->id;
+bool handshake_lets_in(struct handshake *handshake, const struct raft_message *message) {
+    bool is_let_in = handshake->state == HANDSHAKE_OPEN && message->from == handshake->peer &&
+                     message->to == handshake->self->id;
     handshake->memory->refused_messages_total += !is_let_in;
+    if (is_let_in)
+        start_history_held(handshake->memory, handshake->peer, message->held_index);
     return is_let_in;
 }

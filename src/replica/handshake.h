@@ -1,5 +1,6 @@
-/* The handshake of one connection to another node. It answers two questions: who is the other node,
- * and has it lost promises that it made, because its disk is an older copy?
+/* The handshake of one connection to another node. It answers three questions: who is the other
+ * node, has it lost promises that it made because its disk is an older copy, and is it a copy of a
+ * node that still runs?
  *
  * Pure: no clock, I/O, thread or memory of its own. Hellos of the other side go in. Hellos to send
  * and pairs to write come out. No Raft message passes in either direction until the handshake is
@@ -23,12 +24,28 @@
  * climbed since. The other side refuses it, and it must itself stay silent under this identity.
  * Pairs are no secrets. They tell one start from another, and the signature tells whose they are.
  *
+ * Copies. A copy of a running node's disk has the newest pair in its history, so it looks like a
+ * restart. A peer objects to a new start in two cases. The start before it responds to a ping that
+ * was sent after the new one's hello, so both run at once. Or the new start began with a shorter log
+ * than the committed entries that an earlier one reported to hold (raft_message.held_index). Neither
+ * can happen to a node that restarts on its own disk, at whatever address. While a connection to the
+ * earlier start is open, the new one waits until that connection responds or breaks.
+ *
+ * One peer may know what the others do not. So a node that starts first asks for objections, and no
+ * peer records its start until it stops asking (start_inquiry.h). A copy thus leaves no trace, and
+ * the original is still welcome everywhere. Meanwhile the node withholds the pair that it is asked
+ * for, which makes a peer of version 2.2 wait too.
+ *
+ * Copies of several members may accept each other, and then remember starts that the originals never
+ * had. So a node judges a peer's start before it believes that peer. It does not believe an
+ * accusation if another start of the same peer has accepted its history.
+ *
  *      HELLO --> STORING --> OPEN
  *        |
  *        +-----> BOOTSTRAP         and from each of the four to a refusal
  *
- *      HELLO     the other side has not yet proven its identity, or has not yet shown the pair that
- *                this node remembers of it
+ *      HELLO     the other side has not yet proven its identity, has not yet shown the pair that
+ *                this node remembers of it, or may still turn out to be a copy
  *      STORING   it has. Its pair is being written here, or this node's pair over there
  *      OPEN      each side has the other's pair on its disk, and this side knows that
  *      BOOTSTRAP one of the two belongs to no cluster yet: only bootstrap messages may pass. Once
@@ -39,14 +56,20 @@
  *
  *      handshake_open(...)                  when the connection is up
  *      handshake_receive(handshake, &hello) for each hello that arrives
- *      handshake_noted(handshake)           after start_history_noted(), for every handshake
+ *      handshake_review(handshake)          for every handshake, after start_history_noted(), the
+ *                                           end of the inquiry, or handshake_close() of another
+ *      handshake_outlived(handshake)        when the probe has its response
  *      and after each of these calls:
  *          while (handshake_take_hello(handshake, &hello))
  *              sign and send it; there are a handful in all
  *          if (handshake_take_note(handshake, &id, &pair))
  *              write the pair with the log writer. It replaces an older pair of that identity that
  *              is still unwritten. When it is durable, call start_history_noted()
- *          look at handshake->state; on HANDSHAKE_ROLLED_BACK_SELF call start_history_accuse()
+ *          if (handshake_take_probe(handshake))
+ *              ping the same peer on its open connections
+ *          look at handshake->state; on HANDSHAKE_ROLLED_BACK_SELF call start_history_accuse(),
+ *          and on HANDSHAKE_COPY_SELF end the process if the peer is a member
+ *      handshake_close(handshake)           when the connection is down
  *
  * Why this is enough. Say node B ran with the pair p, and then its disk went back to a time before
  * p. B has forgotten the votes and acknowledgements that it gave with p. But no peer accepted any
@@ -71,9 +94,9 @@
  * of reach for the whole wait. One lost disk and f unreachable nodes are more failures than 2f + 1
  * voters tolerate.
  *
- * A disk that goes back within one start, to an image taken after p was written, still shows p.
- * Such a copy is not noticed. Take copies only of a stopped node, or restore them with a new
- * identity.
+ * A disk that goes back within one start, to an image taken after p was written, still shows p. It
+ * is noticed only by a peer that has an objection and can be reached during the inquiry. Otherwise it
+ * passes for a move, and the original is refused if it returns.
  *
  * What may be forgotten. Members are remembered for as long as they are members. Of the others,
  * those not heard of for the longest time make room (address_book.c). A node that is no member has
@@ -102,6 +125,9 @@ enum handshake_state {
     HANDSHAKE_FOREIGN,          /* refused: it does not know the GOSSIP_KEY of this cluster */
     HANDSHAKE_ROLLED_BACK_PEER, /* refused: the other side cannot show the start remembered of it */
     HANDSHAKE_ROLLED_BACK_SELF, /* refused: this node cannot: start_history_accuse() */
+    HANDSHAKE_COPY_PEER,        /* refused: this node objects to the other side's start */
+    HANDSHAKE_COPY_SELF,        /* refused: the other side objects; heard.objection says why */
+    HANDSHAKE_KNOWS_COPY,       /* refused: the other side has accepted a copy of this node */
     HANDSHAKE_NO_ROOM,          /* refused: HANDSHAKE_PEERS_MAX identities are in use */
 };
 
@@ -117,6 +143,7 @@ struct handshake_self {
     raft_id id;
     uint64_t cluster_id;           /* 0: it belongs to no cluster yet */
     struct handshake_pair current; /* of this start, synced */
+    raft_index last_index;         /* of its log at this start */
     /* The nonce of this start or an earlier one (store_log_start_nonce); false: no such start. */
     bool (*find_start)(void *context, uint64_t counter, uint64_t *ret_nonce);
     void *context;
@@ -128,6 +155,15 @@ enum handshake_seal {
     HANDSHAKE_SEAL_RIGHT,   /* the sender signed it, and knows the GOSSIP_KEY if there is one */
     HANDSHAKE_SEAL_WRONG,   /* the signature is not the sender's */
     HANDSHAKE_SEAL_FOREIGN, /* the sender signed it without the GOSSIP_KEY */
+};
+
+/* What the sender of a hello holds against the receiver's start. The numbers are on the wire. */
+enum handshake_objection {
+    HANDSHAKE_OBJECTION_UNKNOWN = 0, /* the sender is older than version 2.3 */
+    HANDSHAKE_OBJECTION_PENDING = 1, /* it does not know yet */
+    HANDSHAKE_OBJECTION_NONE = 2,
+    HANDSHAKE_OBJECTION_RUNNING = 3, /* an earlier start of the receiver still runs */
+    HANDSHAKE_OBJECTION_STALE = 4,   /* an earlier start of the receiver held more entries */
 };
 
 struct handshake_hello {
@@ -142,9 +178,13 @@ struct handshake_hello {
     uint64_t challenge; /* the sender's for this connection; not 0 */
     uint64_t answer;    /* the other side's; 0: not heard yet, so not signed */
     uint64_t seal;      /* enum handshake_seal, filled in by the receiver */
+    uint64_t objection; /* enum handshake_objection; if UNKNOWN, the next two are 0 */
+    uint64_t is_asking; /* the sender's inquiry is not over: its start must not be recorded yet */
+    raft_index last_index; /* of the sender's log at its start */
 };
 
 struct handshake {
+    LIST_ENTRY(handshake) link; /* in memory->handshakes */
     const struct handshake_self *self;
     struct start_history *memory;
     enum handshake_state state;
@@ -152,23 +192,35 @@ struct handshake {
     uint64_t challenge; /* that the other side has to answer */
     bool has_heard;
     bool has_said;
-    bool has_said_no;             /* a hello was sent after the refusal */
-    bool wants_note;              /* handshake_take_note() has a pair to give */
-    struct handshake_hello heard; /* the newest */
-    struct handshake_hello said;  /* the last one sent */
+    bool has_said_no; /* a hello was sent after the refusal */
+    bool wants_note;  /* handshake_take_note() has a pair to give */
+    bool has_probed;  /* handshake_take_probe() has returned true */
+    bool is_outlived; /* the peer's earlier start has responded to the probe */
+    bool is_cleared;  /* the other side accepts this node's history, and has no objection */
+    enum handshake_objection objection; /* of this node, to the other side's start */
+    struct handshake_hello heard;       /* the newest */
+    struct handshake_hello said;        /* the last one sent */
 };
 
 /* A connection is up. `peer` is the identity that was dialled; 0: any. `challenge` is random, for
- * this connection alone, and not 0. Borrows `self` and `memory` for as long as the handshake is
- * used. */
+ * this connection alone, and not 0. Borrows `self` and `memory` until handshake_close(); until then `handshake` must not move. */
 void handshake_open(struct handshake *handshake, const struct handshake_self *self,
                     struct start_history *memory, raft_id peer, uint64_t challenge);
+void handshake_close(struct handshake *handshake);
 
 /* A hello has arrived. Ignored after a refusal. */
 void handshake_receive(struct handshake *handshake, const struct handshake_hello *hello);
 
-/* A pair in `memory` has become durable. */
-void handshake_noted(struct handshake *handshake);
+/* Something in `memory` has changed: judge again. */
+void handshake_review(struct handshake *handshake);
+
+/* Whether to ping the peer's earlier start now; true once at most. handshake_outlived(): it has
+ * responded on an open connection, to a ping that was sent no earlier than that. */
+bool handshake_take_probe(struct handshake *handshake);
+void handshake_outlived(struct handshake *handshake);
+
+/* Whether the other side has proven its identity, and its objection is still to come. */
+bool handshake_awaits_objection(const struct handshake *handshake);
 
 /* Whether a hello is to be sent now, and which. There is one after a refusal too: it tells the
  * other side the reason. */
@@ -178,8 +230,8 @@ bool handshake_take_hello(struct handshake *handshake, struct handshake_hello *r
 bool handshake_take_note(struct handshake *handshake, raft_id *ret_id,
                          struct handshake_pair *ret_pair);
 
-/* Whether a Raft message may pass, in or out. Refused incoming messages are counted. */
-bool handshake_lets_in(struct handshake *handshake, raft_id from, raft_id to);
+/* Whether a Raft message may pass, in or out. Refused incoming messages are counted. Of the others, `memory` keeps the held index. */
+bool handshake_lets_in(struct handshake *handshake, const struct raft_message *message);
 bool handshake_lets_out(const struct handshake *handshake, raft_id to);
 
 #endif

@@ -64,6 +64,12 @@ void start_history_met(struct start_history *memory, raft_id id) {
         peer->has_met = true;
 }
 
+void start_history_held(struct start_history *memory, raft_id id, raft_index index) {
+    struct handshake_peer *peer = find(memory, id);
+    if (peer && index > peer->held_index)
+        peer->held_index = index;
+}
+
 /* ---- Quorums --------------------------------------------------------------------------------- */
 
 static bool has_met(const struct start_history *memory, raft_id id, raft_id self) {
@@ -140,4 +146,14 @@ enum handshake_verdict start_history_accuse(struct start_history *memory,
         memory->accusers[memory->accuser_count++] = id;
     bool are_all = configuration->count > 0 && memory->accuser_count >= others;
     return memory->accuser_count == max || are_all ? HANDSHAKE_CONVICTED : HANDSHAKE_ACCUSED;
+}
+
+/* A peer does not change its mind, so an accusation in its name came from a copy of it. */
+void start_history_cleared(struct start_history *memory, raft_id id, struct handshake_pair start) {
+    struct handshake_peer *peer = find(memory, id);
+    if (peer)
+        peer->cleared_by = start;
+    for (size_t i = memory->accuser_count; i-- > 0;)
+        if (memory->accusers[i] == id)
+            memory->accusers[i] = memory->accusers[--memory->accuser_count];
 }

@@ -7,6 +7,8 @@
 
 #include "raft/raft.h"
 
+#include <bsd/sys/queue.h>
+
 /* Identities remembered: members, former members, and nodes that never became one. */
 #define HANDSHAKE_PEERS_MAX ((size_t)64)
 
@@ -27,15 +29,21 @@ struct handshake_pair {
 
 struct handshake_peer {
     raft_id id;
-    struct handshake_pair durable; /* synced in the log's store; counter 0: none */
-    struct handshake_pair newest;  /* the same, or a newer one that is being written */
-    bool has_met;                  /* it has this node's current start on its disk */
+    struct handshake_pair durable;    /* synced in the log's store; counter 0: none */
+    struct handshake_pair newest;     /* the same, or a newer one that is being written */
+    bool has_met;                     /* it has this node's current start on its disk */
+    struct handshake_pair cleared_by; /* its last start that accepted this node; counter 0: none */
+    raft_index held_index;            /* its log has held the committed entries up to here */
 };
+
+struct handshake;
 
 struct start_history {
     struct handshake_peer peers[HANDSHAKE_PEERS_MAX];
     size_t count;
-    bool may_speak; /* start_history_may_speak() has returned true */
+    LIST_HEAD(, handshake) handshakes; /* of all connections that are up */
+    bool is_asking;                    /* for objections to this node's start (start_inquiry.h) */
+    bool may_speak;                    /* start_history_may_speak() has returned true */
     raft_id accusers[2];
     size_t accuser_count;
     uint64_t refused_messages_total;
@@ -56,6 +64,9 @@ MUST_USE enum status start_history_load(struct start_history *memory, raft_id id
 /* A pair that a handshake wanted written (handshake_take_note) is durable. Then call
  * handshake_noted() for every handshake. A pair older than the durable one changes nothing. */
 void start_history_noted(struct start_history *memory, raft_id id, struct handshake_pair pair);
+
+/* A peer has reported this held index, now or according to the log's store. */
+void start_history_held(struct start_history *memory, raft_id id, raft_index index);
 
 /* This identity is gone for good. The caller deletes its pair from the log's store. */
 void start_history_forget(struct start_history *memory, raft_id id);
@@ -86,7 +97,7 @@ enum handshake_verdict {
 };
 
 /* Peer `id` has proven its identity and refuses this node with HANDSHAKE_ROLLED_BACK_SELF. A node
- * that knows no members yet believes any peer. An accusation holds until the process ends. A single
+ * that knows no members yet believes any peer. An accusation holds until another start of that peer accepts this node. A single
  * damaged member cannot make a node give up its data; and a node that a member refuses could not
  * form a quorum with it anyway. */
 enum handshake_verdict start_history_accuse(struct start_history *memory,
@@ -98,9 +109,10 @@ static inline bool start_history_is_accused(const struct start_history *memory) 
 }
 
 /* For handshake.c. `expect`: this pair of a peer is being written. `met`: the peer has this node's
- * start on its disk. */
+ * start on its disk. `cleared`: this start of the peer has no objection and no accusation. */
 MUST_USE enum status start_history_expect(struct start_history *memory, raft_id id,
                                           struct handshake_pair pair);
 void start_history_met(struct start_history *memory, raft_id id);
+void start_history_cleared(struct start_history *memory, raft_id id, struct handshake_pair start);
 
 #endif

@@ -35,7 +35,8 @@ endfunction()
 
 phalanx_planted_tests(phalanx-sim script/script unit/raft/raft_lease unit/raft/raft_grant
   unit/raft/raft_replicate unit/raft/raft_election unit/raft/raft_quorum unit/raft/raft_read
-  unit/raft/raft_recv_append unit/raft/raft_commit unit/replica/handshake
+  unit/raft/raft_recv_append unit/raft/raft_commit unit/replica/handshake unit/raft/raft
+  unit/replica/replica_reconfigure
   unit/replica/replica_requests unit/replica/replica_leases unit/replica/replica_read_lease
   unit/replica/replica_history unit/replica/replica_install unit/kv/txn unit/kv/auth unit/kv/lease
   unit/kv/compaction unit/kv/version paper/thesis sim/store unit/store/state_flush

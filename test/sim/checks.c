@@ -44,6 +44,14 @@ void sim_check_hard(struct sim *sim, struct sim_node *node, const struct raft_ha
         sim_check_kept(sim->checks, node, hard);
 }
 
+void sim_check_start(struct sim *sim, const struct sim_node *node) {
+    raft_index commit_index = raft_status(node->replica->raft)->commit_index;
+    if (commit_index < node->disk.written_commit_index)
+        sim_fail(sim, "node %zu starts at %llu, and has shown %llu", node->number,
+                 (unsigned long long)commit_index,
+                 (unsigned long long)node->disk.written_commit_index);
+}
+
 void sim_check_send(struct sim *sim, struct sim_node *node, const struct raft_message *message) {
     if (!sim->options.is_blind)
         sim_check_promise(sim->checks, node, message);
@@ -82,6 +90,8 @@ void sim_check_step(struct sim *sim, struct sim_node *node) {
         sim_check_stall(checks, node);
     if (sim_node_leads(node) && !sim->options.is_blind)
         sim_check_complete(checks, node);
+    if (sim_node_leads(node) && !sim->options.is_blind)
+        sim_check_caught_up(checks, node);
     if (checks->acked_index != 0)
         sim_check_acked(checks, node);
 }

@@ -6,6 +6,7 @@
 #include "kv/kv.h"
 #include "sim/history.h"
 #include "sim/table.h"
+#include "sim/weather.h"
 
 struct sim;
 struct sim_node;
@@ -25,6 +26,9 @@ void sim_check_truncated(struct sim *sim, struct sim_node *node, raft_index from
 /* A node goes on from a peer's snapshot. */
 void sim_check_installed(struct sim *sim, struct sim_node *node,
                          const struct replica_install *install);
+
+/* It has started, and must know the commit index that its disk has recorded. */
+void sim_check_start(struct sim *sim, const struct sim_node *node);
 
 /* It is about to write a term and a vote. */
 void sim_check_hard(struct sim *sim, struct sim_node *node, const struct raft_hard_state *hard);
@@ -52,6 +56,14 @@ struct sim_commit {
     raft_term seen_term; /* of the node that applied it: it was committed in this term or before */
 };
 
+/* A leader's commit index at a moment on its clock, and at the moment before that one. */
+struct sim_pace {
+    raft_term term;
+    uint64_t at_ms;
+    raft_index commit_index;
+    raft_index due_index;
+};
+
 struct sim_checks {
     struct sim *sim;
     struct sim_table leaders;   /* by term */
@@ -63,6 +75,7 @@ struct sim_checks {
     raft_index acked_index; /* the last one in this step whose client was told; 0: none */
     raft_index acked_most;
     const struct sim_node *acked_by;
+    struct sim_pace paces[SIM_NODES_MAX];
 };
 
 /* check_leader.c: "at most one leader can be elected in a given term" (thesis 3.4). */
@@ -70,6 +83,9 @@ void sim_check_one_leader(struct sim_checks *checks, const struct sim_node *node
 
 /* check_stall.c: no write waits longer for a member with a read lease than is promised. */
 void sim_check_stall(struct sim_checks *checks, const struct sim_node *leader);
+
+/* check_caught_up.c: a member that counts as caught up is not far behind in time. */
+void sim_check_caught_up(struct sim_checks *checks, const struct sim_node *node);
 
 /* check_match.c: "if two logs contain an entry with the same index and term, then the logs are
  * identical in all entries up through the given index" (3.5). */

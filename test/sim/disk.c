@@ -224,6 +224,8 @@ static void give_back(void *context, struct replica_batch *batch, enum status st
     struct sim_disk *disk = context;
     if (status == STATUS_OK)
         write_batch(disk, &batch->log);
+    if (status == STATUS_OK && batch->log.entry_count > 0)
+        disk->synced_commit_index = disk->commit_index;
     batch->status = status;
     batch->has_room = !disk->is_full;
     batch->free_bytes = disk->is_full ? 0 : disk->sim->weather.free_bytes;
@@ -304,6 +306,19 @@ static enum status write_log(struct sim_disk *disk) {
     return status;
 }
 
+static void publish_commit(struct sim_disk *disk) {
+    sim_store_publish_commit(&disk->store);
+    if (disk->commit_index >= disk->first_index) /* otherwise the state has it */
+        disk->written_commit_index = disk->commit_index;
+}
+
+void sim_disk_commit(struct sim_disk *disk, raft_index index) {
+    disk->commit_index = index;
+    store_log_commit(disk->store.log, index);
+    if (!disk->is_writing && !disk->is_hung)
+        publish_commit(disk);
+}
+
 static void log_written(void *context, void *data, uint64_t tag) {
     struct sim_disk *disk = context;
     (void)data;
@@ -315,6 +330,7 @@ static void log_written(void *context, void *data, uint64_t tag) {
         end_process(disk, status);
         return;
     }
+    publish_commit(disk);
     if (!give_back_notes(disk))
         return;
     if (disk->room) {
@@ -622,6 +638,8 @@ static void end_writes(struct sim_disk *disk) {
  * loss of power. */
 static void lose_power(struct sim_disk *disk) {
     uint64_t chance = sim_random_below(&disk->random, 5);
+    if (chance <= 2)
+        disk->written_commit_index = disk->synced_commit_index;
     if (chance < 2)
         sim_files_lose_power(&disk->store.files, SIM_LOSES_SOME);
     else if (chance == 2)
@@ -643,6 +661,7 @@ void sim_disk_crash(struct sim_disk *disk) {
     disk->snapshot = NULL;
     sim_disk_forget_old(disk);
     disk->life++;
+    disk->commit_index = 0;
     disk->batch_count = 0;
     disk->group_count = 0;
     disk->cut = NULL;

@@ -64,13 +64,16 @@ struct sim_disk {
     uint64_t nonces[SIM_STARTS_MAX]; /* of the starts, from 1 */
     struct sim_note notes[SIM_NOTES_MAX];
     size_t note_count;
+    raft_index synced_commit_index;  /* the next start must know as much, */
+    raft_index written_commit_index; /* and this, unless the power fails */
     struct memory_base *base;
     struct memory_base *old_base; /* replaced, but the replica still looks at it; or NULL */
 
     /* The log writer. */
     struct replica_batch *batches[BATCHES_IN_FLIGHT_MAX]; /* in the order of submission */
     size_t batch_count;
-    size_t group_count; /* of them, being written */
+    size_t group_count;      /* of them, being written */
+    raft_index commit_index; /* to be recorded */
     struct replica_cut *cut;
     struct replica_room *room;
     struct sim_note asked_notes[SIM_NOTES_MAX]; /* to be written */
@@ -105,6 +108,7 @@ void sim_disk_crash(struct sim_disk *disk);
 /* What the replica asks for; each comes back through sim_node_post(). */
 void sim_disk_submit(struct sim_disk *disk, struct replica_batch *batch);
 void sim_disk_cut(struct sim_disk *disk, struct replica_cut *cut);
+void sim_disk_commit(struct sim_disk *disk, raft_index index); /* does not come back */
 void sim_disk_flush(struct sim_disk *disk, struct replica_flush *flush);
 void sim_disk_check_room(struct sim_disk *disk, struct replica_room *room);
 
@@ -121,6 +125,9 @@ void sim_disk_note_start(struct sim_disk *disk, struct handshake_pair start);
 bool sim_disk_find_start(const struct sim_disk *disk, uint64_t counter, uint64_t *ret_nonce);
 bool sim_disk_has_noted(const struct sim_disk *disk, raft_id id, struct handshake_pair pair);
 void sim_disk_write_note(struct sim_disk *disk, const struct sim_note *note);
+
+/* `memory` forgets a start of `id` that the disk was never asked to write. */
+void sim_disk_recall_note(const struct sim_disk *disk, raft_id id, struct start_history *memory);
 
 /* state.c: write a part of a flush; the process is killed in one; what a start finds. */
 MUST_USE enum status sim_disk_write_flush(struct sim_disk *disk, struct replica_flush *flush);

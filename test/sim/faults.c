@@ -74,7 +74,7 @@ static const char *kind_name(enum sim_fault_kind kind) {
         "crash", "blink",     "blackout",  "pause",     "isolate",   "split",       "partial",
         "loss",  "late",      "slow disk", "hung disk", "full disk", "broken disk", "rot",
         "wipe",  "roll back", "loop",      "clock",     "configure", "transfer",    "rules",
-        "night", "usurp",     "ambush",    "exile",     "echo",      "glut",
+        "night", "clone",     "usurp",     "ambush",    "exile",     "echo",        "glut",
     };
     _Static_assert(sizeof names / sizeof names[0] == SIM_FAULT_KINDS, "a name for each kind");
     return names[kind];
@@ -271,6 +271,7 @@ static void begin(struct sim *sim, struct sim_fault *fault) {
         return;
     case SIM_WIPE: wipe(sim, fault->mark = victim(sim, pick)); return;
     case SIM_ROLL_BACK: copy_disk(sim, fault->mark = victim(sim, pick)); return;
+    case SIM_CLONE: sim_copies_take(sim, fault); return;
     case SIM_CLOCK: change_clock(sim, fault); return;
     case SIM_CONFIGURE:
         if (sim_leader(sim))
@@ -324,6 +325,7 @@ static void end(struct sim *sim, struct sim_fault *fault) {
     case SIM_EXILE:
     case SIM_ECHO:
     case SIM_GLUT: sim_plot_end(sim, fault); return;
+    case SIM_CLONE: sim_copies_remove(sim, fault->mark); return;
     case SIM_ROLL_BACK: roll_back(sim, fault->mark); return;
     case SIM_ROT:
     case SIM_WIPE:
@@ -390,6 +392,7 @@ void sim_faults_heal(struct sim_faults *faults) {
     struct sim *sim = faults->sim;
     sim_network_heal(&sim->network);
     sim->plot = (struct sim_plot){0};
+    sim_copies_remove(sim, UINT64_MAX);
     for (size_t i = 0; i < sim->weather.node_count; i++)
         heal_node(&sim->nodes[i]);
 }

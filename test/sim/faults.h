@@ -35,6 +35,7 @@ enum sim_fault_kind {
     SIM_TRANSFER,    /* an order: another leader */
     SIM_RULES,       /* an order: other rules for reads */
     SIM_NIGHT,       /* all links are cut, and before they are mended hours pass on all clocks */
+    SIM_CLONE,       /* copies of some running nodes start beside them (copies.h) */
     /* Plots (plots.h): */
     SIM_USURP,  /* a transfer, of whose success the old leader does not hear */
     SIM_AMBUSH, /* a leader is cut off from one node while the others restart over and over */

@@ -102,13 +102,25 @@ static int reopen(int fd) {
     return open(path, O_RDWR | O_CLOEXEC);
 }
 
+/* A file that is never synced would otherwise take a descriptor for each write. */
+static bool is_remembered(ino_t file, size_t len, uint64_t offset) {
+    const struct sim_extent *extent;
+    TAILQ_FOREACH (extent, &used->unsynced, link)
+        if (extent->file == file && extent->offset == offset && extent->len == len &&
+            !extent->is_dropped)
+            return true;
+    return false;
+}
+
 /* Before so many bytes are written over. */
 static void remember(int fd, size_t len, uint64_t offset) {
+    ino_t file = file_of(fd);
+    if (is_remembered(file, len, offset))
+        return;
     size_t old_len = used_len(fd, len, offset);
     struct sim_extent *extent = malloc(sizeof *extent + old_len);
     CHECK(extent);
-    *extent =
-        (struct sim_extent){.file = file_of(fd), .offset = offset, .len = len, .old_len = old_len};
+    *extent = (struct sim_extent){.file = file, .offset = offset, .len = len, .old_len = old_len};
     const struct sim_extent *last = TAILQ_LAST(&used->unsynced, sim_extents);
     extent->fd = last && last->file == extent->file ? dup(last->fd) : reopen(fd);
     CHECK(extent->fd >= 0);

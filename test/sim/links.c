@@ -24,7 +24,55 @@ static struct sim_end *end_of(struct sim *sim, size_t self, size_t other) {
     return &link_of(sim, self, other)->ends[self > other];
 }
 
+/* Two parties, and the number of their connection, as the tag of an event. */
+static uint64_t tag_of(struct sim *sim, size_t self, size_t other) {
+    return self + (other + link_of(sim, self, other)->number * SIM_PARTIES_MAX) * SIM_PARTIES_MAX;
+}
+
+/* False: that connection is over. */
+static bool read_tag(struct sim *sim, uint64_t tag, size_t *ret_self, size_t *ret_other) {
+    *ret_self = tag % SIM_PARTIES_MAX;
+    *ret_other = tag / SIM_PARTIES_MAX % SIM_PARTIES_MAX;
+    return tag == tag_of(sim, *ret_self, *ret_other);
+}
+
 static void settle(struct sim *sim, size_t self, size_t other);
+
+/* ---- Parties --------------------------------------------------------------------------------- */
+
+static bool is_copy(size_t party) {
+    return party >= SIM_NODES_MAX;
+}
+
+static size_t place_of(size_t party) {
+    return party % SIM_NODES_MAX;
+}
+
+static struct sim_party *party_of(struct sim *sim, size_t party) {
+    return is_copy(party) ? &sim->copies[place_of(party)].party : &sim->nodes[party].party;
+}
+
+static bool is_running(const struct sim *sim, size_t party) {
+    return is_copy(party) ? sim->copies[place_of(party)].is_running
+                          : sim->nodes[party].replica != NULL;
+}
+
+static bool is_paused(const struct sim *sim, size_t party) {
+    return !is_copy(party) && sim->nodes[party].pauses > 0;
+}
+
+static bool is_linked(struct sim *sim, size_t a, size_t b) {
+    return a != b && link_of(sim, a, b)->is_up;
+}
+
+void sim_party_start(struct sim_party *party, const struct sim_disk *disk,
+                     const struct raft_configuration *members, uint64_t election_ms) {
+    start_history_init(&party->memory);
+    for (size_t i = 0; i < disk->note_count; i++)
+        CHECK(start_history_load(&party->memory, disk->notes[i].id, disk->notes[i].pair) ==
+              STATUS_OK);
+    start_inquiry_begin(&party->inquiry, &party->memory, members, party->self.id, election_ms);
+}
 
 /* ---- Hellos ---------------------------------------------------------------------------------- */
 
@@ -33,14 +81,15 @@ static void take_hellos(struct sim *sim, size_t self, size_t other);
 
 static void look_again(void *context, void *data, uint64_t tag) {
     struct sim *sim = context;
-    size_t self = tag % SIM_NODES_MAX, other = tag / SIM_NODES_MAX;
+    size_t self, other;
     (void)data;
+    (void)read_tag(sim, tag, &self, &other); /* the wait outlasts its connection */
     end_of(sim, self, other)->is_waiting = false;
     take_hellos(sim, self, other);
 }
 
 static bool must_wait(struct sim *sim, size_t self, size_t other) {
-    return sim->nodes[self].pauses > 0 || sim->network.cuts[other][self] > 0;
+    return is_paused(sim, self) || sim->network.cuts[place_of(other)][place_of(self)] > 0;
 }
 
 static void wait(struct sim *sim, size_t self, size_t other) {
@@ -48,7 +97,7 @@ static void wait(struct sim *sim, size_t self, size_t other) {
     if (end->is_waiting)
         return;
     end->is_waiting = true;
-    sim_plan(sim, RETRY_US, look_again, sim, NULL, self + other * SIM_NODES_MAX);
+    sim_plan(sim, RETRY_US, look_again, sim, NULL, tag_of(sim, self, other));
 }
 
 static void take_hellos(struct sim *sim, size_t self, size_t other) {
@@ -91,88 +140,198 @@ static void send(struct sim *sim, size_t from, size_t to, const struct handshake
                               .from = from,
                               .to = to,
                               .hello = *hello};
-    uint64_t at_us = sim->now_us + sim_network_way_us(&sim->network, from, to) +
-                     sim->network.extra_delay_us[from][to];
+    uint64_t at_us = sim->now_us + sim_network_way_us(&sim->network, place_of(from), place_of(to)) +
+                     sim->network.extra_delay_us[place_of(from)][place_of(to)];
     if (at_us < end->arrival_us)
         at_us = end->arrival_us;
     end->arrival_us = at_us;
     sim_plan_owned(sim, at_us - sim->now_us, arrive, sim, flight, 0);
 }
 
+/* ---- Reviews and probes ---------------------------------------------------------------------- */
+
+static void review(struct sim *sim, size_t self) {
+    for (size_t other = 0; other < SIM_PARTIES_MAX; other++) {
+        if (!is_linked(sim, self, other))
+            continue;
+        handshake_review(&end_of(sim, self, other)->handshake);
+        settle(sim, self, other);
+    }
+}
+
+static bool inquiry_ends(struct sim *sim, size_t self) {
+    struct start_inquiry *inquiry = &party_of(sim, self)->inquiry;
+    if (is_copy(self))
+        return start_inquiry_ends(inquiry, &sim->copies[place_of(self)].members,
+                                  sim->now_us / 1000);
+    const struct sim_node *node = &sim->nodes[self];
+    return start_inquiry_ends(inquiry, raft_configuration(node->replica->raft),
+                              sim_node_clock_ms(node));
+}
+
+static void plan_review(struct sim *sim, size_t self, uint64_t delay_us);
+
+static void review_now(void *context, void *data, uint64_t self) {
+    struct sim *sim = context;
+    (void)data;
+    sim->links.is_reviewing[self] = false;
+    if (!is_running(sim, self))
+        return;
+    if (is_paused(sim, self)) {
+        plan_review(sim, self, RETRY_US);
+        return;
+    }
+    (void)inquiry_ends(sim, self); /* the review follows either way */
+    review(sim, self);
+    if (start_inquiry_deadline_ms(&party_of(sim, self)->inquiry) != UINT64_MAX)
+        plan_review(sim, self, RETRY_US);
+}
+
+static void plan_review(struct sim *sim, size_t self, uint64_t delay_us) {
+    if (!sim->links.is_reviewing[self])
+        sim_plan(sim, delay_us, review_now, sim, NULL, self);
+    sim->links.is_reviewing[self] = true;
+}
+
+static void inquire(struct sim *sim, size_t self) {
+    if (inquiry_ends(sim, self))
+        review(sim, self);
+    else if (start_inquiry_deadline_ms(&party_of(sim, self)->inquiry) != UINT64_MAX)
+        plan_review(sim, self, RETRY_US);
+}
+
+/* The ping is repeated until the earlier start responds or its connection is over. */
+static void probe(void *context, void *data, uint64_t tag) {
+    struct sim *sim = context;
+    size_t self, other;
+    (void)data;
+    if (!read_tag(sim, tag, &self, &other))
+        return;
+    struct handshake *handshake = &end_of(sim, self, other)->handshake;
+    size_t earlier = (other + SIM_NODES_MAX) % SIM_PARTIES_MAX;
+    if (!is_linked(sim, self, earlier) ||
+        !handshake_lets_out(&end_of(sim, self, earlier)->handshake, handshake->peer))
+        return;
+    if (must_wait(sim, self, earlier) || must_wait(sim, earlier, self)) {
+        sim_plan(sim, RETRY_US, probe, sim, NULL, tag);
+        return;
+    }
+    handshake_outlived(handshake);
+    settle(sim, self, other);
+}
+
 /* ---- What handshakes say --------------------------------------------------------------------- */
 
-/* Only a node that was rolled back may be refused; that it was, it must learn itself, from a
- * member. Whoever is silent for good is lost. */
-static void heed(struct sim *sim, size_t self, size_t other) {
-    enum handshake_state state = end_of(sim, self, other)->handshake.state;
-    struct sim_node *node = &sim->nodes[self];
-    if (!handshake_state_is_refusal(state))
-        return;
-    sim_trace(sim, "node %zu refuses node %zu: %s", self, other, handshake_state_text(state));
-    bool is_right = (state == HANDSHAKE_ROLLED_BACK_SELF && node->is_rolled_back) ||
-                    (state == HANDSHAKE_ROLLED_BACK_PEER && sim->nodes[other].is_rolled_back);
-    if (!is_right)
-        sim_fail(sim, "node %zu refuses node %zu: %s", self, other, handshake_state_text(state));
+/* Between nodes, only one that was rolled back may be refused; that it was, it must learn itself,
+ * from a member. Whoever is silent for good is lost. */
+static void heed_between_nodes(struct sim_node *node, const struct sim_node *other,
+                               enum handshake_state state) {
+    struct sim *sim = node->sim;
+    bool blames_self = state == HANDSHAKE_ROLLED_BACK_SELF || state == HANDSHAKE_COPY_SELF ||
+                       state == HANDSHAKE_KNOWS_COPY;
+    bool blames_other = state == HANDSHAKE_ROLLED_BACK_PEER || state == HANDSHAKE_COPY_PEER;
+    if (!(blames_self && node->is_rolled_back) && !(blames_other && other->is_rolled_back))
+        sim_fail(sim, "node %zu refuses node %zu: %s", node->number, other->number,
+                 handshake_state_text(state));
     if (state == HANDSHAKE_ROLLED_BACK_SELF &&
-        start_history_accuse(&node->memory, raft_configuration(node->replica->raft), node->id,
-                             sim->nodes[other].id) != HANDSHAKE_UNJUDGED)
+        start_history_accuse(&node->party.memory, raft_configuration(node->replica->raft), node->id,
+                             other->id) != HANDSHAKE_UNJUDGED)
         sim_lose(sim, node);
 }
 
+static void heed(struct sim *sim, size_t self, size_t other) {
+    const struct handshake *handshake = &end_of(sim, self, other)->handshake;
+    sim_trace(sim, "party %zu refuses party %zu: %s", self, other,
+              handshake_state_text(handshake->state));
+    if (is_copy(self))
+        sim_copy_refuses(sim, place_of(self), handshake);
+    else if (is_copy(other))
+        sim_copy_is_refused(&sim->nodes[self], place_of(other), handshake);
+    else
+        heed_between_nodes(&sim->nodes[self], &sim->nodes[other], handshake->state);
+}
+
+/* A copy's disk takes no time. A node does not record a copy: see copies.h. */
+static void note(struct sim *sim, size_t self, size_t other, raft_id id,
+                 struct handshake_pair pair) {
+    if (is_copy(self)) {
+        start_history_noted(&party_of(sim, self)->memory, id, pair);
+        plan_review(sim, self, 0);
+    } else if (is_copy(other)) {
+        sim_disk_recall_note(&sim->nodes[self].disk, id, &party_of(sim, self)->memory);
+        sim_copy_is_accepted(&sim->nodes[self], place_of(other));
+    } else {
+        sim_disk_note(&sim->nodes[self].disk, id, pair);
+    }
+}
+
 static void settle(struct sim *sim, size_t self, size_t other) {
-    struct handshake *handshake = &end_of(sim, self, other)->handshake;
+    struct sim_end *end = end_of(sim, self, other);
+    struct handshake *handshake = &end->handshake;
     struct handshake_hello hello;
     struct handshake_pair pair;
     raft_id id;
     while (handshake_take_hello(handshake, &hello))
         send(sim, self, other, &hello);
+    if (is_copy(other) && !is_copy(self) && handshake->is_cleared)
+        sim->copies[place_of(other)].cleared |= 1u << self;
+    if (handshake_take_probe(handshake))
+        sim_plan(sim, 2 * sim_network_way_us(&sim->network, place_of(self), place_of(other)), probe,
+                 sim, NULL, tag_of(sim, self, other));
     if (handshake_take_note(handshake, &id, &pair))
-        sim_disk_note(&sim->nodes[self].disk, id, pair);
-    heed(sim, self, other);
+        note(sim, self, other, id, pair);
+    if (handshake_state_is_refusal(handshake->state) && !end->is_refused) {
+        end->is_refused = true;
+        heed(sim, self, other);
+    }
+    if (is_running(sim, self))
+        inquire(sim, self);
 }
 
 void sim_links_noted(struct sim_node *node, raft_id id, struct handshake_pair pair) {
-    struct sim *sim = node->sim;
-    start_history_noted(&node->memory, id, pair);
-    for (size_t other = 0; other < sim->weather.node_count && node->replica; other++) {
-        if (other == node->number || !link_of(sim, node->number, other)->is_up)
-            continue;
-        handshake_noted(&end_of(sim, node->number, other)->handshake);
-        settle(sim, node->number, other);
-    }
+    start_history_noted(&node->party.memory, id, pair);
+    review(node->sim, node->number);
 }
 
 /* ---- Up and down ----------------------------------------------------------------------------- */
 
 static void open_end(struct sim *sim, size_t self, size_t other, raft_id peer) {
     struct sim_end *end = end_of(sim, self, other);
+    struct sim_party *party = party_of(sim, self);
     bool is_waiting = end->is_waiting;
     *end = (struct sim_end){.is_waiting = is_waiting};
-    uint64_t challenge = (link_of(sim, self, other)->number + 1) * SIM_NODES_MAX + self;
-    handshake_open(&end->handshake, &sim->nodes[self].self, &sim->nodes[self].memory, peer,
-                   challenge);
+    handshake_open(&end->handshake, &party->self, &party->memory, peer, tag_of(sim, self, other));
 }
 
 /* Who dials knows whom it means, or only where it lives. */
 static void connect(void *context, void *data, uint64_t tag) {
     struct sim *sim = context;
-    size_t a = tag % SIM_NODES_MAX, b = tag / SIM_NODES_MAX % SIM_NODES_MAX;
-    struct sim_link *link = link_of(sim, a, b);
+    size_t a, b;
     (void)data;
-    if (link->number != tag / (SIM_NODES_MAX * SIM_NODES_MAX) || !sim->nodes[a].replica ||
-        !sim->nodes[b].replica)
+    if (!read_tag(sim, tag, &a, &b) || !is_running(sim, a) || !is_running(sim, b))
         return;
-    link->is_up = true;
-    open_end(sim, a, b, sim_random_percent(&sim->network.random, 50) ? sim->nodes[b].id : 0);
+    link_of(sim, a, b)->is_up = true;
+    open_end(sim, a, b,
+             sim_random_percent(&sim->network.random, 50) ? party_of(sim, b)->self.id : 0);
     open_end(sim, b, a, 0);
     settle(sim, a, b);
-    settle(sim, b, a);
+    if (is_linked(sim, a, b))
+        settle(sim, b, a);
 }
 
+/* A copy may find the nodes long after it has found the other copies. */
 static void dial(struct sim *sim, size_t a, size_t b) {
-    uint64_t number = link_of(sim, a, b)->number;
-    sim_plan(sim, 2 * sim_network_way_us(&sim->network, a, b), connect, sim, NULL,
-             a + (b + number * SIM_NODES_MAX) * SIM_NODES_MAX);
+    uint64_t delay_us = 2 * sim_network_way_us(&sim->network, place_of(a), place_of(b));
+    if (is_copy(a) != is_copy(b) && sim_random_percent(&sim->network.random, 50))
+        delay_us += sim_random_below(&sim->network.random, 1000 * sim->weather.election_ms);
+    sim_plan(sim, delay_us, connect, sim, NULL, tag_of(sim, a, b));
+}
+
+static void close_end(struct sim *sim, size_t self, size_t other) {
+    handshake_close(&end_of(sim, self, other)->handshake);
+    plan_review(sim, self, 0);
+    if (!is_copy(self) && !is_copy(other))
+        sim_node_lose(&sim->nodes[self], sim->nodes[other].id);
 }
 
 static void hang_up(struct sim *sim, size_t a, size_t b) {
@@ -182,8 +341,8 @@ static void hang_up(struct sim *sim, size_t a, size_t b) {
     link->number++;
     if (!was_up)
         return;
-    sim_node_lose(&sim->nodes[a], sim->nodes[b].id);
-    sim_node_lose(&sim->nodes[b], sim->nodes[a].id);
+    close_end(sim, a, b);
+    close_end(sim, b, a);
 }
 
 void sim_links_break(struct sim *sim, size_t a, size_t b) {
@@ -191,17 +350,16 @@ void sim_links_break(struct sim *sim, size_t a, size_t b) {
     dial(sim, a, b);
 }
 
-void sim_links_up(struct sim_node *node) {
-    struct sim *sim = node->sim;
-    for (size_t other = 0; other < sim->weather.node_count; other++)
-        if (other != node->number)
-            sim_links_break(sim, node->number, other);
+void sim_links_up(struct sim *sim, size_t party) {
+    for (size_t other = 0; other < SIM_PARTIES_MAX; other++)
+        if (place_of(other) != place_of(party) && is_running(sim, other))
+            sim_links_break(sim, party, other);
 }
 
-void sim_links_down(struct sim_node *node) {
-    for (size_t other = 0; other < node->sim->weather.node_count; other++)
-        if (other != node->number)
-            hang_up(node->sim, node->number, other);
+void sim_links_down(struct sim *sim, size_t party) {
+    for (size_t other = 0; other < SIM_PARTIES_MAX; other++)
+        if (other != party)
+            hang_up(sim, party, other);
 }
 
 /* ---- Messages -------------------------------------------------------------------------------- */
@@ -227,10 +385,11 @@ bool sim_links_let_in(struct sim_node *node, const struct sim_message *message) 
     bool is_noted = sim_disk_has_noted(&node->disk, raft->from, message->start);
     if (!link->is_up || link->number != message->link_number)
         return is_noted && raft->to == node->id && !node->is_rolled_back;
-    bool is_let_in =
-        handshake_lets_in(&end_of(node->sim, node->number, other)->handshake, raft->from, raft->to);
+    bool is_let_in = handshake_lets_in(&end_of(node->sim, node->number, other)->handshake, raft);
     if (is_let_in && !is_noted && !node->sim->options.is_blind)
         sim_fail(node->sim, "node %zu lets node %zu in before its disk holds that start",
                  node->number, other);
+    if (is_let_in)
+        node->shown[other] = (struct sim_shown){.id = raft->from, .held_index = raft->held_index};
     return is_let_in;
 }

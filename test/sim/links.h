@@ -1,16 +1,21 @@
-/* The connections between nodes, one for each two, and the handshakes at their ends
+/* The connections between parties, which are nodes and their copies, one for each two, and the handshakes at their ends
  * (replica/handshake.h). Hellos keep their order and are not lost: they wait while a link is cut or
  * a process is frozen. What follows a handshake goes over the network as it is, late, twice or
  * never. */
 #ifndef PHALANX_SIM_LINKS_H
 #define PHALANX_SIM_LINKS_H
 
-#include "replica/handshake.h"
+#include "sim/copies.h"
 #include "sim/weather.h"
 
 struct sim;
+struct sim_disk;
 struct sim_node;
 struct sim_message;
+
+/* A node's number is that of its party. A copy shares the original's place in the network. */
+#define SIM_PARTIES_MAX (2 * SIM_NODES_MAX)
+#define SIM_COPY_OF(number) (SIM_NODES_MAX + (number))
 
 #define SIM_HELLOS_MAX ((size_t)32)
 
@@ -21,6 +26,7 @@ struct sim_end {
     size_t first;
     size_t count;
     uint64_t arrival_us; /* of the last hello on its way here */
+    bool is_refused;     /* and that was acted on */
     bool is_waiting;     /* to look again whether they can be taken */
 };
 
@@ -31,12 +37,18 @@ struct sim_link {
 };
 
 struct sim_links {
-    struct sim_link links[SIM_NODES_MAX][SIM_NODES_MAX]; /* from the lower to the higher number */
+    struct sim_link links[SIM_PARTIES_MAX]
+                         [SIM_PARTIES_MAX]; /* from the lower to the higher number */
+    bool is_reviewing[SIM_PARTIES_MAX];     /* a review of the party's handshakes is planned */
 };
 
-/* A node has started, and connects to all; has stopped. */
-void sim_links_up(struct sim_node *node);
-void sim_links_down(struct sim_node *node);
+/* A process begins with what `disk` remembers of the others. `party->self` is set. */
+void sim_party_start(struct sim_party *party, const struct sim_disk *disk,
+                     const struct raft_configuration *members, uint64_t election_ms);
+
+/* A party has started, and connects to all; has stopped. */
+void sim_links_up(struct sim *sim, size_t party);
+void sim_links_down(struct sim *sim, size_t party);
 
 /* Two nodes lose their connection, and connect again. */
 void sim_links_break(struct sim *sim, size_t a, size_t b);

@@ -36,6 +36,9 @@ struct totals {
     uint64_t losses[64]; /* of identities */
     uint64_t unnoticed[64];
     uint64_t torn[64];
+    uint64_t copies[64];
+    uint64_t stopped_copies[64];
+    uint64_t unnoticed_copies[64];
     uint64_t cpu_us[64];
 };
 
@@ -121,6 +124,9 @@ static void run_job(const struct settings *s, struct totals *totals, uint64_t jo
         totals->faults[job] += result.fault_count;
         totals->losses[job] += result.loss_count;
         totals->unnoticed[job] += result.unnoticed_count;
+        totals->copies[job] += result.copy_count;
+        totals->stopped_copies[job] += result.stopped_copy_count;
+        totals->unnoticed_copies[job] += result.unnoticed_copy_count;
         totals->torn[job] += result.is_torn;
         totals->cpu_us[job] = cpu_us();
         if (!result.has_failed)
@@ -154,6 +160,7 @@ static bool sum_up(const struct settings *s, const struct totals *totals) {
     uint64_t runs = 0, failures = 0, elapsed_us = 0, ops = 0, installs = 0, used_us = 0,
              first = UINT64_MAX;
     uint64_t faults = 0, losses = 0, unnoticed = 0, torn = 0, local_reads = 0;
+    uint64_t copies = 0, stopped_copies = 0, unnoticed_copies = 0;
     for (uint64_t job = 0; job < s->jobs; job++) {
         runs += totals->runs[job];
         failures += totals->failures[job];
@@ -165,6 +172,9 @@ static bool sum_up(const struct settings *s, const struct totals *totals) {
         local_reads += totals->local_reads[job];
         unnoticed += totals->unnoticed[job];
         torn += totals->torn[job];
+        copies += totals->copies[job];
+        stopped_copies += totals->stopped_copies[job];
+        unnoticed_copies += totals->unnoticed_copies[job];
         used_us += totals->cpu_us[job];
         if (totals->first_failure[job] < first)
             first = totals->first_failure[job];
@@ -175,10 +185,11 @@ static bool sum_up(const struct settings *s, const struct totals *totals) {
     printf("; %.0f s of cluster time in %.1f s of CPU: %.0f times real time, %" PRIu64
            " operations, %" PRIu64 " reads under a read lease, %" PRIu64
            " snapshots installed, %" PRIu64 " faults, %" PRIu64 " identities lost, %" PRIu64
-           " of them rolled back unnoticed, %" PRIu64 " histories with a gap\n",
+           " of them rolled back unnoticed, %" PRIu64 " histories with a gap, %" PRIu64
+           " copies started, %" PRIu64 " stopped, %" PRIu64 " taken for a move\n",
            (double)elapsed_us / 1e6, (double)used_us / 1e6,
            (double)elapsed_us / (double)(used_us + 1), ops, local_reads, installs, faults, losses,
-           unnoticed, torn);
+           unnoticed, torn, copies, stopped_copies, unnoticed_copies);
     return failures == 0;
 }
 

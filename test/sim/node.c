@@ -108,10 +108,10 @@ void sim_node_resume(struct sim_node *node) {
 /* A node that was rolled back and met nobody who knows better, as long as it waited, is more than
  * is promised to be borne: it ends here. */
 static bool may_speak(struct sim_node *node) {
-    bool has_spoken = node->memory.may_speak;
+    bool has_spoken = node->party.memory.may_speak;
     bool may_speak =
-        start_history_may_speak(&node->memory, raft_configuration(node->replica->raft), node->id,
-                                local_ms(node) - node->started_ms, node->election_ms);
+        start_history_may_speak(&node->party.memory, raft_configuration(node->replica->raft),
+                                node->id, local_ms(node) - node->started_ms, node->election_ms);
     if (may_speak && !has_spoken && node->is_rolled_back && !PLANTED(gate_trusts_counter)) {
         node->sim->result.unnoticed_count++;
         longjmp(node->escape, 1);
@@ -130,7 +130,8 @@ static void port_send(void *context, const struct raft_message *message,
     sim_check_send(node->sim, node, message);
     sim_trace_message(node->sim, message, count);
     sim_network_send(&node->sim->network, message, entries, count,
-                     &(struct sim_stamp){.link_number = link_number, .start = node->self.current});
+                     &(struct sim_stamp){.link_number = link_number,
+                                         .start = node->party.self.current});
 }
 
 static void port_message_done(void *context, struct replica_message *message) {
@@ -154,6 +155,11 @@ static void port_log_submit(void *context, struct replica_batch *batch) {
 static void port_log_cut(void *context, struct replica_cut *cut) {
     struct sim_node *node = context;
     sim_disk_cut(&node->disk, cut);
+}
+
+static void port_log_commit(void *context, raft_index index) {
+    struct sim_node *node = context;
+    sim_disk_commit(&node->disk, index);
 }
 
 static enum status port_log_read(void *context, raft_index first, raft_index last,
@@ -357,6 +363,7 @@ static struct replica_config config_of(struct sim_node *node, const struct store
         .ports = {.log = {.context = node,
                           .submit = port_log_submit,
                           .cut = port_log_cut,
+                          .commit = port_log_commit,
                           .read = port_log_read},
                   .state = {.context = node,
                             .flush = port_state_flush,
@@ -406,17 +413,16 @@ static bool find_start(void *context, uint64_t counter, uint64_t *ret_nonce) {
     return store_log_start_nonce(node->disk.store.log, counter, ret_nonce) == STATUS_OK;
 }
 
-static void begin_start(struct sim_node *node, const struct kv_identity *identity) {
-    node->self = (struct handshake_self){.id = node->id,
-                                         .cluster_id = 1,
-                                         .current = {.counter = identity->start_counter,
-                                                     .nonce = identity->start_nonce},
-                                         .find_start = find_start,
-                                         .context = node};
-    start_history_init(&node->memory);
-    for (size_t i = 0; i < node->disk.note_count; i++)
-        CHECK(start_history_load(&node->memory, node->disk.notes[i].id, node->disk.notes[i].pair) ==
-              STATUS_OK);
+static void begin_start(struct sim_node *node, const struct store_log_summary *found) {
+    node->party.self = (struct handshake_self){.id = node->id,
+                                               .cluster_id = 1,
+                                               .current = {.counter = found->identity.start_counter,
+                                                           .nonce = found->identity.start_nonce},
+                                               .last_index = found->last_index,
+                                               .find_start = find_start,
+                                               .context = node};
+    sim_party_start(&node->party, &node->disk, &found->configuration, node->election_ms);
+    memset(node->shown, 0, sizeof node->shown);
     node->started_ms = local_ms(node);
 }
 
@@ -446,8 +452,9 @@ void sim_node_boot(struct sim_node *node) {
     node->seen_applied = config.machine.meta.applied_index;
     node->sim->result.partial_count += config.raft.applied_index > node->sim->checks->commit_count;
     node->has_met_rot = false;
-    begin_start(node, &found.identity);
-    sim_links_up(node);
+    sim_check_start(node->sim, node);
+    begin_start(node, &found);
+    sim_links_up(node->sim, node->number);
     wake_never(node);
     wake(node, 0);
     sim_watcher_start(&node->watcher);
@@ -489,7 +496,7 @@ static void drop_snapshots(struct sim_node *node) {
 void sim_node_crash(struct sim_node *node) {
     CHECK(node->replica);
     sim_trace(node->sim, "node %zu stops", node->number);
-    sim_links_down(node);
+    sim_links_down(node->sim, node->number);
     sim_watcher_stop(&node->watcher);
     sim_disk_crash(&node->disk);
     drop_events(node);

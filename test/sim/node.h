@@ -3,11 +3,12 @@
 #ifndef PHALANX_SIM_NODE_H
 #define PHALANX_SIM_NODE_H
 
-#include "replica/handshake.h"
 #include "replica/internal.h"
+#include "sim/copies.h"
 #include "sim/disk.h"
 #include "sim/transfer.h"
 #include "sim/watcher.h"
+#include "sim/weather.h"
 
 #include <bsd/sys/queue.h>
 #include <setjmp.h>
@@ -21,6 +22,12 @@ struct sim_change {
     LIST_ENTRY(sim_change) link;
 };
 LIST_HEAD(sim_changes, sim_change);
+
+/* The held index in a peer's last message. */
+struct sim_shown {
+    raft_id id;
+    raft_index held_index;
+};
 
 struct sim_node {
     struct sim *sim;
@@ -48,11 +55,11 @@ struct sim_node {
     bool has_met_rot;       /* its log was read where it is damaged */
     bool is_rolled_back;    /* its disk was set back to an earlier start */
     struct sim_disk *image; /* what it will be set back to; or NULL */
-    struct handshake_self self;
-    struct start_history memory;
-    uint64_t started_ms;  /* on its own clock */
-    uint64_t election_ms; /* its election timeout */
-    jmp_buf escape;       /* from a step that cannot go on */
+    struct sim_party party;
+    struct sim_shown shown[SIM_NODES_MAX]; /* by each other node, since this one's start */
+    uint64_t started_ms;                   /* on its own clock */
+    uint64_t election_ms;                  /* its election timeout */
+    jmp_buf escape;                        /* from a step that cannot go on */
 
     uint64_t wake_us; /* of the next step planned; UINT64_MAX: none */
     uint64_t wake_number;

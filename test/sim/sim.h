@@ -46,7 +46,10 @@ struct sim_result {
     size_t partial_count; /* starts with a partly applied entry that no node had finished */
     bool is_torn;      /* some revisions were never seen, and what came after them was not judged */
     size_t loss_count; /* of identities */
-    size_t unnoticed_count; /* of them, rolled back, and nobody could know */
+    size_t unnoticed_count;      /* of them, rolled back, and nobody could know */
+    size_t copy_count;           /* started beside their originals; of them, */
+    size_t stopped_copy_count;   /* stopped by an objection, */
+    size_t unnoticed_copy_count; /* or taken for a move */
     raft_index applied;
 };
 
@@ -60,6 +63,7 @@ struct sim {
     size_t store_count; /* made until now */
     struct sim_events events;
     struct sim_node nodes[SIM_NODES_MAX];
+    struct sim_copy copies[SIM_NODES_MAX]; /* by the number of the original */
     struct sim_network network;
     struct sim_links links;
     struct sim_snapshots all_snapshots; /* on their way */

@@ -93,6 +93,25 @@ static void a_sole_node_finishes_a_partly_applied_entry_after_a_crash(void **sta
     }
 }
 
+static void clone_only(struct sim_weather *weather) {
+    weather->fault_kinds = UINT64_C(1) << SIM_CLONE;
+    weather->fault_gap_us = 500000;
+    weather->storm_us = 5000000;
+}
+
+static void no_copy_passes_for_a_move_in_a_healthy_cluster(void **state) {
+    (void)state;
+    size_t stopped_count = 0;
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        struct sim_result result;
+        run_directed(seed, seed % 2 == 0 ? 3 : 5, clone_only, &result);
+        assert_int_equal(result.unnoticed_copy_count, 0);
+        assert_int_equal(result.loss_count, 0);
+        stopped_count += result.stopped_copy_count;
+    }
+    assert_true(stopped_count > 0);
+}
+
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(clusters_of_any_size_hold_their_promises),
@@ -101,6 +120,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(looking_on_changes_nothing),
         cmocka_unit_test(faults_can_be_left_out),
         cmocka_unit_test(a_sole_node_finishes_a_partly_applied_entry_after_a_crash),
+        cmocka_unit_test(no_copy_passes_for_a_move_in_a_healthy_cluster),
     };
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);

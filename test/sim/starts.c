@@ -54,3 +54,12 @@ void sim_disk_write_note(struct sim_disk *disk, const struct sim_note *note) {
     check(disk, place, note->pair);
     place->pair = note->pair;
 }
+
+void sim_disk_recall_note(const struct sim_disk *disk, raft_id id, struct start_history *memory) {
+    struct handshake_peer *peer =
+        (struct handshake_peer *)(uintptr_t)start_history_find(memory, id);
+    peer->newest = peer->durable;
+    for (size_t i = 0; i < disk->asked_note_count; i++)
+        if (disk->asked_notes[i].id == id)
+            peer->newest = disk->asked_notes[i].pair;
+}

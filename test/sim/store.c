@@ -199,6 +199,12 @@ enum status sim_store_write(struct sim_store *store, const struct kv_log_batch *
     return status;
 }
 
+void sim_store_publish_commit(struct sim_store *store) {
+    sim_files_use(&store->files);
+    store_log_commit_publish(store->log);
+    sim_files_use(NULL);
+}
+
 enum status sim_store_found(struct sim_store *store,
                             const struct raft_configuration *configuration) {
     uint8_t payload[RAFT_CONFIGURATION_BYTES_MAX];

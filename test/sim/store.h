@@ -41,6 +41,7 @@ const char *sim_store_problem(const struct sim_store *store);
 /* The functions of kv.h, on this store. */
 MUST_USE enum status sim_store_write(struct sim_store *store,
                                      const struct kv_log_batch *const *batches, size_t count);
+void sim_store_publish_commit(struct sim_store *store);
 MUST_USE enum status sim_store_found(struct sim_store *store,
                                      const struct raft_configuration *configuration);
 MUST_USE enum status sim_store_join(struct sim_store *store);

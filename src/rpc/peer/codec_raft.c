@@ -49,6 +49,9 @@ static void fill_hello(phalanx_v1_Hello *to, const struct rpc_hello *from, upb_A
     phalanx_v1_Hello_set_region(to, upb_StringView_FromString(from->region));
     phalanx_v1_Hello_set_is_blank(to, from->is_blank);
     phalanx_v1_Hello_set_takes_requests(to, true);
+    phalanx_v1_Hello_set_objection(to, (int32_t)from->objection);
+    phalanx_v1_Hello_set_is_asking(to, from->is_asking);
+    phalanx_v1_Hello_set_last_index(to, from->last_index);
     fill_proofs(to, from, arena);
     fill_refusal(to, from, arena);
 }
@@ -206,6 +209,7 @@ static phalanx_v1_RaftMessage *make_message(const struct raft_message *from,
     phalanx_v1_RaftMessage_set_from(message, from->from);
     phalanx_v1_RaftMessage_set_to(message, from->to);
     phalanx_v1_RaftMessage_set_term(message, from->term);
+    phalanx_v1_RaftMessage_set_held_index(message, from->held_index);
     fill_body(message, from, entries, count, arena);
     return message;
 }

@@ -98,6 +98,9 @@ static void take_proofs(const phalanx_v1_Hello *from, struct rpc_hello *hello) {
     hello->proof = rpc__start_of(phalanx_v1_Hello_proof(from));
     hello->challenge = phalanx_v1_Hello_challenge(from);
     hello->answer = phalanx_v1_Hello_answer(from);
+    hello->objection = (uint32_t)phalanx_v1_Hello_objection(from);
+    hello->is_asking = phalanx_v1_Hello_is_asking(from);
+    hello->last_index = phalanx_v1_Hello_last_index(from);
     hello->proof_of_sender = rpc__proof_of(phalanx_v1_Hello_proof_of_sender(from));
 }
 
@@ -287,7 +290,8 @@ static bool take_message(const phalanx_v1_RaftMessage *from, upb_Arena *arena,
     struct raft_message *m = &frame->message;
     *m = (struct raft_message){.from = phalanx_v1_RaftMessage_from(from),
                                .to = phalanx_v1_RaftMessage_to(from),
-                               .term = phalanx_v1_RaftMessage_term(from)};
+                               .term = phalanx_v1_RaftMessage_term(from),
+                               .held_index = phalanx_v1_RaftMessage_held_index(from)};
     if (!take_kind(from, &m->kind))
         return true;
     frame->kind = RPC__FRAME_MESSAGE;

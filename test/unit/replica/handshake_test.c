@@ -1,5 +1,6 @@
 /* The handshake between two nodes: who is the other one, and was it rolled back? */
 #include "replica/handshake.h"
+#include "replica/start_inquiry.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -98,9 +99,10 @@ static void open_side(struct side *side, struct node *node, raft_id peer) {
 }
 
 static struct connection *connect(struct node *a, raft_id dialled, struct node *b) {
-    static struct connection connections[2];
+    static struct connection connections[256];
     static size_t next;
-    struct connection *c = &connections[next++ % 2];
+    assert_true(next < sizeof connections / sizeof connections[0]);
+    struct connection *c = &connections[next++];
     open_side(&c->a, a, dialled);
     open_side(&c->b, b, 0);
     return c;
@@ -130,7 +132,7 @@ static bool write_side(struct side *side) {
         return false;
     side->has_note = false;
     write_note(side->node, side->note_id, side->note);
-    handshake_noted(&side->handshake);
+    handshake_review(&side->handshake);
     return true;
 }
 
@@ -146,16 +148,31 @@ static struct connection *meet(struct node *a, struct node *b) {
     return c;
 }
 
+static void hang_up(struct connection *c) {
+    handshake_close(&c->a.handshake);
+    handshake_close(&c->b.handshake);
+}
+
+/* The two meet, and their connection breaks. The result is only to be looked at. */
+static struct connection *visit(struct node *a, struct node *b) {
+    struct connection *c = meet(a, b);
+    hang_up(c);
+    return c;
+}
+
 static void assert_states(const struct connection *c, enum handshake_state a,
                           enum handshake_state b) {
     assert_string_equal(handshake_state_text(c->a.handshake.state), handshake_state_text(a));
     assert_string_equal(handshake_state_text(c->b.handshake.state), handshake_state_text(b));
 }
 
+static bool lets_in(struct side *side, raft_id from, raft_id to) {
+    return handshake_lets_in(&side->handshake, &(struct raft_message){.from = from, .to = to});
+}
+
 static bool passes(struct side *from, struct side *to) {
     raft_id sender = from->node->self.id, receiver = to->node->self.id;
-    return handshake_lets_out(&from->handshake, receiver) &&
-           handshake_lets_in(&to->handshake, sender, receiver);
+    return handshake_lets_out(&from->handshake, receiver) && lets_in(to, sender, receiver);
 }
 
 /* ---- Names ----------------------------------------------------------------------------------- */
@@ -212,11 +229,11 @@ static void counts_messages_of_and_for_others(void **state) {
     (void)state;
     struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER);
     struct connection *c = meet(&a, &b);
-    assert_false(handshake_lets_in(&c->a.handshake, 3, 1));
-    assert_false(handshake_lets_in(&c->a.handshake, 2, 3));
+    assert_false(lets_in(&c->a, 3, 1));
+    assert_false(lets_in(&c->a, 2, 3));
     assert_false(handshake_lets_out(&c->a.handshake, 3));
     assert_int_equal(a.memory.refused_messages_total, 2);
-    assert_true(handshake_lets_in(&c->a.handshake, 2, 1));
+    assert_true(lets_in(&c->a, 2, 1));
     assert_int_equal(a.memory.refused_messages_total, 2);
 }
 
@@ -248,6 +265,7 @@ static enum handshake_state state_after(struct node *a, const struct handshake_h
     receive(&side.handshake, *first);
     if (second)
         receive(&side.handshake, *second);
+    handshake_close(&side.handshake);
     return side.handshake.state;
 }
 
@@ -417,8 +435,8 @@ static void takes_one_note_for_two_connections(void **state) {
     talk(d);
     assert_true(write_side(&c->a) && write_side(&c->b));
     assert_false(write_side(&d->a) || write_side(&d->b));
-    handshake_noted(&d->a.handshake);
-    handshake_noted(&d->b.handshake);
+    handshake_review(&d->a.handshake);
+    handshake_review(&d->b.handshake);
     settle(c);
     settle(d);
     assert_states(c, HANDSHAKE_OPEN, HANDSHAKE_OPEN);
@@ -460,22 +478,22 @@ static void refuses_more_identities_than_it_can_remember(void **state) {
 static void opens_after_restarts_of_either(void **state) {
     (void)state;
     struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER);
-    (void)meet(&a, &b);
+    (void)visit(&a, &b);
     for (int i = 0; i < 5; i++) {
         start(&b);
-        struct connection *c = meet(&a, &b);
+        struct connection *c = visit(&a, &b);
         assert_states(c, HANDSHAKE_OPEN, HANDSHAKE_OPEN);
         assert_true(c->a.hellos <= HELLOS_MAX && c->b.hellos <= HELLOS_MAX);
         start(&a);
         start(&b);
-        assert_states(meet(&b, &a), HANDSHAKE_OPEN, HANDSHAKE_OPEN);
+        assert_states(visit(&b, &a), HANDSHAKE_OPEN, HANDSHAKE_OPEN);
     }
 }
 
 static void opens_after_restarts_while_the_other_was_away(void **state) {
     (void)state;
     struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER);
-    (void)meet(&a, &b);
+    (void)visit(&a, &b);
     for (int i = 0; i < 4; i++)
         start(&b);
     start(&a);
@@ -490,7 +508,7 @@ static void given_rolled_back(struct node *a, struct node *b) {
     *b = given_node(2, CLUSTER);
     struct disk image = b->disk;
     start(b);
-    (void)meet(a, b);
+    (void)visit(a, b);
     roll_back(b, &image);
 }
 
@@ -500,7 +518,7 @@ static void both_sides_know_of_a_rolled_back_node_with_a_lower_counter(void **st
     struct disk image = b.disk;
     start(&b);
     start(&b);
-    (void)meet(&a, &b);
+    (void)visit(&a, &b);
     roll_back(&b, &image);
     struct connection *c = meet(&a, &b);
     assert_states(c, HANDSHAKE_ROLLED_BACK_PEER, HANDSHAKE_ROLLED_BACK_SELF);
@@ -568,7 +586,7 @@ static void shows_what_is_not_yet_written_too(void **state) {
 static void asks_again_when_it_learns_of_a_later_start_meanwhile(void **state) {
     (void)state;
     struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER);
-    (void)meet(&a, &b);
+    (void)visit(&a, &b);
     start(&b);
     struct connection *earlier = connect(&a, 2, &b);
     assert_true(speak(&earlier->b, &earlier->a));
@@ -578,7 +596,8 @@ static void asks_again_when_it_learns_of_a_later_start_meanwhile(void **state) {
     talk(c);
     assert_int_equal(c->a.handshake.state, HANDSHAKE_HELLO); /* asked about the first start */
     assert_true(write_side(&earlier->a));
-    handshake_noted(&c->a.handshake);
+    handshake_close(&earlier->a.handshake);
+    handshake_review(&c->a.handshake);
     settle(c);
     assert_states(c, HANDSHAKE_OPEN, HANDSHAKE_OPEN);
 }
@@ -591,6 +610,7 @@ static void a_late_hello_of_an_earlier_life_harms_nothing(void **state) {
     assert_true(speak(&late->a, &late->b));
     assert_true(handshake_take_hello(&late->b.handshake, &hello));
     hello.seal = HANDSHAKE_SEAL_RIGHT;
+    hello.objection = HANDSHAKE_OBJECTION_NONE;
     start(&b);
     struct connection *c = meet(&a, &b);
     handshake_receive(&late->a.handshake, &hello);
@@ -608,7 +628,7 @@ static void an_open_gate_closes_once_the_peer_remembers_another_life(void **stat
     hello.remembered.nonce++;
     handshake_receive(&c->b.handshake, &hello);
     assert_int_equal(c->b.handshake.state, HANDSHAKE_ROLLED_BACK_SELF);
-    assert_false(handshake_lets_in(&c->b.handshake, 1, 2));
+    assert_false(lets_in(&c->b, 1, 2));
 }
 
 static void an_open_gate_takes_notes_of_others_calmly(void **state) {
@@ -617,7 +637,7 @@ static void an_open_gate_takes_notes_of_others_calmly(void **state) {
     struct connection *c = meet(&a, &b);
     start(&b);
     settle(connect(&a, 2, &b));
-    handshake_noted(&c->a.handshake);
+    handshake_review(&c->a.handshake);
     assert_int_equal(c->a.handshake.state, HANDSHAKE_OPEN); /* what is still on its way was meant */
 }
 
@@ -655,6 +675,160 @@ static void all_others_convict_a_node_of_a_small_cluster(void **state) {
     assert_int_equal(start_history_accuse(&memory, &nobody, 1, 7), HANDSHAKE_ACCUSED);
     assert_false(start_history_may_speak(&memory, &nobody, 1, 4000, 1000));
     assert_int_equal(start_history_accuse(&memory, &nobody, 1, 8), HANDSHAKE_CONVICTED);
+}
+
+/* ---- Copies ---------------------------------------------------------------------------------- */
+
+static void given_copy(struct node *copy, const struct node *original) {
+    *copy = (struct node){.self = original->self, .disk = original->disk};
+    start(copy);
+}
+
+static void respond_to_probe(struct side *side) {
+    assert_true(handshake_take_probe(&side->handshake));
+    handshake_outlived(&side->handshake);
+}
+
+static void a_copy_of_a_connected_member_is_refused_and_leaves_no_trace(void **state) {
+    (void)state;
+    struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER), copy;
+    struct connection *original = meet(&a, &b);
+    given_copy(&copy, &b);
+    struct connection *c = meet(&a, &copy);
+    assert_int_equal(c->a.handshake.state, HANDSHAKE_HELLO);
+    respond_to_probe(&c->a);
+    settle(c);
+    assert_states(c, HANDSHAKE_COPY_PEER, HANDSHAKE_COPY_SELF);
+    assert_int_equal(c->b.handshake.heard.objection, HANDSHAKE_OBJECTION_RUNNING);
+    assert_true(passes(&original->a, &original->b));
+    assert_states(meet(&a, &b), HANDSHAKE_OPEN, HANDSHAKE_OPEN);
+}
+
+static void a_restart_waits_until_the_dead_connection_breaks(void **state) {
+    (void)state;
+    struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER);
+    struct connection *dead = meet(&a, &b);
+    start(&b);
+    struct connection *c = meet(&a, &b);
+    assert_int_equal(c->a.handshake.state, HANDSHAKE_HELLO);
+    handshake_close(&dead->a.handshake);
+    handshake_review(&c->a.handshake);
+    settle(c);
+    assert_states(c, HANDSHAKE_OPEN, HANDSHAKE_OPEN);
+}
+
+/* `b` has told `a` that it holds the entries up to 100, and has stopped. */
+static void given_acknowledged(struct node *a, struct node *b) {
+    struct connection *c = meet(a, b);
+    struct raft_message message = {.from = b->self.id, .to = a->self.id, .held_index = 100};
+    assert_true(handshake_lets_in(&c->a.handshake, &message));
+    hang_up(c);
+}
+
+static void a_copy_that_lacks_acknowledged_entries_is_refused(void **state) {
+    (void)state;
+    struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER), copy;
+    given_acknowledged(&a, &b);
+    given_copy(&copy, &b);
+    copy.self.last_index = 99;
+    struct connection *c = visit(&a, &copy);
+    assert_states(c, HANDSHAKE_COPY_PEER, HANDSHAKE_COPY_SELF);
+    assert_int_equal(c->b.handshake.heard.objection, HANDSHAKE_OBJECTION_STALE);
+    start(&b);
+    b.self.last_index = 100;
+    assert_states(meet(&a, &b), HANDSHAKE_OPEN, HANDSHAKE_OPEN);
+}
+
+/* It tells no last index. */
+static void a_member_may_go_back_to_version_2_2(void **state) {
+    (void)state;
+    struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER);
+    given_acknowledged(&a, &b);
+    struct handshake_hello hello = hello_of_b(&a);
+    hello.proof = b.self.current;
+    hello.current.counter = 2;
+    assert_int_equal(state_after(&a, &hello, NULL), HANDSHAKE_STORING);
+}
+
+/* The copy of `a` remembers a start of `b` that only the copy of `b` had. */
+static void given_cloned(struct node *a, struct node *b, struct node *copy_of_a) {
+    static struct node copy_of_b;
+    given_copy(copy_of_a, a);
+    given_copy(&copy_of_b, b);
+    assert_states(visit(copy_of_a, &copy_of_b), HANDSHAKE_OPEN, HANDSHAKE_OPEN);
+}
+
+static void a_cloned_cluster_stops_when_it_meets_the_original(void **state) {
+    (void)state;
+    struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER), copy;
+    (void)meet(&a, &b);
+    given_cloned(&a, &b, &copy);
+    struct connection *c = meet(&b, &copy);
+    assert_states(c, HANDSHAKE_HELLO, HANDSHAKE_HELLO);
+    respond_to_probe(&c->a);
+    settle(c);
+    assert_states(c, HANDSHAKE_COPY_PEER, HANDSHAKE_COPY_SELF);
+}
+
+static void a_clone_is_not_believed_while_its_original_is_down(void **state) {
+    (void)state;
+    struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER), copy;
+    (void)visit(&a, &b);
+    given_cloned(&a, &b, &copy);
+    assert_states(meet(&b, &copy), HANDSHAKE_KNOWS_COPY, HANDSHAKE_ROLLED_BACK_PEER);
+}
+
+static void the_original_withdraws_the_accusation_of_its_clone(void **state) {
+    (void)state;
+    struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER), copy;
+    struct raft_configuration three = given_voters(3);
+    (void)visit(&a, &b);
+    given_cloned(&a, &b, &copy);
+    start(&b);
+    assert_int_equal(visit(&b, &copy)->a.handshake.state, HANDSHAKE_ROLLED_BACK_SELF);
+    assert_int_equal(start_history_accuse(&b.memory, &three, 2, 1), HANDSHAKE_ACCUSED);
+    assert_states(meet(&a, &b), HANDSHAKE_OPEN, HANDSHAKE_OPEN);
+    assert_false(start_history_is_accused(&b.memory));
+}
+
+/* Only `a` knows better, and it takes long to say so. */
+static void no_peer_records_a_start_while_a_member_may_object(void **state) {
+    (void)state;
+    struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER),
+                other = given_node(3, CLUSTER), copy;
+    struct raft_configuration three = given_voters(3);
+    struct start_inquiry inquiry;
+    (void)meet(&a, &b);
+    (void)visit(&other, &b);
+    given_copy(&copy, &b);
+    start_inquiry_begin(&inquiry, &copy.memory, &three, 2, 1000);
+    struct connection *c = meet(&other, &copy);
+    assert_int_equal(c->b.handshake.said.proof.counter, 0); /* which holds back version 2.2 */
+    assert_false(start_inquiry_ends(&inquiry, &three, 1));
+    (void)meet(&a, &copy);
+    assert_false(start_inquiry_ends(&inquiry, &three, 60000));
+    assert_int_equal(start_inquiry_deadline_ms(&inquiry), UINT64_MAX);
+    assert_true(handshake_pair_equal(start_history_find(&other.memory, 2)->newest, b.self.current));
+}
+
+static void the_inquiry_ends_at_once_with_all_members_and_later_without(void **state) {
+    (void)state;
+    for (size_t count = 2; count <= 3; count++) {
+        struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER);
+        struct raft_configuration members = given_voters(count);
+        struct start_inquiry inquiry;
+        (void)visit(&a, &b);
+        start(&b);
+        start_inquiry_begin(&inquiry, &b.memory, &members, 2, 1000);
+        assert_false(start_inquiry_ends(&inquiry, &members, 5000));
+        struct connection *c = meet(&a, &b);
+        assert_int_equal(start_inquiry_ends(&inquiry, &members, 5000), count == 2);
+        if (count == 3)
+            assert_true(
+                start_inquiry_ends(&inquiry, &members, start_inquiry_deadline_ms(&inquiry)));
+        settle(c);
+        assert_states(c, HANDSHAKE_OPEN, HANDSHAKE_OPEN);
+    }
 }
 
 /* ---- Quorums --------------------------------------------------------------------------------- */
@@ -801,6 +975,15 @@ int main(void) {
         cmocka_unit_test(a_late_hello_of_an_earlier_life_harms_nothing),
         cmocka_unit_test(an_open_gate_closes_once_the_peer_remembers_another_life),
         cmocka_unit_test(an_open_gate_takes_notes_of_others_calmly),
+        cmocka_unit_test(a_copy_of_a_connected_member_is_refused_and_leaves_no_trace),
+        cmocka_unit_test(a_restart_waits_until_the_dead_connection_breaks),
+        cmocka_unit_test(a_copy_that_lacks_acknowledged_entries_is_refused),
+        cmocka_unit_test(a_member_may_go_back_to_version_2_2),
+        cmocka_unit_test(a_cloned_cluster_stops_when_it_meets_the_original),
+        cmocka_unit_test(a_clone_is_not_believed_while_its_original_is_down),
+        cmocka_unit_test(the_original_withdraws_the_accusation_of_its_clone),
+        cmocka_unit_test(no_peer_records_a_start_while_a_member_may_object),
+        cmocka_unit_test(the_inquiry_ends_at_once_with_all_members_and_later_without),
         cmocka_unit_test(counts_the_voters_that_it_has_met),
         cmocka_unit_test(counts_both_halves_of_a_joint_configuration),
         cmocka_unit_test(has_met_everybody_when_there_is_nobody),

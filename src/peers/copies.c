@@ -1,0 +1,47 @@
+/* Copies of a member's data directory: the inquiry of this node's start, and the probe of another
+ * node's earlier start. replica/handshake.h has the rules. */
+#include "peers/internal.h"
+
+#include "os/clock.h"
+
+void peers_tick(struct peers *peers) {
+    if (start_inquiry_ends(&peers->inquiry, peers->newest, clock_ms()))
+        peers__links_pump(peers);
+}
+
+uint64_t peers_deadline_ms(const struct peers *peers) {
+    return start_inquiry_deadline_ms(&peers->inquiry);
+}
+
+void peers__take_objection(struct peers_link *link) {
+    const struct peers *peers = link->peers;
+    const struct peers_handlers *handlers = &peers->config.handlers;
+    bool is_running = link->handshake.heard.objection == HANDSHAKE_OBJECTION_RUNNING;
+    if (peers->newest->count == 0 || raft_configuration_find(peers->newest, link->handshake.peer))
+        handlers->on_copy(handlers->context, link->name, is_running);
+}
+
+/* If this ping is lost, one of the periodic pings does the same. */
+void peers__probe(struct peers_link *link) {
+    struct peers_link *earlier = peers__link_open(link->peers, link->handshake.peer);
+    link->probed_at_us = clock_us() + 1;
+    if (earlier)
+        peers__link_note_u64(earlier, PEERS_PING, link->probed_at_us);
+}
+
+void peers__probe_answered(struct peers_link *earlier, uint64_t sent_at_us) {
+    struct peers_link *link;
+    bool has_changed = false;
+    if (earlier->handshake.state != HANDSHAKE_OPEN)
+        return;
+    LIST_FOREACH (link, &earlier->peers->links, link) {
+        if (link->handshake.peer != earlier->handshake.peer || link->probed_at_us == 0 ||
+            sent_at_us < link->probed_at_us)
+            continue;
+        link->probed_at_us = 0;
+        handshake_outlived(&link->handshake);
+        has_changed = true;
+    }
+    if (has_changed)
+        peers__links_pump(earlier->peers);
+}

@@ -1,0 +1,102 @@
+"""A copy of a member's data directory never takes the original's place."""
+
+import shutil
+import socket
+
+from support import expect, main, test
+from support.client import insist
+from support.cluster import TIMINGS
+from support.story import wait_until
+
+EXIT_COPY = 11
+
+
+def copy_of(story, node, **settings):
+    """A server on a snapshot of a running node's volume, with its settings and other ports."""
+    directory = story.directory / f"copy-{len(story.servers)}"
+    node.pause()
+    shutil.copytree(node.data_dir, directory)
+    node.resume()
+    kept = {name: value for name, value in node.settings.items()
+            if name not in ("GRPC_ADDR", "ADVERTISE_ADDR")}
+    return story.server(directory, **{**kept, **settings})
+
+
+def expect_stopped(copy, reason):
+    expect(copy.exit_status(60) == EXIT_COPY, copy.log())
+    expect(reason in copy.log(), reason, "is not logged:", copy.log())
+
+
+def expect_serving(nodes, value):
+    """Each node takes a write, and none has been told that it is the copy."""
+    for node in nodes:
+        expect(node.is_running(), node.log())
+        insist(lambda node=node: node.client().put("key", value))
+        expect("level=error" not in node.log(), node.log())
+
+
+def restart_each(nodes):
+    """The peers must not have recorded a start of any copy."""
+    for node in nodes:
+        expect(node.terminate() == 0, node.log())
+        node.start()
+
+
+@test
+def copies_of_running_members_stop(story):
+    cluster = story.cluster(3).start()
+    for originals in ([cluster.leader()], list(cluster)):
+        copies = [copy_of(story, node) for node in originals]
+        for copy in copies:
+            copy.launch()
+        for copy in copies:
+            expect_stopped(copy, "a member that is still running")
+        expect_serving(cluster, b"beside copies")
+    restart_each(cluster)
+    expect_serving(cluster, b"after restarts")
+
+
+@test
+def an_older_copy_stops_and_the_original_moves(story):
+    cluster = story.cluster(3).start()
+    node = cluster.others(cluster.leader())[0]
+    copy = copy_of(story, node)
+    for _ in range(5):
+        expect_serving([node], b"after the copy")
+    node.kill()
+    expect_stopped(copy.launch(), "has acknowledged entries that it lacks")
+
+    moved = story.server(node.data_dir, **copy.settings).start()
+    expect_serving([moved, *cluster.others(node)], b"after the move")
+
+
+def free_udp_port():
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        probe.bind(("127.0.0.1", 0))
+        return probe.getsockname()[1]
+
+
+@test
+def a_cloned_cluster_stops_when_gossip_finds_the_original(story):
+    ports = [free_udp_port() for _ in range(6)]
+    seeds = ",".join(f"127.0.0.1:{port}" for port in ports)
+    nodes = [story.server(NODE_ID=f"n{number}", CLUSTER=f"copies-{ports[0]}", SEEDS=seeds,
+                          BIND_ADDR="127.0.0.1", BIND_PORT=ports[number], BOOTSTRAP_EXPECT=3,
+                          **TIMINGS).launch() for number in range(3)]
+    for node in nodes:
+        node.wait_until_ready(60)
+    expect_serving(nodes, b"before")
+    copies = [copy_of(story, node, BIND_PORT=port) for node, port in zip(nodes, ports[3:])]
+
+    for copy in copies:
+        copy.launch()
+    wait_until(lambda: not any(copy.is_running() for copy in copies), 60, "that the copies stop")
+    for copy in copies:
+        expect_stopped(copy, "copy")
+    expect_serving(nodes, b"beside copies")
+    restart_each(nodes[:1])
+    expect_serving(nodes, b"after a restart")
+
+
+if __name__ == "__main__":
+    main()
