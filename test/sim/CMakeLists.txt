@@ -23,7 +23,7 @@ function(phalanx_sim_program name library)
 endfunction()
 
 phalanx_sim_library(phalanx_sim)
-phalanx_link_rooms(phalanx_sim replica store kv raft ground)
+phalanx_link_rooms(phalanx_sim lifecycle bootstrap replica store kv raft ground)
 phalanx_sim_program(phalanx-sim phalanx_sim)
 
 # Its checkers, for histories that real clients recorded (test/integration/support/linear.py).
@@ -31,7 +31,8 @@ add_executable(phalanx-history history_main.c)
 target_link_libraries(phalanx-history PRIVATE phalanx_sim phalanx_flags)
 
 file(GLOB planted_sources CONFIGURE_DEPENDS
-  ${CMAKE_SOURCE_DIR}/src/raft/*.c ${CMAKE_SOURCE_DIR}/src/replica/*.c)
+  ${CMAKE_SOURCE_DIR}/src/raft/*.c ${CMAKE_SOURCE_DIR}/src/replica/*.c
+  ${CMAKE_SOURCE_DIR}/src/lifecycle/*.c ${CMAKE_SOURCE_DIR}/src/bootstrap/*.c)
 list(APPEND planted_sources ${CMAKE_SOURCE_DIR}/src/store/restart.c)
 phalanx_sim_library(phalanx_sim_planted)
 target_sources(phalanx_sim_planted PRIVATE ${planted_sources})
