@@ -48,7 +48,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 35
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -81,12 +81,16 @@ spec:
             - {name: ELECTION, value: "10"}
             - {name: HEARTBEAT, value: "2"}
           envFrom:
-            # GOSSIP_KEY and other secret settings.
+            # CLUSTER_KEY and other secret settings.
             - secretRef: {name: phalanx, optional: true}
           ports:
             - {name: grpc, containerPort: 9000}
             - {name: debug, containerPort: 8080}
             - {name: gossip, containerPort: 7946, protocol: UDP}
+          lifecycle:
+            # The service still sends new connections here until every kube-proxy has dropped the pod.
+            preStop:
+              exec: {command: [sleep, "5"]}
           startupProbe:
             httpGet: {path: /health, port: debug}
             periodSeconds: 2
