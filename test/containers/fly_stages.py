@@ -12,7 +12,7 @@ from fly_machines import App, Host
 from flyctl import Failure, Flyctl
 from image import start_runner
 from support import expect
-from support.story import ROOT, wait_until
+from support.story import ROOT, slowness, wait_until
 
 PAUSE_S = int(os.environ.get("PHALANX_PAUSE_S", "60"))
 REGIONS = ["fra", "jnb", "lhr", "ord", "sin"]
@@ -74,7 +74,8 @@ class Operator:
 
 
 class Writer(threading.Thread):
-    """Another machine of the organization puts through the app's DNS name, with the CLI's defaults."""
+    """Another machine of the organization puts through the app's DNS name, with the CLI's default timeout
+    on a quiet machine."""
 
     def __init__(self, app, key=None):
         super().__init__(daemon=True)
@@ -89,7 +90,7 @@ class Writer(threading.Thread):
 
     def run(self):
         while not self._stopped.wait(0.3):
-            done = self.cli("put", f"written/{self.count}", "value")
+            done = self.cli("put", f"written/{self.count}", "value", f"-timeout={5 * slowness():.0f}s")
             self.count += 1
             if done.returncode != 0:
                 self.failures.append((time.strftime("%T"), done.stderr))

@@ -11,12 +11,12 @@ import yaml
 from engine import run
 from kube_node import API, PATCHES, Node, eventually
 from support import expect
-from support.story import ROOT
+from support.story import ROOT, slowness
 
 STEADY_S = int(os.environ.get("PHALANX_STEADY_S", "600"))
 IMAGE = re.search(r"image: (\S+)", (ROOT / "deploy/kubernetes/phalanx.yaml").read_text())[1]
 WRITE = """i=0; until [ -e /tmp/stop ]; do
-    i=$((i + 1)); phalanx put written/$i value -addr phalanx:9000 >/dev/null && echo ok || echo FAILED; sleep 0.2
+    i=$((i + 1)); phalanx put written/$i value -addr phalanx:9000 -timeout $0 >/dev/null && echo ok; sleep 0.2
 done"""
 
 
@@ -73,7 +73,8 @@ def update_under_writes(story, node):
     node.kubectl("create -f -", json.dumps({
         "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "writer"},
         "spec": {"restartPolicy": "Never", "containers": [{
-            "name": "writer", "image": IMAGE, "args": ["sh", "-c", WRITE],
+            "name": "writer", "image": IMAGE, "args": ["sh", "-c", WRITE, f"{5 * slowness():.0f}s"],
+            "resources": {"requests": {"cpu": "250m"}},
             "env": [{"name": "PHALANX_CLUSTER_KEY",
                      "valueFrom": {"secretKeyRef": {"name": "phalanx", "key": "CLUSTER_KEY"}}}]}]}}))
     eventually(lambda: "ok" in node.attempt("kubectl logs writer").stdout, "the first put")

@@ -187,7 +187,7 @@ class OneClient:
         self.number = number
         self.chance = chance
         self.nodes = list(clients.cluster)
-        self.connections = {node.name: Client(node.address)
+        self.connections = {node.name: Client(node.address, *getattr(node, "tls", ()))
                             for node in self.nodes}
         self.client_id = chance.getrandbits(63) + 1
         self.sequence = 0
