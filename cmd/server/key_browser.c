@@ -116,7 +116,7 @@ static void log_failed_login(const struct debug_client *client, const struct aut
                                     .via = "dashboard",
                                     .reason = "invalid user, password or token",
                                     .is_refused = true,
-                                    .subjects = {auth_audit_login_name(login->caller.user)}});
+                                    .subjects = {auth_audit_failed_user(login->caller.user)}});
 }
 
 /* ---- What is there --------------------------------------------------------------------------- */

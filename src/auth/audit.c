@@ -26,7 +26,7 @@ static bool take_turn(uint64_t *ret_suppressed) {
     return has_turn;
 }
 
-struct auth_audit_subject auth_audit_login_name(struct bytes user) {
+struct auth_audit_subject auth_audit_failed_user(struct bytes user) {
     const uint8_t *colon = user.len > 0 ? memchr(user.data, ':', user.len) : NULL;
     return (struct auth_audit_subject){"user",
                                        colon ? bytes_of(user.data, (size_t)(colon - user.data) + 1)

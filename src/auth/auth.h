@@ -181,7 +181,7 @@ struct auth_audit {
  * rate-limited. */
 void auth_audit(const struct auth_audit *audit);
 
-/* The name in a failed login, without a password that may follow a colon by mistake. */
-struct auth_audit_subject auth_audit_login_name(struct bytes user);
+/* The user of a failed action, without a password that may follow a colon by mistake. */
+struct auth_audit_subject auth_audit_failed_user(struct bytes user);
 
 #endif

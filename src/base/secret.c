@@ -15,9 +15,13 @@
 
 /* Each of these returns the length of the secret at the start of `text`; 0: there is none. */
 
-/* Up to the quote that ends the value, as the last line may have been cut. */
+/* If its last line was cut off, up to the quote that ends the value. */
 static size_t pem_len(const char *text) {
-    return strncmp(text, "-----BEGIN", strlen("-----BEGIN")) == 0 ? strcspn(text, "\"") : 0;
+    if (strncmp(text, "-----BEGIN", strlen("-----BEGIN")) != 0)
+        return 0;
+    const char *last_line = strstr(text, "-----END");
+    const char *end = last_line ? strstr(last_line + strlen("-----END"), "-----") : NULL;
+    return end ? (size_t)(end - text) + strlen("-----") : strcspn(text, "\"");
 }
 
 /* NAME:PASSWORD, up to the last @ of a word. */

@@ -13,8 +13,8 @@ import urllib.request
 
 from support import Skip, expect, main, test
 from support.server import DIE_WITH_THE_TEST
-from support.shell import ERROR, OK, UNAVAILABLE, USAGE, Shell, run
-from support.story import CLI, SANITIZERS, SERVER, wait_until
+from support.shell import ERROR, OK, PRECONDITION, UNAVAILABLE, USAGE, Shell, run
+from support.story import CLI, SANITIZERS, SERVER, patient, wait_until
 from support.tls import Authority
 from support.users import web_token
 
@@ -61,7 +61,7 @@ def no_error_prints_a_secret(story):
         said.append(check_config(story, BACKUP_KEY_FILE=secret)[1])
         said.append(check_config(story, BACKUP_URL=f"file://{story.directory}/b", BACKUP_KEY_FILE=secret)[1])
         said.append(check_config(story, secret)[1])
-        said.append(check_config(story, "--etcd", "--key-file", secret)[1])
+        said.append(check_config(story, "--etcd", f"--key-file={secret}", f"--auth-token=jwt,{secret}", "--")[1])
         said.append(run("status", "-tls-ca", secret, "-tls-cert", secret, "-tls-key", secret)[2].decode())
         said.append(run("status", PHALANX_CLUSTER_KEY_FILE=secret)[2].decode())
         said.append(run(secret)[2].decode())
@@ -80,7 +80,7 @@ def no_error_prints_a_secret(story):
 def warns_of_near_misses_and_of_settings_without_effect(story):
     for name, meant in {"TLS_CERT_FILE": "TLS_CERT", "tls_ca": "TLS_CA", "CLUSTERKEY": "CLUSTER_KEY",
                         "PHALANX_CLUSTER_KEY": "CLUSTER_KEY", "GOSIP_KEY": "GOSSIP_KEY", "JWT_SECRET": "JWT_KEY",
-                        "ETCD_CERT_FILE": "TLS_CERT", "BACKUP_ULR": "BACKUP_URL"}.items():
+                        "ETCD_CERT_FILE": "TLS_CERT", "BACKUP_ULR": "BACKUP_URL", "TLS_ENABLED": "TLS_CERT"}.items():
         status, said = check_config(story, **{name: "hunter2"})
         expect(status == 0 and f"{name} is not a setting and is ignored; did you mean {meant}?" in said, name, said)
         expect("hunter2" not in said, said)
@@ -120,9 +120,9 @@ def https_is_never_plaintext(story):
     authority = Authority(story.directory, "ca")
     secure = story.server(**authority.issue("node", "IP:127.0.0.1").settings(TLS_CLIENT_AUTH="off")).launch()
     wait_until(secure.is_serving, 20, "its start")
-    words = ("status", "-addr", f"https://{secure.address}", "-timeout", "20s")
-    expect(run(*words)[0] == UNAVAILABLE, "the system does not trust this CA")
-    expect(run(*words, SSL_CERT_FILE=str(authority.ca))[0] == OK)
+    words = ("status", "-addr", f"https://{secure.address}", "-timeout")
+    expect(run(*words, "1s")[0] == UNAVAILABLE, "the system does not trust this CA")
+    expect(run(*words, "60s", SSL_CERT_FILE=str(authority.ca))[0] == OK)
 
 
 # ---- The audit log ------------------------------------------------------------------------------
@@ -153,6 +153,9 @@ def logs_who_changed_access_and_who_failed_to_log_in(story):
     expect_audit(node, action="RoleGrantPermission", role="painter", permission="read", key="paint/")
     sh.fails(ERROR, "user", "grant", "ann", "root", "-user", "ann:turpen:tine")
     expect_audit(node, action="UserGrantRole", result="refused", by="ann", user="ann", role="root")
+
+    sh.fails(PRECONDITION, "user", "delete", "ann:hunter3", *root)
+    expect_audit(node, action="UserDelete", result="refused", user="ann:")
 
     sh.fails(ERROR, "get", "k", "-user", "bob:hunter3")
     expect_audit(node, action="Authenticate", result="refused", via="grpc", user="bob")
@@ -245,7 +248,7 @@ def fails_over_among_the_addresses_of_one_name(story):
     for words in (["put", "k", "v"], ["get", "k"], ["snapshot", "save", snapshot]):
         done = subprocess.run(
             ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', hosts, CLI, *words,
-             "-addr", f"nodes.test:{port}", "-timeout", "20s", *certificate.flags()],
+             "-addr", f"nodes.test:{port}", "-timeout", f"{patient(2):.0f}s", *certificate.flags()],
             env={**os.environ, "RESOLV_HOST_CONF": configuration}, capture_output=True, check=False)
         expect((done.returncode, done.stderr) == (OK, b""), words, done)
     expect(json.loads(run("snapshot", "inspect", snapshot, "-o", "json")[1])["key_count"] == 1)

@@ -160,6 +160,20 @@ static void warn_of_mistakes(const struct settings_source *source, bool is_etcd,
     settings__warn_of_unused(&variables, s, stderr);
 }
 
+/* Its warnings quote values, as errors do. */
+static enum status parse_etcd(const struct settings_source *source, struct settings *ret_settings,
+                              enum settings_request *ret_request, char *ret_error) {
+    char text[OUTPUT_BYTES_MAX] = "";
+    FILE *warnings = fmemopen(text, sizeof text - 1, "w");
+    CHECK(warnings != NULL);
+    enum status status =
+        settings_parse_etcd(source, environ, warnings, ret_settings, ret_request, ret_error);
+    (void)fclose(warnings); /* what did not fit is left out */
+    secret_hide(text, sizeof text);
+    fputs(text, stderr);
+    return status;
+}
+
 /* A link of this name replaces etcd where there is no shell. */
 static bool is_named_etcd(const char *program) {
     const char *slash = strrchr(program, '/');
@@ -183,9 +197,8 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
     };
     enum settings_request request = SETTINGS_RUN;
     char error[SETTINGS_ERROR_BYTES_MAX];
-    enum status status =
-        is_etcd ? settings_parse_etcd(&source, environ, stderr, ret_settings, &request, error)
-                : settings_parse(&source, ret_settings, &request, error);
+    enum status status = is_etcd ? parse_etcd(&source, ret_settings, &request, error)
+                                 : settings_parse(&source, ret_settings, &request, error);
     bool has_settings = request == SETTINGS_RUN || request == SETTINGS_CHECK;
     if (status == STATUS_OK && has_settings)
         warn_of_mistakes(&source, is_etcd, ret_settings);

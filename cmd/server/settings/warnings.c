@@ -119,7 +119,9 @@ static enum setting_id find_meant(struct bytes name) {
     if (id != SETTING_COUNT)
         return bytes_equal(name, bytes_of_text(settings__table[id].name)) ? SETTING_COUNT : id;
     id = find(word, is_with_suffix);
-    return id != SETTING_COUNT ? id : find(word, is_typo);
+    id = id != SETTING_COUNT ? id : find(word, is_typo);
+    bool is_about_tls = strcmp(word, "TLS") == 0 || strncmp(word, "TLS_", strlen("TLS_")) == 0;
+    return id == SETTING_COUNT && is_about_tls ? SETTING_TLS_CERT : id;
 }
 
 /* Whether the setting is given, or for a key, its file. */

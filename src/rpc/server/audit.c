@@ -47,7 +47,8 @@ static void describe_users(const struct kv_auth_request *request, struct auth_au
     size_t kind = request->permission.kind;
     bool has_kind = request->change == KV_ROLE_GRANT && kind < sizeof kinds / sizeof kinds[0];
     const struct auth_audit_subject subjects[] = {
-        {"user", request->user},
+        audit->reason ? auth_audit_failed_user(request->user)
+                      : (struct auth_audit_subject){"user", request->user},
         {"role", request->role},
         {"permission", bytes_of_text(has_kind ? kinds[kind] : "")},
         {"key", request->permission.span.key},
@@ -115,7 +116,7 @@ static void write_line(struct rpc_call *call, const struct rpc__answer *answer) 
     if (call->method->on_call == rpc__change_on_call)
         describe_members(call, &texts, &audit);
     else if (call->has_request && is_login(call))
-        audit.subjects[0] = auth_audit_login_name(call->request.auth.user);
+        audit.subjects[0] = auth_audit_failed_user(call->request.auth.user);
     else if (call->has_request && call->request.operation == KV_AUTH_CHANGE)
         describe_users(&call->request.auth, &audit);
     auth_audit(&audit);

@@ -110,6 +110,7 @@ static void fill_report(struct node_report *report) {
     *report = (struct node_report){
         .unix_ms = 1763850000123,
         .label = "prod",
+        .protections = {.on = 1 << NODE_CLIENT_TLS, .off = 1 << NODE_AUTHENTICATION},
         .address = "10.0.0.1:9000",
         .election_timeout_ms = 4000,
         .heartbeat_ms = 1000,
