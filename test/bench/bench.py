@@ -61,7 +61,7 @@ def main():
     results = Results(build / time.strftime("bench-%Y%m%d-%H%M%S.jsonl"))
     programs = Programs(build / "bin", folder)
     keys = number("BENCH_KEYS", 100000)
-    parts = os.environ.get("BENCH_PARTS", "etcd consensus throughput footprint cluster failover backup large").split()
+    parts = os.environ.get("BENCH_PARTS", "etcd consensus throughput footprint cluster failover backup large neighbors").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)
@@ -88,6 +88,11 @@ def main():
         if "backup" in parts:
             backup_cost.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
                                 seconds=number("BENCH_SECONDS", 3.0), keys=keys)
+        if "neighbors" in parts:
+            import neighbors  # only this part needs grpcio
+
+            neighbors.measure(programs, results, seconds=number("BENCH_NEIGHBOR_SECONDS", 8.0),
+                              loads=os.environ.get("BENCH_LOADS", "").split())
         if "growth" in parts:
             growth.measure_keys(programs, results,
                                 numbers("BENCH_GROWTH", "100000 1000000 10000000"))

@@ -4,7 +4,7 @@
 #   BENCH_ROUNDS=5 BENCH_SECONDS=3   how often and how long each point is measured
 #   BENCH_KEYS=100000 BENCH_MANY_KEYS=1000000   what is stored
 #   BENCH_VERSIONS=1000000           of keys, when they are compacted
-#   BENCH_PARTS="etcd consensus throughput footprint cluster failover backup large kubernetes"   what to measure, see below
+#   BENCH_PARTS="etcd consensus throughput footprint cluster failover backup large neighbors kubernetes"   what to measure, see below
 #   BENCH_PROGRAMS=DIR               measure the server and CLI in DIR, with this build's load generators
 #   BENCH_SIZES="3 5"                nodes of the clusters
 #   BENCH_FAILOVERS=20               how often the leader is killed
@@ -23,6 +23,8 @@
 #   large        one node with MEMORY_MB=512 fills, lists, snapshots, restarts and serves a state of
 #                BENCH_LARGE_MB=16384
 #   backup       three nodes with and without BACKUP_URL: put throughput, memory, replay rate
+#   neighbors    a bystander's p99 beside noisy neighbors, for BENCH_NEIGHBOR_SECONDS=8 with each of
+#                BENCH_LOADS="put list compare delete flood stall" through each way in
 #   builds       two builds of ours by turns: BENCH_BEFORE is the bin folder of the other one. Only when
 #                asked for
 #   growth       three nodes of ours with BENCH_GROWTH="100000 1000000 10000000" keys, a column each.

@@ -1,0 +1,87 @@
+#!/usr/bin/env python3
+"""No client costs another its lease, its connection or its turn. `make noisy` has all cases."""
+import contextlib
+import http.client
+import json
+import socket
+
+from hostile_test import END_HEADERS, HEADERS, HELLO, drain, frame, request_headers
+from support import bulk, expect, main, noise, test
+from support.cluster import STEADY
+from support.neighborhood import IS_INSTRUMENTED, Neighborhood
+from support.story import allow_files, patient, wait_until
+
+
+def admission(node, metric, name):
+    return node.metric(f'phalanx_admission_{metric}{{class="{name}"}}')
+
+
+def connect(story, node):
+    host, port = node.address.split(":")
+    connection = socket.create_connection((host, int(port)), timeout=patient(10))
+    story.at_end(connection.close)
+    with contextlib.suppress(OSError):  # it may be refused
+        connection.sendall(HELLO)
+    return connection
+
+
+@test
+def bulk_writers_cost_nobody_a_forwarded_lease(story):
+    place = Neighborhood(story, 2, 128)
+    place.expect_undisturbed(("unary", "put"), ("leader", "follower"), clients=48)
+    expect(admission(place.leader, "wait_seconds_total", "bulk_requests") > 0)
+    wait_until(lambda: admission(place.leader, "used_bytes", "bulk_requests") == 0, 20, "free memory")
+
+
+@test
+def watchers_that_stop_reading_cost_nobody_a_connection(story):
+    place = Neighborhood(story, 1, 128)
+    place.expect_undisturbed(("stream", "stall"), ("leader", "leader"), clients=100)
+
+
+@test
+def senders_that_stall_keep_nobody_waiting(story):
+    """Waiting for them would take three seconds, after which they are refused."""
+    server = story.server(MEMORY_MB=128, **STEADY).start()
+    client = server.client()
+    client.put("small", "v")
+    connect(story, server).sendall(b"".join(
+        frame(HEADERS, END_HEADERS, stream, request_headers()) for stream in range(1, 400, 2)))
+    wait_until(lambda: admission(server, "used_bytes", "bulk_requests") > 6 << 20, 20, "a full class")
+    client.put("small", "v")
+    expect(admission(server, "refused_total", "bulk_requests") < 100)
+
+
+@test
+def an_http_list_is_never_in_memory_as_a_whole(story):
+    keys = 200_000
+    place = Neighborhood(story, 1, 64)
+    noise.fill(place.leader.client(), keys)
+    with place.watched(), contextlib.closing(http.client.HTTPConnection(place.leader.address)) as connection:
+        connection.request("POST", "/v3/kv/range", json.dumps({"key": "ay8=", "range_end": "azA="}))
+        listed = json.load(connection.getresponse())
+    expect(len(listed["kvs"]) == int(listed["count"]) == keys)
+    expect(IS_INSTRUMENTED or place.peak_mb < 48, place.peak_mb, "MB")
+
+
+@test
+def connections_are_limited_by_their_memory_and_the_limit_is_reported(story):
+    allow_files(4096)
+    server = story.server(MEMORY_MB=64).start()
+    early = server.client()
+    early.put("early", "bird")
+    limit = int(server.metric("phalanx_connections_limit"))
+    expect(limit > 10_000 * 64 / 512, limit)
+    connections = [connect(story, server) for _ in range(limit - 10)]
+    wait_until(lambda: server.metric("phalanx_connections_open") >= limit - 10, 20, "all connections")
+    expect(all(map(drain, connections)), "a connection below the limit was closed")
+    connections += [connect(story, server) for _ in range(20)]
+    server.wait_for_log(f"connections.* connections_max={limit}")
+    bulk.call(early, "Put", key=b"early", value=b"still")
+    for connection in connections:
+        connection.close()
+    wait_until(lambda: server.metric("phalanx_connections_open") < 10, 20, "that their memory is free")
+
+
+if __name__ == "__main__":
+    main()
