@@ -67,6 +67,8 @@ static grpc_server *grpc_new(struct rpc__endpoint *endpoint) {
         /* gRPC's own estimate gives each call a window of 4 MiB and more, wanted or not. */
         rpc__integer_arg(GRPC_ARG_HTTP2_BDP_PROBE, 0),
         rpc__integer_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, (int)window_bytes),
+        /* Each connection keeps its read buffer, which would grow to 4 MiB. */
+        rpc__integer_arg(GRPC_ARG_TCP_MAX_READ_CHUNK_SIZE, (int)window_bytes),
         rpc__integer_arg(GRPC_ARG_HTTP2_WRITE_BUFFER_SIZE, TOGETHER_BYTES_MAX),
         rpc__integer_arg(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, HANDSHAKE_MS_MAX),
         rpc__integer_arg(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),

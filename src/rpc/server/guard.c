@@ -58,6 +58,9 @@
 #define TRIM_BYTES (32 * MIB)
 #define TRIM_MS 1000
 
+/* A block of more than this part of the memory goes back to the system as soon as it is freed. */
+#define MAPPED_PART 128
+
 /* How often connections are checked for having been closed. */
 #define SWEEP_MS 2000
 
@@ -83,11 +86,10 @@ static bool is_to_blame(size_t grown_bytes, uint64_t received_bytes) {
 }
 
 static void suspect(struct rpc__guard *guard, size_t grown_bytes) {
-    uint64_t bytes = 0;
-    size_t index = rpc__connections_mark(&bytes);
+    struct rpc__debtor debtor = rpc__connections_mark();
     /* The first mark only tells where the next one starts from. */
-    if (guard->is_suspicious && is_to_blame(grown_bytes, bytes))
-        rpc__connection_shed(index);
+    if (guard->is_suspicious && is_to_blame(grown_bytes, debtor.received_bytes))
+        rpc__connection_shed(debtor.index);
     guard->is_suspicious = true;
 }
 
@@ -127,13 +129,17 @@ static bool is_too_much(const struct rpc__guard *guard, size_t bytes) {
     return bytes / 3 > server->memory_bytes / 4;
 }
 
-/* First what nobody uses goes; when that is not enough, who has the most data stuck in gRPC. */
-static void relieve(struct rpc__guard *guard) {
-    uint64_t received_bytes = 0;
-    size_t index = rpc__connections_mark(&received_bytes);
+/* First what nobody uses goes. When that is not enough, so does the connection with the most data
+ * stuck in gRPC, if that is more than any one request, or if nothing else explains the growth. */
+static void relieve(struct rpc__guard *guard, size_t unexplained_bytes) {
+    const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
+    struct rpc__debtor debtor = rpc__connections_mark();
+    bool is_guilty =
+        debtor.debt_bytes > LARGE_MESSAGE_BYTES_MAX ||
+        (debtor.debt_bytes > 0 && unexplained_bytes > admission_used_total(server->admission));
     (void)malloc_trim(0);
-    if (is_too_much(guard, memory_bytes(guard)) && received_bytes > 0)
-        rpc__connection_shed(index);
+    if (is_guilty && is_too_much(guard, memory_bytes(guard)))
+        rpc__connection_shed(debtor.index);
 }
 
 size_t rpc__guard_note(struct rpc__guard *guard, size_t bytes, uint64_t message_bytes) {
@@ -161,7 +167,7 @@ static void tick(struct rpc__guard *guard) {
     uint64_t messages = message_bytes(guard);
     size_t grown_bytes = rpc__guard_note(guard, bytes, messages);
     if (grown_bytes > 0 && is_too_much(guard, bytes))
-        relieve(guard);
+        relieve(guard, rpc__guard_unexplained(guard, messages));
     else if (grown_bytes > 0 && rpc__guard_unexplained(guard, messages) > allowance(guard))
         suspect(guard, grown_bytes);
     else
@@ -213,13 +219,14 @@ static void *run(void *argument) {
 
 /* malloc_trim() does not shrink the heaps of other threads. Left to itself, malloc raises its
  * thresholds after a large block is freed, and then keeps up to 64 MiB in each of them. */
-static void bound_free_memory(void) {
-    (void)mallopt(M_MMAP_THRESHOLD, (int)(8 * MIB)); /* other allocators ignore these */
-    (void)mallopt(M_TRIM_THRESHOLD, (int)(16 * MIB));
+static void bound_free_memory(size_t memory_bytes) {
+    size_t mapped_bytes_min = least(8 * MIB, memory_bytes / MAPPED_PART);
+    (void)mallopt(M_MMAP_THRESHOLD, (int)mapped_bytes_min); /* other allocators ignore these */
+    (void)mallopt(M_TRIM_THRESHOLD, (int)(2 * mapped_bytes_min));
 }
 
 void rpc__guard_start(struct rpc__guard *guard) {
-    bound_free_memory();
+    bound_free_memory(CONTAINER_OF(guard, struct rpc_server, guard)->memory_bytes);
     guard->statm = CAN_MEASURE ? open("/proc/self/statm", O_RDONLY | O_CLOEXEC) : -1;
     worker_start(&guard->worker, "memory guard", run, guard);
 }

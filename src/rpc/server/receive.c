@@ -12,6 +12,7 @@
 
 #define TICK_MS 50
 #define LATE_TICKS 2
+#define LATE_NEWCOMER_TICKS 20 /* its message may be large */
 #define REFUSAL_TICKS 60
 
 static struct admission *admission_of(const struct rpc__queue *queue) {
@@ -194,13 +195,14 @@ void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
 /* ---- Slow senders ---------------------------------------------------------------------------- */
 
 static void age_stream(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    if (++receipt->ticks < LATE_TICKS)
-        return;
-    rpc__receipt_leave(queue, receipt);
+    if (++receipt->ticks == LATE_TICKS)
+        rpc__receipt_leave(queue, receipt);
 }
 
 static void age_call(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    if (++receipt->ticks == LATE_TICKS && receipt->ticket.class == ADMISSION_SMALL_REQUESTS)
+    unsigned late_ticks =
+        receipt->ticket.lane == ADMISSION_LANE_NEW ? LATE_NEWCOMER_TICKS : LATE_TICKS;
+    if (++receipt->ticks == late_ticks && receipt->ticket.class == ADMISSION_SMALL_REQUESTS)
         admission_gate_demote(&queue->receipts.gate, &receipt->ticket);
     if (receipt->ticks == REFUSAL_TICKS)
         give_up(CONTAINER_OF(receipt, struct rpc_call, receipt));

@@ -64,7 +64,7 @@ enum status rpc_server_new(const struct rpc_server_config *config, struct rpc_se
         return status;
     }
     init_fields(server, config);
-    rpc__connections_bound();
+    rpc__connections_bound(server->admission);
     rpc__services_open(server, config);
     for (unsigned i = 0; i < server->queue_count; i++)
         rpc__queue_init(&server->queues[i], server);

@@ -180,10 +180,8 @@ static uint64_t mark(size_t index, int fd) {
     return bytes;
 }
 
-size_t rpc__connections_mark(uint64_t *ret_bytes) {
-    size_t most = 0;
-    int64_t most_debt = 0;
-    *ret_bytes = 0;
+struct rpc__debtor rpc__connections_mark(void) {
+    struct rpc__debtor most = {0};
     size_t end = atomic_load(&connections_end);
     for (size_t i = 0; i < end; i++) {
         int fd = connection_open(i);
@@ -191,11 +189,8 @@ size_t rpc__connections_mark(uint64_t *ret_bytes) {
             continue;
         uint64_t bytes = atomic_load(&links_by_port[remote_port(fd)]) > 0 ? 0 : mark(i, fd);
         close(fd);
-        if (bytes == 0 || connections[i].debt_bytes <= most_debt)
-            continue;
-        most = i;
-        most_debt = connections[i].debt_bytes;
-        *ret_bytes = bytes;
+        if (bytes > 0 && connections[i].debt_bytes > (int64_t)most.debt_bytes)
+            most = (struct rpc__debtor){i, (uint64_t)connections[i].debt_bytes, bytes};
     }
     return most;
 }
@@ -277,8 +272,7 @@ static void close_silent(size_t index) {
 }
 
 static size_t connections_max(void) {
-    size_t by_memory = atomic_load(&memory_limit);
-    return least(atomic_load(&crowded_from), by_memory > 0 ? by_memory : SIZE_MAX);
+    return least(atomic_load(&crowded_from), atomic_load(&memory_limit));
 }
 
 /* True: connections were closed, and their descriptors come back at once. */
@@ -296,12 +290,14 @@ static bool make_room(void) {
 
 /* ---- Coming in ------------------------------------------------------------------------------- */
 
-void rpc__connections_bound(void) {
+void rpc__connections_bound(const struct admission *admission) {
     struct rlimit files = {0};
     CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);
     size_t all = files.rlim_cur < OPEN_FILES_MAX ? (size_t)files.rlim_cur : OPEN_FILES_MAX;
     size_t kept = all / 4 < KEPT_MAX ? all / 4 : KEPT_MAX;
     size_t end = all - kept;
+    atomic_store(&memory_limit,
+                 admission_limit(admission, ADMISSION_CONNECTIONS) / ADMISSION_CONNECTION_BYTES);
     atomic_store(&crowded_from, end);
     atomic_store(&full_from, end + kept / 4);
 }

@@ -8,7 +8,7 @@
 #include <grpc/grpc.h>
 
 /* Clients leave a quarter of all descriptors, up to a bound, to this process. */
-void rpc__connections_bound(void);
+void rpc__connections_bound(const struct admission *admission);
 /* A connection was accepted for `owner`. False: there is no place for it, not even that of one that
  * was silent for a while. Any thread, like all of these. */
 MUST_USE bool rpc__connection_enter(const void *owner, int fd);
@@ -29,9 +29,15 @@ void rpc__connections_refused(void); /* one, for want of a descriptor */
 void rpc__connections_closed(void);  /* one that was silent, to make place for others */
 /* A link of another node goes to this port of its own: its connection is not closed for others. */
 void rpc__connection_keep(uint16_t port, bool is_kept);
-/* The client's connection that has sent the most beyond its delivered messages, and what it has sent
- * since the last call; 0 bytes: there is none. The guard's thread. */
-size_t rpc__connections_mark(uint64_t *ret_bytes);
+
+struct rpc__debtor {
+    size_t index;
+    uint64_t debt_bytes;     /* sent beyond its delivered messages; 0: there is no debtor */
+    uint64_t received_bytes; /* since the last mark */
+};
+/* Of the clients that have sent anything since the last call, the one with the highest debt. The
+ * guard's thread. */
+struct rpc__debtor rpc__connections_mark(void);
 void rpc__connection_shed(size_t index);
 
 #endif
