@@ -3,13 +3,30 @@
 import contextlib
 import http.client
 import json
+import select
 import socket
 
-from hostile_test import END_HEADERS, HEADERS, HELLO, drain, frame, request_headers
 from support import bulk, expect, main, noise, test
 from support.cluster import STEADY
 from support.neighborhood import IS_INSTRUMENTED, Neighborhood
 from support.story import allow_files, patient, wait_until
+
+HELLO = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
+
+
+def begin_put(stream):
+    """A HEADERS frame of HTTP/2."""
+    fields = (":method", "POST", ":scheme", "http", ":path", "/phalanx.v1.KVService/Put",
+              ":authority", "a", "content-type", "application/grpc", "te", "trailers")
+    block = b"".join(b"\0" * (index % 2 == 0) + bytes([len(text)]) + text.encode()
+                     for index, text in enumerate(fields))
+    return len(block).to_bytes(3, "big") + b"\1\4" + stream.to_bytes(4, "big") + block
+
+
+def is_closed(connection):
+    poll = select.poll()
+    poll.register(connection, select.POLLRDHUP)
+    return bool(poll.poll(0))
 
 
 def admission(node, metric, name):
@@ -45,8 +62,7 @@ def senders_that_stall_keep_nobody_waiting(story):
     server = story.server(MEMORY_MB=128, **STEADY).start()
     client = server.client()
     client.put("small", "v")
-    connect(story, server).sendall(b"".join(
-        frame(HEADERS, END_HEADERS, stream, request_headers()) for stream in range(1, 400, 2)))
+    connect(story, server).sendall(b"".join(map(begin_put, range(1, 400, 2))))
     wait_until(lambda: admission(server, "used_bytes", "bulk_requests") > 6 << 20, 20, "a full class")
     client.put("small", "v")
     expect(admission(server, "refused_total", "bulk_requests") < 100)
@@ -74,7 +90,7 @@ def connections_are_limited_by_their_memory_and_the_limit_is_reported(story):
     expect(limit > 10_000 * 64 / 512, limit)
     connections = [connect(story, server) for _ in range(limit - 10)]
     wait_until(lambda: server.metric("phalanx_connections_open") >= limit - 10, 20, "all connections")
-    expect(all(map(drain, connections)), "a connection below the limit was closed")
+    expect(not any(map(is_closed, connections)), "a connection below the limit was closed")
     connections += [connect(story, server) for _ in range(20)]
     server.wait_for_log(f"connections.* connections_max={limit}")
     bulk.call(early, "Put", key=b"early", value=b"still")
