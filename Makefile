@@ -93,6 +93,10 @@ large-entries: programs ## delete millions of keys on three nodes in 512 MB cgro
 	scripts/setup.sh test
 	$(UNDER) /usr/bin/python3 test/large/large_entries_test.py
 
+noisy: programs ## run noisy neighbors through every way in, in 128 and 512 MB cgroups; needs root
+	scripts/setup.sh test
+	$(UNDER) /usr/bin/python3 test/large/noisy_neighbor.py
+
 mesh: build ## ten rounds of chaos in five emulated regions; needs root
 	scripts/setup.sh test
 	scripts/chaos.sh --driver mesh --rounds 10
@@ -159,6 +163,14 @@ proxies: programs ## try haproxy, curl and etcd3gw on a node, and on etcd as the
 	scripts/setup.sh proxies
 	test/foreign/proxies/run.sh
 
+tls: programs ## compare TLS with etcd, roll out CLUSTER_KEY, and connect other projects' clients
+	scripts/setup.sh test
+	test/foreign/tls/run.sh
+
+backup-faults: programs ## cross the backup's faults under 40 seeds
+	scripts/setup.sh test
+	BACKUP_FAULT_SEEDS=1-40 /usr/bin/python3 test/integration/backup_faults_test.py
+
 backup-s3: programs ## back up to SeaweedFS, destroy all nodes and restore
 	scripts/setup.sh test
 	test/foreign/s3/run.sh
@@ -186,6 +198,7 @@ fuzz: setup ## build and run each fuzz target for ten seconds
 	cmake --workflow --preset fuzz
 
 bench: build ## measure this build, beside etcd where it is installed
+	scripts/setup.sh test
 	test/bench/run.sh
 
 bench-dist: archive ## the same for the release archive, as published in docs/benchmarks.md
