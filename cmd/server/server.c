@@ -218,6 +218,7 @@ static bool is_over(const struct server *s) {
 static void run_with_backup(struct server *s, struct replica_events *events) {
     struct backup_step step = {.began_at_ms = clock_unix_ms(), .status = &s->status};
     replica_hold_log(s->replica, s->archived_index);
+    replica_ask_for_flush(s->replica, backup_uploader_awaits_flush(s->backup));
     replica_set_wall_time(s->replica, step.began_at_ms);
     replica_run(s->replica, clock_ms(), events);
     step.meta = replica_meta(s->replica);
