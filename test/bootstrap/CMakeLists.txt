@@ -1,4 +1,4 @@
-# Bootstrap, simulated: src/bootstrap unchanged, in a world of its own. The second
+# src/lifecycle and src/bootstrap unchanged, in a world of their own. The second
 # program has planted bugs to switch on: the same sources, built once more.
 
 file(GLOB bootstrap_sim_sources CONFIGURE_DEPENDS *.c)
@@ -12,9 +12,10 @@ function(phalanx_bootstrap_sim name)
 endfunction()
 
 phalanx_bootstrap_sim(bootstrap-sim)
-phalanx_link_rooms(bootstrap-sim bootstrap raft ground)
+phalanx_link_rooms(bootstrap-sim lifecycle bootstrap raft ground)
 
-file(GLOB planted_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/bootstrap/*.c)
+file(GLOB planted_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/bootstrap/*.c
+  ${CMAKE_SOURCE_DIR}/src/lifecycle/*.c)
 phalanx_bootstrap_sim(bootstrap-sim-planted ${planted_sources})
 target_compile_definitions(bootstrap-sim-planted PRIVATE PHALANX_PLANTS)
 phalanx_link_rooms(bootstrap-sim-planted raft ground)

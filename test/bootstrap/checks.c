@@ -43,15 +43,19 @@ static bool is_same(const struct raft_configuration *a, const struct raft_config
     return raft_configuration_encode(b, y, sizeof y) == len && memcmp(x, y, len) == 0;
 }
 
-static void check_members(struct world *w, const struct machine *m,
-                          const struct bootstrap_decision *decision) {
-    const struct cluster *cluster = check_cluster(w, decision->cluster_id);
-    if (!is_same(&cluster->configuration, &decision->configuration))
+static void check_members(struct world *w, const struct machine *m, const struct cluster *cluster,
+                          const struct raft_configuration *members) {
+    if (!is_same(&cluster->first, members))
         verdict_fail(&w->verdict, "%s founds a cluster with other members than the others",
                      m->name);
-    if (decision->configuration.count != w->expect ||
-        !raft_configuration_find(&decision->configuration, machine_identity(w, m)->id))
+    if ((cluster->base.digest == 0 && members->count != w->expect) ||
+        !raft_configuration_find(members, machine_identity(w, m)->id))
         verdict_fail(&w->verdict, "%s founds a cluster of others", m->name);
+    if (cluster->base.digest != m->disk.data.digest)
+        verdict_fail(&w->verdict, "%s founds a cluster with another state than the others",
+                     m->name);
+    if (cluster->base.digest == 0 && w->past == PAST_LOST_AUTO)
+        verdict_fail(&w->verdict, "%s founds an empty cluster beside the backup", m->name);
 }
 
 /* Nobody leaves a cluster that could go on. */
@@ -63,38 +67,89 @@ static void check_leaves(struct world *w, struct machine *m, uint64_t next) {
                      cluster->has_committed ? " and has committed" : "");
 }
 
-void check_found(struct world *w, struct machine *m, const struct bootstrap_decision *decision) {
-    if (!check_cluster(w, decision->cluster_id)) {
+void check_found(struct world *w, struct machine *m, uint64_t cluster_id,
+                 const struct raft_configuration *members) {
+    if (!check_cluster(w, cluster_id)) {
         CHECK(w->cluster_count < CLUSTERS_MAX);
-        w->clusters[w->cluster_count++] =
-            (struct cluster){.id = decision->cluster_id, .configuration = decision->configuration};
+        struct cluster *cluster = &w->clusters[w->cluster_count++];
+        *cluster = (struct cluster){.id = cluster_id, .base = m->disk.data, .first = *members};
+        cluster->first.index = m->disk.data.index + 1;
+        cluster->configuration = cluster->first;
     }
-    if (m->cluster_id != 0)
+    if (m->disk.cluster_id != 0)
         verdict_fail(&w->verdict, "%s founds a cluster and belongs to one", m->name);
-    check_members(w, m, decision);
-    check_leaves(w, m, decision->cluster_id);
-    machine_identity(w, m)->found = decision->cluster_id;
+    check_members(w, m, check_cluster(w, cluster_id), members);
+    check_leaves(w, m, cluster_id);
+    machine_identity(w, m)->found = cluster_id;
     check_one_cluster(w);
 }
 
-void check_drop(struct world *w, struct machine *m, uint64_t cluster_id) {
-    if (m->cluster_id != cluster_id)
-        verdict_fail(&w->verdict, "%s drops a cluster that it does not belong to", m->name);
+void check_join(struct world *w, struct machine *m, uint64_t cluster_id) {
+    uint64_t digest = m->disk.data.digest;
+    if (m->disk.cluster_id != 0)
+        verdict_fail(&w->verdict, "%s joins a cluster and belongs to one", m->name);
+    if (digest != 0 && digest != check_cluster(w, cluster_id)->base.digest)
+        verdict_fail(&w->verdict, "%s joins a cluster with another state than its own", m->name);
+    check_leaves(w, m, cluster_id);
+}
+
+static void check_drop(struct world *w, struct machine *m) {
     if (m->disk.has_committed)
         verdict_fail(&w->verdict, "%s drops a cluster that it knows to have committed", m->name);
     check_leaves(w, m, 0);
     machine_identity(w, m)->found = 0;
 }
 
-void check_join(struct world *w, struct machine *m, uint64_t cluster_id) {
-    if (m->cluster_id != 0)
-        verdict_fail(&w->verdict, "%s joins a cluster and belongs to one", m->name);
-    check_leaves(w, m, cluster_id);
+static void check_superseded(struct world *w, const struct machine *m) {
+    for (size_t i = 0; i < w->cluster_count; i++)
+        if (w->clusters[i].has_committed && w->clusters[i].base.index >= m->disk.data.index)
+            return;
+    verdict_fail(&w->verdict, "%s sets aside writes that no cluster has", m->name);
+}
+
+/* Nobody is removed here, and no directory is a copy. */
+void check_stop(struct world *w, struct machine *m) {
+    enum lifecycle_reason reason = lifecycle_status(m->l)->reason;
+    LOG(w, "%s stops for reason %d", m->name, (int)reason);
+    if (reason == LIFECYCLE_REASON_NEVER_STARTED)
+        check_drop(w, m);
+    else if (reason == LIFECYCLE_REASON_SUPERSEDED)
+        check_superseded(w, m);
+    else if (reason != LIFECYCLE_REASON_RESTORED && reason != LIFECYCLE_REASON_RESET_REFUSED &&
+             reason != LIFECYCLE_REASON_LOG_NEEDED)
+        verdict_fail(&w->verdict, "%s is healthy, and stops for reason %d", m->name, (int)reason);
+}
+
+void check_give_up(struct world *w, const struct machine *m) {
+    size_t voters = m->disk.members.count;
+    if (m->disk.is_log_corrupt && 2 * (voters - 1) <= voters)
+        verdict_fail(&w->verdict, "%s gives up its log, and the others are no quorum", m->name);
+}
+
+void check_restore(struct world *w, const struct machine *m) {
+    if (w->now_ms < w->old_cluster_ends_ms)
+        verdict_fail(&w->verdict, "%s restores a cluster that still runs", m->name);
+    for (size_t i = 0; i < w->machine_count; i++)
+        if (!w->machines[i].has_started)
+            verdict_fail(&w->verdict, "%s restores, and %s may still have its data", m->name,
+                         w->machines[i].name);
+}
+
+void check_reason(struct world *w, const struct machine *m) {
+    char text[LIFECYCLE_TEXT_BYTES_MAX];
+    enum lifecycle_phase phase = lifecycle_status(m->l)->phase;
+    lifecycle_waiting(m->l, text);
+    if (text[0] == '\0' && phase != LIFECYCLE_OPENING && phase != LIFECYCLE_SERVING &&
+        phase != LIFECYCLE_STOPPING)
+        verdict_fail(&w->verdict, "%s waits in phase %d without a reason", m->name, (int)phase);
 }
 
 bool check_can_lose(struct world *w, const struct machine *m) {
     if (w->is_careless)
         return true;
+    for (size_t i = 0; i < w->machine_count; i++)
+        if (w->machines[i].disk.is_log_corrupt) /* that loss is not counted yet */
+            return false;
     for (size_t i = 0; i < w->cluster_count; i++) {
         const struct cluster *cluster = &w->clusters[i];
         if (cluster->has_committed &&
@@ -105,16 +160,32 @@ bool check_can_lose(struct world *w, const struct machine *m) {
     return true;
 }
 
-bool check_is_settled(struct world *w) {
-    uint64_t cluster_id = 0;
+static bool is_settled_in(struct world *w, const struct machine *m, const struct cluster *cluster) {
+    const struct lifecycle_status *status = lifecycle_status(m->l);
+    raft_id id = machine_identity(w, m)->id;
+    bool is_owed_vote = (m->is_owed_vote || w->past == PAST_LOST_AUTO) && !w->has_wiped;
+    if (status->is_refusing) /* it has newer writes, or came after the cluster was complete */
+        return m->disk.data.index > cluster->base.index ||
+               cluster->configuration.count == w->expect;
+    if (status->phase != LIFECYCLE_SERVING || status->cluster_id != cluster->id)
+        return false;
+    if (w->past == PAST_LOST && raft_configuration_find(&cluster->first, id))
+        return status->replaced_cluster_id != 0;
+    return !is_owed_vote || raft_configuration_find(&cluster->configuration, id);
+}
+
+static bool are_all_settled_in(struct world *w, const struct cluster *cluster) {
     for (size_t i = 0; i < w->machine_count; i++) {
         const struct machine *m = &w->machines[i];
-        if (m->is_lost)
-            continue;
-        if (!m->f || m->disk.cluster_id == 0 ||
-            (cluster_id != 0 && m->disk.cluster_id != cluster_id))
+        if (!m->is_lost && !(m->l && is_settled_in(w, m, cluster)))
             return false;
-        cluster_id = m->disk.cluster_id;
     }
-    return check_cluster(w, cluster_id)->has_committed;
+    return true;
+}
+
+bool check_is_settled(struct world *w) {
+    for (size_t i = 0; i < w->cluster_count; i++)
+        if (w->clusters[i].has_committed && are_all_settled_in(w, &w->clusters[i]))
+            return true;
+    return false;
 }

@@ -4,11 +4,28 @@ static struct machine *any_machine(struct world *w) {
     return &w->machines[sim_random_below(&w->random, w->machine_count)];
 }
 
+/* An init container restores again into a new volume. */
 static void wipe(struct world *w, struct machine *m) {
-    if (w->wipes_left == 0 || m->is_lost || !check_can_lose(w, m))
+    if (w->wipes_left == 0 || m->is_lost || !check_can_lose(w, m) || !operator_may_wipe(w, m))
         return;
     w->wipes_left--;
     machine_wipe(w, m);
+    if (w->past != PAST_NOTHING && w->past < PAST_LOST && sim_random_percent(&w->random, 50))
+        operator_restore(w, m);
+}
+
+/* With one or two voters, the node has to refuse to give up its log. */
+static void corrupt(struct world *w, struct machine *m) {
+    bool is_needed = m->disk.members.count <= 2;
+    if (w->wipes_left == 0 || m->is_lost || !m->disk.has_committed ||
+        !(is_needed || (check_can_lose(w, m) && operator_may_wipe(w, m))))
+        return;
+    LOG(w, "the log of %s is corrupt", m->name);
+    w->wipes_left--;
+    w->has_wiped = true;
+    machine_crash(w, m);
+    m->disk.is_log_corrupt = true;
+    machine_start(w, m);
 }
 
 static void lose(struct world *w, struct machine *m) {
@@ -22,13 +39,13 @@ static void lose(struct world *w, struct machine *m) {
 }
 
 static void reset(struct world *w, struct machine *m) {
-    if (w->resets_left == 0 || !m->f || !check_can_lose(w, m))
+    if (w->resets_left == 0 || !m->l || !check_can_lose(w, m))
         return;
     w->resets_left--;
     machine_reset(w, m);
 }
 
-static void cut_between(struct world *w, uint64_t one_way) {
+void faults_partition(struct world *w, uint64_t one_way) {
     bool side[MACHINES_MAX];
     for (size_t i = 0; i < w->machine_count; i++)
         side[i] = sim_random_percent(&w->random, 50);
@@ -56,7 +73,7 @@ static void pause(struct world *w, struct machine *m) {
 void faults_next(struct world *w) {
     struct machine *m = any_machine(w);
     w->fault_count++;
-    switch (sim_random_below(&w->random, 12)) {
+    switch (sim_random_below(&w->random, 13)) {
     case 0:
     case 1: machine_crash(w, m); break;
     case 2:
@@ -64,9 +81,10 @@ void faults_next(struct world *w) {
     case 4: wipe(w, m); break;
     case 5: lose(w, m); break;
     case 6: reset(w, m); break;
-    case 7: cut_between(w, sim_random_below(&w->random, 2)); break;
+    case 7: faults_partition(w, sim_random_below(&w->random, 2)); break;
     case 8: cut_some(w); break;
     case 9: pause(w, m); break;
+    case 10: corrupt(w, m); break;
     default: memset(w->is_cut, 0, sizeof w->is_cut); break;
     }
     events_add(w,

@@ -1,4 +1,4 @@
-/* bootstrap-sim: blank machines found a cluster, a seed each. */
+/* bootstrap-sim: blank or restored machines found a cluster, a seed each. */
 #include "bootstrap/duel.h"
 #include "bootstrap/world.h"
 #include "sim/usage.h"

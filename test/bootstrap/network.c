@@ -48,7 +48,7 @@ void network_send(struct world *w, struct machine *from, const struct bootstrap_
 
 bool network_can_talk(const struct world *w, const struct machine *a, const struct machine *b) {
     size_t i = (size_t)(a - w->machines), j = (size_t)(b - w->machines);
-    return a->f && b->f && !w->is_cut[i][j] && !w->is_cut[j][i];
+    return a->l && b->l && !w->is_cut[i][j] && !w->is_cut[j][i];
 }
 
 /* An identity that is not there any more is noticed sooner or later, too. */
@@ -58,12 +58,17 @@ static void look_at(struct world *w, struct machine *m, size_t identity) {
     bool is_there = machine->identity == identity && network_can_talk(w, m, machine);
     if (machine == m || has_luck(w, 30))
         return;
-    struct bootstrap_event event = {.kind = BOOTSTRAP_EVENT_DISCONNECTED,
+    struct lifecycle_event event = {.kind = LIFECYCLE_EVENT_DISCONNECTED,
                                     .disconnected = other->id};
     if (is_there)
-        event = (struct bootstrap_event){.kind = BOOTSTRAP_EVENT_CONNECTED,
-                                         .connected = {other->id, machine->name,
-                                                       machine->disk.cluster_id}};
+        event =
+            (struct lifecycle_event){.kind = LIFECYCLE_EVENT_CONNECTED,
+                                     .peer = {other->id,
+                                              machine->name,
+                                              lifecycle_status(machine->l)->cluster_id,
+                                              {bytes_of(machine->digest.data, machine->digest.len),
+                                               bytes_of(machine->standing.data,
+                                                        machine->standing.len)}}};
     else if (!m->connected[identity])
         return;
     m->connected[identity] = is_there;
@@ -71,9 +76,11 @@ static void look_at(struct world *w, struct machine *m, size_t identity) {
 }
 
 void network_look(struct world *w, struct machine *m) {
-    for (size_t i = 0; i < w->identity_count && m->f; i++)
+    for (size_t i = 0; i < w->identity_count && m->l; i++)
         look_at(w, m, i);
-    if (m->f)
+    if (m->l)
+        machine_step(w, m, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND});
+    if (m->l)
         events_add(w, sim_random_between(&w->random, w->retry_ms / 2, 2 * w->retry_ms),
                    (struct event){.kind = EVENT_LOOK,
                                   .machine = (size_t)(m - w->machines),

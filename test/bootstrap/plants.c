@@ -19,6 +19,18 @@ static const struct plant plants[] = {
     {"let_go_in_silence", "a holder out of patience lets go by itself"},
     {"late_news", "late news of a dropped cluster ends the one that follows it"},
     {"bootstrap_before_durable", "a first member is told so before its record is on the disk"},
+    {"give_up_without_quorum", "a corrupt log is given up although the others are no quorum"},
+    {"leave_for_old_configuration", "a member leaves when it replays a configuration without it"},
+    {"alone_in_silence", "a restored node that hears nobody starts alone"},
+    {"recovered_serves_at_once", "a node from recover or backup restore does not wait"},
+    {"witnesses_promise_nothing", "a blank node counts for a majority without a promise"},
+    {"witness_after_giving_up", "a node that has set its promise aside promises again"},
+    {"join_with_other_state", "a restored node joins a cluster that began with another state"},
+    {"any_survivor_wins", "a survivor gives way to one with a shorter log"},
+    {"empty_cluster_is_silent", "an empty cluster does not report the one in the backup"},
+    {"unreachable_is_lost", "a backup is restored although a member is only unreachable"},
+    {"unreachable_archive_is_empty", "an archive that cannot be read counts as empty"},
+    {"restore_beside_heartbeat", "a backup is restored while its cluster writes to it"},
 };
 
 bool plant_choose(const char *name) {

@@ -2,8 +2,8 @@
 #include "bootstrap/world.h"
 
 static bool runs(const struct world *w, const struct machine *m, uint64_t cluster_id) {
-    return m->f && m->paused_until_ms <= w->now_ms && !m->was_stopped &&
-           m->disk.cluster_id == cluster_id && m->cluster_id == cluster_id;
+    return m->l && m->paused_until_ms <= w->now_ms && m->disk.cluster_id == cluster_id &&
+           lifecycle_status(m->l)->phase == LIFECYCLE_SERVING;
 }
 
 static struct machine *member(struct world *w, const struct cluster *cluster, size_t i) {
@@ -30,10 +30,23 @@ static struct machine *leader_of(struct world *w, const struct cluster *cluster)
     return NULL;
 }
 
+static void apply(struct world *w, struct machine *m, const struct raft_configuration *applied) {
+    machine_step(w, m,
+                 (struct lifecycle_event){.kind = LIFECYCLE_EVENT_CONFIGURATION,
+                                          .members = {.applied = applied,
+                                                      .newest = &m->disk.members}});
+}
+
+void raft_replay(struct world *w, struct machine *m) {
+    if (m->disk.has_committed)
+        apply(w, m, &check_cluster(w, m->disk.cluster_id)->first);
+}
+
 /* The leader knows first; others hear of it, or not. */
-static void tell_committed(struct world *w, struct machine *m) {
+static void tell_committed(struct world *w, const struct cluster *cluster, struct machine *m) {
     m->disk.has_committed = true;
-    machine_step(w, m, (struct bootstrap_event){.kind = BOOTSTRAP_EVENT_COMMITTED});
+    m->disk.members = cluster->configuration;
+    apply(w, m, &cluster->configuration);
 }
 
 static void commit(struct world *w, struct cluster *cluster, struct machine *leader) {
@@ -45,21 +58,36 @@ static void commit(struct world *w, struct cluster *cluster, struct machine *lea
         struct machine *m = member(w, cluster, i);
         if (m &&
             (m == leader || (network_can_talk(w, leader, m) && sim_random_percent(&w->random, 50))))
-            tell_committed(w, m);
-        if (!leader->f)
+            tell_committed(w, cluster, m);
+        if (!leader->l)
             return;
     }
 }
 
-static void take_in(struct world *w, const struct cluster *cluster, struct machine *leader) {
+/* As the autopilot does for a node that advertises the leader's digest. */
+static void admit(struct world *w, struct cluster *cluster, const struct machine *leader,
+                  struct machine *m) {
+    struct raft_configuration *members = &cluster->configuration;
+    raft_id id = machine_identity(w, m)->id;
+    if (members->count >= w->expect || raft_configuration_find(members, id) || m->digest.len == 0 ||
+        !bytes_equal(bytes_of(m->digest.data, m->digest.len),
+                     bytes_of(leader->digest.data, leader->digest.len)))
+        return;
+    LOG(w, "%s becomes a voter", m->name);
+    members->members[members->count++] = (struct raft_member){id, RAFT_VOTER_NEW, ""};
+    members->index++;
+}
+
+static void take_in(struct world *w, struct cluster *cluster, struct machine *leader) {
     for (size_t i = 0; i < w->machine_count; i++) {
         struct machine *m = &w->machines[i];
-        if (m->f && m->joinable == cluster->id && network_can_talk(w, leader, m))
-            events_add(w, sim_random_latency(&w->random, w->latency_ms),
-                       (struct event){.kind = EVENT_JOIN,
-                                      .machine = i,
-                                      .life = m->life,
-                                      .number = cluster->id});
+        if (!network_can_talk(w, leader, m))
+            continue;
+        if (m->disk.cluster_id == 0)
+            machine_later(w, m, EVENT_INVITE, sim_random_latency(&w->random, w->latency_ms),
+                          cluster->id);
+        else if (runs(w, m, cluster->id))
+            admit(w, cluster, leader, m);
     }
 }
 
@@ -70,7 +98,7 @@ void raft_round(struct world *w) {
         if (!leader || sim_random_percent(&w->random, 50))
             continue;
         commit(w, cluster, leader);
-        if (leader->f)
+        if (leader->l)
             take_in(w, cluster, leader);
     }
     events_add(w, sim_random_between(&w->random, 1, 5 * w->retry_ms),

@@ -45,17 +45,26 @@ static void choose_weather(struct world *w) {
 
 static void prepare(struct world *w) {
     struct sim_random *r = &w->random;
+    bool is_restore = w->past != PAST_NOTHING && w->past < PAST_LOST;
+    size_t restored = sim_random_below(r, w->machine_count);
+    uint64_t restored_percent = 50 * sim_random_below(r, 3);
     for (size_t i = 0; i < w->machine_count; i++) {
         struct machine *m = &w->machines[i];
         (void)snprintf(m->name, sizeof m->name, "%c", (char)('a' + i));
         w->names[i] = m->name;
         m->identity = w->identity_count++;
         w->identities[i] = (struct identity){.id = sim_random_next(&w->random) | 1, .machine = i};
-        m->is_due = true;
+        if (is_restore && (i == restored || sim_random_percent(r, restored_percent)))
+            operator_restore(w, m);
         uint64_t delay_ms = sim_random_one_in(r, 3, sim_random_between(r, 0, w->faults_end_ms));
         events_add(w, delay_ms, (struct event){.kind = EVENT_START, .machine = i});
     }
-    events_add(w, sim_random_between(r, 1, 20 * w->retry_ms), (struct event){.kind = EVENT_FAULT});
+    uint64_t calm_ms = 20 * w->retry_ms;
+    if (w->past != PAST_NOTHING && sim_random_percent(r, 50)) {
+        faults_partition(w, false);
+        calm_ms = w->faults_end_ms;
+    }
+    events_add(w, sim_random_between(r, 1, calm_ms), (struct event){.kind = EVENT_FAULT});
     events_add(w, sim_random_between(r, 1, 5 * w->retry_ms), (struct event){.kind = EVENT_RAFT});
 }
 
@@ -72,7 +81,7 @@ static struct machine *receiver(struct world *w, const struct event *event) {
 /* A paused machine takes it later, and a message at a machine that is down is lost. */
 static bool deliver(struct world *w, struct event *event) {
     struct machine *m = receiver(w, event);
-    if (!m || (!m->f && event->kind != EVENT_START))
+    if (!m || (!m->l && event->kind != EVENT_START))
         return false;
     if (m->paused_until_ms > w->now_ms) {
         events_add(w, m->paused_until_ms - w->now_ms, *event);
@@ -97,10 +106,10 @@ static void handle(struct world *w, struct event *event) {
 }
 
 static void tell_who_waits(struct world *w) {
-    char text[BOOTSTRAP_TEXT_BYTES_MAX];
+    char text[LIFECYCLE_TEXT_BYTES_MAX];
     for (size_t i = 0; i < w->machine_count; i++)
-        if (w->machines[i].f) {
-            (void)bootstrap_waiting(w->machines[i].f, text);
+        if (w->machines[i].l) {
+            lifecycle_waiting(w->machines[i].l, text);
             LOG(w, "%s (%016llx): %s", w->machines[i].name,
                 (unsigned long long)machine_identity(w, &w->machines[i])->id, text);
         }
@@ -115,7 +124,8 @@ static void run(struct world *w) {
         handle(w, &event);
         if (w->has_faults)
             continue;
-        if (w->is_careless && w->now_ms > w->faults_end_ms + 150 * w->retry_ms)
+        if ((w->is_careless || w->needs_operator) &&
+            w->now_ms > w->faults_end_ms + 150 * w->retry_ms)
             return;
         if (check_is_settled(w)) {
             w->settled_ms = w->now_ms;
@@ -136,11 +146,12 @@ void world_run(struct world *w, uint64_t seed, bool is_verbose) {
     w->now_ms = 1;
     choose_size(w);
     choose_weather(w);
-    LOG(w, "%zu machines, %zu expected%s, retry %llu ms", w->machine_count, w->expect,
-        w->has_names ? " by name" : "", (unsigned long long)w->retry_ms);
+    operator_choose_past(w);
+    LOG(w, "%zu machines, %zu expected%s, retry %llu ms, past %d", w->machine_count, w->expect,
+        w->has_names ? " by name" : "", (unsigned long long)w->retry_ms, (int)w->past);
     prepare(w);
     run(w);
     events_clear(w);
     for (size_t i = 0; i < w->machine_count; i++)
-        bootstrap_free(w->machines[i].f);
+        lifecycle_free(w->machines[i].l);
 }

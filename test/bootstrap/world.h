@@ -1,14 +1,15 @@
-/* Blank machines that are to form one cluster, in a world on one thread, from one seed: first with
- * faults of all kinds, then with none; then there must be one cluster, within TIME_LIMIT_RETRIES.
+/* Blank or restored machines that are to form one cluster, in a world on one thread, from one seed:
+ * first with faults of all kinds, then with none; then there must be one cluster, within
+ * TIME_LIMIT_RETRIES.
  *
- * The machine under test is src/bootstrap unchanged, behind a caller such as the server's: a store
- * that answers late and may lose what it had not answered for, a network, connections reported by
- * something like gossip, and as much of Raft as matters here: that a cluster commits once a
- * majority of its members has started and can talk. */
+ * Under test are src/lifecycle and src/bootstrap unchanged, behind a caller such as the server's: a
+ * store that answers late and may lose what it had not answered for, a network, connections reported
+ * by something like gossip, a backup archive, and as much of Raft as matters here: that a cluster
+ * commits once a majority of its members has started and can talk. */
 #ifndef PHALANX_BOOTSTRAP_WORLD_H
 #define PHALANX_BOOTSTRAP_WORLD_H
 
-#include "bootstrap/bootstrap.h"
+#include "lifecycle/lifecycle.h"
 #include "sim/random.h"
 #include "sim/verdict.h"
 
@@ -18,6 +19,7 @@
 #define IDENTITIES_MAX 256
 #define CLUSTERS_MAX 64
 #define EVENTS_MAX 16384
+#define WRITES_MAX (LIFECYCLE_NOTE_COUNT + 1)
 
 /* After the last fault, in multiples of retry_ms. */
 #define TIME_LIMIT_RETRIES 600
@@ -32,39 +34,67 @@ struct identity {
     uint64_t found; /* the last cluster that it was told to found and not to drop */
 };
 
+/* What happened before the machines start. */
+enum past {
+    PAST_NOTHING,
+    PAST_SNAPSHOT,  /* some were restored from one snapshot */
+    PAST_BACKUP,    /* from one backup, each with its own bump */
+    PAST_SURVIVORS, /* from their own logs, of different lengths */
+    PAST_LOST,      /* all are blank, and the archive has their old cluster */
+    PAST_LOST_AUTO, /* the same with BACKUP_RESTORE=auto */
+    PAST_COUNT,
+};
+
+/* A restored state. */
+struct data {
+    uint64_t digest; /* 0: none */
+    uint64_t family;
+    raft_index index;
+};
+
+struct note {
+    uint8_t data[LIFECYCLE_NOTE_BYTES_MAX];
+    size_t len;
+};
+
 /* The disk of a machine: survives crashes, not wipes. */
 struct disk {
-    uint8_t record[BOOTSTRAP_RECORD_BYTES_MAX];
-    size_t record_bytes;
+    struct note notes[LIFECYCLE_NOTE_COUNT];
+    struct data data;
     uint64_t cluster_id;
+    struct raft_configuration members;
     bool has_committed;
+    bool is_given_up;
+    bool is_log_corrupt;
 };
 
 struct machine {
     char name[NAME_BYTES_MAX];
     size_t identity;
     struct disk disk;
-    struct bootstrap *f; /* NULL: down */
+    struct lifecycle *l; /* NULL: down */
     uint64_t life;       /* counts starts: what was under way before is void */
     uint64_t waking_ms;  /* when an event for its deadline is due; 0: none */
     uint64_t paused_until_ms;
     bool is_lost;
-    bool is_due; /* to be started by an event that is under way */
+    bool has_started;  /* ever; until then it may be a member of the old cluster */
+    bool is_owed_vote; /* it was restored, so it must become a voter without an operator */
+    bool resets;       /* its next start has --reset-bootstrap */
     /* The server's memory. */
-    uint64_t writing_record; /* number; 0: none */
-    struct disk written;     /* with the record that is under way, */
-    uint64_t cluster_id;     /* and what the store is to hold */
-    bool is_writing_store;
-    uint64_t stored_ms; /* when its last write is done: they stay in order */
-    bool was_stopped;   /* the engine, before a reset; until it founds again */
-    uint64_t joinable;
+    bool is_performing;
+    struct lifecycle_action writes[WRITES_MAX]; /* in flight, the oldest first */
+    size_t write_count;
+    uint64_t stored_ms;           /* when the last of them is done */
+    struct note digest, standing; /* advertised */
     bool connected[IDENTITIES_MAX];
 };
 
 /* It exists: somebody was told so. */
 struct cluster {
     uint64_t id;
-    struct raft_configuration configuration;
+    struct data base;
+    struct raft_configuration first;
+    struct raft_configuration configuration; /* with the voters that were added since */
     bool has_committed;
 };
 
@@ -73,11 +103,12 @@ enum event_kind {
     EVENT_WAKE,
     EVENT_LOOK,
     EVENT_MESSAGE,
-    EVENT_RECORD,
-    EVENT_STORE,
+    EVENT_WRITTEN,
+    EVENT_ARCHIVE,
+    EVENT_CLOSED,
     EVENT_FAULT,
     EVENT_RAFT,
-    EVENT_JOIN
+    EVENT_INVITE
 };
 
 struct event {
@@ -86,7 +117,7 @@ struct event {
     enum event_kind kind;
     size_t machine;
     uint64_t life;
-    uint64_t number; /* of a record */
+    uint64_t number; /* a cluster, or the kind of an action */
     raft_id from, to;
     size_t len;
     uint8_t *bytes; /* a message's; owned */
@@ -104,6 +135,11 @@ struct world {
     const char *names[MACHINES_MAX];
     size_t machine_count, expect;
     uint64_t retry_ms;
+    enum past past;
+    uint64_t old_cluster_ends_ms; /* it writes heartbeats until then */
+    uint64_t archive_returns_ms;  /* it is unreachable until then */
+    bool needs_operator;          /* a fault has left a state in which waiting is right */
+    bool has_wiped;
     /* The weather, by seed. */
     bool has_faults;  /* now */
     bool is_careless; /* committed clusters may be wiped away: nothing has to come of it */
@@ -153,11 +189,31 @@ void machine_start(struct world *w, struct machine *m);
 void machine_crash(struct world *w, struct machine *m);
 /* A new data directory, a new identity, the same name. */
 void machine_wipe(struct world *w, struct machine *m);
+/* Restart it with --reset-bootstrap. */
 void machine_reset(struct world *w, struct machine *m);
 void machine_handle(struct world *w, struct machine *m, const struct event *event);
-void machine_step(struct world *w, struct machine *m, struct bootstrap_event event);
+enum status machine_step(struct world *w, struct machine *m, struct lifecycle_event event);
+void machine_later(struct world *w, struct machine *m, enum event_kind kind, uint64_t delay_ms,
+                   uint64_t number);
+/* Its directory is empty afterwards. */
+void machine_renew(struct world *w, struct machine *m);
+bool machine_crashes_here(struct world *w, struct machine *m);
+struct lifecycle_config machine_config(const struct world *w, const struct machine *m);
 struct identity *machine_identity(struct world *w, const struct machine *m);
 struct machine *machine_of(struct world *w, raft_id id);
+
+/* ---- actions.c ---- */
+void actions_perform(struct world *w, struct machine *m, const struct lifecycle_action *action);
+/* The oldest write in flight reaches the disk. */
+void actions_apply_write(struct machine *m, bool is_done);
+
+/* ---- operator.c ---- */
+void operator_choose_past(struct world *w);
+/* Restore what the past offers into the machine's empty directory. */
+void operator_restore(struct world *w, struct machine *m);
+struct lifecycle_survey operator_survey(const struct world *w);
+/* Whether losing its directory leaves too few machines without a cluster for a second one. */
+bool operator_may_wipe(struct world *w, const struct machine *m);
 
 /* ---- network.c ---- */
 void network_send(struct world *w, struct machine *from, const struct bootstrap_message *message);
@@ -166,17 +222,24 @@ void network_look(struct world *w, struct machine *m);
 
 /* ---- faults.c ---- */
 void faults_next(struct world *w);
+void faults_partition(struct world *w, uint64_t one_way);
 void faults_end(struct world *w);
 
 /* ---- raft.c ---- */
 /* Commits in the clusters that can, and takes nodes in. */
 void raft_round(struct world *w);
+/* A replica that starts applies the configurations of its log. */
+void raft_replay(struct world *w, struct machine *m);
 
 /* ---- checks.c ---- */
 struct cluster *check_cluster(struct world *w, uint64_t id);
-void check_found(struct world *w, struct machine *m, const struct bootstrap_decision *decision);
-void check_drop(struct world *w, struct machine *m, uint64_t cluster_id);
+void check_found(struct world *w, struct machine *m, uint64_t cluster_id,
+                 const struct raft_configuration *members);
 void check_join(struct world *w, struct machine *m, uint64_t cluster_id);
+void check_stop(struct world *w, struct machine *m);
+void check_give_up(struct world *w, const struct machine *m);
+void check_restore(struct world *w, const struct machine *m);
+void check_reason(struct world *w, const struct machine *m);
 /* Whether losing one more of its identities leaves a committed cluster with a majority. */
 bool check_can_lose(struct world *w, const struct machine *m);
 /* All machines that are up belong to one cluster, and it has committed. */

@@ -1,0 +1,581 @@
+/* One process of a node, whose actions complete at once. What goes wrong between nodes is the
+ * simulator's (test/bootstrap). */
+#include "lifecycle/internal.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define RETRY_MS UINT64_C(100)
+#define LONG_MS (1000 * RETRY_MS) /* past every timeout */
+#define SELF 1
+#define CLUSTER 7
+
+/* What a start finds, and what the node has done since. */
+struct node {
+    struct lifecycle_config config;
+    enum status log, state;
+    raft_id self; /* as a corrupt log shows it */
+    uint64_t cluster_id;
+    raft_index first_index, last_index, applied_index;
+    struct raft_configuration members;
+    bool is_given_up;
+    struct lifecycle_value notes[LIFECYCLE_NOTE_COUNT];
+    struct lifecycle_survey survey;
+
+    struct lifecycle *l;
+    uint64_t now_ms;
+    unsigned done; /* a bit for each kind of action */
+    size_t message_count;
+    struct lifecycle_value standing;
+    enum server_exit exit_status;
+};
+
+static struct node node;
+
+/* ---- The fixture ----------------------------------------------------------------------------- */
+
+static bool has_done(enum lifecycle_action_kind kind) {
+    return (node.done >> kind) & 1;
+}
+
+static const struct lifecycle_status *status(void) {
+    return lifecycle_status(node.l);
+}
+
+static void copy(struct lifecycle_value *to, struct bytes value) {
+    to->len = value.len;
+    if (value.len > 0)
+        memcpy(to->data, value.data, value.len);
+}
+
+static enum status tell(struct lifecycle_event event) {
+    event.now_ms = node.now_ms;
+    return lifecycle_step(node.l, &event);
+}
+
+static void open_log(bool creates_cluster) {
+    if (creates_cluster && node.cluster_id == 0) {
+        node.cluster_id = CLUSTER;
+        node.last_index = 1;
+    }
+    tell((struct lifecycle_event){.kind = LIFECYCLE_EVENT_LOG_OPENED,
+                                  .log = {node.log, node.log == STATUS_OK ? SELF : node.self, "a",
+                                          node.cluster_id, 1, node.first_index, node.last_index,
+                                          &node.members}});
+}
+
+static void read_notes(void) {
+    struct lifecycle_event event = {.kind = LIFECYCLE_EVENT_NOTES_READ,
+                                    .notes.config = &node.config};
+    for (size_t i = 0; i < LIFECYCLE_NOTE_COUNT; i++)
+        event.notes.values[i] = bytes_of(node.notes[i].data, node.notes[i].len);
+    tell(event);
+}
+
+static void empty_directory(void) {
+    node.log = node.state = STATUS_OK;
+    node.cluster_id = node.last_index = node.applied_index = node.members.count = 0;
+    node.first_index = 1;
+    memset(node.notes, 0, sizeof node.notes);
+}
+
+static void perform(const struct lifecycle_action *action) {
+    node.done |= 1U << action->kind;
+    switch ((int)action->kind) {
+    case LIFECYCLE_ACTION_OPEN_LOG: open_log(action->creates_cluster); break;
+    case LIFECYCLE_ACTION_OPEN_STATE:
+        tell((struct lifecycle_event){.kind = LIFECYCLE_EVENT_STATE_OPENED,
+                                      .state = {node.state, node.applied_index, false}});
+        break;
+    case LIFECYCLE_ACTION_READ_NOTES: read_notes(); break;
+    case LIFECYCLE_ACTION_GIVE_UP: empty_directory(); break;
+    case LIFECYCLE_ACTION_REPLAY_STATE:
+        node.state = STATUS_OK;
+        node.applied_index = 0;
+        break;
+    case LIFECYCLE_ACTION_ADVERTISE: copy(&node.standing, action->profile.standing); break;
+    case LIFECYCLE_ACTION_WRITE_NOTE:
+        copy(&node.notes[action->write.note], action->write.value);
+        tell((struct lifecycle_event){.kind = LIFECYCLE_EVENT_NOTE_WRITTEN,
+                                      .written = {action->write.note, true}});
+        break;
+    case LIFECYCLE_ACTION_STORE_CLUSTER:
+        tell((struct lifecycle_event){.kind = LIFECYCLE_EVENT_CLUSTER_STORED,
+                                      .written.is_done = true});
+        break;
+    case LIFECYCLE_ACTION_SURVEY:
+        tell((struct lifecycle_event){.kind = LIFECYCLE_EVENT_SURVEYED, .survey = node.survey});
+        break;
+    case LIFECYCLE_ACTION_STOP:
+        tell((struct lifecycle_event){.kind = LIFECYCLE_EVENT_CLOSED});
+        break;
+    case LIFECYCLE_ACTION_EXIT: node.exit_status = action->exit_status; break;
+    default: break;
+    }
+}
+
+static enum status step(struct lifecycle_event event) {
+    struct lifecycle_ready ready;
+    enum status result = tell(event);
+    while (lifecycle_ready(node.l, &ready)) {
+        node.message_count += ready.message_count;
+        lifecycle_advance(node.l);
+        perform(&ready.action);
+    }
+    return result;
+}
+
+static int end(void **state) {
+    (void)state;
+    lifecycle_free(node.l);
+    node.l = NULL;
+    return 0;
+}
+
+static void start(void) {
+    end(NULL);
+    node.done = 0;
+    node.l = lifecycle_new(&node.config);
+    assert_non_null(node.l);
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_DIRECTORY_OPENED,
+                                  .is_given_up = node.is_given_up});
+    if (status()->phase != LIFECYCLE_STOPPING)
+        step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_STARTED});
+}
+
+static void elapse(uint64_t ms) {
+    for (uint64_t until_ms = node.now_ms + ms; node.now_ms < until_ms;) {
+        node.now_ms += RETRY_MS;
+        if (lifecycle_deadline_ms(node.l) <= node.now_ms)
+            step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_TIMEOUT});
+    }
+}
+
+/* One letter for each member, the first with the identity SELF: a voter of the new half, of the old
+ * one, of both, or a learner. */
+static struct raft_configuration members_of(const char *letters, raft_index index) {
+    struct raft_configuration members = {.index = index, .is_joint = strpbrk(letters, "ob")};
+    for (const char *letter = letters; *letter; letter++, members.count++)
+        members.members[members.count] =
+            (struct raft_member){.id = SELF + members.count,
+                                 .rights = (unsigned)strcspn("lnob", (char[]){*letter, 0})};
+    return members;
+}
+
+/* A blank node a, which expects b and c. */
+static void given_blank(void) {
+    end(NULL);
+    node = (struct node){
+        .config = {.names = {"a", "b", "c"}, .name_count = 3, .expect = 3, .retry_ms = RETRY_MS},
+        .now_ms = 1};
+    empty_directory();
+}
+
+static void given_member(const char *letters) {
+    given_blank();
+    node.cluster_id = CLUSTER;
+    node.members = members_of(letters, 5);
+    node.applied_index = 10;
+    node.last_index = 20;
+    copy(&node.notes[LIFECYCLE_NOTE_MEMBER], bytes_of_text("1"));
+}
+
+/* A digest of equal bytes, then a family, a term and an index. */
+static struct lifecycle_value restored(uint8_t digest, uint64_t family, raft_index index) {
+    struct lifecycle_value note = {0};
+    struct wire_writer w = wire_writer_of(note.data, sizeof note.data);
+    while (w.len < LIFECYCLE_DIGEST_BYTES)
+        wire_put_u8(&w, digest);
+    wire_put_u64(&w, family);
+    wire_put_u64(&w, 1);
+    wire_put_u64(&w, index);
+    note.len = family != 0 ? w.len : LIFECYCLE_DIGEST_BYTES;
+    return note;
+}
+
+static void given_restored(struct lifecycle_value note) {
+    given_blank();
+    node.cluster_id = CLUSTER;
+    node.members = members_of("n", 10);
+    node.applied_index = node.last_index = 10;
+    node.first_index = 11;
+    node.notes[note.len > LIFECYCLE_DIGEST_BYTES ? LIFECYCLE_NOTE_RELATED
+                                                 : LIFECYCLE_NOTE_RESTORED] = note;
+}
+
+static const struct lifecycle_value blank;
+
+/* The peer with the identity 2 is b. Its standing begins with a byte of flags. */
+static void meet(raft_id id, uint64_t cluster_id, struct lifecycle_value note) {
+    uint8_t standing[LIFECYCLE_STANDING_BYTES] = {note.len == 0};
+    memcpy(standing + 1, note.data + LIFECYCLE_DIGEST_BYTES, sizeof standing - 1);
+    const struct lifecycle_profile profile = {bytes_of(note.data,
+                                                       note.len > 0 ? LIFECYCLE_DIGEST_BYTES : 0),
+                                              bytes_of(standing, sizeof standing)};
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_CONNECTED,
+                                  .peer = {id, node.config.names[id - 1], cluster_id, profile}});
+}
+
+static void invite(uint64_t cluster_id) {
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_INVITED, .cluster_id = cluster_id});
+}
+
+static void apply(struct raft_configuration applied, struct raft_configuration newest) {
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_CONFIGURATION,
+                                  .members = {.applied = &applied, .newest = &newest}});
+}
+
+static void assert_waits_for(const char *words) {
+    char text[LIFECYCLE_TEXT_BYTES_MAX];
+    lifecycle_waiting(node.l, text);
+    if (!strstr(text, words))
+        fail_msg("\"%s\" lacks \"%s\"", text, words);
+}
+
+/* ---- The table: log, state, marks, flags and configuration ----------------------------------- */
+
+static const struct {
+    const char *members;
+    bool others_are_quorum;
+    bool tolerates_any; /* whichever voter this node is */
+} configurations[] = {
+    {"n", false, false},  {"nn", false, false},    {"nnl", false, false},
+    {"nnn", true, true},  {"lnn", true, false},    {"ln", true, false},
+    {"nnnn", true, true}, {"nnnnn", true, true},   {"bbn", false, false},
+    {"nbb", true, false}, {"obb", true, false},    {"bbo", false, false},
+    {"bbon", true, true}, {"bonnn", false, false}, {"ooonnn", true, true},
+    {"", true, true}, /* unknown: the settings expect three */
+};
+
+static const enum status logs[] = {STATUS_OK,      STATUS_CORRUPT,     STATUS_BUSY,
+                                   STATUS_INVALID, STATUS_UNSUPPORTED, STATUS_IO};
+
+static const struct {
+    enum status status;
+    raft_index first_index, applied_index;
+    enum lifecycle_action_kind action; /* that a valid log leads to, if there are other members */
+    enum server_exit exit_status;
+} states[] = {
+    {STATUS_OK, 1, 10, LIFECYCLE_ACTION_START_REPLICA, 0},
+    {STATUS_OK, 11, 10, LIFECYCLE_ACTION_START_REPLICA, 0},
+    {STATUS_OK, 12, 10, LIFECYCLE_ACTION_DISCARD_STATE, 0},
+    {STATUS_OK, 1, 21, LIFECYCLE_ACTION_EXIT, SERVER_EXIT_DAMAGED},
+    {STATUS_CORRUPT, 1, 0, LIFECYCLE_ACTION_REPLAY_STATE, 0},
+    {STATUS_CORRUPT, 2, 0, LIFECYCLE_ACTION_DISCARD_STATE, 0},
+    {STATUS_STALE, 1, 0, LIFECYCLE_ACTION_EXIT, SERVER_EXIT_DAMAGED},
+    {STATUS_UNSUPPORTED, 1, 0, LIFECYCLE_ACTION_EXIT, SERVER_EXIT_VERSION},
+    {STATUS_IO, 1, 0, LIFECYCLE_ACTION_EXIT, SERVER_EXIT_PASSING},
+};
+
+enum {
+    IS_GIVEN_UP = 1,
+    WAS_REMOVED = 2,
+    HAS_NO_IDENTITY = 4,
+    IS_ALONE = 8,
+    JOINS_EXISTING = 16,
+    RESETS = 32,
+    FLAG_COMBINATIONS = 64,
+};
+
+static void assert_exit(enum server_exit exit_status) {
+    assert_true(has_done(LIFECYCLE_ACTION_EXIT));
+    assert_false(has_done(LIFECYCLE_ACTION_START_REPLICA));
+    assert_int_equal(node.exit_status, exit_status);
+}
+
+static void check_valid_log(size_t state, unsigned flags, bool has_others) {
+    enum lifecycle_action_kind action = states[state].action;
+    bool has_committed = node.applied_index > 0 || node.first_index > 1;
+    if (action == LIFECYCLE_ACTION_EXIT) {
+        assert_exit(states[state].exit_status);
+    } else if (action == LIFECYCLE_ACTION_DISCARD_STATE && !has_others) {
+        assert_exit(SERVER_EXIT_DAMAGED);
+    } else if ((flags & RESETS) && !(flags & IS_ALONE)) {
+        assert_true(has_committed || action == LIFECYCLE_ACTION_REPLAY_STATE);
+        assert_exit(SERVER_EXIT_SETTINGS);
+    } else {
+        enum lifecycle_phase running = flags & WAS_REMOVED ? LIFECYCLE_REMOVED : LIFECYCLE_SERVING;
+        assert_true(has_done(action));
+        assert_int_equal(status()->phase,
+                         action == LIFECYCLE_ACTION_DISCARD_STATE ? LIFECYCLE_REBUILDING : running);
+        assert_int_equal(has_done(LIFECYCLE_ACTION_REGAIN), (flags & IS_GIVEN_UP) != 0);
+    }
+}
+
+static void check_given_up(unsigned flags) {
+    elapse(10 * RETRY_MS);
+    if (flags & IS_ALONE) {
+        assert_exit(SERVER_EXIT_SETTINGS);
+        return;
+    }
+    assert_int_equal(status()->phase, LIFECYCLE_BLANK);
+    assert_waits_for(flags & JOINS_EXISTING ? "existing cluster" : "take it in");
+}
+
+static void check_start(size_t configuration, enum status log, size_t state, unsigned flags) {
+    static const uint8_t removal[8] = {15};
+    given_member(configurations[configuration].members);
+    node.log = log;
+    node.state = states[state].status;
+    node.first_index = states[state].first_index;
+    node.applied_index = states[state].applied_index;
+    node.is_given_up = flags & IS_GIVEN_UP;
+    node.self = flags & HAS_NO_IDENTITY ? 0 : SELF;
+    node.config.is_alone = flags & IS_ALONE;
+    node.config.joins_existing = flags & JOINS_EXISTING;
+    node.config.resets_bootstrap = flags & RESETS;
+    if (flags & WAS_REMOVED)
+        copy(&node.notes[LIFECYCLE_NOTE_MEMBER], bytes_of(removal, sizeof removal));
+    bool has_others = node.members.count > 1;
+    bool is_spare = !(flags & IS_ALONE) &&
+                    (flags & HAS_NO_IDENTITY ? configurations[configuration].tolerates_any
+                                             : configurations[configuration].others_are_quorum);
+    bool gives_up = log == STATUS_CORRUPT ? is_spare : log == STATUS_BUSY && node.is_given_up;
+    start();
+    assert_int_equal(has_done(LIFECYCLE_ACTION_GIVE_UP), gives_up);
+    assert_false(lifecycle_is_new(node.l));
+    if (gives_up)
+        check_given_up(flags);
+    else if (log == STATUS_OK)
+        check_valid_log(state, flags, has_others);
+    else if (log == STATUS_BUSY || log == STATUS_INVALID)
+        assert_exit(log == STATUS_BUSY ? SERVER_EXIT_CUT_SHORT : SERVER_EXIT_OTHER_NAME);
+    else
+        assert_exit(server_exit_of(log));
+}
+
+static void every_start_of_a_member_has_its_outcome(void **unused) {
+    (void)unused;
+    for (size_t c = 0; c < sizeof configurations / sizeof *configurations; c++)
+        for (size_t log = 0; log < sizeof logs / sizeof *logs; log++)
+            for (size_t state = 0; state < sizeof states / sizeof *states; state++)
+                for (unsigned flags = 0; flags < FLAG_COMBINATIONS; flags++)
+                    if (logs[log] == STATUS_OK || state == 0) /* else the state is not opened */
+                        check_start(c, logs[log], state, flags);
+}
+
+/* ---- Members --------------------------------------------------------------------------------- */
+
+static struct raft_configuration without_self(raft_index index) {
+    struct raft_configuration members = members_of("nnn", index);
+    members.members[0].id = 9;
+    return members;
+}
+
+static void a_member_leaves_once_and_only_for_the_newest_configuration(void **unused) {
+    (void)unused;
+    given_member("nnn");
+    start();
+    apply(without_self(3), node.members);
+    assert_int_equal(status()->phase, LIFECYCLE_SERVING);
+    apply(without_self(15), without_self(15));
+    assert_int_equal(node.exit_status, SERVER_EXIT_REMOVED);
+    start();
+    apply(node.members, without_self(15));
+    apply(without_self(15), without_self(15));
+    assert_waits_for("member add");
+    apply(members_of("lnn", 16), members_of("lnn", 16));
+    assert_int_equal(status()->phase, LIFECYCLE_SERVING);
+}
+
+static void a_corrupt_state_is_fetched_from_a_connected_member(void **unused) {
+    (void)unused;
+    const struct lifecycle_event tend = {.kind = LIFECYCLE_EVENT_TEND};
+    struct lifecycle_event offer = {.kind = LIFECYCLE_EVENT_STATE_OFFERED, .offered_index = 8};
+    given_member("nnn");
+    node.state = STATUS_CORRUPT;
+    node.first_index = 10;
+    start();
+    step(tend);
+    assert_false(has_done(LIFECYCLE_ACTION_FETCH_STATE));
+    meet(2, CLUSTER, blank);
+    step(tend);
+    assert_true(has_done(LIFECYCLE_ACTION_FETCH_STATE));
+    assert_int_equal(step(offer), STATUS_STALE);
+    offer.offered_index++;
+    assert_int_equal(step(offer), STATUS_OK);
+    step(
+        (struct lifecycle_event){.kind = LIFECYCLE_EVENT_STATE_INSTALLED, .written.is_done = true});
+    step(tend);
+    assert_true(has_done(LIFECYCLE_ACTION_RESTART) && !has_done(LIFECYCLE_ACTION_START_REPLICA));
+}
+
+static void a_node_that_gave_up_its_data_is_no_witness(void **unused) {
+    (void)unused;
+    for (int is_given_up = 0; is_given_up < 2; is_given_up++) {
+        given_blank();
+        node.is_given_up = is_given_up;
+        start();
+        const struct lifecycle_profile profile = {
+            .standing = bytes_of(node.standing.data, node.standing.len)};
+        assert_int_equal(lifecycle__standing_of(&profile).can_witness, !is_given_up);
+    }
+}
+
+/* ---- Restored nodes -------------------------------------------------------------------------- */
+
+static void a_restored_node_concludes_nothing_from_silence(void **unused) {
+    (void)unused;
+    for (uint64_t family = 0; family < 2; family++) {
+        given_restored(restored(1, family, 10));
+        start();
+        elapse(LONG_MS);
+        assert_int_equal(status()->phase, LIFECYCLE_RESTORED);
+        assert_waits_for("b has to start first");
+        assert_waits_for("--force-new-cluster");
+    }
+}
+
+static void a_restored_node_serves_if_it_expects_nobody_or_is_forced(void **unused) {
+    (void)unused;
+    for (int is_forced = 0; is_forced < 2; is_forced++) {
+        given_restored(restored(1, 1, 10));
+        node.config.forces_new_cluster = is_forced;
+        node.config.expect = is_forced ? 3 : 1;
+        start();
+        assert_int_equal(status()->phase, LIFECYCLE_SERVING);
+    }
+}
+
+static void a_blank_node_counts_only_with_its_promise(void **unused) {
+    (void)unused;
+    given_restored(restored(1, 0, 0));
+    start();
+    meet(2, 0, blank);
+    elapse(LONG_MS);
+    assert_true(node.message_count > 0);
+    assert_int_equal(status()->phase, LIFECYCLE_RESTORED);
+}
+
+static void a_restored_node_joins_only_a_cluster_with_its_state(void **unused) {
+    (void)unused;
+    const struct {
+        struct lifecycle_value base;
+        enum lifecycle_phase phase;
+        const char *reason;
+    } cases[] = {
+        {restored(1, 1, 10), LIFECYCLE_SERVING, ""},
+        {restored(2, 1, 10), LIFECYCLE_STOPPING, ""},
+        {restored(2, 1, 11), LIFECYCLE_STOPPING, ""},
+        {restored(2, 1, 9), LIFECYCLE_RESTORED, "newer writes than b"},
+        {restored(2, 2, 11), LIFECYCLE_RESTORED, "different snapshot"},
+        {blank, LIFECYCLE_RESTORED, "has to start first"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        given_restored(restored(1, 1, 10));
+        start();
+        meet(2, 8, cases[i].base);
+        invite(8);
+        assert_int_equal(status()->phase, cases[i].phase);
+        assert_int_equal(has_done(LIFECYCLE_ACTION_GIVE_UP), cases[i].phase == LIFECYCLE_STOPPING);
+        assert_waits_for(cases[i].reason);
+    }
+}
+
+/* ---- The archive ----------------------------------------------------------------------------- */
+
+static void given_lost_cluster(bool restores_backup) {
+    given_blank();
+    node.config.has_backup = true;
+    node.config.restores_backup = restores_backup;
+    node.survey = (struct lifecycle_survey){.cluster_id = 5, .revision = 21};
+}
+
+static void an_empty_cluster_reports_the_older_one_until_that_is_gone(void **unused) {
+    (void)unused;
+    given_lost_cluster(false);
+    node.config.is_alone = true;
+    start();
+    elapse(RETRY_MS);
+    node.last_index = 2;
+    start();
+    assert_int_equal(status()->replaced_cluster_id, 5);
+    node.survey.problem = "unreachable";
+    elapse(LONG_MS);
+    assert_int_equal(status()->replaced_cluster_id, 5);
+    node.survey = (struct lifecycle_survey){0};
+    elapse(LONG_MS);
+    assert_int_equal(status()->replaced_cluster_id, 0);
+    assert_int_equal(node.notes[LIFECYCLE_NOTE_EMPTY].len, 0);
+}
+
+static void a_backup_is_restored_only_if_all_are_blank_and_it_is_quiet(void **unused) {
+    (void)unused;
+    given_lost_cluster(true);
+    start();
+    meet(2, 0, blank);
+    elapse(LONG_MS);
+    assert_waits_for("c has not been seen");
+    node.survey.problem = "unreachable";
+    meet(3, 0, blank);
+    elapse(LONG_MS);
+    assert_waits_for("unreachable");
+    node.survey.problem = NULL;
+    for (; node.survey.pulse < 20; node.survey.pulse++)
+        elapse(25 * RETRY_MS);
+    assert_waits_for("still writes");
+    assert_false(has_done(LIFECYCLE_ACTION_REPLAY_BACKUP));
+    elapse(LONG_MS);
+    assert_true(has_done(LIFECYCLE_ACTION_REPLAY_BACKUP));
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_BACKUP_REPLAYED, .survey = node.survey});
+    assert_true(has_done(LIFECYCLE_ACTION_INSTALL_BACKUP) && has_done(LIFECYCLE_ACTION_RESTART));
+    assert_int_equal(node.message_count, 0);
+}
+
+static void a_replay_is_discarded_if_the_old_cluster_returns(void **unused) {
+    (void)unused;
+    for (int writes = 0; writes < 2; writes++) {
+        given_lost_cluster(true);
+        start();
+        meet(2, 0, blank);
+        meet(3, 0, blank);
+        elapse(LONG_MS);
+        if (writes)
+            node.survey.pulse++;
+        else
+            meet(3, 5, blank);
+        assert_int_equal(step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_BACKUP_REPLAYED,
+                                                       .survey = node.survey}),
+                         STATUS_STALE);
+    }
+}
+
+static void a_single_node_starts_empty_only_after_a_survey_without_a_backup(void **unused) {
+    (void)unused;
+    given_lost_cluster(true);
+    node.config.is_alone = true;
+    node.config.name_count = 0;
+    node.config.expect = 1;
+    node.survey = (struct lifecycle_survey){.problem = "unreachable"};
+    start();
+    elapse(LONG_MS);
+    assert_true(lifecycle_is_new(node.l));
+    node.survey.problem = NULL;
+    elapse(LONG_MS);
+    assert_int_equal(status()->phase, LIFECYCLE_SERVING);
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, end)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(every_start_of_a_member_has_its_outcome),
+        TEST(a_member_leaves_once_and_only_for_the_newest_configuration),
+        TEST(a_corrupt_state_is_fetched_from_a_connected_member),
+        TEST(a_node_that_gave_up_its_data_is_no_witness),
+        TEST(a_restored_node_concludes_nothing_from_silence),
+        TEST(a_restored_node_serves_if_it_expects_nobody_or_is_forced),
+        TEST(a_blank_node_counts_only_with_its_promise),
+        TEST(a_restored_node_joins_only_a_cluster_with_its_state),
+        TEST(an_empty_cluster_reports_the_older_one_until_that_is_gone),
+        TEST(a_backup_is_restored_only_if_all_are_blank_and_it_is_quiet),
+        TEST(a_replay_is_discarded_if_the_old_cluster_returns),
+        TEST(a_single_node_starts_empty_only_after_a_survey_without_a_backup),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
