@@ -1,5 +1,7 @@
 #include "sim/losses.h"
 
+#include "lifecycle/lifecycle.h"
+#include "raft/tolerance.h"
 #include "sim/image.h"
 #include "sim/sim.h"
 
@@ -12,27 +14,20 @@ void sim_losses_close(struct sim_losses *losses) {
 
 /* ---- What can be borne ----------------------------------------------------------------------- */
 
-static bool is_well(struct sim *sim, raft_id id) {
-    const struct sim_node *node = sim_node_of(sim, id);
-    return node->id == id && !node->is_doomed && !node->is_lost;
-}
+struct without {
+    struct sim *sim;
+    raft_id lost;
+};
 
-static bool half_bears(struct sim *sim, const struct raft_configuration *configuration,
-                       unsigned half, raft_id lost) {
-    size_t voters = 0, well = 0;
-    for (size_t i = 0; i < configuration->count; i++) {
-        const struct raft_member *member = &configuration->members[i];
-        if (!(member->rights & half))
-            continue;
-        voters++;
-        well += member->id != lost && is_well(sim, member->id);
-    }
-    return voters == 0 || well > voters / 2;
+static bool is_well(const void *context, raft_id id) {
+    const struct without *without = context;
+    const struct sim_node *node = sim_node_of(without->sim, id);
+    return id != without->lost && node->id == id && !node->is_doomed && !node->is_lost;
 }
 
 static bool bears(struct sim *sim, const struct raft_configuration *configuration, raft_id lost) {
-    return half_bears(sim, configuration, RAFT_VOTER_NEW, lost) &&
-           (!configuration->is_joint || half_bears(sim, configuration, RAFT_VOTER_OLD, lost));
+    struct tolerance well = tolerance_of(configuration, is_well, &(struct without){sim, lost});
+    return well.in_reach >= well.quorum;
 }
 
 /* Of the configurations on a disk, those before this one count no more: whoever is elected has
@@ -81,7 +76,7 @@ bool sim_loss_is_bearable(struct sim *sim, const struct sim_node *node) {
 }
 
 bool sim_target_is_sound(struct sim *sim, const struct raft_configuration *target) {
-    return half_bears(sim, target, RAFT_VOTER_NEW, 0);
+    return bears(sim, target, 0);
 }
 
 /* ---- Losing, replacing ----------------------------------------------------------------------- */
@@ -125,6 +120,58 @@ void sim_lose(struct sim *sim, struct sim_node *node) {
     uint64_t timeout_us = 1000 * sim->weather.election_ms;
     sim_plan(sim, sim_random_between(&node->random, timeout_us, 6 * timeout_us), replace_later, sim,
              NULL, node->number);
+}
+
+/* Steps the event, and returns the first of its actions. */
+static enum lifecycle_action_kind action_after(struct lifecycle *l, struct lifecycle_event event) {
+    struct lifecycle_ready first;
+    struct lifecycle_ready later;
+    CHECK(lifecycle_step(l, &event) == STATUS_OK && lifecycle_ready(l, &first));
+    do
+        lifecycle_advance(l);
+    while (lifecycle_ready(l, &later));
+    return first.action.kind;
+}
+
+static enum lifecycle_action_kind ask_lifecycle(const struct sim_node *node, bool is_log_corrupt,
+                                                const struct raft_configuration *members) {
+    struct lifecycle *l = lifecycle_new(&(struct lifecycle_config){.expect = members->count});
+    const struct lifecycle_log log = {.status = is_log_corrupt ? STATUS_CORRUPT : STATUS_OK,
+                                      .self = node->id,
+                                      .name = "node",
+                                      .cluster_id = 1,
+                                      .first_index = node->disk.first_index,
+                                      .last_index = node->disk.last_index,
+                                      .members = members};
+    CHECK(l);
+    enum lifecycle_action_kind action =
+        action_after(l, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_LOG_OPENED, .log = log});
+    if (action == LIFECYCLE_ACTION_OPEN_STATE)
+        action = action_after(l, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_STATE_OPENED,
+                                                          .state.status = STATUS_CORRUPT});
+    lifecycle_free(l);
+    return action;
+}
+
+static bool is_other(const void *node, raft_id id) {
+    return id != ((const struct sim_node *)node)->id;
+}
+
+void sim_repair(struct sim *sim, struct sim_node *node, bool is_log_corrupt) {
+    const struct sim_disk *disk = &node->disk;
+    const struct raft_configuration members =
+        disk->configuration_count > 0 ? disk->configurations[disk->configuration_count - 1]
+                                      : (struct raft_configuration){0};
+    enum lifecycle_action_kind action = ask_lifecycle(node, is_log_corrupt, &members);
+    struct tolerance others = tolerance_of(&members, is_other, node);
+    if (action == LIFECYCLE_ACTION_GIVE_UP && others.in_reach < others.quorum)
+        sim_fail(sim, "node %zu gives up its log, and the others are no quorum", node->number);
+    if (action != LIFECYCLE_ACTION_REPLAY_STATE)
+        sim_lose(sim, node);
+    else if (sim_disk_rebuild_state(&node->disk))
+        sim_end_process(sim, node);
+    else
+        sim_fail(sim, "node %zu replays a log that does not begin at entry 1", node->number);
 }
 
 void sim_replace(struct sim *sim, struct sim_node *node) {
