@@ -2,7 +2,8 @@
  * that match; then all watchers of an interest are sent the same list. */
 #include "watch/internal.h"
 
-/* Pointers to events that are collected before they are sent; a revision is never divided. */
+/* Pointers to events that are collected before they are sent. A revision is never divided: the rest
+ * of its events are selected for one interest at a time. */
 #define MATCHES_MAX ((size_t)65536)
 
 struct delivery {
@@ -13,7 +14,8 @@ struct delivery {
     const struct kv_event *event; /* the one that is being matched */
     STAILQ_HEAD(, interest) touched;
     size_t match_count;
-    int64_t revision; /* all up to this one was collected */
+    const struct kv_event **list; /* for an interest with a rest; NULL until one has it */
+    int64_t revision;             /* all up to this one was collected */
 };
 
 static int64_t revision_of(const struct kv_event *event) {
@@ -33,12 +35,34 @@ static void collect(void *context, struct interest *interest) {
     const struct kv_event *event = delivery->event;
     if (LIST_EMPTY(&interest->watchers[delivery->place]) || watch__interest_drops(interest, event))
         return;
-    if (interest->event_count == 0)
+    if (interest->event_count == 0) {
         STAILQ_INSERT_TAIL(&delivery->touched, interest, touched);
+    } else if (delivery->match_count >= MATCHES_MAX) {
+        interest->rest = interest->rest != NULL ? interest->rest : event;
+        interest->rest_end = event + 1;
+        return;
+    }
     if (interest->event_count == interest->event_capacity)
         grow(&delivery->engine->arena, interest);
     interest->events[interest->event_count++] = event;
     delivery->match_count++;
+}
+
+const struct kv_event **watch__list_new(struct watch_engine *engine,
+                                        const struct watch_history *history) {
+    void *list = arena_take(&engine->arena, (history->count + 1) * sizeof(const struct kv_event *));
+    CHECK(list != NULL);
+    return list;
+}
+
+static void add_rest(struct delivery *delivery, struct interest *interest) {
+    if (delivery->list == NULL)
+        delivery->list = watch__list_new(delivery->engine, delivery->history);
+    memcpy(delivery->list, interest->events, interest->event_count * sizeof *interest->events);
+    interest->events = delivery->list;
+    interest->event_count += watch__interest_select(interest, interest->rest, interest->rest_end,
+                                                    interest->events + interest->event_count);
+    interest->rest = NULL;
 }
 
 /* ---- Sending --------------------------------------------------------------------------------- */
@@ -72,7 +96,8 @@ static bool send_from(struct delivery *delivery, struct watcher *watcher, size_t
                                             .count = interest->event_count - first,
                                             .has_previous = interest->wants_previous,
                                             .wants_fragments = watcher->wants_fragments,
-                                            .content = engine->content}))
+                                            .content = engine->content,
+                                            .history = delivery->history}))
         return false;
     engine->events_total += interest->event_count - first;
     return true;
@@ -102,12 +127,15 @@ static void send_collected(struct delivery *delivery) {
     struct interest *interest;
     while ((interest = STAILQ_FIRST(&delivery->touched)) != NULL) {
         STAILQ_REMOVE_HEAD(&delivery->touched, touched);
+        if (interest->rest != NULL)
+            add_rest(delivery, interest);
         send_interest(delivery, interest);
         interest->events = NULL;
         interest->event_count = 0;
         interest->event_capacity = 0;
     }
     delivery->match_count = 0;
+    delivery->list = NULL;
     arena_clear(&delivery->engine->arena);
 }
 

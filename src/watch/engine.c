@@ -108,6 +108,8 @@ void watch_engine_take(struct watch_engine *engine, enum watch_reader reader,
     if (history->revision > engine->newest)
         engine->newest = history->revision;
     take(engine, reader, history);
+    if (engine->config.ports.delivered != NULL)
+        engine->config.ports.delivered(engine->config.ports.context);
     watch__go_on(engine);
 }
 

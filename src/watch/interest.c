@@ -176,6 +176,21 @@ void watch__interests_close(struct interests *interests) {
 
 /* ---- Matching -------------------------------------------------------------------------------- */
 
+static bool has_key(const struct interest *interest, struct bytes key) {
+    if (!interest->is_range)
+        return bytes_equal(key, interest->key);
+    return bytes_compare(key, interest->key) >= 0 && compare_ends(interest->end, key) > 0;
+}
+
+size_t watch__interest_select(const struct interest *interest, const struct kv_event *first,
+                              const struct kv_event *end, const struct kv_event **ret_events) {
+    size_t count = 0;
+    for (const struct kv_event *event = first; event < end; event++)
+        if (!watch__interest_drops(interest, event) && has_key(interest, event->item.key))
+            ret_events[count++] = event;
+    return count;
+}
+
 /* Whole subtrees end before the key, or begin behind it. */
 static void find_ranges(struct interest *interest, struct bytes key, watch__interest_visit *visit,
                         void *context) {

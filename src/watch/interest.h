@@ -37,6 +37,11 @@ struct interest {
     const struct kv_event **events;
     size_t event_count;
     size_t event_capacity;
+    /* Further ones, for which the lists have no space, lie from here to there. NULL: none. */
+    const struct kv_event *rest;
+    const struct kv_event *rest_end;
+
+    struct kv_positions scanned; /* where its events lie in the large revision that is scanned */
 
     bool is_range;
     bool wants_previous;
@@ -67,6 +72,10 @@ struct interest *watch__interest_get(struct interests *interests, const struct w
 /* Free it if it has no watchers. */
 void watch__interest_drop(struct interests *interests, struct interest *interest);
 void watch__interests_close(struct interests *interests);
+
+/* Lists the events from `first` to `end`, excluded, that it wants. Returns their number. */
+size_t watch__interest_select(const struct interest *interest, const struct kv_event *first,
+                              const struct kv_event *end, const struct kv_event **ret_events);
 
 typedef void watch__interest_visit(void *context, struct interest *interest);
 /* Visits the interests in a key. */

@@ -26,7 +26,8 @@ struct watcher {
      * `level_next` were sent too. */
     int64_t next;
     int64_t start;              /* as the client asked; 0: from the next revision on */
-    struct kv_positions unsent; /* scanning, streaming: its events in revision `next` */
+    struct kv_positions unsent; /* streaming: its events in revision `next` */
+    uint32_t sent_count;        /* streaming: of those events */
     bool is_read;  /* behind, scanning: the history that is being delivered is for it */
     bool is_quiet; /* behind: the last read had no event for it */
     bool wants_fragments;
@@ -61,6 +62,7 @@ struct watch_stream {
     size_t level_count;   /* of the watchers */
     size_t watcher_count; /* without those that have ended */
     int64_t next_id;
+    int64_t latest_start;      /* of all watchers that it has had */
     int64_t progress_revision; /* while it is `is_waiting` */
     uint64_t progress_at_ms;   /* while it is `is_timed` */
     bool is_asking;
@@ -95,7 +97,7 @@ struct watch_engine {
     int64_t scan_revision;
     struct kv_positions unscanned; /* of that revision; none: no scan is in progress */
     struct watcher_list streaming;
-    struct watcher *recipient; /* of the part that is being read; NULL: it has left */
+    struct watch_read part; /* the last read for them; once it is taken, as far as it came */
 
     bool is_reading[WATCH_READERS];
     bool has_previous[WATCH_READERS]; /* the read asks for previous items */
@@ -144,6 +146,10 @@ void watch__streams_tick(struct watch_engine *engine);
 void watch__streams_fail(struct watch_engine *engine, enum status status);
 
 /* ---- deliver.c ------------------------------------------------------------------------------- */
+
+/* Space for pointers to all events of a read, in the engine's arena. */
+const struct kv_event **watch__list_new(struct watch_engine *engine,
+                                        const struct watch_history *history);
 
 void watch__deliver_level(struct watch_engine *engine, const struct watch_history *history);
 void watch__deliver_behind(struct watch_engine *engine, const struct watch_history *history);

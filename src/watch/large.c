@@ -1,9 +1,6 @@
 /* Delivers a revision that is too large for one read: see "scanning" and "streaming" in watch.h. */
 #include "watch/internal.h"
 
-/* A watcher whose events lie this close together is served before those that need many parts. */
-#define FEW_POSITIONS 1024
-
 static bool is_empty(struct kv_positions positions) {
     return positions.first == positions.end;
 }
@@ -23,7 +20,7 @@ static void begin_scan(struct watch_engine *engine, int64_t revision) {
     engine->unscanned = (struct kv_positions){.end = UINT32_MAX};
     TAILQ_FOREACH (watcher, &engine->scanning, link) {
         watcher->is_read = watcher->next == revision;
-        watcher->unsent = (struct kv_positions){0};
+        watcher->interest->scanned = (struct kv_positions){0};
     }
 }
 
@@ -39,38 +36,43 @@ bool watch__plan_scan(struct watch_engine *engine, struct watch_read *ret_read) 
 
 static void note_position(void *context, struct interest *interest) {
     const struct kv_event *event = *(const struct kv_event **)context;
-    struct watcher *watcher;
     if (watch__interest_drops(interest, event))
         return;
-    LIST_FOREACH (watcher, &interest->watchers[WATCH_SCANNING], peer) {
-        if (is_empty(watcher->unsent))
-            watcher->unsent.first = event->position;
-        watcher->unsent.end = event->position + 1;
-    }
+    if (is_empty(interest->scanned))
+        interest->scanned.first = event->position;
+    interest->scanned.end = event->position + 1;
 }
 
-static void begin_streaming(struct watch_engine *engine, struct watcher *watcher) {
-    watch__watcher_move(watcher, WATCH_STREAMING, watcher->next);
-    if (watcher->unsent.end - watcher->unsent.first > FEW_POSITIONS)
-        return;
-    TAILQ_REMOVE(&engine->streaming, watcher, link);
-    TAILQ_INSERT_HEAD(&engine->streaming, watcher, link);
-}
-
-static void end_scan(struct watch_engine *engine, bool is_compacted) {
+/* The watchers of an interest stay together, so that they share the list of their events. */
+static void end_scan_of(struct interest *interest, bool is_compacted) {
     struct watcher *watcher;
     struct watcher *next;
-    engine->unscanned = (struct kv_positions){0};
-    TAILQ_FOREACH_SAFE (watcher, &engine->scanning, link, next) {
+    LIST_FOREACH_SAFE (watcher, &interest->watchers[WATCH_SCANNING], peer, next) {
         if (!watcher->is_read)
             continue;
+        watcher->unsent = interest->scanned;
         if (is_compacted)
             watch__watcher_fall_back(watcher, watcher->next);
         else if (is_empty(watcher->unsent))
             pass_revision(watcher);
         else
-            begin_streaming(engine, watcher);
+            watch__watcher_move(watcher, WATCH_STREAMING, watcher->next);
     }
+}
+
+static void end_scan(struct watch_engine *engine, bool is_compacted) {
+    struct watcher_list later = TAILQ_HEAD_INITIALIZER(later);
+    struct watcher *watcher;
+    engine->unscanned = (struct kv_positions){0};
+    while ((watcher = TAILQ_FIRST(&engine->scanning)) != NULL) {
+        if (watcher->is_read) {
+            end_scan_of(watcher->interest, is_compacted);
+        } else {
+            TAILQ_REMOVE(&engine->scanning, watcher, link);
+            TAILQ_INSERT_TAIL(&later, watcher, link);
+        }
+    }
+    TAILQ_CONCAT(&engine->scanning, &later, link);
 }
 
 void watch__take_scan(struct watch_engine *engine, const struct watch_history *history) {
@@ -83,54 +85,98 @@ void watch__take_scan(struct watch_engine *engine, const struct watch_history *h
         end_scan(engine, history->status == STATUS_STALE);
 }
 
-/* ---- Streaming ------------------------------------------------------------------------------- */
+/* ---- Streaming: the next read ---------------------------------------------------------------- */
 
-/* One watcher after the other, since the port may hold a watcher's parts until it has all. */
+static bool is_before(const struct watcher *watcher, int64_t revision, uint32_t position) {
+    return watcher->next < revision ||
+           (watcher->next == revision && watcher->unsent.first < position);
+}
+
+static const struct watcher *lower_of(const struct watcher *lowest, const struct watcher *watcher) {
+    return lowest == NULL || is_before(watcher, lowest->next, lowest->unsent.first) ? watcher
+                                                                                    : lowest;
+}
+
+/* Reads go upwards like those for watchers that are behind, and take along all that they meet. */
+static const struct watcher *choose_watcher(const struct watch_engine *engine) {
+    const struct watcher *above = NULL;
+    const struct watcher *lowest = NULL;
+    const struct watcher *watcher;
+    TAILQ_FOREACH (watcher, &engine->streaming, link) {
+        if (!watch__can_send_part(watcher))
+            continue;
+        lowest = lower_of(lowest, watcher);
+        if (!is_before(watcher, engine->part.from, engine->part.positions.end))
+            above = lower_of(above, watcher);
+    }
+    return above != NULL ? above : lowest;
+}
+
+/* Previous items are read only from where a watcher wants them. */
+static struct watch_read read_from(const struct watch_engine *engine, const struct watcher *first) {
+    struct watch_read read = {.from = first->next, .positions = first->unsent};
+    uint32_t previous_from = UINT32_MAX;
+    const struct watcher *watcher;
+    TAILQ_FOREACH (watcher, &engine->streaming, link) {
+        if (watcher->next != read.from || watcher->unsent.first < read.positions.first ||
+            !watch__can_send_part(watcher))
+            continue;
+        if (watcher->unsent.end > read.positions.end)
+            read.positions.end = watcher->unsent.end;
+        if (watcher->interest->wants_previous && watcher->unsent.first < previous_from)
+            previous_from = watcher->unsent.first;
+    }
+    read.wants_previous = previous_from == read.positions.first;
+    if (!read.wants_previous && previous_from < read.positions.end)
+        read.positions.end = previous_from;
+    return read;
+}
+
 bool watch__plan_part(struct watch_engine *engine, struct watch_read *ret_read) {
-    struct watcher *watcher = TAILQ_FIRST(&engine->streaming);
-    while (watcher != NULL && !watch__can_send_part(watcher))
-        watcher = TAILQ_NEXT(watcher, link);
-    if (watcher == NULL)
+    const struct watcher *first = choose_watcher(engine);
+    if (first == NULL)
         return false;
-    engine->recipient = watcher;
-    *ret_read = (struct watch_read){.from = watcher->next,
-                                    .positions = watcher->unsent,
-                                    .wants_previous = watcher->interest->wants_previous};
+    *ret_read = engine->part = read_from(engine, first);
     return true;
 }
 
-static bool wants(const struct interest *interest, const struct kv_event *event) {
-    struct bytes key = event->item.key;
-    if (watch__interest_drops(interest, event))
-        return false;
-    if (!interest->is_range)
-        return bytes_equal(key, interest->key);
-    return bytes_compare(key, interest->key) >= 0 &&
-           (interest->end.data == NULL || bytes_compare(key, interest->end) < 0);
+/* ---- Streaming: delivering a part ------------------------------------------------------------ */
+
+/* The events that were last selected, and for whom. */
+struct selection {
+    const struct interest *interest;
+    struct kv_positions positions;
+    const struct kv_event **events; /* has space for all of the read */
+    size_t count;
+};
+
+/* The first event that is not before `position`. */
+static const struct kv_event *find_position(const struct watch_history *history,
+                                            uint32_t position) {
+    size_t low = 0;
+    size_t high = history->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (history->events[middle].position < position)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return history->events + low;
 }
 
-/* The list of its events is in the engine's arena. */
-static struct watch_answer part_for(const struct watcher *watcher,
-                                    const struct watch_history *history) {
-    struct watch_engine *engine = watcher->stream->engine;
-    const struct kv_event **events =
-        (const struct kv_event **)arena_take(&engine->arena, (history->count + 1) *
-                                                                 sizeof(const struct kv_event *));
-    size_t count = 0;
-    CHECK(events != NULL);
-    for (size_t i = 0; i < history->count; i++)
-        if (wants(watcher->interest, &history->events[i]))
-            events[count++] = &history->events[i];
-    return (struct watch_answer){.kind = WATCH_EVENTS,
-                                 .id = watcher->id,
-                                 .revision = watcher->next,
-                                 .events = events,
-                                 .count = count,
-                                 .is_part = true,
-                                 .has_more = !is_empty(history->unread),
-                                 .has_previous = watcher->interest->wants_previous,
-                                 .wants_fragments = watcher->wants_fragments,
-                                 .content = ++engine->content};
+static void select_events(const struct watcher *watcher, const struct watch_history *history,
+                          struct selection *selection) {
+    struct kv_positions unsent = watcher->unsent;
+    if (selection->interest == watcher->interest && selection->positions.first == unsent.first &&
+        selection->positions.end == unsent.end)
+        return;
+    selection->interest = watcher->interest;
+    selection->positions = unsent;
+    selection->count =
+        watch__interest_select(watcher->interest, find_position(history, unsent.first),
+                               find_position(history, unsent.end), selection->events);
+    watcher->stream->engine->content++;
 }
 
 static void end_compacted(struct watcher *watcher, const struct watch_history *history) {
@@ -142,20 +188,78 @@ static void end_compacted(struct watcher *watcher, const struct watch_history *h
         watch__watcher_end(watcher);
 }
 
-/* A part that the client does not take is read again later. */
-void watch__take_part(struct watch_engine *engine, const struct watch_history *history) {
-    struct watcher *watcher = engine->recipient;
-    if (watcher == NULL || !watch__can_send_part(watcher))
+/* Other watchers of the same keys on this stream have waited for the revision's last part. */
+static void repeat_for_stream(const struct watcher *served) {
+    struct watch_stream *stream = served->stream;
+    const struct watch_ports *ports = &stream->engine->config.ports;
+    struct watcher *watcher;
+    if (ports->repeat == NULL)
         return;
-    const struct watch_answer part = part_for(watcher, history);
-    bool is_last_event_gone = part.count == 0 && !part.has_more;
-    if (history->status == STATUS_STALE || is_last_event_gone) {
+    RB_FOREACH (watcher, watchers_by_id, &stream->watchers) {
+        if (watcher == served || watcher->place != WATCH_STREAMING ||
+            watcher->interest != served->interest || watcher->next != served->next ||
+            watcher->wants_fragments != served->wants_fragments || is_empty(watcher->unsent))
+            continue;
+        if (!ports->repeat(ports->context, stream->user, watcher->id))
+            return;
+        stream->engine->events_total += served->sent_count;
+        watcher->is_idle = false;
+        watcher->unsent = (struct kv_positions){0};
+    }
+}
+
+/* A part that the client does not take is read again later. */
+static void send_part(struct watcher *watcher, const struct watch_history *history,
+                      struct selection *selection) {
+    struct watch_engine *engine = watcher->stream->engine;
+    select_events(watcher, history, selection);
+    const struct watch_answer part = {.kind = WATCH_EVENTS,
+                                      .id = watcher->id,
+                                      .revision = watcher->next,
+                                      .events = selection->events,
+                                      .count = selection->count,
+                                      .is_part = true,
+                                      .has_more = watcher->unsent.end > history->unread.first,
+                                      .has_previous = watcher->interest->wants_previous,
+                                      .wants_fragments = watcher->wants_fragments,
+                                      .content = engine->content,
+                                      .history = history};
+    bool is_first = watcher->stream->owner != watcher;
+    if (part.count == 0 && !part.has_more) { /* its last event is gone */
         end_compacted(watcher, history);
     } else if (part.count == 0 || watch__send_part(watcher, &part)) {
         engine->events_total += part.count;
+        watcher->sent_count = (is_first ? 0 : watcher->sent_count) + (uint32_t)part.count;
         watcher->is_idle = false;
-        watcher->unsent = history->unread;
-        if (!part.has_more)
+        watcher->unsent.first = part.has_more ? history->unread.first : watcher->unsent.end;
+        if (!part.has_more && !is_first)
+            repeat_for_stream(watcher);
+    }
+}
+
+static bool is_served_by(const struct watcher *watcher, const struct watch_read *part) {
+    return watcher->next == part->from && !is_empty(watcher->unsent) &&
+           watcher->unsent.first >= part->positions.first &&
+           watcher->unsent.first < part->positions.end && watch__can_send_part(watcher) &&
+           (part->wants_previous || !watcher->interest->wants_previous);
+}
+
+void watch__take_part(struct watch_engine *engine, const struct watch_history *history) {
+    struct selection selection = {.events = watch__list_new(engine, history)};
+    struct watcher *watcher;
+    struct watcher *next;
+    if (history->status != STATUS_STALE)
+        engine->part.positions.end = history->unread.first;
+    TAILQ_FOREACH_SAFE (watcher, &engine->streaming, link, next) {
+        if (!is_served_by(watcher, &engine->part))
+            continue;
+        if (history->status == STATUS_STALE)
+            end_compacted(watcher, history);
+        else
+            send_part(watcher, history, &selection);
+    }
+    TAILQ_FOREACH_SAFE (watcher, &engine->streaming, link, next) {
+        if (is_empty(watcher->unsent))
             pass_revision(watcher);
     }
     arena_clear(&engine->arena);

@@ -175,8 +175,11 @@ static bool has_seen(const struct watcher *watcher, int64_t revision) {
     return watcher->place == WATCH_LEVEL && watcher->start <= revision;
 }
 
+/* All watchers of the stream are level. */
 static bool have_all_seen(struct watch_stream *stream, int64_t revision) {
     struct watcher *watcher;
+    if (stream->latest_start <= revision)
+        return true;
     RB_FOREACH (watcher, watchers_by_id, &stream->watchers)
         if (watcher->place != WATCH_ENDED && !has_seen(watcher, revision))
             return false;

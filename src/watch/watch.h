@@ -14,8 +14,9 @@
  * A revision that is too large for one read takes its watchers through two more places:
  *
  *   scanning   One shared pass finds where in the revision each watcher's events lie.
- *   streaming  A watcher that has events is sent them part by part, as fast as its client takes
- *              them. Nothing else is sent on its stream between the first part and the last.
+ *   streaming  The watchers that have events are sent them part by part, all from the same reads.
+ *              One whose client takes no more catches up in a later pass. Nothing else is sent on
+ *              a stream between the first part and the last.
  *
  * Threads: all calls for one engine are on one thread, or under one lock. The ports must not call
  * the engine. When memory is gone, the process ends. */
@@ -50,6 +51,8 @@ enum watch_answer_kind {
     WATCH_PROGRESS,
 };
 
+struct watch_history;
+
 struct watch_answer {
     enum watch_answer_kind kind;
     int64_t id;
@@ -65,6 +68,8 @@ struct watch_answer {
     /* Answers of the same number carry the same events with the same `has_previous`. They follow
      * each other, so that they need to be encoded only once. */
     uint64_t content;
+    /* The read that the events lie in. It is the same until the port `delivered` is called. */
+    const struct watch_history *history;
 };
 
 /* One read of each kind is under way at most. */
@@ -102,6 +107,11 @@ struct watch_ports {
     /* Send an answer on a stream; it is borrowed for the call. A status that is not STATUS_OK: it
      * was not taken, and nothing more is sent before watch_stream_unblock(). */
     enum status (*send)(void *context, void *user, const struct watch_answer *answer);
+    /* Right after the last part of a revision: send the whole revision again, for the watcher `id`
+     * of the same stream. False: the port does not have it, and nothing has changed. May be NULL. */
+    bool (*repeat)(void *context, void *user, int64_t id);
+    /* All answers with events of one read were sent. May be NULL. */
+    void (*delivered)(void *context);
     /* One more request of this stream was handled. NULL: nobody counts them. */
     void (*handled)(void *context, void *user);
     /* The changes cannot be read: the stream is to end. It has no watchers any more. */

@@ -37,8 +37,6 @@ static void leave(struct watcher *watcher) {
     }
     engine->behind_count--;
     TAILQ_REMOVE(list_of(watcher), watcher, link);
-    if (engine->recipient == watcher)
-        engine->recipient = NULL;
     if (stream->owner == watcher)
         stream->owner = NULL;
 }
@@ -107,6 +105,8 @@ void watch__watcher_new(struct watch_stream *stream, const struct watch_wish *wi
     };
     watcher->interest->count++;
     stream->watcher_count++;
+    if (wish->from > stream->latest_start)
+        stream->latest_start = wish->from;
     engine->previous_count += watcher->interest->wants_previous;
     CHECK(RB_INSERT(watchers_by_id, &stream->watchers, watcher) == NULL);
     enter(watcher, is_level(engine, next) ? WATCH_LEVEL : WATCH_BEHIND);
