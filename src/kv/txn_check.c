@@ -3,6 +3,8 @@
 #include "kv/record.h"
 #include "kv/txn.h"
 
+#include <stdlib.h>
+
 /* ---- Operations ---------------------------------------------------------------------------- */
 
 enum kv_problem kv_range_check(const struct kv_range *range) {
@@ -70,6 +72,7 @@ struct changes {
     struct put {
         struct bytes key;
         const struct kv_op *branch; /* the list of the nested transaction that has it, or NULL */
+        size_t delete_count;        /* that come before it, and must not have its key */
     } * puts;
     size_t put_count;
     uint32_t *slots;   /* a hash table over the puts: place + 1; 0: free */
@@ -85,10 +88,52 @@ static bool span_has(const struct kv_span *span, struct bytes key) {
     return bytes_compare(key, span->key) >= 0 && bytes_compare(key, span->end) < 0;
 }
 
-static bool is_deleted(const struct changes *changes, struct bytes key) {
-    for (size_t i = 0; i < changes->delete_count; i++)
-        if (span_has(&changes->deletes[i], key))
-            return true;
+static int put_order(const void *a, const void *b) {
+    return bytes_compare(((const struct put *)a)->key, ((const struct put *)b)->key);
+}
+
+/* The first of the sorted puts that is not before `key`. */
+static size_t find_put(const struct changes *changes, struct bytes key) {
+    size_t low = 0;
+    size_t high = changes->put_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (bytes_compare(changes->puts[middle].key, key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Follows `skips` to the first put from `at` on that no delete has met yet. */
+static size_t skip_met(uint32_t *skips, size_t at) {
+    while (skips[at] != at) {
+        skips[at] = skips[skips[at]];
+        at = skips[at];
+    }
+    return at;
+}
+
+/* Only the first delete that has a put's key matters, so each put is looked at once. This sorts the
+ * puts, and uses up their hash table. */
+static bool deletes_a_put(struct changes *changes) {
+    uint32_t *skips = changes->slots;
+    if (changes->delete_count == 0)
+        return false;
+    qsort(changes->puts, changes->put_count, sizeof *changes->puts, put_order);
+    for (uint32_t at = 0; at <= changes->put_count; at++)
+        skips[at] = at;
+    for (size_t i = 0; i < changes->delete_count; i++) {
+        const struct kv_span *span = &changes->deletes[i];
+        for (size_t at = skip_met(skips, find_put(changes, span->key));
+             at < changes->put_count && span_has(span, changes->puts[at].key);
+             at = skip_met(skips, at)) {
+            if (i < changes->puts[at].delete_count)
+                return true;
+            skips[at]++;
+        }
+    }
     return false;
 }
 
@@ -108,9 +153,10 @@ static bool add_put(struct changes *changes, struct bytes key, const struct kv_o
     uint32_t *slot = slot_of(changes, key);
     if (*slot > 0)
         return other && changes->puts[*slot - 1].branch == other;
-    changes->puts[changes->put_count++] = (struct put){.key = key, .branch = branch};
+    changes->puts[changes->put_count++] =
+        (struct put){.key = key, .branch = branch, .delete_count = changes->delete_count};
     *slot = (uint32_t)changes->put_count;
-    return !is_deleted(changes, key);
+    return true;
 }
 
 static size_t count_ops(const struct kv_op *ops, size_t count) {
@@ -180,6 +226,8 @@ static enum status collect(struct arena *arena, const struct kv_op *ops, size_t 
     for (size_t i = 0; i < count && status == STATUS_OK && *ret_is_unique; i++)
         if (ops[i].kind == KV_OP_PUT)
             *ret_is_unique = add_put(ret_changes, ops[i].put.key, NULL, NULL);
+    if (status == STATUS_OK && *ret_is_unique)
+        *ret_is_unique = !deletes_a_put(ret_changes);
     return status;
 }
 

@@ -187,6 +187,20 @@ static void a_list_changes_a_key_once(void **state) {
     assert_int_equal(check_pair(a_delete("a", "c"), a_delete("b", "")), KV_PROBLEM_NONE);
 }
 
+/* As in etcd, the deletes of a nested transaction do not meet the puts of earlier ones. */
+static void overlapping_deletes_meet_only_later_puts(void **state) {
+    (void)state;
+    const struct kv_op early[] = {a_put("c", "1"), a_put("a", "1")};
+    const struct kv_op deletes[] = {a_delete("a", "b"), a_delete("a", "d"), a_delete("a", "e")};
+    struct kv_op late[] = {a_put("e", "1")};
+    const struct kv_op all[] = {a_txn((struct kv_txn){SUCCESS(early)}),
+                                a_txn((struct kv_txn){SUCCESS(deletes)}),
+                                a_txn((struct kv_txn){SUCCESS(late)})};
+    assert_int_equal(check((struct kv_txn){SUCCESS(all)}), KV_PROBLEM_NONE);
+    late[0] = a_put("d", "1");
+    assert_int_equal(check((struct kv_txn){SUCCESS(all)}), KV_PROBLEM_DUPLICATE_KEY);
+}
+
 static void the_two_branches_may_change_the_same_key(void **state) {
     (void)state;
     struct kv_op put[] = {a_put("a", "1")}, delete[] = {a_delete("a", "")};
@@ -232,6 +246,7 @@ int main(void) {
         cmocka_unit_test(transactions_nest_128_times_and_no_more),
         cmocka_unit_test(problems_have_an_order),
         cmocka_unit_test(a_list_changes_a_key_once),
+        cmocka_unit_test(overlapping_deletes_meet_only_later_puts),
         cmocka_unit_test(the_two_branches_may_change_the_same_key),
         cmocka_unit_test(they_may_at_any_depth),
         cmocka_unit_test(puts_and_deletes_are_writes),
