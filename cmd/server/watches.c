@@ -25,6 +25,16 @@ static enum status send(void *context, void *watch, const struct watch_answer *a
     return rpc_watch_send(s->watch_writer, watch, answer);
 }
 
+static bool repeat(void *context, void *watch, int64_t id) {
+    struct server *s = context;
+    return rpc_watch_repeat(s->watch_writer, watch, id);
+}
+
+static void delivered(void *context) {
+    struct server *s = context;
+    rpc_watch_writer_clear(s->watch_writer);
+}
+
 static void handled(void *context, void *watch) {
     (void)context;
     rpc_watch_handled(watch);
@@ -44,7 +54,12 @@ void server__start_watches(struct server *s) {
     s->watch_writer = rpc_watch_writer_new();
     s->watch_runner = watch_runner_new(&(struct watch_runner_config){
         .event_queue = &s->event_queue,
-        .ports = {.context = s, .send = send, .handled = handled, .fail = fail},
+        .ports = {.context = s,
+                  .send = send,
+                  .repeat = repeat,
+                  .delivered = delivered,
+                  .handled = handled,
+                  .fail = fail},
         .release = release,
         .progress_ms = s->settings->watch_progress_ms,
     });

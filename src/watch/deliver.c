@@ -88,6 +88,7 @@ static bool send_from(struct delivery *delivery, struct watcher *watcher, size_t
     struct watch_engine *engine = delivery->engine;
     if (watcher->stream->is_blocked || (interest->wants_previous && !delivery->has_previous))
         return false;
+    bool is_repeat = watcher->stream->content == engine->content;
     if (!watch__send(watcher->stream,
                      &(struct watch_answer){.kind = WATCH_EVENTS,
                                             .id = watcher->id,
@@ -97,6 +98,7 @@ static bool send_from(struct delivery *delivery, struct watcher *watcher, size_t
                                             .has_previous = interest->wants_previous,
                                             .wants_fragments = watcher->wants_fragments,
                                             .content = engine->content,
+                                            .is_repeat = is_repeat,
                                             .history = delivery->history}))
         return false;
     engine->events_total += interest->event_count - first;

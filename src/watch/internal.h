@@ -62,6 +62,7 @@ struct watch_stream {
     size_t level_count;   /* of the watchers */
     size_t watcher_count; /* without those that have ended */
     int64_t next_id;
+    uint64_t content;          /* of the last answer that it took */
     int64_t latest_start;      /* of all watchers that it has had */
     int64_t progress_revision; /* while it is `is_waiting` */
     uint64_t progress_at_ms;   /* while it is `is_timed` */

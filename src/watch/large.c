@@ -223,6 +223,7 @@ static void send_part(struct watcher *watcher, const struct watch_history *histo
                                       .has_previous = watcher->interest->wants_previous,
                                       .wants_fragments = watcher->wants_fragments,
                                       .content = engine->content,
+                                      .is_repeat = watcher->stream->content == engine->content,
                                       .history = history};
     bool is_first = watcher->stream->owner != watcher;
     if (part.count == 0 && !part.has_more) { /* its last event is gone */

@@ -16,6 +16,8 @@ bool watch__send(struct watch_stream *stream, const struct watch_answer *answer)
     const struct watch_ports *ports = &stream->engine->config.ports;
     CHECK(!stream->is_blocked);
     set_blocked(stream, ports->send(ports->context, stream->user, answer) != STATUS_OK);
+    if (!stream->is_blocked)
+        stream->content = answer->content;
     return !stream->is_blocked;
 }
 

@@ -68,6 +68,7 @@ struct watch_answer {
     /* Answers of the same number carry the same events with the same `has_previous`. They follow
      * each other, so that they need to be encoded only once. */
     uint64_t content;
+    bool is_repeat; /* the stream's previous answer had the same `content` */
     /* The read that the events lie in. It is the same until the port `delivered` is called. */
     const struct watch_history *history;
 };

@@ -32,6 +32,26 @@ def watchers_get_a_large_revision_whole_or_in_fragments(story):
 
 
 @test
+def watchers_of_one_stream_each_get_a_revision_whole(story):
+    server = story.server().start()
+    client = server.client()
+    stream = bulk.watch(story, server)
+    for first in ("k/", "k/", "k"):
+        stream.create(first, "k0")
+        expect(stream.next().created)
+    for keys in (16000, 17000):
+        puts = 0
+        revision = bulk.fill(client, keys) + 1
+        while puts < 4 * keys:
+            puts += len(stream.next().events)
+        bulk.call(client, "DeleteRange", **bulk.PREFIX)
+        responses = [stream.next() for _ in range(4)]
+        expect(sorted(response.watch_id for response in responses) == [0, 1, 2, 3])
+        expect({(len(response.events), response.header.revision, response.fragment)
+                for response in responses} == {(keys, revision, False)})
+
+
+@test
 def a_revision_too_large_for_memory_arrives_in_fragments(story):
     value = b"v" * bulk.MIB
     server = story.server(MEMORY_MB=128).start()

@@ -17,6 +17,12 @@ static const char *name_of(grpc_status_code code) {
     }
 }
 
+static enum status queue(struct rpc_watch *watch, const grpc_slice *message, size_t count,
+                         bool is_rest) {
+    return is_rest ? rpc__stream_send_rest(watch->stream, message, count)
+                   : rpc__stream_send(watch->stream, message, count);
+}
+
 /* Once the first fragment was taken, so are the others. */
 static enum status send_fragments(struct rpc_watch *watch, const struct watch_answer *answer,
                                   const struct rpc__watch_pieces *pieces) {
@@ -25,8 +31,7 @@ static enum status send_fragments(struct rpc_watch *watch, const struct watch_an
         bool has_more = i + 1 < pieces->count || answer->has_more;
         grpc_slice message[2] = {rpc__etcd_watch_encode(watch, answer, has_more),
                                  pieces->pieces[i]};
-        status = i == 1 ? rpc__stream_send(watch->stream, message, 2)
-                        : rpc__stream_send_rest(watch->stream, message, 2);
+        status = queue(watch, message, 2, i > 1 || answer->is_repeat);
         grpc_slice_unref(message[0]);
     }
     return status;
@@ -44,7 +49,7 @@ static enum status send(struct rpc_watch *watch, const struct watch_answer *answ
         message[0] = head;
         count = pieces->count;
     }
-    enum status status = rpc__stream_send(watch->stream, message, count);
+    enum status status = queue(watch, message, count, answer->is_repeat);
     grpc_slice_unref(head);
     return status;
 }

@@ -65,6 +65,10 @@ void rpc_watch_writer_free(struct rpc_watch_writer *writer);
 MUST_USE enum status rpc_watch_send(struct rpc_watch_writer *writer, struct rpc_watch *watch,
                                     const struct watch_answer *answer);
 
+/* As the watch engine's port `repeat`. */
+MUST_USE bool rpc_watch_repeat(struct rpc_watch_writer *writer, struct rpc_watch *watch,
+                               int64_t id);
+
 /* Forgets the encoded events, so that their memory is free once they are sent. */
 void rpc_watch_writer_clear(struct rpc_watch_writer *writer);
 

@@ -2,6 +2,7 @@
 
 #include "rpc/server/caller.h"
 #include "rpc/server/in_process.h"
+#include "rpc/server/watch_encoding.h"
 
 #include <stdlib.h>
 
@@ -232,6 +233,10 @@ void rpc__watch_create(struct rpc_watch *watch, const struct watch_wish *wish) {
 
 struct rpc_watch_writer {
     struct rpc__watch_pieces pieces[RPC__REGISTRATIONS_MAX];
+    struct rpc__watch_encoding encodings[RPC__REGISTRATIONS_MAX][2]; /* by `has_previous` */
+    /* The large revision that was last sent in one message, for rpc_watch_repeat(). */
+    struct rpc__watch_pieces whole;
+    int64_t whole_revision;
 };
 
 struct rpc_watch_writer *rpc_watch_writer_new(void) {
@@ -248,8 +253,12 @@ static void clear(struct rpc__watch_pieces *pieces) {
 }
 
 void rpc_watch_writer_clear(struct rpc_watch_writer *writer) {
-    for (int i = 0; i < RPC__REGISTRATIONS_MAX; i++)
+    for (int i = 0; i < RPC__REGISTRATIONS_MAX; i++) {
         clear(&writer->pieces[i]);
+        rpc__watch_encoding_clear(&writer->encodings[i][false]);
+        rpc__watch_encoding_clear(&writer->encodings[i][true]);
+    }
+    clear(&writer->whole);
 }
 
 void rpc_watch_writer_free(struct rpc_watch_writer *writer) {
@@ -258,6 +267,7 @@ void rpc_watch_writer_free(struct rpc_watch_writer *writer) {
     rpc_watch_writer_clear(writer);
     for (int i = 0; i < RPC__REGISTRATIONS_MAX; i++)
         free(writer->pieces[i].pieces);
+    free(writer->whole.pieces);
     free(writer);
 }
 
@@ -317,24 +327,78 @@ static grpc_slice charge(const struct rpc__stream *stream, grpc_slice piece) {
     return grpc_slice_new_with_user_data(GRPC_SLICE_START_PTR(piece), len, on_piece_sent, charged);
 }
 
-/* False: the stream has to wait for memory. One that has collected parts could then wait for
- * itself; it sends them as fragments instead. */
-static bool encode(struct rpc_watch *watch, const struct watch_answer *answer,
-                   struct rpc__watch_pieces *pieces) {
+/* One that has collected parts could wait for itself; it sends them as fragments instead. */
+static bool may_encode(struct rpc_watch *watch, const struct watch_answer *answer, size_t from) {
     size_t bytes = 0;
-    for (size_t i = 0; i < answer->count; i++)
+    for (size_t i = from; i < answer->count; i++)
         bytes += bytes_of_event(answer->events[i], answer->has_previous);
+    return watch->parts.bytes > 0 || rpc__stream_may_encode(watch->stream, bytes);
+}
+
+/* False: the stream has to wait for memory. */
+static bool encode(struct rpc_watch *watch, const struct watch_answer *answer,
+                   struct rpc__watch_encoding *encoding, struct rpc__watch_pieces *pieces) {
+    struct rpc__event_list list = {.history = answer->history,
+                                   .has_previous = answer->has_previous};
+    bool has_memory = false;
     clear(pieces);
-    if (watch->parts.bytes == 0 && !rpc__stream_may_encode(watch->stream, bytes))
-        return false;
-    for (size_t from = 0, count; from < answer->count; from += count) {
-        count = measure_piece(answer, from);
-        grpc_slice piece =
-            watch->api->encode_events(answer->events + from, count, answer->has_previous);
-        rpc__watch_pieces_add(pieces, charge(watch->stream, piece));
+    for (size_t from = 0; from < answer->count; from += list.count) {
+        grpc_slice piece;
+        list.events = answer->events + from;
+        list.count = measure_piece(answer, from);
+        if (!rpc__watch_encoding_share(encoding, &list, &piece)) {
+            has_memory = has_memory || may_encode(watch, answer, from);
+            if (!has_memory)
+                return false;
+            piece = charge(watch->stream,
+                           rpc__watch_encoding_make(encoding, &list, watch->api->encode_events));
+            rpc__watch_encoding_keep(encoding, &list, piece);
+        }
+        rpc__watch_pieces_add(pieces, piece);
     }
     pieces->content = answer->content;
     return true;
+}
+
+/* Many watchers of one stream may get the same events. Their large pieces take no more memory, so
+ * they are queued beyond the stream's limit, instead of being read and encoded again later. */
+static bool may_repeat(struct rpc_watch *watch, const struct rpc__watch_pieces *pieces) {
+    bool has_shared = false;
+    watch->repeated_bytes += KIB;
+    for (size_t i = 1; i < pieces->count; i++) {
+        size_t len = GRPC_SLICE_LENGTH(pieces->pieces[i]);
+        has_shared |= len > RPC__SHARED_BYTES_MIN;
+        watch->repeated_bytes += len > RPC__SHARED_BYTES_MIN ? sizeof(grpc_slice) : len;
+    }
+    return has_shared && watch->repeated_bytes < QUEUE_BYTES_MAX &&
+           admission_has_room(rpc__stream_admission(watch->stream), ADMISSION_RESPONSES,
+                              QUEUE_BYTES_MAX);
+}
+
+static void add_all(struct rpc__watch_pieces *to, const struct rpc__watch_pieces *from) {
+    for (size_t i = 1; i < from->count; i++)
+        rpc__watch_pieces_add(to, grpc_slice_ref(from->pieces[i]));
+}
+
+static enum status send_part(struct rpc_watch_writer *writer, struct rpc_watch *watch,
+                             const struct watch_answer *answer,
+                             const struct rpc__watch_pieces *pieces) {
+    clear(&writer->whole);
+    if (!answer->has_more && !atomic_load(&watch->parts.is_fragmented)) {
+        add_all(&writer->whole, &watch->parts.pieces);
+        add_all(&writer->whole, pieces);
+        writer->whole_revision = answer->revision;
+    }
+    return rpc__watch_parts_send(watch, answer, pieces);
+}
+
+bool rpc_watch_repeat(struct rpc_watch_writer *writer, struct rpc_watch *watch, int64_t id) {
+    const struct watch_answer answer = {.kind = WATCH_EVENTS,
+                                        .id = id,
+                                        .revision = writer->whole_revision,
+                                        .is_repeat = true};
+    return watch->api->encode_events != NULL && may_repeat(watch, &writer->whole) &&
+           watch->api->send(watch, &answer, &writer->whole) == STATUS_OK;
 }
 
 static struct rpc__watch_pieces *pieces_of(struct rpc_watch_writer *writer,
@@ -348,16 +412,26 @@ static struct rpc__watch_pieces *pieces_of(struct rpc_watch_writer *writer,
     return &writer->pieces[i];
 }
 
+static enum status send_events(struct rpc_watch_writer *writer, struct rpc_watch *watch,
+                               struct watch_answer answer, struct rpc__watch_pieces *pieces) {
+    struct rpc__watch_encoding *encodings = writer->encodings[pieces - writer->pieces];
+    if (watch->caller != NULL && auth_login_has_expired(&watch->caller->login))
+        end_for_rights(watch);
+    if (pieces->content != answer.content &&
+        !encode(watch, &answer, &encodings[answer.has_previous], pieces))
+        return STATUS_OVERLOAD;
+    if (!answer.is_repeat)
+        watch->repeated_bytes = 0;
+    answer.is_repeat = answer.is_repeat && may_repeat(watch, pieces);
+    return answer.is_part ? send_part(writer, watch, &answer, pieces)
+                          : watch->api->send(watch, &answer, pieces);
+}
+
 enum status rpc_watch_send(struct rpc_watch_writer *writer, struct rpc_watch *watch,
                            const struct watch_answer *answer) {
     struct rpc__watch_pieces *pieces = pieces_of(writer, watch->api);
-    bool has_events = answer->kind == WATCH_EVENTS && watch->api->encode_events != NULL;
-    if (has_events && watch->caller != NULL && auth_login_has_expired(&watch->caller->login))
-        end_for_rights(watch);
-    if (has_events && pieces->content != answer->content && !encode(watch, answer, pieces))
-        return STATUS_OVERLOAD;
-    if (has_events && answer->is_part)
-        return rpc__watch_parts_send(watch, answer, pieces);
+    if (answer->kind == WATCH_EVENTS && watch->api->encode_events != NULL)
+        return send_events(writer, watch, *answer, pieces);
     if (answer->kind == WATCH_COMPACTED) {
         rpc__watch_parts_clear(&watch->parts);
         atomic_store(&watch->parts.is_fragmented, false);

@@ -43,6 +43,7 @@ struct rpc_watch {
     int64_t from;              /* which begins with this revision */
     bool is_http;              /* the gateway turns each message into JSON */
     struct rpc__watch_parts parts;
+    size_t repeated_bytes; /* what the repeats of its last events are charged */
 };
 
 struct rpc__watch_api {

@@ -46,6 +46,8 @@ static void add(struct fixture *f, const char *key, bool is_delete) {
                                .item = {.key = bytes_of_text(f->keys[f->count]),
                                         .mod_revision = f->revision},
                                .has_previous = last != NULL && !last->is_delete};
+    if (f->count > 0 && event[-1].item.mod_revision == f->revision)
+        event->position = event[-1].position + 1;
     if (event->has_previous)
         event->previous = last->item;
     f->count++;
@@ -67,33 +69,61 @@ void fixture_put_more(struct fixture *f, const char *key) {
 
 /* ---- Reads ----------------------------------------------------------------------------------- */
 
-static size_t lend(struct fixture *f, const struct watch_read *read, int64_t *ret_next) {
-    size_t count = 0;
-    int64_t end = f->revision + 1;
+static void lend_one(struct fixture *f, const struct watch_read *read, const struct kv_event *event,
+                     struct watch_history *history) {
+    struct kv_event *lent = &f->lent[history->count++];
+    *lent = *event;
+    lent->has_previous = lent->has_previous && read->wants_previous;
+    f->lent_count++;
+}
+
+/* The first large one from `from` on, or the next revision. */
+static int64_t find_large(const struct fixture *f, int64_t from) {
+    for (size_t i = 0; i < f->count && f->part_events > 0; i++)
+        if (f->events[i].item.mod_revision >= from && f->events[i].position >= f->part_events)
+            return f->events[i].item.mod_revision;
+    return f->revision + 1;
+}
+
+static void lend(struct fixture *f, const struct watch_read *read, struct watch_history *history) {
+    int64_t end = find_large(f, read->from);
     if (f->revisions_max > 0 && read->from + (int64_t)f->revisions_max < end)
         end = read->from + (int64_t)f->revisions_max;
-    for (size_t i = 0; i < f->count; i++) {
-        int64_t revision = f->events[i].item.mod_revision;
-        if (revision < read->from || revision >= end)
+    for (size_t i = 0; i < f->count; i++)
+        if (f->events[i].item.mod_revision >= read->from && f->events[i].item.mod_revision < end)
+            lend_one(f, read, &f->events[i], history);
+    history->status = end == read->from ? STATUS_OVERLOAD : STATUS_OK;
+    history->next = end;
+}
+
+static void lend_part(struct fixture *f, const struct watch_read *read,
+                      struct watch_history *history) {
+    struct kv_positions *unread = &history->unread;
+    for (size_t i = 0; i < f->count && history->count < f->part_events; i++) {
+        const struct kv_event *event = &f->events[i];
+        if (event->item.mod_revision != read->from || event->position != unread->first ||
+            event->position == unread->end)
             continue;
-        f->lent[count] = f->events[i];
-        f->lent[count].has_previous = f->lent[count].has_previous && read->wants_previous;
-        count++;
+        lend_one(f, read, event, history);
+        unread->first++;
     }
-    *ret_next = end;
-    return count;
+    if (history->count < f->part_events)
+        unread->first = unread->end;
 }
 
 bool fixture_serve(struct fixture *f, enum watch_reader reader) {
     struct watch_read read = f->reads[reader];
-    struct watch_history history = {.revision = f->revision,
+    struct watch_history history = {.unread = read.positions,
+                                    .revision = f->revision,
                                     .compact_revision = f->compact_revision};
     if (!f->is_reading[reader] || read.from > f->revision)
         return false;
     if (read.from > 0 && read.from < f->compact_revision)
         history.status = STATUS_STALE;
+    else if (read.positions.end > 0)
+        lend_part(f, &read, &history);
     else if (read.from > 0)
-        history.count = lend(f, &read, &history.next);
+        lend(f, &read, &history);
     history.events = f->lent;
     f->is_reading[reader] = false;
     watch_engine_take(f->engine, reader, &history);
@@ -102,6 +132,7 @@ bool fixture_serve(struct fixture *f, enum watch_reader reader) {
 
 void fixture_settle(struct fixture *f) {
     while (fixture_serve(f, WATCH_READER_NEWEST) || fixture_serve(f, WATCH_READER_LEVEL) ||
-           fixture_serve(f, WATCH_READER_BEHIND)) {
+           fixture_serve(f, WATCH_READER_BEHIND) || fixture_serve(f, WATCH_READER_SCANNING) ||
+           fixture_serve(f, WATCH_READER_STREAMING)) {
     }
 }

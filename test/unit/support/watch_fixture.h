@@ -20,6 +20,8 @@ struct fixture {
     struct watch_read reads[WATCH_READERS];
     size_t read_count;
     size_t revisions_max; /* that one read returns; 0: all */
+    size_t part_events;   /* a revision with more is read in parts of so many; 0: none is */
+    size_t lent_count;    /* events of all reads */
 };
 
 struct fixture *fixture_new(const struct watch_ports *ports, uint64_t progress_ms);

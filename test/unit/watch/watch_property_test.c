@@ -34,6 +34,8 @@ struct client {
     struct view views[IDS];
     struct view asked[IDS]; /* not yet created */
     bool is_blocked;
+    const struct view *owner; /* has got a part of a revision, and not yet the last one */
+    int64_t large_revision;   /* of the last part */
 };
 
 static struct fixture *f;
@@ -90,7 +92,8 @@ static void check_events(struct view *view, const struct watch_answer *answer) {
         check_event(view, answer->events[i], answer->has_previous);
     assert_true(answer->revision >= last->item.mod_revision);
     size_t next = find_next(view);
-    assert_true(next == f->count || f->events[next].item.mod_revision > answer->revision);
+    assert_int_equal(answer->has_more,
+                     next < f->count && f->events[next].item.mod_revision <= answer->revision);
 }
 
 static void check_progress(struct client *client, const struct watch_answer *answer) {
@@ -125,6 +128,9 @@ static enum status hear(void *context, void *user, const struct watch_answer *an
     if (client->is_blocked)
         return STATUS_OVERLOAD;
     client->room--;
+    assert_true(client->owner == NULL || client->owner == view);
+    client->owner = answer->has_more ? view : NULL;
+    client->large_revision = answer->is_part ? answer->revision : 0;
     switch (answer->kind) {
     case WATCH_CREATED: begin(client, answer); break;
     case WATCH_REFUSED: break;
@@ -142,6 +148,18 @@ static enum status hear(void *context, void *user, const struct watch_answer *an
     case WATCH_PROGRESS: check_progress(client, answer); break;
     }
     return STATUS_OK;
+}
+
+static bool hear_again(void *context, void *user, int64_t id) {
+    struct client *client = user;
+    struct view *view = &client->views[id];
+    (void)context;
+    if (chance_one_in(&chance, 3))
+        return false;
+    assert_null(client->owner);
+    assert_int_equal(f->events[find_next(view)].item.mod_revision, client->large_revision);
+    view->place = place_of(client->large_revision + 1);
+    return true;
 }
 
 static void fail_test(void *context, void *user, enum status status) {
@@ -261,7 +279,9 @@ static void finish(void) {
 }
 
 static void run(void) {
-    f = fixture_new(&(struct watch_ports){.send = hear, .fail = fail_test}, 50);
+    f = fixture_new(&(struct watch_ports){.send = hear, .repeat = hear_again, .fail = fail_test},
+                    50);
+    f->part_events = chance_below(&chance, 3);
     for (int i = 0; i < STREAMS; i++) {
         clients[i] = (struct client){.room = 10};
         clients[i].stream = watch_stream_open(f->engine, &clients[i]);
