@@ -341,11 +341,6 @@ uint64_t replica_deadline_ms(const struct replica *r) {
     return deadline;
 }
 
-bool replica_was_member_before(const struct replica *r, raft_index index) {
-    const struct raft_configuration *newest = raft_configuration(r->raft);
-    return newest->index < index && raft_configuration_find(newest, r->config.identity.id);
-}
-
 void replica_set_format(struct replica *r, unsigned format, bool is_certain) {
     r->format = format;
     r->is_format_certain = is_certain;
