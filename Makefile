@@ -92,6 +92,7 @@ soak: build ## long runs: API stress, crashes, power cuts, damage, rude clients,
 large-entries: programs ## delete millions of keys on three nodes in 512 MB cgroups; needs root
 	scripts/setup.sh test
 	$(UNDER) /usr/bin/python3 test/large/large_entries_test.py
+	$(UNDER) /usr/bin/python3 test/large/leases_test.py
 
 noisy: programs ## run noisy neighbors through every way in, in 128 and 512 MB cgroups; needs root
 	scripts/setup.sh test
