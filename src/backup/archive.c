@@ -109,7 +109,7 @@ static void report_read(struct backup_archive *a) {
                      "a key is set, but some objects are not encrypted, and so not authenticated");
     }
     a->done_bytes += a->sealed.len;
-    if (a->observer.progress)
+    if (a->observer.progress && a->total_bytes > 0)
         a->observer.progress(a->observer.context, least(a->done_bytes, a->total_bytes),
                              a->total_bytes);
 }

@@ -20,8 +20,7 @@
 
 struct directory {
     struct backup_storage storage;
-    bool has_folder; /* the cluster's folder existed at the last put */
-    dev_t device;    /* on which a cluster's folder was last seen; 0: none was */
+    bool has_swept;
     char root[BACKUP_URL_BYTES_MAX];
 };
 
@@ -89,8 +88,8 @@ static enum status check_mount(struct directory *d, const char *folder) {
         exists = false;
     }
     if (exists)
-        d->device = info.st_dev;
-    else if (d->device != 0 && d->device != info.st_dev)
+        d->storage.device = info.st_dev;
+    else if (d->storage.device != 0 && d->storage.device != info.st_dev)
         return FAILURE(d->storage.failure, STATUS_IO, "%s is no longer mounted", d->root);
     return exists ? STATUS_OK : STATUS_NOT_FOUND;
 }
@@ -117,16 +116,14 @@ static enum status put(struct backup_storage *storage, const char *name, struct 
     enum status status = check_mount(d, folder);
     if (status == STATUS_IO)
         return status;
-    if (!d->has_folder) {
-        sweep(folder);
-    } else if (status == STATUS_NOT_FOUND) { /* and the bases with it */
-        d->has_folder = false;
+    if (status == STATUS_NOT_FOUND && storage->needs_folder) /* the bases are gone with it */
         return FAILURE(storage->failure, STATUS_IO, "%s has disappeared", folder);
-    }
+    if (!d->has_swept)
+        sweep(folder);
+    d->has_swept = true;
     (void)snprintf(temporary, sizeof temporary, "%s/%.*s/" TEMPORARY "XXXXXX", d->root,
                    CLUSTER_DIGITS, name);
     int fd = make_parents(path_of(storage, name, path)) ? mkostemp(temporary, O_CLOEXEC) : -1;
-    d->has_folder |= fd >= 0;
     if (fd >= 0 && write_and_close(storage, fd, bytes) && rename(temporary, path) == 0 &&
         sync_parent(path))
         return STATUS_OK;

@@ -11,8 +11,8 @@
 #define REQUEST_S 600L
 #define POLL_MS 50
 
-/* The second request starts after this time without progress, and after the time that a slow link
- * may need for what is still in the socket. A segment waits a second before, and is due in two. */
+/* The second request starts after this time without progress, plus the store's usual time, plus
+ * what a slow link may need for the bytes in the socket. A segment waits a second before, and is due in two. */
 #define HEDGE_MS 400
 #define HEDGE_BYTES_PER_MS 4096
 #define HEDGE_AGAIN_MS 10000
@@ -26,6 +26,7 @@ struct transfer {
 struct backup_http {
     CURLM *multi; /* keeps the connections open */
     struct transfer transfers[2];
+    uint64_t took_ms[2]; /* the last two responses */
     const char *ca_file;
     const atomic_bool *is_cancelled;
 };
@@ -129,6 +130,10 @@ static curl_off_t count_progress(const struct backup_http *http, bool is_upload)
 static void take_response(struct backup_http *http, struct transfer *t,
                           struct backup_response *response) {
     struct curl_header *date;
+    curl_off_t took_us = 0;
+    curl_easy_getinfo(t->curl, CURLINFO_TOTAL_TIME_T, &took_us);
+    http->took_ms[1] = http->took_ms[0];
+    http->took_ms[0] = (uint64_t)took_us / 1000;
     curl_easy_getinfo(t->curl, CURLINFO_RESPONSE_CODE, &response->code);
     time_t date_s = curl_easy_header(t->curl, "Date", 0, CURLH_HEADER, -1, &date) == CURLHE_OK
                         ? curl_getdate(date->value, NULL)
@@ -146,7 +151,8 @@ static CURLcode race(struct backup_http *http, const struct backup_request *requ
                      struct curl_slist *headers, struct backup_response *response) {
     struct transfer *first = &http->transfers[0];
     struct transfer *second = &http->transfers[1];
-    uint64_t patience_ms = HEDGE_MS + request->body.len / HEDGE_BYTES_PER_MS;
+    uint64_t usual_ms = least(http->took_ms[0], http->took_ms[1]);
+    uint64_t patience_ms = HEDGE_MS + usual_ms + request->body.len / HEDGE_BYTES_PER_MS;
     uint64_t moved_at_ms = clock_ms();
     curl_off_t moved = 0;
     start(http, first, request, headers);

@@ -26,8 +26,10 @@ struct backup_storage {
     void (*free)(struct backup_storage *storage);
     struct failure *failure;
     bool is_directory;
+    uint64_t device;          /* on which a cluster's directory was last seen; 0: none was */
     uint64_t destination;     /* a hash of the path, or of bucket and prefix */
     bool is_impatient;        /* by the caller: give up early, as it tries again or only tests */
+    bool needs_folder;        /* by the caller: a put does not create a cluster's directory */
     int64_t clock_ahead_ms;   /* the store's clock, of this machine's, at the last put */
     atomic_bool is_cancelled; /* by any thread: calls end as soon as they can */
 };

@@ -5,6 +5,7 @@
 #include "os/logger.h"
 
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define BASE_MS ((uint64_t)86400 * 1000)
@@ -43,6 +44,14 @@ static void record_base(struct backup_uploader *u, const struct backup_shared *s
     backup__unlock(u);
 }
 
+/* A node that has never seen its mount cannot tell otherwise that it is missing. */
+static void warn_of_same_disk(const struct backup_spool *spool) {
+    struct stat info;
+    if (fstat(spool->fd, &info) == 0 && info.st_dev == spool->archive->storage->device)
+        log_warn("the backup is on the same file system as the data directory, and would be lost "
+                 "with it: check that the folder of BACKUP_URL is mounted");
+}
+
 static enum status take_base(struct backup_uploader *u, const struct backup_shared *seen) {
     struct backup_spool spool = {.archive = u->bases.archive,
                                  .base = {.cluster_id = seen->cluster_id,
@@ -57,6 +66,8 @@ static enum status take_base(struct backup_uploader *u, const struct backup_shar
     CHECK(pthread_rwlock_unlock(&u->node_lock) == 0);
     if (status == STATUS_OK)
         status = backup__upload_base(&spool);
+    if (status == STATUS_OK)
+        warn_of_same_disk(&spool);
     if (spool.fd >= 0)
         (void)close(spool.fd); /* its content is no longer needed */
     if (status == STATUS_OK)

@@ -10,6 +10,9 @@
 #define BUCKET_CHECK_MS 10000
 #define BUCKET_IDLE_CHECK_MS 60000
 
+/* A follower reads all names of a directory too, however few it lists. */
+#define REST 10
+
 /* A network file system may show a new file so much later. */
 #define VISIBLE_AFTER_MS 90000
 
@@ -18,9 +21,9 @@ bool backup__is_check_due(const struct backup_uploader *u, const struct backup_s
     bool is_directory = u->bases.archive->storage->is_directory;
     uint64_t pages = 1 + last->object_count / 1000;
     uint64_t idle_ms = pages * (is_directory ? DIRECTORY_CHECK_MS : BUCKET_IDLE_CHECK_MS);
-    bool is_stale = clock_ms() > last->at_ms + idle_ms;
+    bool is_stale = clock_ms() > last->at_ms + idle_ms + (is_directory ? REST * last->took_ms : 0);
     if (seen->is_check_wanted || last->at_ms == 0 || last->term != seen->term ||
-        last->has_led != seen->leads)
+        last->has_led != (seen->leads && backup__agrees(seen)))
         return true;
     if (!seen->leads)
         return is_stale && (is_directory || seen->applied_index > last->applied_index);
@@ -113,9 +116,9 @@ static enum status check_as_follower(struct backup_uploader *u, const struct bac
         status = see_base(u, base, &manifest);
     if (status != STATUS_OK)
         return status;
-    if (shared_base)
+    if (shared_base || seen->leader_base_id == 0 || u->checks.term != seen->term)
         u->checks.behind_since_ms = 0;
-    else if (seen->leader_base_id != 0 && !may_see_it_later(u, seen))
+    if (!shared_base && seen->leader_base_id != 0 && !may_see_it_later(u, seen))
         return refuse_folder(a, "the leader");
     if (base && !backup__look(u).can_read_base)
         return refuse_key(a);
@@ -134,10 +137,39 @@ static enum status check_key(struct backup_uploader *u) {
     struct backup_shared now = backup__look(u);
     if (now.base_id == 0 || now.can_read_base)
         return STATUS_OK;
-    if (a->keys.count == 0 || now.agreement.has_silent_member)
+    if (now.agreement.has_silent_member)
         return refuse_key(a);
     log_warn("BACKUP_KEY does not decrypt the newest base: earlier points need the old key");
     return STATUS_OK;
+}
+
+static enum status check_newest(struct backup_archive *a, bool is_base, uint64_t cluster_id) {
+    for (size_t i = a->count; i-- > 0;) {
+        struct backup_object object = a->objects[i];
+        if (object.cluster_id != cluster_id ||
+            !(is_base ? object.kind == BACKUP_BASE : backup__is_segment(&object)))
+            continue;
+        enum status status = backup__read(a, &object);
+        if (a->protection == BACKUP_UNKNOWN_KEY)
+            return refuse_key(a);
+        return backup__is_fault(status) ? STATUS_OK : status;
+    }
+    return STATUS_OK;
+}
+
+/* For a leader without a key. A cluster without a base may have been restored from another in this
+ * archive, so theirs count too; that lists the archive again. */
+static enum status check_plaintext(struct backup_archive *a, const struct backup_shared *seen,
+                                   bool has_base) {
+    enum status status = check_newest(a, true, seen->cluster_id);
+    if (status == STATUS_OK)
+        status = check_newest(a, false, seen->cluster_id);
+    if (status != STATUS_OK || has_base)
+        return status;
+    status = backup_list(a, 0);
+    for (struct backup_span span = {0}; status == STATUS_OK && backup_next_span(a, &span);)
+        status = check_newest(a, true, span.cluster_id);
+    return status == STATUS_OK ? backup_list(a, seen->cluster_id) : status;
 }
 
 static enum status check_origin(struct backup_uploader *u, const struct backup_shared *seen,
@@ -161,7 +193,7 @@ static enum status check_origin(struct backup_uploader *u, const struct backup_s
 
 /* `seen` is older than the listing, and the other thread may have uploaded more since. */
 static void continue_span(struct backup_uploader *u, const struct backup_shared *seen,
-                          const struct backup_object *base) {
+                          const struct backup_object *base, bool is_first) {
     struct backup_archive *a = u->bases.archive;
     struct backup_span span = {0};
     while (backup_next_span(a, &span))
@@ -169,7 +201,8 @@ static void continue_span(struct backup_uploader *u, const struct backup_shared 
     uint64_t base_bytes = backup__base_bytes(a, base);
     uint64_t bytes_since_base = backup__bytes_after(a, base);
     struct backup_shared *shared = backup__lock(u);
-    if (!seen->has_position || span.until.index < seen->shipped_index) {
+    if (!seen->has_position || span.until.index < seen->shipped_index ||
+        (is_first && span.until.index > shared->shipped_index)) {
         shared->shipped_index = span.until.index;
         shared->until_ms = span.until.at_ms;
     }
@@ -212,13 +245,16 @@ static enum status check_as_leader(struct backup_uploader *u, const struct backu
     bool is_new = is_first || (base ? base->id : 0) != seen->base_id;
     if (status == STATUS_OK && is_new)
         status = see_base(u, base, &manifest);
+    if (status == STATUS_OK && !base && seen->base_id != 0)
+        log_error("the backup's base has disappeared from the store");
     if (status != STATUS_OK || !backup__agrees(seen))
         return status;
     status = backup__check_rivals(u, seen);
-    if (status == STATUS_PRECONDITION && backup__look(u).leads)
+    if (status == STATUS_PRECONDITION && !seen->has_position && backup__look(u).leads &&
+        backup__look(u).term == seen->term)
         record_origin(u, BACKUP_ORIGIN_COPY);
     if (status == STATUS_OK && is_new)
-        status = check_key(u);
+        status = a->keys.count > 0 ? check_key(u) : check_plaintext(a, seen, base != NULL);
     if (status == STATUS_OK)
         status = check_origin(u, seen, base != NULL);
     if (status == STATUS_OK)
@@ -229,7 +265,7 @@ static enum status check_as_leader(struct backup_uploader *u, const struct backu
     /* After a gap the segments lead on from a base that is still to come. */
     bool awaits_base = seen->has_position && seen->unprotected_from_ms != 0;
     if (base && !awaits_base)
-        continue_span(u, seen, base);
+        continue_span(u, seen, base, is_first);
     else if (!awaits_base)
         backup__start_span(u, false);
     if (base && is_new)
@@ -244,6 +280,7 @@ static enum status check_as_leader(struct backup_uploader *u, const struct backu
 
 enum status backup__check(struct backup_uploader *u, const struct backup_shared *seen) {
     struct backup_checks *checks = &u->checks;
+    uint64_t began_at_ms = clock_ms();
     backup__lock(u)->is_check_wanted = false;
     backup__unlock(u);
     if (checks->origin.cluster_id != seen->cluster_id) {
@@ -260,8 +297,9 @@ enum status backup__check(struct backup_uploader *u, const struct backup_shared 
     if (status != STATUS_OK)
         return status;
     checks->term = seen->term;
-    checks->has_led = seen->leads;
+    checks->has_led = seen->leads && backup__agrees(seen);
     checks->at_ms = clock_ms();
+    checks->took_ms = least(checks->at_ms - began_at_ms, BUCKET_CHECK_MS);
     checks->applied_index = seen->applied_index;
     checks->object_count = u->bases.archive->count;
     return STATUS_OK;

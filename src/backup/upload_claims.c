@@ -22,7 +22,7 @@ enum status backup__claim(struct backup_uploader *u, const struct backup_shared 
     const struct backup_object claim = {.cluster_id = seen->cluster_id,
                                         .kind = BACKUP_CLAIM,
                                         .first = seen->term,
-                                        .end.index = seen->applied_index,
+                                        .end.index = seen->term_index,
                                         .id = backup__new_id(seen->writer)};
     return find_note(a, BACKUP_CLAIM, seen->writer) ? STATUS_OK : backup__write_note(a, &claim);
 }
@@ -86,8 +86,8 @@ static enum status check_claims(struct backup_uploader *u, const struct backup_s
         if (!is_senior)
             return STATUS_PRECONDITION;
         status = FAILURE(&a->failure, STATUS_BUSY,
-                         "a copy of this cluster writes to the archive: stop the copy. The next "
-                         "write to this cluster repairs the archive");
+                         "a copy of this cluster writes to the archive: stop the copy. Further "
+                         "writes to this cluster repair the archive");
     }
     return status;
 }

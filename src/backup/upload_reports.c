@@ -8,6 +8,7 @@
 
 #define HEARD_MS 1100 /* a leader reports each second */
 #define PROMISED_LAG_MS 2000
+#define LATE_SHOWN_MS 2500 /* the lag peaks between two reports */
 #define LOGGED_LAG_MS 10000
 #define LOG_PAUSE_MS 30000
 
@@ -17,7 +18,7 @@ static void describe_settings(const struct backup_uploader *u, struct node_archi
                                          .has_settings = u->shared.has_keys,
                                          .destination = a->storage->destination,
                                          .key_count = u->shared.has_keys ? a->keys.count : 0};
-    _Static_assert(GOSSIP_KEYS_MAX <= NODE_ARCHIVE_KEYS_MAX, "a report has all keys");
+    CHECK(ret_archive->key_count <= NODE_ARCHIVE_KEYS_MAX);
     for (size_t i = 0; i < ret_archive->key_count; i++)
         ret_archive->key_ids[i] = backup__key_id(a->keys.keys[i]);
 }
@@ -108,7 +109,7 @@ static void follow(struct backup_uploader *u, const struct node_member *leader,
 
 /* ---- Telling ------------------------------------------------------------------------------- */
 
-static uint64_t lag_ms(const struct backup_uploader *u) {
+uint64_t backup__lag_ms(const struct backup_uploader *u) {
     const struct backup_mark *oldest = backup__marks_find(&u->marks, u->shared.shipped_index + 1);
     uint64_t now_ms = clock_ms();
     uint64_t since_ms = oldest ? oldest->applied_at_ms : now_ms;
@@ -118,6 +119,11 @@ static uint64_t lag_ms(const struct backup_uploader *u) {
 }
 
 /* A leader that has just started cannot know yet how old the archive is. */
+bool backup__is_late(const struct backup_uploader *u) {
+    return u->shared.leads &&
+           least(backup__lag_ms(u), clock_ms() - u->shared.leads_since_ms) > PROMISED_LAG_MS;
+}
+
 static void find_problem(const struct backup_uploader *u, struct node_archive *own) {
     const struct failure *const causes[] = {&u->disagreement, &u->segments.problem,
                                             &u->bases.problem};
@@ -125,8 +131,8 @@ static void find_problem(const struct backup_uploader *u, struct node_archive *o
     const int size = sizeof own->problem;
     for (size_t i = 0; i < sizeof causes / sizeof(void *) && !*own->problem; i++)
         (void)snprintf(own->problem, size, "%.*s", size - 1, causes[i]->text);
-    if (*own->problem || !u->shared.leads ||
-        least(own->lag_ms, clock_ms() - u->shared.leads_since_ms) <= PROMISED_LAG_MS)
+    bool was_late = u->shared.late_at_ms != 0 && clock_ms() < u->shared.late_at_ms + LATE_SHOWN_MS;
+    if (*own->problem || !(was_late || backup__is_late(u)))
         return;
     const char *cause =
         u->shared.unprotected_from_ms != 0 ? "a base is still being uploaded" : "the store is slow";
@@ -134,8 +140,7 @@ static void find_problem(const struct backup_uploader *u, struct node_archive *o
         (void)snprintf(own->problem, size, "%s, and the archive is %s behind", cause,
                        text_print_duration(lag, own->lag_ms));
     else
-        (void)snprintf(own->problem, size, "%s, and writes older than 2 s are not in the archive",
-                       cause);
+        (void)snprintf(own->problem, size, "%s, and writes wait over 2 s for their upload", cause);
 }
 
 /* No member reports a healthy backup while the leader's fails. */
@@ -166,7 +171,7 @@ void backup_uploader_report(struct backup_uploader *uploader, struct node_report
     own->index = shared->shipped_index;
     own->from_ms = shared->from_ms;
     own->until_ms = shared->until_ms;
-    own->lag_ms = is_told ? leader->digest.archive.lag_ms : lag_ms(uploader);
+    own->lag_ms = is_told ? leader->digest.archive.lag_ms : backup__lag_ms(uploader);
     own->writer = backup__may_upload(shared) ? shared->writer : 0;
     own->base_id = shared->base_id;
     own->verified_at_ms = shared->verified_unix_ms;

@@ -52,9 +52,14 @@ static void compare_clocks(struct backup_uploader *u) {
     u->shared.clock_error_ms = (uint64_t)llabs(ahead_ms);
 }
 
-/* A check may have moved the position meanwhile. */
-static void record_segment(struct backup_uploader *u, const struct backup_object *object) {
+/* A check may have moved the position meanwhile. A late segment whose upload was quick has waited
+ * for something else than a slow store. */
+static void record_segment(struct backup_uploader *u, const struct backup_object *object,
+                           uint64_t began_at_ms) {
     struct backup_shared *shared = backup__lock(u);
+    if (shared->unprotected_from_ms == 0 && backup__is_late(u) &&
+        clock_ms() > began_at_ms + SEGMENT_MS / 2)
+        shared->late_at_ms = clock_ms();
     if (object->first <= shared->shipped_index + 1 && object->end.index > shared->shipped_index) {
         shared->shipped_index = object->end.index;
         shared->until_ms = object->end.at_ms;
@@ -86,9 +91,10 @@ static enum status upload_segment(struct backup_uploader *u, const struct backup
         return FAILURE(&a->failure, status, "cannot read the log from entry %" PRIu64 ": %s",
                        s.object.first, status_text(status));
     s.object.kind = a->content.len < BACKUP_CONTENT_BYTES / 8 ? BACKUP_LOG : BACKUP_PACK;
+    uint64_t began_at_ms = clock_ms();
     status = backup__write(a, &s.object, backup__bytes(&a->content));
     if (status == STATUS_OK)
-        record_segment(u, &s.object);
+        record_segment(u, &s.object, began_at_ms);
     return status;
 }
 

@@ -132,6 +132,7 @@ enum status backup_uploader_new(const struct backup_uploader_config *config,
     struct backup_archive *a = u->bases.archive;
     u->shared.has_keys = backup__read_keys(location, &a->keys, &failure) == STATUS_OK;
     u->segments.archive->keys = a->keys;
+    u->segments.archive->storage->needs_folder = true;
     u->shared.writer = (uint32_t)backup__new_id(0) | 1;
     u->checks.origin = (struct backup_origin){.data_dir = config->data_dir,
                                               .destination = a->storage->destination};
@@ -208,6 +209,8 @@ raft_index backup_uploader_step(struct backup_uploader *uploader, const struct b
         uploader->bases.due_at_ms = 0;
     }
     shared->cluster_id = status->cluster_id;
+    if (shared->term != meta->applied_term)
+        shared->term_index = meta->applied_index;
     shared->term = meta->applied_term;
     shared->logged_ms = meta->logged_ms;
     shared->flushed_index = status->flushed_index;

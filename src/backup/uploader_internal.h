@@ -31,7 +31,8 @@ struct backup_thread {
 struct backup_shared {
     /* From the replica. */
     uint64_t cluster_id;
-    raft_term term; /* of the last applied entry */
+    raft_term term;        /* of the last applied entry */
+    raft_index term_index; /* the first applied one that was seen in that term */
     raft_index applied_index;
     raft_index flushed_index;
     raft_index last_index;
@@ -70,6 +71,7 @@ struct backup_shared {
     uint64_t bytes_since_base;
     uint64_t unmerged_count;
     uint64_t uploaded_at_ms; /* the last segment or heartbeat */
+    uint64_t late_at_ms;     /* the last segment that came later than promised; 0: none */
     uint64_t base_requests;  /* so far */
     uint64_t served_requests;
     raft_index asked_index;       /* that an operator's base must hold */
@@ -85,8 +87,9 @@ struct backup_shared {
 /* Only for the thread that takes bases. */
 struct backup_checks {
     raft_term term; /* in which the last one succeeded */
-    bool has_led;
+    bool has_led;   /* with settings that agree */
     uint64_t at_ms;
+    uint64_t took_ms;
     raft_index applied_index;
     size_t object_count;
     uint64_t behind_since_ms; /* the leader's base is not visible yet; 0: it is */
@@ -127,6 +130,11 @@ void backup__finish(struct backup_uploader *u, struct backup_thread *thread, enu
 
 MUST_USE enum status backup__read_log(struct backup_uploader *u, raft_index first, raft_index last,
                                       kv_entry_visit *visit, void *context);
+
+/* Under the mutex: the age of the oldest applied entry that cannot be restored, and whether that
+ * breaks the promise of 2 s. */
+uint64_t backup__lag_ms(const struct backup_uploader *u);
+bool backup__is_late(const struct backup_uploader *u);
 
 /* Under the mutex: note a jump since the last call. */
 void backup__watch_wall_clock(struct backup_uploader *u);

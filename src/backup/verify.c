@@ -4,6 +4,8 @@
 
 #include <inttypes.h>
 
+#define OVERTAKEN_MAX 10
+
 /* ---- The whole archive --------------------------------------------------------------------- */
 
 /* Pruning deletes a base's manifest before anything that the base needs. What is missing once the
@@ -20,33 +22,45 @@ static enum status excuse_pruning(struct backup_archive *a, struct backup_object
     return again == STATUS_NOT_FOUND ? STATUS_STALE : status;
 }
 
-static struct backup_object *first_base_of(const struct backup_archive *a,
-                                           const struct backup_span *span) {
-    struct backup_object *base = a->objects;
-    while (base->end.index != span->from.index ||
-           !backup__is_usable_base(a, base, span->cluster_id))
-        base++;
-    return base;
+/* Its first base, or its last. */
+static struct backup_object *base_of(const struct backup_archive *a, const struct backup_span *span,
+                                     bool is_last) {
+    struct backup_object *found = NULL;
+    for (struct backup_object *base = a->objects; base < a->objects + a->count; base++)
+        if ((!found || is_last) && base->end.index >= span->from.index &&
+            base->end.index <= span->until.index &&
+            backup__is_usable_base(a, base, span->cluster_id))
+            found = base;
+    CHECK(found != NULL);
+    return found;
 }
 
+/* If pruning overtakes the replay twice, it goes on from the base that will last longest. */
 static enum status replay_spans(struct backup_replay *r) {
     struct backup_archive *a = r->archive;
     struct backup_span done = {0};
     enum status status = STATUS_OK;
+    unsigned overtaken = 0;
     for (struct backup_span span = done; status == STATUS_OK && backup_next_span(a, &span);
          span = done) {
-        const struct backup_object base = *first_base_of(a, &span);
+        struct backup_object *listed = base_of(a, &span, overtaken >= 2);
+        const struct backup_object base = *listed;
         r->target.cluster_id = span.cluster_id;
         r->last_index = backup_last_index(a, span.cluster_id);
-        status = backup__start_from(r, first_base_of(a, &span));
+        status = backup__start_from(r, listed);
         if (status == STATUS_OK) {
             status = backup__apply_segments(r);
             done.cluster_id = span.cluster_id;
             done.until.index = backup__meta_of(r)->applied_index;
         }
         status = excuse_pruning(a, base, status);
-        status = status == STATUS_STALE ? backup_list(a, a->listed_cluster_id)
-                                        : backup__tolerate(r, status);
+        if (status != STATUS_STALE)
+            status = backup__tolerate(r, status);
+        else if (++overtaken < OVERTAKEN_MAX)
+            status = backup_list(a, a->listed_cluster_id);
+        else
+            failure_print(&a->failure, "the archive is pruned faster than it can be read: raise "
+                                       "BACKUP_RETENTION");
     }
     return status;
 }

@@ -190,6 +190,7 @@ uint64_t replica__flush_deadline_ms(const struct replica *r) {
      * it. */
     bool is_asked_for = !TAILQ_EMPTY(&r->snapshots) || r->has_final_flush || r->has_new_members;
     is_asked_for |= r->has_new_users; /* replica__gate_gives_up() */
+    is_asked_for |= r->is_flush_asked;
     /* On a full disk, the space that deletes free shows only after their flush. */
     uint64_t wait_ms = replica__disk_is_tight(r) ? DISK_RETRY_MS : r->config.flush_ms;
     return is_asked_for ? 0 : r->dirty_since_ms + least(wait_ms, r->config.flush_ms);

@@ -113,7 +113,7 @@ static void print_restored(const struct job *job, const struct kv_meta *meta, in
     puts("  note      locks, leases and passwords are back as they were then");
     printf("  start it  DATA_DIR=%s%s%s phalanx-server\n", flags->data_dir,
            flags->node_id ? " NODE_ID=" : "", flags->node_id ? flags->node_id : "");
-    puts("  add more  restore only this node; the others join it with empty directories");
+    puts("  add more  the others join it with empty directories, or are restored too");
 }
 
 /* ---- Steps --------------------------------------------------------------------------------- */
@@ -166,7 +166,7 @@ static enum cli_exit restore(struct job *job) {
         status = store_restore_bump(job->restore, bump);
     }
     if (status == STATUS_OK)
-        status = store_restore_install(job->restore, STORE_RESTORE_ALONE);
+        status = store_restore_install(job->restore, STORE_RESTORE_RELATED);
     if (status != STATUS_OK)
         return fail(job, path, status_text(status));
     print_restored(job, &meta, bump);

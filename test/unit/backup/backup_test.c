@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "backup/agreement.h"
 #include "backup/internal.h"
 #include "backup/marks.h"
 #include "backup/settings.h"
@@ -102,6 +103,42 @@ static void dates_entries_to_the_second_during_an_outage_of_two_hours(void **sta
     assert_int_equal(marks.shift, 0);
 }
 
+/* ---- Members ------------------------------------------------------------------------------- */
+
+/* Each member is a list of keys as digits, with "@" for another URL; "?" has not reported. */
+static enum backup_verdict judge(const char *const members[3]) {
+    static struct node_report report;
+    struct failure problem;
+    report = (struct node_report){.member_count = 3};
+    for (size_t i = 0; i < report.member_count; i++) {
+        struct node_member *member = &report.members[i];
+        struct node_archive *archive = &member->digest.archive;
+        member->is_voter = member->is_connected = archive->has_settings = true;
+        member->digest_age_ms = *members[i] == '?' ? NODE_UNKNOWN : 0;
+        archive->destination = strchr(members[i], '@') != NULL;
+        for (const char *key = members[i]; *key >= '0' && *key <= '9'; key++)
+            archive->key_ids[archive->key_count++] = (uint64_t)*key;
+    }
+    return backup__compare_members(&report, &problem).verdict;
+}
+
+static void lets_a_member_upload_what_most_can_read(void **state) {
+    static const struct {
+        const char *members[3];
+        enum backup_verdict of_first;
+    } cases[] = {
+        {{"", "", ""}, BACKUP_AGREES},       {{"1", "1", "2"}, BACKUP_AGREES},
+        {{"2", "1", "1"}, BACKUP_DIFFERS},   {{"1", "2", "3"}, BACKUP_TIED},
+        {{"", "", "1"}, BACKUP_DIFFERS},     {{"1", "", ""}, BACKUP_AGREES},
+        {{"21", "12", "12"}, BACKUP_AGREES}, {{"21", "1", "1"}, BACKUP_DIFFERS},
+        {{"1@", "1", "1"}, BACKUP_DIFFERS},  {{"1", "1", "1@"}, BACKUP_AGREES},
+        {{"", "", "?"}, BACKUP_UNDECIDED},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        assert_int_equal(judge(cases[i].members), cases[i].of_first);
+}
+
 /* ---- Merging ------------------------------------------------------------------------------- */
 
 static struct backup_storage real;
@@ -176,6 +213,7 @@ int main(void) {
         cmocka_unit_test(addresses_a_bucket_as_its_provider_expects),
         cmocka_unit_test(finds_any_changed_byte_of_an_object),
         cmocka_unit_test(dates_entries_to_the_second_during_an_outage_of_two_hours),
+        cmocka_unit_test(lets_a_member_upload_what_most_can_read),
         cmocka_unit_test_setup_teardown(merging_keeps_every_entry_wherever_it_is_interrupted,
                                         temporary_setup, temporary_teardown),
     };
