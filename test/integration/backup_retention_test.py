@@ -4,20 +4,9 @@
 import shutil
 
 from support import backup, expect, main, test
-from support.backup import KEY, OTHER_KEY, Archive, put, start
-from support.preload import preloading
+from support.backup import KEY, OTHER_KEY, Archive, Clock, long_test, put, start
 from support.s3 import Bucket
-
-CLOCK_A_DAY_BEHIND = """
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
-int clock_gettime(clockid_t clock, struct timespec *time) {
-    int result = syscall(SYS_clock_gettime, clock, time);
-    if (clock == CLOCK_REALTIME) time->tv_sec -= 86400;
-    return result;
-}
-"""
+from support.shell import Shell
 
 
 @test
@@ -32,10 +21,7 @@ def pruning_may_stop_after_any_delete(story):
     copy = Archive(story)
     expect(bucket.after_deletes)
     for objects in bucket.after_deletes:
-        for name, content in objects.items():
-            path = copy.path / name.removeprefix("a/prefix/")
-            path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_bytes(content)
+        copy.fill(objects)
         [span] = copy.json("verify")["spans"]
         expect(len(copy.keys()) == span["until_revision"] - 1, span)
         shutil.rmtree(copy.path)
@@ -47,7 +33,9 @@ def a_clock_that_was_set_back_prunes_nothing_early(story):
     server = put(start(story, archive), "a", "b")
     server.terminate()
     # Each change of the key makes a base, and pruning follows it.
-    server.settings.update(preloading(story, CLOCK_A_DAY_BEHIND), BACKUP_KEY=f"{OTHER_KEY},{KEY}")
+    clock = Clock(story)
+    clock.shift(-86400)
+    server.settings.update(clock.settings, BACKUP_KEY=f"{OTHER_KEY},{KEY}")
     server.start().wait_for_log("backup base uploaded")
     put(server, "c").kill()
     archive.settings["BACKUP_KEY"] = f"{KEY},{OTHER_KEY}"
@@ -56,6 +44,31 @@ def a_clock_that_was_set_back_prunes_nothing_early(story):
     put(server, "d").terminate()
     for revision, value in enumerate("abcd", 2):
         expect(archive.keys("-revision", revision) == {"key": value})
+
+
+@test
+def a_clock_that_jumps_ahead_prunes_nothing(story):
+    archive, clock = Archive(story, BACKUP_RETENTION="1h"), Clock(story)
+    server = put(start(story, archive, **clock.settings), "a")
+    for days in (1, 2):
+        Shell(server.address).ok("backup", "now")
+        clock.shift(days * 86400)
+        server.put("key", "b")
+    Shell(server.address).ok("backup", "now")
+    put(server, "c").terminate()
+    expect("wall clock has jumped" in server.log() and len(archive.files("base")) == 4)
+    expect(archive.keys("-revision", 2) == {"key": "a"})
+
+
+@long_test
+def verify_finds_no_fault_while_pruning_runs(story):
+    bucket = Bucket(story, 1000)
+    archive = Archive(story, **bucket.settings)
+    server = start(story, archive, BACKUP_RETENTION="2s", STATE_FLUSH_MS=50)
+    bucket.delay_s = lambda request: 0.15 if "Credential=slow/" in request.headers["Authorization"] else 0
+    backup.Writers(story, [server]).start()
+    while len(bucket.after_deletes) < 80:
+        archive.json("verify", AWS_ACCESS_KEY_ID="slow")
 
 
 if __name__ == "__main__":

@@ -77,7 +77,8 @@ def expect_refresh(story, archive, issuer, token):
 def a_web_identity_is_exchanged_and_refreshed(story):
     bucket, token = Bucket(story), story.directory / "token"
     issuer = Issuer(story, bucket)
-    archive = Archive(story, AWS_WEB_IDENTITY_TOKEN_FILE=token, AWS_ROLE_ARN="arn:aws:iam::1:role/a+b", **bucket.settings)
+    archive = Archive(story, AWS_WEB_IDENTITY_TOKEN_FILE=token, AWS_ROLE_ARN="arn:aws:iam::1:role/a+b",
+                      **bucket.settings)
     expect_refresh(story, archive, issuer, token)
     archive.fails("list", says=["STS", "AccessDenied"], AWS_ROLE_ARN="other")
     archive.fails("list", says=["AWS_ROLE_ARN"], AWS_ROLE_ARN="")
@@ -127,6 +128,19 @@ def a_bucket_may_demand_checksums_and_a_kms_key(story):
     expect(put(start(story, archive), "1").kill() and archive.keys() == {"key": "1"})
     bucket.refusal = lambda request: request.command == "DELETE" and (403, "AccessDenied")
     expect(archive.check_config()[0] == 2 and archive.check_config(BACKUP_RETENTION="0")[0] == 0)
+
+
+@test
+def a_stalled_upload_is_overtaken_within_two_seconds(story):
+    bucket = Bucket(story)
+    archive = Archive(story, **bucket.settings)
+    server = put(start(story, archive), "1")
+    bucket.stall_once("PUT")
+    count = len(bucket.objects)
+    server.put("key", "2")
+    began_at = time.monotonic()
+    wait_until(lambda: len(bucket.objects) > count, 30, "the upload")
+    expect(time.monotonic() - began_at < 2 + (slowness() - 1) / 4 and archive.keys() == {"key": "2"})
 
 
 @long_test

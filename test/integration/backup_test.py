@@ -13,7 +13,7 @@ from support.browser import Browser, find_browser
 from support.cluster import STEADY
 from support.s3 import SECRET, Bucket
 from support.shell import Shell
-from support.story import slowness, wait_until
+from support.story import ROOT, slowness, wait_until
 
 
 @test
@@ -51,6 +51,17 @@ def the_archived_index_does_not_fall_when_leadership_moves(story):
     Shell(old.address).ok("transfer-leader", new.name, "-timeout", "60s")
     wait_until(lambda: progress(old)["lag_ms"] > 2000, 60, "reports of the new leader")
     expect(progress(old)["archived_index"] >= int(name.split("-")[2]), name, progress(old))
+
+
+@test
+def an_archive_of_2_2_restores(story):
+    """Three puts, and between the last two a change of the key, which took a second base."""
+    archive = Archive(story, BACKUP_KEY=f"{OTHER_KEY},{KEY}")
+    shutil.unpack_archive(ROOT / "test/integration/stored/backup-2.2.0.tar.xz", archive.path)
+    [span] = archive.json("verify")["spans"]
+    expect(span["label"] == "" and archive.keys("-time", span["until_time"]) == {"key": "c"}, span)
+    for revision, value in enumerate("abc", 2):
+        expect(archive.keys("-revision", revision) == {"key": value})
 
 
 @test

@@ -70,6 +70,8 @@ def signatures_certificates_and_pages_are_handled(story):
     archive.fails("list", says=["SignatureDoesNotMatch"], AWS_SECRET_ACCESS_KEY="wrong")
     status, text = archive.check_config(BACKUP_URL="s3://absent")
     expect(status == 2 and "NoSuchBucket" in text, text)
+    expect(archive.check_config()[0] == archive.check_config(BACKUP_S3_SSE="AES256")[0] == 0)
+    expect("Signature" not in archive.check_config(BACKUP_S3_KMS_KEY_ID="alias/absent")[1])
     archive.settings.update(AWS_ENDPOINT_URL_S3="https://127.0.0.1:8443", AWS_CA_BUNDLE="")
     archive.fails("list", says=["certificate"])
     for name in ("AWS_CA_BUNDLE", "SSL_CERT_FILE"):

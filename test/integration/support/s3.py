@@ -31,7 +31,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         names = sorted(names.split(";"))
         request = "\n".join([self.command, url.path, url.query, *(f"{name}:{self.headers[name]}" for name in names), "",
                              ";".join(names), hashlib.sha256(body).hexdigest()])
-        text = f"AWS4-HMAC-SHA256\n{self.headers['x-amz-date']}\n{scope}\n{hashlib.sha256(request.encode()).hexdigest()}"
+        digest = hashlib.sha256(request.encode()).hexdigest()
+        text = f"AWS4-HMAC-SHA256\n{self.headers['x-amz-date']}\n{scope}\n{digest}"
         key = f"AWS4{SECRET}".encode()
         for part in (*scope.split("/"), text):
             key = hmac.digest(key, part.encode(), "sha256")
@@ -50,8 +51,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.respond(200, f"<ListBucketResult>{page}</ListBucketResult>".encode())
 
     def put(self, name, body):
-        bucket = self.server
-        if bucket.has_object_lock and self.headers["Content-MD5"] != base64.b64encode(hashlib.md5(body).digest()).decode():
+        bucket, checksum = self.server, base64.b64encode(hashlib.md5(body).digest()).decode()
+        if bucket.has_object_lock and self.headers["Content-MD5"] != checksum:
             self.refuse(400, "InvalidRequest")
             return
         bucket.objects[name] = body

@@ -1,0 +1,136 @@
+#!/usr/bin/env python3
+"""Crosses faults at random while clients write. When a run ends, the archive has every write that is older than
+2 s, or `health -strict` fails and names a cause. A seed fixes the faults, their order and their times.
+
+One seed: BACKUP_FAULT_SEEDS=7-7 python3 test/integration/backup_faults_test.py"""
+
+import random
+import shutil
+import time
+
+from support import expect, main, test
+from support.backup import KEY, OTHER_KEY, SEEDS, Archive, Clock, Writers, is_encrypted, now, wait_until_archived
+from support.s3 import Bucket
+from support.shell import Shell
+from support.story import slowness
+
+LOSS_S = 2
+REPORT_S = 1  # between two reports of a node
+
+
+class Run:
+    def __init__(self, story, seed):
+        self.story = story
+        self.chance = random.Random(seed)
+        self.bucket, self.clock = Bucket(story, 1000), Clock(story)
+        self.settings = {"BACKUP_KEY": KEY, "LOG_RESERVE_MB": 1, "STATE_OVERLAY_MB": 1, **self.bucket.settings}
+        self.size = self.chance.choice([1, 3, 3])
+        self.cluster = story.cluster(self.size, **self.settings, **self.clock.settings).start()
+        self.causes = ["store is slow"]  # that may excuse a loss; a busy machine makes any store slow
+        for node in self.cluster:
+            wait_until_archived(node)
+
+    def jump_the_clock(self):
+        self.clock.shift(self.chance.choice([-86400, -60, 60, 3600, 30 * 86400]))
+
+    def change_a_key(self):
+        """Of one member at most; a single node may replace its key, so it only loses it."""
+        node = self.cluster["a"]
+        node.terminate()
+        node.settings["BACKUP_KEY"] = self.chance.choice(["", OTHER_KEY]) if self.size > 1 else ""
+        node.start()
+        if self.size > 1 and self.chance.random() < 0.7:
+            Shell(self.cluster.leader().address)("transfer-leader", node.name)
+        self.causes.append("BACKUP_KEY")
+
+    def slow_the_store(self):
+        delay_s = self.chance.choice([0.2, 1.5, 4])
+        self.bucket.delay_s = lambda _: delay_s
+        self.causes.append("base is still")
+
+    def fail_the_store(self):
+        error = self.chance.choice([(403, "AccessDenied"), (503, "SlowDown")])
+        ends_at = time.monotonic() + self.chance.choice([0.3, 2, 600])
+        self.bucket.refusal = lambda _: time.monotonic() < ends_at and error
+        self.causes.append(error[1])
+
+    def stall_a_request(self):
+        self.bucket.stall_once(self.chance.choice(["PUT", "PUT", "GET"]))
+
+    def fail_over(self):
+        leader = self.cluster.leader()
+        leader.kill()
+        leader.start()
+
+    def restart(self):
+        node = self.chance.choice(list(self.cluster))
+        node.terminate()
+        node.start()
+
+    def start_a_copy(self):
+        """Half of the copies cannot tell that they are."""
+        node = self.cluster["a"]
+        node.pause()
+        copy = self.story.server(shutil.copytree(node.data_dir, self.story.directory / "copy"), NODE_ID=node.name,
+                                 **self.settings)
+        node.resume()
+        if self.chance.random() < 0.5:
+            (copy.data_dir / "backup-origin").unlink()
+        copy.start().put("of the copy", "1")
+        self.causes.append("copy")
+
+    def choose_faults(self):
+        faults = [self.jump_the_clock, self.change_a_key, self.slow_the_store, self.fail_the_store,
+                  self.stall_a_request, self.fail_over, self.restart]
+        return self.chance.sample(faults + [self.start_a_copy] * (self.size == 1), self.chance.randint(1, 3))
+
+    def complaints(self, seconds):
+        """Of `health -strict`, within that time."""
+        ends_at, text = time.monotonic() + seconds, ""
+        while time.monotonic() < ends_at:
+            status, _, err = Shell(self.cluster.leader().address)("health", "-strict")
+            text += err.decode() if status != 0 else ""
+            time.sleep(0.3)
+        return text
+
+
+def cross_faults(story, seed):
+    run = Run(story, seed)
+    writers = Writers(story, run.cluster).start()
+    writers.write(10)
+    written, moment = set(writers.acknowledged), now()
+    for fault in run.choose_faults():
+        story.say(f"seed {seed}, {run.size} nodes: {fault.__name__}")
+        fault()
+        time.sleep(run.chance.uniform(0, 1.5))
+    complaints = run.complaints(run.chance.uniform(0.5, 4))
+    ended_at, objects = time.monotonic(), dict(run.bucket.objects)
+    complaints += run.complaints(REPORT_S + slowness() / 2)
+    writers.stop()
+    run.cluster.expect_sound()
+
+    expect(all(map(is_encrypted, run.bucket.objects.values())), "plaintext in an encrypted archive")
+    archive = Archive(story, BACKUP_KEY=KEY)
+    archive.fill(objects)
+    status, out, err = archive.run("export")
+    restored = {line.split("\t")[0] for line in out.splitlines()}
+    loss_s = max((ended_at - at for key, at in writers.acknowledged.items() if key not in restored), default=0)
+    story.say(f"the last {loss_s:.2f} s are lost; {complaints.splitlines()[:1]}")
+    is_whole = status == 0 and loss_s <= LOSS_S + (slowness() - 1) / 4 and "of the copy" not in restored
+    expect(is_whole or any(cause in complaints for cause in run.causes), seed, loss_s, err, complaints)
+    status, out, err = archive.run("export", "-time", moment)
+    expect(status != 0 or err or written <= {line.split("\t")[0] for line in out.splitlines()}, seed)
+
+
+def add_test(seed):
+    def run(story):
+        cross_faults(story, seed)
+    run.__name__ = f"the_backup_keeps_its_promise_with_seed_{seed}"
+    test(run)
+
+
+if __name__ == "__main__":
+    first, last = map(int, (SEEDS or "12-12").split("-"))
+    for number in range(first, last + 1):
+        add_test(number)
+    main()

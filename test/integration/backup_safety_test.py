@@ -1,0 +1,263 @@
+#!/usr/bin/env python3
+"""The backup under wrong clocks, members that disagree, copied disks and corruption."""
+
+import os
+import shutil
+import subprocess
+
+from support import expect, main, test
+from support.backup import (KEY, OTHER_KEY, Archive, Clock, is_encrypted, long_test, now, progress, put, start,
+                            wait_for_warning, wait_until_archived)
+from support.cluster import STEADY
+from support.shell import Shell
+from support.story import Skip, wait_until
+
+SMALL = {"LOG_RESERVE_MB": 1, "STATE_OVERLAY_MB": 1}
+
+
+def export(archive, moment):
+    status, out, err = archive.run("export", "-time", moment)
+    expect(status == 0, err)
+    return out.removeprefix("key\t").strip(), err
+
+
+def lead(cluster, node):
+    Shell(cluster.leader().address).ok("transfer-leader", node.name, "-timeout", "60s")
+
+
+# ---- The clock
+
+
+@test
+def a_restore_by_time_tells_of_a_clock_that_jumped(story):
+    archive, clock = Archive(story), Clock(story)
+    server = start(story, archive, **clock.settings)
+    moments = {}
+    for value, shift_s in (("a", 0), ("ahead", 3600), ("b", 0), ("behind", -3600), ("c", 0)):
+        clock.shift(shift_s)
+        server.put("key", value)
+        moments[value] = now()
+    wait_until_archived(server).terminate()
+    expect(export(archive, moments["c"])[0] == "c")
+    for _ in ("with the leader's notes", "as 2.2 wrote it"):
+        for moment in moments.values():
+            expect("clock" in export(archive, moment)[1], moment)
+        for note in archive.files("clock"):
+            note.unlink()
+
+
+@long_test
+def a_clock_that_is_wrong_from_the_start_is_noted(story):
+    archive, clock = Archive(story), Clock(story)
+    clock.shift(-3600)
+    server = put(start(story, archive, **clock.settings), "a")
+    wait_until(lambda: archive.files("clock"), 30, "the note")
+    expect("differs from the backup store's" in server.log() and "clock" in export(archive, "now")[1])
+
+
+# ---- Members
+
+
+def expect_barred(story, cause, **odd_settings):
+    """As a follower that stops, and as the leader."""
+    archive = Archive(story, BACKUP_KEY=KEY)
+    cluster = story.cluster(3, **archive.settings)
+    odd = cluster["c"]
+    odd.settings.update(odd_settings)
+    cluster.start()
+    if cluster.leader() is odd:
+        lead(cluster, cluster["a"])
+    for node in cluster.others(odd):
+        wait_until_archived(node)
+    wait_for_warning(odd, cause)
+    odd.put("first", "1")
+    odd.terminate()
+    odd.start()
+    lead(cluster, odd)
+    odd.put("second", "2")
+    wait_for_warning(cluster["a"], cause)
+    wait_until(lambda: "second" in archive.keys(), 30, "that the followers upload")
+    odd.terminate()
+    expect(all(is_encrypted(path.read_bytes()) for path in archive.files("*")))
+    expect(archive.json("verify")["spans"][0]["label"] == odd.settings["CLUSTER"])
+
+
+@test
+def a_member_without_the_key_uploads_nothing(story):
+    expect_barred(story, "BACKUP_KEY", BACKUP_KEY="")
+
+
+@long_test
+def a_member_with_another_key_uploads_nothing(story):
+    expect_barred(story, "BACKUP_KEY", BACKUP_KEY=OTHER_KEY)
+
+
+@long_test
+def a_member_with_another_url_uploads_nothing(story):
+    expect_barred(story, "BACKUP_URL", BACKUP_URL=(story.directory / "other").as_uri())
+    expect(not (story.directory / "other").exists())
+
+
+@long_test
+def three_keys_raise_three_alerts(story):
+    archive = Archive(story)
+    cluster = story.cluster(3, **archive.settings)
+    for node, key in zip(cluster, (KEY, OTHER_KEY, "8d" * 32), strict=True):
+        node.settings["BACKUP_KEY"] = key
+    for node in cluster.start():
+        wait_for_warning(node, "BACKUP_KEY differs")
+    expect(not archive.files("*"))
+
+
+@long_test
+def keys_rotate_without_an_alert(story):
+    archive = Archive(story, BACKUP_KEY=KEY)
+    cluster = story.cluster(3, **archive.settings).start()
+    for keys in (f"{KEY},{OTHER_KEY}", f"{OTHER_KEY},{KEY}"):
+        for node in cluster:
+            put(node, keys).terminate()
+            node.settings["BACKUP_KEY"] = keys
+            node.start()
+    put(cluster.leader(), "last")
+    expect(not any("backup failed" in node.log(everything=True) for node in cluster))
+    wait_until(lambda: "last" in archive.run("export", BACKUP_KEY=OTHER_KEY)[1], 30, "a base under the new key")
+
+
+@long_test
+def a_restored_cluster_without_the_key_uploads_nothing(story):
+    archive = Archive(story, BACKUP_KEY=KEY)
+    put(start(story, archive), "1").kill()
+    files, server = archive.files("*"), story.server(**archive.settings | {"BACKUP_KEY": ""})
+    archive.json("restore", "-data-dir", server.data_dir)
+    wait_for_warning(server.start(), "this member has no key")
+    expect(archive.files("*") == files)
+
+
+@long_test
+def a_folder_that_is_not_shared_is_noticed(story):
+    """The same URL leads each process to its own working directory."""
+    cluster = story.cluster(3, BACKUP_URL="file:///proc/self/cwd/archive", **STEADY)
+    for node in cluster:
+        (story.directory / node.name).mkdir()
+        node.launch(under=["env", "-C", str(story.directory / node.name)])
+    first = cluster.leader().wait_until_ready()
+    second = cluster.others(first)[0]
+    wait_until_archived(first)
+    wait_for_warning(second, "not shared")
+    lead(cluster, second)
+    wait_for_warning(first, "not shared")
+    second.put("key", "1")
+    expect(not (story.directory / second.name / "archive").exists())
+
+
+@long_test
+def an_unmounted_folder_is_not_replaced(story):
+    archive = Archive(story)
+    archive.path.mkdir()
+    if os.geteuid() != 0 or subprocess.run(["unshare", "--mount", "true"], check=False).returncode != 0:
+        raise Skip("mounting needs root")
+    mount = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none "$0" && exec "$@"', str(archive.path)]
+    server = wait_until_archived(story.server(**archive.settings).start(under=mount))
+    subprocess.run(["nsenter", "--mount", f"--target={server.process.pid}", "umount", "-l", archive.path], check=True)
+    server.put("key", "1")
+    wait_for_warning(server, "no longer mounted")
+    server.terminate()
+    wait_for_warning(server.start(), "check that it is mounted")
+    expect(not archive.files("*"))
+    Shell(server.address).ok("backup", "now")
+    expect(wait_until_archived(server) and archive.keys() == {"key": "1"})
+
+
+@test
+def late_files_do_not_stop_the_database(story):
+    archive = Archive(story, BACKUP_KEY_FILE=story.directory / "key")
+    server = story.server(**archive.settings).start()
+    server.put("key", "1")
+    wait_for_warning(server, "BACKUP_KEY_FILE")
+    expect(not archive.files("*"))
+    archive.settings["BACKUP_KEY_FILE"].write_text(KEY)
+    expect(wait_until_archived(server) and archive.keys() == {"key": "1"})
+
+
+# ---- Copies
+
+
+def copy_running(story, archive, server):
+    server.pause()
+    copy = story.server(shutil.copytree(server.data_dir, story.directory / "copy"), **archive.settings)
+    server.resume()
+    return copy
+
+
+@test
+def a_copy_of_a_running_node_uploads_nothing(story):
+    archive = Archive(story)
+    server = put(start(story, archive, **SMALL), "original")
+    files = archive.files("*")
+    copy = copy_running(story, archive, server).start()
+    copy.put("key", "copy")
+    wait_for_warning(copy, "is a copy")
+    expect(archive.files("*") == files)
+    server.kill()
+    Shell(copy.address).ok("backup", "now")
+    expect(wait_until_archived(copy) and archive.keys() == {"key": "copy"})
+
+
+@long_test
+def the_original_takes_the_archive_back_from_a_copy(story):
+    archive = Archive(story)
+    server = put(start(story, archive, **SMALL), "original")
+    copy = copy_running(story, archive, server)
+    (copy.data_dir / "backup-origin").unlink()  # a volume snapshot keeps the inode
+    put(copy.start(), "copy", "copy again")
+    wait_for_warning(server, "a copy of this cluster")
+    put(server, "original again")
+    wait_for_warning(copy, "set a new BACKUP_URL")
+    expect(archive.keys() == {"key": "original again"} and archive.json("verify"))
+    expect(archive.keys("-revision", 2) == {"key": "original"})
+
+
+@long_test
+def a_stopped_node_may_move_but_only_one_copy_uploads(story):
+    archive = Archive(story)
+    server = put(start(story, archive, **SMALL), "old")
+    server.terminate()
+    wait_until_archived(story.server(shutil.copytree(server.data_dir, story.directory / "moved"),
+                                     **archive.settings).start())
+    wait_for_warning(server.start(), "is a copy")
+
+
+# ---- Repair
+
+
+@test
+def the_cluster_verifies_and_repairs_its_archive(story):
+    archive = Archive(story, BACKUP_KEY=KEY, BACKUP_VERIFY_EVERY="1s")
+    server = put(start(story, archive), "a")
+    for kind in ("log", "part"):
+        bases, path = archive.files("base"), archive.files(kind)[-1]
+        path.write_bytes(path.read_bytes()[:-4] + b"flip")
+        wait_until(lambda bases=bases: archive.files("base") != bases, 30, "a new base")
+        verified_at = server.metric("phalanx_backup_verified_timestamp_seconds")
+        wait_until(lambda at=verified_at: server.metric("phalanx_backup_verified_timestamp_seconds") > at, 30, "proof")
+        expect(f"{path.name} is corrupt" in server.log() and archive.keys() == {"key": "a"})
+    expect("same file system" in server.log())
+    expect(b"verified" in Shell(server.address).ok("health"))
+
+
+@long_test
+def a_base_on_request_holds_the_newest_revision(story):
+    archive = Archive(story)
+    cluster = story.cluster(3, STATE_FLUSH_MS=600_000, **archive.settings).start()
+    follower = put(cluster.others(cluster.leader())[0], "1")
+    expect(Shell(follower.address).json("backup", "now")["revision"] == 2)
+    wait_until(lambda: progress(follower)["verified_at_ms"], 30, "that a follower tells of the verification")
+    for node in cluster:
+        node.kill()
+    for segment in archive.files("log"):
+        segment.unlink()
+    expect(archive.keys() == {"key": "1"})
+
+
+if __name__ == "__main__":
+    main()
