@@ -170,7 +170,8 @@ tls: programs ## compare TLS with etcd, roll out CLUSTER_KEY, and connect other 
 
 backup-faults: programs ## cross the backup's faults under 40 seeds
 	scripts/setup.sh test
-	BACKUP_FAULT_SEEDS=1-40 /usr/bin/python3 test/integration/backup_faults_test.py
+	set -e; for name in safety s3 retention faults; do \
+	  BACKUP_FAULT_SEEDS=1-40 PHALANX_ROUNDS=1 /usr/bin/python3 test/integration/backup_$${name}_test.py; done
 
 backup-s3: programs ## back up to SeaweedFS, destroy all nodes and restore
 	scripts/setup.sh test
