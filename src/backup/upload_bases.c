@@ -182,23 +182,31 @@ static enum status work(struct backup_uploader *u) {
         status = maintain(u, &seen);
     seen = backup__look(u);
     if (status == STATUS_OK && is_in_charge(&seen) && seen.unprotected_from_ms == 0 &&
-        is_verification_due(u, &seen))
+        !u->is_stopping && is_verification_due(u, &seen))
         status = verify(u, &seen);
     return status;
 }
 
+static void tend(struct backup_uploader *u) {
+    struct backup_shared seen = backup__look(u);
+    if (seen.cluster_id == 0 || !(backup__is_check_due(u, &seen) || has_work(u, &seen)))
+        return;
+    enum status status = backup__check(u, &seen);
+    uint64_t backoff_ms_max = status == STATUS_OK ? BACKOFF_MS_MAX : BACKUP_SHORT_BACKOFF_MS;
+    if (status == STATUS_OK)
+        status = work(u);
+    backup__release(u->bases.archive);
+    backup__finish(u, &u->bases, status, backoff_ms_max);
+}
+
+/* A leader that stops right after its start still needs its position. */
 void *backup__run_bases(void *uploader) {
     struct backup_uploader *u = uploader;
-    while (backup__wait(u, &u->bases)) {
-        struct backup_shared seen = backup__look(u);
-        if (seen.cluster_id == 0 || !(backup__is_check_due(u, &seen) || has_work(u, &seen)))
-            continue;
-        enum status status = backup__check(u, &seen);
-        uint64_t backoff_ms_max = status == STATUS_OK ? BACKOFF_MS_MAX : BACKUP_SHORT_BACKOFF_MS;
-        if (status == STATUS_OK)
-            status = work(u);
-        backup__release(u->bases.archive);
-        backup__finish(u, &u->bases, status, backoff_ms_max);
-    }
+    while (backup__wait(u, &u->bases))
+        tend(u);
+    struct backup_shared seen = backup__look(u);
+    if (seen.leads && !seen.has_position)
+        tend(u);
+    u->has_checks_ended = true;
     return NULL;
 }

@@ -121,8 +121,14 @@ static enum status check_history(struct backup_uploader *u, const struct backup_
 
 enum status backup__check_rivals(struct backup_uploader *u, const struct backup_shared *seen) {
     struct backup_archive *a = u->bases.archive;
-    enum status status =
-        find_note(a, BACKUP_VOID, seen->writer) ? STATUS_PRECONDITION : check_claims(u, seen);
+    bool is_void = find_note(a, BACKUP_VOID, seen->writer) != NULL;
+    if (is_void) { /* the followers give up their positions with the leader's */
+        struct backup_shared *shared = backup__lock(u);
+        shared->has_position = false;
+        shared->shipped_index = 0;
+        backup__unlock(u);
+    }
+    enum status status = is_void ? STATUS_PRECONDITION : check_claims(u, seen);
     if (status == STATUS_OK)
         status = check_history(u, seen);
     if (status == STATUS_PRECONDITION)

@@ -100,6 +100,9 @@ static void follow(struct backup_uploader *u, const struct node_member *leader,
         shared->leader_base_id = BACKUP_ANY_BASE;
         shared->is_check_wanted |= shared->base_id == 0;
     }
+    /* A leader that sees an archive and finds no position in it may know of a copy. */
+    if (is_compatible && *told->problem && told->index == 0 && told->base_id != 0)
+        shared->has_position = false;
     if (shared->is_leader_barred)
         return;
     *u->segments.problem.text = '\0';

@@ -4,10 +4,12 @@
 #include "os/logger.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdlib.h>
 
 #define SEGMENT_MS 1000
 #define HEARTBEAT_MS 5000
+#define POSITION_POLL_MS 10
 
 /* Longer than the time between two reports, and shorter than the data loss that is promised. */
 #define LEADER_SILENCE_MS 1300
@@ -147,6 +149,9 @@ void *backup__run_segments(void *uploader) {
     struct backup_uploader *u = uploader;
     while (backup__wait(u, &u->segments))
         work(u);
+    while (backup__look(u).leads && !backup__look(u).has_position && !u->has_checks_ended &&
+           !u->segments.archive->storage->is_cancelled)
+        (void)poll(NULL, 0, POSITION_POLL_MS);
     work(u);
     return NULL;
 }

@@ -105,6 +105,7 @@ struct backup_uploader {
     uint64_t wall_offset_ms; /* the wall clock minus clock_ms(); for the replica's thread */
     bool awaits_flush;       /* likewise */
     atomic_bool is_stopping;
+    atomic_bool has_checks_ended;
     pthread_rwlock_t node_lock; /* read-locked while a thread uses the pointers in `config` */
     pthread_mutex_t mutex;      /* for what follows; never held during I/O */
     struct backup_shared shared;

@@ -5,6 +5,7 @@ import datetime
 import itertools
 import shlex
 import shutil
+import signal
 import time
 
 from support import backup, expect, main, test
@@ -62,6 +63,20 @@ def an_archive_of_2_2_restores(story):
     expect(span["label"] == "" and archive.keys("-time", span["until_time"]) == {"key": "c"}, span)
     for revision, value in enumerate("abc", 2):
         expect(archive.keys("-revision", revision) == {"key": value})
+
+
+@test
+def a_node_that_stops_right_after_its_start_uploads_its_writes(story):
+    bucket = Bucket(story, 1000)
+    archive = Archive(story, **bucket.settings)
+    server = start(story, archive)
+    server.terminate()
+    bucket.responds.clear()
+    server.start().put("key", "1")
+    server.send_signal(signal.SIGTERM)
+    wait_until(lambda: "msg=stop" in server.log(), 20, "the shutdown")
+    bucket.responds.set()
+    expect(server.exit_status() == 0 and archive.keys() == {"key": "1"})
 
 
 @test
