@@ -51,6 +51,10 @@ def settings_are_those_of_the_server(story):
     starts = [table[0].index(word) for word in ("VARIABLE", "FLAG", "DEFAULT", "MEANING")]
     told = [[line[start:end].strip() for start, end in zip(starts, [*starts[1:], None])]
             for line in table[1:] if line.strip()]
+    table_names = [line.split()[:2] for line in table[1:] if line.strip()]
+    for index in reversed(range(1, len(told))):
+        if told[index][:2] == ["", ""]:  # below a long name and its flag
+            told[index - 1:index + 1] = [[*table_names[index - 1], *told[index][2:]]]
     written = rows("docs/configuration.md", "Settings")
     for row in told:
         expect(row in written, "docs/configuration.md lacks", row)

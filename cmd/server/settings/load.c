@@ -21,6 +21,7 @@
 #define PROGRAM "phalanx-server"
 #define OUTPUT_BYTES_MAX ((size_t)65536)
 #define HOST_NAME_CAPACITY 256
+#define NAME_COLUMNS ((size_t)18)
 
 /* ---- Text ---------------------------------------------------------------------------------- */
 
@@ -33,8 +34,14 @@ static void put_padded(struct text_writer *w, const char *text, size_t width) {
 static void put_row(struct text_writer *w, const char *name, const char *flag, const char *shown,
                     const char *meaning) {
     text_put(w, "  ");
-    put_padded(w, name, 18);
-    put_padded(w, flag, 20);
+    if (strlen(name) >= NAME_COLUMNS) { /* the rest goes on the next line */
+        put_padded(w, name, strlen(name) + 1);
+        text_put(w, flag);
+        text_put(w, "\n  ");
+        name = flag = "";
+    }
+    put_padded(w, name, NAME_COLUMNS);
+    put_padded(w, flag, NAME_COLUMNS + strlen("--"));
     put_padded(w, shown, 11);
     text_put(w, meaning);
     text_put(w, "\n");
