@@ -217,8 +217,11 @@ struct pursuit {
 /* How long an attempt may take: all the time left for an only server, otherwise half of it, so that
  * a server that hangs leaves time for the others. */
 static uint64_t attempt_timeout(const struct pursuit *p, uint64_t left_ms) {
-    if (p->caller->count == 1 && p->asked == 0 &&
-        !cli_routes_has_several(p->caller->servers[0].routes, left_ms))
+    bool is_only = p->caller->count == 1 && p->asked == 0 &&
+                   !cli_routes_has_several(p->caller->servers[0].routes, left_ms);
+    uint64_t now = clock_ms(); /* resolving the name took some of the time */
+    left_ms = now < p->deadline_ms ? p->deadline_ms - now : 1;
+    if (is_only)
         return left_ms;
     uint64_t half_ms = left_ms / 2;
     if (half_ms >= ATTEMPT_MS_MIN)

@@ -122,6 +122,7 @@ const char *cli_routes_current(const struct cli_routes *routes) {
 }
 
 bool cli_routes_give_up(struct cli_routes *routes) {
+    CHECK(routes->current < routes->count);
     routes->list[routes->current].is_given_up = true;
     for (size_t step = 1; step < routes->count; step++) {
         size_t next = (routes->current + step) % routes->count;
