@@ -24,10 +24,11 @@ phalanx put color blue`;
 function nodesHere({ id, address, http_address: http }) {
   const [host, port] = split(address);
   const [httpHost, httpPort] = split(http);
+  const debug = http ? `${httpHost}:$((${httpPort} + n))` : 'off';
   const { stem, numbers } = nextNames(id);
   return `for n in ${numbers.join(' ')}; do
   NODE_ID=${stem}-$n PEERS=${id}=${address},${stem}-$n=${host}:$((${port} + n)) \\
-    GRPC_ADDR=${host}:$((${port} + n)) DEBUG_ADDR=${httpHost}:$((${httpPort} + n)) \\
+    GRPC_ADDR=${host}:$((${port} + n)) DEBUG_ADDR=${debug} \\
     DATA_DIR=./data-$n phalanx-server 2>${stem}-$n.log &
   until phalanx member add ${stem}-$n; do sleep 1; done
   until phalanx member promote ${stem}-$n; do sleep 1; done
