@@ -64,7 +64,7 @@ enum lifecycle_obstacle {
     LIFECYCLE_OBSTACLE_NONE,
     LIFECYCLE_OBSTACLE_DIFFERENT, /* a node has restored unrelated data */
     LIFECYCLE_OBSTACLE_OLDER,     /* a cluster has started from less than this node has */
-    LIFECYCLE_OBSTACLE_FOREIGN,   /* most nodes belong to another cluster */
+    LIFECYCLE_OBSTACLE_FOREIGN,   /* half of the nodes belong to another cluster */
     LIFECYCLE_OBSTACLE_MINORITY,  /* too few nodes are connected */
     LIFECYCLE_OBSTACLE_LATE,      /* it gives the other nodes time to start */
     LIFECYCLE_OBSTACLE_PROPOSER,  /* another node is to propose */

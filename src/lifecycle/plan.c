@@ -51,14 +51,14 @@ static const struct lifecycle_known *find_proposer(struct lifecycle *l,
     return best;
 }
 
-/* A restored node creates no cluster beside one of its family, or beside a majority. */
+/* A restored node creates no cluster beside one of its family, or one with half of the nodes. */
 static bool sees_other_cluster(struct lifecycle *l) {
     size_t foreign = 0;
     for (size_t i = 0; i < l->peer_count; i++) {
         const struct lifecycle_known *peer = &l->peers[i];
         if (peer->cluster_id == 0 || peer->standing.is_restored || !lifecycle__is_expected(l, peer))
             continue;
-        if (++foreign > l->config.expect / 2)
+        if (2 * ++foreign >= l->config.expect)
             hinder(l, LIFECYCLE_OBSTACLE_FOREIGN, peer->name);
     }
     for (size_t i = 0; i < l->peer_count; i++) {
@@ -155,8 +155,7 @@ static void plan_as_blank(struct lifecycle *l, const struct lifecycle_known *pro
     if (!proposer || !l->standing.can_witness)
         return;
     plan->proposer = proposer->id;
-    if (l->status.phase == LIFECYCLE_BLANK)
-        hinder(l, LIFECYCLE_OBSTACLE_PROPOSER, proposer->name);
+    hinder(l, LIFECYCLE_OBSTACLE_PROPOSER, proposer->name);
 }
 
 void lifecycle__plan(struct lifecycle *l) {
@@ -173,6 +172,8 @@ void lifecycle__plan(struct lifecycle *l) {
         plan_as_blank(l, proposer, &plan);
     else if (proposer && !sees_other_cluster(l))
         plan_as_restored(l, &self, proposer, propose_at_ms, &plan);
+    if (!l->status.is_refusing && !bootstrap_is_free(l->bootstrap))
+        hinder(l, LIFECYCLE_OBSTACLE_NONE, ""); /* a proposal or a cluster is the better reason */
     const struct bootstrap_event event = {.kind = BOOTSTRAP_EVENT_PLAN, .plan = &plan};
     CHECK(lifecycle__tell_bootstrap(l, event) == STATUS_OK);
 }

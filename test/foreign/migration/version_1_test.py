@@ -53,9 +53,11 @@ def a_killed_cluster_migrates_in_place(story):
     expect(second.launch().exit_status() == 15)
     restore(first.data_dir, second.data_dir, "-data-dir", first.data_dir)
     expect(files_of(second.data_dir) == before)
-    first.start()
+    first.launch()
     for node in cluster.others(first):
         node.launch("--rejoin").wait_for_log("msg=serving")
+    first.wait_until_ready()
+    for node in cluster.others(first):
         admit(node, lambda: first)
     expect(items(second) == wanted)
     expect(second.put("next", "").revision == revision + 1)
