@@ -16,7 +16,7 @@ import traceback
 import tomllib
 from fly_machines import Machine, Volume
 from support.network import TEST_ADDRESS
-from support.s3 import Bucket
+from support.s3 import SECRET, Bucket
 from support.story import ROOT
 
 # Command: the flags with a value, and those without.
@@ -151,7 +151,7 @@ class Flyctl:
         require(given.name == "bucket", "the mock serves only a bucket named bucket")
         port = PrivateBucket(self.app.story).server_port
         self.app.secrets.update(BUCKET_NAME=given.name, AWS_REGION="auto", AWS_ACCESS_KEY_ID="tid_mock",
-                                AWS_SECRET_ACCESS_KEY="tsec_mock", AWS_ENDPOINT_URL_S3=f"http://[{TEST_ADDRESS}]:{port}")
+                                AWS_SECRET_ACCESS_KEY=SECRET, AWS_ENDPOINT_URL_S3=f"http://[{TEST_ADDRESS}]:{port}")
         self._restart_one_by_one()
 
     # ---- Volumes
