@@ -1,0 +1,281 @@
+/* What a stream sends: its queue of messages, and their memory in the ledger. */
+#include "rpc/server/stream_state.h"
+
+#include "os/clock.h"
+#include "os/logger.h"
+
+#include <grpc/byte_buffer.h>
+#include <stdlib.h>
+
+/* Streams with a backlog leave the rest of their class to calls. */
+#define BACKLOG_PART 3
+
+/* Progress within a message is not visible, so a client gets a millisecond for so many bytes. */
+#define SLOWEST_BYTES_PER_MS KIB
+
+/* One message that waits to be sent. */
+struct out_message {
+    STAILQ_ENTRY(out_message) next;
+    size_t bytes;        /* with this struct */
+    size_t shared_bytes; /* of those, counted as watch events */
+    size_t count;
+    grpc_slice pieces[];
+};
+
+/* ---- Messages -------------------------------------------------------------------------------- */
+
+static struct out_message *message_new(const struct rpc__stream *stream, const grpc_slice *pieces,
+                                       size_t count) {
+    size_t size = sizeof(struct out_message) + count * sizeof *pieces;
+    struct out_message *message = malloc(size);
+    CHECK(message != NULL);
+    message->bytes = size;
+    message->shared_bytes = 0;
+    message->count = count;
+    for (size_t i = 0; i < count; i++) {
+        message->pieces[i] = grpc_slice_ref(pieces[i]);
+        size_t len = GRPC_SLICE_LENGTH(pieces[i]);
+        message->bytes += len;
+        if (stream->kind->has_shared_pieces && len > RPC__SHARED_BYTES_MIN)
+            message->shared_bytes += len;
+    }
+    return message;
+}
+
+static void message_free(struct out_message *message) {
+    for (size_t i = 0; i < message->count; i++)
+        grpc_slice_unref(message->pieces[i]);
+    free(message);
+}
+
+/* With the lock. */
+static void give_back(struct rpc__stream *stream, size_t bytes, size_t shared_bytes) {
+    stream->out_bytes -= bytes;
+    stream->out_shared_bytes -= shared_bytes;
+    admission_give_back(stream->admission, ADMISSION_RESPONSES, stream->client,
+                        bytes - shared_bytes);
+}
+
+/* With the lock. */
+void rpc__stream_drop_messages(struct rpc__stream *stream) {
+    struct out_message *message;
+    while ((message = STAILQ_FIRST(&stream->out)) != NULL) {
+        STAILQ_REMOVE_HEAD(&stream->out, next);
+        give_back(stream, message->bytes, message->shared_bytes);
+        message_free(message);
+    }
+}
+
+/* ---- Room ------------------------------------------------------------------------------------ */
+
+/* With the lock. */
+bool rpc__stream_has_room(const struct rpc__stream *stream) {
+    return stream->out_bytes <= stream->kind->queue_bytes_max / 2;
+}
+
+/* With the lock. What nobody takes is bounded for all streams and answers together. */
+static bool is_full(struct rpc__stream *stream) {
+    if (stream->out_bytes > 0 && stream->out_bytes >= stream->kind->queue_bytes_max)
+        return true;
+    return stream->out_bytes > ADMISSION_STREAM_BYTES &&
+           admission_used(stream->admission, ADMISSION_RESPONSES) >
+               admission_maximum(stream->admission, ADMISSION_RESPONSES) / BACKLOG_PART;
+}
+
+/* With the lock. */
+static bool is_permitted(const struct rpc__stream *stream) {
+    return stream->kind->on_users_changed == NULL ||
+           stream->permitted_version == atomic_load(&stream->server->users_version);
+}
+
+/* With the lock. */
+static bool has_wanted_memory(struct rpc__stream *stream) {
+    size_t bytes = stream->wanted_bytes;
+    if (bytes == 0)
+        return true;
+    if (admission_check(stream->admission, ADMISSION_EVENTS, stream->client, bytes) != STATUS_OK) {
+        admission_note_shortage(stream->admission, ADMISSION_EVENTS, bytes);
+        return false;
+    }
+    if (stream->waits_since_ms != 0)
+        admission_count_wait(stream->admission, ADMISSION_EVENTS,
+                             clock_ms() - stream->waits_since_ms);
+    stream->wanted_bytes = 0;
+    stream->waits_since_ms = 0;
+    return true;
+}
+
+/* A writer that was refused may go on once half of the queue is free. */
+void rpc__stream_tell_room(struct rpc__stream *stream) {
+    pthread_mutex_lock(&stream->lock);
+    bool is_due = stream->is_refused && !stream->is_ending && rpc__stream_has_room(stream) &&
+                  !is_full(stream) && is_permitted(stream) && has_wanted_memory(stream);
+    if (is_due)
+        stream->is_refused = false;
+    pthread_mutex_unlock(&stream->lock);
+    if (is_due && stream->kind->on_room != NULL)
+        stream->kind->on_room(stream);
+}
+
+bool rpc__stream_may_encode(struct rpc__stream *stream, size_t bytes) {
+    if (bytes <= RPC__SHARED_BYTES_MIN)
+        return true;
+    pthread_mutex_lock(&stream->lock);
+    stream->wanted_bytes = bytes;
+    bool may_encode = has_wanted_memory(stream);
+    if (!may_encode) {
+        stream->is_refused = true;
+        stream->waits_since_ms = clock_ms();
+    }
+    pthread_mutex_unlock(&stream->lock);
+    return may_encode;
+}
+
+size_t rpc__stream_backlog(struct rpc__stream *stream) {
+    pthread_mutex_lock(&stream->lock);
+    size_t bytes = stream->out_bytes;
+    stream->is_refused |= bytes >= stream->kind->queue_bytes_max;
+    pthread_mutex_unlock(&stream->lock);
+    return bytes;
+}
+
+/* ---- Queueing -------------------------------------------------------------------------------- */
+
+/* With the lock. */
+static enum status queue_message(struct rpc__stream *stream, struct out_message *message,
+                                 bool is_rest) {
+    if (stream->is_down || stream->is_ending)
+        return STATUS_UNAVAILABLE;
+    if (!is_rest && (is_full(stream) || !is_permitted(stream))) {
+        stream->is_refused = true;
+        return STATUS_OVERLOAD;
+    }
+    STAILQ_INSERT_TAIL(&stream->out, message, next);
+    stream->out_bytes += message->bytes;
+    stream->out_shared_bytes += message->shared_bytes;
+    admission_take(stream->admission, ADMISSION_RESPONSES, stream->client,
+                   message->bytes - message->shared_bytes);
+    return STATUS_OK;
+}
+
+static enum status send_pieces(struct rpc__stream *stream, const grpc_slice *pieces, size_t count,
+                               bool is_rest) {
+    struct out_message *message = message_new(stream, pieces, count);
+    pthread_mutex_lock(&stream->lock);
+    enum status status = queue_message(stream, message, is_rest);
+    rpc__stream_unlock_and_post(
+        stream); /* also if it awaits permission, which is then checked at once */
+    if (status != STATUS_OK)
+        message_free(message);
+    return status;
+}
+
+enum status rpc__stream_send(struct rpc__stream *stream, const grpc_slice *pieces, size_t count) {
+    return send_pieces(stream, pieces, count, false);
+}
+
+enum status rpc__stream_send_rest(struct rpc__stream *stream, const grpc_slice *pieces,
+                                  size_t count) {
+    return send_pieces(stream, pieces, count, true);
+}
+
+void rpc__stream_respond(struct rpc__stream *stream, grpc_slice message) {
+    (void)send_pieces(stream, &message, 1, true); /* or nobody waits for it */
+    grpc_slice_unref(message);
+}
+
+/* ---- Sending --------------------------------------------------------------------------------- */
+
+/* While another message follows, gRPC may keep this one back, to write both at once. */
+static void send_message(struct rpc__stream *stream, struct out_message *message,
+                         bool is_followed) {
+    grpc_byte_buffer *body = grpc_raw_byte_buffer_create(message->pieces, message->count);
+    grpc_op op = {
+        .op = GRPC_OP_SEND_MESSAGE,
+        .flags = is_followed ? GRPC_WRITE_BUFFER_HINT : 0,
+        .data.send_message.send_message = body,
+    };
+    stream->sending_bytes = message->bytes;
+    stream->sending_shared_bytes = message->shared_bytes;
+    rpc__stream_count_message(stream, &stream->route->use.sent_bytes, body);
+    rpc__batch_start(stream->grpc, &op, 1, &stream->sent);
+    grpc_byte_buffer_destroy(body); /* its slices have gone into the call */
+    message_free(message);
+}
+
+static void send_end(struct rpc__stream *stream) {
+    struct rpc__ending ending;
+    struct rpc__answer answer = {.code = stream->end_code, .detail = stream->end_detail};
+    grpc_op op = rpc__ending_init(&ending, stream->server, &answer, true);
+    stream->has_sent_end = true;
+    rpc__batch_start(stream->grpc, &op, 1, &stream->sent);
+    rpc__ending_close(&ending);
+}
+
+void rpc__stream_send_next(struct rpc__stream *stream) {
+    if (stream->is_sending || stream->has_sent_end || stream->was_cancelled)
+        return;
+    pthread_mutex_lock(&stream->lock);
+    struct out_message *message = STAILQ_FIRST(&stream->out);
+    if (message != NULL)
+        STAILQ_REMOVE_HEAD(&stream->out, next);
+    stream->is_sending = message != NULL || stream->is_ending;
+    bool is_followed = !STAILQ_EMPTY(&stream->out);
+    pthread_mutex_unlock(&stream->lock);
+    if (message != NULL)
+        send_message(stream, message, is_followed);
+    else if (stream->is_sending)
+        send_end(stream);
+}
+
+void rpc__stream_sent(struct rpc__stream *stream) {
+    stream->is_sending = false;
+    pthread_mutex_lock(&stream->lock);
+    give_back(stream, stream->sending_bytes, stream->sending_shared_bytes);
+    pthread_mutex_unlock(&stream->lock);
+    stream->sending_bytes = stream->sending_shared_bytes = 0;
+    stream->stalled_since_ms = 0;
+}
+
+/* ---- Shortages ------------------------------------------------------------------------------- */
+
+/* Clients open another stream, and a watch resumes after its last event. */
+static void evict_if_stalled(struct rpc__stream *stream, enum admission_class class) {
+    uint64_t now_ms = clock_ms();
+    pthread_mutex_lock(&stream->lock);
+    size_t held_bytes = class == ADMISSION_EVENTS ? stream->out_shared_bytes
+                                                  : stream->out_bytes - stream->out_shared_bytes;
+    bool is_holder = held_bytes > ADMISSION_STREAM_BYTES && !stream->is_cancelling;
+    pthread_mutex_unlock(&stream->lock);
+    if (!is_holder || !stream->is_sending)
+        return;
+    if (stream->stalled_since_ms == 0)
+        stream->stalled_since_ms = now_ms;
+    if (now_ms - stream->stalled_since_ms <
+        RPC__STALL_MS + stream->sending_bytes / SLOWEST_BYTES_PER_MS)
+        return;
+    char peer[RPC__PEER_BYTES_MAX];
+    rpc__peer_of(stream->grpc, peer);
+    log_every(10000, LOG_LEVEL_WARN,
+              "ended a stream whose client does not read, because others need its memory",
+              log_text("client", peer), log_u64("held_bytes", held_bytes));
+    admission_count_refusal(stream->admission, class);
+    rpc__stream_cancel(stream, GRPC_STATUS_UNAVAILABLE,
+                       "the client does not read this stream, and others need its memory");
+}
+
+void rpc__streams_relieve(struct rpc__queue *queue) {
+    static const enum admission_class classes[] = {ADMISSION_RESPONSES, ADMISSION_EVENTS};
+    struct rpc__stream *stream;
+    for (size_t i = 0; i < sizeof classes / sizeof classes[0]; i++) {
+        uint64_t shortages = admission_shortages(queue->server->admission, classes[i]);
+        if (shortages == queue->seen_shortages[i])
+            continue;
+        queue->seen_shortages[i] = shortages;
+        LIST_FOREACH (stream, &queue->streams, place)
+            evict_if_stalled(stream, classes[i]);
+    }
+    LIST_FOREACH (stream, &queue->streams, place)
+        if (!stream->is_closed)
+            rpc__stream_tell_room(stream);
+}

@@ -1,0 +1,72 @@
+/* What stream.c, a stream's life cycle and input, shares with stream_output.c. */
+#ifndef PHALANX_RPC_STREAM_STATE_H
+#define PHALANX_RPC_STREAM_STATE_H
+
+#include "rpc/server/stream.h"
+
+struct rpc__stream {
+    const struct rpc__stream_kind *kind;
+    struct rpc_server *server; /* until it is down */
+    struct rpc__queue *queue;  /* likewise */
+    struct rpc__route *route;  /* likewise */
+    unsigned load_place;
+    struct admission *admission;
+    admission_client client;
+    grpc_call *grpc;
+    atomic_uint refs; /* the room's, and the owner's */
+
+    /* The thread's own. */
+    LIST_ENTRY(rpc__stream) place; /* in its queue's */
+    struct rpc__event sent;
+    struct rpc__event received;
+    struct rpc__event closed;
+    struct rpc__turn turn;  /* to receive */
+    grpc_byte_buffer *body; /* what is being received */
+    int cancelled;          /* written by gRPC */
+    size_t sending_bytes;
+    size_t sending_shared_bytes;
+    uint64_t stalled_since_ms; /* when a shortage first found it sending; 0: none has */
+    bool is_sending;
+    bool is_receiving; /* or waits for its turn */
+    bool has_heard_all;
+    bool has_sent_end;
+    bool was_cancelled;
+    bool is_closed;
+    bool is_handled; /* one of its events is: afterwards the thread looks for what is due */
+    bool needs_leader;
+    uint64_t told_version; /* of the users, at the last on_users_changed() */
+
+    pthread_mutex_t lock;
+    struct rpc__job job;
+    uint64_t permitted_version; /* rpc__stream_permit() */
+    bool is_posted;
+    bool is_down; /* nothing may be started on the call any more */
+    bool wants_message;
+    bool is_refused; /* somebody waits for on_room() */
+    bool is_woken;   /* and on_wake() was not called yet */
+    bool is_ending;
+    bool is_cancelling;
+    grpc_status_code end_code;
+    char *end_detail;
+    STAILQ_HEAD(, out_message) out;
+    size_t out_bytes; /* with what is being sent */
+    size_t out_shared_bytes;
+    size_t wanted_bytes; /* of watch events; 0: it waits for none */
+    uint64_t waits_since_ms;
+
+    max_align_t user[]; /* kind->user_bytes */
+};
+
+/* stream.c */
+void rpc__stream_unlock_and_post(struct rpc__stream *stream);
+void rpc__stream_count_message(struct rpc__stream *stream, _Atomic uint64_t *count,
+                               grpc_byte_buffer *body);
+
+/* stream_output.c. The first two with the lock, the others on the stream's thread. */
+void rpc__stream_drop_messages(struct rpc__stream *stream);
+bool rpc__stream_has_room(const struct rpc__stream *stream);
+void rpc__stream_tell_room(struct rpc__stream *stream);
+void rpc__stream_send_next(struct rpc__stream *stream);
+void rpc__stream_sent(struct rpc__stream *stream);
+
+#endif
