@@ -12,7 +12,7 @@
 
 #define TICK_MS 50
 #define LATE_TICKS 2
-#define LATE_NEWCOMER_TICKS 20 /* its message may be large */
+#define LATE_BULK_TICKS 15 /* for a message that may be large */
 #define REFUSAL_TICKS 60
 
 static struct admission *admission_of(const struct rpc__queue *queue) {
@@ -194,14 +194,15 @@ void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
 
 /* ---- Slow senders ---------------------------------------------------------------------------- */
 
+/* Many new streams never send anything. */
 static void age_stream(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    if (++receipt->ticks == LATE_TICKS)
+    bool is_bulk = receipt->ticket.lane == ADMISSION_LANE_BULK;
+    if (++receipt->ticks >= (is_bulk ? LATE_BULK_TICKS : LATE_TICKS))
         rpc__receipt_leave(queue, receipt);
 }
 
 static void age_call(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    unsigned late_ticks =
-        receipt->ticket.lane == ADMISSION_LANE_NEW ? LATE_NEWCOMER_TICKS : LATE_TICKS;
+    unsigned late_ticks = receipt->ticket.lane == ADMISSION_LANE_NEW ? LATE_BULK_TICKS : LATE_TICKS;
     if (++receipt->ticks == late_ticks && receipt->ticket.class == ADMISSION_SMALL_REQUESTS)
         admission_gate_demote(&queue->receipts.gate, &receipt->ticket);
     if (receipt->ticks == REFUSAL_TICKS)
