@@ -28,7 +28,6 @@ struct gateway_listener;
 /* Everything that it points to is used until gateway_stop(). */
 struct gateway_config {
     struct rpc_server *server; /* started before the first connection comes */
-    size_t memory_bytes;       /* of the process; requests and responses take a part. 0: plenty */
     size_t request_bytes_max;  /* of one request in protobuf */
     uint32_t streams_max;      /* on one HTTP/2 connection; 0: the default */
     uint16_t debug_port;       /* of the debug server on 127.0.0.1, for `has_debug_pages` */
