@@ -5,22 +5,28 @@ import http.client
 import json
 import select
 import socket
+import time
 
 from support import bulk, expect, main, noise, test
 from support.cluster import STEADY
 from support.neighborhood import IS_INSTRUMENTED, Neighborhood
+from support.proto import etcd_kv
 from support.story import allow_files, patient, wait_until
 
+DATA, HEADERS, WINDOW_UPDATE = 0, 1, 8
+END_STREAM, END_HEADERS = 1, 4
 HELLO = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
 
 
-def begin_put(stream):
-    """A HEADERS frame of HTTP/2."""
-    fields = (":method", "POST", ":scheme", "http", ":path", "/phalanx.v1.KVService/Put",
-              ":authority", "a", "content-type", "application/grpc", "te", "trailers")
-    block = b"".join(b"\0" * (index % 2 == 0) + bytes([len(text)]) + text.encode()
-                     for index, text in enumerate(fields))
-    return len(block).to_bytes(3, "big") + b"\1\4" + stream.to_bytes(4, "big") + block
+def frame(kind, flags, stream, payload):
+    return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
+
+
+def begin_call(stream, path="/phalanx.v1.KVService/Put", *more):
+    fields = (":method", "POST", ":scheme", "http", ":path", path, ":authority", "a",
+              "content-type", "application/grpc", "te", "trailers", *more)
+    return frame(HEADERS, END_HEADERS, stream, b"".join(
+        b"\0" * (index % 2 == 0) + bytes([len(text)]) + text.encode() for index, text in enumerate(fields)))
 
 
 def is_closed(connection):
@@ -62,7 +68,7 @@ def senders_that_stall_keep_nobody_waiting(story):
     server = story.server(MEMORY_MB=128, **STEADY).start()
     client = server.client()
     client.put("small", "v")
-    connect(story, server).sendall(b"".join(map(begin_put, range(1, 400, 2))))
+    connect(story, server).sendall(b"".join(map(begin_call, range(1, 400, 2))))
     wait_until(lambda: admission(server, "used_bytes", "bulk_requests") > 6 << 20, 20, "a full class")
     client.put("small", "v")
     expect(admission(server, "refused_total", "bulk_requests") < 100)
@@ -78,6 +84,23 @@ def an_http_list_is_never_in_memory_as_a_whole(story):
         listed = json.load(connection.getresponse())
     expect(len(listed["kvs"]) == int(listed["count"]) == keys)
     expect(IS_INSTRUMENTED or place.peak_mb < 48, place.peak_mb, "MB")
+
+
+@test
+def a_deadline_does_not_truncate_a_response(story):
+    """Clients report trailers in the middle of a message as an unexpected EOF."""
+    server = story.server().start()
+    server.client().put("large", bytes(1 << 20))
+    request = etcd_kv.RangeRequest(key=b"large").SerializeToString()
+    connection = connect(story, server)
+    connection.sendall(begin_call(1, "/etcdserverpb.KV/Range", "grpc-timeout", "2S") +
+                       frame(DATA, END_STREAM, 1, len(request).to_bytes(5, "big") + request))
+    time.sleep(2.5)
+    connection.sendall(b"".join(frame(WINDOW_UPDATE, 0, stream, (2 << 20).to_bytes(4, "big")) for stream in (0, 1)))
+    frames, received = connection.makefile("rb"), 0
+    while (head := frames.read(9))[3:5] != bytes([HEADERS, END_HEADERS | END_STREAM]):
+        received += len(frames.read(int.from_bytes(head[:3], "big"))) * (head[3] == DATA)
+    expect(received == 0 or received > 1 << 20, "the trailers followed", received, "bytes")
 
 
 @test
