@@ -15,6 +15,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 from pathlib import Path
 
 import grpc
@@ -27,6 +28,7 @@ from support.server import DIE_WITH_THE_TEST
 
 MIB = 1 << 20
 TIMEOUT_S = 60
+BACKOFF_S = 0.5
 LISTED = {"key": b"k/", "range_end": b"k0"}
 DELETED = {"key": b"d/", "range_end": b"d0"}
 PATHS = {"Put": "put", "Range": "range", "Txn": "txn", "DeleteRange": "deleterange"}
@@ -187,10 +189,12 @@ def _repeat(make_calls, outcomes):
                     outcomes["ok"] += 1
                 except RefusedError as refusal:
                     outcomes[f"refused {refusal}"] += 1
+                    time.sleep(BACKOFF_S)
         except grpc.RpcError as error:
             outcomes[f"{error.code().name}: {error.details()}"] += 1
         except (OSError, http.client.HTTPException, websocket.WebSocketException) as error:
             outcomes[type(error).__name__] += 1
+        time.sleep(BACKOFF_S)
 
 
 def _main(address, way, load, clients, seed):
