@@ -66,9 +66,9 @@ enum status rpc_link_forward(struct rpc_link *link, struct rpc_call *call, uint6
     asked->deadline_ms = clock_ms() + timeout_ms;
     struct rpc__out_frame *frame = rpc__out_frame_new(encode_request(call, asked->id, timeout_ms));
     pthread_mutex_lock(&link->lock);
-    enum status status =
-        rpc__link_put(link, frame,
-                      call->message_bytes <= RPC__SHORT_BYTES_MAX ? RPC__SHORT : RPC__BULK);
+    bool is_short = call->message_bytes <= RPC__SHORT_BYTES_MAX &&
+                    link->out[RPC__SHORT].bytes < RPC__BULK_BYTES_MAX;
+    enum status status = rpc__link_put(link, frame, is_short ? RPC__SHORT : RPC__BULK);
     if (status == STATUS_OK) {
         LIST_INSERT_HEAD(bucket_of(link, asked->id), asked, place);
         link->asked_count++;

@@ -18,7 +18,7 @@ static bool is_full(const struct rpc_link *link, enum rpc__out_kind kind, size_t
     case RPC__BULK:
         return link->out[kind].bytes + least(bytes, RAFT_APPEND_BYTES_MAX) > RPC__BULK_BYTES_MAX;
     case RPC__SHORT:
-    case RPC__ANSWERS: return false; /* the requests in flight bound them */
+    case RPC__ANSWERS: return false; /* bounded where requests are forwarded */
     }
     return true;
 }
