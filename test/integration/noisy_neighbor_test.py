@@ -7,6 +7,7 @@ import select
 import socket
 import time
 
+import websocket
 from support import bulk, expect, main, noise, test
 from support.cluster import STEADY
 from support.neighborhood import IS_INSTRUMENTED, Neighborhood
@@ -84,6 +85,11 @@ def an_http_list_is_never_in_memory_as_a_whole(story):
         listed = json.load(connection.getresponse())
     expect(len(listed["kvs"]) == int(listed["count"]) == keys)
     expect(IS_INSTRUMENTED or place.peak_mb < 48, place.peak_mb, "MB")
+    page = websocket.create_connection(f"ws://{place.leader.address}/v3/kv/range", patient(30),
+                                       http_no_proxy=["*"], skip_utf8_validation=True)
+    story.at_end(page.shutdown)
+    page.send(json.dumps({"key": "ay8=", "range_end": "azA=", "limit": 10_000}))
+    expect(json.loads(page.recv())["kvs"] == listed["kvs"][:10_000])
 
 
 @test
