@@ -69,7 +69,8 @@ def tells_other_exports_by_their_shape(story):
     for data, keys in (([etcd], b"a\t1\n"), (etcd, b"a\t1\n"), (consul, b"a\t1\nb/\t\n"), ([own], b"YQ==\tMQ==\n"),
                        ([{"key": "user", "value": "YW5u"}], b"user\tYW5u\n")):
         expect(sh("import", stdin=json.dumps(data).encode())[2] == b"" and drain(sh) == keys, data)
-    sh.fails(OK, "import", stdin=json.dumps([etcd], sort_keys=True).encode(), says=["-base64"])
+    for order in sorted, reversed:
+        sh.fails(OK, "import", stdin=json.dumps(dict(order(etcd.items()))).encode(), says=["-base64"])
     sh.fails(OK, "import", stdin=b'[{"key": "a", "flags": 7, "value": ""}]', says=["flags"])
 
 

@@ -129,7 +129,7 @@ static enum dialect find_dialect(struct reader *r, struct json_object *item) {
     struct json_object *flags = json_object_object_get(item, "flags");
     if (!json_object_is_type(item, json_type_object))
         return DIALECT_PLAIN;
-    if (json_object_is_type(flags, json_type_int)) {
+    if (json_object_is_type(flags, json_type_int) || json_object_is_type(flags, json_type_double)) {
         if (json_object_get_uint64(flags) != 0)
             warn_once(r, "has Consul's flags, which are not imported");
         return DIALECT_CONSUL;
@@ -138,9 +138,13 @@ static enum dialect find_dialect(struct reader *r, struct json_object *item) {
     size_t value = position_of(item, "value");
     size_t created = position_of(item, "create_revision");
     size_t modified = position_of(item, "mod_revision");
-    if (key == 0 || created == 0 || modified == 0 || modified < created)
+    if (position_of(item, "flags") > 0)
+        warn_once(r, "has flags that are no number, unlike Consul's, so its value is not decoded");
+    if (key == 0 || created == 0 || modified == 0 ||
+        (key == 1 && value < modified && modified < created))
         return DIALECT_PLAIN;
-    if ((key < created && (value == 0 || value > modified)) || position_of(item, "lease") > 0)
+    if ((key < created && created < modified && (value == 0 || value > modified)) ||
+        position_of(item, "lease") > 0)
         return DIALECT_ETCD;
     if (r->items->encoding == CLI_RAW)
         warn_once(r, "may come from etcdctl, but its fields were reordered. It is imported as it "
