@@ -168,7 +168,7 @@ def an_unmounted_folder_is_not_replaced(story):
     expect(wait_until_archived(server) and archive.keys() == {"key": "1"})
 
 
-@test
+@long_test
 def late_files_do_not_stop_the_database(story):
     archive = Archive(story, BACKUP_KEY_FILE=story.directory / "key")
     server = story.server(**archive.settings).start()
