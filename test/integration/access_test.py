@@ -12,6 +12,8 @@ import urllib.error
 import urllib.request
 
 from support import Skip, expect, main, test
+from support.pipeline import Pipeline
+from support.proto import kv
 from support.server import DIE_WITH_THE_TEST
 from support.shell import ERROR, OK, PRECONDITION, UNAVAILABLE, USAGE, Shell, run
 from support.story import CLI, SANITIZERS, SERVER, patient, wait_until
@@ -175,6 +177,18 @@ def logs_who_changed_access_and_who_failed_to_log_in(story):
     for each in cluster:
         expect(not re.search("hunter|turpen", each.log()), each.log())
     expect("painter" not in node.http("/debug/log")[1], "that page needs no login")
+
+
+@test
+def logs_a_pipelined_change_whose_client_has_hung_up(story):
+    server = story.server(BCRYPT_COST=12, TICK_MS=10).start()
+    pipeline = Pipeline(server.client())
+    pipeline.send(kv.PipelinedRequest(id=1, method="/etcdserverpb.Auth/UserAdd", message=b"\n\3ann\x12\1a"),
+                  kv.PipelinedRequest(id=2, method="/etcdserverpb.Auth/AuthStatus"))
+    next(pipeline.stream)  # the password is still being hashed
+    pipeline.stream.cancel()
+    server.wait_for_log("action=UserAdd")
+    expect_audit(server, action="UserAdd", user="ann")
 
 
 # ---- The dashboard ------------------------------------------------------------------------------

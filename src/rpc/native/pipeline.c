@@ -22,6 +22,7 @@
 struct pipeline {
     struct rpc__stream *stream;
     struct rpc__origin origin;
+    char peer[RPC__PEER_BYTES_MAX]; /* requests may be answered after the call is gone */
     struct rpc__caller *caller;
     grpc_slice message;           /* its requests are being begun */
     struct rpc__pipelined *parts; /* of `message`; NULL: there is none */
@@ -214,10 +215,13 @@ void rpc__pipeline_on_call(struct rpc_call *call) {
     if (rpc__refuse_stream(call))
         return;
     struct rpc__caller *caller = rpc__caller_ref(call->caller);
+    char peer[RPC__PEER_BYTES_MAX];
+    rpc__peer_of(call->grpc, peer);
     struct rpc__stream *stream = rpc__stream_open(call, &kind);
     struct pipeline *pipeline = rpc__stream_user(stream);
     pipeline->stream = stream;
-    pipeline->origin = (struct rpc__origin){.stream = stream};
+    memcpy(pipeline->peer, peer, sizeof peer);
+    pipeline->origin = (struct rpc__origin){.stream = stream, .peer = pipeline->peer};
     pipeline->caller = caller;
     pipeline->go_on.run = go_on;
     grpc_slice_buffer_init(&pipeline->responses);

@@ -2,7 +2,6 @@
 
 #include "rpc/server/caller.h"
 #include "rpc/server/in_process.h"
-#include "rpc/server/stream.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -32,8 +31,10 @@ static void find_client(const struct rpc_call *call, char peer[static RPC__PEER_
                         struct auth_audit *audit) {
     size_t len = rpc__in_process_metadata(call, RPC_CLIENT_HOST, peer, RPC__PEER_BYTES_MAX - 1);
     peer[len] = '\0';
-    if (len == 0)
-        rpc__peer_of(call->origin ? rpc__stream_call(call->origin->stream) : call->grpc, peer);
+    if (call->origin != NULL && call->origin->peer != NULL)
+        memcpy(peer, call->origin->peer, strlen(call->origin->peer) + 1);
+    else if (len == 0)
+        rpc__peer_of(call->grpc, peer);
     audit->from = ip_of(peer);
     audit->via = len > 0 ? "http" : rpc_call_is_forwarded(call) ? "forwarded" : "grpc";
     audit->by = rpc__caller_of(call->caller).user;

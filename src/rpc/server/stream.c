@@ -330,10 +330,6 @@ struct rpc_server *rpc__stream_server(const struct rpc__stream *stream) {
     return stream->server;
 }
 
-grpc_call *rpc__stream_call(const struct rpc__stream *stream) {
-    return stream->grpc;
-}
-
 struct rpc__queue *rpc__stream_queue(const struct rpc__stream *stream) {
     return stream->queue;
 }

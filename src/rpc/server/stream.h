@@ -84,8 +84,6 @@ void *rpc__stream_user(struct rpc__stream *stream);
 /* Valid in handlers. */
 struct rpc__queue *rpc__stream_queue(const struct rpc__stream *stream);
 struct rpc__route *rpc__stream_route(const struct rpc__stream *stream);
-grpc_call *rpc__stream_call(const struct rpc__stream *stream);
-
 void rpc__stream_ref(struct rpc__stream *stream);
 void rpc__stream_unref(struct rpc__stream *stream);
 
