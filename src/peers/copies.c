@@ -4,7 +4,32 @@
 
 #include "os/clock.h"
 
+/* A probed node is gone if it has been silent for an election timeout, or SILENT_MS_MIN: it sends a digest each second. The probe gets PROBE_MS in any case, as this process may have been paused. */
+#define SILENT_MS_MIN 2000
+#define PROBE_MS 500
+
+static bool is_unanswered(const struct peers_link *link, const struct peers_link *earlier) {
+    uint64_t now_ms = clock_ms(), election_ms = link->peers->config.election_ms;
+    return clock_us() >= link->probed_at_us + PROBE_MS * 1000 &&
+           now_ms >= earlier->peer->heard_ms +
+                         (election_ms > SILENT_MS_MIN ? election_ms : SILENT_MS_MIN);
+}
+
+/* A connection that a lost machine had dialled would stay open far longer, and hold up its restart. */
+static void end_silent_connections(struct peers_link *link) {
+    struct peers_link *earlier;
+    while ((earlier = peers__link_open(link->peers, link->handshake.peer)) &&
+           is_unanswered(link, earlier)) {
+        earlier->is_ended = true;
+        rpc_link_cancel(earlier->rpc);
+    }
+}
+
 void peers_tick(struct peers *peers) {
+    struct peers_link *link;
+    LIST_FOREACH (link, &peers->links, link)
+        if (link->probed_at_us != 0 && !link->is_ended && link->handshake.state == HANDSHAKE_HELLO)
+            end_silent_connections(link);
     if (start_inquiry_ends(&peers->inquiry, peers->newest, clock_ms()))
         peers__links_pump(peers);
 }

@@ -1,38 +1,11 @@
 """A copy of a member's data directory never takes the original's place."""
 
-import shutil
 import socket
 
 from support import expect, main, test
-from support.client import insist
 from support.cluster import TIMINGS
+from support.copies import copy_of, expect_serving, expect_stopped
 from support.story import wait_until
-
-EXIT_COPY = 11
-
-
-def copy_of(story, node, **settings):
-    """A server on a snapshot of a running node's volume, with its settings and other ports."""
-    directory = story.directory / f"copy-{len(story.servers)}"
-    node.pause()
-    shutil.copytree(node.data_dir, directory)
-    node.resume()
-    kept = {name: value for name, value in node.settings.items()
-            if name not in ("GRPC_ADDR", "ADVERTISE_ADDR")}
-    return story.server(directory, **{**kept, **settings})
-
-
-def expect_stopped(copy, reason):
-    expect(copy.exit_status(60) == EXIT_COPY, copy.log())
-    expect(reason in copy.log(), reason, "is not logged:", copy.log())
-
-
-def expect_serving(nodes, value):
-    """Each node takes a write, and none has been told that it is the copy."""
-    for node in nodes:
-        expect(node.is_running(), node.log())
-        insist(lambda node=node: node.client().put("key", value))
-        expect("level=error" not in node.log(), node.log())
 
 
 def restart_each(nodes):
@@ -67,6 +40,17 @@ def an_older_copy_stops_and_the_original_moves(story):
     expect_stopped(copy.launch(), "has acknowledged entries that it lacks")
 
     moved = story.server(node.data_dir, **copy.settings).start()
+    expect_serving([moved, *cluster.others(node)], b"after the move")
+
+
+@test
+def a_frozen_member_moves_and_stops_when_it_thaws(story):
+    """Its connections stay open, as after a power failure."""
+    cluster = story.cluster(3).start()
+    node = cluster.others(cluster.leader())[0]
+    moved = copy_of(story, node, stays_paused=True).start(seconds=15)
+    node.resume()
+    expect_stopped(node, "older copy")
     expect_serving([moved, *cluster.others(node)], b"after the move")
 
 
