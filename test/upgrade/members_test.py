@@ -2,14 +2,16 @@
 
 import os
 import pathlib
+import subprocess
 
 from support import expect, main, test
 from support.etcd_member import PROGRAM, Member, bootstrap, grow, initial_cluster
 from support.shell import NOT_FOUND, Shell
-from support.story import SERVER, wait_until
+from support.story import SERVER, Skip, wait_until
 from support.tls import Authority
 
 PREVIOUS = pathlib.Path(os.environ["PHALANX_PREVIOUS"])
+IS_FROM_2_1 = b" 2.1." in subprocess.check_output([PREVIOUS, "--version"]).splitlines()[0]
 
 
 def previous(story, name):
@@ -33,7 +35,7 @@ def upgrade(member, members, **flags):
     member.program = PROGRAM
     member.settings["PHALANX_SERVER"] = os.path.abspath(SERVER)
     member.run(**flags)
-    if member.credentials and all(one.program == PROGRAM for one in members):
+    if IS_FROM_2_1 and member.credentials and all(one.program == PROGRAM for one in members):
         # Members switch to the peer certificates within a second of each other (docs/upgrades.md).
         wait_until(lambda: all(has_switched(one) for one in members), 60, "that all use the peer certificates")
     for one in members:
@@ -51,7 +53,8 @@ def expect_urls(members):
 def a_cluster_that_grew_from_one_member_upgrades_with_new_flags(story):
     members = bootstrap(previous(story, "a"))
     for new in (previous(story, "b"), previous(story, "c")):
-        members[0].member("Add", peerURLs=[new.client_url])  # 2.1 knows a node by this one
+        # 2.1 knows a node by its client URL.
+        members[0].member("Add", peerURLs=[new.client_url if IS_FROM_2_1 else new.peer_url])
         members.append(new.join(*members).wait_for_writes())
         members[0].wait_for_status(lambda status: (status.voter_count, status.learner_count) == (len(members), 0), 60)
     late = Member(story, "d")
@@ -75,6 +78,8 @@ def a_mixed_cluster_grows_under_a_leader_of_the_version_before(story):
 
 @test
 def large_requests_wait_for_the_last_member(story):
+    if not IS_FROM_2_1:
+        raise Skip("the previous version takes large requests")
     members = bootstrap(*(previous(story, name) for name in "abc"))
     line = b"large\t" + b"v" * (5 << 20)
     for member in members:

@@ -3,28 +3,38 @@
 # the tests here with both. What is built stays in build/previous.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=test/integration
 
-version=$(sed -n 's/^project(phalanx VERSION \([0-9.]*\) .*/\1/p' CMakeLists.txt)
-began=$(git log --format=%H -S"phalanx VERSION $version " -- CMakeLists.txt | tail -1)
-if ! previous=$(git rev-parse --quiet --verify "$began^"); then
-    echo "upgrade: this clone does not reach back to the version before $version; try git fetch --unshallow" >&2
-    exit 1
-fi
+# Sets PHALANX_PREVIOUS to the server of the last commit before that version.
+use_version_before() { # version
+    local began previous folder
+    began=$(git log --format=%H -S"phalanx VERSION $1 " -- CMakeLists.txt | tail -1)
+    if ! previous=$(git rev-parse --quiet --verify "$began^"); then
+        echo "upgrade: this clone does not reach back to the version before $1; try git fetch --unshallow" >&2
+        exit 1
+    fi
+    folder=build/previous/$previous
+    if [ ! -x "$folder/build/bin/phalanx-server" ]; then
+        echo "upgrade: building the server of ${previous:0:7}"
+        mkdir -p "$folder"
+        git archive "$previous" | tar -x -C "$folder"
+        (
+            cd "$folder"
+            export PHALANX_THIRD_PARTY_CACHE=${PHALANX_THIRD_PARTY_CACHE:-$OLDPWD/third_party/.cache}
+            cmake --preset release >configure.log 2>&1 || { cat configure.log; exit 1; }
+            cmake --build --preset release --target phalanx-server
+        )
+    fi
+    cp "$folder/cmd/phalanx-etcd" "$folder/build/bin/"
+    export PHALANX_PREVIOUS=$PWD/$folder/build/bin/phalanx-server
+}
 
-folder=build/previous/$previous
-if [ ! -x "$folder/build/bin/phalanx-server" ]; then
-    echo "upgrade: building the server of ${previous:0:7}"
-    mkdir -p "$folder"
-    git archive "$previous" | tar -x -C "$folder"
-    (
-        cd "$folder"
-        export PHALANX_THIRD_PARTY_CACHE=${PHALANX_THIRD_PARTY_CACHE:-$OLDPWD/third_party/.cache}
-        cmake --preset release >configure.log 2>&1 || { cat configure.log; exit 1; }
-        cmake --build --preset release --target phalanx-server
-    )
-fi
-cp "$folder/cmd/phalanx-etcd" "$folder/build/bin/"
-export PHALANX_PREVIOUS=$PWD/$folder/build/bin/phalanx-server PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=test/integration
+use_version_before "$(sed -n 's/^project(phalanx VERSION \([0-9.]*\) .*/\1/p' CMakeLists.txt)"
 /usr/bin/python3 test/upgrade/upgrade_test.py "$@"
-[ $# -gt 0 ] || /usr/bin/python3 test/upgrade/members_test.py
-[ $# -gt 0 ] || /usr/bin/python3 test/upgrade/listeners_test.py
+[ $# -eq 0 ] || exit 0
+/usr/bin/python3 test/upgrade/members_test.py
+
+# The server still has the code that takes over clusters of 2.1.
+use_version_before 2.2.0
+/usr/bin/python3 test/upgrade/members_test.py
+/usr/bin/python3 test/upgrade/listeners_test.py

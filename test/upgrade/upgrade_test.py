@@ -11,6 +11,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integratio
 from support import expect, main, test  # noqa: E402
 from support.backup import Archive, wait_until_archived  # noqa: E402
 from support.client import insist  # noqa: E402
+from support.copies import copy_of, expect_serving, expect_stopped  # noqa: E402
 from support.history import Clients, History  # noqa: E402
 from support.mesh import Mesh  # noqa: E402
 from support.proto import cluster as messages  # noqa: E402
@@ -121,6 +122,18 @@ def a_backup_that_begins_during_an_upgrade_restores_every_revision(story):
     expect(len(archive.json("verify")["spans"]) == 1)
     for revision, value in written.items():
         expect(archive.keys("-revision", revision) == {"key": value})
+
+
+@test
+def a_copy_displaces_no_member_of_a_mixed_cluster(story):
+    """The member of the previous version would accept the copy, but is never shown its start."""
+    cluster = start_previous(story, 3)
+    copied, upgraded, _ = story.random.sample(list(cluster), 3)
+    for node in (copied, upgraded):
+        change_version(cluster, node, SERVER)
+    expect_stopped(copy_of(story, copied).launch(), "a member that is still running")
+    change_version(cluster, copied, PREVIOUS)
+    expect_serving(cluster, b"after the copy")
 
 
 def miss_what_the_log_keeps(cluster, away):
