@@ -462,10 +462,6 @@ raft_index replica_last_index(const struct replica *replica);
 bool replica_peer_status(const struct replica *replica, raft_id id,
                          struct raft_peer_status *ret_status);
 
-/* Whether this node is a member by the newest configuration in its log, and that one is older than
- * `index`. */
-bool replica_was_member_before(const struct replica *replica, raft_index index);
-
 /* After REPLICA_STOP: everything accepted is answered, flushed and synced. */
 bool replica_is_stopped(const struct replica *replica);
 

@@ -42,7 +42,7 @@ phalanx_planted_tests(phalanx-sim script/script unit/raft/raft_lease unit/raft/r
   unit/kv/compaction unit/kv/version paper/thesis sim/store unit/store/state_flush
   unit/store/log_recover unit/peers/peers unit/raft/raft_planet sim/engine)
 target_link_libraries(planted_store PRIVATE phalanx_sim)
-phalanx_planted_tests(bootstrap-sim unit/bootstrap/bootstrap)
+phalanx_planted_tests(bootstrap-sim unit/bootstrap/bootstrap unit/lifecycle/lifecycle)
 phalanx_planted_tests(gossip-sim unit/gossip/gossip_update unit/gossip/gossip)
 file(GENERATE OUTPUT ${CMAKE_BINARY_DIR}/test/planted/programs CONTENT "${programs}")
 

@@ -431,7 +431,7 @@ void sim_node_boot(struct sim_node *node) {
     struct store_log_summary found;
     CHECK(!node->replica && !node->is_lost);
     if (!sim_disk_start(&node->disk, &found)) {
-        sim_lose(node->sim, node);
+        sim_repair(node->sim, node, true);
         return;
     }
     if (PLANTED(forget_answers))
@@ -513,10 +513,10 @@ void sim_node_crash(struct sim_node *node) {
 void sim_node_give_up(struct sim_node *node) {
     sim_trace(node->sim, "node %zu gives up", node->number);
     sim_check_given_up(node->sim);
-    if (node->is_rolled_back || node->disk.is_log_rotten || !sim_disk_rebuild_state(&node->disk))
+    if (node->is_rolled_back)
         sim_lose(node->sim, node);
     else
-        sim_end_process(node->sim, node);
+        sim_repair(node->sim, node, node->disk.is_log_rotten);
 }
 
 void sim_node_close(struct sim_node *node) {
