@@ -20,7 +20,7 @@ doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.
     src/kv/pin.h src/reads/readers.h src/rpc/server/large_reply.h
     src/kv/load.h src/store/restore.h src/store/survivor.h src/recovery/recovery.h
     src/backup/archive.h src/backup/times.h src/backup/uploader.h
-    src/bootstrap/bootstrap.h src/bootstrap/restored.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
+    src/bootstrap/bootstrap.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
     src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/codec_json.h src/rpc/server/in_process.h
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
     src/peers/forwarder.h src/peers/proof.h src/members/members.h

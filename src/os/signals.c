@@ -25,7 +25,7 @@ static struct {
     struct signals_handlers handlers; /* no on_stop: nobody is attached */
     uint64_t asked_ms;                /* when another process asked this one to stop; 0: none did */
     bool is_told;                     /* the attached handler was called */
-    bool is_owed;                     /* the process signalled itself while none was attached */
+    bool is_owed;                     /* signals_stop() came while none was attached */
 } state = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 static void lock(void) {
@@ -100,13 +100,10 @@ static void *run(void *context) {
     sigset_t signals;
     fill(&signals);
     for (;;) {
-        siginfo_t info;
-        int number = sigwaitinfo(&signals, &info);
+        int number = sigwaitinfo(&signals, NULL);
         lock();
         if (number == SIGHUP)
             take_reload();
-        else if (number > 0 && info.si_pid == getpid())
-            tell_to_stop();
         else if (number > 0)
             take_stop(number);
         unlock();

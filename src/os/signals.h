@@ -4,8 +4,7 @@
  *                             signal ends the process at once
  *     HUP                     the server reads files that may have been renewed
  *
- * Every other signal that would end the process and reports no fault of its own is ignored. The
- * process may send itself SIGTERM; that is not counted as a request. */
+ * Every other signal that would end the process and reports no fault of its own is ignored. */
 #ifndef PHALANX_SIGNALS_H
 #define PHALANX_SIGNALS_H
 
