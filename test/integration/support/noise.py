@@ -162,6 +162,10 @@ def _stalled_watcher(address, way):
 
 # ---- Loads: each client repeats a list of calls
 
+def _large_puts(address, value):
+    return [_unary(address, "Put", etcd_kv.PutRequest(key=b"d/%d" % key, value=value)) for key in range(10)]
+
+
 def _calls(address, way, load, number, value):
     def through(method, **fields):
         return WAYS[way](address, method, getattr(etcd_kv, method + "Request")(**fields))
@@ -173,11 +177,10 @@ def _calls(address, way, load, number, value):
     if load == "compare":
         return [through("Txn", compare=[{**LISTED, "result": "GREATER", "version": 0}],
                         success=[{"request_put": {"key": b"p/compared"}}])]
-    puts = [_unary(address, "Put", etcd_kv.PutRequest(key=b"d/%d" % key, value=value))
-            for key in range(10)]
+    puts = _large_puts(address, value)
     if load == "delete":
         return [*puts, through("DeleteRange", **DELETED, prev_kv=True)]
-    return [*puts, _unary(address, "DeleteRange", etcd_kv.DeleteRangeRequest(**DELETED))]
+    return [_unary(address, "DeleteRange", etcd_kv.DeleteRangeRequest(**DELETED)), *puts]
 
 
 def _repeat(make_calls, outcomes):
@@ -200,6 +203,8 @@ def _repeat(make_calls, outcomes):
 def _main(address, way, load, clients, seed):
     value = random.Random(seed).randbytes(MIB)
     outcomes = collections.Counter()
+    for put in _large_puts(address, value) if load == "stall" else ():
+        put()  # so that the watchers stall on the delete
     stalled = [_stalled_watcher(address, way) for _ in range(clients if load == "stall" else 0)]
     for number in range(1 if stalled else clients):
         threading.Thread(target=_repeat, daemon=True, args=(
