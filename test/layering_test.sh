@@ -68,7 +68,7 @@ own    | src/rpc/services.c   | src/rpc/**                            | it lists
 own    | src/rpc/*.h          | $common src/raft/raft.h src/rpc/rpc.h | public headers include no private ones
 own    | src/gateway/**       | $common $rpc src/admission/*.h src/rpc/server/codec_json.h src/rpc/server/in_process.h src/gateway/** | the gateway speaks to rpc alone
 own    | src/runtime/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/write_*.h src/watch/watch.h src/store/store.h src/runtime/** | the threads serve the replica and the stores
-own    | src/peers/**         | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/handshake.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/** | peers are reached through rpc and gossip
+own    | src/peers/**         | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/handshake.h src/replica/start_inquiry.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/** | peers are reached through rpc and gossip
 own    | src/members/autopilot.* | $common src/raft/raft.h src/members/autopilot.h src/members/invitation.h | the autopilot decides by what it is shown
 own    | src/members/placement.* src/members/placement_cost.* src/members/distance.* | $common src/raft/raft.h src/members/autopilot.h src/members/distance.h src/members/placement*.h | likewise where the leader should be
 own    | src/members/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/members/** | the members are changed through the replica
