@@ -22,7 +22,9 @@ def export(archive, moment):
 
 
 def lead(cluster, node):
-    Shell(cluster.leader().address).ok("transfer-leader", node.name, "-timeout", "60s")
+    """On a busy machine a transfer may time out."""
+    wait_until(lambda: cluster.leader() is node or Shell(node.address)("transfer-leader", node.name)[0] == 0, 60,
+               f"that {node.name} leads")
 
 
 # ---- The clock
