@@ -9,7 +9,8 @@
 #define RETRY_MS 200
 
 _Static_assert(LIFECYCLE_TEXT_BYTES_MAX == sizeof((struct node_status *)0)->waiting, "one text");
-_Static_assert(LIFECYCLE_DIGEST_BYTES == SHA256_BYTES, "one digest");
+_Static_assert(LIFECYCLE_DIGEST_BYTES == sizeof((struct peers_profile *)0)->restored_digest,
+               "one digest");
 _Static_assert(LIFECYCLE_STANDING_BYTES <= sizeof((struct peers_profile *)0)->standing, "it fits");
 
 struct lifecycle_config server__lifecycle_config(const struct settings *settings) {
