@@ -2,6 +2,11 @@
 
 #include "rpc/server/internal.h"
 
+bool rpc__call_is_json(const struct rpc_call *call) {
+    return call->endpoint != NULL && call->endpoint->is_in_process &&
+           rpc__call_agent_is(call, RPC_JSON_USER_AGENT);
+}
+
 size_t rpc__in_process_metadata(const struct rpc_call *call, const char *key, void *value,
                                 size_t capacity) {
     if (call->endpoint == NULL || !call->endpoint->is_in_process)

@@ -20,6 +20,9 @@ admission_client rpc_client_of_socket(int fd);
 /* The user agent of calls whose responses become JSON. */
 #define RPC_JSON_USER_AGENT "phalanx-gateway"
 
+/* For the server: whether the gateway has made this call for a JSON request. */
+bool rpc__call_is_json(const struct rpc_call *call);
+
 /* For the server: copy the value of one of those keys, and return its length. 0: the call came
  * another way, or has no such value that fits. */
 size_t rpc__in_process_metadata(const struct rpc_call *call, const char *key, void *value,

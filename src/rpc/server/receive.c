@@ -9,6 +9,7 @@
  * refused. */
 #include "os/clock.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/in_process.h"
 
 #define TICK_MS 50
 #define LATE_TICKS 2
@@ -205,8 +206,10 @@ static void age_call(struct rpc__queue *queue, struct rpc__receipt *receipt) {
     unsigned late_ticks = receipt->ticket.lane == ADMISSION_LANE_NEW ? LATE_BULK_TICKS : LATE_TICKS;
     if (++receipt->ticks == late_ticks && receipt->ticket.class == ADMISSION_SMALL_REQUESTS)
         admission_gate_demote(&queue->receipts.gate, &receipt->ticket);
-    if (receipt->ticks == REFUSAL_TICKS)
-        give_up(CONTAINER_OF(receipt, struct rpc_call, receipt));
+    /* The gateway has all of a JSON request before it calls, so such a delay is the server's. */
+    struct rpc_call *call = CONTAINER_OF(receipt, struct rpc_call, receipt);
+    if (receipt->ticks == REFUSAL_TICKS && !rpc__call_is_json(call))
+        give_up(call);
 }
 
 static void on_tick(struct rpc__timer *timer) {

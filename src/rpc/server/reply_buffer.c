@@ -93,7 +93,7 @@ bool rpc__reply_buffer_attach(struct rpc__reply_buffer *buffer, struct rpc__gran
     answer->has_body = answer->is_granted = true;
     answer->body = take_slices(buffer, grant, leading);
     if (call->grpc != NULL) {
-        if (call->endpoint->is_in_process && rpc__call_agent_is(call, RPC_JSON_USER_AGENT))
+        if (rpc__call_is_json(call))
             rpc__grant_mark_json(grant);
         call->grant = grant;
         rpc__grant_ref(grant);
