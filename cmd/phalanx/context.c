@@ -1,5 +1,6 @@
 #include "phalanx/context.h"
 
+#include "base/secret.h"
 #include "os/text_file.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
@@ -142,7 +143,8 @@ static bool write_variable(FILE *file, size_t index, const char *value) {
         return true;
     if (index >= FIRST_PATH && !pem_is_text(value)) {
         if (realpath(value, path) == NULL) {
-            cli_error("context save: %s: %s", pem_shown(value), strerror(errno));
+            cli_error_hiding_secrets("context save: %s: %s", secret_path_shown(value),
+                                     strerror(errno));
             return false;
         }
         value = path;
@@ -158,9 +160,13 @@ static bool write_variable(FILE *file, size_t index, const char *value) {
 }
 
 static bool write_variables(FILE *file, const struct cli_flags *flags) {
+    /* As in a connection, the server's names count if the CLI's own are unset. */
+    bool has_own_key = *variable(variables[CLUSTER_KEY]) || *variable(variables[CLUSTER_KEY_FILE]);
+    const char *key = variable(has_own_key ? variables[CLUSTER_KEY] : "CLUSTER_KEY");
+    const char *key_file = variable(has_own_key ? variables[CLUSTER_KEY_FILE] : "CLUSTER_KEY_FILE");
     const char *const values[COUNT] = {
-        flags->addresses, flags->user,    flags->tls_name, variable(variables[CLUSTER_KEY]),
-        flags->tls_cert,  flags->tls_key, flags->tls_ca,   variable(variables[CLUSTER_KEY_FILE]),
+        flags->addresses, flags->user,    flags->tls_name, key,
+        flags->tls_cert,  flags->tls_key, flags->tls_ca,   key_file,
     };
     for (size_t i = 0; i < COUNT; i++)
         if (!write_variable(file, i, values[i]))

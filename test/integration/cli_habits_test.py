@@ -86,6 +86,8 @@ def contexts_keep_addresses_and_credentials(story):
     expect(call("get", "where") == (OK, b"first"))
     saved.write_text(saved.read_text() + "PHALANX_TLS_CAA=ca.pem")
     expect(call("get", "where")[0] == USAGE, "a misspelled protection was ignored")
+    expect(call("context", "save", "two", "-addr", second.address, CLUSTER_KEY="ab" * 32)[0] == OK)
+    expect("PHALANX_CLUSTER_KEY=abab" in saved.with_name("two").read_text(), "the key was dropped")
     expect(call("context", "use", "three")[0] == NOT_FOUND)
     expect(call("context", "save", "../x")[0] == USAGE)
     expect(call("context", "delete", "one")[0] == OK and call("context", "list")[1] == b"  two\n")
