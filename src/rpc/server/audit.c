@@ -2,6 +2,7 @@
 
 #include "rpc/server/caller.h"
 #include "rpc/server/in_process.h"
+#include "rpc/transport/credentials.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -38,6 +39,15 @@ static void find_client(const struct rpc_call *call, char peer[static RPC__PEER_
     audit->from = ip_of(peer);
     audit->via = len > 0 ? "http" : rpc_call_is_forwarded(call) ? "forwarded" : "grpc";
     audit->by = rpc__caller_of(call->caller).user;
+}
+
+/* Before authentication is enabled, a client certificate still says who called. */
+static struct bytes name_in_certificate(const struct rpc_call *call,
+                                        uint8_t name[static NAME_BYTES_MAX]) {
+    size_t len = rpc__in_process_metadata(call, RPC_CLIENT_NAME, name, NAME_BYTES_MAX);
+    if (len == 0 && call->grpc != NULL && !rpc_call_is_forwarded(call))
+        len = rpc__credentials_common_name(call->grpc, name, NAME_BYTES_MAX);
+    return bytes_of(name, len);
 }
 
 /* ---- What ------------------------------------------------------------------------------------ */
@@ -88,12 +98,21 @@ static bool is_login(const struct rpc_call *call) {
     return call->method->access == RPC__FOR_ALL;
 }
 
+/* A call without one, such as a probe's read, is no failed login. */
+static bool has_token(const struct rpc_call *call) {
+    for (size_t i = 0; i < call->metadata.count; i++)
+        if (grpc_slice_str_cmp(call->metadata.metadata[i].key, "token") == 0 ||
+            grpc_slice_str_cmp(call->metadata.metadata[i].key, "authorization") == 0)
+            return true;
+    return false;
+}
+
 static bool is_logged(const struct rpc_call *call, grpc_status_code code) {
     /* The node at the other end of a link has the client, and logs it. */
     if (call->is_forwarded || (call->grpc == NULL && call->origin == NULL))
         return false;
     if (!(call->method->flags & RPC__AUDITED))
-        return code == GRPC_STATUS_UNAUTHENTICATED && call->grpc != NULL;
+        return code == GRPC_STATUS_UNAUTHENTICATED && call->grpc != NULL && has_token(call);
     return !is_login(call) || code == GRPC_STATUS_INVALID_ARGUMENT || code == GRPC_STATUS_UNKNOWN;
 }
 
@@ -106,6 +125,7 @@ static bool is_in_doubt(const struct rpc__answer *answer) {
 
 static void write_line(struct rpc_call *call, const struct rpc__answer *answer) {
     char peer[RPC__PEER_BYTES_MAX];
+    uint8_t name[NAME_BYTES_MAX];
     struct change_texts texts = {0};
     const char *path = call->method->path;
     struct auth_audit audit = {.action = path ? strrchr(path, '/') + 1 : "unknown"};
@@ -114,6 +134,8 @@ static void write_line(struct rpc_call *call, const struct rpc__answer *answer) 
         audit.is_refused = !is_in_doubt(answer);
     }
     find_client(call, peer, &audit);
+    if (audit.by.len == 0)
+        audit.by = name_in_certificate(call, name);
     if (call->method->on_call == rpc__change_on_call)
         describe_members(call, &texts, &audit);
     else if (call->has_request && is_login(call))
