@@ -70,7 +70,7 @@ def a_cloned_cluster_stops_when_gossip_finds_the_original(story):
     for node in nodes:
         node.wait_until_ready(60)
     expect_serving(nodes, b"before")
-    copies = [copy_of(story, node, BIND_PORT=port) for node, port in zip(nodes, ports[3:])]
+    copies = [copy_of(story, node, BIND_PORT=ports[3 + n]) for n, node in enumerate(nodes)]
 
     for copy in copies:
         copy.launch()

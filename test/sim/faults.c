@@ -388,6 +388,17 @@ static void heal_node(struct sim_node *node) {
         sim_node_boot(node);
 }
 
+/* Only the accuser's identity can withdraw an accusation. Once that is gone, the operator restarts
+ * the node. */
+static void restart_if_accuser_is_gone(struct sim_node *node) {
+    const struct start_history *memory = &node->party.memory;
+    if (!node->replica || !start_history_is_accused(memory) ||
+        sim_node_of(node->sim, memory->accusers[0])->id == memory->accusers[0])
+        return;
+    sim_node_crash(node);
+    sim_node_boot(node);
+}
+
 void sim_faults_heal(struct sim_faults *faults) {
     struct sim *sim = faults->sim;
     sim_network_heal(&sim->network);
@@ -395,4 +406,6 @@ void sim_faults_heal(struct sim_faults *faults) {
     sim_copies_remove(sim, UINT64_MAX);
     for (size_t i = 0; i < sim->weather.node_count; i++)
         heal_node(&sim->nodes[i]);
+    for (size_t i = 0; i < sim->weather.node_count; i++)
+        restart_if_accuser_is_gone(&sim->nodes[i]);
 }
