@@ -76,7 +76,8 @@ struct backup_survey {
     uint64_t cluster_id; /* 0: none */
     int64_t revision;    /* its highest */
     uint64_t at_ms;
-    uint64_t pulse; /* changes whenever one of the clusters uploads, also a heartbeat */
+    uint64_t pulse;  /* changes whenever one of the clusters uploads, also a heartbeat */
+    bool is_missing; /* the directory does not exist: it is new, or not mounted */
 };
 
 /* List the whole archive. Of the clusters other than `own_cluster_id` that have a base, and this

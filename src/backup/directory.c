@@ -167,6 +167,8 @@ static enum status list(struct backup_storage *storage, const char *prefix,
     if (*folder && check_mount((struct directory *)storage, path) == STATUS_IO)
         return STATUS_IO;
     DIR *entries = opendir(path);
+    if (!*folder)
+        storage->is_missing = !entries && errno == ENOENT;
     if (!entries)
         return errno == ENOENT ? STATUS_OK : fail(storage, "list", path);
     enum status status = STATUS_OK;

@@ -128,6 +128,7 @@ enum status backup_survey(struct backup_archive *archive, const char *label,
         }
     }
     best.pulse = pulse;
+    best.is_missing = archive->storage->is_missing;
     if (status == STATUS_OK)
         *ret_survey = best;
     return status;

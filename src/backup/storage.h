@@ -32,6 +32,7 @@ struct backup_storage {
     bool needs_folder;        /* by the caller: a put does not create a cluster's directory */
     int64_t clock_ahead_ms;   /* the store's clock, of this machine's, at the last put */
     atomic_bool is_cancelled; /* by any thread: calls end as soon as they can */
+    bool is_missing;          /* a directory: the last listing found no root */
 };
 
 /* `path` is what follows the URL's scheme. */

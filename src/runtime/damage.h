@@ -1,6 +1,6 @@
 /* Damage that a running node finds in its data. The process starts again, as after a kill, and that
  * start checks the data: a damaged state is replaced; a damaged log is refused or given up
- * (cmd/server/open.c). */
+ * (src/lifecycle/open.c). */
 #ifndef PHALANX_RUNTIME_DAMAGE_H
 #define PHALANX_RUNTIME_DAMAGE_H
 
