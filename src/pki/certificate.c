@@ -211,3 +211,17 @@ enum status pki_issue(const struct pki_ca *cas, size_t ca_count, const struct pk
     ERR_clear_error();
     return is_valid ? STATUS_OK : STATUS_INVALID;
 }
+
+bool pki_names_issuer(const char *pem, const char *ca_name) {
+    char name[PKI_COMMON_NAME_LEN_MAX + 1] = "";
+    BIO *bio = BIO_new_mem_buf(pem, -1);
+    CHECK(bio != NULL);
+    X509 *certificate = PEM_read_bio_X509(bio, NULL, NULL, (char[]){""}); /* asks no passphrase */
+    if (certificate != NULL) /* without a common name it stays empty */
+        (void)X509_NAME_get_text_by_NID(X509_get_issuer_name(certificate), NID_commonName, name,
+                                        sizeof name);
+    X509_free(certificate);
+    BIO_free(bio);
+    ERR_clear_error();
+    return strncmp(name, ca_name, strlen(ca_name)) == 0 && name[strlen(ca_name)] == ' ';
+}

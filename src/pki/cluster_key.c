@@ -36,7 +36,7 @@ static enum status issue(const struct cluster_key *key, const struct pki_request
                          struct pki_identity *ret_identity) {
     struct pki_ca cas[GOSSIP_KEYS_MAX];
     for (size_t i = 0; i < key->ring.count; i++) {
-        cas[i].name = "CLUSTER_KEY"; /* a refusal names the issuer, and so the setting */
+        cas[i].name = CLUSTER_KEY_CA_NAME;
         derive(key->ring.keys[i], SUBKEY_CA, PKI_SEED_BYTES, cas[i].seed);
     }
     enum status status = pki_issue(cas, key->ring.count, request, ret_identity);

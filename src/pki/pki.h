@@ -42,10 +42,16 @@ MUST_USE enum status pki_issue(const struct pki_ca *cas, size_t ca_count,
                                const struct pki_request *request,
                                struct pki_identity *ret_identity);
 
+/* Whether `pem` begins with a certificate whose issuer is a pki_ca of this name. Verifies nothing. */
+bool pki_names_issuer(const char *pem, const char *ca_name);
+
 /* ---- CLUSTER_KEY (cluster_key.c) ------------------------------------------------------------- */
 
 /* Every node's certificate has this DNS name, and no client's has. */
 #define CLUSTER_KEY_NODE_NAME "phalanx.internal"
+
+/* A refusal shows the issuer of a certificate, and so the setting to compare. */
+#define CLUSTER_KEY_CA_NAME "CLUSTER_KEY"
 
 /* The first key signs, and all are trusted. The position of `none` applies to TLS as to gossip. */
 struct cluster_key {

@@ -3,6 +3,7 @@
 #include "phalanx/client/tls.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
+#include "pki/pem.h"
 #include "pki/pki.h"
 
 #include <errno.h>
@@ -35,15 +36,37 @@ struct file {
     char temporary[PATH_MAX + 8]; /* empty: there is none */
 };
 
-enum { FILE_COUNT = 3 };
+enum { FILE_CA, FILE_CERTIFICATE, FILE_KEY, FILE_COUNT };
+
+static bool is_of_cluster_key(const char *path) {
+    size_t len = 0;
+    char *pem = pem_read(path, &len);
+    bool is_so = pem != NULL && pki_names_issuer(pem, CLUSTER_KEY_CA_NAME);
+    pem_free(pem, len);
+    return is_so;
+}
+
+/* Only what this command has written may be replaced. */
+static bool find_paths(struct file *files, const char *directory) {
+    for (size_t i = 0; i < FILE_COUNT; i++) {
+        struct file *file = &files[i];
+        if (snprintf(file->path, sizeof file->path, "%s/%s%s", directory, file->name,
+                     file->suffix) >= PATH_MAX) {
+            cli_error("-dir: %s", strerror(ENAMETOOLONG));
+            return false;
+        }
+        if (access(file->path, F_OK) == 0 &&
+            !is_of_cluster_key(files[i == FILE_KEY ? FILE_CERTIFICATE : i].path)) {
+            cli_error("%s exists and was not written by phalanx cert: choose another -dir",
+                      file->path);
+            return false;
+        }
+    }
+    return true;
+}
 
 /* False: errno says why. */
-static bool write_temporary(struct file *file, const char *directory) {
-    int len =
-        snprintf(file->path, sizeof file->path, "%s/%s%s", directory, file->name, file->suffix);
-    errno = ENAMETOOLONG;
-    if ((size_t)len >= sizeof file->path)
-        return false;
+static bool write_temporary(struct file *file) {
     snprintf(file->temporary, sizeof file->temporary, "%s.XXXXXX", file->path);
     int fd = mkstemp(file->temporary);
     if (fd < 0) {
@@ -59,7 +82,7 @@ static bool write_files(struct file *files, const char *directory) {
     const struct file *failed = NULL;
     (void)mkdir(directory, 0777); /* mostly it exists, and otherwise the first file fails */
     for (size_t i = 0; i < FILE_COUNT && failed == NULL; i++)
-        failed = write_temporary(&files[i], directory) ? NULL : &files[i];
+        failed = write_temporary(&files[i]) ? NULL : &files[i];
     for (size_t i = 0; i < FILE_COUNT && failed == NULL; i++)
         failed = rename(files[i].temporary, files[i].path) == 0 ? NULL : &files[i];
     if (failed == NULL)
@@ -90,7 +113,7 @@ static void print_files(const struct file *files, uint64_t expires_at_s, bool is
 }
 
 static bool read_key(struct cluster_key *ret_key) {
-    char text[512];
+    char text[CLI_KEYS_BYTES_MAX];
     if (!cli_cluster_key_read(text))
         return false;
     if (cluster_key_parse(text, ret_key) == STATUS_OK)
@@ -126,7 +149,7 @@ enum cli_exit cli_run_cert(const struct cli_invocation *invocation) {
         {.field = "cert", .name = name, .suffix = ".pem", .text = issued.certificate, .mode = 0644},
         {.field = "key", .name = name, .suffix = ".key", .text = issued.key, .mode = 0600},
     };
-    if (!write_files(files, flags->directory))
+    if (!find_paths(files, flags->directory) || !write_files(files, flags->directory))
         return CLI_EXIT_ERROR;
     print_files(files, expires_at_s, flags->is_json);
     return CLI_EXIT_OK;
