@@ -33,7 +33,8 @@ static void put_urls(struct text_writer *w, const char *urls) {
 /* Where the settings tell peers to dial this node. */
 static void put_peer_hosts(struct text_writer *w, const struct settings *settings) {
     for (size_t i = 0; i < settings->peer_count; i++)
-        if (strcmp(settings->peers_list[i].name, settings->node_id) == 0)
+        if (strcmp(settings->peers_list[i].name, settings->node_id) == 0 &&
+            strcmp(settings->peers_list[i].address, settings->advertise_peer_address) != 0)
             put_address(w, settings->peers_list[i].address);
     put_urls(w, settings->advertise_peer_urls);
     if (settings->listen_peer_urls[0] == '\0')
@@ -110,6 +111,7 @@ static void describe_roles(const struct credentials *credentials, const struct s
     bool dials = settings_dials_with_tls(settings);
     bool serves = use == CREDENTIALS_DIAL ? is_one : serves_peers(settings, use);
     tls->is_node = true;
+    tls->serves_clients = use == CREDENTIALS_CLIENTS;
     tls->serves_peers = serves;
     tls->own_hosts = credentials->own_hosts;
     tls->dials_peers = use == CREDENTIALS_DIAL || (serves && dials && is_one);
@@ -170,6 +172,8 @@ enum status credentials_check(const struct settings *settings,
                               char ret_problem[static RPC_PROBLEM_BYTES_MAX]) {
     struct credentials credentials;
     prepare(&credentials, settings);
+    if (settings->is_etcd) /* the URLs in etcd's --initial flags may be outdated */
+        credentials.own_hosts[0] = '\0';
     for (enum credentials_use use = 0; use < CREDENTIALS_USES; use++) {
         const struct rpc_tls tls = describe(&credentials, settings, use);
         if (has_tls(settings, use) && rpc_check_tls(&tls, ret_problem) != STATUS_OK)

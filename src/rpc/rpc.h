@@ -69,6 +69,7 @@ struct rpc_tls {
     const char *own_hosts; /* valid for one of these, unless there is a `server_name` */
     bool dials_peers;      /* peers verify it as a client's */
     bool is_alone;         /* neither happens before this process dials its first peer */
+    bool serves_clients;   /* they verify it as a server's, with CAs and names of their own */
 };
 
 /* The last valid content of the files. A thread reloads them every second, for new connections. A

@@ -199,12 +199,19 @@ def mistakes_are_refused(story):
     for wrong in ({"CLUSTER_KEY": "none"}, {"CLUSTER_KEY": f"none,{OLD},none"}, {"CLUSTER_KEY_FILE": file},
                   {"TLS_CERT": "a", "TLS_KEY": "b", "TLS_CA": "c"}, {"PEER_TLS_CNS": "node"},
                   {"LISTEN_PEER": "http://127.0.0.1:2380"}, {"LISTEN_CLIENT": "http://127.0.0.1:2379"},
+                  {"LISTEN_CLIENT": "http://127.0.0.1:2379", "LISTEN_PEER": "https://127.0.0.1:2380", "GRPC_ADDR": ""},
                   {"BACKUP_URL": "file:///backup", "BACKUP_KEY": f"none,{OLD}"}):
         status, text = check_config(story, **{"CLUSTER_KEY": OLD, **wrong})
         expect(status == 2 and any(name in text for name in wrong), wrong, text)
     for name in ("phalanx.internal", "Phalanx.Internal", "ca", "a/b", "", "x" * 65):
         done = story.cli("cert", name, "-dir", story.directory / "none", PHALANX_CLUSTER_KEY=OLD)
         expect(done.status == 2 and not (story.directory / "none").exists(), name, done)
+    for name in ("cluster.key", "cluster.pem", "ca.pem"):
+        precious = story.directory / name
+        precious.write_text(OLD)
+        done = story.cli("cert", "cluster", "-dir", story.directory, PHALANX_CLUSTER_KEY=OLD)
+        expect(done.status == 1 and precious.read_text() == OLD, name, done)
+        precious.unlink()
 
 
 main()

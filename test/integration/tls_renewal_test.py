@@ -79,6 +79,8 @@ def a_node_starts_with_such_a_certificate_and_alerts_unless_it_is_alone(story):
     wait_for_alert(keyed.launch(member), True)
     member.wait_for_log("level=error.*lacks the key usage clientAuth")
     expect(keyed.launch(alone).metric("phalanx_certificates_invalid") == 0)
+    useless = story.server(**files_of(ours.issue("a", usage="clientAuth", chain=[ours]), ours))
+    expect("clients would refuse" in check_config(useless).stderr)
     moved = pair(story, **files_of(ours.issue("a", "IP:127.0.0.9"), ours))[0]
     expect("is not valid for the host name 127.0.0.1" in check_config(moved).stderr)
 

@@ -176,6 +176,21 @@ static bool has_tls_listener(const struct settings *s) {
     return false;
 }
 
+/* Beside a client URL with https, one with http is a deliberate choice. */
+static bool check_cluster_key_use(const struct settings *s,
+                                  struct settings__conflict *ret_conflict) {
+    bool has_client_tls = false;
+    for (size_t i = 0; i < s->listener_count; i++)
+        has_client_tls |=
+            s->listeners[i].has_tls && (s->listeners[i].services & SETTINGS_SERVES_GRPC);
+    if (has_client_tls && !accepts_plaintext_peers(s))
+        return true;
+    bool is_of_peers = accepts_plaintext_peers(s) && is_set(s, SETTING_LISTEN_PEER);
+    return settings__conflict(
+        ret_conflict, is_of_peers ? SETTING_LISTEN_PEER : SETTING_LISTEN_CLIENT,
+        "https URLs with CLUSTER_KEY; CLUSTER_KEY=none,KEY also accepts plaintext");
+}
+
 bool settings__check_tls_use(const struct settings *s, struct settings__conflict *ret_conflict) {
     static const enum setting_id of_peers[] = {SETTING_PEER_TLS_CERT,  SETTING_PEER_TLS_CA,
                                                SETTING_PEER_TLS_CRL,   SETTING_PEER_TLS_CNS,
@@ -183,11 +198,7 @@ bool settings__check_tls_use(const struct settings *s, struct settings__conflict
                                                SETTING_COUNT};
     enum setting_id given = find(s, of_peers, true);
     if (settings_has_cluster_key(s))
-        return !accepts_plaintext_peers(s) ||
-               settings__conflict(
-                   ret_conflict,
-                   is_set(s, SETTING_LISTEN_PEER) ? SETTING_LISTEN_PEER : SETTING_LISTEN_CLIENT,
-                   "https URLs with CLUSTER_KEY; CLUSTER_KEY=none,KEY also accepts plaintext");
+        return check_cluster_key_use(s, ret_conflict);
     if (given != SETTING_COUNT && !has_peer_tls_listener(s))
         return settings__conflict(ret_conflict, given,
                                   "given with an https URL in LISTEN_PEER, on a port of its own");

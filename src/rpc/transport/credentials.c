@@ -59,19 +59,22 @@ static int check_own(const struct rpc_tls *tls, const struct loaded *loaded,
                      char ret_refusal[static RPC_PROBLEM_BYTES_MAX]) {
     const struct rpc__tls_rules as_server = rules_of(tls, true, tls->own_hosts);
     const struct rpc__tls_rules as_client = rules_of(tls, false, NULL);
-    const char *chain = loaded->files.data[RPC__TLS_CERTIFICATE];
+    const struct rpc__tls_rules for_clients = {.is_server = true, .trusts_any_ca = true};
+    const char *chain = loaded->files.data[RPC__TLS_CERTIFICATE], *who = "peers";
+    bool is_member = !tls->is_alone || atomic_load(&has_peers);
     char reason[RPC__REASON_BYTES_MAX];
     int error = X509_V_OK;
-    if (tls->is_alone && !atomic_load(&has_peers))
-        return error;
-    if (tls->serves_peers)
+    if (is_member && tls->serves_peers)
         error = rpc__tls_verify_pem(loaded->grpc, chain, &as_server, reason);
-    if (tls->dials_peers && error == X509_V_OK)
+    if (is_member && tls->dials_peers && error == X509_V_OK)
         error = rpc__tls_verify_pem(loaded->grpc, chain, &as_client, reason);
+    if (tls->serves_clients && error == X509_V_OK) {
+        who = "clients";
+        error = rpc__tls_verify_pem(loaded->grpc, chain, &for_clients, reason);
+    }
     if (error != X509_V_OK)
-        snprintf(ret_refusal, RPC_PROBLEM_BYTES_MAX,
-                 "peers would refuse %.200s: the certificate %s", pem_shown(tls->certificate_path),
-                 reason);
+        snprintf(ret_refusal, RPC_PROBLEM_BYTES_MAX, "%s would refuse %.200s: the certificate %s",
+                 who, pem_shown(tls->certificate_path), reason);
     return error;
 }
 

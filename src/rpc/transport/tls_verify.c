@@ -273,6 +273,11 @@ int rpc__tls_verify_pem(SSL_CTX *context, const char *chain, const struct rpc__t
     CHECK(X509_STORE_CTX_set_default(store, rules->is_server ? "ssl_server" : "ssl_client"));
     X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(store),
                                      SSL_CTX_get_security_level(context));
+    if (rules->trusts_any_ca) {
+        while (sk_X509_num(all) > 1)
+            X509_free(sk_X509_pop(all));
+        X509_STORE_CTX_set0_trusted_stack(store, all);
+    }
     int error = rpc__tls_verify(store, rules, ret_reason);
     X509_STORE_CTX_free(store);
     sk_X509_pop_free(all, X509_free);

@@ -11,7 +11,8 @@
 /* What a certificate needs besides a valid chain to a trusted CA that revokes none of its links.
  * Lists have commas. A rule is off if it is NULL or empty. */
 struct rpc__tls_rules {
-    bool is_server; /* its key usage, if it limits that, includes serverAuth; else clientAuth */
+    bool is_server;     /* its key usage, if it limits that, includes serverAuth; else clientAuth */
+    bool trusts_any_ca; /* only the first certificate itself is checked */
     const char *common_names; /* one is its CN */
     const char *hosts;        /* a SAN is valid for one */
     const char *node_name;    /* a SAN is exactly this */
