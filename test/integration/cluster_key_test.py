@@ -11,7 +11,6 @@ import ssl
 import subprocess
 
 import grpc
-
 from support import expect, keyed, main, test
 from support.client import Client
 from support.keyed import NEW, OLD, Nodes, Writer, ask

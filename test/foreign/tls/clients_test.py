@@ -12,7 +12,6 @@ import subprocess
 import urllib.request
 
 import grpc
-
 from support import Skip, expect, main, test
 from support.client import Client
 from support.keyed import NEW, OLD, Nodes, ask

@@ -57,7 +57,7 @@ def five_machines_with_only_the_key_and_a_dns_name_form_and_heal(story):
 
     def voters():
         listed = json.loads(ask(story, machines[0], OLD, "members", "-o", "json").out or "{}")
-        return sorted(one["name"] for one in listed.get("members", []) if one["voter"])
+        return sorted(one["name"] for one in listed.get("members", []) if one["is_voter"])
 
     net.tell("kv.internal", machines)
     for machine in machines:
