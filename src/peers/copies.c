@@ -25,11 +25,22 @@ static void end_silent_connections(struct peers_link *link) {
     }
 }
 
+/* Followers exchange no Raft messages, and version 2.2 reports no held index. A digest tells as much,
+ * since a node applies only what its log holds. */
+static void follow_digest(const struct peers_link *link) {
+    start_history_held(&link->peers->memory, link->peer->id, link->peer->digest.log.applied);
+}
+
 void peers_tick(struct peers *peers) {
     struct peers_link *link;
-    LIST_FOREACH (link, &peers->links, link)
-        if (link->probed_at_us != 0 && !link->is_ended && link->handshake.state == HANDSHAKE_HELLO)
+    LIST_FOREACH (link, &peers->links, link) {
+        if (link->is_ended)
+            continue;
+        if (link->handshake.state == HANDSHAKE_OPEN)
+            follow_digest(link);
+        else if (link->handshake.state == HANDSHAKE_HELLO && link->probed_at_us != 0)
             end_silent_connections(link);
+    }
     if (start_inquiry_ends(&peers->inquiry, peers->newest, clock_ms()))
         peers__links_pump(peers);
 }

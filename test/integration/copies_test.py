@@ -1,11 +1,12 @@
 """A copy of a member's data directory never takes the original's place."""
 
 import socket
+import time
 
 from support import expect, main, test
 from support.cluster import TIMINGS
 from support.copies import copy_of, expect_serving, expect_stopped
-from support.story import wait_until
+from support.story import patient, wait_until
 
 
 def restart_each(nodes):
@@ -41,6 +42,20 @@ def an_older_copy_stops_and_the_original_moves(story):
 
     moved = story.server(node.data_dir, **copy.settings).start()
     expect_serving([moved, *cluster.others(node)], b"after the move")
+
+
+@test
+def a_follower_knows_an_older_copy_without_the_leader(story):
+    cluster = story.cluster(3).start()
+    leader = cluster.leader()
+    node, witness = cluster.others(leader)
+    copy = copy_of(story, node)
+    for _ in range(5):
+        expect_serving([node], b"after the copy")
+    time.sleep(patient(2))  # members report their state once a second
+    node.kill()
+    leader.kill()
+    expect_stopped(copy.launch(), f"witness={witness.name}")
 
 
 @test
