@@ -134,8 +134,16 @@ def expect_store(node, image):
     node.kubectl(f"create configmap new-{time.monotonic_ns()}")
 
 
+def wait_for_controllers(node):
+    """They lose their leases while the only member restarts, and kubeadm gives its own job just 15 s."""
+    job = f"job-{time.monotonic_ns()}"
+    node.kubectl(f"create job {job} --image {node.images['pause']} -- pause -v")
+    node.kubectl(f"wait job {job} --for condition=Complete --timeout 10m")
+
+
 def upgrade(node, is_patched):
     """To the same version, which rewrites the manifests like any other."""
+    wait_for_controllers(node)
     node.run("cat >/etc/upgrade.yaml", yaml.safe_dump({
         "apiVersion": API, "kind": "UpgradeConfiguration",
         "timeouts": {"upgradeManifests": "5m" if is_patched else "2m"},
