@@ -49,13 +49,9 @@ static void take_pong(struct peers_link *link, uint64_t token) {
     peers__probe_answered(link, token);
 }
 
-static void take_digest(struct peers_link *link, struct bytes bytes) {
-    struct peers_peer *peer = link->peer;
-    if (digest_decode(bytes, &peer->digest) != STATUS_OK)
-        return;
-    peer->digest_ms = clock_ms();
-    if (link->handshake.state == HANDSHAKE_OPEN) /* a node applies only what its log holds */
-        start_history_held(&link->peers->memory, peer->id, peer->digest.log.applied);
+static void take_digest(struct peers_peer *peer, struct bytes bytes) {
+    if (digest_decode(bytes, &peer->digest) == STATUS_OK)
+        peer->digest_ms = clock_ms();
 }
 
 void peers__take_talk(struct peers_link *link, enum peers_note note, struct bytes bytes) {
@@ -63,7 +59,7 @@ void peers__take_talk(struct peers_link *link, enum peers_note note, struct byte
     bool has_token = note == PEERS_PING || note == PEERS_PONG;
     uint64_t token = has_token ? wire_get_u64(&r) : 0;
     if (note == PEERS_DIGEST)
-        take_digest(link, bytes);
+        take_digest(link->peer, bytes);
     else if (note == PEERS_PROFILE)
         peers__profile_take(link->peer, bytes);
     else if (note == PEERS_FINDINGS)
