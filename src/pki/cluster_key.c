@@ -53,7 +53,9 @@ void cluster_key_issue_node(const struct cluster_key *key, const char *hosts,
 enum status cluster_key_issue_client(const struct cluster_key *key, const char *user,
                                      uint64_t expires_at_s, struct pki_identity *ret_identity) {
     const struct pki_request request = {.common_name = user, .expires_at_s = expires_at_s};
-    if (strcasecmp(user, CLUSTER_KEY_NODE_NAME) == 0)
+    /* Clients may match a server's name with a common name, also with a final dot or a wildcard. */
+    if (strcasecmp(user, CLUSTER_KEY_NODE_NAME) == 0 ||
+        strcasecmp(user, CLUSTER_KEY_NODE_NAME ".") == 0 || strncmp(user, "*.", 2) == 0)
         return STATUS_INVALID;
     return issue(key, &request, ret_identity);
 }

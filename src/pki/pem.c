@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #define FILE_BYTES_MAX (64 * MIB)
+#define PIPE_BYTES_MAX MIB
 
 /* The shortest private key, of Ed25519, has so many characters in base64. */
 #define KEY_CHARACTERS_MIN 64
@@ -49,20 +50,22 @@ static char *copy_text(const char *text, size_t *ret_len) {
     return content;
 }
 
+/* Also a pipe, whose size is not known. */
 static char *read_file(const char *path, size_t *ret_len) {
     struct stat about;
     if (stat(path, &about) != 0)
         return NULL;
-    if (!S_ISREG(about.st_mode) || (size_t)about.st_size > FILE_BYTES_MAX) {
-        errno = S_ISDIR(about.st_mode) ? EISDIR : EINVAL;
+    size_t capacity = S_ISREG(about.st_mode) ? (size_t)about.st_size : PIPE_BYTES_MAX;
+    if (S_ISDIR(about.st_mode) || capacity > FILE_BYTES_MAX) {
+        errno = S_ISDIR(about.st_mode) ? EISDIR : EFBIG;
         return NULL;
     }
     FILE *file = fopen(path, "re");
     if (file == NULL)
         return NULL;
-    char *content = calloc((size_t)about.st_size + 1, 1);
+    char *content = calloc(capacity + 1, 1);
     if (content != NULL)
-        *ret_len = fread(content, 1, (size_t)about.st_size, file);
+        *ret_len = fread(content, 1, capacity, file);
     (void)fclose(file); /* it was only read */
     return content;
 }

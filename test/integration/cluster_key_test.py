@@ -202,7 +202,7 @@ def mistakes_are_refused(story):
                   {"BACKUP_URL": "file:///backup", "BACKUP_KEY": f"none,{OLD}"}):
         status, text = check_config(story, **{"CLUSTER_KEY": OLD, **wrong})
         expect(status == 2 and any(name in text for name in wrong), wrong, text)
-    for name in ("phalanx.internal", "Phalanx.Internal", "ca", "a/b", "", "x" * 65):
+    for name in ("phalanx.internal", "Phalanx.Internal.", "*.internal", "ca", "a/b", "", "x" * 65):
         done = story.cli("cert", name, "-dir", story.directory / "none", PHALANX_CLUSTER_KEY=OLD)
         expect(done.status == 2 and not (story.directory / "none").exists(), name, done)
     for name in ("cluster.key", "cluster.pem", "ca.pem"):

@@ -33,6 +33,7 @@ struct rpc_credentials {
     struct loaded loaded;
     char problem[RPC_PROBLEM_BYTES_MAX];
     char refusal[RPC_PROBLEM_BYTES_MAX];
+    bool had_peers; /* at the last reload */
 };
 
 static atomic_bool has_peers;
@@ -73,8 +74,9 @@ static int check_own(const struct rpc_tls *tls, const struct loaded *loaded,
         error = rpc__tls_verify_pem(loaded->grpc, chain, &for_clients, reason);
     }
     if (error != X509_V_OK)
-        snprintf(ret_refusal, RPC_PROBLEM_BYTES_MAX, "%s would refuse %.200s: the certificate %s",
-                 who, pem_shown(tls->certificate_path), reason);
+        snprintf(ret_refusal, RPC_PROBLEM_BYTES_MAX,
+                 "%s would refuse %.180s, judging by this node's settings: the certificate %s", who,
+                 pem_shown(tls->certificate_path), reason);
     return error;
 }
 
@@ -145,7 +147,9 @@ static void reload(struct rpc_credentials *c) {
     bool is_renewed = rpc__tls_files_read(&c->tls, problem, &other.files) &&
                       !rpc__tls_files_equal(&other.files, &c->loaded.files) &&
                       make_contexts(&c->tls, &other, problem) && may_replace(c, &other, problem);
-    if (is_renewed || c->refusal[0] != '\0') /* it may have become valid */
+    bool has_first_peer = !c->had_peers && atomic_load(&has_peers);
+    c->had_peers |= has_first_peer;
+    if (is_renewed || has_first_peer || c->refusal[0] != '\0') /* it may have become valid */
         (void)check_own(&c->tls, is_renewed ? &other : &c->loaded, refusal);
     worker_lock(&c->worker);
     memcpy(c->problem, problem, sizeof problem);

@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #define CIPHERS_BYTES_MAX 4096
@@ -28,13 +29,23 @@ static const char *path_of(const struct rpc_tls *tls, enum rpc__tls_file file) {
     return paths[file];
 }
 
+/* A pipe can be read only once, and would block the next reload. */
+static char *read_again(const char *source, size_t *ret_len) {
+    struct stat about;
+    if (pem_is_text(source) || stat(source, &about) != 0 || S_ISREG(about.st_mode) ||
+        S_ISDIR(about.st_mode))
+        return pem_read(source, ret_len);
+    errno = ESPIPE;
+    return NULL;
+}
+
 bool rpc__tls_files_read(const struct rpc_tls *tls, char ret_problem[static RPC_PROBLEM_BYTES_MAX],
                          struct rpc__tls_files *ret_files) {
     struct rpc__tls_files files = {0};
     for (enum rpc__tls_file i = 0; i < RPC__TLS_FILES; i++) {
         if (!rpc__tls_is_set(path_of(tls, i)))
             continue;
-        files.data[i] = pem_read(path_of(tls, i), &files.len[i]);
+        files.data[i] = read_again(path_of(tls, i), &files.len[i]);
         if (files.data[i] == NULL) {
             snprintf(ret_problem, RPC_PROBLEM_BYTES_MAX, "%.400s cannot be read: %s",
                      pem_shown(path_of(tls, i)), strerror(errno));
