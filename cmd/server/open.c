@@ -45,6 +45,8 @@ static enum status set_aside(struct server *s) {
     if (!s->settings->is_rejoining)
         return STATUS_OK;
     enum status status = store_directory_set_aside(s->directory, name);
+    if (status == STATUS_OK) /* the operator's word: it is as blank as an empty directory */
+        status = store_directory_regain(s->directory);
     if (!open_failed(s, "cannot set aside what the data directory holds", status) && *name)
         log_warn("set aside what the data directory held: start without --rejoin from now on",
                  log_text("data_dir", s->settings->data_dir), log_text("folder", name));

@@ -66,6 +66,7 @@ enum lifecycle_obstacle {
     LIFECYCLE_OBSTACLE_OLDER,     /* a cluster has started from less than this node has */
     LIFECYCLE_OBSTACLE_FOREIGN,   /* half of the nodes belong to another cluster */
     LIFECYCLE_OBSTACLE_MINORITY,  /* too few nodes are connected */
+    LIFECYCLE_OBSTACLE_UNFIT,     /* likewise, and a connected one cannot be a witness */
     LIFECYCLE_OBSTACLE_LATE,      /* it gives the other nodes time to start */
     LIFECYCLE_OBSTACLE_PROPOSER,  /* another node is to propose */
     LIFECYCLE_OBSTACLE_BACKUP,    /* the archive has to be surveyed or restored first */

@@ -110,12 +110,18 @@ static int compare_members(const void *left, const void *right) {
     return (a->id > b->id) - (a->id < b->id);
 }
 
-static const char *missing_name(const struct lifecycle *l,
-                                const struct raft_configuration *members) {
-    for (size_t i = 0; i < l->config.name_count; i++)
+static void name_missing(struct lifecycle *l, const struct raft_configuration *members) {
+    hinder(l, LIFECYCLE_OBSTACLE_MINORITY, "");
+    l->verdict.count = members->count;
+    for (size_t i = l->config.name_count; i-- > 0;)
         if (!has_name(members, l->names[i]))
-            return l->names[i];
-    return "";
+            hinder(l, LIFECYCLE_OBSTACLE_MINORITY, l->names[i]);
+    for (size_t i = 0; i < l->peer_count; i++) {
+        const struct lifecycle_known *peer = &l->peers[i];
+        if (peer->cluster_id == 0 && lifecycle__is_expected(l, peer) &&
+            !has_name(members, peer->name))
+            hinder(l, LIFECYCLE_OBSTACLE_UNFIT, peer->name);
+    }
 }
 
 static void plan_as_restored(struct lifecycle *l, const struct lifecycle_known *self,
@@ -128,8 +134,7 @@ static void plan_as_restored(struct lifecycle *l, const struct lifecycle_known *
     qsort(members.members, members.count, sizeof *members.members, compare_members);
     plan->proposer = proposer->id;
     if (2 * members.count <= l->config.expect && !PLANTED(alone_in_silence)) {
-        hinder(l, LIFECYCLE_OBSTACLE_MINORITY, missing_name(l, &members));
-        l->verdict.count = members.count;
+        name_missing(l, &members);
         return;
     }
     l->propose_at_ms =

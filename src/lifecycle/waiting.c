@@ -61,7 +61,8 @@ static void explain_verdict(const struct lifecycle *l, char *text) {
     case LIFECYCLE_OBSTACLE_DIFFERENT:
         SAY(text,
             "%s was restored from a different snapshot than %s: restore the same data with the "
-            "same flags on every member",
+            "same flags on every member. To join a member that already serves, start once with "
+            "--rejoin",
             name, l->standing.is_restored ? "this node" : "another member");
         break;
     case LIFECYCLE_OBSTACLE_OLDER:
@@ -83,6 +84,14 @@ static void explain_verdict(const struct lifecycle *l, char *text) {
             "start first, restored or blank. To go on without the others, start only this node "
             "once with --force-new-cluster",
             l->verdict.count, l->config.expect / 2 + 1, *name ? name : "another member or a seed");
+        break;
+    case LIFECYCLE_OBSTACLE_UNFIT:
+        SAY(text,
+            "this node was restored and needs a majority, but %s has set its data aside or is "
+            "older "
+            "than version 2.3. If no other member serves, start it once with this version and "
+            "--rejoin",
+            name);
         break;
     case LIFECYCLE_OBSTACLE_LATE:
         SAY(text, "this node was restored, and waits a few seconds for the remaining members");

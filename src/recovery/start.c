@@ -87,8 +87,10 @@ static void log_progress(void *context, uint64_t done_bytes, uint64_t total_byte
               log_u64("done_bytes", done_bytes), log_u64("total_bytes", total_bytes));
 }
 
+/* The result advertises its state, so that other restored nodes start no cluster beside it. */
 static enum status rebuild(struct store_directory *directory, const char *source, const char *name,
-                           bool is_forced, struct failure *failure) {
+                           bool is_forced, bool has_served, struct failure *failure) {
+    bool is_bumped = is_forced && has_served;
     const struct recovery_sources sources = {.paths = &source,
                                              .count = 1,
                                              .accepts_minority = is_forced,
@@ -97,8 +99,8 @@ static enum status rebuild(struct store_directory *directory, const char *source
     const struct recovery_target target = {
         .directory = directory,
         .name = name,
-        .bump = is_forced ? RECOVERY_BUMP_SAFE : 0,
-        .role = is_forced ? STORE_RESTORE_ALONE : STORE_RESTORE_SHARED,
+        .bump = is_bumped ? RECOVERY_BUMP_SAFE : 0,
+        .role = is_bumped ? STORE_RESTORE_RELATED : STORE_RESTORE_SHARED,
     };
     struct recovery_result result;
     enum status status = recovery_build(&sources, &target, &result, failure);
@@ -156,8 +158,8 @@ static enum status convert_etcd(struct store_directory *directory, bool is_force
         return remove_mark(path, CONVERTING);
     enum status status = put_mark(path, CONVERTING, "");
     if (status == STATUS_OK)
-        status =
-            rebuild(directory, recovery__join(path, "member", member), NULL, is_forced, failure);
+        status = rebuild(directory, recovery__join(path, "member", member), NULL, is_forced, true,
+                         failure);
     return status == STATUS_OK ? remove_mark(path, CONVERTING) : status;
 }
 
@@ -181,7 +183,8 @@ static enum status force_new_cluster(struct store_directory *directory, struct f
     if (status == STATUS_NOT_FOUND || (is_alone && !info.is_version_1 && !info.is_log_corrupt))
         return STATUS_OK;
     if (!recovery__has(path, FORCED))
-        return rebuild(directory, path, info.name, true, failure);
+        return rebuild(directory, path, info.name, true, info.cluster_id != 0 || info.is_version_1,
+                       failure);
     log_warn("--force-new-cluster is ignored, because the previous start had it too",
              log_text("to_force_again", "remove the file `" FORCED "` from the data directory"));
     return STATUS_OK;

@@ -108,7 +108,6 @@ enum store_restore_role {
     /* The same, and they agree on one state of their family. A family is the survivors of one
      * cluster, or else the states that were equal before their bump. */
     STORE_RESTORE_RELATED,
-    STORE_RESTORE_ALONE, /* the node serves at once; others join with empty directories */
 };
 
 /* Make the directory usable, durably. The machine is gone afterwards. */

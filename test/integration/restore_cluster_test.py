@@ -172,6 +172,32 @@ def an_operator_can_force_a_waiting_node_to_serve(story):
 
 
 @test
+def restored_members_join_one_that_was_forced(story):
+    cluster = story.cluster(3)
+    restore(*backups(story, "saved"), *cluster)
+    forced = cluster["b"]
+    forced.launch().wait_for_log("--force-new-cluster")
+    forced.terminate()
+    forced.start("--force-new-cluster").put("key", "newer")
+    for node in cluster.others(forced):
+        node.launch()
+    expect_one_cluster(cluster, b"newer")
+
+
+@test
+def a_member_that_gave_up_its_log_counts_after_rejoin(story):
+    a, b, _ = story.cluster(3)
+    restore(*backups(story, "saved"), a)
+    b.data_dir.mkdir()
+    (b.data_dir / "given-up").touch()
+    b.launch()
+    a.launch().wait_for_log("b has set its data aside.*--rejoin")
+    b.kill()
+    b.launch("--rejoin")
+    expect(a.wait_until_ready().get("key").value == b"saved")
+
+
+@test
 def addresses_of_different_clusters_are_critical(story):
     a, b = (story.server().start().address for _ in range(2))
     text = story.cli("status", "-all", "-addr", f"{a},{b}").out

@@ -282,8 +282,7 @@ static enum status stage(struct store_restore *restore, enum store_restore_role 
     if (status == STATUS_OK)
         status = store__draft_finish(restore->build.draft, meta);
     if (status == STATUS_OK)
-        status = store__log_create(restore->directory, STORE_STAGED_LOG, &head,
-                                   role == STORE_RESTORE_ALONE ? NULL : &note);
+        status = store__log_create(restore->directory, STORE_STAGED_LOG, &head, &note);
     return status;
 }
 
