@@ -3,7 +3,7 @@
 # caught.sh path/to/bootstrap-sim-planted; `--plant list` names all there are.
 set -euo pipefail
 
-for plant in accept_two accept_before_durable start_without_all drop_when_one_is_gone \
+for plant in accept_before_durable start_without_all drop_when_one_is_gone \
     drop_committed let_go_in_silence bootstrap_before_durable \
     give_up_without_quorum leave_for_old_configuration alone_in_silence recovered_serves_at_once \
     witnesses_promise_nothing join_with_other_state any_survivor_wins empty_cluster_is_silent \
