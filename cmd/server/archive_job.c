@@ -23,8 +23,14 @@ static void log_progress(void *context, uint64_t done_bytes, uint64_t total_byte
 
 static enum status survey(struct archive_job *job, struct backup_archive *archive) {
     enum status status = backup_survey(archive, job->label, job->own_id, &job->survey);
-    return status == STATUS_OK ? status
-                               : FAILURE(&job->failure, status, "%s", backup_problem(archive));
+    if (status != STATUS_OK)
+        return FAILURE(&job->failure, status, "%s", backup_problem(archive));
+    if (job->survey.is_missing && job->own_id == 0)
+        return FAILURE(
+            &job->failure, STATUS_NOT_FOUND,
+            "the directory in BACKUP_URL does not exist: mount it, or create it if it is "
+            "new");
+    return STATUS_OK;
 }
 
 /* The second survey shows whether the cluster has written meanwhile. */

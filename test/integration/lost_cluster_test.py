@@ -55,17 +55,16 @@ def an_empty_cluster_names_the_one_that_it_replaced(story):
 @test
 def blank_nodes_restore_once_all_are_connected_and_the_archive_is_readable(story):
     archive = Archive(story)
+    archive.path.mkdir()
     cluster = story.cluster(3, BACKUP_RESTORE="auto", **archive.settings)
     old_id = lose_all(cluster)
     a, b, c = cluster
     hidden = archive.path.rename(story.directory / "hidden")
-    archive.path.write_text("not a directory")
     b.launch()
     a.launch().wait_for_log("c has not been seen")
     c.launch()
-    a.wait_for_log("cannot use the backup")
+    a.wait_for_log("cannot use the backup.*does not exist")
     expect(a.http("/ready")[0] == 503 and a.http("/ready-or-new")[0] == 200)
-    archive.path.unlink()
     hidden.rename(archive.path)
     expect_restored(cluster, old_id)
     expect(not critical(story, a), critical(story, a))
@@ -73,7 +72,9 @@ def blank_nodes_restore_once_all_are_connected_and_the_archive_is_readable(story
 
 @test
 def a_blank_node_does_not_restore_beside_a_running_cluster(story):
-    settings = {"BACKUP_RESTORE": "auto", **Archive(story).settings}
+    archive = Archive(story)
+    archive.path.mkdir()
+    settings = {"BACKUP_RESTORE": "auto", **archive.settings}
     running = story.server(**settings).start()
     running.put("key", "saved")
     wait_until_archived(running)
