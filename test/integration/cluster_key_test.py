@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """CLUSTER_KEY: one secret gives mutual TLS, encrypted gossip and the admission of nodes.
 
-`make tls` has the longer rollouts, and other projects' clients."""
+`make tls` has the rollouts, and other projects' clients."""
 
 import base64
 import hashlib
@@ -13,7 +13,7 @@ import subprocess
 import grpc
 from support import expect, keyed, main, test
 from support.client import Client
-from support.keyed import NEW, OLD, Nodes, Writer, ask
+from support.keyed import NEW, OLD, Nodes, ask
 from support.preload import preloading
 from support.story import SERVER, wait_until
 
@@ -105,25 +105,6 @@ def a_certificate_names_a_user_and_the_key_is_root(story):
     expect(ann[1].stat().st_mode & 0o777 == 0o600)
     brief = issue(story, OLD, "root", "-ttl", "1s")
     wait_until(lambda: with_files(story, node, brief, "get", "k", "-timeout", "1s").status != 0, 20, "its expiry")
-
-
-@test
-def a_running_cluster_turns_it_on_and_rotates_it_without_a_failed_write(story):
-    nodes = Nodes(story, 3).start()
-    writer = Writer(nodes)
-    nodes.roll(CLUSTER_KEY=f"none,{OLD}")
-    wait_until(lambda: nodes[0].metric("phalanx_key_none_listed") == 1, 20, "the alert's metric")
-    writer.use(OLD)
-    for keys in (f"{OLD},none", f"{OLD},{NEW}"):
-        nodes.roll(CLUSTER_KEY=keys)
-    expect(nodes[0].metric("phalanx_key_none_listed") == 0)
-    expect(ask(story, nodes[0], "", "get", "count", "-timeout", "1s").status == 4)
-    writer.use(f"{NEW},{OLD}")
-    for keys in (f"{NEW},{OLD}", NEW):
-        nodes.roll(CLUSTER_KEY=keys)
-    nodes.expect_gossip(NEW)
-    writer.finish(nodes[0])
-    expect(ask(story, nodes[0], f"{OLD},{NEW}", "get", "count", "-timeout", "1s").status == 4)
 
 
 @test

@@ -20,6 +20,25 @@ def roll_with_doubts(nodes, name, value):
 
 
 @test
+def a_running_cluster_turns_it_on_and_rotates_it_without_a_failed_write(story):
+    nodes = Nodes(story, 3).start()
+    writer = Writer(nodes)
+    nodes.roll(CLUSTER_KEY=f"none,{OLD}")
+    wait_until(lambda: nodes[0].metric("phalanx_key_none_listed") == 1, 20, "the alert's metric")
+    writer.use(OLD)
+    for keys in (f"{OLD},none", f"{OLD},{NEW}"):
+        nodes.roll(CLUSTER_KEY=keys)
+    expect(nodes[0].metric("phalanx_key_none_listed") == 0)
+    expect(ask(story, nodes[0], "", "get", "count", "-timeout", "1s").status == 4)
+    writer.use(f"{NEW},{OLD}")
+    for keys in (f"{NEW},{OLD}", NEW):
+        nodes.roll(CLUSTER_KEY=keys)
+    nodes.expect_gossip(NEW)
+    writer.finish(nodes[0])
+    expect(ask(story, nodes[0], f"{OLD},{NEW}", "get", "count", "-timeout", "1s").status == 4)
+
+
+@test
 def the_cluster_key_is_turned_on_and_rotated_with_a_rollback_at_each_step(story):
     nodes = Nodes(story, 3).start()
     writer = Writer(nodes)
