@@ -35,7 +35,7 @@ enum admission_rule {
 /* X(identifier, label in metrics, reserve, maximum, ceiling in bytes, rule) */
 // clang-format off
 #define ADMISSION_CLASS_TABLE(X) \
-    X(CONNECTIONS,    "connections",    2, 46, SIZE_MAX,            STANDING) \
+    X(CONNECTIONS,    "connections",    2, 40, SIZE_MAX,            STANDING) \
     X(STREAMS,        "streams",        1, 28, SIZE_MAX,            STANDING) \
     X(HTTP_CALLS,     "http_calls",     0, 14, SIZE_MAX,            STANDING) \
     /* Requests, from before they are received until they have their responses: gate.h. */ \

@@ -134,9 +134,9 @@ static bool is_too_much(const struct rpc__guard *guard, size_t bytes) {
 static void relieve(struct rpc__guard *guard, size_t unexplained_bytes) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
     struct rpc__debtor debtor = rpc__connections_mark();
-    bool is_guilty =
-        debtor.debt_bytes > LARGE_MESSAGE_BYTES_MAX ||
-        (debtor.debt_bytes > 0 && unexplained_bytes > admission_used_total(server->admission));
+    bool is_guilty = debtor.debt_bytes > LARGE_MESSAGE_BYTES_MAX ||
+                     (debtor.debt_bytes > unexplained_bytes / POSSIBLE_FACTOR &&
+                      unexplained_bytes > admission_used_total(server->admission));
     (void)malloc_trim(0);
     if (is_guilty && is_too_much(guard, memory_bytes(guard)))
         rpc__connection_shed(debtor.index);

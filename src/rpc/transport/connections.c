@@ -49,6 +49,7 @@ static struct {
     _Atomic uint64_t cookie;          /* 0: none was accepted, or it is being closed */
     _Atomic(const void *) owner;      /* whom it was accepted for */
     _Atomic uint64_t explained_bytes; /* by messages, since the last mark */
+    atomic_bool is_aliased; /* another host uses its port, so its messages count for that one */
     /* The guard's: which socket the last mark saw, its traffic, and how much was unexplained. */
     uint64_t marked_cookie;
     uint64_t received_bytes;
@@ -184,7 +185,7 @@ struct rpc__debtor rpc__connections_mark(void) {
     struct rpc__debtor most = {0};
     size_t end = atomic_load(&connections_end);
     for (size_t i = 0; i < end; i++) {
-        int fd = connection_open(i);
+        int fd = atomic_load(&connections[i].is_aliased) ? -1 : connection_open(i);
         if (fd < 0)
             continue;
         uint64_t bytes = atomic_load(&links_by_port[remote_port(fd)]) > 0 ? 0 : mark(i, fd);
@@ -349,7 +350,11 @@ bool rpc__connection_enter(const void *owner, int fd) {
     atomic_store(&connections[index].explained_bytes, 0);
     atomic_store(&connections[index].owner, owner);
     atomic_store(&connections[index].cookie, cookie_of(fd));
-    atomic_store(&descriptors_by_port[remote_port(fd)], fd);
+    atomic_store(&connections[index].is_aliased, false);
+    uint16_t port = remote_port(fd);
+    int earlier = atomic_exchange(&descriptors_by_port[port], fd);
+    if (earlier > 0 && earlier != fd && remote_port(earlier) == port)
+        atomic_store(&connections[earlier].is_aliased, true);
     size_t end = atomic_load(&connections_end);
     while (end <= index && !atomic_compare_exchange_weak(&connections_end, &end, index + 1))
         ;
