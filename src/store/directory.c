@@ -302,6 +302,8 @@ enum status store__store_make(const char *path) {
 
 static bool is_store_file(const char *name) {
     const char *end = strrchr(name, '.');
+    if (strcmp(name, "commit") == 0) /* log/commit.c */
+        return true;
     return end &&
            (strcmp(end, ".mdb") == 0 || strcmp(end, ".seg") == 0 || strcmp(end, ".journal") == 0);
 }
