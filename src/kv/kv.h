@@ -605,9 +605,6 @@ uint64_t kv_machine_work(const struct kv_machine *m);
 #define KV_WORK_LARGE SIZE_MAX
 size_t kv_machine_estimate(struct kv_machine *m, const struct kv_request *request);
 
-/* Like kv_command_revoked_lease(), but 0 if one step shows that its caller may not revoke it. */
-int64_t kv_machine_revoked_lease(struct kv_machine *m, struct bytes payload);
-
 /* Whether a permitted transaction would exceed its budget on the current state. */
 bool kv_machine_is_over_budget(struct kv_machine *m, const struct kv_request *request);
 

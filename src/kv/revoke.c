@@ -108,19 +108,6 @@ static enum status delete_keys(struct kv_revocation *r, struct kv_changes *chang
 
 /* ---- The command --------------------------------------------------------------------------- */
 
-int64_t kv_machine_revoked_lease(struct kv_machine *m, struct bytes payload) {
-    struct kv_command command;
-    struct kv_response response = {0};
-    if (kv__command_decode(payload, &command) != STATUS_OK ||
-        command.request.operation != KV_LEASE_REVOKE)
-        return 0;
-    arena_clear(&m->scratch);
-    m->pause_at_work = m->view.work + KV_STEP_WORK;
-    enum status status = kv__permission_check(m, &command.request, &response);
-    m->pause_at_work = 0;
-    return status == STATUS_OK && response.problem != KV_PROBLEM_NONE ? 0 : command.request.lease;
-}
-
 /* STATUS_NOT_FOUND: the lease is gone, or was granted again since. */
 static enum status begin(struct kv_machine *m, struct kv_task *task) {
     const struct kv_request *request = &task->command.request;

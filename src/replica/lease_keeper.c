@@ -91,9 +91,8 @@ static void scan_for_revocations(struct replica *r) {
         *scanned = r->pending_log.first - 1;
     while (*scanned < raft_status(r->raft)->commit_index) {
         const struct raft_entry *entry = &pending_at(&r->pending_log, ++*scanned)->entry;
-        int64_t lease = entry->type == RAFT_ENTRY_COMMAND
-                            ? kv_machine_revoked_lease(r->machine, entry->payload)
-                            : 0;
+        int64_t lease =
+            entry->type == RAFT_ENTRY_COMMAND ? kv_command_revoked_lease(entry->payload) : 0;
         struct lease_timer *timer = lease != 0 ? leases_find(&r->leases, lease) : NULL;
         if (timer)
             timer->revocation_index = entry->index;
