@@ -176,7 +176,8 @@ static enum status check_origin(struct backup_uploader *u, const struct backup_s
                                 bool has_base) {
     struct backup_archive *a = u->bases.archive;
     enum backup_origin_state state = u->checks.origin_state;
-    if (!has_base && *seen->agreement.base_holder)
+    /* A folder that only lacks parts of its base is shared all the same, and gets a new base. */
+    if (a->count == 0 && a->notes.count == 0 && *seen->agreement.base_holder)
         return refuse_folder(a, seen->agreement.base_holder);
     if (seen->has_position || seen->is_confirmed)
         return STATUS_OK;

@@ -248,6 +248,22 @@ def the_cluster_verifies_and_repairs_its_archive(story):
 
 
 @long_test
+def a_cluster_replaces_a_base_that_lost_a_part(story):
+    archive = Archive(story)
+    cluster = story.cluster(3, **archive.settings, **SMALL, **STEADY).start()
+    leader = put(cluster.leader(), "a")
+    wait_until(lambda: all((node.data_dir / "backup-origin").exists() for node in cluster), 30,
+               "that all members have seen the base")
+    since_ms = leader.status().uptime_ms
+    leader.wait_for_status(lambda status: status.uptime_ms > since_ms + 2000, what="their next reports")
+    bases = archive.files("base")
+    archive.files("part")[-1].unlink()
+    wait_until(lambda: set(archive.files("base")) - set(bases), 30, "a new base")
+    put(leader, "b")
+    expect(archive.keys() == {"key": "b"})
+
+
+@long_test
 def a_base_on_request_holds_the_newest_revision(story):
     archive = Archive(story)
     cluster = story.cluster(3, STATE_FLUSH_MS=600_000, **archive.settings).start()
