@@ -10,6 +10,9 @@
 
 #define REFRESH_AGAIN_MS 30000
 
+/* Uploads wait for a refresh, so one that is not needed yet gives up after this time. */
+#define EARLY_REFRESH_MS 1000L
+
 /* Both services use the same names. */
 static bool parse_json(struct bytes text, struct backup_s3_document *document) {
     struct json_tokener *tokener = json_tokener_new();
@@ -45,8 +48,9 @@ static char *make_form(const struct backup_issuer *issuer) {
 }
 
 static enum status ask(struct backup_http *http, const struct backup_issuer *issuer,
-                       struct backup_response *response, struct failure *failure) {
-    struct backup_request request = {.method = "GET",
+                       long timeout_ms, struct backup_response *response, struct failure *failure) {
+    struct backup_request request = {.timeout_ms = timeout_ms,
+                                     .method = "GET",
                                      .url = issuer->url,
                                      .shown_url = issuer->name};
     char *form = *issuer->role ? make_form(issuer) : NULL;
@@ -106,7 +110,8 @@ enum status backup__refresh(struct backup_session *session, struct backup_http *
         return STATUS_OK;
     }
     if (status == STATUS_OK)
-        status = ask(http, &issuer, &response, failure);
+        status = ask(http, &issuer, clock_ms() < session->ends_at_ms ? EARLY_REFRESH_MS : 0,
+                     &response, failure);
     if (status == STATUS_OK)
         status = take(session, &issuer, &response, failure);
     free(body.data);

@@ -94,7 +94,8 @@ static void start(struct backup_http *http, struct transfer *t,
     curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, CONNECT_S);
     curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
     curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, SILENCE_S);
-    curl_easy_setopt(curl, CURLOPT_TIMEOUT, REQUEST_S);
+    curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS,
+                     request->timeout_ms > 0 ? request->timeout_ms : 1000L * REQUEST_S);
     curl_easy_setopt(curl, CURLOPT_FRESH_CONNECT, (long)(t != http->transfers));
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, request->method);

@@ -24,6 +24,7 @@ struct backup_request {
     const char *url;
     const char *shown_url; /* in failures */
     bool skips_proxy;
+    long timeout_ms; /* 0: as long as an object may take */
     size_t header_count;
     struct backup_header headers[BACKUP_HEADERS_MAX];
     struct bytes body;

@@ -276,10 +276,11 @@ enum status backup__read_credentials(const char *region, struct backup_credentia
                    : FAILURE(failure, STATUS_INVALID,
                              "no S3 credentials: AWS_ACCESS_KEY_ID needs AWS_SECRET_ACCESS_KEY");
     }
-    if (read_variable("AWS_WEB_IDENTITY_TOKEN_FILE", path))
-        return read_web_identity(path, region, ret_issuer, failure);
+    /* Unlike in AWS's SDKs the file comes first: version 2.2 used it also where EKS adds a token. */
     read_profile(ret_credentials);
-    return *ret_credentials->key_id && *ret_credentials->secret
-               ? STATUS_OK
+    if (*ret_credentials->key_id && *ret_credentials->secret)
+        return STATUS_OK;
+    return read_variable("AWS_WEB_IDENTITY_TOKEN_FILE", path)
+               ? read_web_identity(path, region, ret_issuer, failure)
                : read_container(ret_issuer, failure);
 }
