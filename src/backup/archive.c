@@ -1,6 +1,10 @@
 /* Opens an archive, and reads and writes single objects. */
 #include "backup/internal.h"
+#include "backup/origin.h"
 #include "backup/settings.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 #include <strings.h>
 
@@ -57,12 +61,20 @@ const char *backup_problem(const struct backup_archive *archive) {
     return archive->failure.text;
 }
 
+bool backup_was_used_by(const struct backup_archive *archive, const char *data_dir,
+                        uint64_t cluster_id) {
+    const struct backup_origin origin = {data_dir, cluster_id, archive->storage->destination};
+    return backup__read_origin(&origin) != BACKUP_ORIGIN_NONE;
+}
+
 void backup_refuse_plaintext(struct backup_archive *archive) {
     archive->refuses_plaintext = archive->keys.count > 0;
 }
 
 static enum status try_writing(struct backup_archive *a, bool deletes) {
-    static const char name[] = "check-config";
+    char name[32] = "check-config";
+    if (deletes) /* members that check at the same time must not delete each other's */
+        snprintf(name, sizeof name, "check-config-%08" PRIx32, (uint32_t)backup__new_id(0));
     if (!backup__seal(&a->keys, name, bytes_of_text(""), &a->sealed))
         return FAILURE(&a->failure, STATUS_NO_MEMORY, "out of memory");
     enum status status = a->storage->put(a->storage, name, backup__bytes(&a->sealed));

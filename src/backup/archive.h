@@ -36,6 +36,10 @@ MUST_USE enum status backup_open(const struct backup_location *location,
 void backup_close(struct backup_archive *archive);
 const char *backup_problem(const struct backup_archive *archive);
 
+/* Whether the node of this data directory has seen a backup of its cluster at this URL. */
+bool backup_was_used_by(const struct backup_archive *archive, const char *data_dir,
+                        uint64_t cluster_id);
+
 /* If a key is set, treat unencrypted objects as corrupt: anybody with access to the store could
  * have written them. Without this call they cause a warning. */
 void backup_refuse_plaintext(struct backup_archive *archive);

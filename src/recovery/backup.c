@@ -27,13 +27,16 @@ static enum status do_without(struct recovery *r) {
     return recovery__loss(r, STATUS_UNAVAILABLE, false, "Try again when the store works");
 }
 
-static bool has_cluster(const struct recovery *r) {
+/* If the node has used this URL, its archive is gone or not mounted, and may have newer writes. */
+static enum status do_without_cluster(struct recovery *r) {
     uint64_t cluster_id = r->result.info.cluster_id;
-    if (cluster_id != 0 && backup_totals(r->sources->backup).objects > 0)
-        return true;
-    recovery__warn(r, "BACKUP_URL has no backup of cluster %016" PRIx64 ": check the URL",
-                   cluster_id);
-    return false;
+    failure_print(r->failure, "BACKUP_URL has no backup of cluster %016" PRIx64 ": check the URL",
+                  cluster_id);
+    if (backup_was_used_by(r->sources->backup, r->result.path, cluster_id))
+        return recovery__loss(r, STATUS_UNAVAILABLE, false, "Check that it is mounted");
+    recovery__warn(r, "%s", r->failure->text);
+    *r->failure->text = '\0';
+    return STATUS_OK;
 }
 
 static enum status compare_logged(void *context, const struct raft_entry *logged) {
@@ -99,12 +102,12 @@ static enum status check_end(struct recovery *r) {
 
 enum status recovery__apply_with_backup(struct recovery *r, struct store_survivor *survivor) {
     struct merge merge = {.recovery = r, .survivor = survivor};
-    if (backup_list(r->sources->backup, r->result.info.cluster_id) != STATUS_OK) {
-        enum status status = do_without(r);
+    bool is_listed = backup_list(r->sources->backup, r->result.info.cluster_id) == STATUS_OK;
+    if (!is_listed || r->result.info.cluster_id == 0 ||
+        backup_totals(r->sources->backup).objects == 0) {
+        enum status status = is_listed ? do_without_cluster(r) : do_without(r);
         return status == STATUS_OK ? recovery__apply_log(r, survivor) : status;
     }
-    if (!has_cluster(r))
-        return recovery__apply_log(r, survivor);
     enum status status = apply_backup(&merge);
     if (status == STATUS_OK)
         status = merge.conflict_index != 0 ? discard_log(&merge) : recovery__apply_log(r, survivor);

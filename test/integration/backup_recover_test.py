@@ -53,6 +53,17 @@ def recover_needs_consent_to_go_on_without_the_store(story):
 
 
 @test
+def recover_needs_consent_if_the_folder_is_not_mounted(story):
+    archive = Archive(story)
+    server = put(start(story, archive, LOG_RESERVE_MB=1, STATE_OVERLAY_MB=1), "archived")
+    server.terminate()
+    shutil.move(archive.path, story.directory / "unmounted")
+    status, _, err = story.cli("recover", server.data_dir, "-data-dir", server.data_dir, **archive.settings)
+    expect(status == 1 and "mounted" in err and "-accept-loss" in err, status, err)
+    expect(recover(story, archive, server.data_dir, "-accept-loss") == {"key": "archived"})
+
+
+@test
 def recover_does_not_choose_between_two_histories(story):
     archive = Archive(story)
     server = start(story, archive, LOG_RESERVE_MB=1, STATE_OVERLAY_MB=1)
