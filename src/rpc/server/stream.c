@@ -224,6 +224,7 @@ static void on_closed(struct rpc__event *event, bool is_ok) {
     struct rpc__stream *stream = CONTAINER_OF(event, struct rpc__stream, closed);
     stream->is_handled = true;
     stream->is_closed = true;
+    rpc__timer_clear(&stream->deadline);
     if (stream->turn.receipt.ticket.place == ADMISSION_WAITING)
         stream->is_receiving = false;
     rpc__receipt_leave(stream->queue, &stream->turn.receipt);
@@ -249,11 +250,26 @@ static void drain(struct rpc__stream *stream) {
         rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, stream->route->service->api->stopping);
 }
 
+static void on_deadline(struct rpc__timer *timer) {
+    struct rpc__stream *stream = CONTAINER_OF(timer, struct rpc__stream, deadline);
+    (void)grpc_call_cancel_with_status(stream->grpc, GRPC_STATUS_DEADLINE_EXCEEDED,
+                                       "Deadline Exceeded", NULL);
+}
+
+/* gRPC does not enforce deadlines here (endpoint.c), and a frozen client must not get a lock late. */
+static void set_deadline(struct rpc__stream *stream, gpr_timespec deadline) {
+    int32_t left_ms = gpr_time_to_millis(gpr_time_sub(deadline, gpr_now(deadline.clock_type)));
+    stream->deadline.run = on_deadline;
+    if (stream->route->method->shape == RPC__UNARY && left_ms < INT32_MAX)
+        rpc__timer_set(stream->queue, &stream->deadline, left_ms > 0 ? (uint64_t)left_ms : 0);
+}
+
 struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__stream_kind *kind) {
     struct rpc__queue *queue = call->queue;
     struct rpc__route *route = call->route;
     uint64_t users_version = call->users_version;
     admission_client client = call->client;
+    gpr_timespec deadline = call->deadline;
     grpc_call *grpc = rpc__call_detach(call);
     struct rpc__stream *stream = calloc(1, sizeof *stream + kind->user_bytes);
     CHECK(stream != NULL); /* gRPC itself ends the process when memory is gone */
@@ -280,6 +296,7 @@ struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__st
     LIST_INSERT_HEAD(&queue->streams, stream, place);
     atomic_fetch_add(&queue->server->streams, 1);
     rpc__server_hold(queue->server);
+    set_deadline(stream, deadline);
     start(stream);
     return stream;
 }

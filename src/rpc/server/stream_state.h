@@ -20,9 +20,10 @@ struct rpc__stream {
     struct rpc__event sent;
     struct rpc__event received;
     struct rpc__event closed;
-    struct rpc__turn turn;  /* to receive */
-    grpc_byte_buffer *body; /* what is being received */
-    int cancelled;          /* written by gRPC */
+    struct rpc__timer deadline; /* of a unary call that waits, such as Lock */
+    struct rpc__turn turn;      /* to receive */
+    grpc_byte_buffer *body;     /* what is being received */
+    int cancelled;              /* written by gRPC */
     size_t sending_bytes;
     size_t sending_shared_bytes;
     uint64_t stalled_since_ms; /* when a shortage first found it sending; 0: none has */
