@@ -212,7 +212,7 @@ const struct setting settings__table[SETTING_COUNT] = {
         TEXT(backup_key_file), PATH_RULE},
     [SETTING_BACKUP_RETENTION] = {"BACKUP_RETENTION", "7d", NULL, "backup: time that stays restorable; 0: forever",
         TEXT(backup_retention), RULE(settings__is_retention, "a duration such as 36h or 7d, or 0")},
-    [SETTING_BACKUP_VERIFY_INTERVAL] = {"BACKUP_VERIFY_EVERY", "1h", NULL, "backup: time between verifications; 0: never",
+    [SETTING_BACKUP_VERIFY_EVERY] = {"BACKUP_VERIFY_EVERY", "1h", NULL, "backup: time between verifications; 0: never",
         TEXT(backup_verify_interval), RULE(settings__is_retention, "a duration such as 30m or 6h, or 0")},
     [SETTING_BACKUP_RESTORE] = {"BACKUP_RESTORE", "off", NULL, "auto: blank nodes restore their backup",
         CHOICE(backup_restore, restore_modes)},
