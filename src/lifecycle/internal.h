@@ -117,6 +117,7 @@ struct lifecycle {
     struct bootstrap *bootstrap; /* NULL: a cluster of one, by the settings */
     struct bootstrap_ready offered;
     uint64_t record_number; /* of the record that is being written */
+    bool has_dropped;       /* bootstrap has given up the cluster in the store */
     bool joins_only;        /* it is blank, and must not create a cluster */
     uint64_t join_id;       /* JOINING: the cluster */
     uint64_t invited_id;    /* the last cluster that invited this node; 0: none */

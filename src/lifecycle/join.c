@@ -146,8 +146,10 @@ void lifecycle__accept_invitation(struct lifecycle *l) {
 
 /* After a crash, bootstrap repeats FOUND and DROP until the store reflects them. */
 static void decide(struct lifecycle *l, const struct bootstrap_decision *decision) {
-    if (decision->kind == BOOTSTRAP_DROP)
+    if (decision->kind == BOOTSTRAP_DROP) {
+        l->has_dropped = true;
         lifecycle__stop(l, LIFECYCLE_REASON_NEVER_STARTED);
+    }
     if (!lifecycle__seeks_cluster(l))
         return;
     if (decision->kind == BOOTSTRAP_FOUND) {
@@ -161,7 +163,8 @@ static void decide(struct lifecycle *l, const struct bootstrap_decision *decisio
 }
 
 void lifecycle__take_bootstrap(struct lifecycle *l, const struct bootstrap_ready *ready) {
-    if (ready->has_record) {
+    /* A later record forgets the drop, which a crash before the set-aside has to repeat. */
+    if (ready->has_record && !l->has_dropped) {
         l->record_number = ready->record.number;
         lifecycle__write_note(l, LIFECYCLE_NOTE_BOOTSTRAP, ready->record.bytes);
     }
