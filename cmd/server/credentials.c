@@ -13,8 +13,8 @@
 /* A host that does not fit is left out. */
 static void put_host(struct text_writer *w, const char *prefix, const char *host) {
     char item[ADDRESS_BYTES_MAX + 4];
-    snprintf(item, sizeof item, "%s%s,", prefix, host);
-    if (host[0] != '\0')
+    int len = snprintf(item, sizeof item, "%s%s,", prefix, host);
+    if (host[0] != '\0' && (size_t)len < sizeof item)
         text_put(w, item);
 }
 

@@ -29,14 +29,14 @@ def make_nodes(story, number, ports):
     names = [f"n{i}" for i in range(len(ports))]
     addresses = [f"127.0.0.1:{port.number}" for port in ports]
     if number % 2 == 0:
-        finding = [{"PEERS": ",".join(map("=".join, zip(names, addresses)))}] * len(ports)
+        finding = [{"PEERS": ",".join(map("=".join, zip(names, addresses, strict=True)))}] * len(ports)
     else:
         udp = [free_udp_port() for _ in ports]
         finding = [{"BOOTSTRAP_EXPECT": len(ports), "BIND_ADDR": "127.0.0.1", "BIND_PORT": port,
                     "SEEDS": ",".join(f"127.0.0.1:{seed}" for seed in udp)} for port in udp]
     return [story.server(story.directory / f"{number}-{name}", NODE_ID=name, GRPC_ADDR=address,
                          CLUSTER=f"round-{number}", **settings)
-            for name, address, settings in zip(names, addresses, finding)]
+            for name, address, settings in zip(names, addresses, finding, strict=True)]
 
 
 def bootstrap(seed, number, ports, nodes):
@@ -53,7 +53,7 @@ def bootstrap(seed, number, ports, nodes):
     took = time.monotonic() - began
     expect(not any(statuses) and took < PUT_S_MAX, f"round {number}: {statuses} after {took:.1f} s",
            *(node.log() for node in nodes))
-    for node, port in zip(nodes, ports):
+    for node, port in zip(nodes, ports, strict=True):
         node.end()
         port.end()
         subprocess.run(["rm", "-rf", node.data_dir], check=True)
@@ -69,7 +69,7 @@ def no_put_is_left_waiting(story):
         for first in range(0, story.rounds(200), AT_ONCE):
             numbers = range(first, first + AT_ONCE)
             ports = [[Port() for _ in range(3 if number % 4 < 2 else 5)] for number in numbers]
-            nodes = [make_nodes(story, *round_) for round_ in zip(numbers, ports)]
+            nodes = [make_nodes(story, *round_) for round_ in zip(numbers, ports, strict=True)]
             times += pool.map(bootstrap, [story.random.random() for _ in numbers], numbers, ports, nodes)
     times.sort()
     story.say(f"{len(times)} bootstraps: median {times[len(times) // 2]:.1f} s, slowest {times[-1]:.1f} s")

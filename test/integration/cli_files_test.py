@@ -81,7 +81,8 @@ def tells_of_an_export_that_has_failed(story):
     expect(drain(sh) == b"a\t1\nb\tcut\n")
     (story.directory / "empty").touch()
     sh.fails(OK, "import", str(story.directory / "empty"), says=["input is empty"])
-    for command in ("export", "-addr", "127.0.0.1:1", "-timeout", "10ms"), ("backup", "export", story.directory.as_uri()):
+    for command in (("export", "-addr", "127.0.0.1:1", "-timeout", "10ms"),
+                    ("backup", "export", story.directory.as_uri())):
         status, out, _ = sh(*command, "-o", "json")
         expect(status != OK)
         sh.fails(ERROR, "import", stdin=out, says=["export has failed"])

@@ -59,7 +59,7 @@ def learners_whose_names_differ_only_at_the_start_join(story):
         member.flags["max_learners"] = 2
     bootstrap(first)
     ids = [first.member("Add", peerURLs=one.peer_urls(), isLearner=True).member.ID for one in learners]
-    for learner, member_id in zip(learners, ids):
+    for learner, member_id in zip(learners, ids, strict=True):
         learner.join(*(one for one in members if one is not learner))
         first.promote(member_id)
         expect(first.members()[learner.name].ID == member_id)

@@ -51,7 +51,8 @@ def etcd_does_not_start_on_our_directory(story):
         server.kill()
         expect((server.data_dir / guard).is_file(), guard)
         if shutil.which("etcd"):
-            local = [f"--{flag}-urls=http://127.0.0.1:0" for flag in ("listen-client", "listen-peer", "advertise-client")]
+            local = [f"--{flag}-urls=http://127.0.0.1:0"
+                     for flag in ("listen-client", "listen-peer", "advertise-client")]
             done = subprocess.run(["etcd", f"--data-dir={server.data_dir}", *local], capture_output=True,
                                   text=True, timeout=60, check=False)
             expect(done.returncode != 0 and "member" in done.stderr.splitlines()[-1], done.stderr)

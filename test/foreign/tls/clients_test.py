@@ -53,7 +53,8 @@ def each_node(story):
 @test
 def etcdctl_and_so_the_go_client(story):
     for address, ca, cert, key in each_node(story):
-        got = run("etcdctl", "--endpoints", f"https://{address}", "--cacert", ca, "--cert", cert, "--key", key, "get", "k")
+        got = run("etcdctl", "--endpoints", f"https://{address}", "--cacert", ca,
+                  "--cert", cert, "--key", key, "get", "k")
         expect(got == "k\nvalue\n", got)
 
 

@@ -90,7 +90,8 @@ def five_machines_with_only_the_key_and_a_dns_name_form_and_heal(story):
     wait_until(lambda: voters() == ["m1", "m2", "m3", "m4", "m6"], 120, "the replacement")
     expect(story.cli("cert", "root", "-dir", story.directory, PHALANX_CLUSTER_KEY=OLD).status == 0)
     files = [story.directory / name for name in ("ca.pem", "root.pem", "root.key")]
-    got = story.cli("get", "k", "-addr", spare.address, "-tls-ca", files[0], "-tls-cert", files[1], "-tls-key", files[2])
+    got = story.cli("get", "k", "-addr", spare.address, "-tls-ca", files[0],
+                    "-tls-cert", files[1], "-tls-key", files[2])
     expect(got.out == "v", "by an address that no setting names:", got)
 
 
