@@ -14,6 +14,7 @@
 #define WINDOW_BYTES_MIN (64 * KIB)
 #define WINDOW_BYTES_MAX (512 * KIB)
 #define WINDOW_PART 2048
+// NOLINTNEXTLINE(misc-redundant-expression): the two limits are independent
 _Static_assert(ADMISSION_SMALL_BYTES_MAX <= WINDOW_BYTES_MIN, "a small message needs no question");
 
 /* Calls that one connection may have open at a time; its client holds back the rest, and reports no
