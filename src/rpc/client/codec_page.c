@@ -8,8 +8,10 @@
 bool rpc__page_response_decode(struct bytes body, struct bytes *ret_response) {
     upb_Arena *arena = upb_Arena_New();
     const phalanx_v1_GetPageResponse *message = RPC__PARSE(phalanx_v1_GetPageResponse, body, arena);
-    if (message != NULL)
-        *ret_response = rpc__bytes_of(phalanx_v1_GetPageResponse_http_response(message));
+    if (message != NULL) {
+        upb_StringView view = phalanx_v1_GetPageResponse_http_response(message);
+        *ret_response = rpc__bytes_in_body(body, view.data, view.size);
+    }
     upb_Arena_Free(arena);
     return message != NULL;
 }

@@ -12,7 +12,8 @@
 #include <stdbool.h>
 #include <string.h>
 
-/* Parse a message of `type`, whose strings then lie in `body`; NULL when it is none. */
+/* Parse a message of `type`; NULL when it is none. Its strings lie in `body`, but those of a
+ * message of up to 16 bytes in the arena. */
 #define RPC__PARSE(type, body, arena) \
     type##_parse_ex((body).len == 0 ? "" : (const char *)(body).data, (body).len, NULL, \
                     kUpb_DecodeOption_AliasString, (arena))

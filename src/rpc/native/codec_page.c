@@ -8,8 +8,10 @@
 bool rpc__page_request_decode(struct bytes body, struct bytes *ret_request) {
     upb_Arena *arena = upb_Arena_New();
     const phalanx_v1_GetPageRequest *message = RPC__PARSE(phalanx_v1_GetPageRequest, body, arena);
-    if (message != NULL)
-        *ret_request = rpc__bytes_of(phalanx_v1_GetPageRequest_http_request(message));
+    if (message != NULL) {
+        upb_StringView view = phalanx_v1_GetPageRequest_http_request(message);
+        *ret_request = rpc__bytes_in_body(body, view.data, view.size);
+    }
     upb_Arena_Free(arena);
     return message != NULL;
 }
