@@ -89,8 +89,6 @@ def warns_of_near_misses_and_of_settings_without_effect(story):
     for name, value in {"BACKUP_KEY": HEX_KEY, "BACKUP_RETENTION": "1d", "TLS_MIN_VERSION": "1.3",
                         "TLS_CLIENT_AUTH": "off"}.items():
         expect(f"warning: {name} has no effect without" in check_config(story, **{name: value})[1], name)
-    expect("does not protect" in check_config(story, CLUSTER_KEY=HEX_KEY, LISTEN_CLIENT="http://127.0.0.1:2379",
-                                              LISTEN_PEER="https://127.0.0.1:2380")[1])
     usual = dict.fromkeys(("PATH", "HOME", "PHALANX_ADDR", "PHALANX_PORT", "BACKUP_SERVICE_HOST", "CLUSTER_NAME",
                            "SSL_CERT_FILE", "NODE_NAME", "NODE_IP", "FLY_REGION"), "x")
     said = check_config(story, CLUSTER_KEY=HEX_KEY, PHALANX_CLUSTER_KEY=HEX_KEY, **usual)[1]

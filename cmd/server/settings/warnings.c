@@ -171,18 +171,6 @@ struct dependency {
 
 #define IDS(...) ((const enum setting_id[]){__VA_ARGS__, SETTING_COUNT})
 
-static void warn_of_plaintext(const struct settings *s, FILE *out) {
-    if (!settings_has_cluster_key(s) || settings_lists_none(s))
-        return;
-    for (size_t i = 0; i < s->listener_count; i++)
-        if (s->listeners[i].has_plaintext &&
-            (s->listeners[i].services & (SETTINGS_SERVES_GRPC | SETTINGS_SERVES_HTTP)))
-            (void)fprintf(
-                out,
-                WARNING "CLUSTER_KEY does not protect http://%s: it serves clients in plaintext\n",
-                s->listeners[i].address);
-}
-
 void settings__warn_of_unused(const struct settings_source *source, const struct settings *s,
                               FILE *out) {
     bool has_any_tls = settings_has_tls(s) || s->peer_tls_certificate[0] != '\0';
@@ -212,5 +200,4 @@ void settings__warn_of_unused(const struct settings_source *source, const struct
                 (void)fprintf(out, WARNING "%s has no effect without %s\n",
                               settings__table[*id].name, dependency->needed);
     }
-    warn_of_plaintext(s, out);
 }
