@@ -8,7 +8,7 @@
 #include <netdb.h>
 #include <unistd.h>
 
-/* ---- This node's names ------------------------------------------------------------------------ */
+/* ---- This node's names ----------------------------------------------------------------------- */
 
 /* A host that does not fit is left out. */
 static void put_host(struct text_writer *w, const char *prefix, const char *host) {
@@ -76,7 +76,7 @@ static void find_hosts(const struct settings *settings, char ret_hosts[PKI_HOSTS
     ret_hosts[w.len] = '\0';
 }
 
-/* ---- From settings to credentials -------------------------------------------------------------- */
+/* ---- From settings to credentials ------------------------------------------------------------ */
 
 /* Whether a TLS listener with these credentials serves peers. */
 static bool serves_peers(const struct settings *settings, enum credentials_use use) {

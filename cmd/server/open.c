@@ -269,8 +269,8 @@ static size_t table_bytes(const struct settings *settings) {
 }
 
 /* Budget for entries that are not yet applied; while they are written to the log, they are in
- * memory twice too. It is larger than the budget for unanswered requests (admission/shares.h), so that clients
- * wait before entries are refused. */
+ * memory twice too. It is larger than the budget for unanswered requests (admission/shares.h), so
+ * that clients wait before entries are refused. */
 static size_t unapplied_bytes(const struct settings *settings) {
     size_t part = admission_parts((size_t)settings->memory_bytes, ADMISSION_UNAPPLIED_PARTS);
     if (part < UNAPPLIED_BYTES_MIN)

@@ -78,7 +78,8 @@ bool admission_gate_has_waiting(const struct admission_gate *gate);
  * until it does. */
 struct admission_ticket *admission_gate_next(struct admission_gate *gate);
 
-/* The message is here. This corrects the prediction, and what the ticket holds if it is admitted. */
+/* The message is here. This corrects the prediction, and what the ticket holds if it is
+ * admitted. */
 void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket *ticket,
                            size_t bytes);
 /* The message of an admitted ticket is late: it and its client's next one count as bulk. */

@@ -31,8 +31,8 @@ void auth_free(struct auth *auth);
  * logs in. */
 void auth_configure(struct auth *auth, uint64_t token_s, unsigned bcrypt_cost);
 
-/* Take JSON Web Tokens that this key has signed: a PEM file or text, or a certificate; if it is a private one, logins get
- * such tokens, too. Before anybody logs in.
+/* Take JSON Web Tokens that this key has signed: a PEM file or text, or a certificate. If it is a
+ * private key, logins get such tokens, too. Before anybody logs in.
  *
  * STATUS_INVALID  the file has no such key: `ret_problem` says why, as a static text. */
 MUST_USE enum status auth_use_jwt(struct auth *auth, const char *path, const char **ret_problem);

@@ -75,7 +75,8 @@ static void sweep(const char *folder) {
     (void)closedir(entries);
 }
 
-/* Without its mount, the path leads to a local disk, where an archive would be lost with the node. */
+/* Without its mount, the path leads to a local disk, where an archive would be lost with the
+ * node. */
 static enum status check_mount(struct directory *d, const char *folder) {
     char memory[PATH_MAX];
     char *path = memory;

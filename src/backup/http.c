@@ -12,7 +12,8 @@
 #define POLL_MS 50
 
 /* The second request starts after this time without progress, plus the store's usual time, plus
- * what a slow link may need for the bytes in the socket. A segment waits a second before, and is due in two. */
+ * what a slow link may need for the bytes in the socket. A segment waits a second before, and is
+ * due in two. */
 #define HEDGE_MS 400
 #define HEDGE_BYTES_PER_MS 4096
 #define HEDGE_AGAIN_MS 10000

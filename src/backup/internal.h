@@ -71,7 +71,7 @@ struct backup_span backup__span_from(const struct backup_archive *a,
 uint64_t backup__base_bytes(const struct backup_archive *a, const struct backup_object *base);
 uint64_t backup__bytes_after(const struct backup_archive *a, const struct backup_object *base);
 
-/* ---- Manifests and heartbeats (manifest.c) ---------------------------------------------------------------- */
+/* ---- Manifests and heartbeats (manifest.c) --------------------------------------------------- */
 
 struct backup_manifest {
     uint64_t logged_ms; /* the base was taken by this logged time; UINT64_MAX: not known */

@@ -276,7 +276,8 @@ enum status backup__read_credentials(const char *region, struct backup_credentia
                    : FAILURE(failure, STATUS_INVALID,
                              "no S3 credentials: AWS_ACCESS_KEY_ID needs AWS_SECRET_ACCESS_KEY");
     }
-    /* Unlike in AWS's SDKs the file comes first: version 2.2 used it also where EKS adds a token. */
+    /* Unlike in AWS's SDKs the file comes first: version 2.2 used it also where EKS adds a
+     * token. */
     read_profile(ret_credentials);
     if (*ret_credentials->key_id && *ret_credentials->secret)
         return STATUS_OK;

@@ -1,7 +1,7 @@
 /* Large responses on their way to clients, as they wait for memory in the ledger. Pure.
  *
- * A response stays with the gRPC server until its claim is granted; clients take turns. While memory
- * is short, clients that hold some and do not read lose it: who causes the shortage pays for it.
+ * A response stays with the gRPC server until its claim is granted; clients take turns. While
+ * memory is short, clients that hold some and do not read lose it: who causes the shortage pays.
  * Lists have a class of their own, so that they delay no watch event. */
 #ifndef PHALANX_GATEWAY_BUDGET_H
 #define PHALANX_GATEWAY_BUDGET_H

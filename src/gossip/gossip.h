@@ -322,7 +322,8 @@ MUST_USE enum status gossip_open(const struct gossip_keys *keys, struct bytes pa
 const char *gossip_open_problem(const struct gossip_keys *keys, struct bytes packet);
 
 /* A tag that proves knowledge of a key outside of gossip too: keyed BLAKE2b, made with the first
- * key and checked with all. Without keys the tag is all zeros. Then, and with `none`, any tag fits. */
+ * key and checked with all. Without keys the tag is all zeros. Then, and with `none`, any tag
+ * fits. */
 #define GOSSIP_TAG_BYTES ((size_t)32)
 void gossip_tag(const struct gossip_keys *keys, struct bytes message,
                 uint8_t ret_tag[static GOSSIP_TAG_BYTES]);

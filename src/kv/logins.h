@@ -1,5 +1,5 @@
-/* What users may do. The machine merges the permissions of a user's roles once, and keeps the result
- * until a user or role changes. Users with the same roles share it. */
+/* What users may do. The machine merges the permissions of a user's roles once, and keeps the
+ * result until a user or role changes. Users with the same roles share it. */
 #ifndef PHALANX_KV_LOGINS_H
 #define PHALANX_KV_LOGINS_H
 

@@ -334,7 +334,8 @@ uint64_t lifecycle_deadline_ms(const struct lifecycle *l);
 
 const struct lifecycle_status *lifecycle_status(const struct lifecycle *l);
 
-/* Whether the node has yet to enter its first cluster, so that a deployment need not wait for it. */
+/* Whether the node has yet to enter its first cluster, so that a deployment need not wait for
+ * it. */
 bool lifecycle_is_new(const struct lifecycle *l);
 
 /* What the node waits for, as one line; empty in OPENING, SERVING and STOPPING. */

@@ -15,7 +15,8 @@ struct invitation {
     bool is_to_vote;                 /* once it has caught up */
 };
 
-/* The name of the member that holds the place. A hash and a tilde replace the beginning of a long address, so that the name is unique and matches no host. */
+/* The name of the member that holds the place. A hash and a tilde replace the beginning of a long
+ * address, so that the name is unique and matches no host. */
 void invitation_name(const struct invitation *invitation, char ret_name[static NAME_BYTES_MAX]);
 /* The invitation that has this name. False: it is a node's. */
 MUST_USE bool invitation_read(const char *name, struct invitation *ret_invitation);

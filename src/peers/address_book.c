@@ -194,7 +194,8 @@ void peers__notes_retry(struct peers *peers) {
     }
 }
 
-/* Not for connected peers: snapshots of all volumes, taken seconds apart, must still start together. */
+/* Not for connected peers: snapshots of all volumes, taken seconds apart, must still start
+ * together. */
 void peers__notes_tend(struct peers *peers) {
     for (size_t i = 0; i < peers->peer_count; i++) {
         struct peers_peer *peer = &peers->peers[i];

@@ -4,7 +4,8 @@
 
 #include "os/clock.h"
 
-/* A probed node is gone if it has been silent for an election timeout, or SILENT_MS_MIN: it sends a digest each second. The probe gets PROBE_MS in any case, as this process may have been paused. */
+/* A probed node is gone if it has been silent for an election timeout, or SILENT_MS_MIN: it sends a
+ * digest each second. The probe gets PROBE_MS in any case, as this process may have been paused. */
 #define SILENT_MS_MIN 2000
 #define PROBE_MS 500
 
@@ -15,7 +16,8 @@ static bool is_unanswered(const struct peers_link *link, const struct peers_link
                          (election_ms > SILENT_MS_MIN ? election_ms : SILENT_MS_MIN);
 }
 
-/* A connection that a lost machine had dialled would stay open far longer, and hold up its restart. */
+/* A connection that a lost machine had dialled would stay open far longer, and hold up its
+ * restart. */
 static void end_silent_connections(struct peers_link *link) {
     struct peers_link *earlier;
     while ((earlier = peers__link_open(link->peers, link->handshake.peer)) &&
@@ -25,8 +27,8 @@ static void end_silent_connections(struct peers_link *link) {
     }
 }
 
-/* Followers exchange no Raft messages, and version 2.2 reports no held index. A digest tells as much,
- * since a node applies only what its log holds. */
+/* Followers exchange no Raft messages, and version 2.2 reports no held index. A digest tells as
+ * much, since a node applies only what its log holds. */
 static void follow_digest(const struct peers_link *link) {
     start_history_held(&link->peers->memory, link->peer->id, link->peer->digest.log.applied);
 }

@@ -66,7 +66,8 @@ struct peers_handlers {
      * back or copied. From now on no Raft message is sent or accepted. `is_certain`: more than one
      * member says so, or all of them do. */
     void (*on_rolled_back)(void *context, const char *accuser, bool is_certain);
-    /* A member knows that this data directory is a copy, and the process must end. `is_running`: the original still runs; otherwise it has acknowledged more entries than this log holds. */
+    /* A member knows that this data directory is a copy, and the process must end. `is_running`:
+     * the original still runs; otherwise it has acknowledged more entries than this log holds. */
     void (*on_copy)(void *context, const char *witness, bool is_running);
 };
 

@@ -42,7 +42,8 @@ MUST_USE enum status pki_issue(const struct pki_ca *cas, size_t ca_count,
                                const struct pki_request *request,
                                struct pki_identity *ret_identity);
 
-/* Whether `pem` begins with a certificate whose issuer is a pki_ca of this name. Verifies nothing. */
+/* Whether `pem` begins with a certificate whose issuer is a pki_ca of this name. Verifies
+ * nothing. */
 bool pki_names_issuer(const char *pem, const char *ca_name);
 
 /* ---- CLUSTER_KEY (cluster_key.c) ------------------------------------------------------------- */

@@ -1,6 +1,7 @@
 #include "raft/catch_up.h"
 
-/* A short round may have been a burst that the network buffered, so its pace is extrapolated by this factor at most. */
+/* A short round may have been a burst that the network buffered, so its pace is extrapolated by
+ * this factor at most. */
 #define PACE_FACTOR_MAX 8
 
 static uint64_t larger(uint64_t a, uint64_t b) {

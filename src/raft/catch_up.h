@@ -1,12 +1,13 @@
-/* Whether a peer has caught up: the one measure for promotion, leadership transfer, the autopilot and
- * leader placement. A peer has caught up if commits would wait for it no longer than an election
- * timeout.
+/* Whether a peer has caught up: the one measure for promotion, leadership transfer, the autopilot
+ * and leader placement. A peer has caught up if commits would wait for it no longer than an
+ * election timeout.
  *
  * "The replication of entries to the new server is split into rounds. Each round replicates all the
  * log entries present in the leader's log at the start of the round." (thesis 4.2.1) The first
- * round covers a log or a snapshot of unknown size, so it must be complete. After it, neither the last
- * round nor the current one may take longer than the timeout. Time alone would miss a burst that
- * was only just appended, so the bytes that the peer lacks must also fit the pace that it has shown. */
+ * round covers a log or a snapshot of unknown size, so it must be complete. After it, neither the
+ * last round nor the current one may take longer than the timeout. Time alone would miss a burst
+ * that was only just appended, so the bytes that the peer lacks must also fit the pace that it has
+ * shown. */
 #ifndef PHALANX_RAFT_CATCH_UP_H
 #define PHALANX_RAFT_CATCH_UP_H
 

@@ -85,7 +85,8 @@ bool raft__others_are_fitter(const struct raft *r) {
     return raft__quorum_tally(&r->configuration, fitter_vote, r) == RAFT_TALLY_WON;
 }
 
-/* Fit before unfit, then caught up before behind, then fast before slow, then the one with the longest log. */
+/* Fit before unfit, then caught up before behind, then fast before slow, then the one with the
+ * longest log. */
 static bool is_better(const struct raft *r, const struct raft_progress *peer,
                       const struct raft_progress *best) {
     uint64_t slow_ms = r->election_timeout_ms / SLOW_SHARE;

@@ -228,8 +228,7 @@ struct raft_config {
     size_t run_count;
     raft_index last_index;    /* cut_index when the log is empty */
     raft_index applied_index; /* of the state; cut_index .. last_index */
-    raft_index
-        commit_index; /* as the log has recorded it: at most last_index, and maybe below applied_index */
+    raft_index commit_index;  /* as the log has recorded it; may be below applied_index */
     /* The newest configuration at or below last_index, and the one before it. */
     struct raft_configuration configuration;
     struct raft_configuration configuration_before;

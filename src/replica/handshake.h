@@ -26,18 +26,19 @@
  *
  * Copies. A copy of a running node's disk has the newest pair in its history, so it looks like a
  * restart. A peer objects to a new start in two cases. The start before it responds to a ping that
- * was sent after the new one's hello, so both run at once. Or the new start began with a shorter log
- * than the committed entries that an earlier one reported to hold (raft_message.held_index). Neither
- * can happen to a node that restarts on its own disk, at whatever address. While a connection to the
- * earlier start is open, the new one waits until that connection responds or breaks.
+ * was sent after the new one's hello, so both run at once. Or the new start began with a shorter
+ * log than the committed entries that an earlier one reported to hold (raft_message.held_index).
+ * Neither can happen to a node that restarts on its own disk, at whatever address. While a
+ * connection to the earlier start is open, the new one waits until that connection responds or
+ * breaks.
  *
  * One peer may know what the others do not. So a node that starts first asks for objections, and no
  * peer records its start until it stops asking (start_inquiry.h). A copy thus leaves no trace, and
  * the original is still welcome everywhere. Meanwhile the node withholds the pair that it is asked
  * for, which makes a peer of version 2.2 wait too.
  *
- * Copies of several members may accept each other, and then remember starts that the originals never
- * had. So a node judges a peer's start before it believes that peer. It does not believe an
+ * Copies of several members may accept each other, and then remember starts that the originals
+ * never had. So a node judges a peer's start before it believes that peer. It does not believe an
  * accusation if another start of the same peer has accepted its history.
  *
  *      HELLO --> STORING --> OPEN
@@ -95,8 +96,8 @@
  * voters tolerate.
  *
  * A disk that goes back within one start, to an image taken after p was written, still shows p. It
- * is noticed only by a peer that has an objection and can be reached during the inquiry. Otherwise it
- * passes for a move, and the original is refused if it returns.
+ * is noticed only by a peer that has an objection and can be reached during the inquiry. Otherwise
+ * it passes for a move, and the original is refused if it returns.
  *
  * What may be forgotten. Members are remembered for as long as they are members. Of the others,
  * those not heard of for the longest time make room (address_book.c). A node that is no member has
@@ -203,7 +204,8 @@ struct handshake {
 };
 
 /* A connection is up. `peer` is the identity that was dialled; 0: any. `challenge` is random, for
- * this connection alone, and not 0. Borrows `self` and `memory` until handshake_close(); until then `handshake` must not move. */
+ * this connection alone, and not 0. Borrows `self` and `memory` until handshake_close(); until then
+ * `handshake` must not move. */
 void handshake_open(struct handshake *handshake, const struct handshake_self *self,
                     struct start_history *memory, raft_id peer, uint64_t challenge);
 void handshake_close(struct handshake *handshake);
@@ -230,7 +232,8 @@ bool handshake_take_hello(struct handshake *handshake, struct handshake_hello *r
 bool handshake_take_note(struct handshake *handshake, raft_id *ret_id,
                          struct handshake_pair *ret_pair);
 
-/* Whether a Raft message may pass, in or out. Refused incoming messages are counted. Of the others, `memory` keeps the held index. */
+/* Whether a Raft message may pass, in or out. Refused incoming messages are counted. Of the others,
+ * `memory` keeps the held index. */
 bool handshake_lets_in(struct handshake *handshake, const struct raft_message *message);
 bool handshake_lets_out(const struct handshake *handshake, raft_id to);
 

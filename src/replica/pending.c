@@ -2,8 +2,9 @@
 
 #include <stdlib.h>
 
-/* Beyond `bytes_max`, there is this much space for small entries, and as much again for the leader's
- * own commands. So bulk writes delay neither a lock nor the renewal or expiry of a lease. */
+/* Beyond `bytes_max`, there is this much space for small entries, and as much again for the
+ * leader's own commands. So bulk writes delay neither a lock nor the renewal or expiry of a
+ * lease. */
 #define HEADROOM_BYTES (512 * KIB)
 #define SMALL_BYTES_MAX (4 * KIB)
 #define OWN_ENTRIES ((size_t)1024)

@@ -250,7 +250,8 @@ struct replica_log_ports {
     void (*submit)(void *context, struct replica_batch *batch);
     /* Delete entries; comes back as REPLICA_CUT_DONE. */
     void (*cut)(void *context, struct replica_cut *cut);
-    /* Record a commit index, for the next start (store_log_commit). Nothing comes back. NULL: not recorded. */
+    /* Record a commit index, for the next start (store_log_commit). Nothing comes back. NULL: not
+     * recorded. */
     void (*commit)(void *context, raft_index index);
     /* Visit durable entries first..last (store_log_read). */
     enum status (*read)(void *context, raft_index first, raft_index last, kv_entry_visit *visit,

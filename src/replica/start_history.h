@@ -97,9 +97,9 @@ enum handshake_verdict {
 };
 
 /* Peer `id` has proven its identity and refuses this node with HANDSHAKE_ROLLED_BACK_SELF. A node
- * that knows no members yet believes any peer. An accusation holds until another start of that peer accepts this node. A single
- * damaged member cannot make a node give up its data; and a node that a member refuses could not
- * form a quorum with it anyway. */
+ * that knows no members yet believes any peer. An accusation holds until another start of that peer
+ * accepts this node. A single damaged member cannot make a node give up its data; and a node that a
+ * member refuses could not form a quorum with it anyway. */
 enum handshake_verdict start_history_accuse(struct start_history *memory,
                                             const struct raft_configuration *configuration,
                                             raft_id self, raft_id id);

@@ -1,5 +1,5 @@
-/* The inquiry of a node that starts: it asks the members whether they object to its start, before it
- * lets any peer record that start (handshake.h). Pure.
+/* The inquiry of a node that starts: it asks the members whether they object to its start, before
+ * it lets any peer record that start (handshake.h). Pure.
  *
  * The inquiry ends when all other members have cleared the node. Some may be down, so it also ends
  * 1/HANDSHAKE_SHARE of an election timeout after the first peer did. It does not end while a

@@ -1,6 +1,6 @@
-/* The leader proposes writes that may be large only as fast as they are applied. Entries are applied
- * in order, so whatever is in the log delays every later write and the expiry of every lease. Here
- * such writes delay only each other.
+/* The leader proposes writes that may be large only as fast as they are applied. Entries are
+ * applied in order, so whatever is in the log delays every later write and the expiry of every
+ * lease. Here such writes delay only each other.
  *
  *     unmeasured --estimate--> small: proposed while the log holds less than BACKLOG_WORK_MAX
  *                          \-> large_writes: proposed once the one before it is applied */

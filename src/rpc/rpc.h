@@ -38,8 +38,8 @@ void rpc_connections_read(struct node_connections *ret_connections);
 
 struct ssl_ctx_st; /* OpenSSL's SSL_CTX */
 
-/* Certificates, and whom a connection accepts. A text is unset if it is NULL or empty. Each path may
- * also be the PEM text itself (pki/pem.h). */
+/* Certificates, and whom a connection accepts. A text is unset if it is NULL or empty. Each path
+ * may also be the PEM text itself (pki/pem.h). */
 struct rpc_tls {
     /* The certificate with any intermediate ones, and its key. A client may have neither. */
     const char *certificate_path;

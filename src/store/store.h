@@ -173,9 +173,10 @@ MUST_USE enum status store_log_write(struct store_log *log,
                                      const struct kv_log_batch *const *batches, size_t batch_count);
 
 /* Record that the entries up to `index` are committed. The log must hold them durably. The index
- * becomes durable with the next store_log_write(), at no extra sync. store_log_commit_publish() writes
- * it at once, without a sync, if no write has carried it: so it survives a crash of the process, and
- * perhaps not one of the machine. Neither fails, as a lower index is always correct. */
+ * becomes durable with the next store_log_write(), at no extra sync. store_log_commit_publish()
+ * writes it at once, without a sync, if no write has carried it: so it survives a crash of the
+ * process, and perhaps not one of the machine. Neither fails, as a lower index is always
+ * correct. */
 void store_log_commit(struct store_log *log, raft_index index);
 void store_log_commit_publish(struct store_log *log);
 

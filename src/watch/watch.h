@@ -109,7 +109,7 @@ struct watch_ports {
      * was not taken, and nothing more is sent before watch_stream_unblock(). */
     enum status (*send)(void *context, void *user, const struct watch_answer *answer);
     /* Right after the last part of a revision: send the whole revision again, for the watcher `id`
-     * of the same stream. False: the port does not have it, and nothing has changed. May be NULL. */
+     * of the same stream. False: the port lacks it, and nothing has changed. May be NULL. */
     bool (*repeat)(void *context, void *user, int64_t id);
     /* All answers with events of one read were sent. May be NULL. */
     void (*delivered)(void *context);

@@ -3,9 +3,9 @@
  * TIME_LIMIT_RETRIES.
  *
  * Under test are src/lifecycle and src/bootstrap unchanged, behind a caller such as the server's: a
- * store that answers late and may lose what it had not answered for, a network, connections reported
- * by something like gossip, a backup archive, and as much of Raft as matters here: that a cluster
- * commits once a majority of its members has started and can talk. */
+ * store that answers late and may lose what it had not answered for, a network, connections
+ * reported by something like gossip, a backup archive, and as much of Raft as matters here: that a
+ * cluster commits once a majority of its members has started and can talk. */
 #ifndef PHALANX_BOOTSTRAP_WORLD_H
 #define PHALANX_BOOTSTRAP_WORLD_H
 

@@ -1,8 +1,9 @@
 /* Copies of running nodes, started beside the cluster: volumes that were cloned for a rehearsal.
  *
- * A copy runs the real handshake and inquiry, with the nodes and with the other copies, and no replica.
- * It may be taken for a move only by a node that has no evidence against it, and ends there, because
- * two live holders of one identity are more than Raft tolerates. No healthy node may be expelled. */
+ * A copy runs the real handshake and inquiry, with the nodes and with the other copies, and no
+ * replica. It may be taken for a move only by a node that has no evidence against it, and ends
+ * there, because two live holders of one identity are more than Raft tolerates. No healthy node may
+ * be expelled. */
 #ifndef PHALANX_SIM_COPIES_H
 #define PHALANX_SIM_COPIES_H
 

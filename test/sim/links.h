@@ -1,7 +1,7 @@
-/* The connections between parties, which are nodes and their copies, one for each two, and the handshakes at their ends
- * (replica/handshake.h). Hellos keep their order and are not lost: they wait while a link is cut or
- * a process is frozen. What follows a handshake goes over the network as it is, late, twice or
- * never. */
+/* The connections between parties, which are nodes and their copies, one for each two, and the
+ * handshakes at their ends (replica/handshake.h). Hellos keep their order and are not lost: they
+ * wait while a link is cut or a process is frozen. What follows a handshake goes over the network
+ * as it is, late, twice or never. */
 #ifndef PHALANX_SIM_LINKS_H
 #define PHALANX_SIM_LINKS_H
 

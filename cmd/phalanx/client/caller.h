@@ -13,7 +13,8 @@ struct cli_caller;
 /* NULL: an address is invalid, or TLS cannot be used; a line on stderr
  * says why. */
 struct cli_caller *cli_caller_new(const struct cli_flags *flags);
-/* Another one for another thread. It borrows the TLS credentials of `first`, unless it is for -source. */
+/* Another one for another thread. It borrows the TLS credentials of `first`, unless it is for
+ * -source. */
 struct cli_caller *cli_caller_new_beside(const struct cli_caller *first,
                                          const struct cli_flags *flags);
 void cli_caller_free(struct cli_caller *caller);

@@ -39,7 +39,7 @@ uint8_t *rpc_json_read(const struct rpc_json *json, const struct rpc_json_method
 char *rpc_json_write(const struct rpc_json *json, const struct rpc_json_method *method,
                      struct bytes message, const char *before, const char *after, size_t *ret_len);
 
-/* The same text in pieces, for a large response. `message` is borrowed until the printer is freed. */
+/* The same text in pieces, for a large response. The printer borrows `message` for life. */
 struct rpc_json_printer;
 struct rpc_json_sink {
     void *context;

@@ -1,4 +1,4 @@
-/* Prints a large response piece by piece, so that neither its parsed form nor its whole text is ever
+/* Prints a large response piece by piece, so that neither its parsed form nor its whole text is
  * in memory. It walks the encoded message, and has rpc_json_write() print runs of one field. */
 #include "rpc/server/codec_json.h"
 

@@ -179,7 +179,8 @@ static void tick(struct rpc__guard *guard) {
 
 /* ---- The ledger ---------------------------------------------------------------------------- */
 
-/* Streams that wait for memory note a shortage at each attempt, so this repeats until they have it. */
+/* Streams that wait for memory note a shortage at each attempt, so this repeats until they have
+ * it. */
 static void report_shortages(struct rpc__guard *guard) {
     struct rpc_server *server = CONTAINER_OF(guard, struct rpc_server, guard);
     uint64_t shortages = admission_shortages(server->admission, ADMISSION_RESPONSES) +

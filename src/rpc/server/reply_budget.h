@@ -40,7 +40,7 @@ MUST_USE enum status rpc__grant_grow(struct rpc__grant *grant, size_t bytes, boo
 MUST_USE bool rpc__grant_force(struct rpc__grant *grant, size_t bytes);
 void rpc__grant_shrink(struct rpc__grant *grant, size_t bytes);
 
-/* Before it is watched: the response may queue in the gateway, which evicts stalled clients itself. */
+/* Before it is watched: the response may queue in the gateway, which evicts stalled clients. */
 void rpc__grant_mark_json(struct rpc__grant *grant);
 
 /* The response is on its way: cancel this call or stream if it stalls. The call is borrowed until

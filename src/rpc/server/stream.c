@@ -256,7 +256,8 @@ static void on_deadline(struct rpc__timer *timer) {
                                        "Deadline Exceeded", NULL);
 }
 
-/* gRPC does not enforce deadlines here (endpoint.c), and a frozen client must not get a lock late. */
+/* gRPC does not enforce deadlines here (endpoint.c), and a frozen client must not get a lock
+ * late. */
 static void set_deadline(struct rpc__stream *stream, gpr_timespec deadline) {
     int32_t left_ms = gpr_time_to_millis(gpr_time_sub(deadline, gpr_now(deadline.clock_type)));
     stream->deadline.run = on_deadline;

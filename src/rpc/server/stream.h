@@ -15,9 +15,9 @@
  * rpc__stream_unref(), in on_over() or later. The stream and its user memory live until the last
  * reference is gone. They may outlive the server.
  *
- * Memory. An open stream counts as ADMISSION_STREAM_BYTES. What waits to be sent is bounded for each
- * stream (`queue_bytes_max`) and for all together. While others wait for that memory, a stream whose
- * client has stopped reading ends with UNAVAILABLE. */
+ * Memory. An open stream counts as ADMISSION_STREAM_BYTES. What waits to be sent is bounded for
+ * each stream (`queue_bytes_max`) and for all together. While others wait for that memory, a stream
+ * whose client has stopped reading ends with UNAVAILABLE. */
 #ifndef PHALANX_RPC_STREAM_H
 #define PHALANX_RPC_STREAM_H
 

@@ -12,8 +12,8 @@
 void rpc__credentials_add_port(struct rpc_credentials *credentials, grpc_server *server,
                                const char *address);
 
-/* For one channel to `host`; the caller's to release. They keep the files as they are now, so the channel has
- * to be replaced before it reconnects if the generation has changed. */
+/* For one channel to `host`; the caller's to release. They keep the files as they are now, so the
+ * channel has to be replaced before it reconnects if the generation has changed. */
 grpc_channel_credentials *rpc__channel_credentials_new(struct rpc_credentials *credentials,
                                                        const char *host);
 uint64_t rpc__credentials_generation(const struct rpc_credentials *credentials);

@@ -11,7 +11,8 @@
 struct ssl_st;
 
 /* gRPC runs TLS over memory, so OpenSSL does not know the socket. The listener therefore announces
- * each connection with its `first` bytes, and the ClientHello's random value identifies it later. */
+ * each connection with its `first` bytes, and the ClientHello's random value identifies it
+ * later. */
 void rpc__tls_announce(int fd, struct bytes first);
 
 /* In the ClientHello callback: reports this handshake unless it completes. */

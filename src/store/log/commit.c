@@ -1,5 +1,6 @@
 /* The commit index. Each frame carries the newest one (segment_format.h), but the last entries are
- * committed after their frame was written. Their index goes to the file `commit`, which is never synced:
+ * committed after their frame was written. Their index goes to the file `commit`, which is never
+ * synced:
  *
  *     u64 identity, u64 index, u64 term of that entry, u32 CRC32C of these
  *
