@@ -18,7 +18,7 @@ void lifecycle__note_empty(struct lifecycle *l) {
         l->storing.kind == BOOTSTRAP_FOUND || (l->first_index == 1 && l->last_index == 1);
     l->archive.due_at_ms = 0;
     if (is_created && l->config.has_backup && !l->standing.is_restored &&
-        !PLANTED(empty_cluster_is_silent))
+        lifecycle__note(l, LIFECYCLE_NOTE_EMPTY).len == 0 && !PLANTED(empty_cluster_is_silent))
         lifecycle__write_note(l, LIFECYCLE_NOTE_EMPTY, bytes_of_text("1"));
 }
 

@@ -100,6 +100,7 @@ void lifecycle__store_cluster(struct lifecycle *l) {
 static void enter(struct lifecycle *l, const struct bootstrap_decision *decision) {
     l->storing = *decision;
     lifecycle__become(l, LIFECYCLE_STORING);
+    lifecycle__note_empty(l); /* first, as no later start can tell that it created the cluster */
     lifecycle__store_cluster(l);
 }
 
