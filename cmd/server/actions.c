@@ -242,7 +242,7 @@ static void log_reason(const struct server *s, const struct lifecycle_status *li
                   state_problem(s));
         break;
     case LIFECYCLE_REASON_RESET_REFUSED:
-        log_error("--reset-bootstrap is refused: this node belongs to a living cluster");
+        log_error("--reset-bootstrap is refused: this node belongs to a running cluster");
         break;
     case LIFECYCLE_REASON_NEVER_STARTED:
         log_warn("the cluster that this node helped to bootstrap never started",
