@@ -134,6 +134,12 @@ MUST_USE bool cli_parse_ttl(const char *text, int64_t *ret_ttl_s);
 /* A lease's number, in hexadecimal digits as etcd's users know it. */
 MUST_USE bool cli_parse_lease(const char *text, int64_t *ret_lease);
 
+/* What counts without any flag: the defaults, and the connection's variables. */
+struct cli_flags cli_flags_defaults(void);
+
+/* Take a flag's text. Returns NULL, or in words what would have been right. */
+const char *cli_flags_set(struct cli_flags *flags, enum cli_flag flag, const char *text);
+
 /* Read the connection's variables again, for the flags that were not given. */
 void cli_flags_read_variables(struct cli_flags *flags);
 

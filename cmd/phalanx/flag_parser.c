@@ -1,0 +1,147 @@
+/* Splits a command line into flags and arguments. flags.c has the flags and their values. */
+#include "phalanx/aliases.h"
+#include "phalanx/commands.h"
+#include "phalanx/flags.h"
+#include "phalanx/suggest.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* CLI_FLAG_COUNT: there is none of that name. */
+static enum cli_flag flag_named(const char *name, size_t len) {
+    const char *alias = cli_alias_flag(name, len);
+    if (alias != NULL) {
+        name = alias;
+        len = strlen(alias);
+    }
+    for (unsigned i = 0; i < CLI_FLAG_COUNT; i++)
+        if (strlen(cli_flag_info(i)->name) == len && memcmp(cli_flag_info(i)->name, name, len) == 0)
+            return (enum cli_flag)i;
+    return CLI_FLAG_COUNT;
+}
+
+struct parser {
+    const char *const *words;
+    size_t count;
+    size_t next;
+    const char **arguments; /* so far */
+    size_t argument_count;
+    bool has_bare_prefix; /* -prefix came without a value */
+    struct cli_flags flags;
+    char *error;
+    size_t error_size;
+};
+
+/* Without the flag's value, which may be a password. */
+static bool fail(struct parser *p, const char *word, const char *what, const char *more) {
+    snprintf(p->error, p->error_size, "%.*s: %s%s", (int)strcspn(word, "=:"), word, what, more);
+    return false;
+}
+
+static bool fail_unknown(struct parser *p, const char *word, const char *name, size_t len) {
+    const char *meant = cli_suggest_flag(name, len);
+    if (meant == NULL)
+        return fail(p, word, "unknown flag", " (after -- everything is an argument)");
+    return fail(p, word, "unknown flag; did you mean -", meant);
+}
+
+/* -prefix has a value, unless a command stands before it that has the prefix as its argument. And
+ * -rev is etcdctl's name for the -from of a watch. */
+static enum cli_flag choose_meaning(const struct parser *p, enum cli_flag flag) {
+    size_t named = 0;
+    const struct cli_command *command = cli_command_find(p->arguments, p->argument_count, &named);
+    uint64_t taken = command != NULL ? command->flags : 0;
+    if (flag == CLI_FLAG_PREFIX && (taken & CLI_FLAG_BIT(CLI_FLAG_IS_PREFIX)))
+        return CLI_FLAG_IS_PREFIX;
+    return flag == CLI_FLAG_REV && (taken & CLI_FLAG_BIT(CLI_FLAG_FROM)) ? CLI_FLAG_FROM : flag;
+}
+
+static const char *name_of(const char *word) {
+    return word + (word[1] == '-' ? 2 : 1);
+}
+
+/* One of our flags is never a value: it follows another one when a shell variable was unset. */
+static bool has_value(const struct parser *p) {
+    if (p->next == p->count)
+        return false;
+    const char *word = p->words[p->next];
+    return word[0] != '-' ||
+           flag_named(name_of(word), strcspn(name_of(word), "=")) == CLI_FLAG_COUNT;
+}
+
+static bool fail_without_value(struct parser *p, enum cli_flag flag) {
+    snprintf(p->error, p->error_size,
+             "-%s: needs a value: %s; write one that looks like a flag as -%s=VALUE",
+             cli_flag_info(flag)->name, cli_flag_info(flag)->argument, cli_flag_info(flag)->name);
+    return false;
+}
+
+/* The word just taken is a flag. */
+static bool parse_flag(struct parser *p, const char *word) {
+    const char *name = name_of(word);
+    size_t len = strcspn(name, "=");
+    enum cli_flag flag = choose_meaning(p, flag_named(name, len));
+    if (flag == CLI_FLAG_COUNT)
+        return fail_unknown(p, word, name, len);
+    const char *text = name[len] == '=' ? name + len + 1 : NULL;
+    if (text == NULL && cli_flag_info(flag)->argument == NULL)
+        text = "true";
+    if (text == NULL && !has_value(p)) {
+        p->has_bare_prefix |= flag == CLI_FLAG_PREFIX;
+        return flag == CLI_FLAG_PREFIX || fail_without_value(p, flag);
+    }
+    if (text == NULL)
+        text = p->words[p->next++];
+    const char *wanted = cli_flags_set(&p->flags, flag, text);
+    if (wanted != NULL)
+        return fail(p, word, "must be ", wanted);
+    p->flags.given |= CLI_FLAG_BIT(flag);
+    return true;
+}
+
+/* etcdctl's `get KEY --prefix` is `scan -prefix KEY` here. */
+static bool take_prefix_as_etcdctl(struct parser *p) {
+    bool is_get = cli_words_matched("get", p->arguments, p->argument_count) > 0;
+    bool is_scan = cli_words_matched("scan", p->arguments, p->argument_count) > 0;
+    if (p->has_bare_prefix) {
+        if (!(is_get || is_scan) || p->argument_count != 2 || p->flags.prefix != NULL)
+            return fail_without_value(p, CLI_FLAG_PREFIX);
+        p->flags.prefix = p->arguments[--p->argument_count];
+        p->flags.given |= CLI_FLAG_BIT(CLI_FLAG_PREFIX);
+    }
+    if (is_get && p->flags.prefix != NULL)
+        p->arguments[0] = "scan";
+    return true;
+}
+
+/* A dash alone is stdin, and -5 is a number. */
+static bool is_flag(const char *word) {
+    return word[0] == '-' && word[1] != '\0' && (word[1] < '0' || word[1] > '9');
+}
+
+bool cli_flags_parse(size_t count, const char *const *words, struct cli_flags *ret_flags,
+                     const char **ret_arguments, size_t *ret_argument_count, char *ret_error,
+                     size_t error_size) {
+    struct parser p = {
+        .words = words,
+        .count = count,
+        .arguments = ret_arguments,
+        .flags = cli_flags_defaults(),
+        .error = ret_error,
+        .error_size = error_size,
+    };
+    bool has_flags = true; /* until -- */
+    while (p.next < count) {
+        const char *word = words[p.next++];
+        if (has_flags && strcmp(word, "--") == 0)
+            has_flags = false;
+        else if (!has_flags || !is_flag(word))
+            ret_arguments[p.argument_count++] = word;
+        else if (!parse_flag(&p, word))
+            p.error_size = 0; /* the first error is kept */
+    }
+    bool is_valid = p.error_size > 0 && take_prefix_as_etcdctl(&p);
+    *ret_flags = p.flags;
+    *ret_argument_count = p.argument_count;
+    return is_valid;
+}
