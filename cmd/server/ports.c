@@ -234,7 +234,7 @@ static void on_rolled_back(void *context, const char *accuser, bool is_certain) 
         log_every(10000, LOG_LEVEL_ERROR,
                   "a member remembers a start that this data directory does not know, and no other "
                   "member has confirmed it yet: this node stays silent and keeps its data. If this "
-                  "persists, start it as a new node with --rejoin",
+                  "persists, see docs/troubleshooting.md",
                   log_text("member", accuser));
         server__tell(context, DEBUG_ERROR, "rolled_back",
                      "%s says that this node runs on an older copy of its disk", accuser);
