@@ -180,7 +180,7 @@ static enum status start_members(struct server *s) {
 /* Count this start, before other nodes see it. A start that fails earlier, such as on a port that
  * is taken, is not counted, however often it is repeated. */
 static enum status count_start(struct server *s) {
-    store_keep_etcd_out(s->directory); /* this start may have converted its data */
+    store_keep_etcd_out(s->directory);
     enum status status = store_log_start(s->log);
     if (status == STATUS_DISK_FULL)
         log_error("no space on the disk to count this start",

@@ -1,6 +1,5 @@
 #include "store/directory.h"
 
-#include "store/etcd_guard.h"
 #include "store/reserve.h"
 
 #include <dirent.h>
@@ -138,10 +137,8 @@ static enum status prepare(struct store_directory *directory) {
     enum status status = store__directory_make(directory->path);
     if (status == STATUS_OK)
         status = lock(directory);
-    if (status != STATUS_OK)
-        return status;
-    store_keep_etcd_out(directory);
-    status = store__directory_sync(directory->path);
+    if (status == STATUS_OK)
+        status = store__directory_sync(directory->path);
     if (status == STATUS_OK)
         status = sync_ancestors(directory->path);
     return status;

@@ -23,8 +23,5 @@ static bool has_folder(const struct store_directory *directory, const char *name
 }
 
 void store_keep_etcd_out(const struct store_directory *directory) {
-    if (!has_folder(directory, "member"))
-        create(directory, "member");
-    else if (has_folder(directory, "log"))
-        create(directory, "proxy");
+    create(directory, has_folder(directory, "member") ? "proxy" : "member");
 }

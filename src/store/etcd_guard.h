@@ -7,8 +7,8 @@
 
 #include "store/store.h"
 
-/* Creates the empty file `member`. Where etcd's directory has that name, and Phalanx has data that
- * replaces it, creates `proxy`. Our data is safe without them, so failures are ignored. */
+/* Creates the empty file `member`. Where etcd's directory has that name, creates `proxy`. Call it
+ * once the directory holds our data, which is safe without them, so failures are ignored. */
 void store_keep_etcd_out(const struct store_directory *directory);
 
 #endif

@@ -115,6 +115,7 @@ def a_node_that_2_1_created_in_the_directory_of_etcd_keeps_serving(story):
     server = story.server().start()
     server.put("key", "newer")
     server.kill()
+    (server.data_dir / "member").unlink()  # which 2.1 did not create
     database = unpack("etcd-3.7", server.data_dir) / "member/snap/db"
     os.utime(database, (0, 0))
     expect(server.start().get("key").value == b"newer" and "is ignored" in server.log())

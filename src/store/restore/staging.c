@@ -1,5 +1,6 @@
 #include "store/restore/staging.h"
 
+#include "store/etcd_guard.h"
 #include "store/restore.h"
 
 #include <errno.h>
@@ -117,6 +118,8 @@ enum status store__staging_commit(struct store_directory *directory, bool is_rep
         status = move_up(directory, STORE_STAGED_STATE);
     if (status == STATUS_OK)
         status = move_up(directory, STORE_STAGED_LOG);
+    if (status == STATUS_OK)
+        store_keep_etcd_out(directory);
     if (status == STATUS_OK && remove_folder(directory, COMPLETE) == STATUS_OK)
         (void)remove_folder(directory, STORE_RESTORE_FOLDER); /* beside a log it has no effect */
     return status;
