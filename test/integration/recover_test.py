@@ -208,6 +208,7 @@ def etcdctl_gets_no_snapshot_that_lacks_the_log(story):
     survivor, other = cluster
     fill(survivor).kill()
     other.kill()
+    (survivor.data_dir / "log/commit").unlink()  # as in a power failure; else it applies its whole log
     survivor.launch().wait_for_log("msg=serving")
     client = survivor.client()
     wait_until(lambda: "phalanx recover" in ask(client, "Maintenance/Snapshot"), 60, "the refusal")
