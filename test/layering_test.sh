@@ -26,7 +26,7 @@ doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.
     src/peers/forwarder.h src/peers/proof.h src/members/members.h
     src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
     src/pki/pki.h src/pki/pem.h src/admission/*.h src/lifecycle/lifecycle.h
-    src/debug/debug.h src/debug/http_server.h src/etcd_data/bolt/bolt.h src/etcd_data/database.h src/etcd_data/wal.h"
+    src/debug/debug.h src/debug/gzip.h src/debug/http_server.h src/etcd_data/bolt/bolt.h src/etcd_data/database.h src/etcd_data/wal.h"
 
 pure='assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h stdlib.h
     string.h bsd/sys/** sys/queue.h'
@@ -80,7 +80,7 @@ own    | src/debug/**         | $common src/series/series.h src/debug/** | debug
 own    | src/etcd_data/bolt/**          | $common src/etcd_data/bolt/**                   | who reads and writes etcd's files knows the ground floor
 own    | src/etcd_data/**     | $common src/kv/kv.h src/kv/load.h src/kv/record.h src/kv/auth.h src/kv/lease.h src/kv/version.h src/etcd_data/** | etcd's records map to those of the data model
 own    | src/recovery/**      | $common src/raft/raft.h src/kv/kv.h src/kv/load.h src/store/restore.h src/store/survivor.h src/etcd_data/*.h src/backup/archive.h src/recovery/** | recovery feeds the offline builder
-own    | src/backup/**        | $common src/gossip/gossip.h src/runtime/state_ref.h src/store/restore.h src/backup/** | backup reads the stores and feeds the offline builder
+own    | src/backup/**        | $common src/runtime/state_ref.h src/store/restore.h src/backup/** | backup reads the stores and feeds the offline builder
 own    | cmd/server/**        | $doors cmd/server/**                  | a program enters rooms by their doors
 own    | cmd/phalanx/**       | $doors cmd/phalanx/**                 | a program enters rooms by their doors
 own    | test/unit/**         | **                                    |
@@ -122,10 +122,10 @@ only   | phalanx_descriptor_set.h | src/rpc/standard/reflection*.c src/rpc/serve
 only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** etcd_storage/** | src/etcd_data/codec*.[ch] src/rpc/client/codec*.c src/rpc/codec/*.c src/rpc/native/codec*.c src/rpc/peer/codec*.c src/rpc/server/codec*.c src/rpc/standard/codec*.c src/rpc/codec/codec_upb.h src/rpc/etcd/codec*.c src/rpc/standard/reflection*.c test/** | generated code stays in the codec
 only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC name leaves the room
 only   | openssl/**           | src/backup/sigv4.c src/pki/*.c src/rpc/transport/tls_*.[ch] src/backup/s3.c src/about/about.c src/gateway/tls.c src/gateway/fields.c src/gateway/websocket.c src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
-only   | json-c/**            | src/backup/credentials.c src/auth/claims.c cmd/phalanx/import/json_items.c | claims and imports are read in one file each
+only   | json-c/**            | src/backup/credentials.c src/auth/claims.c cmd/phalanx/import/json_items.c cmd/phalanx/doctor/*.c | claims, imports and status pages are read in one place each
 only   | yaml.h               | cmd/server/settings/etcd/file.c cmd/server/settings/etcd/stored_members.c | only etcd's settings are YAML or JSON
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
-only   | sodium.h             | src/backup/sigv4.c src/pki/cluster_key.c src/backup/format.c src/backup/s3.c src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/node_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
+only   | sodium.h             | src/backup/sigv4.c src/pki/cluster_key.c src/backup/format.c src/backup/s3.c src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/*_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
 only   | ares.h               | src/gossip/dns.c                      | name servers are asked in one file
 only   | llhttp.h             | src/gateway/http1.c                   | HTTP/1.1 is parsed in one file
 only   | nghttp2/**           | src/gateway/session.h                 | nghttp2 stays in the gateway

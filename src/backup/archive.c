@@ -26,6 +26,7 @@ enum status backup_open(const struct backup_location *location,
                         struct failure *failure) {
     struct backup_archive *a = calloc(1, sizeof *a);
     CHECK(a != NULL);
+    backup__init_format();
     if (observer)
         a->observer = *observer;
     enum status status = backup__read_keys(location, &a->keys, &a->failure);

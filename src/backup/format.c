@@ -7,6 +7,10 @@
 #include <stdio.h>
 #include <zstd.h>
 
+void backup__init_format(void) {
+    CHECK(sodium_init() >= 0);
+}
+
 /* ---- Names --------------------------------------------------------------------------------- */
 
 static const char *const kinds[] = {"base", "part", "log", "pack", "claim", "void", "clock"};
@@ -64,10 +68,10 @@ uint64_t backup__new_id(uint32_t writer) {
 /* Tells a wrong key from corruption. */
 static void identify_key(const uint8_t *key, uint8_t ret_id[KEY_ID_BYTES]) {
     CHECK(crypto_generichash(ret_id, KEY_ID_BYTES, (const uint8_t *)MAGIC, strlen(MAGIC), key,
-                             GOSSIP_KEY_BYTES) == 0);
+                             SHARED_KEY_BYTES) == 0);
 }
 
-uint64_t backup__key_id(const uint8_t key[GOSSIP_KEY_BYTES]) {
+uint64_t backup__key_id(const uint8_t key[SHARED_KEY_BYTES]) {
     uint8_t id[KEY_ID_BYTES];
     identify_key(key, id);
     struct wire_reader r = wire_reader_of(bytes_of(id, sizeof id));
@@ -86,7 +90,7 @@ static size_t compress(struct bytes content, uint8_t *to, size_t capacity) {
     return ZSTD_isError(len) ? 0 : len;
 }
 
-bool backup__seal(const struct gossip_keys *keys, const char *name, struct bytes content,
+bool backup__seal(const struct backup_keys *keys, const char *name, struct bytes content,
                   struct backup_buffer *ret_sealed) {
     uint8_t key_id[KEY_ID_BYTES];
     uint8_t nonce[NONCE_BYTES];
@@ -145,7 +149,7 @@ static const char *parse_envelope(struct bytes sealed, const char *name, struct 
     return r.len > 0 || cipher > 1 ? "is corrupt: its header is invalid" : NULL;
 }
 
-static const char *decrypt(const struct gossip_keys *keys, const struct envelope *e,
+static const char *decrypt(const struct backup_keys *keys, const struct envelope *e,
                            uint8_t *sealed, enum backup_protection *ret_protection) {
     uint8_t *body = sealed + e->head_bytes;
     for (size_t i = 0; i < keys->count; i++) {
@@ -178,7 +182,7 @@ static const char *decompress(struct bytes body, struct backup_buffer *ret_conte
     return NULL;
 }
 
-const char *backup__unseal(const struct gossip_keys *keys, const char *name,
+const char *backup__unseal(const struct backup_keys *keys, const char *name,
                            struct backup_buffer *sealed, struct backup_buffer *ret_content,
                            enum backup_protection *ret_protection) {
     struct envelope e = {0};

@@ -4,7 +4,10 @@
 
 #include "backup/archive.h"
 #include "backup/buffer.h"
-#include "gossip/gossip.h"
+#include "node/shared_key.h"
+
+/* Call it before the other functions, any number of times. */
+void backup__init_format(void);
 
 /* ---- Names --------------------------------------------------------------------------------- */
 
@@ -46,18 +49,26 @@ static inline uint32_t backup__writer_of(const struct backup_object *object) {
 
 /* ---- The envelope -------------------------------------------------------------------------- */
 
+#define BACKUP_KEYS_MAX ((size_t)8)
+
+/* The first encrypts, and all decrypt. Without any, objects are not encrypted. */
+struct backup_keys {
+    size_t count;
+    uint8_t keys[BACKUP_KEYS_MAX][SHARED_KEY_BYTES];
+};
+
 enum backup_protection { BACKUP_PLAINTEXT, BACKUP_FIRST_KEY, BACKUP_OLDER_KEY, BACKUP_UNKNOWN_KEY };
 
 /* Identifies a key without revealing it. */
-uint64_t backup__key_id(const uint8_t key[GOSSIP_KEY_BYTES]);
+uint64_t backup__key_id(const uint8_t key[SHARED_KEY_BYTES]);
 
 /* Compress `content`, and encrypt it with the first key if there is one. False: no memory. */
-MUST_USE bool backup__seal(const struct gossip_keys *keys, const char *name, struct bytes content,
+MUST_USE bool backup__seal(const struct backup_keys *keys, const char *name, struct bytes content,
                            struct backup_buffer *ret_sealed);
 
 /* The inverse; overwrites `sealed`. Returns NULL, or what is wrong with the object.
  * `ret_protection` is also set if that is its key. */
-MUST_USE const char *backup__unseal(const struct gossip_keys *keys, const char *name,
+MUST_USE const char *backup__unseal(const struct backup_keys *keys, const char *name,
                                     struct backup_buffer *sealed, struct backup_buffer *ret_content,
                                     enum backup_protection *ret_protection);
 

@@ -7,7 +7,7 @@
 
 struct backup_archive {
     struct backup_storage *storage;
-    struct gossip_keys keys;
+    struct backup_keys keys;
     struct backup_observer observer;
     struct failure failure;
     bool refuses_plaintext;

@@ -53,21 +53,26 @@ static bool each_line(const char *path, void (*visit)(void *context, char *line)
 
 /* ---- Encryption keys ----------------------------------------------------------------------- */
 
+struct key_list {
+    struct backup_keys keys;
+    bool is_invalid;
+};
+
 static void add_keys(void *context, char *line) {
-    struct text_writer *list = context;
+    struct key_list *list = context;
+    struct backup_keys *keys = &list->keys;
     line[strcspn(line, "#")] = '\0';
-    while (line) {
-        const char *key = strsep(&line, PADDING ",");
-        text_put(list, *key && list->len > 0 ? "," : "");
-        text_put(list, key);
+    while (line && !list->is_invalid) {
+        struct bytes text = bytes_of_text(strsep(&line, PADDING ","));
+        list->is_invalid = text.len > 0 && (keys->count == BACKUP_KEYS_MAX ||
+                                            !shared_key_parse(text, keys->keys[keys->count++]));
     }
 }
 
-enum status backup__read_keys(const struct backup_location *location, struct gossip_keys *ret_keys,
+enum status backup__read_keys(const struct backup_location *location, struct backup_keys *ret_keys,
                               struct failure *failure) {
     char given[BACKUP_VALUE_BYTES_MAX];
-    char text[BACKUP_VALUE_BYTES_MAX] = "";
-    struct text_writer list = text_writer_of(text, sizeof text - 1);
+    struct key_list list = {0};
     bool has_keys = set_value(given, location->keys);
     bool has_file = location->key_file && *location->key_file;
     if (has_keys && has_file)
@@ -75,11 +80,11 @@ enum status backup__read_keys(const struct backup_location *location, struct gos
     add_keys(&list, given);
     if (has_file && !each_line(location->key_file, add_keys, &list))
         return FAILURE(failure, STATUS_INVALID, "cannot read BACKUP_KEY_FILE: %s", strerror(errno));
-    if (list.is_cut || gossip_keys_parse(text, ret_keys) != STATUS_OK ||
-        (ret_keys->count == 0 && (has_keys || has_file)))
+    if (list.is_invalid || (list.keys.count == 0 && (has_keys || has_file)))
         return FAILURE(failure, STATUS_INVALID,
                        "%s must hold 1 to 8 keys of 32 bytes, in hexadecimal or base64",
                        has_file ? "BACKUP_KEY_FILE" : "BACKUP_KEY");
+    *ret_keys = list.keys;
     return STATUS_OK;
 }
 

@@ -2,11 +2,10 @@
 #ifndef PHALANX_BACKUP_SETTINGS_H
 #define PHALANX_BACKUP_SETTINGS_H
 
-#include "backup/archive.h"
-#include "gossip/gossip.h"
+#include "backup/format.h"
 
 MUST_USE enum status backup__read_keys(const struct backup_location *location,
-                                       struct gossip_keys *ret_keys, struct failure *failure);
+                                       struct backup_keys *ret_keys, struct failure *failure);
 
 #define BACKUP_VALUE_BYTES_MAX ((size_t)8192) /* session tokens are long */
 

@@ -302,9 +302,7 @@ struct gossip_keys {
 
 /* Parses keys separated by commas, each of 32 bytes in base64 or hexadecimal; an empty text gives
  * none. STATUS_INVALID: `text` is malformed, nothing was written. STATUS_UNAVAILABLE: the library
- * has no source of random numbers. */
-MUST_USE enum status gossip_keys_parse(const char *text, struct gossip_keys *ret_keys);
-/* Likewise, but `none` may be listed once, beside at least one key. */
+ * has no source of random numbers. `none` may be listed once, beside at least one key. */
 MUST_USE enum status gossip_keys_parse_with_none(const char *text, struct gossip_keys *ret_keys);
 
 /* XChaCha20-Poly1305 with a random nonce. Version and label stay readable and are authenticated.

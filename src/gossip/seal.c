@@ -1,4 +1,5 @@
 #include "gossip/internal.h"
+#include "node/shared_key.h"
 
 #include <sodium.h>
 
@@ -16,19 +17,10 @@ _Static_assert(crypto_aead_xchacha20poly1305_ietf_KEYBYTES == GOSSIP_KEY_BYTES, 
 
 /* ---- Keys ------------------------------------------------------------------------------------ */
 
-static bool parse_key(const char *text, size_t len, uint8_t ret_key[static GOSSIP_KEY_BYTES]) {
-    size_t bytes = 0;
-    bool is_key =
-        len == 2 * GOSSIP_KEY_BYTES
-            ? sodium_hex2bin(ret_key, GOSSIP_KEY_BYTES, text, len, NULL, &bytes, NULL) == 0
-            : sodium_base642bin(ret_key, GOSSIP_KEY_BYTES, text, len, NULL, &bytes, NULL,
-                                sodium_base64_VARIANT_ORIGINAL) == 0;
-    return is_key && bytes == GOSSIP_KEY_BYTES;
-}
-
 static bool add_item(struct gossip_keys *keys, const char *text, size_t len) {
     if (keys->accepts_plaintext || !bytes_equal(bytes_of(text, len), bytes_of_text("none")))
-        return keys->count < GOSSIP_KEYS_MAX && parse_key(text, len, keys->keys[keys->count++]);
+        return keys->count < GOSSIP_KEYS_MAX &&
+               shared_key_parse(bytes_of(text, len), keys->keys[keys->count++]);
     keys->accepts_plaintext = true;
     keys->sends_plaintext = keys->count == 0;
     return true;
@@ -50,16 +42,6 @@ enum status gossip_keys_parse_with_none(const char *text, struct gossip_keys *re
         return STATUS_INVALID;
     *ret_keys = keys;
     return STATUS_OK;
-}
-
-enum status gossip_keys_parse(const char *text, struct gossip_keys *ret_keys) {
-    struct gossip_keys keys;
-    enum status status = gossip_keys_parse_with_none(text, &keys);
-    if (status == STATUS_OK && keys.accepts_plaintext)
-        return STATUS_INVALID;
-    if (status == STATUS_OK)
-        *ret_keys = keys;
-    return status;
 }
 
 /* ---- Packets --------------------------------------------------------------------------------- */

@@ -20,7 +20,7 @@ static void read_segment(struct bytes content) {
 }
 
 static void read_object(struct bytes input) {
-    const struct gossip_keys keys = {.count = input.len % 2};
+    const struct backup_keys keys = {.count = input.len % 2};
     struct backup_buffer sealed = {0};
     struct backup_buffer content = {0};
     enum backup_protection protection;

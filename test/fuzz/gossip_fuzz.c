@@ -60,7 +60,7 @@ static void try_packet(const uint8_t *data, size_t size) {
     uint8_t opened[GOSSIP_PACKET_BYTES_MAX];
     struct gossip_keys keys;
     size_t len;
-    CHECK(gossip_keys_parse(key, &keys) == STATUS_OK);
+    CHECK(gossip_keys_parse_with_none(key, &keys) == STATUS_OK);
     CHECK(gossip_open(&keys, bytes_of(data, size), opened, &len) != STATUS_OK);
 }
 

@@ -72,7 +72,7 @@ static void finds_any_changed_byte_of_an_object(void **state) {
     struct bytes text = bytes_of_text("a secret value");
     enum backup_protection protection;
     (void)state;
-    for (struct gossip_keys keys = {0}; keys.count < 2; keys.count++) {
+    for (struct backup_keys keys = {0}; keys.count < 2; keys.count++) {
         assert_true(backup__seal(&keys, "name", text, &sealed));
         assert_int_equal(memmem(sealed.data, sealed.len, text.data, text.len) == NULL, keys.count);
         assert_null(backup__unseal(&keys, "name", &sealed, &content, &protection));

@@ -17,7 +17,7 @@ static const uint8_t datagram[] = {GOSSIP_VERSION, 2, 'x', 'y', 1, 2, 3, 4, 5, 6
 
 static struct gossip_keys keys_of(const char *text) {
     struct gossip_keys keys;
-    assert_int_equal(gossip_keys_parse(text, &keys), STATUS_OK);
+    assert_int_equal(gossip_keys_parse_with_none(text, &keys), STATUS_OK);
     return keys;
 }
 
@@ -65,7 +65,7 @@ static void refuses_what_is_no_key(void **state) {
     };
     struct gossip_keys keys = {.count = 7};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
-        assert_int_equal(gossip_keys_parse(texts[i], &keys), STATUS_INVALID);
+        assert_int_equal(gossip_keys_parse_with_none(texts[i], &keys), STATUS_INVALID);
     assert_int_equal(keys.count, 7);
 }
 
