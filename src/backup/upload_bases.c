@@ -4,6 +4,7 @@
 #include "os/clock.h"
 #include "os/logger.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,6 +14,11 @@
 #define MERGE_SEGMENTS 600
 #define VERIFIED_BYTES_PER_MS 100 /* on average, at most */
 #define BACKOFF_MS_MAX 300000
+#define SEGMENTS_POLL_MS 20
+
+static bool is_in_charge(const struct backup_shared *seen) {
+    return seen->leads && backup__may_upload(seen);
+}
 
 /* ---- Bases --------------------------------------------------------------------------------- */
 
@@ -52,6 +58,25 @@ static void warn_of_same_disk(const struct backup_spool *spool) {
                  "with it: check that the folder of BACKUP_URL is mounted");
 }
 
+/* A base that reached the store before the entries that it holds would leave a gap before it: for a
+ * moment, or for good if this leader failed then. STATUS_STALE: it is no longer in charge. */
+static enum status await_segments(struct backup_uploader *u, raft_index last) {
+    struct backup_archive *a = u->bases.archive;
+    uint64_t failures_total = backup__look(u).failures_total;
+    for (;; (void)poll(NULL, 0, SEGMENTS_POLL_MS)) {
+        const struct backup_shared now = *backup__lock(u);
+        a->failure = u->segments.problem;
+        backup__unlock(u);
+        if (now.shipped_index >= last)
+            return STATUS_OK;
+        if (!is_in_charge(&now) || a->storage->is_cancelled)
+            return STATUS_STALE;
+        if (now.failures_total > failures_total) /* the next check may find the cause */
+            return STATUS_IO;
+        u->segments.due_at_ms = 0;
+    }
+}
+
 static enum status take_base(struct backup_uploader *u, const struct backup_shared *seen) {
     struct backup_spool spool = {.archive = u->bases.archive,
                                  .base = {.cluster_id = seen->cluster_id,
@@ -65,6 +90,8 @@ static enum status take_base(struct backup_uploader *u, const struct backup_shar
     state_release(u->config.states, state);
     CHECK(pthread_rwlock_unlock(&u->node_lock) == 0);
     if (status == STATUS_OK)
+        status = await_segments(u, spool.base.end.index);
+    if (status == STATUS_OK)
         status = backup__upload_base(&spool);
     if (status == STATUS_OK)
         warn_of_same_disk(&spool);
@@ -72,7 +99,7 @@ static enum status take_base(struct backup_uploader *u, const struct backup_shar
         (void)close(spool.fd); /* its content is no longer needed */
     if (status == STATUS_OK)
         record_base(u, seen, &spool);
-    return status;
+    return status == STATUS_STALE ? STATUS_OK : status;
 }
 
 /* ---- Upkeep -------------------------------------------------------------------------------- */
@@ -125,7 +152,7 @@ static enum status verify(struct backup_uploader *u, const struct backup_shared 
     if (status == STATUS_OK)
         status = backup__read_back(a, seen->base, seen->shipped_index);
     if (backup__is_fault(status)) {
-        backup__start_span(u, true);
+        backup__start_span(u, seen->shipped_index, true);
         failure_print(&a->failure, "%s; a new base follows", a->failure.text);
     }
     struct backup_shared *shared = backup__lock(u);
@@ -154,10 +181,6 @@ static enum status note_clock(struct backup_uploader *u, const struct backup_sha
 }
 
 /* ---- The thread ---------------------------------------------------------------------------- */
-
-static bool is_in_charge(const struct backup_shared *seen) {
-    return seen->leads && backup__may_upload(seen);
-}
 
 static bool has_work(const struct backup_uploader *u, const struct backup_shared *seen) {
     return is_in_charge(seen) && (is_base_due(u, seen) || seen->unmerged_count >= MERGE_SEGMENTS ||

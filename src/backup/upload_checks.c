@@ -268,7 +268,7 @@ static enum status check_as_leader(struct backup_uploader *u, const struct backu
     if (base && !awaits_base)
         continue_span(u, seen, base, is_first);
     else if (!awaits_base)
-        backup__start_span(u, false);
+        backup__start_span(u, UINT64_MAX, false);
     if (base && is_new)
         adopt_base(u, &manifest);
     if (base)

@@ -86,7 +86,7 @@ static enum status upload_segment(struct backup_uploader *u, const struct backup
         log_error("backup has a gap: the log no longer has these entries, so a new base follows",
                   log_u64("first_index", s.object.first),
                   log_u64("last_index", seen->flushed_index));
-        backup__start_span(u, true);
+        backup__start_span(u, UINT64_MAX, true);
         return STATUS_OK;
     }
     if (status != STATUS_OK && status != STATUS_OVERLOAD)

@@ -49,9 +49,9 @@ enum status backup__read_log(struct backup_uploader *u, raft_index first, raft_i
 }
 
 /* Any base from now on holds the flushed entries. */
-void backup__start_span(struct backup_uploader *u, bool is_gap) {
+void backup__start_span(struct backup_uploader *u, raft_index index_max, bool is_gap) {
     struct backup_shared *shared = backup__lock(u);
-    shared->shipped_index = shared->flushed_index;
+    shared->shipped_index = least(shared->flushed_index, index_max);
     shared->from_ms = 0;
     shared->base_requests++;
     shared->gaps_total += is_gap;

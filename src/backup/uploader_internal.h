@@ -140,8 +140,9 @@ bool backup__is_late(const struct backup_uploader *u);
 /* Under the mutex: note a jump since the last call. */
 void backup__watch_wall_clock(struct backup_uploader *u);
 
-/* Ask for a base, and continue the segments from what it will hold. */
-void backup__start_span(struct backup_uploader *u, bool is_gap);
+/* Ask for a base, and continue the segments from what it will hold, or after `index_max` if that is
+ * earlier. */
+void backup__start_span(struct backup_uploader *u, raft_index index_max, bool is_gap);
 
 /* Compare the archive with what this member believes, and admit or bar it. On a leader it leaves a
  * listing of the cluster in the archive of `u->bases`. */

@@ -28,6 +28,28 @@ def pruning_may_stop_after_any_delete(story):
 
 
 @test
+def a_base_reaches_the_store_after_the_segments_that_it_covers(story):
+    bucket = Bucket(story, 1000)
+    server = start(story, Archive(story, **bucket.settings))
+    sh = Shell(server.address)
+    bucket.delay_s = lambda request: 1 if request.command == "PUT" and "/log-" in request.path else 0
+    server.put("key", "delayed")
+    expect(sh.json("backup", "now", "-timeout", "120s")["revision"] == 2)
+    bucket.delay_s = lambda _: 0
+    bucket.refusal = lambda request: request.command == "PUT" and "/log-" in request.path and (403, "AccessDenied")
+    server.put("key", "refused")
+    status, _, err = sh("backup", "now", "-timeout", "120s")
+    expect(status == 1 and b"AccessDenied" in err, status, err)
+    server.kill()
+
+    copy, objects = Archive(story), dict(bucket.objects)  # in the order of their arrival
+    for name, content in objects.items():
+        copy.fill({name: content})
+        if "/base-" in name:
+            expect(len(copy.json("verify")["spans"]) == 1, name)
+
+
+@test
 def a_clock_that_was_set_back_prunes_nothing_early(story):
     archive = Archive(story, BACKUP_KEY=KEY, BACKUP_RETENTION="1h")
     server = put(start(story, archive), "a", "b")
