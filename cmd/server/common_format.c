@@ -45,3 +45,19 @@ void common_format_update(struct common_format *common, const struct node_report
     }
     replica_set_format(replica, format, has_heard_all || format <= common->agreed);
 }
+
+void common_format_settle(const struct common_format *common, const struct peers *peers,
+                          raft_id self, struct replica *replica) {
+    if (replica_all_support(replica, KV_FORMAT_2_0))
+        return;
+    const struct raft_configuration *members = replica_configuration(replica);
+    unsigned format = kv_format_of_version(PHALANX_VERSION);
+    for (size_t i = 0; i < members->count; i++) {
+        raft_id id = members->members[i].id;
+        const char *version = id == self ? PHALANX_VERSION : peers_version(peers, id);
+        if (version[0] != '\0' ? kv_format_of_version(version) < format : common->agreed < format)
+            return;
+    }
+    if (members->count > 0)
+        replica_set_format(replica, format, true);
+}

@@ -7,6 +7,7 @@
 #define PHALANX_SERVER_COMMON_FORMAT_H
 
 #include "node/node_report.h"
+#include "peers/peers.h"
 #include "runtime/callback.h"
 #include "runtime/log_writer.h"
 
@@ -23,5 +24,10 @@ MUST_USE enum status common_format_load(struct common_format *common, struct sto
 /* On the loop, with each new report. */
 void common_format_update(struct common_format *common, const struct node_report *report,
                           struct replica *replica, struct log_writer *writer);
+
+/* Before each run of the replica. Reports come once a second, and the writes before the first would
+ * have no origin. So until a report has settled the format, the peers' handshakes may. */
+void common_format_settle(const struct common_format *common, const struct peers *peers,
+                          raft_id self, struct replica *replica);
 
 #endif

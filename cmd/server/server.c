@@ -214,21 +214,23 @@ static bool is_over(const struct server *s) {
     return s->replica ? replica_is_stopped(s->replica) : s->leave_ms != 0;
 }
 
-/* The time is read first, so that no write is dated later than its response. */
-static void run_with_backup(struct server *s, struct replica_events *events) {
-    struct backup_step step = {.began_at_ms = clock_unix_ms(), .status = &s->status};
+static void run_with_backup(struct server *s, uint64_t at_ms, struct replica_events *events) {
+    struct backup_step step = {.began_at_ms = at_ms, .status = &s->status};
     replica_hold_log(s->replica, s->archived_index);
     replica_ask_for_flush(s->replica, backup_uploader_awaits_flush(s->backup));
-    replica_set_wall_time(s->replica, step.began_at_ms);
     replica_run(s->replica, clock_ms(), events);
     step.meta = replica_meta(s->replica);
     step.leads = replica_leads(s->replica);
     s->archived_index = backup_uploader_step(s->backup, &step);
 }
 
+/* The date is read first, so that no write is dated later than its response. */
 static void run_replica(struct server *s, struct replica_events *events) {
+    uint64_t at_ms = clock_unix_ms();
+    replica_set_wall_time(s->replica, at_ms);
+    common_format_settle(&s->reporter.format, s->peers, s->summary.identity.id, s->replica);
     if (s->backup)
-        run_with_backup(s, events);
+        run_with_backup(s, at_ms, events);
     else
         replica_run(s->replica, clock_ms(), events);
     forwarder_flush(s->forwarder);

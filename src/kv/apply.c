@@ -3,6 +3,7 @@
 #include "kv/auth.h"
 #include "kv/compaction.h"
 #include "kv/lease.h"
+#include "kv/origin.h"
 #include "kv/permission.h"
 #include "kv/session.h"
 #include "kv/setting.h"
@@ -85,6 +86,9 @@ static enum status apply_write(struct kv_machine *m, const struct kv_request *re
     case KV_ALARM_LIST:
     case KV_HASH:
     case KV_AUTH_READ:
+    case KV_INSPECT:
+    case KV_ORIGINS:
+    case KV_REVISION_AT:
     case KV_PERMIT: break;
     }
     return STATUS_CORRUPT;
@@ -176,6 +180,8 @@ static enum status run_step(struct kv_machine *m, struct kv_response *ret_respon
     if (status == STATUS_OK) {
         kv__changes_end(m, &task->changes);
         *ret_response = task->response;
+        if (task->command.request.has_origin)
+            status = kv__origin_apply(m, &task->command.request, &task->before);
     }
     if (status != STATUS_BUSY)
         return status;

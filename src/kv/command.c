@@ -10,6 +10,7 @@
 #define FLAG_SWEEPS_LITTLE 16
 #define FLAG_BUDGET 32
 #define FLAG_WALL_TIME 64
+#define FLAG_ORIGIN 128
 
 #define CALLER_STRICT 1
 #define CALLER_REPLICA 2
@@ -72,6 +73,10 @@ const char *kv_request_check(const struct kv_request *request) {
         return problem;
     if (request->auth.user.len > KEY_BYTES_MAX || request->caller.user.len > KEY_BYTES_MAX)
         return "user: at most 480 bytes";
+    if (request->sender.name.len > KEY_BYTES_MAX)
+        return "certificate name: at most 480 bytes";
+    if (request->change_count > KV_ORIGINS_MAX)
+        return "changes: at most 1000";
     if (request->auth.role.len > KEY_BYTES_MAX)
         return "role: at most 480 bytes";
     if (request->has_request_id && request->client_id == 0)
@@ -138,6 +143,9 @@ static void put_content(struct wire_writer *w, const struct kv_request *request)
     case KV_ALARM_LIST:
     case KV_HASH:
     case KV_AUTH_READ:
+    case KV_INSPECT:
+    case KV_ORIGINS:
+    case KV_REVISION_AT:
     case KV_PERMIT: break;
     }
     CHECK(!"a write");
@@ -154,7 +162,14 @@ static void put_caller(struct wire_writer *w, const struct kv_caller *caller) {
     wire_put_bytes(w, caller->user);
 }
 
+static void put_sender(struct wire_writer *w, const struct kv_sender *sender) {
+    wire_put_bytes(w, bytes_of(sender->address.data, sender->address.len));
+    wire_put_bytes(w, sender->name);
+}
+
 unsigned kv_command_format(const struct kv_request *request) {
+    if (request->has_origin)
+        return KV_FORMAT_2_3;
     if (request->txn.len > REQUEST_BYTES_MAX || request->wall_at_ms > 0)
         return KV_FORMAT_2_2;
     if (request->has_budget || request->operation == KV_LEASE_CHECKPOINT)
@@ -170,7 +185,9 @@ unsigned kv_command_format(const struct kv_request *request) {
 unsigned kv_format_of_version(const char *version) {
     if (strncmp(version, "2.0.", 4) == 0)
         return KV_FORMAT_2_0;
-    return strncmp(version, "2.1.", 4) == 0 ? KV_FORMAT_2_1 : KV_FORMAT_2_2;
+    if (strncmp(version, "2.1.", 4) == 0)
+        return KV_FORMAT_2_1;
+    return strncmp(version, "2.2.", 4) == 0 ? KV_FORMAT_2_2 : KV_FORMAT_2_3;
 }
 
 static void put_command(struct wire_writer *w, const struct kv_request *request,
@@ -183,6 +200,7 @@ static void put_command(struct wire_writer *w, const struct kv_request *request,
                              (has_caller(request) ? FLAG_CALLER : 0) |
                              (request->has_budget ? FLAG_BUDGET : 0) |
                              (request->wall_at_ms > 0 ? FLAG_WALL_TIME : 0) |
+                             (request->has_origin ? FLAG_ORIGIN : 0) |
                              (request->sweeps_little ? FLAG_SWEEPS_LITTLE : 0)));
     wire_put_u64(w, logged_ms);
     if (request->wall_at_ms > 0)
@@ -195,6 +213,8 @@ static void put_command(struct wire_writer *w, const struct kv_request *request,
         wire_put_varint(w, (uint64_t)request->prev_revision);
     if (has_caller(request))
         put_caller(w, &request->caller);
+    if (request->has_origin)
+        put_sender(w, &request->sender);
     put_content(w, request);
 }
 
@@ -232,6 +252,12 @@ static void get_caller(struct wire_reader *r, struct kv_caller *ret_caller) {
     ret_caller->login_revision = (int64_t)wire_get_varint(r);
     ret_caller->user = wire_get_bytes(r);
     r->has_failed |= flags >= 2 * CALLER_REPLICA;
+}
+
+static void get_sender(struct wire_reader *r, struct kv_sender *ret_sender) {
+    bool is_address = ip_of_bytes(wire_get_bytes(r), &ret_sender->address);
+    ret_sender->name = wire_get_bytes(r);
+    r->has_failed |= !is_address;
 }
 
 static void get_auth(struct wire_reader *r, struct kv_auth_request *auth) {
@@ -284,6 +310,9 @@ static void get_content(struct wire_reader *r, struct kv_request *request) {
     case KV_ALARM_LIST:
     case KV_HASH:
     case KV_AUTH_READ:
+    case KV_INSPECT:
+    case KV_ORIGINS:
+    case KV_REVISION_AT:
     case KV_PERMIT: break;
     }
     r->has_failed = true;
@@ -298,12 +327,18 @@ static bool find_operation(uint8_t number, enum kv_operation *ret_operation) {
     return false;
 }
 
+static unsigned last_flag(unsigned format) {
+    if (format >= KV_FORMAT_2_3)
+        return FLAG_ORIGIN;
+    return format >= KV_FORMAT_2_2 ? FLAG_WALL_TIME : FLAG_SWEEPS_LITTLE;
+}
+
 enum status kv__command_decode(struct bytes payload, struct kv_command *ret_command) {
     struct kv_command command = {0};
     struct kv_request *request = &command.request;
     struct wire_reader r = wire_reader_of(payload);
     uint8_t version = wire_get_u8(&r);
-    if (version < KV_FORMAT_2_0 || version > KV_FORMAT_2_2)
+    if (version < KV_FORMAT_2_0 || version > KV_FORMAT_2_3)
         return version < KV_FORMAT_2_0 ? STATUS_CORRUPT : STATUS_UNSUPPORTED;
     bool is_known = find_operation(wire_get_u8(&r), &request->operation);
     uint8_t flags = wire_get_u8(&r);
@@ -323,10 +358,12 @@ enum status kv__command_decode(struct bytes payload, struct kv_command *ret_comm
         request->prev_revision = (int64_t)wire_get_varint(&r);
     if (flags & FLAG_CALLER)
         get_caller(&r, &request->caller);
+    request->has_origin = flags & FLAG_ORIGIN;
+    if (request->has_origin)
+        get_sender(&r, &request->sender);
     if (is_known)
         get_content(&r, request);
-    unsigned last_flag = version >= KV_FORMAT_2_2 ? FLAG_WALL_TIME : FLAG_SWEEPS_LITTLE;
-    bool is_sound = is_known && wire_reader_is_done(&r) && flags < 2 * last_flag &&
+    bool is_sound = is_known && wire_reader_is_done(&r) && flags < 2 * last_flag(version) &&
                     kv_request_check(request) == NULL;
     if (!is_sound)
         return STATUS_CORRUPT;
@@ -343,6 +380,24 @@ bool kv_command_is_freeing(struct bytes payload) {
 uint64_t kv_command_wall_at_ms(struct bytes payload) {
     struct kv_command command;
     return kv__command_decode(payload, &command) == STATUS_OK ? command.request.wall_at_ms : 0;
+}
+
+/* Only the leader names the grant of the lease that it revokes. */
+struct kv_origin kv__request_origin(const struct kv_request *request) {
+    struct kv_origin origin = {
+        .at_ms = request->wall_at_ms,
+        .user = request->caller.user.len > 0 ? request->caller.user : request->sender.name,
+        .address = request->sender.address,
+    };
+    if (request->operation == KV_LEASE_REVOKE)
+        origin.cause = request->lease_index != 0 ? KV_CAUSE_LEASE_EXPIRED : KV_CAUSE_LEASE_REVOKED;
+    return origin;
+}
+
+struct kv_origin kv_command_origin(struct bytes payload) {
+    struct kv_command command;
+    return kv__command_decode(payload, &command) == STATUS_OK ? kv__request_origin(&command.request)
+                                                              : (struct kv_origin){0};
 }
 
 bool kv_command_is_auth_change(struct bytes payload) {

@@ -5,13 +5,14 @@
  *     u8  flags: 1 = has a request id, 2 = has a previous revision,
  *         4 = a transaction without puts, 8 = has a caller,
  *         16 = sweeps little, 32 = a transaction with a budget (format 4),
- *         64 = has a wall time (format 4)
+ *         64 = has a wall time (format 4), 128 = has an origin (format 5)
  *     u64 logged time, ms                little-endian, as all with a size
- *     wall time, ms since 1970           with flag 64; the machine ignores it
+ *     wall time, ms since 1970           with flag 64
  *     u64 client id, sequence            with flag 1
  *     previous revision                  with flag 2
  *     caller                             with flag 8: u8 flags, 1 = strict login, 2 = the replica;
  *                                        auth revision of the login; user
+ *     sender                             with flag 128: IP address, name in the certificate
  *     put              key, value; bytes come after their length
  *     delete           key
  *     transaction      kv/txn_codec.c
@@ -37,5 +38,8 @@ struct kv_command {
 
 /* STATUS_CORRUPT: this is no command. STATUS_UNSUPPORTED: a newer version wrote it. */
 MUST_USE enum status kv__command_decode(struct bytes payload, struct kv_command *ret_command);
+
+/* Borrows from the request. */
+struct kv_origin kv__request_origin(const struct kv_request *request);
 
 #endif

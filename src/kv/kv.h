@@ -9,6 +9,7 @@
 #include "base/bounds.h"
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/ip.h"
 #include "base/status.h"
 #include "node/node_key.h"
 #include "node/read_rules.h"
@@ -222,6 +223,53 @@ struct kv_auth_response {
     uint64_t rights;
 };
 
+/* ---- Origins: when and by whom a revision was written ---------------------------------------- */
+
+/* The client that sends a write. It has no effect on permissions. */
+struct kv_sender {
+    struct ip address;
+    struct bytes name; /* of its certificate, if the caller has no user; at most KEY_BYTES_MAX */
+};
+
+/* Stored, so the numbers never change. */
+enum kv_cause { KV_CAUSE_REQUEST = 0, KV_CAUSE_LEASE_REVOKED = 1, KV_CAUSE_LEASE_EXPIRED = 2 };
+/* "request", "lease-revoked" or "lease-expired". */
+const char *kv_cause_text(enum kv_cause cause);
+
+struct kv_origin {
+    uint64_t at_ms; /* since 1970, by the leader's clock; 0: the origin is unknown */
+    enum kv_cause cause;
+    struct bytes user; /* empty: none */
+    struct ip address;
+};
+
+/* A revision, and a key that it changed. */
+struct kv_key_change {
+    struct bytes key;
+    int64_t revision;
+};
+#define KV_ORIGINS_MAX ((size_t)1000) /* in one request */
+
+/* The order of the values is that of kv.proto, which explains them and the fields below. */
+enum kv_moment_kind {
+    KV_MOMENT_UNKNOWN,
+    KV_MOMENT_FOUND,
+    KV_MOMENT_COMPACTED,
+    KV_MOMENT_AMBIGUOUS,
+};
+
+/* The store's revision at a time. */
+struct kv_moment {
+    enum kv_moment_kind kind;
+    int64_t revision;
+    uint64_t at_ms;
+    int64_t last_revision;
+    bool is_newest;
+    bool is_delete;
+};
+
+/* ---- Operations ------------------------------------------------------------------------------ */
+
 enum kv_operation {
     /* Writes: */
     KV_PUT, /* of one key, as phalanx.v1 knows it; so are DELETE, GET and SCAN */
@@ -243,10 +291,13 @@ enum kv_operation {
     KV_LEASE_RENEW, /* only the leader answers these two, as it alone knows when a lease ends */
     KV_LEASE_READ,
     KV_LEASE_LIST,
-    KV_ALARM_LIST, /* of the kind of `alarm` */
-    KV_HASH,       /* of a range's keys; its revision and span alone count */
-    KV_AUTH_READ,  /* `auth` */
-    KV_PERMIT,     /* nothing but the check of `auth.right` */
+    KV_ALARM_LIST,  /* of the kind of `alarm` */
+    KV_HASH,        /* of a range's keys; its revision and span alone count */
+    KV_AUTH_READ,   /* `auth` */
+    KV_PERMIT,      /* nothing but the check of `auth.right` */
+    KV_INSPECT,     /* `inspection` of the range's span; only on a pin (inspect.h) */
+    KV_ORIGINS,     /* of `changes` */
+    KV_REVISION_AT, /* `wall_at_ms` */
 };
 
 /* All bytes are borrowed from the caller until the request is answered. */
@@ -271,14 +322,20 @@ struct kv_request {
     bool may_be_large;     /* txn: kv_txn_may_be_large(); not part of the command */
     bool has_budget;       /* txn: the limits of budget.h apply; needs KV_FORMAT_2_2 */
     bool sweeps_little;    /* removes no more old versions than it has to; 2.0 does not know this */
-    uint64_t wall_at_ms;   /* when it was proposed, for the backup; needs KV_FORMAT_2_2; 0: unset */
-    int64_t revision;      /* compact */
+    bool has_origin;       /* `wall_at_ms`, user and `sender` are stored; needs KV_FORMAT_2_3 */
+    uint64_t wall_at_ms;   /* of a write: when it was proposed; needs KV_FORMAT_2_2; 0: unset */
+    struct kv_sender sender;
+    const struct kv_key_change *changes;
+    size_t change_count;
+    int64_t revision; /* compact */
     int64_t lease;
     int64_t ttl_s;          /* lease grant */
     raft_index lease_index; /* lease revoke: only the lease of this grant; 0: any */
     bool wants_keys;        /* lease read: the keys that are attached to it */
     struct kv_alarm alarm;
     bool raises_alarm; /* else it lifts it */
+    bool wants_ttl;    /* inspect: the leader responds, as it alone knows when leases expire */
+    const struct kv_inspection *inspection;
     struct kv_auth_request auth;
 };
 
@@ -373,6 +430,10 @@ struct kv_response {
     const struct kv_alarm *alarms; /* alarm, alarm list; borrowed */
     size_t alarm_count;
     struct kv_auth_response auth; /* auth read; borrowed */
+    struct kv_inspected *inspected;
+    const struct kv_origin *origins; /* one for each of the request's changes; borrowed */
+    size_t origin_count;
+    struct kv_moment moment; /* revision at */
 };
 
 /* Check the rules that do not depend on the state, in etcd's order. `ops_max`: the most operations
@@ -456,6 +517,7 @@ int64_t kv_command_revoked_lease(struct bytes payload);
 #define KV_FORMAT_2_0 2U
 #define KV_FORMAT_2_1 3U
 #define KV_FORMAT_2_2 4U
+#define KV_FORMAT_2_3 5U
 
 /* A command is what a log entry carries: versioned, at most ENTRY_BYTES_MAX, with the leader's
  * logged time inside. Ask for the size first, then encode into memory of that size. */
@@ -470,6 +532,8 @@ unsigned kv_format_of_version(const char *version);
 bool kv_command_is_freeing(struct bytes payload);
 /* Its request's `wall_at_ms`. */
 uint64_t kv_command_wall_at_ms(struct bytes payload);
+/* The origin of its revision, borrowed from the payload. An older command may lack any part. */
+struct kv_origin kv_command_origin(struct bytes payload);
 /* Whether it sets a setting of the cluster. */
 bool kv_command_is_setting(struct bytes payload);
 /* Whether it changes users or roles, or switches authentication. */
@@ -639,6 +703,12 @@ MUST_USE enum status kv_machine_leases(struct kv_machine *m, kv_lease_visit *vis
 /* The store's revision at a moment of logged time, to the minute. */
 MUST_USE enum status kv_machine_revision_at(struct kv_machine *m, uint64_t logged_ms,
                                             int64_t *ret_revision);
+
+/* Checks no permission. The origin is unknown if the revision is compacted, or was written before
+ * all members ran 2.3. The user is borrowed until the next call that changes the machine.
+ * STATUS_CORRUPT, STATUS_IO. */
+MUST_USE enum status kv_machine_origin(struct kv_machine *m, int64_t revision,
+                                       struct kv_origin *ret_origin);
 
 /* One change of a key. */
 struct kv_event {

@@ -203,7 +203,12 @@ static enum status check_request(struct check *check, const struct kv_request *r
     case KV_READ_TXN: return check_encoded(check, request->txn);
     case KV_GET: need_key(check, KV_READ, request->key); return STATUS_OK;
     case KV_SCAN: need_span(check, KV_READ, kv__scan_span(request)); return STATUS_OK;
+    case KV_INSPECT:
     case KV_RANGE: need_span(check, KV_READ, request->range.span); return STATUS_OK;
+    case KV_ORIGINS:
+        for (size_t i = 0; i < request->change_count; i++)
+            need_key(check, KV_READ, request->changes[i].key);
+        return STATUS_OK;
     case KV_LEASE_REVOKE:
     case KV_LEASE_RENEW: return check_lease(check, KV_WRITE, request->lease);
     case KV_LEASE_READ:
@@ -212,6 +217,7 @@ static enum status check_request(struct check *check, const struct kv_request *r
     case KV_PERMIT: return check_right(check, &request->auth);
     case KV_LEASE_LIST: return check_all_leases(check);
     case KV_LEASE_GRANT:
+    case KV_REVISION_AT:
     case KV_ALARM_LIST: return STATUS_OK; /* a login is enough */
     case KV_COMPACT:
     case KV_SWEEP:

@@ -13,11 +13,14 @@ static bool may_be_large(const struct kv_request *request) {
     enum kv_operation operation = request->operation;
     return operation == KV_GET || operation == KV_SCAN || operation == KV_RANGE ||
            operation == KV_READ_TXN || operation == KV_HASH || operation == KV_LEASE_LIST ||
+           operation == KV_ORIGINS || operation == KV_REVISION_AT ||
            (operation == KV_LEASE_READ && request->wants_keys);
 }
 
 bool kv_machine_try_read(struct kv_machine *m, const struct kv_request *request, size_t work_max,
                          struct kv_response *ret_response) {
+    if (request->operation == KV_INSPECT)
+        return false;
     m->view.stop_at_work = may_be_large(request) ? m->view.work + work_max : 0;
     if (request->operation == KV_LEASE_RENEW && m->step_work > 0)
         m->pause_at_work = m->view.work + least(m->step_work, work_max);

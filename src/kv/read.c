@@ -2,6 +2,7 @@
 #include "kv/alarm.h"
 #include "kv/auth.h"
 #include "kv/lease.h"
+#include "kv/origin.h"
 #include "kv/permission.h"
 #include "kv/range.h"
 #include "kv/txn.h"
@@ -118,6 +119,11 @@ static void answer(struct kv_machine *m, const struct kv_request *request,
     case KV_HASH: kv__range_hash(m, &request->range, response); return;
     case KV_AUTH_READ: kv__auth_read(m, &request->auth, response); return;
     case KV_PERMIT: return;
+    case KV_INSPECT: response->status = STATUS_UNSUPPORTED; return;
+    case KV_ORIGINS: response->status = kv__origins_read(m, request, response); return;
+    case KV_REVISION_AT:
+        response->status = kv__revision_at(m, request->wall_at_ms, &response->moment);
+        return;
     case KV_PUT:
     case KV_DELETE:
     case KV_TXN:

@@ -24,7 +24,7 @@ enum kv_table {
     KV_TABLE_AUTH = 12,     /* one record: whether authentication is enabled */
     KV_TABLE_ROLE = 13,     /* role */
     KV_TABLE_USER = 14,     /* user */
-    KV_TABLE_SETTING = 15,  /* name of a cluster's setting */
+    KV_TABLE_SETTING = 15,  /* name of a cluster's setting; the origins of revisions (origin.h) */
     KV_TABLE_LAST = KV_TABLE_SETTING,
 };
 

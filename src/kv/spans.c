@@ -82,6 +82,9 @@ bool kv_request_spans(const struct kv_request *request, kv_span_visit *visit, vo
     case KV_ALARM_LIST:
     case KV_HASH:
     case KV_AUTH_READ:
+    case KV_INSPECT:
+    case KV_ORIGINS:
+    case KV_REVISION_AT:
     case KV_PERMIT: return false;
     }
     return false;

@@ -132,8 +132,8 @@ enum status kv__version_get(struct kv_machine *m, struct kv_place place,
 
 /* A version that is gone had a successor at the compacted revision, or was a tombstone. Either way,
  * the key did not exist as that version at any revision that can still be read. */
-enum status kv__version_at(struct kv_machine *m, struct kv_place newest, int64_t revision,
-                           struct kv_version *ret_version) {
+enum status kv__version_until(struct kv_machine *m, struct kv_place newest, int64_t revision,
+                              struct kv_version *ret_version) {
     struct kv_version version;
     enum status status = kv__version_get(m, newest, &version);
     while (status == STATUS_OK && version.place.revision > revision) {
@@ -141,6 +141,15 @@ enum status kv__version_at(struct kv_machine *m, struct kv_place newest, int64_t
         struct kv_place next = is_far ? version.jump : version.previous;
         status = next.revision > 0 ? kv__version_get(m, next, &version) : STATUS_NOT_FOUND;
     }
+    if (status == STATUS_OK)
+        *ret_version = version;
+    return status;
+}
+
+enum status kv__version_at(struct kv_machine *m, struct kv_place newest, int64_t revision,
+                           struct kv_version *ret_version) {
+    struct kv_version version;
+    enum status status = kv__version_until(m, newest, revision, &version);
     if (status == STATUS_OK && version.is_tombstone)
         return STATUS_NOT_FOUND;
     if (status == STATUS_OK)

@@ -52,6 +52,10 @@ MUST_USE enum status kv__version_get(struct kv_machine *m, struct kv_place place
 MUST_USE enum status kv__version_at(struct kv_machine *m, struct kv_place newest, int64_t revision,
                                     struct kv_version *ret_version);
 
+/* The same, but a tombstone is returned too. */
+MUST_USE enum status kv__version_until(struct kv_machine *m, struct kv_place newest,
+                                       int64_t revision, struct kv_version *ret_version);
+
 MUST_USE enum status kv__version_remove(struct kv_machine *m, struct kv_place place);
 
 /* The first version at or after `place`. STATUS_NOT_FOUND: there is none. */

@@ -396,6 +396,10 @@ MUST_USE enum status replica_pin(struct replica *replica, const struct kv_reques
                                  struct kv_pin **ret_pin);
 void replica_unpin(struct replica *replica, struct kv_pin *pin);
 
+/* Replies to a KV_INSPECT that the `reads` port took. A leader adds the remaining TTLs. */
+void replica_reply_inspection(struct replica *replica, struct replica_request *request,
+                              struct kv_response response);
+
 /* The connection to a peer has broken: the next run tells the Raft engine. Call it on the thread
  * that runs the replica. Beyond MEMBERS_MAX between two runs, calls are ignored. */
 void replica_peer_lost(struct replica *replica, raft_id peer);
@@ -428,7 +432,8 @@ void replica_hold_log(struct replica *replica, raft_index index);
 /* Flush in the next run, for a base of the backup. Same thread. */
 void replica_ask_for_flush(struct replica *r, bool is_asked);
 
-/* Date the commands of the next run, for the backup. No decision depends on it. Same thread. */
+/* Date the commands of the next run, for their origins and the backup. No decision depends on it.
+ * Same thread. */
 void replica_set_wall_time(struct replica *replica, uint64_t at_ms);
 
 /* The state after the last entry that is completely applied. Borrowed until the next run. */

@@ -98,6 +98,7 @@ enum status replica__propose(struct replica *r, const struct kv_request *wanted,
     proposed.sweeps_little = sweeps_little(r);
     proposed.has_budget = gets_budget(r, wanted);
     proposed.wall_at_ms = replica_all_support(r, KV_FORMAT_2_2) ? r->wall_at_ms : 0;
+    proposed.has_origin = r->wall_at_ms > 0 && replica_all_support(r, KV_FORMAT_2_3);
     size_t size = kv_command_size(command);
     if (!pending_has_room(&r->pending_log, size, request == NULL))
         return STATUS_OVERLOAD;
@@ -227,7 +228,8 @@ bool replica__ask_for_index(struct replica *r) {
 
 /* Only the leader knows when leases end. */
 static bool is_of_leader(const struct kv_request *request) {
-    return request->operation == KV_LEASE_RENEW || request->operation == KV_LEASE_READ;
+    return request->operation == KV_LEASE_RENEW || request->operation == KV_LEASE_READ ||
+           request->wants_ttl;
 }
 
 /* What is being written can be read once it is applied here, or by the leader's read index:

@@ -1,0 +1,33 @@
+/* The origin of each revision: when, by whom and from where it was written.
+ *
+ * The records lie in KV_TABLE_SETTING, under names that no setting has. Version 2.2 keeps and
+ * ignores them there, so its programs still read snapshots and states. Only commands of
+ * KV_FORMAT_2_3 add or remove them.
+ *
+ *     0xfd                       the block (origin_block.h) with the newest revision
+ *     0xfe, revision, u32 ID     a user's name, for the 65,536 revisions that end with this one
+ *     0xff, revision             a full block that ends with this revision
+ *
+ * Numbers are big-endian. Full blocks come last in the state, where LMDB fills its pages best. */
+#ifndef PHALANX_KV_ORIGIN_H
+#define PHALANX_KV_ORIGIN_H
+
+#include "kv/machine.h"
+#include "kv/origin_block.h"
+
+/* After a command with `has_origin`: stores the origin of its revision, if it made one, and removes
+ * those that its sweep has passed. `before` is the meta before the command. */
+MUST_USE enum status kv__origin_apply(struct kv_machine *m, const struct kv_request *request,
+                                      const struct kv_meta *before);
+
+/* Visits the origins that are not compacted, the oldest first. */
+typedef void kv_origin_visit(void *context, const struct kv_stored_origin *origin);
+MUST_USE enum status kv__origin_each(struct kv_machine *m, kv_origin_visit *visit, void *context);
+
+/* KV_ORIGINS and KV_REVISION_AT. */
+MUST_USE enum status kv__origins_read(struct kv_machine *m, const struct kv_request *request,
+                                      struct kv_response *response);
+MUST_USE enum status kv__revision_at(struct kv_machine *m, uint64_t at_ms,
+                                     struct kv_moment *ret_moment);
+
+#endif
