@@ -1,6 +1,7 @@
 /* etcd's methods in JSON: each object of the body is a message of the call, and the reverse. */
 #include "gateway/request.h"
 #include "gateway/routes.h"
+#include "gateway/tls.h"
 #include "os/clock.h"
 #include "rpc/server/in_process.h"
 
@@ -36,6 +37,8 @@ static void start_call(struct gateway__request *request) {
     if (timeout != NULL)
         gateway__fields_add(&metadata, "grpc-timeout", timeout);
     gateway__fields_add(&metadata, "user-agent", RPC_JSON_USER_AGENT);
+    if (request->connection->tls != NULL)
+        gateway__tls_add_common_name(request->connection->tls, &metadata, RPC_JSON_CLIENT_NAME);
     for (struct gateway__field field = {0}; gateway__fields_next(&request->headers, &field);) {
         const char *name = gateway__after(field.name, "grpc-metadata-");
         if (name != NULL && gateway__is_client_metadata(name))

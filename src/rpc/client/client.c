@@ -230,6 +230,8 @@ static const char *const methods[] = {
     [KV_DELETE] = "/phalanx.v1.KVService/Delete",
     [KV_GET] = "/phalanx.v1.KVService/Get",
     [KV_SCAN] = "/phalanx.v1.KVService/Scan",
+    [KV_ORIGINS] = "/phalanx.v1.KVService/GetOrigins",
+    [KV_REVISION_AT] = "/phalanx.v1.KVService/FindRevision",
 };
 
 enum status rpc_client_start(struct rpc_client *client, const struct kv_request *request,

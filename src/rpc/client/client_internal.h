@@ -70,8 +70,8 @@ bool rpc__client_event_take(const grpc_event *event, struct rpc_completion *ret_
  * It borrows from the client. */
 size_t rpc__client_metadata(const struct rpc_client *client, grpc_metadata *ret_metadata);
 
-/* What another node hands on has two marks. */
-#define RPC__CLIENT_METADATA_MAX 3
+/* What another node hands on has up to four marks. */
+#define RPC__CLIENT_METADATA_MAX 4
 
 /* `count` entries of `metadata` go with the call, besides the client's own. Takes `body`.
  * STATUS_NO_MEMORY: no completion follows. */

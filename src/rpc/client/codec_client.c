@@ -2,6 +2,7 @@
 
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_cluster.h"
+#include "rpc/codec/codec_origin.h"
 #include "rpc/codec/codec_upb.h"
 
 #include "phalanx/v1/cluster.upb.h"
@@ -111,6 +112,8 @@ static encoder *const encoders[] = {
     [KV_DELETE] = encode_delete,
     [KV_GET] = encode_get,
     [KV_SCAN] = encode_scan,
+    [KV_ORIGINS] = rpc__origins_request_encode,
+    [KV_REVISION_AT] = rpc__moment_request_encode,
 };
 
 enum status rpc__encode_kv_request(const struct kv_request *request, grpc_slice *ret_body) {
@@ -200,6 +203,8 @@ static decoder *const decoders[] = {
     [KV_DELETE] = decode_delete,
     [KV_GET] = decode_get,
     [KV_SCAN] = decode_scan,
+    [KV_ORIGINS] = rpc__origins_decode,
+    [KV_REVISION_AT] = rpc__moment_decode,
 };
 
 enum status rpc__decode_kv_response(struct rpc__memory *memory, struct bytes body,

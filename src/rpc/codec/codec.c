@@ -1,6 +1,7 @@
 #include "rpc/codec/codec.h"
 
 #include "rpc/codec/codec_cluster.h"
+#include "rpc/codec/codec_origin.h"
 #include "rpc/codec/codec_upb.h"
 #include "version.h"
 
@@ -79,6 +80,8 @@ static decoder *const decoders[] = {
     [KV_DELETE] = decode_delete,
     [KV_GET] = decode_get,
     [KV_SCAN] = decode_scan,
+    [KV_ORIGINS] = rpc__origins_request_decode,
+    [KV_REVISION_AT] = rpc__moment_request_decode,
 };
 
 bool rpc__decode_request(enum kv_operation operation, struct bytes body,

@@ -9,7 +9,8 @@
 #include <grpc/slice.h>
 
 /* A request's message. What `ret_request` points to lies in `body`. False: not that message, or
- * one that says something we do not know; then `ret_request` is undefined. */
+ * one that says something we do not know; then `ret_request` is undefined. The caller frees its
+ * `changes` in either case. */
 bool rpc__decode_request(enum kv_operation operation, struct bytes body,
                          struct kv_request *ret_request);
 

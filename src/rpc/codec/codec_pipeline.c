@@ -27,6 +27,7 @@ phalanx_v1_PipelinedRequest *rpc__pipelined_request_make(const struct rpc__pipel
     phalanx_v1_PipelinedRequest_set_message(to, rpc__view_of(from->message));
     phalanx_v1_PipelinedRequest_set_timeout_ms(to, from->timeout_ms);
     phalanx_v1_PipelinedRequest_set_caller(to, rpc__view_of(from->caller));
+    phalanx_v1_PipelinedRequest_set_sender(to, rpc__view_of(from->sender));
     return to;
 }
 
@@ -47,7 +48,8 @@ rpc__pipelined_response_make(const struct rpc__pipelined_response *from, upb_Are
 }
 
 size_t rpc__pipelined_request_bytes_max(const struct rpc__pipelined_request *request) {
-    return HEAD_BYTES_MAX + request->method.len + request->message.len + request->caller.len;
+    return HEAD_BYTES_MAX + request->method.len + request->message.len + request->caller.len +
+           request->sender.len;
 }
 
 size_t rpc__pipelined_response_bytes_max(const struct rpc__pipelined_response *response) {
@@ -62,6 +64,7 @@ void rpc__pipelined_request_take(const phalanx_v1_PipelinedRequest *from,
         .message = rpc__bytes_of(phalanx_v1_PipelinedRequest_message(from)),
         .timeout_ms = phalanx_v1_PipelinedRequest_timeout_ms(from),
         .caller = rpc__bytes_of(phalanx_v1_PipelinedRequest_caller(from)),
+        .sender = rpc__bytes_of(phalanx_v1_PipelinedRequest_sender(from)),
     };
 }
 

@@ -19,6 +19,7 @@ struct rpc__pipelined_request {
     struct bytes message;
     uint64_t timeout_ms; /* 0: not given */
     struct bytes caller; /* signed; empty: authentication is not enabled */
+    struct bytes sender; /* between nodes: rpc__sender_encode() */
 };
 
 /* With `has_more` only `id` and `message` are set. */

@@ -4,6 +4,7 @@
  * copied out, so that a common answer costs no more memory than its slice; where they may be many,
  * they get an arena of their own, which the slice takes with it. */
 #include "rpc/codec/codec.h"
+#include "rpc/codec/codec_origin.h"
 #include "rpc/codec/codec_upb.h"
 
 #include "phalanx/v1/cluster.upb.h"
@@ -79,12 +80,15 @@ static encoder *const encoders[] = {
     [KV_DELETE] = encode_delete,
     [KV_GET] = encode_get,
     [KV_SCAN] = encode_scan,
+    [KV_ORIGINS] = rpc__origins_encode,
+    [KV_REVISION_AT] = rpc__moment_encode,
 };
 
 /* ---- Slices ---------------------------------------------------------------------------------- */
 
 static bool is_short(enum kv_operation operation, const struct kv_response *response) {
-    return operation != KV_SCAN && response->item.value.len <= SHORT_VALUE_BYTES_MAX;
+    return operation != KV_SCAN && operation != KV_ORIGINS &&
+           response->item.value.len <= SHORT_VALUE_BYTES_MAX;
 }
 
 grpc_slice rpc__response_encode(enum kv_operation operation, const struct kv_response *response) {

@@ -144,6 +144,7 @@ struct rpc__long_call *rpc__long_call_open(struct rpc_call *from,
     bool needs_leader = rpc__call_needs_leader(from);
     if (rpc__refuse_stream(from) || (needs_leader && rpc__refuse_if_leaderless(from)))
         return NULL;
+    rpc__sender_find(from);
     struct rpc__caller *caller = rpc__caller_ref(from->caller);
     struct rpc__stream *stream = rpc__stream_open(from, kind);
     struct rpc__long_call *call = rpc__stream_user(stream);

@@ -56,7 +56,9 @@ static struct rpc__error decode(struct rpc_call *call, struct bytes body) {
     const struct rpc__native_codec *codec = call->method->codec;
     if (codec->decode_setting != NULL)
         return error_of_problem(codec->decode_setting(call, body));
-    if (!rpc__decode_request(codec->operation, body, &call->request))
+    bool is_decoded = rpc__decode_request(codec->operation, body, &call->request);
+    call->request_memory = (void *)call->request.changes;
+    if (!is_decoded)
         return error_of_problem("the body is not the request's message");
     return error_of_problem(kv_request_check(&call->request));
 }

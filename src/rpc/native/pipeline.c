@@ -214,6 +214,7 @@ static const struct rpc__stream_kind kind = {
 void rpc__pipeline_on_call(struct rpc_call *call) {
     if (rpc__refuse_stream(call))
         return;
+    rpc__sender_find(call);
     struct rpc__caller *caller = rpc__caller_ref(call->caller);
     char peer[RPC__PEER_BYTES_MAX];
     rpc__peer_of(call->grpc, peer);

@@ -39,10 +39,12 @@ static struct rpc__asked_list *bucket_of(struct rpc_link *link, uint64_t id) {
 
 static grpc_slice encode_request(struct rpc_call *call, uint64_t id, uint64_t timeout_ms) {
     char caller[AUTH_TOKEN_BYTES_MAX];
+    uint8_t sender[RPC__SENDER_BYTES_MAX];
     struct rpc__pipelined_request request = {
         .id = id,
         .method = bytes_of_text(call->method->path),
         .timeout_ms = timeout_ms,
+        .sender = rpc__sender_encode(call, sender),
     };
     CHECK(rpc__call_body(call, &request.message));
     if (rpc__caller_sign(call, caller))
@@ -296,6 +298,8 @@ void rpc__link_take_request(struct rpc_link *link, const struct rpc__pipelined_r
                          on_answer, question);
     grpc_slice_unref(message);
     call->is_forwarded = true;
+    if (link->endpoint == NULL || atomic_load(&link->node.is_trusted))
+        rpc__sender_take(call, request->sender);
     call->deadline = rpc__deadline_after(request->timeout_ms);
     call->client = client_of(link);
     call->message_bytes = request->message.len;

@@ -41,7 +41,7 @@ const struct kv_response *rpc__stale_read_refusal(const struct rpc_call *call) {
 }
 
 bool rpc__call_has_lost_login(const struct rpc_call *call) {
-    return call->caller != NULL && call->method->access != RPC__FOR_ALL &&
+    return rpc__caller_of(call->caller).user.len > 0 && call->method->access != RPC__FOR_ALL &&
            auth_login_has_ended(call->queue->server->auth, &call->caller->login);
 }
 
@@ -126,18 +126,29 @@ static enum status identify(struct rpc_call *call, const struct claims *claims,
     return STATUS_OK;
 }
 
-static struct rpc__caller *caller_new(const struct auth_login *login, bool has_ended) {
-    size_t len = login->caller.user.len;
+struct rpc__caller *rpc__caller_own(struct rpc_call *call) {
+    if (call->caller != NULL)
+        return call->caller;
     struct rpc__caller *caller = malloc(sizeof *caller);
     CHECK(caller != NULL);
     caller->refs = 1;
+    caller->has_ended = false;
+    caller->login.caller = (struct kv_caller){0};
+    caller->login.key_id = caller->login.expires_at_s = 0;
+    caller->sender = (struct kv_sender){0};
+    call->caller = caller;
+    return caller;
+}
+
+static void set_login(struct rpc__caller *caller, const struct auth_login *login, bool has_ended) {
+    size_t len = login->caller.user.len;
     caller->has_ended = has_ended;
+    caller->sender.name = (struct bytes){0};
     caller->login.caller = login->caller;
     caller->login.key_id = login->key_id;
     caller->login.expires_at_s = login->expires_at_s;
     memcpy(caller->login.user, login->user, len);
     caller->login.caller.user = bytes_of(caller->login.user, len);
-    return caller;
 }
 
 /* False: it was refused. Not so watches of etcd's clients: these would give up for good, but log in
@@ -161,7 +172,7 @@ static bool find_caller(struct rpc_call *call, const struct claims *claims) {
         return false;
     }
     if (login.caller.user.len > 0 || has_ended)
-        call->caller = caller_new(&login, has_ended);
+        set_login(rpc__caller_own(call), &login, has_ended);
     return true;
 }
 

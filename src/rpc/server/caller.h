@@ -8,14 +8,19 @@
 
 #include "auth/auth.h"
 #include "rpc/server/internal.h"
+#include "rpc/server/sender.h"
 
 /* A user, known by a token, a certificate, or another member's word. Shared by a stream and what is
- * asked on it. */
+ * asked on it. A client that writes has one even without a user, for its `sender`. */
 struct rpc__caller {
     atomic_uint refs;
     bool has_ended; /* its token is not valid. Nobody, who is told so with the first answer */
     struct auth_login login;
+    struct kv_sender sender;
 };
+
+/* The call's caller, which is not shared yet. Makes one without a user if there is none. */
+struct rpc__caller *rpc__caller_own(struct rpc_call *call);
 
 /* NULL, which is nobody, is fine for these. */
 struct rpc__caller *rpc__caller_ref(struct rpc__caller *caller);

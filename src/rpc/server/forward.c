@@ -17,9 +17,10 @@ bool rpc_call_is_forwarded(const struct rpc_call *call) {
 enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call, const char *ticket,
                                uint64_t timeout_ms, void *tag) {
     char caller[AUTH_TOKEN_BYTES_MAX];
+    uint8_t memory[RPC__SENDER_BYTES_MAX];
     if (call->method->path == NULL)
         return STATUS_INVALID;
-    grpc_metadata marks[3] = {{.key = grpc_slice_from_static_string(RPC__FORWARDED),
+    grpc_metadata marks[4] = {{.key = grpc_slice_from_static_string(RPC__FORWARDED),
                                .value = grpc_slice_from_static_string("1")},
                               {.key = grpc_slice_from_static_string(RPC__TICKET),
                                .value = grpc_slice_from_copied_string(ticket)}};
@@ -27,6 +28,12 @@ enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call,
     if (rpc__caller_sign(call, caller))
         marks[count++] = (grpc_metadata){.key = grpc_slice_from_static_string(RPC__CALLER),
                                          .value = grpc_slice_from_copied_string(caller)};
+    struct bytes sender = rpc__sender_encode(call, memory);
+    if (sender.len > 0)
+        marks[count++] =
+            (grpc_metadata){.key = grpc_slice_from_static_string(RPC__SENDER),
+                            .value = grpc_slice_from_copied_buffer((const char *)sender.data,
+                                                                   sender.len)};
     enum status status = rpc__client_start(client, call->method->path, rpc__call_message_ref(call),
                                            timeout_ms, marks, count, tag);
     for (size_t i = 0; i < count; i++)

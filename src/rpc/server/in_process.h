@@ -10,6 +10,8 @@ struct rpc_call;
  * and the common name of its verified certificate. */
 #define RPC_CLIENT_HOST "phalanx-client-host"
 #define RPC_CLIENT_NAME "phalanx-client-name-bin"
+/* That name for a JSON request. As in etcd it authenticates nobody; it only goes into origins. */
+#define RPC_JSON_CLIENT_NAME "phalanx-json-client-name-bin"
 
 /* In whose name the call takes memory: rpc_client_of_socket(), in decimal. */
 #define RPC_CLIENT_NUMBER "phalanx-client-number"

@@ -69,7 +69,10 @@ void rpc__kv_hand_over(struct rpc_call *call) {
     if (refuse_if_login_lost(call))
         return;
     const struct rpc_handlers *handlers = &call->queue->server->handlers;
+    if (kv_request_is_write(&call->request))
+        rpc__sender_find(call);
     call->request.caller = rpc__caller_of(call->caller);
+    call->request.sender = call->caller != NULL ? call->caller->sender : (struct kv_sender){0};
     call->has_request = true;
     if (call->origin != NULL) {
         call->request.page_bytes = call->origin->page_bytes;

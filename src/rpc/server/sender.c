@@ -1,0 +1,90 @@
+#include "rpc/server/sender.h"
+
+#include "base/wire.h"
+#include "rpc/server/caller.h"
+#include "rpc/server/in_process.h"
+#include "rpc/transport/credentials.h"
+
+#include <grpc/support/alloc.h>
+
+/* The name shares the memory of the login's user, which takes precedence. */
+static void set_sender(struct rpc_call *call, struct ip address, struct bytes name) {
+    struct rpc__caller *caller = rpc__caller_own(call);
+    caller->sender = (struct kv_sender){.address = address};
+    if (caller->login.caller.user.len > 0 || name.len == 0)
+        return;
+    memcpy(caller->login.user, name.data, name.len);
+    caller->sender.name = bytes_of(caller->login.user, name.len);
+}
+
+/* gRPC says "ipv4:10.0.0.1:4321" or "ipv6:%5B::1%5D:4321". Older releases have plain brackets. */
+static struct ip address_of_peer(grpc_call *grpc) {
+    struct ip address = {0};
+    char *peer = grpc_call_get_peer(grpc);
+    if (peer != NULL && strncmp(peer, "ipv", strlen("ipv")) == 0) {
+        char *host = peer + strlen("ipv4:");
+        bool is_v6 = peer[strlen("ipv")] == '6';
+        if (is_v6)
+            host += host[0] == '[' ? 1 : strlen("%5B");
+        host[strcspn(host, is_v6 ? "]%" : ":")] = '\0';
+        address = ip_parse(host);
+    }
+    gpr_free(peer);
+    return address;
+}
+
+static struct ip address_of_http_client(const struct rpc_call *call) {
+    char host[RPC__PEER_BYTES_MAX] = "";
+    (void)rpc__in_process_metadata(call, RPC_CLIENT_HOST, host, sizeof host - 1); /* or empty */
+    host[strcspn(host, "%")] = '\0';
+    return ip_parse(host);
+}
+
+static size_t copy_certificate_name(const struct rpc_call *call,
+                                    uint8_t ret_name[static KEY_BYTES_MAX]) {
+    if (!call->endpoint->is_in_process)
+        return rpc__credentials_common_name(call->grpc, ret_name, KEY_BYTES_MAX);
+    const char *key = rpc__call_is_json(call) ? RPC_JSON_CLIENT_NAME : RPC_CLIENT_NAME;
+    return rpc__in_process_metadata(call, key, ret_name, KEY_BYTES_MAX);
+}
+
+static bool is_from_member(const struct rpc_call *call) {
+    struct bytes ticket = rpc__metadata_find(&call->metadata, RPC__TICKET);
+    return ticket.len > 0 &&
+           rpc__linked_nodes_have_ticket(&call->queue->server->linked_nodes, ticket);
+}
+
+void rpc__sender_find(struct rpc_call *call) {
+    uint8_t name[KEY_BYTES_MAX];
+    if (call->grpc == NULL)
+        return;
+    if (is_from_member(call)) {
+        rpc__sender_take(call, rpc__metadata_find(&call->metadata, RPC__SENDER));
+        return;
+    }
+    bool has_user = rpc__caller_of(call->caller).user.len > 0;
+    set_sender(call,
+               call->endpoint->is_in_process ? address_of_http_client(call)
+                                             : address_of_peer(call->grpc),
+               bytes_of(name, has_user ? 0 : copy_certificate_name(call, name)));
+}
+
+struct bytes rpc__sender_encode(const struct rpc_call *call,
+                                uint8_t memory[static RPC__SENDER_BYTES_MAX]) {
+    const struct kv_sender *sender = &call->request.sender;
+    struct wire_writer w = wire_writer_of(memory, RPC__SENDER_BYTES_MAX);
+    if (call->has_request && kv_request_is_write(&call->request)) {
+        wire_put_bytes(&w, bytes_of(sender->address.data, sender->address.len));
+        wire_put_bytes(&w, sender->name);
+    }
+    return bytes_of(memory, w.len);
+}
+
+void rpc__sender_take(struct rpc_call *call, struct bytes encoded) {
+    struct wire_reader r = wire_reader_of(encoded);
+    struct ip address;
+    bool is_address = ip_of_bytes(wire_get_bytes(&r), &address);
+    struct bytes name = wire_get_bytes(&r);
+    if (is_address && !r.has_failed && name.len <= KEY_BYTES_MAX)
+        set_sender(call, address, name);
+}

@@ -1,0 +1,26 @@
+/* The client's address and certificate name, for the origin of its writes. They are kept with the
+ * call's caller, so the calls inside the server that share it have them too. Private to the module.
+ */
+#ifndef PHALANX_RPC_SERVER_SENDER_H
+#define PHALANX_RPC_SERVER_SENDER_H
+
+#include "kv/kv.h"
+
+struct rpc_call;
+
+/* Metadata of a forwarded call: rpc__sender_encode(). It counts only with a member's ticket. */
+#define RPC__SENDER "phalanx-sender-bin"
+
+/* Find the sender of a call that has arrived on a connection, before its caller is shared. Does
+ * nothing for a call inside the server. Queue's thread. */
+void rpc__sender_find(struct rpc_call *call);
+
+/* What a node says of the sender when it forwards a call; empty for a read. Borrows `memory`. */
+#define RPC__SENDER_BYTES_MAX (4 + IP_V6_BYTES + KEY_BYTES_MAX)
+struct bytes rpc__sender_encode(const struct rpc_call *call,
+                                uint8_t memory[static RPC__SENDER_BYTES_MAX]);
+
+/* Take a member's word for it. Invalid bytes leave the sender unknown. */
+void rpc__sender_take(struct rpc_call *call, struct bytes encoded);
+
+#endif
