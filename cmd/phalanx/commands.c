@@ -45,7 +45,7 @@ const struct cli_command cli_commands[] = {
     {"get", "KEY", NULL, "print a key's value",
      "Prints the value's bytes as they are, and a newline after them on a terminal.\n"
      "Exits with 3 when there is no such key.",
-     1, 1, READING | BIT(REV), cli_run_get},
+     1, 1, READING | BIT(REV) | BIT(TIME) | BIT(BEFORE), cli_run_get},
     {"delete", "KEY", NULL, "remove a key",
      "Prints the revision, and with -prefix how many keys it removed: all under one revision.\n"
      "During an upgrade from 2.1, or on a full disk, more than 131,072 are removed in parts;\n"
@@ -56,18 +56,21 @@ const struct cli_command cli_commands[] = {
      "From START, included, to END, excluded. One line each: the key, a tab, the value;\n"
      "what is not printable appears as \\xHH, a backslash as \\\\. The whole is read in\n"
      "pages: each is consistent, keys written meanwhile may or may not appear.",
-     0, 2, READING | BIT(LIMIT) | BIT(PREFIX) | BIT(KEYS_ONLY), cli_run_scan},
+     0, 2, READING | BIT(LIMIT) | BIT(PREFIX) | BIT(KEYS_ONLY) | BIT(REV) | BIT(TIME) | BIT(BEFORE),
+     cli_run_scan},
     {"watch", "KEY", NULL, "print each change of a key as it happens",
      "One line each: the revision, put or delete, the key, and what was put, with tabs between;\n"
      "what is not printable as `scan` shows it. Goes on after a failure where it was, until\n"
      "Ctrl-C. Exits with 1 when the revision that it needs was compacted.\n"
      "CMD runs once for each change, one after the other. It gets the value on its stdin, and\n"
-     "PHALANX_WATCH_REVISION, PHALANX_WATCH_EVENT (put or delete) and PHALANX_WATCH_KEY.",
-     1, 1, ASKING | BIT(HEX) | BIT(BASE64) | BIT(IS_PREFIX) | BIT(FROM) | BIT(EXEC), cli_run_watch},
+     "PHALANX_WATCH_REVISION, PHALANX_WATCH_EVENT (put or delete), PHALANX_WATCH_KEY and,\n"
+     "with -origin, PHALANX_WATCH_ORIGIN.",
+     1, 1, ASKING | BIT(HEX) | BIT(BASE64) | BIT(IS_PREFIX) | BIT(FROM) | BIT(EXEC) | BIT(ORIGIN),
+     cli_run_watch},
     {"history", "KEY", NULL, "print what a key was, until now",
      "Each change since the last compaction, in order, as `phalanx watch` prints them; first what\n"
      "the key was then. Exits with 3 when nothing is known of it.",
-     1, 1, ASKING | BIT(HEX) | BIT(BASE64), cli_run_history},
+     1, 1, ASKING | BIT(HEX) | BIT(BASE64) | BIT(ORIGIN), cli_run_history},
     {"txn", "[LINE...]", NULL, "compare, then change several keys at once",
      "Compares, operations if all of them hold, operations if not: one a line, with an empty line\n"
      "after each of the three parts, from stdin as etcdctl takes it, or as arguments. `then` and\n"
@@ -107,7 +110,8 @@ const struct cli_command cli_commands[] = {
      "One line each, as `phalanx scan` prints them and `phalanx import` reads them. What a key "
      "has\n"
      "besides its value, such as a lease, is left out. -o json prints one object with all items.",
-     0, 0, ASKING | BIT(HEX) | BIT(BASE64) | BIT(PREFIX) | BIT(REV), cli_run_export},
+     0, 0, ASKING | BIT(HEX) | BIT(BASE64) | BIT(PREFIX) | BIT(REV) | BIT(TIME) | BIT(BEFORE),
+     cli_run_export},
     {"import", "[FILE]", NULL, "put the keys of an etcd, or those that stdin lists",
      "FILE is a snapshot or a stopped member's data directory, of etcd or Phalanx. With -source\n"
      "the keys come from a living etcd, and with -follow each of its changes, too, until Ctrl-C:\n"

@@ -11,7 +11,7 @@ static const struct {
     {"delete", "config/ -prefix -dry-run"},
     {"scan", "-prefix config/ -keys-only"},
     {"watch", "config/ -prefix"},
-    {"history", "config/color"},
+    {"history", "config/color -origin"},
     {"txn", "'version(owner) = 0' then 'put owner ann' else 'get owner'"},
     {"lock", "nightly-backup -- ./backup.sh"},
     {"elect", "scheduler host-1 -- ./scheduler"},

@@ -290,11 +290,23 @@ static const char *set_directory(struct cli_flags *flags, const char *text) {
     return text[0] != '\0' ? NULL : "a directory";
 }
 
-static const char *set_time(struct cli_flags *flags, const char *text) {
+static const char *parse_past(const char *text, uint64_t *ret_at_ms) {
     uint64_t now_ms = clock_unix_ms();
-    if (!backup_parse_time(text, now_ms, &flags->at_ms))
+    if (!backup_parse_time(text, now_ms, ret_at_ms))
         return "RFC 3339 with a zone, such as 2026-05-01T12:00:00Z, or like \"10m ago\"";
-    return flags->at_ms <= now_ms + CLOCK_SKEW_MS ? NULL : "in the past";
+    return *ret_at_ms <= now_ms + CLOCK_SKEW_MS ? NULL : "in the past, not in the future";
+}
+
+static const char *set_time(struct cli_flags *flags, const char *text) {
+    return parse_past(text, &flags->at_ms);
+}
+
+static const char *set_before(struct cli_flags *flags, const char *text) {
+    return parse_past(text, &flags->before_at_ms);
+}
+
+static const char *set_origin(struct cli_flags *flags, const char *text) {
+    return parse_bool(text, &flags->wants_origin) ? NULL : "true or false";
 }
 
 static const char *set_cluster(struct cli_flags *flags, const char *text) {
@@ -425,6 +437,10 @@ static const struct {
     [CLI_FLAG_REVISION] = {{"revision", "N", NULL, "as it was at this revision"}, set_revision},
     [CLI_FLAG_TIME] = {{"time", "TIME", NULL, "as it was then: RFC 3339, or like \"10m ago\""},
                        set_time},
+    [CLI_FLAG_BEFORE] = {{"before", "TIME", NULL, "like -time, without the writes of that moment"},
+                         set_before},
+    [CLI_FLAG_ORIGIN] = {{"origin", NULL, NULL, "show the time, user, client address and cause"},
+                         set_origin},
     [CLI_FLAG_CLUSTER] = {{"cluster", "ID", NULL, "which cluster, if the backup holds several"},
                           set_cluster},
     [CLI_FLAG_ALLOW_PLAINTEXT] = {{"allow-plaintext", NULL, NULL,

@@ -51,6 +51,8 @@ enum cli_flag {
     CLI_FLAG_DIR,
     CLI_FLAG_REVISION,
     CLI_FLAG_TIME,
+    CLI_FLAG_BEFORE,
+    CLI_FLAG_ORIGIN,
     CLI_FLAG_CLUSTER,
     CLI_FLAG_ALLOW_PLAINTEXT,
     CLI_FLAG_STRICT,
@@ -95,6 +97,8 @@ struct cli_flags {
     int64_t lease;    /* when given */
     bool keys_only;
     bool is_dry_run;
+    bool wants_origin;
+    uint64_t before_at_ms;      /* since 1970; 0: not given */
     bool wants_all;             /* the whole cluster */
     enum cli_encoding encoding; /* of keys and values, in arguments and in text output */
     const char *source;         /* addresses; NULL: none */

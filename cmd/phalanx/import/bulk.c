@@ -7,6 +7,7 @@
 #include "phalanx/import/import.h"
 #include "phalanx/import/items.h"
 #include "phalanx/import/mirror.h"
+#include "phalanx/keys/origin.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
@@ -59,9 +60,10 @@ static void print_page(struct export *export, const struct kv_result *page) {
 static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
     struct export *export = context;
     struct cli_pager pager;
+    int64_t revision = 0;
+    enum cli_exit end = cli_revision_find(caller, "export", export->invocation->flags, &revision);
     cli_progress_init(&export->progress, "export", "keys", true);
-    cli_pager_init(&pager, caller, "export", &export->span, export->invocation->flags->revision);
-    enum cli_exit end = CLI_EXIT_OK;
+    cli_pager_init(&pager, caller, "export", &export->span, revision);
     while (end == CLI_EXIT_OK && !pager.is_at_end) {
         end = cli_pager_read(&pager);
         if (end != CLI_EXIT_OK)

@@ -1,5 +1,6 @@
 #include "phalanx/keys/hook.h"
 
+#include "phalanx/keys/origin.h"
 #include "phalanx/output/output.h"
 
 #include <errno.h>
@@ -20,6 +21,17 @@ static char *key_variable(const struct kv_event *event, enum cli_encoding encodi
     CHECK(out != NULL);
     fputs("PHALANX_WATCH_KEY=", out);
     cli_print_line_bytes(out, event->item.key, encoding);
+    CHECK(fclose(out) == 0);
+    return text;
+}
+
+static char *origin_variable(const struct kv_origin *origin) {
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+    CHECK(out != NULL);
+    fputs("PHALANX_WATCH_ORIGIN=", out);
+    cli_origin_print(out, origin);
     CHECK(fclose(out) == 0);
     return text;
 }
@@ -73,7 +85,8 @@ static void wait_for(const char *command, pid_t pid) {
         cli_error("watch: %s: exit status %d", command, WEXITSTATUS(status));
 }
 
-void cli_hook_run(const char *command, const struct kv_event *event, enum cli_encoding encoding) {
+void cli_hook_run(const char *command, const struct kv_event *event, const struct kv_origin *origin,
+                  enum cli_encoding encoding) {
     char revision[64];
     char kind[] = "PHALANX_WATCH_EVENT=delete";
     snprintf(revision, sizeof revision, "PHALANX_WATCH_REVISION=%" PRId64,
@@ -81,7 +94,9 @@ void cli_hook_run(const char *command, const struct kv_event *event, enum cli_en
     if (!event->is_delete)
         snprintf(kind, sizeof kind, "PHALANX_WATCH_EVENT=put");
     char *key = key_variable(event, encoding);
-    char **environment = cli_environment_new((char *const[]){revision, kind, key}, 3);
+    char *from = origin != NULL ? origin_variable(origin) : NULL;
+    char **environment =
+        cli_environment_new((char *const[]){revision, kind, key, from}, from != NULL ? 4 : 3);
     pid_t pid = 0;
     int input = open_value(event->item.value);
     int error = input < 0 ? errno : spawn(command, input, environment, &pid);
@@ -92,5 +107,6 @@ void cli_hook_run(const char *command, const struct kv_event *event, enum cli_en
     if (input >= 0)
         close(input);
     free(environment);
+    free(from);
     free(key);
 }

@@ -7,8 +7,9 @@
 
 /* Run `command` by the shell, and wait for its end. It gets the value on its stdin, and the rest in
  * its environment; the key there is encoded as on a line of output. A line on stderr says if it
- * failed. */
-void cli_hook_run(const char *command, const struct kv_event *event, enum cli_encoding encoding);
+ * failed. `origin` may be NULL. */
+void cli_hook_run(const char *command, const struct kv_event *event, const struct kv_origin *origin,
+                  enum cli_encoding encoding);
 
 /* Our environment for another program, with `variables`, each NAME=value, in front. To be freed. */
 char **cli_environment_new(char *const *variables, size_t variable_count);

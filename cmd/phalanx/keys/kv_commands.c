@@ -3,6 +3,7 @@
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
 #include "phalanx/keys/lease.h"
+#include "phalanx/keys/origin.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
@@ -225,13 +226,15 @@ static enum cli_exit get_old(void *context, struct cli_caller *caller) {
     const struct old_get *get = context;
     const struct cli_flags *flags = get->invocation->flags;
     struct kv_response response;
-    const struct kv_request request = {
+    struct kv_request request = {
         .operation = KV_RANGE,
         .key = get->key,
-        .range = {.span.key = get->key, .revision = flags->revision},
+        .range.span.key = get->key,
         .is_stale = flags->is_stale,
     };
-    enum cli_exit end = cli_caller_etcd(caller, "get", &request, NULL, false, &response);
+    enum cli_exit end = cli_revision_find(caller, "get", flags, &request.range.revision);
+    if (end == CLI_EXIT_OK)
+        end = cli_caller_etcd(caller, "get", &request, NULL, false, &response);
     if (end != CLI_EXIT_OK)
         return end;
     response.is_found = response.result.item_count > 0;
@@ -250,7 +253,7 @@ enum cli_exit cli_run_get(const struct cli_invocation *invocation) {
         .is_stale = invocation->flags->is_stale,
     };
     struct old_get old = {invocation, key.bytes};
-    enum cli_exit end = invocation->flags->revision != 0
+    enum cli_exit end = cli_reads_past(invocation->flags)
                             ? cli_caller_run(invocation->flags, get_old, &old)
                             : ask(invocation, &request, print_get);
     cli_argument_free(&key);

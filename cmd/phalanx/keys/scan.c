@@ -1,7 +1,9 @@
 /* scan: page after page, to the end of the range or the limit. */
 #include "phalanx/argument.h"
 #include "phalanx/client/caller.h"
+#include "phalanx/client/pager.h"
 #include "phalanx/commands.h"
+#include "phalanx/keys/origin.h"
 #include "phalanx/output/output.h"
 #include "phalanx/output/progress.h"
 
@@ -61,6 +63,34 @@ static enum cli_exit read_pages(struct scan *scan) {
     return CLI_EXIT_OK;
 }
 
+/* Only etcd's API reads old revisions. Its long keys are left out, as a scan of the newest does. */
+static enum cli_exit read_past(struct scan *scan) {
+    const struct cli_flags *flags = scan->invocation->flags;
+    const struct kv_request *request = &scan->request;
+    const struct kv_span span = {request->key.len > 0 ? request->key : kv_smallest_key(),
+                                 request->end.len > 0 ? request->end : kv_smallest_key()};
+    const struct kv_item *item = NULL;
+    struct cli_pager pager;
+    int64_t revision = 0;
+    enum cli_exit end = cli_revision_find(scan->caller, "scan", flags, &revision);
+    cli_pager_init(&pager, scan->caller, "scan", &span, revision);
+    pager.request.is_stale = flags->is_stale;
+    pager.request.range.is_keys_only = flags->keys_only;
+    pager.is_at_end = kv_span_is_open(&(struct kv_span){.end = request->end}); /* before all keys */
+    while (end == CLI_EXIT_OK && (end = cli_pager_next(&pager, &item)) == CLI_EXIT_OK && item) {
+        if (item->key.len > KEY_BYTES_MAX)
+            continue;
+        if (flags->limit > 0 && scan->left-- == 0)
+            break;
+        print_item(scan, item);
+        cli_progress_add(&scan->progress, 1, item->key.len + item->value.len);
+        end = ferror(stdout) ? CLI_EXIT_ERROR : CLI_EXIT_OK;
+    }
+    scan->has_more = end != CLI_EXIT_OK || item != NULL;
+    cli_pager_close(&pager);
+    return end;
+}
+
 /* {"items":[…],"more":…} is closed whatever happens; after a failure there is more. */
 static enum cli_exit print_pages(struct scan *scan) {
     bool is_json = scan->invocation->flags->is_json;
@@ -69,7 +99,8 @@ static enum cli_exit print_pages(struct scan *scan) {
         json_open(&scan->json, "items", '[');
     }
     scan->has_more = true;
-    enum cli_exit end = read_pages(scan);
+    enum cli_exit end =
+        cli_reads_past(scan->invocation->flags) ? read_past(scan) : read_pages(scan);
     cli_progress_close(&scan->progress);
     if (is_json) {
         json_close(&scan->json, ']');

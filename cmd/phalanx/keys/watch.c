@@ -3,9 +3,8 @@
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
 #include "phalanx/keys/hook.h"
+#include "phalanx/keys/origin.h"
 #include "phalanx/output/output.h"
-
-#include <inttypes.h>
 
 struct watch {
     const struct cli_invocation *invocation;
@@ -15,56 +14,70 @@ struct watch {
     bool is_over;     /* nobody reads what is printed, or all was told that was asked for */
     int64_t until;    /* end after this revision; 0: never */
     uint64_t changes; /* printed */
+    cli_body *body;
+    struct cli_caller *origin_caller; /* with -origin; the other one is busy with the stream */
+    enum cli_exit end;                /* of reading origins */
 };
 
 /* ---- Changes ------------------------------------------------------------------------------- */
 
-static void print_text(const struct cli_flags *flags, const struct kv_event *event) {
-    printf("%" PRId64 "\t%s\t", event->item.mod_revision, event->is_delete ? "delete" : "put");
-    cli_print_line_bytes(stdout, event->item.key, flags->encoding);
-    if (!event->is_delete) {
-        putchar('\t');
-        cli_print_line_bytes(stdout, event->item.value, flags->encoding);
-    }
-    putchar('\n');
-}
-
-static void print_json(const struct cli_flags *flags, const struct kv_event *event) {
-    const struct kv_item *item = &event->item;
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
-    json_text(&json, "event", event->is_delete ? "delete" : "put");
-    cli_json_bytes(&json, "key", item->key, flags->encoding);
-    if (!event->is_delete)
-        cli_json_bytes(&json, "value", item->value, flags->encoding);
-    json_i64(&json, "mod_revision", item->mod_revision);
-    if (!event->is_delete) {
-        json_i64(&json, "create_revision", item->create_revision);
-        json_i64(&json, "version", item->version);
-    }
-    json_close(&json, '}');
-    putchar('\n');
-}
-
-static void tell(const struct cli_flags *flags, const struct kv_event *event) {
+static void tell(struct watch *watch, const struct kv_event *event,
+                 const struct kv_origin *origin) {
+    const struct cli_flags *flags = watch->invocation->flags;
     if (flags->exec != NULL)
-        cli_hook_run(flags->exec, event, flags->encoding);
-    else if (flags->is_json)
-        print_json(flags, event);
+        cli_hook_run(flags->exec, event, origin, flags->encoding);
     else
-        print_text(flags, event);
+        cli_print_change(flags, event, origin);
+    watch->changes++;
+}
+
+/* Keys in one request for origins, besides the last one. */
+#define ORIGIN_KEY_BYTES_MAX (64 * KIB)
+
+/* Tells the first events, and returns how many. 0: their origins cannot be read. */
+static size_t tell_with_origins(struct watch *watch, const struct kv_event *events, size_t count) {
+    struct kv_key_change changes[KV_ORIGINS_MAX];
+    struct kv_response response;
+    size_t change_count = 0, bytes = 0, taken = 0;
+    for (; taken < count; taken++) {
+        const struct kv_item *item = &events[taken].item;
+        if (taken > 0 && item->mod_revision == changes[change_count - 1].revision)
+            continue;
+        if (change_count == KV_ORIGINS_MAX || bytes > ORIGIN_KEY_BYTES_MAX)
+            break;
+        changes[change_count++] = (struct kv_key_change){item->key, item->mod_revision};
+        bytes += item->key.len;
+    }
+    do
+        watch->end = cli_origins_read(watch->origin_caller, watch->invocation->command->name,
+                                      changes, change_count, &response);
+    while (watch->end == CLI_EXIT_UNAVAILABLE && watch->until == 0);
+    if (watch->end != CLI_EXIT_OK)
+        return 0;
+    for (size_t i = 0, at = 0; i < taken; i++) {
+        at += events[i].item.mod_revision != changes[at].revision;
+        tell(watch, &events[i], &response.origins[at]);
+    }
+    return taken;
+}
+
+static void tell_all(struct watch *watch, const struct kv_event *events, size_t count) {
+    for (size_t i = 0; i < count && watch->end == CLI_EXIT_OK;)
+        if (watch->origin_caller != NULL)
+            i += tell_with_origins(watch, &events[i], count - i);
+        else
+            tell(watch, &events[i++], NULL);
 }
 
 static enum status take(void *context, const struct kv_event *events, size_t count,
                         int64_t revision) {
     struct watch *watch = context;
     watch->answers++;
-    for (size_t i = 0; i < count; i++)
-        tell(watch->invocation->flags, &events[i]);
-    watch->changes += count;
+    tell_all(watch, events, count);
     if (revision >= watch->request.from)
         watch->request.from = revision + 1;
-    watch->is_over = !cli_output_flush() || (watch->until != 0 && revision >= watch->until);
+    watch->is_over = !cli_output_flush() || watch->end != CLI_EXIT_OK ||
+                     (watch->until != 0 && revision >= watch->until);
     return watch->is_over ? STATUS_ABORTED : STATUS_OK;
 }
 
@@ -94,6 +107,17 @@ static enum cli_exit follow(void *context, struct cli_caller *caller) {
         end = cli_caller_read(caller, watch->invocation->command->name, true, attempt, watch);
     while (!watch->is_over &&
            (watch->is_cut || (watch->answers > 0 && end == CLI_EXIT_UNAVAILABLE)));
+    return end == CLI_EXIT_OK ? watch->end : end;
+}
+
+static enum cli_exit run_body(void *context, struct cli_caller *caller) {
+    struct watch *watch = context;
+    const struct cli_flags *flags = watch->invocation->flags;
+    if (flags->wants_origin &&
+        (watch->origin_caller = cli_caller_new_beside(caller, flags)) == NULL)
+        return CLI_EXIT_USAGE;
+    enum cli_exit end = watch->body(watch, caller);
+    cli_caller_free(watch->origin_caller);
     return end;
 }
 
@@ -106,8 +130,9 @@ enum cli_exit cli_run_watch(const struct cli_invocation *invocation) {
     struct watch watch = {.invocation = invocation,
                           .request = {.key = key.bytes,
                                       .is_prefix = flags->is_prefix,
-                                      .from = flags->from}};
-    end = cli_caller_run(flags, follow, &watch);
+                                      .from = flags->from},
+                          .body = follow};
+    end = cli_caller_run(flags, run_body, &watch);
     cli_argument_free(&key);
     return end;
 }
@@ -169,10 +194,8 @@ static enum cli_exit tell_history(void *context, struct cli_caller *caller) {
         return end;
     const struct kv_result *then = &look.response.result;
     if (!look.is_compacted && then->item_count > 0 &&
-        then->items[0].mod_revision < watch->request.from) {
-        tell(watch->invocation->flags, &(struct kv_event){.item = then->items[0]});
-        watch->changes++;
-    }
+        then->items[0].mod_revision < watch->request.from)
+        tell_all(watch, &(struct kv_event){.item = then->items[0]}, 1);
     end = follow(watch, caller);
     if (end != CLI_EXIT_OK || watch->changes > 0)
         return end;
@@ -184,8 +207,8 @@ enum cli_exit cli_run_history(const struct cli_invocation *invocation) {
     struct cli_argument key = {0};
     if (!cli_argument_read(invocation, "KEY", invocation->arguments[0], &key))
         return CLI_EXIT_USAGE;
-    struct watch watch = {.invocation = invocation, .request.key = key.bytes};
-    enum cli_exit end = cli_caller_run(invocation->flags, tell_history, &watch);
+    struct watch watch = {.invocation = invocation, .request.key = key.bytes, .body = tell_history};
+    enum cli_exit end = cli_caller_run(invocation->flags, run_body, &watch);
     cli_argument_free(&key);
     return end;
 }
