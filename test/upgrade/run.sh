@@ -1,35 +1,43 @@
 #!/usr/bin/env bash
-# Builds the server of the version before this one from the repository's history, and runs
+# Builds the programs of the version before this one from the repository's history, and runs
 # the tests here with both. What is built stays in build/previous.
+# PHALANX_PREVIOUS names that server instead, with its other programs beside it; nothing is built then.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=test/integration
+given=${PHALANX_PREVIOUS:-}
+current=$(sed -n 's/^project(phalanx VERSION \([0-9.]*\) .*/\1/p' CMakeLists.txt)
 
 # Sets PHALANX_PREVIOUS to the server of the last commit before that version.
 use_version_before() { # version
     local began previous folder
+    if [ -n "$given" ]; then
+        [ "$1" != "$current" ] || return 0
+        echo "upgrade: PHALANX_PREVIOUS is set, so the tests of versions before $1 are skipped"
+        exit 0
+    fi
     began=$(git log --format=%H -S"phalanx VERSION $1 " -- CMakeLists.txt | tail -1)
     if ! previous=$(git rev-parse --quiet --verify "$began^"); then
         echo "upgrade: this clone does not reach back to the version before $1; try git fetch --unshallow" >&2
         exit 1
     fi
     folder=build/previous/$previous
-    if [ ! -x "$folder/build/bin/phalanx-server" ]; then
-        echo "upgrade: building the server of ${previous:0:7}"
+    if [ ! -x "$folder/build/bin/phalanx-server" ] || [ ! -x "$folder/build/bin/phalanx" ]; then
+        echo "upgrade: building the programs of ${previous:0:7}"
         mkdir -p "$folder"
         git archive "$previous" | tar -x -C "$folder"
         (
             cd "$folder"
             export PHALANX_THIRD_PARTY_CACHE=${PHALANX_THIRD_PARTY_CACHE:-$OLDPWD/third_party/.cache}
             cmake --preset release >configure.log 2>&1 || { cat configure.log; exit 1; }
-            cmake --build --preset release --target phalanx-server
+            cmake --build --preset release --target phalanx-server phalanx
         )
     fi
     cp "$folder/cmd/phalanx-etcd" "$folder/build/bin/"
     export PHALANX_PREVIOUS=$PWD/$folder/build/bin/phalanx-server
 }
 
-use_version_before "$(sed -n 's/^project(phalanx VERSION \([0-9.]*\) .*/\1/p' CMakeLists.txt)"
+use_version_before "$current"
 /usr/bin/python3 test/upgrade/upgrade_test.py "$@"
 [ $# -eq 0 ] || exit 0
 /usr/bin/python3 test/upgrade/members_test.py
