@@ -111,9 +111,12 @@
 #define SESSION_ANSWERS_KEPT 3
 #define SESSION_IDLE_MS_MAX ((size_t)3600 * 1000)
 
-/* NODE_ID and region; host:port, for a DNS name of 253 characters. Both with the final zero. */
-#define NAME_BYTES_MAX ((size_t)64)
+/* NODE_ID and host:port, for a DNS name of 253 characters. Both with the final zero. */
+#define NAME_BYTES_MAX ((size_t)254)
 #define ADDRESS_BYTES_MAX ((size_t)264)
+
+/* CLUSTER and a region; and the most that versions before 2.3 read of a NODE_ID (name.h). */
+#define SHORT_NAME_BYTES_MAX ((size_t)64)
 
 /* The highest cost of a password hash that a login checks. Each step doubles the work: 31 takes
  * days. */
@@ -124,6 +127,7 @@
 
 _Static_assert(SESSIONS_MAX *(1 + SESSION_ANSWERS_KEPT) <= SESSION_RECORDS_MAX,
                "there is room for the last answers of all sessions");
+_Static_assert(NAME_BYTES_MAX <= UINT8_MAX + 1, "the length of a name is stored in one byte");
 _Static_assert(ENTRY_BYTES_MAX >= VALUE_BYTES_MAX + KEY_BYTES_MAX + 256, "a put fits an entry");
 _Static_assert(UNAPPLIED_BYTES_MAX >= 8 * USUAL_ENTRY_BYTES_MAX,
                "large entries still make batches");

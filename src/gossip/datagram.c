@@ -44,7 +44,7 @@ static bool is_sound(const struct gossip_head *head) {
         head->kind == GOSSIP_ASK || head->kind == GOSSIP_ACK || head->kind == GOSSIP_NACK;
     bool has_cursor = head->kind == GOSSIP_SYNC || head->kind == GOSSIP_REPLY;
     return head->from != 0 && head->incarnation <= INCARNATION_MAX &&
-           has_token == (head->token != 0) && head->label.len < NAME_BYTES_MAX &&
+           has_token == (head->token != 0) && head->label.len < SHORT_NAME_BYTES_MAX &&
            (has_cursor || has_subject == (head->subject != 0));
 }
 

@@ -21,7 +21,7 @@ static void note_due(struct gossip *g) {
 /* ---- Making one ------------------------------------------------------------------------------ */
 
 static bool config_is_sound(const struct gossip_config *config) {
-    return config->self != 0 && gossip__text_is_sound(config->label, NAME_BYTES_MAX) &&
+    return config->self != 0 && gossip__text_is_sound(config->label, SHORT_NAME_BYTES_MAX) &&
            gossip__meta_is_sound(&config->meta) &&
            config->incarnation <= GOSSIP_INCARNATION_START_MAX && config->tick_ms >= 10 &&
            config->tick_ms <= 10000;

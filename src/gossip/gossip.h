@@ -57,16 +57,19 @@
 #define GOSSIP_DATAGRAMS_MAX ((size_t)128)
 #define GOSSIP_CHANGES_MAX (4 * GOSSIP_MEMBERS_MAX)
 
+/* What this program reads. 1: before version 2.3. 2: also long names (base/name.h). */
+#define GOSSIP_PROGRAM 2
+
 /* What a member says of itself. Texts end with a zero and have no control characters. */
 struct gossip_meta {
     char name[NAME_BYTES_MAX]; /* NODE_ID; not empty */
     uint64_t cluster_id;       /* the cluster to which it belongs; 0: it is blank */
-    uint32_t program;          /* the lowest protocol version it speaks */
+    uint32_t program;          /* its GOSSIP_PROGRAM */
     /* host:port. Without a host (":9000") gossip_address_complete() adds the address from which the
      * member's datagrams come. Empty: there is none. */
     char raft_address[ADDRESS_BYTES_MAX];
     char http_address[ADDRESS_BYTES_MAX];
-    char region[NAME_BYTES_MAX]; /* may be empty */
+    char region[SHORT_NAME_BYTES_MAX]; /* may be empty */
 };
 
 enum gossip_state {
@@ -130,7 +133,7 @@ uint64_t gossip_bound_ms(const struct gossip_timing *timing, size_t n);
 
 struct gossip_config {
     uint64_t self;           /* this data directory's identity; not 0 */
-    const char *label;       /* CLUSTER, in every datagram; shorter than NAME_BYTES_MAX; copied */
+    const char *label;       /* CLUSTER, in every datagram; a short name; copied */
     struct gossip_meta meta; /* copied */
     /* Where other nodes reach this one. A zero ip: at the address that each of them sees. */
     struct gossip_address address;
@@ -227,7 +230,7 @@ struct gossip_counts {
 
 /* The newest other label in a datagram, and who sent the first one with it. */
 struct gossip_stranger {
-    char label[NAME_BYTES_MAX]; /* empty: none was heard */
+    char label[SHORT_NAME_BYTES_MAX]; /* empty: none was heard */
     struct gossip_address from;
 };
 

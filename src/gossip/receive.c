@@ -21,7 +21,7 @@ static void note_stranger(struct gossip *g, const struct gossip_head *head,
     struct gossip_stranger stranger = {.from = *source};
     if (bytes_equal(head->label, bytes_of_text(g->stranger.label)) || head->label.len == 0)
         return;
-    memcpy(stranger.label, head->label.data, head->label.len); /* shorter than NAME_BYTES_MAX */
+    memcpy(stranger.label, head->label.data, head->label.len); /* the decoder checked its length */
     if (strlen(stranger.label) == head->label.len &&
         gossip__text_is_sound(stranger.label, sizeof stranger.label))
         g->stranger = stranger;

@@ -4,12 +4,13 @@
 
 /* ---- Pages ----------------------------------------------------------------------------------- */
 
-/* The member with the next higher identity; NULL: none. */
-static struct gossip_node *above(struct gossip *g, uint64_t id) {
-    struct gossip_node *next = NULL;
+/* The member with the next higher identity that `to` may be told of; NULL: none. */
+static struct gossip_node *above(struct gossip *g, uint64_t id, uint64_t to, bool with_self) {
+    struct gossip_node *next = with_self && g->self.member.id > id ? &g->self : NULL;
     for (size_t i = 0; i < g->count; i++) {
         struct gossip_node *node = &g->nodes[i];
-        if (node->member.id > id && (!next || node->member.id < next->member.id))
+        if (node->member.id > id && (!next || node->member.id < next->member.id) &&
+            gossip__may_tell(g, node, to))
             next = node;
     }
     return next;
@@ -29,17 +30,34 @@ static bool put_record(struct wire_writer *w, const struct gossip_node *node) {
     return false;
 }
 
-/* Puts this node first, then the members above `cursor` as far as they fit. Returns the cursor of
- * the next page; 0: this was the last one. */
-static uint64_t put_page(struct gossip *g, struct wire_writer *w, uint64_t cursor) {
+/* Puts the members above `cursor` as far as they fit. Returns the cursor of the next page; 0: this
+ * was the last one. */
+static uint64_t put_page(struct gossip *g, struct wire_writer *w, uint64_t cursor, uint64_t to,
+                         bool with_self) {
     struct gossip_node *node;
-    (void)put_record(w, &g->self); /* fits unless the request was short */
-    while ((node = above(g, cursor)) != NULL) {
+    while ((node = above(g, cursor, to, with_self)) != NULL) {
         if (!put_record(w, node))
             return cursor;
         cursor = node->member.id;
     }
     return 0;
+}
+
+/* The asker's record comes first, as it has the incarnation to exceed, and this node's second. If
+ * long names leave no room to advance after those two, they take their turn with the others. */
+static uint64_t put_reply(struct gossip *g, struct wire_writer *w, uint64_t cursor, uint64_t to) {
+    const struct wire_writer empty = *w;
+    struct gossip_node *asker = gossip__find(g, to);
+    if (asker)
+        (void)put_record(w, asker); /* fits unless the request was short */
+    bool has_self = put_record(w, &g->self);
+    size_t len = w->len;
+    uint64_t next = put_page(g, w, cursor, to, false);
+    bool has_advanced = has_self && (w->len > len || !above(g, cursor, to, false));
+    if (has_advanced || w->capacity < GOSSIP_DATAGRAM_BYTES_MAX)
+        return next;
+    *w = empty;
+    return put_page(g, w, cursor, to, true);
 }
 
 /* ---- Asking ---------------------------------------------------------------------------------- */
@@ -57,7 +75,8 @@ static void ask(struct gossip *g, const struct gossip_address *to, uint64_t id,
         return;
     g->syncs[g->sync_at] = sync;
     g->sync_at = (g->sync_at + 1) % SYNCS_MAX;
-    (void)put_page(g, &w, sync.cursor); /* what fits; the other side can ask for the rest */
+    (void)put_record(&w, &g->self);                /* fits unless `capacity` is short */
+    (void)put_page(g, &w, sync.cursor, id, false); /* the other side can ask for the rest */
     gossip__message_end(g, &w, w.capacity);
 }
 
@@ -89,10 +108,7 @@ void gossip__recv_sync(struct gossip *g, const struct gossip_address *from,
     if (!gossip__message_begin(g, &message, &w))
         return;
     size_t head_end = w.len;
-    struct gossip_node *asker = gossip__find(g, head->from);
-    if (asker)
-        (void)put_record(&w, asker); /* most important: the incarnation that it has to exceed */
-    gossip__head_set_subject(&w, head_end, put_page(g, &w, head->subject));
+    gossip__head_set_subject(&w, head_end, put_reply(g, &w, head->subject, head->from));
     gossip__message_end(g, &w, 0);
 }
 

@@ -15,11 +15,11 @@
 
 void invitation_name(const struct invitation *invitation, char ret_name[static NAME_BYTES_MAX]) {
     char *end = stpcpy(ret_name, invitation->is_to_vote ? "" : LEARNER);
-    size_t room = NAME_BYTES_MAX - 1 - (size_t)(end - ret_name);
+    size_t room = SHORT_NAME_BYTES_MAX - 1 - (size_t)(end - ret_name);
     size_t len = strlen(invitation->address);
     if (len > room) {
         end += sprintf(end, "%08" PRIx32 "~", (uint32_t)invitation_id(invitation->address));
-        room = NAME_BYTES_MAX - 1 - (size_t)(end - ret_name);
+        room = SHORT_NAME_BYTES_MAX - 1 - (size_t)(end - ret_name);
     }
     size_t kept = len < room ? len : room;
     memcpy(end, invitation->address + len - kept, kept + 1);

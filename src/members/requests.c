@@ -1,5 +1,6 @@
 /* The operator's calls: list the members, change them, transfer leadership. The leader answers; any
  * other node forwards the call to it. */
+#include "base/name.h"
 #include "members/internal.h"
 #include "members/invitation.h"
 #include "os/clock.h"
@@ -121,11 +122,17 @@ void members__request_done(struct replica_change *replica) {
 
 static void refuse_unknown(const struct member_request *request,
                            const struct rpc_member_name *name) {
-    char text[160];
+    char text[NAME_BYTES_MAX + 96];
     snprintf(text, sizeof text,
              "no connected node, or more than one, is called %s; name it by its identity",
              name->name);
     rpc_reply_status(request->rpc, STATUS_NOT_FOUND, true, text);
+}
+
+static void refuse_name(const struct member_request *request, const char *member) {
+    char text[NAME_BYTES_MAX + sizeof NAME_LONG_RULE + 32];
+    snprintf(text, sizeof text, NAME_LONG_RULE ": see member %s", member);
+    rpc_reply_status(request->rpc, STATUS_PRECONDITION, true, text);
 }
 
 static void post_change(struct members *m, const struct member_request *request,
@@ -227,7 +234,12 @@ static void give_change(struct members *m, const struct member_request *request)
         change.setting = members__placer_setting(m);
     const char *known = peers_name(m->config.peers, member);
     snprintf(change.name, sizeof change.name, "%s", known ? known : asked->member.name);
-    post_change(m, request, &change);
+    const char *conflict =
+        asked->kind == RPC_CHANGE_ADD ? members__name_conflict(m, member, change.name) : NULL;
+    if (conflict)
+        refuse_name(request, conflict);
+    else
+        post_change(m, request, &change);
 }
 
 /* True: this node does not lead, and has forwarded the call or refused it. */

@@ -378,7 +378,7 @@ static bool is_fellow_member(const struct peers *peers, const struct rpc_hello *
  * PEERS. Members before version 2.2 would refuse it, so it takes theirs. */
 static void follow_label(struct peers *peers, const struct rpc_hello *hello) {
     size_t len = strlen(hello->cluster_label);
-    if (!peers->config.has_stored_label && len > 0 && len < NAME_BYTES_MAX)
+    if (!peers->config.has_stored_label && len > 0 && len < SHORT_NAME_BYTES_MAX)
         memcpy(peers->label, hello->cluster_label, len + 1);
 }
 
@@ -399,7 +399,7 @@ static bool check_label(struct peers_link *link, const struct rpc_hello *hello) 
         return false;
     }
     snprintf(peers->stranger, sizeof peers->stranger, "%.*s has CLUSTER=%.*s", (int)NAME_BYTES_MAX,
-             hello->name, (int)NAME_BYTES_MAX, hello->cluster_label);
+             hello->name, (int)SHORT_NAME_BYTES_MAX, hello->cluster_label);
     note_refusal(peers, hello->name, "it has another label in CLUSTER");
     log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN, "connection refused: the peer has another CLUSTER",
               log_text("label", hello->cluster_label), log_text("peer", hello->name),
@@ -441,7 +441,8 @@ static void take_hello(struct peers_link *link, const struct rpc_hello *hello,
         log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN, "a peer refuses this node",
                   log_text("reason", hello->refusal_text), log_text("peer", hello->name));
     }
-    if (!check_label(link, hello) || !has_room_for(link, hello, seal))
+    if (!check_label(link, hello) || !peers__check_long_names(link, hello) ||
+        !has_room_for(link, hello, seal))
         return;
     snprintf(link->name, sizeof link->name, "%s", hello->name);
     take_address(link, hello->address);

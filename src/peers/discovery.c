@@ -21,9 +21,6 @@
 #define TICK_MS_MIN 10
 #define TICK_MS_MAX 10000
 
-/* The protocol version of this program. */
-#define PROGRAM_VERSION 1
-
 _Static_assert(GOSSIP_PACKET_BYTES_MAX == UDP_BYTES_MAX, "what is sealed is what is sent");
 _Static_assert(GOSSIP_SEEDS_MAX == DNS_ADDRESSES_MAX, "all that is looked up is asked");
 
@@ -437,7 +434,7 @@ static enum status make_machine(struct discovery *g) {
     const struct kv_identity *identity = g->config.identity;
     snprintf(g->meta.name, sizeof g->meta.name, "%s", identity->name);
     g->meta.cluster_id = identity->cluster_id;
-    g->meta.program = PROGRAM_VERSION;
+    g->meta.program = GOSSIP_PROGRAM;
     snprintf(g->meta.raft_address, sizeof g->meta.raft_address, "%s", g->config.raft_address);
     snprintf(g->meta.http_address, sizeof g->meta.http_address, "%s", g->config.http_address);
     snprintf(g->meta.region, sizeof g->meta.region, "%s", g->config.region);

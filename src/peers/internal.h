@@ -189,6 +189,9 @@ void peers__take_objection(struct peers_link *link);
 void peers__probe(struct peers_link *link);
 void peers__probe_answered(struct peers_link *earlier, uint64_t sent_at_us);
 
+/* long_names.c. False: the peer's version is too old, and the connection is closed. */
+bool peers__check_long_names(struct peers_link *link, const struct rpc_hello *hello);
+
 /* ping.c */
 void peers__link_heard(struct peers_link *link);
 void peers__take_talk(struct peers_link *link, enum peers_note note, struct bytes bytes);

@@ -163,7 +163,7 @@ uint64_t peers_cluster_of(const struct peers *peers, raft_id id);
 /* The cluster label: the configured one, or one adopted while this node was blank. */
 const char *peers_label(const struct peers *peers);
 /* The newest node that was refused for another label: "NAME has CLUSTER=LABEL". False: none was. */
-#define PEERS_STRANGER_BYTES_MAX (2 * NAME_BYTES_MAX + 32)
+#define PEERS_STRANGER_BYTES_MAX (NAME_BYTES_MAX + SHORT_NAME_BYTES_MAX + 32)
 bool peers_stranger(const struct peers *peers, char ret_text[static PEERS_STRANGER_BYTES_MAX]);
 
 /* Adds why nodes do not connect: DNS, the network, TLS, keys or labels. Between peers_start() and

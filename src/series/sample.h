@@ -9,7 +9,8 @@
 #define SAMPLE_NUMBERS_BYTES_MAX(count) (((count) + 1) * WIRE_VARINT_BYTES_MAX)
 #define SAMPLE_BYTES_MAX \
     (2 * WIRE_VARINT_BYTES_MAX + SAMPLE_NUMBERS_BYTES_MAX(SERIES_FIGURES_MAX) + \
-     SERIES_MEMBERS_MAX * (8 + 2 * NAME_BYTES_MAX + SAMPLE_NUMBERS_BYTES_MAX(SERIES_FIGURES_MAX) + \
+     SERIES_MEMBERS_MAX * (8 + NAME_BYTES_MAX + SHORT_NAME_BYTES_MAX + \
+                           SAMPLE_NUMBERS_BYTES_MAX(SERIES_FIGURES_MAX) + \
                            SAMPLE_NUMBERS_BYTES_MAX(SERIES_MEMBERS_MAX)))
 
 /* Encode what differs from the sample before it. With other members than that, or where `before`

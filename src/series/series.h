@@ -55,7 +55,7 @@ extern const struct series_figure series_member_figures[SERIES_FIGURES_MAX + 1];
 struct series_member {
     uint64_t identity;
     char name[NAME_BYTES_MAX];
-    char region[NAME_BYTES_MAX];
+    char region[SHORT_NAME_BYTES_MAX];
     uint64_t figures[SERIES_FIGURES_MAX];
     uint64_t trips_us[SERIES_MEMBERS_MAX]; /* round trips to members[i] of the sample */
 };

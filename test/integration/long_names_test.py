@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Members whose host names are as long as Helm's, and as long as DNS allows."""
+"""Members whose names and host names are as long as Helm's, and as long as DNS allows."""
 
 import subprocess
 
@@ -9,6 +9,7 @@ from support.story import Skip, wait_until
 
 WITH_HOSTS = ["unshare", "--mount", "--uts", "sh", "-c",
               'mount --bind "$0" /etc/hosts && hostname "$1" && shift && exec "$@"']
+LONGEST = ".".join(["n" * 63] * 3 + ["n" * 61])
 
 
 class NamedMember(Member):
@@ -63,6 +64,15 @@ def learners_whose_names_differ_only_at_the_start_join(story):
         learner.join(*(one for one in members if one is not learner))
         first.promote(member_id)
         expect(first.members()[learner.name].ID == member_id)
+    expect_listed(members)
+
+
+@test
+def members_have_names_of_253_characters_that_differ_only_at_the_end(story):
+    members = [Member(story, LONGEST[:-1] + letter) for letter in "xyz"]
+    grow(bootstrap(*members[:2]), members[2])
+    members[0].terminate()
+    members[0].run().wait_for_writes()
     expect_listed(members)
 
 

@@ -42,6 +42,9 @@ use_version_before "$current"
 [ $# -eq 0 ] || exit 0
 /usr/bin/python3 test/upgrade/members_test.py
 
+use_version_before 2.3.0
+/usr/bin/python3 test/upgrade/long_names_test.py
+
 # The server still has the code that takes over clusters of 2.1.
 use_version_before 2.2.0
 /usr/bin/python3 test/upgrade/members_test.py

@@ -252,7 +252,7 @@ enum cli_exit cli_run_backup_restore(const struct cli_invocation *invocation) {
     if (!flags->data_dir)
         return refuse(invocation, "-data-dir DIR is missing: where to make the new directory");
     if (flags->node_id && strlen(flags->node_id) >= NAME_BYTES_MAX)
-        return refuse(invocation, "-node-id: at most 63 bytes");
+        return refuse(invocation, "-node-id: at most 253 bytes");
     return run(invocation, restore);
 }
 

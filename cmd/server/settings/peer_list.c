@@ -132,7 +132,7 @@ static void label_of_names(const struct settings *settings, char ret_label[NAME_
 
 /* A name as it stands, unless it is too long for a label. */
 static void label_of_dns(const char *name, char ret_label[NAME_BYTES_MAX]) {
-    if (strlen(name) < NAME_BYTES_MAX)
+    if (strlen(name) < SHORT_NAME_BYTES_MAX)
         copy_text(ret_label, NAME_BYTES_MAX, name, strlen(name));
     else
         put_hash(hash_name(MIX_FNV_BASIS, name), ret_label);

@@ -60,6 +60,10 @@ bool settings__is_name(const char *text) {
     return len > 0 && len < NAME_BYTES_MAX && strspn(text, NAME_CHARACTERS) == len;
 }
 
+bool settings__is_short_name(const char *text) {
+    return settings__is_name(text) && strlen(text) < SHORT_NAME_BYTES_MAX;
+}
+
 bool settings__is_path(const char *text) {
     for (const char *at = text; *at; at++)
         if ((unsigned char)*at < ' ' || *at == 0x7f)

@@ -4,8 +4,9 @@
 
 #include <stdbool.h>
 
-/* 1 to 63 of A-Z a-z 0-9 . _ - */
+/* 1 to 253 of A-Z a-z 0-9 . _ - */
 bool settings__is_name(const char *text);
+bool settings__is_short_name(const char *text); /* 1 to 63 of them */
 
 /* Not empty, without control characters. */
 bool settings__is_path(const char *text);

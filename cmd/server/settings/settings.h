@@ -17,7 +17,7 @@
 #define SETTINGS_PATH_BYTES_MAX ((size_t)1024)
 #define SETTINGS_PEM_BYTES_MAX (32 * KIB) /* a path, or the PEM text itself */
 #define SETTINGS_LIST_BYTES_MAX ((size_t)2048)
-#define SETTINGS_PEERS_BYTES_MAX ((size_t)8192)
+#define SETTINGS_PEERS_BYTES_MAX (MEMBERS_MAX * (NAME_BYTES_MAX + ADDRESS_BYTES_MAX))
 #define SETTINGS_KEYS_BYTES_MAX ((size_t)512)
 #define SETTINGS_ERROR_BYTES_MAX ((size_t)640)
 
@@ -63,7 +63,7 @@ struct settings {
         grpc_address[ADDRESS_BYTES_MAX]; /* the first: host:port or [v6]:port; port 0: a free one */
     char debug_address[ADDRESS_BYTES_MAX];     /* likewise */
     char advertise_address[ADDRESS_BYTES_MAX]; /* what clients are told; empty: grpc_address */
-    char node_region[NAME_BYTES_MAX];
+    char node_region[SHORT_NAME_BYTES_MAX];
 
     /* Comma-separated URLs, as given. */
     char listen_client_urls[SETTINGS_LIST_BYTES_MAX];

@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <strings.h>
 
-#define NAME_ALLOWED "1 to 63 characters of A-Z a-z 0-9 . _ -"
+#define NAME_ALLOWED(max) "1 to " #max " characters of A-Z a-z 0-9 . _ -"
 #define ADDRESS_ALLOWED "host:port, [v6 address]:port or :port"
 #define URLS_ALLOWED "up to 4 URLs, comma-separated: http://host:port or https://host:port"
 #define KEYS_ALLOWED \
@@ -47,11 +47,11 @@ static bool is_pem_source(const char *text) {
 /* clang-format off */
 const struct setting settings__table[SETTING_COUNT] = {
     [SETTING_NODE_ID] = {"NODE_ID", NULL, "hostname", "this node's name, unique in its cluster",
-        TEXT(node_id), RULE(settings__is_name, NAME_ALLOWED)},
+        TEXT(node_id), RULE(settings__is_name, NAME_ALLOWED(253))},
     [SETTING_PEERS] = {"PEERS", "", NULL, "initial members: name or name=host:port",
         TEXT(peers), RULE(settings__is_peers, "up to 16 names, comma-separated: name or name=host:port")},
     [SETTING_CLUSTER] = {"CLUSTER", "", "(derived)", "cluster label; by default from PEERS",
-        TEXT(cluster), RULE(settings__is_name, NAME_ALLOWED)},
+        TEXT(cluster), RULE(settings__is_short_name, NAME_ALLOWED(63))},
     [SETTING_CLUSTER_KEY] = {"CLUSTER_KEY", "", NULL, "one secret for mutual TLS, gossip and admission",
         TEXT(cluster_keys), RULE(settings__is_key_ring, KEYS_ALLOWED ", and optionally none"), .is_secret = true},
     [SETTING_CLUSTER_KEY_FILE] = {"CLUSTER_KEY_FILE", "", NULL, "a file that holds CLUSTER_KEY",
@@ -159,7 +159,7 @@ const struct setting settings__table[SETTING_COUNT] = {
     [SETTING_HEARTBEAT] = {"HEARTBEAT", "5", NULL, "heartbeat interval, in ticks",
         NUMBER(heartbeat_ticks, 1, 9999)},
     [SETTING_NODE_REGION] = {"NODE_REGION", "", NULL, "region, for status, placement and read leases",
-        TEXT(node_region), RULE(settings__is_name, NAME_ALLOWED)},
+        TEXT(node_region), RULE(settings__is_short_name, NAME_ALLOWED(63))},
     [SETTING_DEBUG_KEYS] = {"DEBUG_KEYS", "off", NULL, "on: /debug/keys shows keys and values",
         SWITCH(shows_keys)},
     [SETTING_DEBUG_HOSTS] = {"DEBUG_HOSTS", "", NULL, "additional Host headers that DEBUG_ADDR accepts",

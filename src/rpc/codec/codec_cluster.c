@@ -92,7 +92,7 @@ static const char *take_name(const phalanx_v1_MemberName *from, struct rpc_membe
         return NULL;
     to->id = phalanx_v1_MemberName_id(from);
     if (!rpc__take_text(phalanx_v1_MemberName_name(from), to->name, sizeof to->name))
-        return "member.name: at most 63 bytes, none of them zero";
+        return "member.name: at most 253 bytes, none of them zero";
     return NULL;
 }
 

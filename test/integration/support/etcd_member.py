@@ -28,7 +28,7 @@ def skip_on_etcd(why):
 
 class Member(Server):
     def __init__(self, story, name, **flags):
-        super().__init__(story, story.directory / f"{name}-{len(story.servers)}", {})
+        super().__init__(story, story.directory / f"{name[:63]}-{len(story.servers)}", {})
         story.servers.append(self)
         story.at_end(self.end)
         self.name = name

@@ -143,10 +143,10 @@ static void the_longest_record_fits_a_datagram(void **state) {
     (void)state;
     struct gossip_update longest = alive(5), read;
     memset(longest.meta.name, 'n', NAME_BYTES_MAX - 1);
-    memset(longest.meta.region, 'r', NAME_BYTES_MAX - 1);
+    memset(longest.meta.region, 'r', SHORT_NAME_BYTES_MAX - 1);
     memset(longest.meta.raft_address, 'a', UINT8_MAX);
     memset(longest.meta.http_address, 'h', UINT8_MAX);
-    uint8_t data[GOSSIP_DATAGRAM_BYTES_MAX], label[NAME_BYTES_MAX - 1] = {'l'};
+    uint8_t data[GOSSIP_DATAGRAM_BYTES_MAX], label[SHORT_NAME_BYTES_MAX - 1] = {'l'};
     struct gossip_head head = head_of(GOSSIP_SYNC);
     head.label = bytes_of(label, sizeof label);
     struct wire_writer w = wire_writer_of(data, sizeof data);

@@ -192,7 +192,7 @@ static void what_is_not_the_message_is_refused(void **state) {
 
 static void a_status_is_copied_and_cut_to_fit(void **state) {
     struct fixture *f = *state;
-    char long_name[200];
+    char long_name[2 * NAME_BYTES_MAX];
     memset(long_name, 'n', sizeof long_name - 1);
     long_name[sizeof long_name - 1] = '\0';
     phalanx_v1_StatusResponse *message = phalanx_v1_StatusResponse_new(f->arena);

@@ -397,12 +397,19 @@ static void encodes_the_largest_sample_in_its_bounds(void **state) {
     largest.member_count = SERIES_MEMBERS_MAX;
     for (size_t i = 0; i < SERIES_MEMBERS_MAX; i++) {
         largest.members[i].name[NAME_BYTES_MAX - 1] = '\0';
-        largest.members[i].region[NAME_BYTES_MAX - 1] = '\0';
+        largest.members[i].region[SHORT_NAME_BYTES_MAX - 1] = '\0';
     }
     size_t len = sample_encode(&largest, &none, record, sizeof record);
     static struct series_sample decoded;
     assert_true(sample_decode(bytes_of(record, len), &decoded));
-    assert_memory_equal(decoded.members, largest.members, sizeof largest.members);
+    for (size_t i = 0; i < SERIES_MEMBERS_MAX; i++) {
+        const struct series_member *got = &decoded.members[i], *wanted = &largest.members[i];
+        assert_int_equal(got->identity, wanted->identity);
+        assert_string_equal(got->name, wanted->name);
+        assert_string_equal(got->region, wanted->region);
+        assert_memory_equal(got->figures, wanted->figures, sizeof got->figures);
+        assert_memory_equal(got->trips_us, wanted->trips_us, sizeof got->trips_us);
+    }
     for (size_t cut = 0; cut < len; cut++)
         assert_false(sample_decode(bytes_of(record, cut), &decoded));
 }

@@ -322,7 +322,7 @@ static void names_variable_value_and_what_is_allowed(void **state) {
     refuses("TICK_MS", "soon", "TICK_MS=\"soon\": must be a whole number from 1 to 60000");
     refuses("LOG_LEVEL", "loud", "LOG_LEVEL=\"loud\": must be debug, info, warn or error");
     refuses("LEASE_READS", "maybe", "LEASE_READS=\"maybe\": must be on or off");
-    refuses("NODE_ID", "a b", "NODE_ID=\"a b\": must be 1 to 63 characters of A-Z a-z 0-9 . _ -");
+    refuses("NODE_ID", "a b", "NODE_ID=\"a b\": must be 1 to 253 characters of A-Z a-z 0-9 . _ -");
 }
 
 static void names_the_flag_that_a_bad_value_came_from(void **state) {
@@ -336,7 +336,7 @@ static void says_when_the_host_name_is_no_node_id(void **state) {
     (void)state;
     world.host_name = "";
     assert_int_equal(parse_variables(), STATUS_INVALID);
-    assert_string_equal(error, "NODE_ID=\"\" (the host's name): must be 1 to 63 characters of "
+    assert_string_equal(error, "NODE_ID=\"\" (the host's name): must be 1 to 253 characters of "
                                "A-Z a-z 0-9 . _ -");
 }
 
@@ -386,12 +386,15 @@ static void refuses_a_heartbeat_that_is_not_below_the_election(void **state) {
 
 static void refuses_node_ids_outside_the_alphabet(void **state) {
     (void)state;
-    char long_name[65];
+    char long_name[255];
     memset(long_name, 'n', sizeof long_name);
-    long_name[64] = '\0';
+    long_name[254] = '\0';
     assert_int_equal(parse_with("NODE_ID", long_name), STATUS_INVALID);
-    long_name[63] = '\0';
+    long_name[253] = '\0';
     assert_int_equal(parse_with("NODE_ID", long_name), STATUS_OK);
+    long_name[64] = '\0';
+    assert_int_equal(parse_with("CLUSTER", long_name), STATUS_INVALID);
+    assert_int_equal(parse_with("NODE_REGION", long_name), STATUS_INVALID);
     assert_int_equal(parse_with("NODE_ID", "Node_1.eu-west"), STATUS_OK);
     assert_int_equal(parse_with("NODE_ID", "a/b"), STATUS_INVALID);
     assert_int_equal(parse_with("NODE_ID", "a,b"), STATUS_INVALID);

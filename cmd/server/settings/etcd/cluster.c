@@ -154,7 +154,8 @@ static void set_members(struct etcd__options *o, const char *list) {
 static void set_label(struct etcd__options *o, const char *token) {
     char hash[17];
     snprintf(hash, sizeof hash, "%016" PRIx64, mix_fnv(MIX_FNV_BASIS, bytes_of_text(token)));
-    etcd__set(o, SETTING_CLUSTER, "initial-cluster-token", settings__is_name(token) ? token : hash);
+    etcd__set(o, SETTING_CLUSTER, "initial-cluster-token",
+              settings__is_short_name(token) ? token : hash);
 }
 
 void etcd__translate_cluster(struct etcd__options *o) {
