@@ -43,7 +43,11 @@ enum admission_rule {
     X(BULK_REQUESTS,  "bulk_requests",  5,  5, SIZE_MAX,            IN_TURN) \
     /* Requests from followers that wait at the leader's gate. */ \
     X(FORWARDED,      "forwarded",      0, 10, SIZE_MAX,            IN_TURN) \
-    X(HTTP_BODIES,    "http_bodies",    1, 12, SIZE_MAX,            IN_TURN) \
+    /* Bulk messages that wait there because their stream had been silent. */ \
+    X(ARRIVED,        "stream_messages", 0, 16, SIZE_MAX,           IN_TURN) \
+    /* Small HTTP bodies and the first pieces of large ones, and large ones as a whole. */ \
+    X(HTTP_BODIES,    "http_bodies",    1,  8, SIZE_MAX,            IN_TURN) \
+    X(HTTP_UPLOADS,   "http_uploads",   0,  6, SIZE_MAX,            IN_TURN) \
     /* Unsent responses and stream messages that belong to no class below. */ \
     X(RESPONSES,      "responses",      2, 12, REPLY_BYTES_MAX,     IN_TURN) \
     /* Encoded watch events, counted once however many watchers get them. */ \

@@ -7,9 +7,11 @@ void gateway__budget_init(struct gateway__budget *budget, struct admission *admi
     *budget = (struct gateway__budget){
         .admission = admission,
         .on_grant = on_grant,
-        .pools = {{.class = ADMISSION_HTTP_PAGES}, {.class = ADMISSION_HTTP_LISTS}},
+        .pools = {[GATEWAY__PAGES].class = ADMISSION_HTTP_PAGES,
+                  [GATEWAY__LISTS].class = ADMISSION_HTTP_LISTS,
+                  [GATEWAY__UPLOADS].class = ADMISSION_HTTP_UPLOADS},
     };
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < GATEWAY__POOLS; i++) {
         admission_queue_init(&budget->pools[i].waiting);
         TAILQ_INIT(&budget->pools[i].granted);
     }
@@ -49,17 +51,20 @@ static void grant(struct gateway__budget *budget, struct gateway__pool *pool, ui
 }
 
 bool gateway__budget_run(struct gateway__budget *budget, uint64_t now_ms) {
-    grant(budget, &budget->pools[0], now_ms);
-    grant(budget, &budget->pools[1], now_ms);
-    return has_waiting(&budget->pools[0]) || has_waiting(&budget->pools[1]);
+    bool is_to_repeat = false;
+    for (size_t i = 0; i < GATEWAY__POOLS; i++) {
+        grant(budget, &budget->pools[i], now_ms);
+        is_to_repeat |= has_waiting(&budget->pools[i]);
+    }
+    return is_to_repeat;
 }
 
 bool gateway__budget_claim(struct gateway__budget *budget, struct gateway__claim *claim,
-                           size_t bytes, bool is_list, uint64_t now_ms) {
+                           size_t bytes, enum gateway__pool_kind kind, uint64_t now_ms) {
     if (claim->pool != NULL)
         return claim->is_granted;
     *claim = (struct gateway__claim){.entry.client = claim->entry.client,
-                                     .pool = &budget->pools[is_list],
+                                     .pool = &budget->pools[kind],
                                      .bytes = bytes,
                                      .claimed_at_ms = now_ms};
     admission_queue_add(&claim->pool->waiting, &claim->entry);
@@ -106,6 +111,8 @@ static struct gateway__claim *find_stalled(const struct admission *admission,
 struct gateway__claim *gateway__budget_find_stalled(struct gateway__budget *budget,
                                                     uint64_t now_ms) {
     (void)gateway__budget_run(budget, now_ms); /* the last eviction may have been enough */
-    struct gateway__claim *claim = find_stalled(budget->admission, &budget->pools[0], now_ms);
-    return claim != NULL ? claim : find_stalled(budget->admission, &budget->pools[1], now_ms);
+    struct gateway__claim *claim = NULL;
+    for (size_t i = 0; i < GATEWAY__POOLS && claim == NULL; i++)
+        claim = find_stalled(budget->admission, &budget->pools[i], now_ms);
+    return claim;
 }

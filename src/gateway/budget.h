@@ -1,8 +1,8 @@
-/* Large responses on their way to clients, as they wait for memory in the ledger. Pure.
+/* Large responses and request bodies, as they wait for memory in the ledger. Pure.
  *
- * A response stays with the gRPC server until its claim is granted; clients take turns. While
- * memory is short, clients that hold some and do not read lose it: who causes the shortage pays.
- * Lists have a class of their own, so that they delay no watch event. */
+ * A response stays with the gRPC server until its claim is granted, and a body with its client;
+ * clients take turns. While memory is short, clients that hold some and have stalled lose it: who
+ * causes the shortage pays. Lists have a class of their own, so that they delay no watch event. */
 #ifndef PHALANX_GATEWAY_BUDGET_H
 #define PHALANX_GATEWAY_BUDGET_H
 
@@ -10,6 +10,9 @@
 
 /* A client that has read nothing for this long is stalled. */
 #define GATEWAY__STALL_MS 2000
+
+enum gateway__pool_kind { GATEWAY__PAGES, GATEWAY__LISTS, GATEWAY__UPLOADS };
+#define GATEWAY__POOLS 3
 
 /* Begins as all zeros, but for `entry.client`. */
 struct gateway__claim {
@@ -19,7 +22,7 @@ struct gateway__claim {
     size_t bytes;
     bool is_granted;
     uint64_t claimed_at_ms;
-    /* Set by the owner: since when it waits for the client to read more; 0: it does not. */
+    /* Set by the owner: since when it waits for the client; 0: it does not. */
     uint64_t blocked_at_ms;
 };
 
@@ -33,7 +36,7 @@ struct gateway__pool {
 struct gateway__budget {
     struct admission *admission;
     void (*on_grant)(struct gateway__claim *claim);
-    struct gateway__pool pools[2]; /* by whether they are for lists */
+    struct gateway__pool pools[GATEWAY__POOLS];
 };
 
 void gateway__budget_init(struct gateway__budget *budget, struct admission *admission,
@@ -41,7 +44,7 @@ void gateway__budget_init(struct gateway__budget *budget, struct admission *admi
 
 /* Whether the claim is granted. If not, it waits; asking again keeps its place and its size. */
 bool gateway__budget_claim(struct gateway__budget *budget, struct gateway__claim *claim,
-                           size_t bytes, bool is_list, uint64_t now_ms);
+                           size_t bytes, enum gateway__pool_kind kind, uint64_t now_ms);
 /* Corrects a granted claim to what it really holds. */
 void gateway__budget_resize(struct gateway__budget *budget, struct gateway__claim *claim,
                             size_t bytes);

@@ -31,9 +31,9 @@
 static void fill(struct gateway__connection *connection) {
     uint8_t data[GATEWAY__BUFFER_BYTES];
     while (connection->is_readable && connection->in.len < GATEWAY__BUFFER_BYTES) {
-        ssize_t len = connection->tls != NULL
-                          ? gateway__tls_read(connection->tls, data, sizeof data)
-                          : recv(connection->fd, data, sizeof data, 0);
+        size_t room = sizeof data - connection->in.len;
+        ssize_t len = connection->tls != NULL ? gateway__tls_read(connection->tls, data, room)
+                                              : recv(connection->fd, data, room, 0);
         connection->is_readable = len > 0;
         if (len > 0)
             gateway__buffer_put(&connection->in, bytes_of(data, (size_t)len));

@@ -82,7 +82,7 @@ static void serve_version(struct gateway__request *request) {
 static void serve_metrics(struct gateway__request *request) {
     struct gateway *gateway = request->gateway;
     size_t len = 0;
-    if (!gateway__budget_claim(&gateway->budget, &request->claim, METRICS_BYTES, false,
+    if (!gateway__budget_claim(&gateway->budget, &request->claim, METRICS_BYTES, GATEWAY__PAGES,
                                gateway->now_ms))
         return;
     char *text = gateway->config.print_metrics(gateway->config.context, &len);
@@ -167,6 +167,8 @@ static bool has_memory(const struct gateway__request *request) {
 
 void gateway__dispatch(struct gateway__request *request) {
     const struct gateway_listener_config *listener = request->connection->listener;
+    const char *length = gateway__header(request, "content-length");
+    request->announced_bytes = length != NULL ? strtoull(length, NULL, 10) : 0;
     parse_target(request);
     gateway__request_schedule(request);
     if (request->stream_id != 0 && !has_memory(request))

@@ -6,7 +6,10 @@
 #include <stdlib.h>
 
 #define STREAMS_MAX 4096
-#define WINDOW_BYTES (256 * KIB)
+
+/* What a client may send ahead: while its body may have to wait for memory, and later. */
+#define WINDOW_BYTES (64 * KIB)
+#define WIDE_WINDOW_BYTES (256 * KIB)
 
 struct http2 {
     nghttp2_session *session;
@@ -130,6 +133,16 @@ static void send_head(nghttp2_session *session, struct gateway__request *request
 
 /* ---- The protocol ---------------------------------------------------------------------------- */
 
+/* A body that has come this far has its memory, or the server is reading it. */
+static void ask_for_more(nghttp2_session *session, struct gateway__request *request) {
+    (void)nghttp2_session_consume_stream(session, request->stream_id, request->unconsumed_bytes);
+    request->consumed_bytes += request->unconsumed_bytes;
+    request->unconsumed_bytes = 0;
+    if (request->consumed_bytes >= WIDE_WINDOW_BYTES)
+        (void)nghttp2_session_set_local_window_size(session, 0, request->stream_id,
+                                                    WIDE_WINDOW_BYTES);
+}
+
 static void update(struct gateway__request *request) {
     nghttp2_session *session = ((struct http2 *)request->connection->state)->session;
     if (request->is_aborted) { /* freed now: the reset may never leave */
@@ -137,11 +150,8 @@ static void update(struct gateway__request *request) {
         (void)on_stream_close(session, request->stream_id, 0, NULL);
         return;
     }
-    if (request->unconsumed_bytes > 0 && gateway__request_wants_body(request)) {
-        (void)nghttp2_session_consume_stream(session, request->stream_id,
-                                             request->unconsumed_bytes);
-        request->unconsumed_bytes = 0;
-    }
+    if (request->unconsumed_bytes > 0 && gateway__request_wants_body(request))
+        ask_for_more(session, request);
     if (request->response.has_begun)
         (void)nghttp2_session_resume_data(session, request->stream_id);
     else if (request->response.status != 0)

@@ -3,6 +3,7 @@
  *   connection.c, tls.c              sockets
  *   http1.c, http2.c, websocket.c    protocols: turn bytes into requests, and responses into bytes
  *   request.c, dispatch.c            a request, and the choice of its handler
+ *   body.c, budget.c                 the memory of bodies and responses
  *   methods.c, relay.c, health.c     handlers: JSON, gRPC, probes; tunnel.c for the debug pages
  *   call.c                           calls of the gRPC server
  *
@@ -51,7 +52,7 @@ struct gateway {
     size_t client_count; /* the connections that have a listener */
     LIST_HEAD(, gateway__backend) backends;
     bool has_waiting_claims;
-    struct gateway__budget budget; /* for responses */
+    struct gateway__budget budget;
 
     pthread_mutex_t lock; /* over these: */
     struct gateway__arrivals arrivals;

@@ -1,5 +1,4 @@
 /* The gateway's thread: waits for sockets, runs what is scheduled, and checks timeouts. */
-#include "base/container.h"
 #include "gateway/request.h"
 #include "os/clock.h"
 #include "os/thread.h"
@@ -102,7 +101,7 @@ static void sweep(struct gateway *gateway) {
     struct gateway__claim *claim;
     for_each_connection(gateway, gateway__connection_check_timeouts);
     while ((claim = gateway__budget_find_stalled(&gateway->budget, gateway->now_ms)) != NULL)
-        gateway__request_evict(CONTAINER_OF(claim, struct gateway__request, claim));
+        gateway__claim_evict(claim);
     gateway->sweep_at_ms = gateway->now_ms + SWEEP_MS;
 }
 
@@ -150,7 +149,7 @@ static void *run(void *argument) {
 /* ---- Start and stop -------------------------------------------------------------------------- */
 
 static void on_grant(struct gateway__claim *claim) {
-    gateway__request_schedule(CONTAINER_OF(claim, struct gateway__request, claim));
+    gateway__request_schedule(gateway__request_of_claim(claim));
 }
 
 struct gateway *gateway_new(const struct gateway_config *config) {

@@ -202,7 +202,8 @@ static bool claim_memory(struct gateway__request *request, size_t len) {
     bool is_text_held = request->method.answers_many || len <= WHOLE_BYTES_MAX;
     return gateway__budget_claim(&request->gateway->budget, &request->claim,
                                  is_text_held ? JSON_FACTOR * len : len + len / 2,
-                                 len > PAGE_BYTES_MAX, request->gateway->now_ms);
+                                 len > PAGE_BYTES_MAX ? GATEWAY__LISTS : GATEWAY__PAGES,
+                                 request->gateway->now_ms);
 }
 
 static void receive_message(struct gateway__request *request) {

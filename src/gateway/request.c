@@ -1,6 +1,5 @@
 #include "gateway/request.h"
 
-#include "admission/gate.h"
 #include "base/container.h"
 #include "base/text.h"
 #include "gateway/routes.h"
@@ -10,35 +9,12 @@
 #include <stdlib.h>
 #include <time.h>
 
-/* For the headers, and for a body that is no stream. */
-#define BODY_MS_MAX 60000
-
-/* A body of this size is never refused for lack of memory. */
-#define TINY_BYTES_MAX ADMISSION_HTTP_CALL_BYTES
-
-/* Bulk bodies get half of their class. On a small node they get more, up to this. */
-#define BULK_BYTES_MIN (16 * MIB)
-
-/* What a request may take in JSON beyond its size in base64. */
-#define JSON_OVERHEAD_BYTES (2 * MIB)
-
-/* Of a request stream, on their way to the server. */
-#define PENDING_BYTES_MAX (128 * KIB)
-
 /* ---- Life cycle ------------------------------------------------------------------------------ */
-
-static void charge(struct gateway__request *request) {
-    struct admission *admission = request->gateway->admission;
-    admission_client client = request->connection->client;
-    admission_give_back(admission, ADMISSION_HTTP_BODIES, client, request->charged_bytes);
-    request->charged_bytes = request->body.len + request->call.out.len;
-    admission_take(admission, ADMISSION_HTTP_BODIES, client, request->charged_bytes);
-}
 
 static void end_input(struct gateway__request *request) {
     gateway__call_clear(&request->call);
     gateway__buffer_clear(&request->body);
-    charge(request);
+    gateway__body_charge(request);
 }
 
 static void run(struct gateway__task *task) {
@@ -48,7 +24,7 @@ static void run(struct gateway__task *task) {
         request->handler(request);
     if (request->response.is_complete)
         end_input(request);
-    charge(request);
+    gateway__body_charge(request);
     if (connection->protocol->update != NULL)
         connection->protocol->update(request);
     else if (request->is_aborted)
@@ -62,9 +38,9 @@ struct gateway__request *gateway__request_new(struct gateway__connection *connec
     request->task.run = run;
     request->gateway = connection->gateway;
     request->connection = connection;
-    request->body_due_at_ms = request->gateway->now_ms + BODY_MS_MAX;
+    gateway__body_begin(request);
     LIST_INSERT_HEAD(&connection->requests, request, link);
-    request->claim.entry.client = connection->client;
+    request->claim.entry.client = request->upload.entry.client = connection->client;
     admission_take(request->gateway->admission, ADMISSION_HTTP_CALLS, connection->client,
                    ADMISSION_HTTP_CALL_BYTES);
     return request;
@@ -100,14 +76,25 @@ static void abort_request(struct gateway__request *request) {
 }
 
 void gateway__request_check_timeout(struct gateway__request *request) {
-    if (!request->is_body_complete && request->gateway->now_ms >= request->body_due_at_ms)
+    if (gateway__body_is_overdue(request))
         abort_request(request);
 }
 
-void gateway__request_evict(struct gateway__request *request) {
+struct gateway__request *gateway__request_of_claim(struct gateway__claim *claim) {
+    return claim->pool->class == ADMISSION_HTTP_UPLOADS
+               ? CONTAINER_OF(claim, struct gateway__request, upload)
+               : CONTAINER_OF(claim, struct gateway__request, claim);
+}
+
+void gateway__claim_evict(struct gateway__claim *claim) {
+    struct gateway__request *request = gateway__request_of_claim(claim);
     if (request->connection->task.is_scheduled && request->stream_id == 0) {
         /* The delay may be this thread's: look again when the connection has had its turn. */
-        request->claim.blocked_at_ms = request->gateway->now_ms - GATEWAY__STALL_MS + 1;
+        claim->blocked_at_ms = request->gateway->now_ms - GATEWAY__STALL_MS + 1;
+        return;
+    }
+    if (claim == &request->upload) {
+        gateway__body_evict(request);
         return;
     }
     admission_count_refusal(request->gateway->admission, request->claim.pool->class);
@@ -125,56 +112,6 @@ const char *gateway__header(const struct gateway__request *request, const char *
 
 bool gateway__has_verb(const struct gateway__request *request, const char *verb) {
     return gateway__fields_count(&request->headers, ":method", verb) > 0;
-}
-
-bool gateway__request_wants_body(const struct gateway__request *request) {
-    return request->call.out.len < PENDING_BYTES_MAX;
-}
-
-/* One that is alone always has room, and bulk bodies leave some for small ones. */
-static bool has_room(const struct gateway__request *request, size_t len) {
-    const struct admission *admission = request->gateway->admission;
-    size_t bytes = request->charged_bytes + len;
-    size_t used = admission_used(admission, ADMISSION_HTTP_BODIES);
-    size_t maximum = admission_maximum(admission, ADMISSION_HTTP_BODIES);
-    if (bytes <= TINY_BYTES_MAX || request->charged_bytes == used)
-        return true;
-    if (bytes <= ADMISSION_SMALL_BYTES_MAX)
-        return used + len <= maximum;
-    return (used + len <= maximum / 2 || used + len <= least(BULK_BYTES_MIN, maximum / 8 * 7)) &&
-           admission_has_room(admission, ADMISSION_HTTP_BODIES, len);
-}
-
-/* Why the body cannot grow by `len`, or NULL. */
-static const char *find_refusal(const struct gateway__request *request, size_t len) {
-    const struct gateway *gateway = request->gateway;
-    if (request->body.len + len > gateway->config.request_bytes_max / 3 * 4 + JSON_OVERHEAD_BYTES)
-        return "etcdserver: request is too large";
-    if (has_room(request, len))
-        return NULL;
-    admission_count_refusal(gateway->admission, ADMISSION_HTTP_BODIES);
-    return GATEWAY__TOO_MANY;
-}
-
-/* The rest of a refused body is read and dropped, as many clients do not listen before its end. */
-void gateway__request_put_body(struct gateway__request *request, struct bytes data) {
-    const struct gateway__call *call = &request->call;
-    gateway__request_schedule(request);
-    if (request->response.is_complete || call->has_ended || call->is_out_complete)
-        return;
-    const char *refusal = find_refusal(request, data.len);
-    if (refusal == NULL) {
-        gateway__buffer_put(&request->body, data);
-    } else {
-        gateway__buffer_clear(&request->body);
-        gateway__call_fail(&request->call, RPC_RESOURCE_EXHAUSTED, refusal);
-    }
-    charge(request);
-}
-
-void gateway__request_end_body(struct gateway__request *request) {
-    request->is_body_complete = true;
-    gateway__request_schedule(request);
 }
 
 /* ---- The response ---------------------------------------------------------------------------- */

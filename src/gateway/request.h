@@ -34,6 +34,7 @@ struct gateway__request {
     struct gateway__connection *connection;
     int32_t stream_id;       /* HTTP/2; otherwise 0 */
     size_t unconsumed_bytes; /* HTTP/2: received, and not yet returned to the client's window */
+    size_t consumed_bytes;   /* HTTP/2: returned to it */
     bool is_websocket;
     bool is_tunnel;  /* the debug server responds */
     bool is_aborted; /* the protocol has to end it with an error */
@@ -43,8 +44,10 @@ struct gateway__request {
     struct gateway__buffer query;
     struct gateway__buffer body;
     bool is_body_complete;
-    uint64_t body_due_at_ms; /* UINT64_MAX: the body is a stream */
-    size_t charged_bytes;    /* of ADMISSION_HTTP_BODIES */
+    uint64_t body_due_at_ms;      /* UINT64_MAX: the body is a stream */
+    size_t announced_bytes;       /* of the body, or of a stream's present message; 0: not known */
+    size_t charged_bytes;         /* of ADMISSION_HTTP_BODIES */
+    struct gateway__claim upload; /* for a large body */
 
     /* Runs after each change, until the response is complete. */
     void (*handler)(struct gateway__request *request);
@@ -73,7 +76,7 @@ void gateway__request_free(struct gateway__request *request);
 /* The headers are complete: choose the handler, or refuse the request. */
 void gateway__dispatch(struct gateway__request *request);
 
-/* False: the server is behind, and the client should wait. */
+/* False: the server is behind or has no memory for it yet, and the client should wait. */
 bool gateway__request_wants_body(const struct gateway__request *request);
 void gateway__request_put_body(struct gateway__request *request, struct bytes data);
 void gateway__request_end_body(struct gateway__request *request);
@@ -84,8 +87,18 @@ void gateway__request_on_sent(struct gateway__request *request);
 
 void gateway__request_schedule(struct gateway__request *request);
 void gateway__request_check_timeout(struct gateway__request *request);
-/* Its claim is stalled. Afterwards it is not. */
-void gateway__request_evict(struct gateway__request *request);
+struct gateway__request *gateway__request_of_claim(struct gateway__claim *claim);
+/* It is stalled. Afterwards it is not. */
+void gateway__claim_evict(struct gateway__claim *claim);
+
+/* ---- body.c, for request.c ------------------------------------------------------------------- */
+
+void gateway__body_begin(struct gateway__request *request);
+/* After each change of `body` or `call.out`. */
+void gateway__body_charge(struct gateway__request *request);
+/* The time that it waits for memory does not count. */
+bool gateway__body_is_overdue(struct gateway__request *request);
+void gateway__body_evict(struct gateway__request *request);
 
 /* ---- For handlers ---------------------------------------------------------------------------- */
 

@@ -40,7 +40,11 @@ static ssize_t receive(wslay_event_context_ptr events, uint8_t *data, size_t cap
 static void on_frame(wslay_event_context_ptr events,
                      const struct wslay_event_on_frame_recv_start_arg *frame, void *context) {
     (void)events;
-    ((struct websocket *)context)->is_in_data_frame = !wslay_is_ctrl_frame(frame->opcode);
+    struct websocket *socket = context;
+    struct gateway__request *request = socket->request;
+    socket->is_in_data_frame = !wslay_is_ctrl_frame(frame->opcode);
+    if (socket->is_in_data_frame)
+        request->announced_bytes = frame->fin ? request->body.len + frame->payload_length : 0;
 }
 
 static void on_chunk(wslay_event_context_ptr events,
@@ -55,7 +59,10 @@ static void on_message(wslay_event_context_ptr events,
                        const struct wslay_event_on_msg_recv_arg *message, void *context) {
     (void)events;
     struct gateway__request *request = ((struct websocket *)context)->request;
-    if (!wslay_is_ctrl_frame(message->opcode) && !request->method.sends_many)
+    if (wslay_is_ctrl_frame(message->opcode))
+        return;
+    request->announced_bytes = 0;
+    if (!request->method.sends_many)
         gateway__request_end_body(request);
 }
 

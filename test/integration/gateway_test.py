@@ -355,19 +355,43 @@ def a_crowd_that_says_nothing_is_thinned_out(story):
 
 
 @test
-def unfinished_bodies_leave_room_for_small_ones(story):
-    """They hold all the memory there is for bodies, a sixteenth of it all."""
-    server = story.server(MEMORY_MB=512).start()
-    unfinished = [dial(server) for _ in range(40)]
-    for connection in unfinished:
-        connection.sendall(b"POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 2000000\r\n\r\n")
-        connection.sendall(b" " * (1 << 20))
-    large = {"key": text("a"), "value": text(b"a" * (5 << 19))}
-    refused = (429, {"code": 8, "message": "etcdserver: too many requests"})
-    wait_until(lambda: post(connect(server), "/v3/kv/put", large) == refused, 20, "no room")
+def unfinished_bodies_delay_no_small_one_and_give_way_to_large_ones(story):
+    server = story.server(MEMORY_MB=64).start()
+    unfinished = dial(server)
+    story.at_end(unfinished.close)
+    unfinished.sendall(b"POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 4000000\r\n\r\n{")
+    wait_until(lambda: server.metric('phalanx_admission_used_bytes{class="http_uploads"}'), 20, "its reservation")
     expect(post(connect(server), "/v3/kv/put", {"key": text("a")})[0] == 200)
-    for connection in unfinished:
-        connection.close()
+    expect(server.metric('phalanx_admission_refused_total{class="http_uploads"}') == 0)
+    expect(post(connect(server), "/v3/kv/put", {"key": text("a"), "value": text(bytes(1 << 19))})[0] == 200)
+    server.wait_for_log("body arrives too slowly")
+    unfinished.sendall(b" " * 3999999)
+    expect(unfinished.recv(12) == b"HTTP/1.1 429")
+
+
+@test
+def bulk_writers_are_slowed_down_and_not_refused(story):
+    """Together their bodies are several times what there is memory for."""
+    server = story.server(MEMORY_MB=64).start()
+    body = json.dumps({"key": text("a"), "value": text(bytes(1 << 19))}).encode()
+    head = b"POST /v3/kv/put HTTP/1.1\r\nHost: a\r\n"
+    requests = [
+        head + b"Content-Length: %d\r\n\r\n%s" % (len(body), body),
+        head + b"Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n" % (len(body), body),
+        b"GET /v3/kv/put HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+        b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: a\r\n\r\n"
+        b"\x81\xff" + len(body).to_bytes(8, "big") + bytes(4) + body] * 8
+    connections = [dial(server) for _ in requests]
+    server.pause()  # so that all bodies arrive together
+    for connection, request in zip(connections, requests):
+        story.at_end(connection.close)
+        threading.Thread(target=connection.sendall, args=(request,), daemon=True).start()
+    server.resume()
+    for connection in connections:
+        response = b""
+        while b"}" not in response and (more := connection.recv(4096)):
+            response += more
+        expect(b'{"header"' in response, response)
 
 
 def ask_without_end(server):

@@ -17,7 +17,8 @@ static void on_grant(struct gateway__claim *claim) {
 }
 
 static bool claim(size_t index, size_t kib, bool is_list) {
-    return gateway__budget_claim(&budget, &claims[index], kib * KIB, is_list, 0);
+    return gateway__budget_claim(&budget, &claims[index], kib * KIB,
+                                 is_list ? GATEWAY__LISTS : GATEWAY__PAGES, 0);
 }
 
 static void release(size_t index) {

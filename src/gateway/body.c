@@ -1,0 +1,148 @@
+/* The memory of request bodies.
+ *
+ * A small body is read at once. A large one stays in its socket until all of it is reserved, so its
+ * client is slowed down instead of refused, and partial bodies cannot wait for each other. Only
+ * when the first pieces of those that wait fill their class too are bodies refused. */
+#include "admission/gate.h"
+#include "gateway/request.h"
+#include "os/logger.h"
+
+/* For a body that is no stream, once it may be read. */
+#define BODY_MS_MAX 60000
+
+/* A body of this size is never refused for lack of memory. */
+#define TINY_BYTES_MAX ADMISSION_HTTP_CALL_BYTES
+
+/* What a request may take in JSON beyond its size in base64. */
+#define JSON_OVERHEAD_BYTES (2 * MIB)
+
+/* Of a request stream, on their way to the server. */
+#define PENDING_BYTES_MAX (16 * KIB)
+
+/* A sender that falls GATEWAY__STALL_MS behind this rate has stalled. */
+#define SLOWEST_BYTES_PER_MS 64
+
+static size_t bytes_max(const struct gateway__request *request) {
+    return request->gateway->config.request_bytes_max / 3 * 4 + JSON_OVERHEAD_BYTES;
+}
+
+static size_t held_bytes(const struct gateway__request *request) {
+    return request->body.len + request->call.out.len;
+}
+
+static bool is_waiting(const struct gateway__request *request) {
+    return request->upload.pool != NULL && !request->upload.is_granted;
+}
+
+/* ---- The ledger ------------------------------------------------------------------------------ */
+
+static size_t expected_bytes(const struct gateway__request *request) {
+    return request->announced_bytes > 0 ? least(request->announced_bytes, bytes_max(request))
+                                        : bytes_max(request);
+}
+
+/* What a stream has passed on does not count, as its client can leave that unread for ever. */
+static bool is_large(const struct gateway__request *request) {
+    bool is_stream = request->body_due_at_ms == UINT64_MAX;
+    if (request->handler == gateway__serve_grpc)
+        return false;
+    return (is_stream ? request->body.len : held_bytes(request)) > ADMISSION_SMALL_BYTES_MAX ||
+           (request->body.len > 0 && request->announced_bytes > ADMISSION_SMALL_BYTES_MAX);
+}
+
+static void update_upload(struct gateway__request *request) {
+    struct gateway__budget *budget = &request->gateway->budget;
+    struct gateway__claim *upload = &request->upload;
+    size_t held = held_bytes(request);
+    if (!is_large(request) || (request->is_body_complete && !upload->is_granted)) {
+        gateway__budget_release(budget, upload);
+        return;
+    }
+    if (!gateway__budget_claim(budget, upload, expected_bytes(request), GATEWAY__UPLOADS,
+                               request->gateway->now_ms))
+        return;
+    if (request->is_body_complete || held > upload->bytes)
+        gateway__budget_resize(budget, upload, held);
+    if (request->is_body_complete)
+        upload->blocked_at_ms = 0; /* it waits for the server */
+    else if (upload->blocked_at_ms == 0)
+        upload->blocked_at_ms = request->gateway->now_ms;
+}
+
+void gateway__body_charge(struct gateway__request *request) {
+    struct admission *admission = request->gateway->admission;
+    admission_client client = request->connection->client;
+    update_upload(request);
+    admission_give_back(admission, ADMISSION_HTTP_BODIES, client, request->charged_bytes);
+    request->charged_bytes = request->upload.is_granted ? 0 : held_bytes(request);
+    admission_take(admission, ADMISSION_HTTP_BODIES, client, request->charged_bytes);
+}
+
+/* Large bodies that wait leave some room for small ones. */
+static bool has_room(const struct gateway__request *request, size_t len) {
+    const struct admission *admission = request->gateway->admission;
+    size_t bytes = request->charged_bytes + len;
+    size_t maximum = admission_maximum(admission, ADMISSION_HTTP_BODIES);
+    bool is_small =
+        bytes <= ADMISSION_SMALL_BYTES_MAX && request->announced_bytes <= ADMISSION_SMALL_BYTES_MAX;
+    return request->upload.is_granted || bytes <= TINY_BYTES_MAX ||
+           admission_used(admission, ADMISSION_HTTP_BODIES) + len <=
+               (is_small ? maximum : maximum / 8 * 7);
+}
+
+/* ---- Receiving ------------------------------------------------------------------------------- */
+
+void gateway__body_begin(struct gateway__request *request) {
+    request->body_due_at_ms = request->gateway->now_ms + BODY_MS_MAX;
+}
+
+bool gateway__body_is_overdue(struct gateway__request *request) {
+    if (is_waiting(request) && request->body_due_at_ms != UINT64_MAX)
+        gateway__body_begin(request);
+    return !request->is_body_complete && request->gateway->now_ms >= request->body_due_at_ms;
+}
+
+bool gateway__request_wants_body(const struct gateway__request *request) {
+    return request->call.out.len < PENDING_BYTES_MAX && !is_waiting(request);
+}
+
+/* The rest of a refused body is read and dropped, as many clients do not listen before its end. */
+static void refuse(struct gateway__request *request, const char *reason) {
+    gateway__buffer_clear(&request->body);
+    gateway__call_fail(&request->call, RPC_RESOURCE_EXHAUSTED, reason);
+    gateway__body_charge(request);
+}
+
+void gateway__body_evict(struct gateway__request *request) {
+    admission_count_refusal(request->gateway->admission, ADMISSION_HTTP_UPLOADS);
+    log_every(10000, LOG_LEVEL_WARN,
+              "refused an HTTP request whose body arrives too slowly, because others need its "
+              "memory",
+              log_text("client", request->connection->host), log_text("path", request->path));
+    refuse(request, GATEWAY__TOO_MANY);
+}
+
+void gateway__request_put_body(struct gateway__request *request, struct bytes data) {
+    const struct gateway__call *call = &request->call;
+    struct gateway__claim *upload = &request->upload;
+    gateway__request_schedule(request);
+    if (request->response.is_complete || call->has_ended || call->is_out_complete)
+        return;
+    if (request->body.len + data.len > bytes_max(request)) {
+        refuse(request, "etcdserver: request is too large");
+    } else if (!has_room(request, data.len)) {
+        admission_count_refusal(request->gateway->admission, ADMISSION_HTTP_BODIES);
+        refuse(request, GATEWAY__TOO_MANY);
+    } else {
+        gateway__buffer_put(&request->body, data);
+        if (upload->blocked_at_ms != 0)
+            upload->blocked_at_ms = least(upload->blocked_at_ms + data.len / SLOWEST_BYTES_PER_MS,
+                                          request->gateway->now_ms);
+        gateway__body_charge(request);
+    }
+}
+
+void gateway__request_end_body(struct gateway__request *request) {
+    request->is_body_complete = true;
+    gateway__request_schedule(request);
+}
