@@ -6,9 +6,11 @@
  * below a bound, and what is left above it belongs to the log, the state and the other nodes. */
 #include "rpc/transport/connections.h"
 
+#include "base/mix.h"
 #include "node/node_report.h"
 #include "os/logger.h"
 
+#include <arpa/inet.h>
 #include <fcntl.h>
 #include <grpc/support/alloc.h>
 #include <linux/tcp.h> /* glibc's own lacks the received bytes */
@@ -49,7 +51,8 @@ static struct {
     _Atomic uint64_t cookie;          /* 0: none was accepted, or it is being closed */
     _Atomic(const void *) owner;      /* whom it was accepted for */
     _Atomic uint64_t explained_bytes; /* by messages, since the last mark */
-    atomic_bool is_aliased; /* another host uses its port, so its messages count for that one */
+    _Atomic uint64_t remote;          /* a hash of the other end's address and port */
+    atomic_bool is_aliased; /* a newer one has the same other end, and its messages count there */
     /* The guard's: which socket the last mark saw, its traffic, and how much was unexplained. */
     uint64_t marked_cookie;
     uint64_t received_bytes;
@@ -74,8 +77,10 @@ static atomic_size_t full_from = OPEN_FILES_MAX;
  * a port; then neither is closed. */
 static _Atomic uint8_t links_by_port[65536];
 
-/* By the same port: the descriptor of the newest connection. */
-static _Atomic int descriptors_by_port[65536];
+/* Descriptors by their `remote`, in the first of PROBES places that was free. */
+#define PLACES (2 * OPEN_FILES_MAX)
+#define PROBES 16
+static _Atomic int descriptors[PLACES];
 
 static _Atomic uint64_t closed_total;
 static _Atomic uint64_t refused_total;
@@ -109,14 +114,91 @@ static struct tcp_info info_of(int fd) {
     return info;
 }
 
+/* IPv4 addresses are mapped to IPv6. All zeros: it is not known. */
+static struct sockaddr_in6 other_end(int fd) {
+    union {
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } end = {.v6 = {0}};
+    socklen_t len = sizeof end;
+    if (getpeername(fd, (struct sockaddr *)&end, &len) != 0 || end.v6.sin6_family == AF_INET6)
+        return end.v6;
+    struct sockaddr_in6 mapped = {.sin6_port = end.v4.sin_port};
+    mapped.sin6_addr.s6_addr16[5] = UINT16_MAX;
+    mapped.sin6_addr.s6_addr32[3] = end.v4.sin_addr.s_addr;
+    return mapped;
+}
+
 static uint16_t remote_port(int fd) {
-    struct sockaddr_storage address = {0};
-    socklen_t len = sizeof address;
-    if (getpeername(fd, (struct sockaddr *)&address, &len) != 0)
-        return 0;
-    if (address.ss_family == AF_INET6)
-        return ntohs(((const struct sockaddr_in6 *)&address)->sin6_port);
-    return ntohs(((const struct sockaddr_in *)&address)->sin_port);
+    return ntohs(other_end(fd).sin6_port);
+}
+
+/* ---- From a call to its connection ----------------------------------------------------------- */
+
+static uint64_t remote_of(const struct in6_addr *host, uint16_t port) {
+    uint64_t halves[2];
+    memcpy(halves, host, sizeof halves);
+    return mix_bits(mix_bits(mix_bits(halves[0]) ^ halves[1]) + port);
+}
+
+static size_t place_of(uint64_t remote, size_t probe) {
+    return (remote + probe) % PLACES;
+}
+
+static bool is_open_at(int fd, size_t place) {
+    uint64_t remote = atomic_load(&connections[fd].remote);
+    uint64_t cookie = atomic_load(&connections[fd].cookie);
+    return (place - place_of(remote, 0)) % PLACES < PROBES && cookie != 0 &&
+           cookie_of(fd) == cookie;
+}
+
+/* Without a place, its calls count as the server's own, and the guard leaves it alone. */
+static void remember(int fd) {
+    const struct sockaddr_in6 end = other_end(fd);
+    uint64_t remote = remote_of(&end.sin6_addr, ntohs(end.sin6_port));
+    atomic_store(&connections[fd].remote, remote);
+    atomic_store(&connections[fd].is_aliased, true);
+    for (size_t probe = 0; probe < PROBES; probe++) {
+        size_t place = place_of(remote, probe);
+        int earlier = atomic_load(&descriptors[place]);
+        if (earlier > 0 && atomic_load(&connections[earlier].remote) == remote)
+            atomic_store(&connections[earlier].is_aliased, true);
+        else if (earlier > 0 && is_open_at(earlier, place))
+            continue;
+        atomic_store(&descriptors[place], fd);
+        atomic_store(&connections[fd].is_aliased, false);
+        return;
+    }
+}
+
+/* "ipv4:10.0.0.1:4321", or "ipv6:%5B::1%5D:4321" with either kind of brackets. */
+int rpc__connection_of_peer(const char *peer) {
+    char text[INET6_ADDRSTRLEN] = "";
+    struct in6_addr host = {0};
+    const char *colon = strrchr(peer, ':');
+    bool is_v4 = strncmp(peer, "ipv4:", strlen("ipv4:")) == 0;
+    if (!is_v4 && strncmp(peer, "ipv6:", strlen("ipv6:")) != 0)
+        return -1;
+    const char *from = peer + strlen("ipv4:");
+    from += strncmp(from, "%5B", strlen("%5B")) == 0 ? strlen("%5B") : *from == '[';
+    memcpy(text, from, least(strcspn(from, is_v4 ? ":" : "%]"), sizeof text - 1));
+    host.s6_addr16[5] = UINT16_MAX;
+    if (inet_pton(is_v4 ? AF_INET : AF_INET6, text, &host.s6_addr32[is_v4 ? 3 : 0]) != 1)
+        return -1;
+    uint64_t remote = remote_of(&host, (uint16_t)strtoul(colon + 1, NULL, 10));
+    for (size_t probe = 0; probe < PROBES; probe++) {
+        int fd = atomic_load(&descriptors[place_of(remote, probe)]);
+        if (fd > 0 && atomic_load(&connections[fd].remote) == remote)
+            return fd;
+    }
+    return -1;
+}
+
+int rpc__connection_of(grpc_call *call) {
+    char *peer = grpc_call_get_peer(call);
+    int fd = peer != NULL ? rpc__connection_of_peer(peer) : -1;
+    gpr_free(peer);
+    return fd;
 }
 
 /* ---- Memory ---------------------------------------------------------------------------------- */
@@ -350,25 +432,11 @@ bool rpc__connection_enter(const void *owner, int fd) {
     atomic_store(&connections[index].explained_bytes, 0);
     atomic_store(&connections[index].owner, owner);
     atomic_store(&connections[index].cookie, cookie_of(fd));
-    atomic_store(&connections[index].is_aliased, false);
-    uint16_t port = remote_port(fd);
-    int earlier = atomic_exchange(&descriptors_by_port[port], fd);
-    if (earlier > 0 && earlier != fd && remote_port(earlier) == port)
-        atomic_store(&connections[earlier].is_aliased, true);
+    remember(fd);
     size_t end = atomic_load(&connections_end);
     while (end <= index && !atomic_compare_exchange_weak(&connections_end, &end, index + 1))
         ;
     return true;
-}
-
-/* gRPC says "ipv4:10.0.0.1:4321". */
-int rpc__connection_of(grpc_call *call) {
-    char *peer = grpc_call_get_peer(call);
-    const char *colon = peer != NULL ? strrchr(peer, ':') : NULL;
-    unsigned long port = colon != NULL ? strtoul(colon + 1, NULL, 10) : 0;
-    gpr_free(peer);
-    int fd = port == 0 || port > UINT16_MAX ? 0 : atomic_load(&descriptors_by_port[port]);
-    return fd > 0 ? fd : -1;
 }
 
 void rpc__connections_cut(const void *owner) {

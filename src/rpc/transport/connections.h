@@ -23,6 +23,8 @@ void rpc__connection_delivered(admission_client client, size_t bytes);
 /* The descriptor of the connection that brought a call; -1: unknown. gRPC may have closed it, and
  * another connection may have it. */
 int rpc__connection_of(grpc_call *call);
+/* The same by gRPC's name for the call's other end. */
+int rpc__connection_of_peer(const char *peer);
 /* End all of this owner's, as if the process were gone. Who reads from them closes them. */
 void rpc__connections_cut(const void *owner);
 void rpc__connections_refused(void); /* one, for want of a descriptor */

@@ -1,0 +1,58 @@
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "rpc/transport/connections.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <unistd.h>
+
+/* `port`: 0 gets a free one. */
+static int bound_to(const char *host, struct sockaddr_in *address, uint16_t port) {
+    const int yes = 1;
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    socklen_t len = sizeof *address;
+    *address = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = port};
+    assert_int_equal(inet_pton(AF_INET, host, &address->sin_addr), 1);
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes), 0);
+    assert_int_equal(bind(fd, (struct sockaddr *)address, len), 0);
+    assert_int_equal(getsockname(fd, (struct sockaddr *)address, &len), 0);
+    return fd;
+}
+
+static int find(const char *host, const struct sockaddr_in *address) {
+    char peer[64];
+    (void)snprintf(peer, sizeof peer, "%s:%d", host, ntohs(address->sin_port));
+    return rpc__connection_of_peer(peer);
+}
+
+static void hosts_that_use_the_same_port_are_different_clients(void **state) {
+    (void)state;
+    static const char *const hosts[] = {"127.77.0.2", "127.77.0.3", "127.77.0.4"};
+    struct sockaddr_in server;
+    struct sockaddr_in client = {0};
+    int accepted[3];
+    int listener = bound_to("127.0.0.1", &server, 0);
+    assert_int_equal(listen(listener, 3), 0);
+    for (size_t i = 0; i < 3; i++) {
+        int fd = bound_to(hosts[i], &client, client.sin_port);
+        assert_int_equal(connect(fd, (struct sockaddr *)&server, sizeof server), 0);
+        accepted[i] = accept(listener, NULL, NULL);
+        assert_true(rpc__connection_enter(&server, accepted[i]));
+    }
+    assert_int_equal(find("ipv4:127.77.0.2", &client), accepted[0]);
+    assert_int_equal(find("ipv6:%5B::ffff:127.77.0.3%5D", &client), accepted[1]);
+    assert_int_equal(find("ipv6:[::ffff:127.77.0.4]", &client), accepted[2]);
+    assert_int_equal(rpc__connection_of_peer("fd:7"), -1);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(hosts_that_use_the_same_port_are_different_clients),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
