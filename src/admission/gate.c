@@ -135,11 +135,15 @@ bool admission_gate_enter(struct admission_gate *gate, struct admission_ticket *
 }
 
 void admission_gate_enter_part(struct admission_gate *gate, struct admission_ticket *ticket,
-                               size_t whole_bytes) {
-    CHECK(ticket->place == ADMISSION_OUTSIDE && ticket->message_bytes <= whole_bytes);
-    ticket->lane = lane_of_size(whole_bytes);
-    take(gate, ticket,
-         has_small_room(gate, ticket->lane) ? ADMISSION_SMALL_REQUESTS : ADMISSION_BULK_REQUESTS);
+                               const struct admission_ticket *whole) {
+    CHECK(ticket->place == ADMISSION_OUTSIDE && ticket->message_bytes <= whole->message_bytes);
+    ticket->lane = lane_of_size(whole->message_bytes);
+    if (ticket->lane == ADMISSION_LANE_BULK && whole->place == ADMISSION_ADMITTED)
+        take(gate, ticket, whole->class);
+    else if (has_small_room(gate, ticket->lane))
+        take(gate, ticket, ADMISSION_SMALL_REQUESTS);
+    else
+        take(gate, ticket, ADMISSION_BULK_REQUESTS);
 }
 
 bool admission_gate_has_waiting(const struct admission_gate *gate) {

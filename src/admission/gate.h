@@ -69,9 +69,10 @@ void admission_gate_init(struct admission_gate *gate, struct admission *admissio
 
 /* True: the ticket is admitted. Otherwise it waits for admission_gate_next(). */
 MUST_USE bool admission_gate_enter(struct admission_gate *gate, struct admission_ticket *ticket);
-/* Admits a part of a message that was admitted as a whole, and had `whole_bytes`. */
+/* Admits a part of a message that has arrived, without waiting. While `whole` is admitted, the part
+ * stays in its class: else the small class would let one bulk message after another through. */
 void admission_gate_enter_part(struct admission_gate *gate, struct admission_ticket *ticket,
-                               size_t whole_bytes);
+                               const struct admission_ticket *whole);
 
 bool admission_gate_has_waiting(const struct admission_gate *gate);
 /* Admits the ticket whose turn it is, or returns NULL. Call it after each of the functions below,

@@ -73,9 +73,8 @@
  *   `age_ms` since the last one. Those that other nodes forwarded are among them. `reads` and
  *   `writes`: the prefixes of keys that are asked for the most. Each request counts for the longest
  *   one that is listed; "" are all other keys. `prefix` is null unless DEBUG_KEYS is on, and always
- *   once authentication is enabled. `clients` are addresses, without those of other nodes, and
- *   "HTTP" for all that use the JSON gateway: requests and messages of streams, their bytes both
- *   ways, and the streams that are open now.
+ *   once authentication is enabled. `clients` are addresses, without those of other nodes: requests
+ *   and messages of streams, their bytes both ways, and the streams that are open now.
  * - `gossip.members[].state`: alive, suspect, dead, left; `in_state_ms`: for how long.
  *
  * /debug/history?from_ms=F&until_ms=U&points=N has the figures of that time, in milliseconds since

@@ -251,7 +251,7 @@ struct node_prefix {
     uint64_t per_1000s; /* requests */
 };
 
-/* A client, known by its address. Other nodes are none. "HTTP": all that use the gateway. */
+/* A client, known by its address. Other nodes are none. */
 #define NODE_CLIENT_BYTES_MAX ((size_t)64)
 #define NODE_CLIENTS_MAX ((size_t)8)
 

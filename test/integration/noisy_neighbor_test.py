@@ -11,7 +11,8 @@ import websocket
 from support import bulk, expect, main, noise, test
 from support.cluster import STEADY
 from support.neighborhood import IS_INSTRUMENTED, Neighborhood
-from support.proto import etcd_kv
+from support.pipeline import Pipeline, put
+from support.proto import etcd_kv, etcd_lock, etcd_watch
 from support.story import allow_files, patient, wait_until
 
 DATA, HEADERS, WINDOW_UPDATE = 0, 1, 8
@@ -28,6 +29,22 @@ def begin_call(stream, path="/phalanx.v1.KVService/Put", *more):
               "content-type", "application/grpc", "te", "trailers", *more)
     return frame(HEADERS, END_HEADERS, stream, b"".join(
         b"\0" * (index % 2 == 0) + bytes([len(text)]) + text.encode() for index, text in enumerate(fields)))
+
+
+def call_with_deadline(connection, path, request, timeout):
+    """Unlike a gRPC library, this client never cancels."""
+    message = request.SerializeToString()
+    connection.sendall(begin_call(1, path, "grpc-timeout", timeout) +
+                       frame(DATA, END_STREAM, 1, len(message).to_bytes(5, "big") + message))
+
+
+def read_to_the_trailers(connection):
+    """Opens the windows, and returns how many bytes of messages came."""
+    connection.sendall(b"".join(frame(WINDOW_UPDATE, 0, stream, (2 << 20).to_bytes(4, "big")) for stream in (0, 1)))
+    frames, received = connection.makefile("rb"), 0
+    while (head := frames.read(9))[3:5] != bytes([HEADERS, END_HEADERS | END_STREAM]):
+        received += len(frames.read(int.from_bytes(head[:3], "big"))) * (head[3] == DATA)
+    return received
 
 
 def is_closed(connection):
@@ -97,16 +114,49 @@ def a_deadline_does_not_truncate_a_response(story):
     """Clients report trailers in the middle of a message as an unexpected EOF."""
     server = story.server().start()
     server.client().put("large", bytes(1 << 20))
-    request = etcd_kv.RangeRequest(key=b"large").SerializeToString()
-    connection = connect(story, server)
-    connection.sendall(begin_call(1, "/etcdserverpb.KV/Range", "grpc-timeout", "2S") +
-                       frame(DATA, END_STREAM, 1, len(request).to_bytes(5, "big") + request))
-    time.sleep(2.5)
-    connection.sendall(b"".join(frame(WINDOW_UPDATE, 0, stream, (2 << 20).to_bytes(4, "big")) for stream in (0, 1)))
-    frames, received = connection.makefile("rb"), 0
-    while (head := frames.read(9))[3:5] != bytes([HEADERS, END_HEADERS | END_STREAM]):
-        received += len(frames.read(int.from_bytes(head[:3], "big"))) * (head[3] == DATA)
+    unary, stream = connect(story, server), connect(story, server)
+    began = time.monotonic()
+    call_with_deadline(unary, "/etcdserverpb.KV/Range", etcd_kv.RangeRequest(key=b"large"), "1S")
+    call_with_deadline(stream, "/etcdserverpb.Watch/Watch",
+                       etcd_watch.WatchRequest(create_request={"key": b"large", "start_revision": 1}), "1S")
+    time.sleep(1.3)
+    received = read_to_the_trailers(stream)
+    was_stalled = time.monotonic() - began > 4  # then the server gives up on the stream's client
+    expect(received < 100 or received > 1 << 20 or was_stalled, "the trailers followed", received, "bytes")
+    received = read_to_the_trailers(unary)
     expect(received == 0 or received > 1 << 20, "the trailers followed", received, "bytes")
+
+
+@test
+def streams_and_locks_end_at_their_deadline_although_their_clients_are_frozen(story):
+    server = story.server().start()
+    client = server.client()
+    server.put("large", bytes(1 << 20))
+    holder, waiter = (bulk.call(client, "LeaseGrant", TTL=600).ID for _ in range(2))
+    client.call("v3lockpb.Lock/Lock", etcd_lock.LockRequest(name=b"lock", lease=holder), etcd_lock.LockResponse)
+    call_with_deadline(connect(story, server), "/etcdserverpb.Watch/Watch",
+                       etcd_watch.WatchRequest(create_request={"key": b"large", "start_revision": 1}), "500m")
+    lock = connect(story, server)
+    call_with_deadline(lock, "/v3lockpb.Lock/Lock", etcd_lock.LockRequest(name=b"lock", lease=waiter), "500m")
+    expect(read_to_the_trailers(lock) == 0)
+    wait_until(lambda: bulk.call(client, "Range", key=b"lock/", range_end=b"lock0").count == 1, 20, "an empty queue")
+    wait_until(lambda: admission(server, "used_bytes", "streams") == 0, 20, "the end of the watch")
+
+
+@test
+def pipelines_that_were_silent_wait_for_their_turn(story):
+    server = story.server(MEMORY_MB=64, **STEADY).start()
+    pipelines = [Pipeline(server.client()) for _ in range(10)]
+    for pipeline in pipelines:
+        pipeline.send(put(1, "small", b"v"))
+        pipeline.take(1)
+    for pipeline in pipelines:
+        pipeline.send(put(2, "large", bytes(1_000_000)))
+    expect([pipeline.take(1)[2].detail for pipeline in pipelines] == [""] * len(pipelines))
+    for pipeline in pipelines:
+        pipeline.end()
+    for name in ("stream_messages", "bulk_requests"):
+        wait_until(lambda name=name: admission(server, "used_bytes", name) == 0, 20, "free memory")
 
 
 @test

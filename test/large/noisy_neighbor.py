@@ -37,7 +37,8 @@ def cross(story, memory_mb):
     failed = []
     for _, (way, load, role) in itertools.product(range(story.rounds(1)), cases):
         try:
-            place.expect_undisturbed((way, load), (role, story.random.choice(ROLES)))
+            outcomes = place.expect_undisturbed((way, load), (role, story.random.choice(ROLES)))
+            expect(load != "put" or set(outcomes) == {"ok"}, "bulk writers were refused")
         except (AssertionError, CallFailed) as failure:
             failed.append(f"{way} {load} {role}")
             story.say(f"FAILED {failed[-1]}: {failure}")

@@ -29,6 +29,7 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
     struct rpc__stream *stream = asker;
     struct keep_alive *keep_alive = rpc__stream_user(stream);
     keep_alive->renewals--;
+    rpc__stream_audit_denial(stream, answer);
     if (answer->has_body)
         rpc__stream_respond(stream, answer->body);
     else

@@ -30,6 +30,7 @@ static void fail(struct rpc__long_call *call, const struct rpc__answer *answer, 
     } else if (!call->is_over) {
         struct rpc__error error =
             rpc__etcd_error_for(call->method, (struct rpc__error){answer->code, answer->detail});
+        rpc__stream_audit_denial(call->stream, answer);
         rpc__stream_end(call->stream, error.code, error.detail);
     } else {
         rpc__long_call_close(call);

@@ -127,10 +127,12 @@ static void begin(struct pipeline *pipeline, const struct rpc__pipelined_request
     call->client = rpc__stream_client(pipeline->stream);
     call->deadline =
         rpc__deadline_after(request->timeout_ms > 0 ? request->timeout_ms : TIMEOUT_MS);
-    rpc__receive_part(call, request->message.len, GRPC_SLICE_LENGTH(pipeline->message));
+    rpc__receive_part(call, request->message.len);
     rpc__use_count(call);
-    rpc__stream_count_request(pipeline->stream);
-    rpc__call_begin_pipelined(call);
+    if (rpc__stream_is_over_limit(pipeline->stream))
+        rpc__call_refuse_status(call, STATUS_OVERLOAD, "too many large requests wait for memory");
+    else
+        rpc__call_begin_pipelined(call);
 }
 
 static void begin_requests(struct pipeline *pipeline) {

@@ -111,6 +111,8 @@ static bool is_logged(const struct rpc_call *call, grpc_status_code code) {
     /* The node at the other end of a link has the client, and logs it. */
     if (call->is_forwarded || (call->grpc == NULL && call->origin == NULL))
         return false;
+    if (code == GRPC_STATUS_PERMISSION_DENIED && call->caller != NULL)
+        return true;
     if (!(call->method->flags & RPC__AUDITED))
         return code == GRPC_STATUS_UNAUTHENTICATED && call->grpc != NULL && has_token(call);
     return !is_login(call) || code == GRPC_STATUS_INVALID_ARGUMENT || code == GRPC_STATUS_UNKNOWN;

@@ -1,6 +1,7 @@
 #include "rpc/server/internal.h"
 
 #include "rpc/server/caller.h"
+#include "rpc/server/denial.h"
 #include "rpc/server/in_process.h"
 
 #include <grpc/byte_buffer_reader.h>
@@ -293,6 +294,8 @@ static void send(struct rpc_call *call, const struct rpc__answer *answer) {
     size_t count = answer_ops(call, answer, ops);
     bool names_leader = rpc__api(call)->names_leader || answer->code != GRPC_STATUS_OK;
     ops[count++] = rpc__ending_init(&ending, call->queue->server, answer, names_leader);
+    if (answer->code == GRPC_STATUS_PERMISSION_DENIED && !rpc_call_is_forwarded(call))
+        rpc__denial_add_trailer(&ops[count - 1], call->caller);
     call->event.run = on_away;
     if (!is_write(call))
         rpc__burst_join(&call->queue->burst, call->grpc);

@@ -242,7 +242,7 @@ void rpc__ask_right(struct rpc__queue *queue, const struct rpc_service *service,
     /* A client can leave and ask again, so its questions count like requests. Those that follow a
      * change of users come all at once, and are bounded by the open streams. */
     size_t bytes = span != NULL ? span->key.len + span->end.len : 0;
-    rpc__receive_part(call, bytes, bytes);
+    rpc__receive_part(call, bytes);
     if (right == KV_RIGHT_LOGIN || !rpc__refuse_if_crowded(call))
         rpc__kv_hand_over(call);
 }

@@ -83,7 +83,8 @@ static grpc_server *grpc_new(struct rpc__endpoint *endpoint) {
         rpc__integer_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
         rpc__integer_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
         /* At the deadline gRPC would send its trailers in the middle of a large response, which
-         * clients report as truncated. They cancel by themselves, unlike the gateway. */
+         * clients report as truncated. They cancel by themselves, unlike the gateway, and stream.c
+         * ends streams at their deadline. */
         rpc__integer_arg("grpc.enable_deadline_checking", endpoint == server->endpoints),
     };
     grpc_arg all[sizeof list / sizeof list[0] + RPC__GRPC_SERVER_ARGS_MAX];

@@ -129,14 +129,19 @@ static bool is_too_much(const struct rpc__guard *guard, size_t bytes) {
     return bytes / 3 > server->memory_bytes / 4;
 }
 
+/* It is more than any one request, or it can explain a growth that nothing else does. */
+bool rpc__guard_is_guilty(uint64_t debt_bytes, size_t unexplained_bytes, size_t ledger_bytes) {
+    return debt_bytes > LARGE_MESSAGE_BYTES_MAX ||
+           (debt_bytes > unexplained_bytes / POSSIBLE_FACTOR && unexplained_bytes > ledger_bytes);
+}
+
 /* First what nobody uses goes. When that is not enough, so does the connection with the most data
- * stuck in gRPC, if that is more than any one request, or if nothing else explains the growth. */
+ * stuck in gRPC. */
 static void relieve(struct rpc__guard *guard, size_t unexplained_bytes) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
     struct rpc__debtor debtor = rpc__connections_mark();
-    bool is_guilty = debtor.debt_bytes > LARGE_MESSAGE_BYTES_MAX ||
-                     (debtor.debt_bytes > unexplained_bytes / POSSIBLE_FACTOR &&
-                      unexplained_bytes > admission_used_total(server->admission));
+    bool is_guilty = rpc__guard_is_guilty(debtor.debt_bytes, unexplained_bytes,
+                                          admission_used_total(server->admission));
     (void)malloc_trim(0);
     if (is_guilty && is_too_much(guard, memory_bytes(guard)))
         rpc__connection_shed(debtor.index);

@@ -11,6 +11,8 @@
  *   service.h  what a service consists of; method.c registers and finds its methods
  *   use.c      how often they are called, and how long they take
  *   load.c     why they fail, which keys they are about, and who sends them
+ *   clients.h  the load of each user and address
+ *   denial.h   names the user of a denied request
  *   prefixes.h the prefixes of keys that are asked for the most
  *   kv_service.c, member_service.c   handlers that the client APIs share
  *   large_reply.h   responses that reader threads build, and their memory
@@ -40,6 +42,7 @@
 #include "rpc/transport/metadata.h"
 #include "rpc/transport/outcome.h"
 
+#include <bsd/sys/tree.h>
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
 #include <pthread.h>
@@ -67,11 +70,14 @@ struct rpc__event {
 
 /* Runs once, on its queue's thread. */
 struct rpc__timer {
-    LIST_ENTRY(rpc__timer) link; /* while it is set */
+    RB_ENTRY(rpc__timer) link; /* while it is set */
+    struct rpc__timers *timers;
     bool is_set;
     gpr_timespec at;
     void (*run)(struct rpc__timer *timer);
 };
+
+RB_HEAD(rpc__timers, rpc__timer);
 
 /* Something to be run on a queue's thread; not posted again before it has begun. */
 struct rpc__job {
@@ -84,6 +90,7 @@ struct rpc__receipt {
     struct admission_ticket ticket;
     void (*on_admitted)(struct rpc__receipt *receipt);
     uint64_t waits_since_ms;
+    uint64_t waited_ms;            /* once it is admitted */
     LIST_ENTRY(rpc__receipt) link; /* while it is timed */
     bool is_timed;                 /* it holds memory for a sender that may be slow */
     bool is_of_stream;
@@ -134,10 +141,10 @@ struct rpc__queue {
     LIST_HEAD(, rpc__stream) streams; /* those open; the thread's own */
     struct rpc__job drain;
     struct rpc__job adopt;
-    atomic_bool is_to_adopt;        /* `adopt` is posted */
-    LIST_HEAD(, rpc__timer) timers; /* the thread's own */
-    unsigned unsettled;             /* events since the last on_pause() */
-    struct rpc__job shortage;       /* memory is short: rpc__streams_relieve() */
+    atomic_bool is_to_adopt;   /* `adopt` is posted */
+    struct rpc__timers timers; /* the thread's own */
+    unsigned unsettled;        /* events since the last on_pause() */
+    struct rpc__job shortage;  /* memory is short: rpc__streams_relieve() */
     atomic_bool is_shortage_posted;
     uint64_t seen_shortages[2];   /* by then, of responses and of watch events */
     struct rpc__timer leaderless; /* while there are streams that need a leader */
@@ -194,18 +201,13 @@ struct rpc__demand {
     _Atomic uint64_t taken_us[2]; /* all together */
 };
 
-/* Open streams are counted by a hash of their client's address. Two clients rarely share a
- * place. */
-#define RPC__CLIENT_PLACES 4096
-
 /* What load.c remembers. */
 struct rpc__load {
     pthread_mutex_t lock;
     uint64_t begun_ms;
     struct heavy_hitters failures;    /* by method, code and reason */
     struct heavy_hitters prefixes[2]; /* by whether they are written */
-    struct heavy_hitters clients;     /* by address */
-    atomic_uint streams[RPC__CLIENT_PLACES];
+    struct rpc__clients *clients;
 };
 
 /* A gRPC server for one scheme of one listener. gRPC does not tell on which port a call arrived, so
@@ -353,6 +355,8 @@ void rpc__guard_stop(struct rpc__guard *guard);
  * tells how much is neither usual nor explained by these messages. */
 size_t rpc__guard_note(struct rpc__guard *guard, size_t bytes, uint64_t message_bytes);
 size_t rpc__guard_unexplained(const struct rpc__guard *guard, uint64_t message_bytes);
+/* Whether a connection's undelivered traffic is to blame for a lack of memory. */
+bool rpc__guard_is_guilty(uint64_t debt_bytes, size_t unexplained_bytes, size_t ledger_bytes);
 
 /* ---- Queues -------------------------------------------------------------------------------- */
 
@@ -388,8 +392,8 @@ void rpc__queue_give_back(struct rpc__queue *queue, struct rpc_call *call);
 void rpc__receipts_init(struct rpc__queue *queue);
 /* The method's on_call() follows, once the call's message is here or will not come. */
 void rpc__receive(struct rpc_call *call);
-/* Count the message of a call inside the server, which is part of a stream's message. */
-void rpc__receive_part(struct rpc_call *call, size_t bytes, size_t whole_bytes);
+/* Count the message of a call inside the server; with an origin, it is part of that stream's. */
+void rpc__receive_part(struct rpc_call *call, size_t bytes);
 /* For a call from another node, whose `message_bytes` are here already: on_admitted() follows, at
  * once or later. False: too many wait, and the caller has to refuse it. */
 MUST_USE bool rpc__receive_forwarded(struct rpc_call *call, rpc__handler *on_admitted);
@@ -537,13 +541,6 @@ void rpc__load_close(struct rpc__load *load);
 /* A call has failed. `detail` may be NULL. Any thread. */
 void rpc__load_failed(struct rpc_server *server, struct rpc__route *route, grpc_status_code code,
                       const char *detail);
-
-/* A call is being answered, or a stream moves a message. Looks at some of them. Queue's thread. */
-void rpc__load_call(struct rpc_call *call, size_t bytes);
-void rpc__load_message(struct rpc__queue *queue, grpc_call *grpc, size_t bytes);
-/* A stream of the client begins. Returns its place, for the end. */
-unsigned rpc__load_stream_begins(struct rpc__load *load, grpc_call *grpc);
-void rpc__load_stream_ends(struct rpc__load *load, unsigned place);
 
 /* "phalanx.v1.KVService/Put" */
 const char *rpc__method_name(const struct rpc__method *method);

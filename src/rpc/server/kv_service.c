@@ -1,5 +1,6 @@
 /* Requests that the state machine answers, of both APIs. */
 #include "rpc/server/caller.h"
+#include "rpc/server/denial.h"
 #include "rpc/server/large_reply.h"
 #include "rpc/server/write_reply.h"
 
@@ -172,7 +173,7 @@ void rpc__kv_reply(struct rpc_call *call, const struct kv_response *response) {
             ? (is_appended ? encode_head : api->encode)(call, response, &answer.body)
             : api->error_of(call->method, response->status, response->problem, response->detail);
     answer.code = error.code;
-    answer.detail = error.detail;
+    answer.detail = rpc__denial_detail(call, error);
     answer.has_body = error.code == GRPC_STATUS_OK;
     if (answer.has_body) {
         answer.index = rpc_call_is_forwarded(call) ? response->index : 0;

@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "os/clock.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/denial.h"
 #include "rpc/server/reply_buffer.h"
 
 #include <stdio.h>
@@ -223,7 +224,8 @@ static void send_error(struct building *b, const struct kv_response *response) {
                               "this node's state is damaged");
     else if (error.code == GRPC_STATUS_OK)
         error = api->error_of(call->method, response->status, response->problem, response->detail);
-    rpc__call_return(call, &(struct rpc__answer){.code = error.code, .detail = error.detail});
+    rpc__call_return(call, &(struct rpc__answer){.code = error.code,
+                                                 .detail = rpc__denial_detail(call, error)});
 }
 
 bool rpc_large_reply_run(struct rpc_large_reply *reply, struct kv_pin *pin,

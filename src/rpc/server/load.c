@@ -1,14 +1,26 @@
 /* What clients do. Calls that fail take the lock, and a few hundred a second of the others. */
-#include "rpc/server/internal.h"
-#include "rpc/server/prefixes.h"
+#include "rpc/server/load.h"
 
 #include "base/mix.h"
 #include "os/clock.h"
+#include "rpc/server/caller.h"
+#include "rpc/server/in_process.h"
+#include "rpc/server/prefixes.h"
+#include "rpc/server/stream.h"
+
+#include <stdlib.h>
 
 /* Each queue looks at a call every few milliseconds. While fewer come, it looks at all. */
 #define SAMPLE_MS_MIN 4
 #define SAMPLE_MS_MAX 16
 #define GAP_MAX 4096
+
+/* After a pause this long, the load that the gap was chosen for is over. */
+#define PAUSE_MS 250
+
+/* Each of these counts for its client, as samples would miss a few heavy calls among many. */
+#define HEAVY_BYTES (64 * KIB)
+#define HEAVY_WAIT_US 100000
 
 /* Keys of one transaction that are looked at. */
 #define SAMPLED_KEYS_MAX 8
@@ -17,17 +29,18 @@ _Static_assert(NODE_LOAD_WINDOW_MS == HITTERS_WINDOW_MS, "one window");
 
 /* A key in load->failures: the method, the code, then the reason. */
 #define REASON_AT 2
-_Static_assert(RPC__PEER_BYTES_MAX <= HITTER_KEY_BYTES_MAX, "an address has room");
-_Static_assert(RPC__PEER_BYTES_MAX <= NODE_CLIENT_BYTES_MAX, "and in the report as well");
+_Static_assert(RPC__PEER_BYTES_MAX <= NODE_CLIENT_BYTES_MAX, "an address has room");
 _Static_assert(NODE_METHODS_MAX <= UINT8_MAX, "a method is one byte");
 _Static_assert(REASON_AT + NODE_REASON_BYTES_MAX <= HITTER_KEY_BYTES_MAX, "a reason has room");
 
 void rpc__load_init(struct rpc__load *load) {
     CHECK(pthread_mutex_init(&load->lock, NULL) == 0);
     load->begun_ms = clock_ms();
+    load->clients = rpc__clients_new();
 }
 
 void rpc__load_close(struct rpc__load *load) {
+    rpc__clients_free(load->clients);
     CHECK(pthread_mutex_destroy(&load->lock) == 0);
 }
 
@@ -87,119 +100,122 @@ static void set_gap(struct rpc__sampling *sampling, uint64_t now_ms) {
 }
 
 /* For how many a call or message stands, itself included; 0: it is not looked at. */
-static uint64_t sample(struct rpc__sampling *sampling, uint64_t *ret_now_ms) {
+static uint64_t sample(struct rpc__sampling *sampling, uint64_t now_ms) {
+    if (now_ms - sampling->last_ms > PAUSE_MS)
+        sampling->passed = sampling->gap = sampling->gap_max = 0;
     uint64_t count = ++sampling->passed;
     if (count <= sampling->gap)
         return 0;
-    *ret_now_ms = clock_ms();
     sampling->passed = 0;
-    set_gap(sampling, *ret_now_ms);
+    set_gap(sampling, now_ms);
     return count;
 }
 
-/* With the lock. */
 static void add_keys(struct rpc__load *load, const struct kv_request *request, uint64_t count,
                      uint64_t now_ms) {
     struct sample sample = {.prefixes = &load->prefixes[kv_request_is_write(request)],
                             .count = count,
                             .now_ms = now_ms};
+    pthread_mutex_lock(&load->lock);
     bool is_whole = kv_request_spans(request, add_span, &sample);
+    pthread_mutex_unlock(&load->lock);
     (void)is_whole; /* what was visited counts in any case */
 }
 
-static void add_client(struct rpc__load *load, grpc_call *grpc, uint64_t count, size_t bytes,
-                       uint64_t now_ms) {
-    char peer[RPC__PEER_BYTES_MAX];
-    rpc__peer_of(grpc, peer);
-    heavy_hitters_add(&load->clients, bytes_of_text(peer), count, count * bytes, now_ms);
+/* The bytes of a request on a stream were counted with its message. */
+static void add_call(const struct rpc_call *call, uint64_t count, size_t bytes, uint64_t wait_us,
+                     uint64_t now_ms) {
+    struct rpc__identity who = rpc__identity_of(call);
+    bool is_alone = call->on_answer == NULL;
+    const uint64_t measures[NODE_WINDOW_MEASURES] = {[NODE_CALLS] =
+                                                         is_alone || call->is_pipelined ? count : 0,
+                                                     [NODE_BYTES] = is_alone ? count * bytes : 0,
+                                                     [NODE_WAIT_US] = count * wait_us};
+    if (who.address[0] != '\0')
+        rpc__clients_add(call->queue->server->load.clients, &who, measures, now_ms);
 }
 
-/* A request that came over a stream has no call of gRPC's: rpc__load_message() saw it. */
-void rpc__load_call(struct rpc_call *call, size_t bytes) {
-    struct rpc__load *load = &call->queue->server->load;
-    uint64_t now_ms;
-    uint64_t count = sample(&call->queue->sampling, &now_ms);
-    if (count == 0)
-        return;
-    bool is_clients = call->on_answer == NULL && !rpc_call_is_forwarded(call);
-    pthread_mutex_lock(&load->lock);
-    if (call->has_request)
-        add_keys(load, &call->request, count, now_ms);
-    if (is_clients)
-        add_client(load, call->grpc, count, bytes, now_ms);
-    pthread_mutex_unlock(&load->lock);
+void rpc__load_call(struct rpc_call *call, size_t bytes, uint64_t wait_us) {
+    uint64_t now_ms = clock_ms();
+    uint64_t count = sample(&call->queue->sampling, now_ms);
+    if (count > 0 && call->has_request)
+        add_keys(&call->queue->server->load, &call->request, count, now_ms);
+    if (bytes >= HEAVY_BYTES || wait_us >= HEAVY_WAIT_US)
+        count = 1;
+    if (count > 0)
+        add_call(call, count, bytes, wait_us, now_ms);
 }
 
-void rpc__load_message(struct rpc__queue *queue, grpc_call *grpc, size_t bytes) {
-    struct rpc__load *load = &queue->server->load;
-    uint64_t now_ms;
-    uint64_t count = sample(&queue->sampling, &now_ms);
-    if (count == 0)
-        return;
-    pthread_mutex_lock(&load->lock);
-    add_client(load, grpc, count, bytes, now_ms);
-    pthread_mutex_unlock(&load->lock);
-}
-
-/* ---- Streams ------------------------------------------------------------------------------- */
-
-static unsigned place_of(const char *peer) {
-    uint64_t hash = 0;
-    for (; *peer != '\0'; peer++)
-        hash = mix_bits(hash + (uint8_t)*peer + 1);
-    return (unsigned)(hash % RPC__CLIENT_PLACES);
-}
-
-unsigned rpc__load_stream_begins(struct rpc__load *load, grpc_call *grpc) {
-    char peer[RPC__PEER_BYTES_MAX];
-    rpc__peer_of(grpc, peer);
-    unsigned place = place_of(peer);
-    atomic_fetch_add_explicit(&load->streams[place], 1, memory_order_relaxed);
-    return place;
-}
-
-void rpc__load_stream_ends(struct rpc__load *load, unsigned place) {
-    atomic_fetch_sub_explicit(&load->streams[place], 1, memory_order_relaxed);
+void rpc__load_message(struct rpc__queue *queue, const struct rpc__identity *who, size_t bytes) {
+    uint64_t now_ms = clock_ms();
+    uint64_t count = bytes >= HEAVY_BYTES ? 1 : sample(&queue->sampling, now_ms);
+    const uint64_t measures[NODE_WINDOW_MEASURES] = {
+        [NODE_MESSAGES] = count, [NODE_BYTES] = count * bytes};
+    if (count > 0 && who->address[0] != '\0')
+        rpc__clients_add(queue->server->load.clients, who, measures, now_ms);
 }
 
 /* ---- Clients ------------------------------------------------------------------------------- */
 
-/* "ipv4:10.0.0.1" becomes "10.0.0.1", "ipv6:%5B::1%5D" becomes "::1". The gateway speaks to gRPC
- * over a pair of sockets, for all of its clients. */
+/* "ipv4:10.0.0.1" becomes "10.0.0.1", "ipv6:%5B::1%5D" becomes "::1". */
 static void print_address(const char *peer, char ret_address[static NODE_CLIENT_BYTES_MAX]) {
-    if (strcmp(peer, "fd") == 0) {
-        memcpy(ret_address, "HTTP", sizeof "HTTP");
-        return;
-    }
-    const char *colon = strchr(peer, ':');
-    const char *from = colon != NULL ? colon + 1 : peer;
+    const char *from = strncmp(peer, "ipv", 3) == 0 ? peer + strlen("ipv4:") : peer;
     from += strncmp(from, "%5B", 3) == 0 ? 3 : *from == '[';
     size_t len = strcspn(from, "%]");
     memcpy(ret_address, from, len);
     ret_address[len] = '\0';
 }
 
-static struct node_client client_of(const struct rpc__load *load, const struct hitter *hitter,
-                                    uint64_t span_ms) {
+struct rpc__identity rpc__identity_of(const struct rpc_call *call) {
+    struct rpc__identity who = {.user = rpc__caller_of(call->caller).user};
     char peer[RPC__PEER_BYTES_MAX] = "";
-    memcpy(peer, hitter->key, hitter->key_len);
-    struct node_client client = {
-        .per_1000s = hitter->count * 1000000 / span_ms,
-        .bytes_per_s = hitter->bytes * 1000 / span_ms,
-        .streams = atomic_load_explicit(&load->streams[place_of(peer)], memory_order_relaxed),
-    };
-    print_address(peer, client.address);
-    return client;
+    if (call->origin != NULL && call->origin->stream != NULL)
+        return *rpc__stream_identity(call->origin->stream);
+    if (call->method->access == RPC__FOR_NODES || rpc_call_is_forwarded(call))
+        return who;
+    if (rpc__in_process_metadata(call, RPC_CLIENT_HOST, peer, sizeof peer - 1) == 0)
+        rpc__peer_of(call->grpc, peer);
+    print_address(peer, who.address);
+    return who;
 }
 
-static void read_clients(struct rpc__load *from, uint64_t now_ms, uint64_t span_ms,
+static int by_address(const void *left, const void *right) {
+    return strcmp(((const struct node_client_row *)left)->address,
+                  ((const struct node_client_row *)right)->address);
+}
+
+/* Keeps the list in order, the busiest first. */
+static void rank(const struct node_client *client, struct node_load *to) {
+    size_t at = to->client_count;
+    to->client_count += at < NODE_CLIENTS_MAX;
+    for (; at > 0 && to->clients[at - 1].per_1000s < client->per_1000s; at--)
+        if (at < NODE_CLIENTS_MAX)
+            to->clients[at] = to->clients[at - 1];
+    if (at < NODE_CLIENTS_MAX)
+        to->clients[at] = *client;
+}
+
+/* The report needs no login, so it adds up the users of each address. */
+static void read_clients(struct rpc__clients *from, uint64_t now_ms, uint64_t span_ms,
                          struct node_load *to) {
-    const struct heavy_hitters *clients = &from->clients;
-    heavy_hitters_sort(&from->clients, now_ms);
+    struct node_clients *list = rpc__clients_read(from, now_ms);
+    qsort(list->rows, list->count, sizeof list->rows[0], by_address);
+    struct node_client client = {0};
     to->client_count = 0;
-    for (size_t i = 0; i < clients->count && to->client_count < NODE_CLIENTS_MAX; i++)
-        if (clients->hitters[i].count > 0)
-            to->clients[to->client_count++] = client_of(from, &clients->hitters[i], span_ms);
+    for (size_t i = 0; i < list->count; i++) {
+        const struct node_client_row *row = &list->rows[i];
+        const uint64_t *measures = row->measures;
+        client.per_1000s += (measures[NODE_CALLS] + measures[NODE_MESSAGES]) * 1000000 / span_ms;
+        client.bytes_per_s += measures[NODE_BYTES] * 1000 / span_ms;
+        client.streams += measures[NODE_STREAMS];
+        if (i + 1 < list->count && by_address(row, row + 1) == 0)
+            continue;
+        memcpy(client.address, row->address, sizeof client.address);
+        if (client.address[0] != '\0' && client.per_1000s > 0)
+            rank(&client, to);
+        client = (struct node_client){0};
+    }
+    free(list);
 }
 
 /* ---- All of it ----------------------------------------------------------------------------- */
@@ -221,6 +237,6 @@ void rpc_server_read_load(struct rpc_server *server, struct node_load *load) {
     read_failures(server, now_ms, load);
     load->read_count = rpc__prefixes_read(&from->prefixes[false], now_ms, span_ms, load->reads);
     load->write_count = rpc__prefixes_read(&from->prefixes[true], now_ms, span_ms, load->writes);
-    read_clients(from, now_ms, span_ms, load);
     pthread_mutex_unlock(&from->lock);
+    read_clients(from->clients, now_ms, span_ms, load);
 }

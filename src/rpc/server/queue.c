@@ -188,44 +188,46 @@ bool rpc__queue_is_own(const struct rpc__queue *queue) {
     return queue == own_queue;
 }
 
+static int timer_order(struct rpc__timer *a, struct rpc__timer *b) {
+    int order = gpr_time_cmp(a->at, b->at);
+    return order != 0 ? order : ((uintptr_t)a > (uintptr_t)b) - ((uintptr_t)a < (uintptr_t)b);
+}
+
+RB_GENERATE_INTERNAL(rpc__timers, rpc__timer, link, timer_order, __attribute__((unused)) static)
+
 void rpc__timer_set(struct rpc__queue *queue, struct rpc__timer *timer, uint64_t after_ms) {
     rpc__timer_clear(timer);
     timer->at = gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC),
                              gpr_time_from_millis((int64_t)after_ms, GPR_TIMESPAN));
     timer->is_set = true;
-    LIST_INSERT_HEAD(&queue->timers, timer, link);
+    timer->timers = &queue->timers;
+    CHECK(!RB_INSERT(rpc__timers, timer->timers, timer));
 }
 
 void rpc__timer_clear(struct rpc__timer *timer) {
     if (timer->is_set)
-        LIST_REMOVE(timer, link);
+        RB_REMOVE(rpc__timers, timer->timers, timer);
     timer->is_set = false;
 }
 
 /* When the thread has to look again, if nothing comes. */
 static gpr_timespec next_look(struct rpc__queue *queue) {
-    gpr_timespec next = gpr_inf_future(GPR_CLOCK_MONOTONIC);
-    struct rpc__timer *timer;
-    LIST_FOREACH (timer, &queue->timers, link)
-        next = gpr_time_min(next, timer->at);
-    return next;
+    const struct rpc__timer *first = RB_MIN(rpc__timers, &queue->timers);
+    return first != NULL ? first->at : gpr_inf_future(GPR_CLOCK_MONOTONIC);
 }
 
 /* One at a time: what it runs may set others. */
 static bool run_timer(struct rpc__queue *queue, gpr_timespec now) {
-    struct rpc__timer *timer;
-    LIST_FOREACH (timer, &queue->timers, link) {
-        if (gpr_time_cmp(timer->at, now) > 0)
-            continue;
-        rpc__timer_clear(timer);
-        timer->run(timer);
-        return true;
-    }
-    return false;
+    struct rpc__timer *first = RB_MIN(rpc__timers, &queue->timers);
+    if (first == NULL || gpr_time_cmp(first->at, now) > 0)
+        return false;
+    rpc__timer_clear(first);
+    first->run(first);
+    return true;
 }
 
 static void run_timers(struct rpc__queue *queue) {
-    if (LIST_EMPTY(&queue->timers))
+    if (RB_EMPTY(&queue->timers))
         return;
     gpr_timespec now = gpr_now(GPR_CLOCK_MONOTONIC);
     while (run_timer(queue, now))
@@ -300,7 +302,7 @@ void rpc__queue_init(struct rpc__queue *queue, struct rpc_server *server) {
     queue->drain.run = on_drain;
     queue->shortage.run = on_shortage;
     rpc__users_init(queue);
-    LIST_INIT(&queue->timers);
+    RB_INIT(&queue->timers);
     LIST_INIT(&queue->streams);
     queue->waker = waker_new(queue->cq);
     rpc__receipts_init(queue);

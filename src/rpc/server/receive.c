@@ -10,6 +10,7 @@
 #include "os/clock.h"
 #include "rpc/server/caller.h"
 #include "rpc/server/in_process.h"
+#include "rpc/server/stream_state.h"
 
 #define TICK_MS 50
 #define LATE_TICKS 2
@@ -41,8 +42,8 @@ static void on_admit(struct rpc__job *job) {
     struct admission_ticket *ticket;
     while ((ticket = admission_gate_next(&queue->receipts.gate)) != NULL) {
         struct rpc__receipt *receipt = CONTAINER_OF(ticket, struct rpc__receipt, ticket);
-        admission_count_wait(admission_of(queue), ticket->class,
-                             clock_ms() - receipt->waits_since_ms);
+        receipt->waited_ms = clock_ms() - receipt->waits_since_ms;
+        admission_count_wait(admission_of(queue), ticket->class, receipt->waited_ms);
         receipt->on_admitted(receipt);
         queue->unsettled++;
     }
@@ -66,13 +67,18 @@ static void describe(struct rpc__receipt *receipt, const struct rpc_server *serv
     receipt->ticket.message_bytes = bytes;
 }
 
-static void enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
-    if (admission_gate_enter(&queue->receipts.gate, &receipt->ticket)) {
-        receipt->on_admitted(receipt);
-        return;
-    }
+/* False: it waits. */
+static bool try_to_enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
+    if (admission_gate_enter(&queue->receipts.gate, &receipt->ticket))
+        return true;
     receipt->waits_since_ms = clock_ms();
     start_ticking(queue);
+    return false;
+}
+
+static void enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
+    if (try_to_enter(queue, receipt))
+        receipt->on_admitted(receipt);
 }
 
 void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes) {
@@ -85,6 +91,7 @@ void rpc__receipt_leave(struct rpc__queue *queue, struct rpc__receipt *receipt) 
     if (receipt->ticket.place == ADMISSION_OUTSIDE)
         return;
     set_timed(queue, receipt, false);
+    receipt->waited_ms = 0;
     admission_gate_leave(&queue->receipts.gate, &receipt->ticket);
     admit_later(queue);
 }
@@ -137,10 +144,13 @@ static void give_up(struct rpc_call *call) {
                      "the message came too slowly while others waited");
 }
 
-void rpc__receive_part(struct rpc_call *call, size_t bytes, size_t whole_bytes) {
+void rpc__receive_part(struct rpc_call *call, size_t bytes) {
+    struct admission_ticket *ticket = &call->receipt.ticket;
+    const struct rpc__stream *stream = call->origin != NULL ? call->origin->stream : NULL;
     call->message_bytes = bytes;
     describe(&call->receipt, call->queue->server, call->route, call->client, bytes);
-    admission_gate_enter_part(&call->queue->receipts.gate, &call->receipt.ticket, whole_bytes);
+    admission_gate_enter_part(&call->queue->receipts.gate, ticket,
+                              stream != NULL ? &stream->turn.receipt.ticket : ticket);
 }
 
 static void begin_forwarded(struct rpc__receipt *receipt) {
@@ -169,15 +179,26 @@ bool rpc__receive_forwarded(struct rpc_call *call, rpc__handler *on_admitted) {
 /* ---- Streams --------------------------------------------------------------------------------- */
 
 /* A stream that sends small messages is not counted while it is silent. */
-static void begin_turn(struct rpc__receipt *receipt) {
-    struct rpc__turn *turn = CONTAINER_OF(receipt, struct rpc__turn, receipt);
-    if (receipt->ticket.lane == ADMISSION_LANE_SMALL) {
-        rpc__receipt_leave(turn->queue, receipt);
+static void hold_turn(struct rpc__turn *turn) {
+    if (turn->receipt.ticket.lane == ADMISSION_LANE_SMALL) {
+        rpc__receipt_leave(turn->queue, &turn->receipt);
     } else {
-        set_timed(turn->queue, receipt, true);
+        set_timed(turn->queue, &turn->receipt, true);
         start_ticking(turn->queue);
     }
+}
+
+static void begin_turn(struct rpc__receipt *receipt) {
+    struct rpc__turn *turn = CONTAINER_OF(receipt, struct rpc__turn, receipt);
+    hold_turn(turn);
     turn->run(turn);
+}
+
+bool rpc__turn_take_again(struct rpc__turn *turn) {
+    if (!try_to_enter(turn->queue, &turn->receipt))
+        return false;
+    hold_turn(turn);
+    return true;
 }
 
 void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,

@@ -1,10 +1,13 @@
 #include "rpc/server/stream_state.h"
 
+#include "os/clock.h"
 #include "rpc/server/caller.h"
 
 #include <grpc/byte_buffer.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define LATE "Deadline Exceeded"
 
 /* ---- Messages ------------------------------------------------------------------------------ */
 
@@ -12,11 +15,45 @@ void rpc__stream_count_message(struct rpc__stream *stream, _Atomic uint64_t *cou
                                grpc_byte_buffer *body) {
     size_t bytes = grpc_byte_buffer_length(body);
     atomic_fetch_add_explicit(count, bytes, memory_order_relaxed);
-    rpc__load_message(stream->queue, stream->grpc, bytes);
+    rpc__load_message(stream->queue, &stream->identity, bytes);
 }
 
-void rpc__stream_count_request(struct rpc__stream *stream) {
-    rpc__load_message(stream->queue, stream->grpc, 0);
+/* ---- Its client ---------------------------------------------------------------------------- */
+
+const struct rpc__identity *rpc__stream_identity(const struct rpc__stream *stream) {
+    return &stream->identity;
+}
+
+void rpc__stream_count_watch(struct rpc__stream *stream, enum watch_answer_kind kind) {
+    int change = (kind == WATCH_CREATED) - (kind == WATCH_CANCELLED || kind == WATCH_COMPACTED);
+    if (change == 0)
+        return;
+    pthread_mutex_lock(&stream->lock);
+    if (!stream->is_down && stream->row != NULL) {
+        stream->watch_count += change;
+        rpc__clients_add_watches(stream->server->load.clients, stream->row, change);
+    }
+    pthread_mutex_unlock(&stream->lock);
+}
+
+void rpc__stream_audit_denial(const struct rpc__stream *stream, const struct rpc__answer *answer) {
+    if (answer->code != GRPC_STATUS_PERMISSION_DENIED || stream->row == NULL)
+        return;
+    auth_audit(&(struct auth_audit){.action = strrchr(stream->route->method->path, '/') + 1,
+                                    .by = stream->identity.user,
+                                    .from = stream->identity.address,
+                                    .via = stream->via,
+                                    .reason = answer->detail,
+                                    .is_refused = true});
+}
+
+static void identify(struct rpc__stream *stream, const struct rpc_call *call) {
+    stream->caller = rpc__caller_ref(call->caller);
+    stream->identity = rpc__identity_of(call);
+    stream->via = call->endpoint->is_in_process ? "http" : "grpc";
+    if (stream->identity.address[0] != '\0')
+        stream->row = rpc__clients_open_stream(call->queue->server->load.clients, &stream->identity,
+                                               clock_ms());
 }
 
 /* ---- Waking the thread --------------------------------------------------------------------- */
@@ -53,6 +90,7 @@ void rpc__stream_unref(struct rpc__stream *stream) {
         stream->kind->on_free(stream);
     pthread_mutex_destroy(&stream->lock);
     admission_unref(stream->admission);
+    rpc__caller_unref(stream->caller);
     free(stream->end_detail);
     free(stream);
 }
@@ -77,7 +115,8 @@ static void come_down(struct rpc__stream *stream) {
     /* Otherwise its owner may still be about to end it. */
     rpc__use_ended(server, stream->route, is_ended ? stream->end_code : GRPC_STATUS_CANCELLED,
                    is_ended ? stream->end_detail : NULL);
-    rpc__load_stream_ends(&server->load, stream->load_place);
+    if (stream->row != NULL)
+        rpc__clients_close_stream(server->load.clients, stream->row, stream->watch_count);
     admission_give_back(stream->admission, ADMISSION_STREAMS, stream->client,
                         ADMISSION_STREAM_BYTES);
     LIST_REMOVE(stream, place);
@@ -169,12 +208,6 @@ static void on_sent(struct rpc__event *event, bool is_ok) {
     go_on(stream);
 }
 
-static void on_turn(struct rpc__turn *turn) {
-    struct rpc__stream *stream = CONTAINER_OF(turn, struct rpc__stream, turn);
-    grpc_op op = {.op = GRPC_OP_RECV_MESSAGE, .data.recv_message.recv_message = &stream->body};
-    rpc__batch_start(stream->grpc, &op, 1, &stream->received);
-}
-
 static bool is_ending(struct rpc__stream *stream) {
     pthread_mutex_lock(&stream->lock);
     bool is_ending = stream->is_ending;
@@ -182,18 +215,65 @@ static bool is_ending(struct rpc__stream *stream) {
     return is_ending;
 }
 
-/* Takes `body`. */
-static void handle_message(struct rpc__stream *stream, grpc_byte_buffer *body) {
-    if (grpc_byte_buffer_length(body) > stream->route->bytes_max) {
-        grpc_byte_buffer_destroy(body);
-        rpc__stream_cancel(stream, GRPC_STATUS_RESOURCE_EXHAUSTED, "the message is too large");
-        return;
-    }
-    rpc__receipt_arrive(stream->queue, &stream->turn.receipt, grpc_byte_buffer_length(body));
+static void deliver(struct rpc__stream *stream) {
+    grpc_byte_buffer *body = stream->body;
+    stream->body = NULL;
     rpc__stream_count_message(stream, &stream->route->use.received_bytes, body);
     grpc_slice message = rpc__message_take(body);
     stream->kind->on_message(stream, message);
     grpc_slice_unref(message);
+}
+
+static void drop_body(struct rpc__stream *stream) {
+    grpc_byte_buffer_destroy(stream->body);
+    stream->body = NULL;
+}
+
+static void stop_waiting(struct rpc__stream *stream) {
+    stream->is_receiving = false;
+    admission_give_back(stream->admission, ADMISSION_ARRIVED, stream->client,
+                        stream->body != NULL ? grpc_byte_buffer_length(stream->body) : 0);
+}
+
+static void on_turn(struct rpc__turn *turn) {
+    struct rpc__stream *stream = CONTAINER_OF(turn, struct rpc__stream, turn);
+    if (stream->body == NULL) {
+        grpc_op op = {.op = GRPC_OP_RECV_MESSAGE, .data.recv_message.recv_message = &stream->body};
+        rpc__batch_start(stream->grpc, &op, 1, &stream->received);
+        return;
+    }
+    stream->is_handled = true;
+    stop_waiting(stream);
+    if (is_ending(stream))
+        drop_body(stream);
+    else
+        deliver(stream);
+    go_on(stream);
+}
+
+/* A stream that was silent has lost its place at the gate, so a bulk message waits for another. */
+static void handle_message(struct rpc__stream *stream) {
+    struct rpc__receipt *receipt = &stream->turn.receipt;
+    size_t bytes = grpc_byte_buffer_length(stream->body);
+    if (bytes > stream->route->bytes_max) {
+        drop_body(stream);
+        rpc__stream_cancel(stream, GRPC_STATUS_RESOURCE_EXHAUSTED, "the message is too large");
+        return;
+    }
+    rpc__receipt_arrive(stream->queue, receipt, bytes);
+    bool has_place = bytes <= ADMISSION_SMALL_BYTES_MAX ||
+                     receipt->ticket.place == ADMISSION_ADMITTED ||
+                     stream->route->method->access == RPC__FOR_NODES;
+    stream->is_over_limit =
+        !has_place && !admission_has_room(stream->admission, ADMISSION_ARRIVED, bytes);
+    if (stream->is_over_limit)
+        admission_count_refusal(stream->admission, ADMISSION_ARRIVED);
+    if (has_place || stream->is_over_limit || rpc__turn_take_again(&stream->turn)) {
+        deliver(stream);
+        return;
+    }
+    stream->is_receiving = true;
+    admission_take(stream->admission, ADMISSION_ARRIVED, stream->client, bytes);
 }
 
 static void handle_half_close(struct rpc__stream *stream) {
@@ -206,14 +286,12 @@ static void handle_half_close(struct rpc__stream *stream) {
 
 static void on_received(struct rpc__event *event, bool is_ok) {
     struct rpc__stream *stream = CONTAINER_OF(event, struct rpc__stream, received);
-    grpc_byte_buffer *body = stream->body;
-    stream->body = NULL;
     stream->is_handled = true;
     stream->is_receiving = false;
     if (stream->is_closed || !is_ok || is_ending(stream))
-        grpc_byte_buffer_destroy(body);
-    else if (body != NULL)
-        handle_message(stream, body);
+        drop_body(stream);
+    else if (stream->body != NULL)
+        handle_message(stream);
     else
         handle_half_close(stream);
     go_on(stream);
@@ -225,8 +303,10 @@ static void on_closed(struct rpc__event *event, bool is_ok) {
     stream->is_handled = true;
     stream->is_closed = true;
     rpc__timer_clear(&stream->deadline);
-    if (stream->turn.receipt.ticket.place == ADMISSION_WAITING)
-        stream->is_receiving = false;
+    if (stream->turn.receipt.ticket.place == ADMISSION_WAITING) {
+        stop_waiting(stream);
+        drop_body(stream);
+    }
     rpc__receipt_leave(stream->queue, &stream->turn.receipt);
     go_on(stream);
 }
@@ -250,19 +330,26 @@ static void drain(struct rpc__stream *stream) {
         rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, stream->route->service->api->stopping);
 }
 
-static void on_deadline(struct rpc__timer *timer) {
+static void cancel_late(struct rpc__timer *timer) {
     struct rpc__stream *stream = CONTAINER_OF(timer, struct rpc__stream, deadline);
-    (void)grpc_call_cancel_with_status(stream->grpc, GRPC_STATUS_DEADLINE_EXCEEDED,
-                                       "Deadline Exceeded", NULL);
+    (void)grpc_call_cancel_with_status(stream->grpc, GRPC_STATUS_DEADLINE_EXCEEDED, LATE, NULL);
 }
 
-/* gRPC does not enforce deadlines here (endpoint.c), and a frozen client must not get a lock
- * late. */
+/* Cancelling would cut a message short, so it is left for a client that does not read. */
+static void end_late(struct rpc__timer *timer) {
+    struct rpc__stream *stream = CONTAINER_OF(timer, struct rpc__stream, deadline);
+    rpc__stream_end(stream, GRPC_STATUS_DEADLINE_EXCEEDED, LATE);
+    timer->run = cancel_late;
+    rpc__timer_set(stream->queue, timer, RPC__STALL_MS);
+}
+
+/* gRPC does not enforce deadlines here (endpoint.c). A unary call that waits, such as Lock, is
+ * cancelled as if its client had left. */
 static void set_deadline(struct rpc__stream *stream, gpr_timespec deadline) {
     int32_t left_ms = gpr_time_to_millis(gpr_time_sub(deadline, gpr_now(deadline.clock_type)));
-    stream->deadline.run = on_deadline;
-    if (stream->route->method->shape == RPC__UNARY && left_ms < INT32_MAX)
-        rpc__timer_set(stream->queue, &stream->deadline, left_ms > 0 ? (uint64_t)left_ms : 0);
+    stream->deadline.run = stream->route->method->shape == RPC__UNARY ? cancel_late : end_late;
+    if (left_ms < INT32_MAX)
+        rpc__timer_set(stream->queue, &stream->deadline, left_ms > 0 ? (uint64_t)left_ms + 1 : 0);
 }
 
 struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__stream_kind *kind) {
@@ -271,9 +358,10 @@ struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__st
     uint64_t users_version = call->users_version;
     admission_client client = call->client;
     gpr_timespec deadline = call->deadline;
-    grpc_call *grpc = rpc__call_detach(call);
     struct rpc__stream *stream = calloc(1, sizeof *stream + kind->user_bytes);
     CHECK(stream != NULL); /* gRPC itself ends the process when memory is gone */
+    identify(stream, call);
+    stream->grpc = rpc__call_detach(call);
     stream->kind = kind;
     stream->server = queue->server;
     stream->queue = queue;
@@ -283,8 +371,6 @@ struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__st
     stream->client = client;
     admission_ref(stream->admission);
     admission_take(stream->admission, ADMISSION_STREAMS, client, ADMISSION_STREAM_BYTES);
-    stream->load_place = rpc__load_stream_begins(&queue->server->load, grpc);
-    stream->grpc = grpc;
     stream->refs = 2;
     stream->sent.run = on_sent;
     stream->received.run = on_received;
@@ -362,6 +448,10 @@ struct admission *rpc__stream_admission(const struct rpc__stream *stream) {
 
 admission_client rpc__stream_client(const struct rpc__stream *stream) {
     return stream->client;
+}
+
+bool rpc__stream_is_over_limit(const struct rpc__stream *stream) {
+    return stream->is_over_limit;
 }
 
 void *rpc__stream_user(struct rpc__stream *stream) {

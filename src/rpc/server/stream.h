@@ -21,7 +21,7 @@
 #ifndef PHALANX_RPC_STREAM_H
 #define PHALANX_RPC_STREAM_H
 
-#include "rpc/server/internal.h"
+#include "rpc/server/load.h"
 
 struct rpc__stream;
 
@@ -72,8 +72,12 @@ bool rpc__refuse_stream(struct rpc_call *call);
  * function has returned. Receives nothing before it is asked to. */
 struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__stream_kind *kind);
 
-/* A message had one more request in it, for the load of its client. In handlers. */
-void rpc__stream_count_request(struct rpc__stream *stream);
+/* Its client, for as long as the stream lives. */
+const struct rpc__identity *rpc__stream_identity(const struct rpc__stream *stream);
+/* A response of this kind was queued: counts the client's watches. */
+void rpc__stream_count_watch(struct rpc__stream *stream, enum watch_answer_kind kind);
+/* Writes an audit line if this response to a request on the stream is a denial. In handlers. */
+void rpc__stream_audit_denial(const struct rpc__stream *stream, const struct rpc__answer *answer);
 
 /* Valid in handlers. */
 struct rpc_server *rpc__stream_server(const struct rpc__stream *stream);
@@ -90,6 +94,10 @@ void rpc__stream_unref(struct rpc__stream *stream);
 /* Ask for the next message. on_message() or on_half_close() follows, or the end. Asking again
  * before that changes nothing. */
 void rpc__stream_receive(struct rpc__stream *stream);
+
+/* Whether the last message came unannounced, and there was no memory for it to wait at the gate.
+ * Its requests should be refused. In handlers. */
+bool rpc__stream_is_over_limit(const struct rpc__stream *stream);
 
 /* Queue a message of any size, given as pieces that are sent one after the other. Takes references
  * of its own to them, so that many streams can share one piece. Messages leave in the order in

@@ -3,6 +3,7 @@
 
 #include "os/clock.h"
 #include "os/logger.h"
+#include "rpc/server/denial.h"
 
 #include <grpc/byte_buffer.h>
 #include <stdlib.h>
@@ -207,6 +208,8 @@ static void send_end(struct rpc__stream *stream) {
     struct rpc__ending ending;
     struct rpc__answer answer = {.code = stream->end_code, .detail = stream->end_detail};
     grpc_op op = rpc__ending_init(&ending, stream->server, &answer, true);
+    if (answer.code == GRPC_STATUS_PERMISSION_DENIED && stream->row != NULL)
+        rpc__denial_add_trailer(&op, stream->caller);
     stream->has_sent_end = true;
     rpc__batch_start(stream->grpc, &op, 1, &stream->sent);
     rpc__ending_close(&ending);

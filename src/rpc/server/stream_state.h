@@ -9,7 +9,10 @@ struct rpc__stream {
     struct rpc_server *server; /* until it is down */
     struct rpc__queue *queue;  /* likewise */
     struct rpc__route *route;  /* likewise */
-    unsigned load_place;
+    struct rpc__caller *caller;
+    struct rpc__identity identity;
+    const char *via;             /* the way in, for the audit log */
+    struct rpc__client_row *row; /* until it is down; NULL: it is no client's */
     struct admission *admission;
     admission_client client;
     grpc_call *grpc;
@@ -20,15 +23,16 @@ struct rpc__stream {
     struct rpc__event sent;
     struct rpc__event received;
     struct rpc__event closed;
-    struct rpc__timer deadline; /* of a unary call that waits, such as Lock */
-    struct rpc__turn turn;      /* to receive */
-    grpc_byte_buffer *body;     /* what is being received */
-    int cancelled;              /* written by gRPC */
+    struct rpc__timer deadline;
+    struct rpc__turn turn;  /* to receive */
+    grpc_byte_buffer *body; /* what is being received, or waits at the gate */
+    int cancelled;          /* written by gRPC */
     size_t sending_bytes;
     size_t sending_shared_bytes;
     uint64_t stalled_since_ms; /* when a shortage first found it sending; 0: none has */
     bool is_sending;
-    bool is_receiving; /* or waits for its turn */
+    bool is_receiving;  /* or waits for its turn */
+    bool is_over_limit; /* its last message */
     bool has_heard_all;
     bool has_sent_end;
     bool was_cancelled;
@@ -54,9 +58,14 @@ struct rpc__stream {
     size_t out_shared_bytes;
     size_t wanted_bytes; /* of watch events; 0: it waits for none */
     uint64_t waits_since_ms;
+    int64_t watch_count;
 
     max_align_t user[]; /* kind->user_bytes */
 };
+
+/* receive.c. For a message that has arrived after its turn was over. True: it is admitted at once.
+ * Otherwise the turn runs again later. */
+MUST_USE bool rpc__turn_take_again(struct rpc__turn *turn);
 
 /* stream.c */
 void rpc__stream_unlock_and_post(struct rpc__stream *stream);

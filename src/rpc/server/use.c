@@ -2,7 +2,7 @@
  * it takes from its arrival to its answer: not of streams, which last as long as their caller
  * likes, but of each request on one that is answered like a call. */
 #include "rpc/server/audit.h"
-#include "rpc/server/internal.h"
+#include "rpc/server/load.h"
 
 #include <grpc/support/time.h>
 
@@ -52,7 +52,7 @@ void rpc__use_end(struct rpc_call *call, const struct rpc__answer *answer) {
         count_demand(call, us);
     size_t sent_bytes = answer->has_body ? GRPC_SLICE_LENGTH(answer->body) : 0;
     sent_bytes += call->reply.data.raw.slice_buffer.length; /* the first pieces of a large one */
-    rpc__load_call(call, call->message_bytes + sent_bytes);
+    rpc__load_call(call, call->message_bytes + sent_bytes, us + 1000 * call->receipt.waited_ms);
     if (is_inside(call))
         return;
     rpc__use_ended(call->queue->server, call->route, answer->code, answer->detail);

@@ -175,6 +175,7 @@ static void refuse(struct rpc_watch *watch, const struct rpc__answer *answer) {
                     answer->code == GRPC_STATUS_DEADLINE_EXCEEDED ||
                     answer->code == GRPC_STATUS_RESOURCE_EXHAUSTED;
     atomic_fetch_sub(&watch->request_count, 1);
+    rpc__stream_audit_denial(watch->stream, answer);
     if (may_pass)
         watch->api->fail(watch, STATUS_UNAVAILABLE);
     else if (watch->is_early)
@@ -436,5 +437,8 @@ enum status rpc_watch_send(struct rpc_watch_writer *writer, struct rpc_watch *wa
         rpc__watch_parts_clear(&watch->parts);
         atomic_store(&watch->parts.is_fragmented, false);
     }
-    return watch->api->send(watch, answer, pieces);
+    enum status status = watch->api->send(watch, answer, pieces);
+    if (status == STATUS_OK)
+        rpc__stream_count_watch(watch->stream, answer->kind);
+    return status;
 }

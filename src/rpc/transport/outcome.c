@@ -97,6 +97,16 @@ void rpc__outcome_set_detail(struct rpc_outcome *ret_outcome, struct bytes detai
     keep_printable(ret_outcome->detail);
 }
 
+/* etcd's error texts do not name the user. */
+static void add_denied_user(const grpc_metadata_array *trailing, struct rpc_outcome *outcome) {
+    char user[sizeof outcome->detail];
+    size_t len = strlen(outcome->detail);
+    text_copy(rpc__metadata_find(trailing, RPC__DENIED_USER), user, sizeof user);
+    keep_printable(user);
+    if (strstr(outcome->detail, user) == NULL)
+        text_copy(bytes_of_text(user), outcome->detail + len, sizeof outcome->detail - len);
+}
+
 /* The core's introduction to our verifier's reason would leave no room for the reason. */
 static void read_detail(grpc_slice slice, struct rpc_outcome *ret_outcome) {
     char text[4 * sizeof ret_outcome->detail];
@@ -116,6 +126,8 @@ void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_
     ret_outcome->index = 0;
     read_trailing(&end->trailing, ret_outcome);
     read_detail(end->detail, ret_outcome);
+    if (ret_outcome->code == RPC_PERMISSION_DENIED)
+        add_denied_user(&end->trailing, ret_outcome);
     ret_outcome->is_not_applied |= was_never_sent(ret_outcome);
     ret_outcome->is_cut_off = was_cut_off(ret_outcome);
     if (ret_outcome->is_cut_off)

@@ -6,6 +6,9 @@
 #include "rpc/rpc.h"
 #include "rpc/transport/channel.h"
 
+/* The trailer of a denied call: its user, as text to append to the error. */
+#define RPC__DENIED_USER "phalanx-denied-bin"
+
 /* What became of a call that has ended. */
 void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_outcome);
 

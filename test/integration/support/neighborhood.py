@@ -30,6 +30,7 @@ class Neighborhood:
     def __init__(self, story, size, memory_mb, groups=()):
         self.story = story
         self.memory_mb = memory_mb
+        self.ttl_s = 2 if groups or slowness() < 2 else 4  # a busy machine cannot run the bystander in time
         self.nodes = story.cluster(size, MEMORY_MB=memory_mb, **({"TICK_MS": tick_ms(100)} if groups else STEADY))
         peers = ",".join(f"{node.name}={node.address}" for node in self.nodes)
         for index, node in enumerate(self.nodes):  # the proxy of the links is too slow for this
@@ -64,7 +65,7 @@ class Neighborhood:
 
     def expect_undisturbed(self, noise, roles, clients=None):
         """`noise`: a way and a load. `roles`: of the neighbors' node and the bystander's."""
-        ttl_s = 2 if slowness() < 2 else 4  # a busy machine cannot run the bystander in time
+        ttl_s = self.ttl_s
         with contextlib.ExitStack() as stack:
             stack.enter_context(self.watched())
             bystander = Bystander(self.node(roles[1]).address, ttl_s)
@@ -80,6 +81,7 @@ class Neighborhood:
             self.story.say(f"{noise} at {roles}: {dict(neighbors.outcomes())}, {self.peak_mb:.0f} MB, "
                            f"the bystander's slowest calls in ms: {slowest}")
             expect(not problems, *problems)
+            return neighbors.outcomes()
 
     def compact(self):
         self.leader = self.nodes.wait_until_all_follow()

@@ -133,6 +133,19 @@ static void random_traffic_drains(void **state) {
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make, drop)
 
+static void the_parts_of_bulk_messages_do_not_pass_through_the_small_class(void **state) {
+    (void)state;
+    given_a_bulk_writer();
+    struct admission_ticket *whole = enter(OTHER_WRITER, ADMISSION_SIZE_UNKNOWN);
+    assert_true(is_admitted(whole));
+    admission_gate_arrive(&gate, whole, MIB);
+    struct admission_ticket *part = &tickets[ticket_count++];
+    *part = (struct admission_ticket){.entry.client = OTHER_WRITER, .message_bytes = MIB};
+    admission_gate_enter_part(&gate, part, whole);
+    admission_gate_leave(&gate, whole);
+    assert_false(is_admitted(enter(OTHER_WRITER + 10, ADMISSION_SIZE_UNKNOWN)));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(small_messages_pass_bulk_data),
@@ -141,6 +154,7 @@ int main(void) {
         TEST(clients_take_turns),
         TEST(a_late_sender_leaves_the_small_class),
         TEST(random_traffic_drains),
+        TEST(the_parts_of_bulk_messages_do_not_pass_through_the_small_class),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -83,6 +83,14 @@ static void borrowers_give_way_to_a_list_that_waits(void **state) {
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make, drop)
 
+static void idle_connections_leave_room_for_streams(void **state) {
+    (void)state;
+    for (admission_client client = 1;
+         admission_has_room(admission, ADMISSION_CONNECTIONS, ADMISSION_CONNECTION_BYTES); client++)
+        admission_take(admission, ADMISSION_CONNECTIONS, client, ADMISSION_CONNECTION_BYTES);
+    assert_true(admission_has_room(admission, ADMISSION_STREAMS, 256 * ADMISSION_STREAM_BYTES));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(classes_that_all_take_what_they_may_stay_within_the_memory),
@@ -91,6 +99,7 @@ int main(void) {
         TEST(a_list_costs_nobody_a_connection_but_connections_reduce_lists),
         TEST(the_last_streams_are_for_clients_with_few),
         TEST(borrowers_give_way_to_a_list_that_waits),
+        TEST(idle_connections_leave_room_for_streams),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -42,11 +42,20 @@ static void old_messages_explain_nothing(void **state) {
     assert_in_range(rpc__guard_unexplained(&guard, 500 * MIB), 199 * MIB, 200 * MIB);
 }
 
+/* Its window updates and pings never become messages. */
+static void a_client_that_only_watches_is_not_blamed(void **state) {
+    (void)state;
+    assert_false(rpc__guard_is_guilty(2 * KIB, 60 * MIB, 10 * MIB));
+    assert_true(rpc__guard_is_guilty(MIB, 60 * MIB, 10 * MIB));
+    assert_false(rpc__guard_is_guilty(MIB, 60 * MIB, 70 * MIB));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(streams_that_are_reset_explain_no_growth),
         cmocka_unit_test(messages_explain_growth_that_comes_after_them),
         cmocka_unit_test(old_messages_explain_nothing),
+        cmocka_unit_test(a_client_that_only_watches_is_not_blamed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

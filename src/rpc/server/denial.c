@@ -1,0 +1,44 @@
+#include "rpc/server/denial.h"
+
+#include "base/text.h"
+#include "rpc/server/caller.h"
+
+#include <stdlib.h>
+
+/* Clients keep 256 bytes of an error. */
+#define NAME_TEXT_BYTES_MAX 160
+#define DETAIL_BYTES_MAX 256
+
+#define TRAILERS_MAX (sizeof(((struct rpc__ending *)NULL)->trailer) / sizeof(grpc_metadata))
+
+static void put_user(struct text_writer *w, const struct rpc__caller *caller) {
+    struct bytes user = rpc__caller_of(caller).user;
+    text_put(w, " (user \"");
+    bool is_whole = text_put_escaped(w, user, NAME_TEXT_BYTES_MAX) == user.len;
+    text_put(w, is_whole ? "\")" : "...\")");
+}
+
+const char *rpc__denial_detail(struct rpc_call *call, struct rpc__error error) {
+    if (error.code != GRPC_STATUS_PERMISSION_DENIED || rpc__caller_of(call->caller).user.len == 0 ||
+        strcmp(error.detail, kv_problem_text(KV_PROBLEM_PERMISSION_DENIED)) != 0)
+        return error.detail;
+    char text[DETAIL_BYTES_MAX] = "";
+    struct text_writer w = text_writer_of(text, sizeof text - 1);
+    text_put(&w, error.detail);
+    put_user(&w, call->caller);
+    free(call->detail); /* of an attempt to forward it */
+    call->detail = NULL;
+    return rpc__call_keep_detail(call, text);
+}
+
+void rpc__denial_add_trailer(grpc_op *op, const struct rpc__caller *caller) {
+    size_t *count = &op->data.send_status_from_server.trailing_metadata_count;
+    if (rpc__caller_of(caller).user.len == 0 || *count == TRAILERS_MAX)
+        return;
+    char text[DETAIL_BYTES_MAX];
+    struct text_writer w = text_writer_of(text, sizeof text);
+    put_user(&w, caller);
+    op->data.send_status_from_server.trailing_metadata[(*count)++] =
+        (grpc_metadata){.key = grpc_slice_from_static_string(RPC__DENIED_USER),
+                        .value = grpc_slice_from_copied_buffer(text, w.len)};
+}

@@ -1,0 +1,15 @@
+/* What load.c is told of calls and messages. On their queue's thread. */
+#ifndef PHALANX_RPC_SERVER_LOAD_H
+#define PHALANX_RPC_SERVER_LOAD_H
+
+#include "rpc/server/clients.h"
+#include "rpc/server/internal.h"
+
+/* Borrows the user from the call's caller. */
+struct rpc__identity rpc__identity_of(const struct rpc_call *call);
+
+/* A call is being answered, or a stream moves a message. Under load, these take samples. */
+void rpc__load_call(struct rpc_call *call, size_t bytes, uint64_t wait_us);
+void rpc__load_message(struct rpc__queue *queue, const struct rpc__identity *who, size_t bytes);
+
+#endif
