@@ -140,6 +140,11 @@ const struct cli_command cli_commands[] = {
      "What `phalanx status -all` prints, until q or Ctrl-C; once when the output is no terminal.\n"
      "Latencies are milliseconds of the last ten seconds, RTT is from the asked server and back.",
      0, 0, ASKING, cli_run_top},
+    {"clients", "", NULL, "show the load of each user and address, for the whole cluster",
+     "Calls, stream messages, bytes and waiting time of the last five minutes, and the watches\n"
+     "that are open now; the heaviest client first. It asks every member, at an address in -addr\n"
+     "or else at its own, and warns of those that it has to leave out. Needs the role root.",
+     0, 0, ASKING, cli_run_clients},
     {"dashboard", "[HOST:PORT]", NULL, "show the dashboard in a browser, with these credentials",
      "Serves the dashboard of the server on a loopback port (default 127.0.0.1:0) until Ctrl-C, "
      "and\n"

@@ -67,6 +67,7 @@ enum cli_exit cli_run_health(const struct cli_invocation *invocation);
 enum cli_exit cli_run_status(const struct cli_invocation *invocation);
 enum cli_exit cli_run_status_all(const struct cli_invocation *invocation);
 enum cli_exit cli_run_top(const struct cli_invocation *invocation);
+enum cli_exit cli_run_clients(const struct cli_invocation *invocation);
 enum cli_exit cli_run_dashboard(const struct cli_invocation *invocation);
 enum cli_exit cli_run_members(const struct cli_invocation *invocation);
 enum cli_exit cli_run_member_add(const struct cli_invocation *invocation);

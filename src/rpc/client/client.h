@@ -7,6 +7,7 @@
 #include "base/status.h"
 #include "kv/kv.h"
 #include "node/backup_taking.h"
+#include "node/node_clients.h"
 #include "node/node_report.h"
 #include "node/revision_floor.h"
 #include "rpc/rpc.h"
@@ -85,6 +86,10 @@ void rpc_client_status(struct rpc_client *client, uint64_t timeout_ms,
 /* ClusterService.GetReport; filled on RPC_OK with what it carries, the rest is 0. */
 void rpc_client_report(struct rpc_client *client, uint64_t timeout_ms,
                        struct node_report *ret_report, struct rpc_outcome *ret_outcome);
+
+/* ClusterService.GetClients; filled on RPC_OK. */
+void rpc_client_clients(struct rpc_client *client, uint64_t timeout_ms,
+                        struct node_clients *ret_clients, struct rpc_outcome *ret_outcome);
 
 /* ClusterService.GetPage. On RPC_OK the HTTP response is valid until the next call on this
  * client. */

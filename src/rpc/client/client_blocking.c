@@ -2,6 +2,7 @@
 #include "rpc/client/client_internal.h"
 #include "rpc/client/codec_page.h"
 #include "rpc/codec/codec_backup.h"
+#include "rpc/codec/codec_clients.h"
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/codec/codec_revision.h"
 
@@ -227,6 +228,15 @@ void rpc_client_report(struct rpc_client *client, uint64_t timeout_ms,
     if (ask(client, "/phalanx.v1.ClusterService/GetReport", grpc_empty_slice(), timeout_ms,
             ret_outcome, &body) &&
         rpc__report_decode(body, ret_report) != STATUS_OK)
+        outcome_unreadable(ret_outcome);
+}
+
+void rpc_client_clients(struct rpc_client *client, uint64_t timeout_ms,
+                        struct node_clients *ret_clients, struct rpc_outcome *ret_outcome) {
+    struct bytes body;
+    if (ask(client, "/phalanx.v1.ClusterService/GetClients", grpc_empty_slice(), timeout_ms,
+            ret_outcome, &body) &&
+        !rpc__clients_decode(body, ret_clients))
         outcome_unreadable(ret_outcome);
 }
 

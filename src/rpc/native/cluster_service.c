@@ -1,7 +1,11 @@
+#include "os/clock.h"
 #include "rpc/codec/codec.h"
+#include "rpc/codec/codec_clients.h"
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/native/service.h"
-#include "rpc/server/internal.h"
+#include "rpc/server/load.h"
+
+#include <stdlib.h>
 
 static bool has_empty_message(struct rpc_call *call) {
     struct bytes body;
@@ -21,6 +25,23 @@ void rpc__status_on_call(struct rpc_call *call) {
     grpc_slice body = grpc_slice_from_copied_buffer((const char *)data, len);
     rpc__call_answer(call,
                      &(struct rpc__answer){.code = GRPC_STATUS_OK, .has_body = true, .body = body});
+}
+
+void rpc__clients_on_call(struct rpc_call *call) {
+    struct rpc_server *server = call->queue->server;
+    if (!has_empty_message(call)) {
+        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the body is not a GetClientsRequest");
+        return;
+    }
+    struct node_status status = {0};
+    server->handlers.on_status(server->handlers.context, &status);
+    struct node_clients *clients = rpc__clients_read(server->load.clients, clock_ms());
+    clients->member = status.identity;
+    grpc_slice body = rpc__clients_encode(clients);
+    free(clients);
+    rpc__call_return_bounded(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
+                                                         .has_body = true,
+                                                         .body = body});
 }
 
 /* GetReport, and others that ask for a part of the same. */

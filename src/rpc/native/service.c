@@ -26,6 +26,8 @@ static const struct rpc__method methods[] = {
      .on_call = rpc__status_on_call},
     {"/phalanx.v1.ClusterService/GetReport", RPC__UNARY, RPC__FOR_USERS, RPC__SMALL,
      .on_call = rpc__report_on_call, .codec = CODEC(.encode_report = rpc__report_encode)},
+    {"/phalanx.v1.ClusterService/GetClients", RPC__UNARY, RPC__FOR_ROOT, RPC__SMALL,
+     .on_call = rpc__clients_on_call},
     {"/phalanx.v1.ClusterService/GetPage", RPC__UNARY, RPC__FOR_USERS, RPC__SMALL,
      .on_call = rpc__page_on_call},
     {"/phalanx.v1.ClusterService/GetPlacement", RPC__UNARY, RPC__FOR_USERS, RPC__SMALL,

@@ -1,0 +1,264 @@
+/* clients: the load of each user and address, added up over all members. */
+#include "phalanx/client/caller.h"
+#include "phalanx/commands.h"
+#include "phalanx/output/output.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* Unless -timeout is given, an unreachable member holds up the others for this long. */
+#define ASK_MS 2000
+
+#define USER_WIDTH_MAX 32
+
+struct client {
+    struct node_client_row sum;
+    uint32_t members; /* a bit for each member that it uses */
+    double share;     /* its fractions of all measures, added up */
+};
+_Static_assert(MEMBERS_MAX <= 32, "a bit for each");
+
+struct survey {
+    struct cli_flags flags; /* for asking one member */
+    struct rpc_members members;
+    bool is_counted[MEMBERS_MAX];
+    struct rpc_outcome failures[MEMBERS_MAX]; /* of those that are not */
+    struct node_clients response;
+    struct client *clients;
+    size_t count;
+};
+
+/* ---- Asking ---------------------------------------------------------------------------------- */
+
+static void attempt_members(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                            struct rpc_outcome *ret_outcome) {
+    rpc_client_members(client, timeout_ms, context, ret_outcome);
+}
+
+static void attempt_clients(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                            struct rpc_outcome *ret_outcome) {
+    struct survey *s = context;
+    rpc_client_clients(client, least(timeout_ms, s->flags.timeout_ms), &s->response, ret_outcome);
+}
+
+static struct bytes user_of(const struct node_client_row *row) {
+    return bytes_of(row->user, row->user_len);
+}
+
+static int by_name(const struct node_client_row *a, const struct node_client_row *b) {
+    int order = bytes_compare(user_of(a), user_of(b));
+    return order != 0 ? order : strcmp(a->address, b->address);
+}
+
+static void add_row(struct survey *s, const struct node_client_row *row, size_t member) {
+    struct client *client = s->clients;
+    while (client < s->clients + s->count && by_name(&client->sum, row) != 0)
+        client++;
+    if (client == s->clients + s->count)
+        s->clients[s->count++].sum = *row;
+    else
+        for (size_t i = 0; i < NODE_MEASURES; i++)
+            client->sum.measures[i] += row->measures[i];
+    client->members |= 1U << member;
+}
+
+/* Each member counts once, at whichever address it responds. */
+static void ask(struct survey *s, struct cli_caller *caller, size_t index,
+                struct rpc_outcome *ret_outcome) {
+    cli_caller_ask(caller, index, attempt_clients, s, ret_outcome);
+    for (size_t member = 0; ret_outcome->code == RPC_OK && member < s->members.count; member++) {
+        if (s->is_counted[member] || s->members.members[member].id != s->response.member)
+            continue;
+        s->is_counted[member] = true;
+        for (size_t i = 0; i < s->response.count; i++)
+            add_row(s, &s->response.rows[i], member);
+    }
+}
+
+static void ask_member(struct survey *s, const struct cli_caller *first, size_t member) {
+    struct rpc_outcome *failure = &s->failures[member];
+    s->flags.addresses = s->members.members[member].address;
+    struct cli_caller *caller =
+        s->flags.addresses[0] != '\0' ? cli_caller_new_beside(first, &s->flags) : NULL;
+    *failure = (struct rpc_outcome){.code = RPC_UNAVAILABLE, .detail = "its address is unknown"};
+    if (caller != NULL)
+        ask(s, caller, 0, failure);
+    cli_caller_free(caller);
+    if (failure->code == RPC_OK)
+        *failure = (struct rpc_outcome){.code = RPC_UNAVAILABLE,
+                                        .detail = "another node responds at its address"};
+    if (failure->code == RPC_UNIMPLEMENTED)
+        snprintf(failure->detail, sizeof failure->detail,
+                 "it runs a version before 2.3, which does not report clients");
+}
+
+/* The given addresses come first: they may be tunnels to members that are not reachable otherwise.
+ * False: the user is not permitted. */
+static bool ask_all(struct survey *s, struct cli_caller *caller) {
+    for (size_t member = 0; member < s->members.count; member++)
+        s->is_counted[member] = s->members.members[member].is_invited; /* it has not started */
+    for (size_t i = 0; i < cli_caller_count(caller); i++) {
+        struct rpc_outcome outcome;
+        ask(s, caller, i, &outcome);
+        if (outcome.code != RPC_PERMISSION_DENIED)
+            continue;
+        cli_error("clients: %s: %s: %s; it needs the role root", cli_caller_address(caller, i),
+                  rpc_code_name(outcome.code), outcome.detail);
+        return false;
+    }
+    for (size_t member = 0; member < s->members.count; member++)
+        if (!s->is_counted[member])
+            ask_member(s, caller, member);
+    return true;
+}
+
+/* ---- Order ----------------------------------------------------------------------------------- */
+
+static int by_share(const void *left, const void *right) {
+    const struct client *a = left;
+    const struct client *b = right;
+    int order = (a->share < b->share) - (a->share > b->share);
+    return order != 0 ? order : by_name(&a->sum, &b->sum);
+}
+
+/* A few watches or messages must not outweigh a flood, so each total has a floor. */
+static void sort(struct survey *s) {
+    uint64_t totals[NODE_MEASURES] = {
+        [NODE_CALLS] = 1000,       [NODE_MESSAGES] = 10000, [NODE_BYTES] = 10 * MIB,
+        [NODE_WAIT_US] = 10000000, [NODE_STREAMS] = 1000,   [NODE_WATCHES] = 1000};
+    for (size_t measure = 0; measure < NODE_MEASURES; measure++) {
+        for (size_t i = 0; i < s->count; i++)
+            totals[measure] += s->clients[i].sum.measures[measure];
+        for (size_t i = 0; i < s->count; i++)
+            s->clients[i].share +=
+                (double)s->clients[i].sum.measures[measure] / (double)totals[measure];
+    }
+    qsort(s->clients, s->count, sizeof *s->clients, by_share);
+}
+
+/* ---- Output ---------------------------------------------------------------------------------- */
+
+static void print_json_client(struct json *json, const struct survey *s,
+                              const struct client *client) {
+    static const char *const names[NODE_MEASURES] = {
+        [NODE_CALLS] = "calls",     [NODE_MESSAGES] = "messages", [NODE_BYTES] = "bytes",
+        [NODE_WAIT_US] = "wait_us", [NODE_STREAMS] = "streams",   [NODE_WATCHES] = "watches"};
+    json_open(json, NULL, '{');
+    json_bytes(json, "user", user_of(&client->sum));
+    json_text(json, "address", client->sum.address);
+    for (size_t i = 0; i < NODE_MEASURES; i++)
+        json_u64(json, names[i], client->sum.measures[i]);
+    json_open(json, "members", '[');
+    for (size_t i = 0; i < s->members.count; i++)
+        if (client->members >> i & 1)
+            json_text(json, NULL, s->members.members[i].name);
+    json_close(json, ']');
+    json_close(json, '}');
+}
+
+static void print_json(const struct survey *s) {
+    struct json json = {.w = cli_stdout()};
+    json_open(&json, NULL, '{');
+    json_u64(&json, "window_ms", NODE_LOAD_WINDOW_MS);
+    json_open(&json, "clients", '[');
+    for (size_t i = 0; i < s->count; i++)
+        print_json_client(&json, s, &s->clients[i]);
+    json_close(&json, ']');
+    json_open(&json, "missing", '[');
+    for (size_t i = 0; i < s->members.count; i++) {
+        if (s->is_counted[i])
+            continue;
+        json_open(&json, NULL, '{');
+        json_text(&json, "member", s->members.members[i].name);
+        json_text(&json, "error", s->failures[i].detail);
+        json_close(&json, '}');
+    }
+    json_close(&json, ']');
+    json_close(&json, '}');
+    putchar('\n');
+}
+
+static void print_row(const struct survey *s, const struct client *client, int user_width,
+                      int address_width) {
+    const struct node_client_row *sum = &client->sum;
+    const uint64_t *measures = sum->measures;
+    char size[TEXT_SIZE_BYTES];
+    char wait[TEXT_DURATION_BYTES];
+    struct bytes user = sum->user_len > 0 ? user_of(sum) : bytes_of_text("-");
+    cli_print_escaped(stdout, user);
+    printf("%*s  %-*s %9" PRIu64 " %9" PRIu64 " %8s %8" PRIu64 " %8s ",
+           user_width - (int)least(user.len, (size_t)user_width), "", address_width,
+           sum->address[0] != '\0' ? sum->address : "(others)", measures[NODE_CALLS],
+           measures[NODE_MESSAGES], text_print_size(size, measures[NODE_BYTES]),
+           measures[NODE_WATCHES], text_print_latency(wait, measures[NODE_WAIT_US]));
+    const char *separator = " ";
+    for (size_t i = 0; i < s->members.count; i++) {
+        if ((client->members >> i & 1) == 0)
+            continue;
+        printf("%s%s", separator, s->members.members[i].name);
+        separator = ",";
+    }
+    putchar('\n');
+}
+
+static void print_text(const struct survey *s) {
+    size_t user_width = strlen("USER");
+    size_t address_width = strlen("(others)");
+    for (size_t i = 0; i < s->count; i++) {
+        const struct node_client_row *sum = &s->clients[i].sum;
+        if (sum->user_len > user_width)
+            user_width = least(sum->user_len, USER_WIDTH_MAX);
+        if (strlen(sum->address) > address_width)
+            address_width = strlen(sum->address);
+    }
+    printf("Totals of the last %d minutes, and the watches that are open now:\n",
+           NODE_LOAD_WINDOW_MS / 60000);
+    printf("%-*s  %-*s %9s %9s %8s %8s %8s  MEMBERS\n", (int)user_width, "USER", (int)address_width,
+           "ADDRESS", "CALLS", "MESSAGES", "BYTES", "WATCHES", "WAITED");
+    for (size_t i = 0; i < s->count; i++)
+        print_row(s, &s->clients[i], (int)user_width, (int)address_width);
+}
+
+/* Returns whether all members are counted. */
+static bool warn_of_missing(const struct survey *s) {
+    bool is_complete = true;
+    (void)cli_output_flush(); /* keeps both outputs in order; a failure shows at the end */
+    for (size_t i = 0; i < s->members.count; i++) {
+        const struct rpc_member *member = &s->members.members[i];
+        if (s->is_counted[i])
+            continue;
+        is_complete = false;
+        cli_error("clients: the clients of %s (%s) are missing: %s%s", member->name,
+                  member->address, s->failures[i].detail,
+                  s->failures[i].code == RPC_UNAVAILABLE
+                      ? "; if it is running, add an address that reaches it to -addr"
+                      : "");
+    }
+    return is_complete;
+}
+
+static enum cli_exit show(void *context, struct cli_caller *caller) {
+    struct survey *s = context;
+    enum cli_exit end = cli_caller_read(caller, "clients", true, attempt_members, &s->members);
+    if (end != CLI_EXIT_OK)
+        return end;
+    s->clients = calloc(s->members.count * NODE_CLIENT_ROWS_MAX + 1, sizeof *s->clients);
+    CHECK(s->clients != NULL);
+    if (!ask_all(s, caller))
+        return CLI_EXIT_ERROR;
+    sort(s);
+    (s->flags.is_json ? print_json : print_text)(s);
+    return warn_of_missing(s) ? CLI_EXIT_OK : CLI_EXIT_UNAVAILABLE;
+}
+
+enum cli_exit cli_run_clients(const struct cli_invocation *invocation) {
+    struct survey *s = calloc(1, sizeof *s);
+    CHECK(s != NULL);
+    s->flags = *invocation->flags;
+    if ((s->flags.given & CLI_FLAG_BIT(CLI_FLAG_TIMEOUT)) == 0)
+        s->flags.timeout_ms = ASK_MS;
+    enum cli_exit end = cli_caller_run(invocation->flags, show, s);
+    free(s->clients);
+    free(s);
+    return end;
+}
