@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Crosses faults at random while clients write. When a run ends, the archive has every write that is older than
 2 s, or `health -strict` fails and names a cause. A seed fixes the faults, their order and their times.
+The bound of 2 s needs a quiet machine, so without BACKUP_FAULT_SEEDS one of the two only has to become true.
 
 One seed: BACKUP_FAULT_SEEDS=7-7 python3 test/integration/backup_faults_test.py"""
 
@@ -9,10 +10,11 @@ import shutil
 import time
 
 from support import expect, main, test
-from support.backup import KEY, OTHER_KEY, SEEDS, Archive, Clock, Writers, is_encrypted, now, wait_until_archived
+from support.backup import (KEY, OTHER_KEY, SEEDS, Archive, Clock, Writers, is_encrypted, long_test, lose_every_node,
+                            now, wait_until_archived)
 from support.s3 import Bucket
 from support.shell import Shell
-from support.story import slowness
+from support.story import slowness, wait_until
 
 LOSS_S = 2
 REPORT_S = 1  # between two reports of a node
@@ -26,7 +28,7 @@ class Run:
         self.settings = {"BACKUP_KEY": KEY, "LOG_RESERVE_MB": 1, "STATE_OVERLAY_MB": 1, **self.bucket.settings}
         self.size = self.chance.choice([1, 3, 3])
         self.cluster = story.cluster(self.size, **self.settings, **self.clock.settings).start()
-        self.causes = ["store is slow"]  # that may excuse a loss; a busy machine makes any store slow
+        self.causes = ["store is slow"] if SEEDS else []  # that may excuse a loss
         for node in self.cluster:
             wait_until_archived(node)
 
@@ -46,7 +48,7 @@ class Run:
     def slow_the_store(self):
         delay_s = self.chance.choice([0.2, 1.5, 4])
         self.bucket.delay_s = lambda _: delay_s
-        self.causes.append("base is still")
+        self.causes += ["store is slow", "base is still"]
 
     def fail_the_store(self):
         error = self.chance.choice([(403, "AccessDenied"), (503, "SlowDown")])
@@ -94,6 +96,10 @@ class Run:
         return text
 
 
+def keys_of(export):
+    return {line.split("\t")[0] for line in export.splitlines()}
+
+
 def cross_faults(story, seed):
     run = Run(story, seed)
     writers = Writers(story, run.cluster).start()
@@ -103,23 +109,36 @@ def cross_faults(story, seed):
         story.say(f"seed {seed}, {run.size} nodes: {fault.__name__}")
         fault()
         time.sleep(run.chance.uniform(0, 1.5))
-    complaints = run.complaints(run.chance.uniform(0.5, 4))
-    ended_at, objects = time.monotonic(), dict(run.bucket.objects)
-    complaints += run.complaints(REPORT_S + slowness() / 2)
-    writers.stop()
-    run.cluster.expect_sound()
-
-    expect(all(map(is_encrypted, run.bucket.objects.values())), "plaintext in an encrypted archive")
     archive = Archive(story, BACKUP_KEY=KEY)
-    archive.fill(objects)
-    status, out, err = archive.run("export")
-    restored = {line.split("\t")[0] for line in out.splitlines()}
-    loss_s = max((ended_at - at for key, at in writers.acknowledged.items() if key not in restored), default=0)
-    story.say(f"the last {loss_s:.2f} s are lost; {complaints.splitlines()[:1]}")
-    is_whole = status == 0 and loss_s <= LOSS_S + (slowness() - 1) / 4 and "of the copy" not in restored
-    expect(is_whole or any(cause in complaints for cause in run.causes), seed, loss_s, err, complaints)
+
+    def keeps_promise(objects, ended_at, complaints):
+        shutil.rmtree(archive.path, ignore_errors=True)
+        archive.fill(objects)
+        status, out, err = archive.run("export")
+        restored = keys_of(out)
+        loss_s = max((ended_at - at for key, at in writers.acknowledged.items() if key not in restored), default=0)
+        story.say(f"the last {loss_s:.2f} s are lost; {complaints.splitlines()[:1]} {err}")
+        is_whole = status == 0 and loss_s <= (LOSS_S if SEEDS else 0) and "of the copy" not in restored
+        return is_whole or any(cause in complaints for cause in run.causes)
+    if SEEDS:
+        complaints = run.complaints(run.chance.uniform(0.5, 4))
+        ended_at, objects = time.monotonic(), dict(run.bucket.objects)
+        complaints += run.complaints(REPORT_S + slowness() / 2)
+        writers.stop()
+        expect(keeps_promise(objects, ended_at, complaints), seed, complaints)
+    else:
+        writers.stop()
+        wait_until(lambda: keeps_promise(dict(run.bucket.objects), time.monotonic(), run.complaints(0.1)), 60,
+                   "all writes in the archive, or a complaint")
+    run.cluster.expect_sound()
+    expect(all(map(is_encrypted, list(run.bucket.objects.values()))), "plaintext in an encrypted archive")
     status, out, err = archive.run("export", "-time", moment)
-    expect(status != 0 or err or written <= {line.split("\t")[0] for line in out.splitlines()}, seed)
+    expect(status != 0 or err or written <= keys_of(out), seed)
+
+
+@long_test
+def losing_every_node_loses_at_most_two_seconds(story):
+    lose_every_node(story, Archive(story, BACKUP_KEY=KEY), LOSS_S)
 
 
 def add_test(seed):

@@ -4,7 +4,7 @@
 import shutil
 
 from support import backup, expect, main, test
-from support.backup import KEY, OTHER_KEY, Archive, Clock, long_test, put, start
+from support.backup import KEY, OTHER_KEY, Archive, Clock, long_test, put, start, take_base
 from support.s3 import Bucket
 from support.shell import Shell
 
@@ -31,14 +31,13 @@ def pruning_may_stop_after_any_delete(story):
 def a_base_reaches_the_store_after_the_segments_that_it_covers(story):
     bucket = Bucket(story, 1000)
     server = start(story, Archive(story, **bucket.settings))
-    sh = Shell(server.address)
     bucket.delay_s = lambda request: 1 if request.command == "PUT" and "/log-" in request.path else 0
     server.put("key", "delayed")
-    expect(sh.json("backup", "now", "-timeout", "120s")["revision"] == 2)
+    expect(take_base(server)["revision"] == 2)
     bucket.delay_s = lambda _: 0
     bucket.refusal = lambda request: request.command == "PUT" and "/log-" in request.path and (403, "AccessDenied")
     server.put("key", "refused")
-    status, _, err = sh("backup", "now", "-timeout", "120s")
+    status, _, err = Shell(server.address)("backup", "now", "-timeout", "120s")
     expect(status == 1 and b"AccessDenied" in err, status, err)
     server.kill()
 
@@ -73,10 +72,10 @@ def a_clock_that_jumps_ahead_prunes_nothing(story):
     archive, clock = Archive(story, BACKUP_RETENTION="1h"), Clock(story)
     server = put(start(story, archive, **clock.settings), "a")
     for days in (1, 2):
-        Shell(server.address).ok("backup", "now")
+        take_base(server)
         clock.shift(days * 86400)
         server.put("key", "b")
-    Shell(server.address).ok("backup", "now")
+    take_base(server)
     put(server, "c").terminate()
     expect("wall clock has jumped" in server.log() and len(archive.files("base")) == 4)
     expect(archive.keys("-revision", 2) == {"key": "a"})

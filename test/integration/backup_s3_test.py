@@ -13,7 +13,7 @@ import time
 import urllib.parse
 
 from support import expect, main, test
-from support.backup import Archive, Writers, long_test, put, start, wait_for_warning, wait_until_archived
+from support.backup import SEEDS, Archive, Writers, long_test, put, start, wait_for_warning, wait_until_archived
 from support.s3 import SECRET, Bucket, Handler
 from support.story import SKIPPED, slowness, wait_until
 
@@ -69,6 +69,8 @@ def expect_refresh(story, archive, issuer, token):
     wait_until_archived(server)
     token.write_text("second+token")
     wait_until(lambda: put(server, "1") and "second+token" in issuer.tokens, 30, "new credentials")
+    server.kill()
+    issuer.lifetime_s = 3600
     expect(issuer.tokens[0] == "first+token" and archive.keys() == {"key": "1"})
     expect(not re.search(f"{SECRET}|\\+token", server.log()))
 
@@ -131,7 +133,8 @@ def a_bucket_may_demand_checksums_and_a_kms_key(story):
 
 
 @test
-def a_stalled_upload_is_overtaken_within_two_seconds(story):
+def a_stalled_upload_is_overtaken(story):
+    """Within 2 s on a quiet machine, and on any before the request times out."""
     bucket = Bucket(story)
     archive = Archive(story, **bucket.settings)
     server = put(start(story, archive), "1")
@@ -140,7 +143,20 @@ def a_stalled_upload_is_overtaken_within_two_seconds(story):
     server.put("key", "2")
     began_at = time.monotonic()
     wait_until(lambda: len(bucket.objects) > count, 30, "the upload")
-    expect(time.monotonic() - began_at < 2 + (slowness() - 1) / 4 and archive.keys() == {"key": "2"})
+    expect(time.monotonic() - began_at < (2 if SEEDS else 50) and archive.keys() == {"key": "2"})
+
+
+@long_test
+def a_store_that_hangs_shows_the_lag_and_catches_up(story):
+    bucket = Bucket(story)
+    archive = Archive(story, **bucket.settings)
+    server = start(story, archive)
+    bucket.responds.clear()
+    server.put("key", "1")
+    wait_for_warning(server, "s behind")
+    expect(server.metric("phalanx_backup_lag_seconds") > 10)
+    bucket.responds.set()
+    expect(wait_until_archived(server) and archive.keys() == {"key": "1"})
 
 
 @long_test

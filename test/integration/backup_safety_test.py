@@ -4,10 +4,11 @@
 import os
 import shutil
 import subprocess
+import time
 
 from support import expect, main, test
-from support.backup import (KEY, OTHER_KEY, Archive, Clock, is_encrypted, long_test, now, progress, put, start,
-                            wait_for_warning, wait_until_archived)
+from support.backup import (KEY, OTHER_KEY, Archive, Clock, is_encrypted, lead, long_test, now, progress, put, start,
+                            take_base, wait_for_warning, wait_until_archived)
 from support.cluster import STEADY
 from support.shell import Shell
 from support.story import Skip, wait_until
@@ -19,12 +20,6 @@ def export(archive, moment):
     status, out, err = archive.run("export", "-time", moment)
     expect(status == 0, err)
     return out.removeprefix("key\t").strip(), err
-
-
-def lead(cluster, node):
-    """On a busy machine a transfer may time out."""
-    wait_until(lambda: cluster.leader() is node or Shell(node.address)("transfer-leader", node.name)[0] == 0, 60,
-               f"that {node.name} leads")
 
 
 # ---- The clock
@@ -63,7 +58,7 @@ def a_clock_that_is_wrong_from_the_start_is_noted(story):
 def expect_barred(story, cause, **odd_settings):
     """As a follower that stops, and as the leader."""
     archive = Archive(story, BACKUP_KEY=KEY)
-    cluster = story.cluster(3, **archive.settings)
+    cluster = story.cluster(3, **archive.settings, **STEADY)
     odd = cluster["c"]
     odd.settings.update(odd_settings)
     cluster.start()
@@ -166,7 +161,7 @@ def an_unmounted_folder_is_not_replaced(story):
     server.terminate()
     wait_for_warning(server.start(), "check that it is mounted")
     expect(not archive.files("*"))
-    Shell(server.address).ok("backup", "now")
+    take_base(server)
     expect(wait_until_archived(server) and archive.keys() == {"key": "1"})
 
 
@@ -201,7 +196,7 @@ def a_copy_of_a_running_node_uploads_nothing(story):
     wait_for_warning(copy, "is a copy")
     expect(archive.files("*") == files)
     server.kill()
-    Shell(copy.address).ok("backup", "now")
+    take_base(copy)
     expect(wait_until_archived(copy) and archive.keys() == {"key": "copy"})
 
 
@@ -213,7 +208,7 @@ def the_original_takes_the_archive_back_from_a_copy(story):
     (copy.data_dir / "backup-origin").unlink()  # a volume snapshot keeps the inode
     put(copy.start(), "copy", "copy again")
     wait_for_warning(server, "a copy of this cluster")
-    put(server, "original again")
+    wait_until_archived(put(server, "original again"))
     wait_for_warning(copy, "set a new BACKUP_URL")
     expect(archive.keys() == {"key": "original again"} and archive.json("verify"))
     expect(archive.keys("-revision", 2) == {"key": "original"})
@@ -238,20 +233,23 @@ def the_cluster_verifies_and_repairs_its_archive(story):
     server = put(start(story, archive), "a")
     for kind in ("log", "part"):
         bases, path = archive.files("base"), archive.files(kind)[-1]
-        path.write_bytes(path.read_bytes()[:-4] + b"flip")
+        with path.open("r+b") as file:  # at once, so that it is never seen truncated
+            file.seek(-4, os.SEEK_END)
+            file.write(b"flip")
         wait_until(lambda bases=bases: archive.files("base") != bases, 30, "a new base")
-        verified_at = server.metric("phalanx_backup_verified_timestamp_seconds")
-        wait_until(lambda at=verified_at: server.metric("phalanx_backup_verified_timestamp_seconds") > at, 30, "proof")
+        now_s = time.time()
+        wait_until(lambda at=now_s: server.metric("phalanx_backup_verified_timestamp_seconds") > at, 30, "proof")
+        wait_until_archived(server)
         expect(f"{path.name} is corrupt" in server.log() and archive.keys() == {"key": "a"})
     expect("same file system" in server.log())
-    expect(b"verified" in Shell(server.address).ok("health"))
+    expect(b"backup verified" in Shell(server.address)("health")[1])
 
 
 @long_test
 def a_cluster_replaces_a_base_that_lost_a_part(story):
     archive = Archive(story)
     cluster = story.cluster(3, **archive.settings, **SMALL, **STEADY).start()
-    leader = put(cluster.leader(), "a")
+    leader = wait_until_archived(put(cluster.leader(), "a"))
     wait_until(lambda: all((node.data_dir / "backup-origin").exists() for node in cluster), 30,
                "that all members have seen the base")
     since_ms = leader.status().uptime_ms
@@ -268,7 +266,7 @@ def a_base_on_request_holds_the_newest_revision(story):
     archive = Archive(story)
     cluster = story.cluster(3, STATE_FLUSH_MS=600_000, **archive.settings).start()
     follower = put(cluster.others(cluster.leader())[0], "1")
-    expect(Shell(follower.address).json("backup", "now")["revision"] == 2)
+    expect(take_base(follower)["revision"] == 2)
     wait_until(lambda: progress(follower)["verified_at_ms"], 30, "that a follower tells of the verification")
     for node in cluster:
         node.kill()

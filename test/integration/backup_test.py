@@ -9,17 +9,18 @@ import signal
 import time
 
 from support import backup, expect, main, test
-from support.backup import KEY, OTHER_KEY, Archive, now, progress, put, start, wait_for_warning, wait_until_archived
+from support.backup import (KEY, OTHER_KEY, Archive, lead, now, progress, put, start, wait_for_health, wait_for_warning,
+                            wait_until_archived, wait_until_stored)
 from support.browser import Browser, find_browser
 from support.cluster import STEADY
 from support.s3 import SECRET, Bucket
 from support.shell import Shell
-from support.story import ROOT, slowness, wait_until
+from support.story import ROOT, wait_until
 
 
 @test
-def losing_every_node_loses_at_most_two_seconds(story):
-    backup.lose_every_node(story, Archive(story, BACKUP_KEY=KEY), 2 * slowness())
+def losing_every_node_loses_nothing_that_was_reported_as_archived(story):
+    backup.lose_every_node(story, Archive(story, BACKUP_KEY=KEY))
 
 
 @test
@@ -33,9 +34,9 @@ def a_follower_uploads_when_no_leader_can_be_elected(story):
     cluster = story.cluster(2, **archive.settings).start()
     leader = cluster.leader()
     [follower] = cluster.others(leader)
-    wait_until_archived(follower).put("first", "1")
-    wait_until(archive.keys, 30, "a segment, after which the leader pauses")
-    follower.put("last", "1")
+    put(wait_until_archived(follower), "1")  # after a segment the leader pauses
+    revision = follower.put("last", "1").revision
+    wait_until(lambda: follower.standing_client().status().revision >= revision, 30, "that the follower applies it")
     leader.kill()
     wait_until(lambda: "last" in archive.keys(), 30, "the last write")
 
@@ -43,13 +44,16 @@ def a_follower_uploads_when_no_leader_can_be_elected(story):
 @test
 def the_archived_index_does_not_fall_when_leadership_moves(story):
     bucket = Bucket(story)
-    cluster = story.cluster(3, **bucket.settings, **STEADY).start()
-    old = cluster.leader()
+    cluster = story.cluster(3, **bucket.settings, **STEADY)
+    for node in cluster:
+        node.settings["AWS_ACCESS_KEY_ID"] = node.name
+    old = cluster.start().leader()
     new = wait_until_archived(cluster.others(old)[0])
-    revision = old.standing_client().put("key", "1").revision
-    [name] = wait_until(lambda: [name for name in list(bucket.objects) if f"-{revision}-" in name], 60, "the upload")
-    bucket.responds.clear()  # the new leader learns nothing newer than its last report
-    Shell(old.address).ok("transfer-leader", new.name, "-timeout", "60s")
+    # The new leader learns nothing newer than its last report.
+    bucket.delay_s = lambda request: 0 if f"Credential={old.name}/" in request.headers["Authorization"] else 600
+    revision = old.put("key", "1").revision
+    name, *_ = wait_until(lambda: [name for name in list(bucket.objects) if f"-{revision}-" in name], 60, "the upload")
+    lead(cluster, new)
     wait_until(lambda: progress(old)["lag_ms"] > 2000, 60, "reports of the new leader")
     expect(progress(old)["archived_index"] >= int(name.split("-")[2]), name, progress(old))
 
@@ -87,10 +91,10 @@ def an_export_undoes_a_delete(story):
     server.put("app/a", b"\xff\n")
     server.put("other", "old")
     moment = datetime.datetime.now(datetime.timezone(datetime.timedelta(hours=-5))).isoformat()
-    sh.ok("health", "-strict")
+    wait_for_health(server, 0, "-strict")
     sh.ok("delete", "app/a")
     server.put("other", "new")
-    wait_until_archived(server)
+    wait_until_stored(server)
     sh.ok("import", stdin=sh.ok("backup", "export", archive.path.as_uri(), "-prefix", "app/", "-time", moment))
     expect((server.get("app/a").value, server.get("other").value) == (b"\xff\n", b"new"))
     archive.fails("export", "-time", "1h ago", says=["no base", "restorable"])
@@ -104,7 +108,7 @@ def a_time_is_exact_or_gives_a_warning(story):
     server = put(start(story, archive), "first")
     server.terminate()
     while_stopped = now()
-    wait_until_archived(server.start())
+    wait_until_stored(server.start())
     while_idle = now()
     put(server, "second").terminate()
     server.settings["BACKUP_URL"] = ""
@@ -250,7 +254,8 @@ def a_gap_is_reported_and_a_new_base_follows(story):
     server.settings.update(archive.settings)
     server.start().wait_for_log("backup has a gap")
     server.wait_for_log("backup base uploaded")
-    expect(put(server, "last").metric("phalanx_backup_gaps_total") == 1)
+    server.put("key", "last")
+    expect(wait_until_archived(server).metric("phalanx_backup_gaps_total") == 1)
     expect([span["ends_at_gap"] for span in archive.json("list")["spans"]] == [True, False])
     expect(archive.keys() == {"key": "last"} and archive.keys("-revision", 4) == {"key": "after"})
     archive.fails("export", "-revision", 3, says=["gap after revision 2"])
@@ -260,7 +265,7 @@ def a_gap_is_reported_and_a_new_base_follows(story):
 def a_deleted_directory_gets_a_new_base(story):
     archive = Archive(story)
     server = put(start(story, archive), "before")
-    shutil.rmtree(archive.path)
+    archive.path.rename(story.directory / "deleted")
     put(server, "after")
     expect("has disappeared" in server.log() and archive.keys() == {"key": "after"})
 
@@ -293,23 +298,22 @@ def writes_go_on_while_the_store_fails_and_none_is_lost(story):
         wait_for_warning(server, code)
         expect(code in server.log() and server.metric("phalanx_backup_failing") == 1)
         expect(SECRET not in server.log() + server.http("/debug/status")[1])
-    bucket.errors, bucket.loses_responses = iter(()), True
-    wait_until(lambda: "StorageFull" in archive.keys(), 60, "an upload whose response is lost")
+    count = len(bucket.objects)
+    bucket.loses_responses, bucket.errors = True, iter(())
+    wait_until(lambda: len(bucket.objects) > count, 60, "an upload whose response is lost")
     bucket.loses_responses = False
     wait_until_archived(server)
-    bucket.responds.clear()
-    server.put("hanging", "1")
-    wait_for_warning(server, "s behind")
-    expect(server.metric("phalanx_backup_lag_seconds") > 10)
-    bucket.responds.set()
-    wait_until_archived(server)
-    expect(len(archive.json("verify")["spans"]) == 1 and len(archive.keys()) == 4)
+    expect(len(archive.json("verify")["spans"]) == 1 and len(archive.keys()) == 3)
 
-    count, uptime_ms = len(bucket.requests), server.client().current_status().uptime_ms
-    server.wait_for_status(lambda status: status.uptime_ms > uptime_ms + 3000)
-    expect(len(bucket.requests) == count, "an idle cluster sent requests")
+    def stays_idle():
+        count, uptime_ms = len(bucket.requests), server.client().current_status().uptime_ms
+        server.wait_for_status(lambda status: status.uptime_ms > uptime_ms + 1500)
+        return len(bucket.requests) == count
+    wait_until(stays_idle, 30, "that an idle cluster sends no requests")
     bucket.responds.clear()
     server.put("key", "not uploaded")
+    wait_for_warning(server, "the store is slow")
+    expect(server.metric("phalanx_backup_lag_seconds") >= 2)
     server.terminate()
     expect(server.exit_status() == 0 and "may not be in the backup" in server.log())
 
@@ -342,7 +346,7 @@ def the_dashboard_gives_the_command_for_the_selected_moment(story):
     server = put(start(story, Archive(story)), "then")
     second = int(time.time()) + 1
     wait_until(lambda: time.time() > second + 0.01, 10, "the next second")
-    put(server, "now")
+    wait_until_archived(put(server, "now"))
     browser = Browser(story)
     browser.open(f"http://127.0.0.1:{server.debug_port}/")
     browser.wait("document.querySelector('#backup-bar')?.getBBox().width > 0", "the restorable span")

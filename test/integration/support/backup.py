@@ -4,10 +4,12 @@ import datetime
 import itertools
 import json
 import os
+import pathlib
 import shutil
 import struct
 import subprocess
 import time
+import urllib.parse
 
 from support.client import CallFailed, Client
 from support.preload import preloading
@@ -91,7 +93,8 @@ class Archive:
         return {item["key"]: item["value"] for item in self.json("export", *arguments, **changed)["items"]}
 
     def files(self, kind):
-        return sorted(self.path.glob(f"*/{kind}-*"))
+        """Without the temporary ones of uploads in progress."""
+        return sorted(self.path.glob(f"*/{kind}-[0-9]*-*"))
 
     def fill(self, objects):
         """The directory, with those of a bucket."""
@@ -120,25 +123,64 @@ def wait_until_archived(server):
     return server
 
 
+def restorable_index(folder):
+    """By the names of a cluster's objects; -1: it has no base."""
+    def ranges(kind):
+        return sorted(tuple(map(int, path.name.split("-")[1:3])) for path in folder.glob(f"{kind}-*"))
+    index = max((last for _, last in ranges("base")), default=-1)
+    for first, last in sorted(ranges("log") + ranges("pack")):
+        if index >= 0 and first <= index + 1:
+            index = max(index, last)
+    return index
+
+
+def wait_until_stored(server):
+    """A directory shows it up to a second before the server's next report does."""
+    url = urllib.parse.urlsplit(server.settings["BACKUP_URL"])
+    if url.scheme != "file":
+        return wait_until_archived(server)
+    status = server.standing_client().current_status()
+    folder = pathlib.Path(urllib.parse.unquote(url.path), f"{status.cluster_id:016x}")
+    index = status.applied_index
+    wait_until(lambda: restorable_index(folder) >= index and (server.data_dir / "backup-origin").exists(), 60,
+               f"entry {index} in the archive")
+    return server
+
+
+def wait_for_health(server, status, *flags, says=""):
+    """A busy machine makes any store slow for a while."""
+    def is_so():
+        got, _, err = Shell(server.address)("health", *flags)
+        return got == status and says.encode() in err
+    wait_until(is_so, 60, f"that health {flags} ends with {status} and says {says!r}")
+
+
 def wait_for_warning(server, text):
-    sh = Shell(server.address)
     wait_until(lambda: text in progress(server).get("problem", ""), 60, text)
-    status, _, err = sh("health")
-    expect(status == 0 and text.encode() in err, status, err)
-    status, _, err = sh("health", "-strict")
-    expect(status == 1 and text.encode() in err, status, err)
+    wait_for_health(server, 0, says=text)
+    wait_for_health(server, 1, "-strict", says=text)
 
 
 def start(story, archive, **settings):
-    return wait_until_archived(story.server(**archive.settings, **settings).start())
+    return wait_until_stored(story.server(**archive.settings, **settings).start())
 
 
 def put(server, *values):
     """Each in a segment of its own."""
     for value in values:
         server.put("key", value)
-        wait_until_archived(server)
+        wait_until_stored(server)
     return server
+
+
+def take_base(server):
+    return Shell(server.address).json("backup", "now", "-timeout", "120s")
+
+
+def lead(cluster, node):
+    """On a busy machine a transfer may time out."""
+    wait_until(lambda: cluster.leader() is node or Shell(node.address)("transfer-leader", node.name)[0] == 0, 60,
+               f"that {node.name} leads")
 
 
 class Writers(Threads):
@@ -162,18 +204,22 @@ class Writers(Threads):
         self.wait_for_more(lambda: len(self.acknowledged), count, 120)
 
 
-def lose_every_node(story, archive, loss_s_max):
+def lose_every_node(story, archive, loss_s_max=None):
+    """Without a bound in seconds, which needs a quiet machine, it may lose only what was not reported as archived."""
     cluster = story.cluster(3, LOG_KEEP_ENTRIES=0, STATE_FLUSH_MS=300, **archive.settings).start()
     for node in cluster:
         wait_until_archived(node)
     writers = Writers(story, cluster).start()
     for _ in range(2):
-        writers.write(150)
+        writers.write(150 if loss_s_max else 20)
         leader = cluster.leader()
         leader.kill()
         writers.write(20)
         leader.start()
-    writers.write(400)
+    writers.write(400 if loss_s_max else 20)
+    safe = set(writers.acknowledged)
+    wait_until_archived(cluster.leader())
+    writers.write(story.random.randrange(1, 150) if loss_s_max else 1)
     lost_at = time.monotonic()
     for node in cluster:
         node.kill()
@@ -186,12 +232,12 @@ def lose_every_node(story, archive, loss_s_max):
     restored = {item["key"] for item in Shell(server.start().address).json("export")["items"]}
     loss_s = max((lost_at - at for key, at in writers.acknowledged.items() if key not in restored), default=0)
     story.say(f"{len(restored)} of {len(writers.acknowledged)} writes restored; the last {loss_s:.2f} s are lost")
-    expect(loss_s <= loss_s_max, loss_s)
+    expect(safe <= restored and loss_s <= (loss_s_max or loss_s), safe - restored, loss_s)
 
 
 def restore_random_revisions(story, archive, count):
     server = story.server(BCRYPT_COST=4, STATE_FLUSH_MS=500, **archive.settings).start()
-    client, sh = wait_until_archived(server).client(), Shell(server.address)
+    client, sh = wait_until_stored(server).client(), Shell(server.address)
     hashes = {}
     for number in range(count // 10):
         sh.ok("put", "leased", "1", "-ttl", "1s")
@@ -205,7 +251,7 @@ def restore_random_revisions(story, archive, count):
             before, after = after, client.current_status()
             if (after.applied_index, after.revision) == (before.applied_index + 1, before.revision + 1):
                 hashes[after.revision] = f"{after.state_hash:016x}"
-    wait_until_archived(server).kill()
+    wait_until_stored(server).kill()
     for revision in story.random.sample(sorted(hashes), count):
         restored = archive.json("restore", "-data-dir", story.directory / "restored", "-revision", revision)
         expect((restored["revision"], restored["state_hash"]) == (revision, hashes[revision]), revision, restored)
@@ -213,15 +259,16 @@ def restore_random_revisions(story, archive, count):
 
 
 def outlive_the_retention(story, archive):
-    server = wait_until_archived(story.server(BACKUP_RETENTION="2s", STATE_FLUSH_MS=100, **archive.settings).start())
+    server = start(story, archive, BACKUP_RETENTION="2s", STATE_FLUSH_MS=100)
     written = {}
 
     def has_pruned():
         key = f"key-{len(written)}"
         written[key] = "1"
         server.put(key, "1")
-        wait_until_archived(server)
-        return archive.json("list")["spans"][0]["from_revision"] > 2
+        wait_until_stored(server)
+        spans = json.loads(archive.run("list", "-o", "json").out)["spans"]  # none, if pruning overtakes the listing
+        return spans and spans[0]["from_revision"] > 2
     wait_until(has_pruned, 60, "that old bases are deleted")
     server.kill()
     expect(len(archive.json("verify")["spans"]) == 1)
