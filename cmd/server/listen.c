@@ -91,6 +91,10 @@ static void find_hosts(const struct settings *settings, char hosts[DEBUG_HOSTS_B
     hosts[w.len] = '\0';
 }
 
+static size_t print_settings(void *context, char *text, size_t capacity) {
+    return settings_print(((const struct server *)context)->settings, text, capacity);
+}
+
 static enum status bind_debug(struct server *s) {
     char hosts[DEBUG_HOSTS_BYTES_MAX];
     char history_path[PATH_MAX];
@@ -106,6 +110,7 @@ static enum status bind_debug(struct server *s) {
         .context = s,
         .read_status = server__read_status,
         .read_report = server__read_report,
+        .print_settings = print_settings,
         .read_keys = s->settings->shows_keys ? server__browse : NULL,
     };
     return debug_server_new(&config, &s->debug); /* it logs why not */

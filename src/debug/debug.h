@@ -184,6 +184,9 @@ struct debug_server_config {
     /* Copy what is published. On any of the room's threads, at any time: must not wait. */
     void (*read_status)(void *context, struct node_status *ret_status);
     void (*read_report)(void *context, struct node_report *ret_report);
+    /* For /debug/settings, which only debug_submit() serves: lines of NAME=value, without secrets.
+     * Returns the length. */
+    size_t (*print_settings)(void *context, char *text, size_t capacity);
     /* The keys that begin with `prefix`, after `after` (empty: from the first on), as this node has
      * them. On a thread
      * that may wait. NULL: nobody sees any. STATUS_PRECONDITION: not without a login, or not with

@@ -124,6 +124,13 @@ static void send_page(struct debug_server *server, struct http_exchange *exchang
     free(body);
 }
 
+static void send_settings(const struct debug_server_config *config,
+                          struct http_exchange *exchange) {
+    char text[64 * KIB];
+    text[config->print_settings(config->context, text, sizeof text - 1)] = '\0';
+    http_respond_text(exchange, 200, text);
+}
+
 static void send_asset(struct http_exchange *exchange, const struct debug_asset *asset) {
     bool is_known = http_header_has(exchange, "If-None-Match", asset->etag);
     http_respond(exchange,
@@ -230,6 +237,8 @@ static void on_request(void *context, struct http_exchange *exchange) {
         debug__http_send_history(exchange, server->recorder);
     else if (strcmp(path, HTTP_LOG_PATH) == 0)
         debug__http_send_log(exchange);
+    else if (http_is_submitted(exchange) && strcmp(path, "/debug/settings") == 0)
+        send_settings(&server->config, exchange);
     else if (server->config.read_keys && strcmp(path, HTTP_KEYS_PATH) == 0)
         debug__http_send_keys(exchange, &server->config);
     /* Programs that do not say that they speak gzip, such as curl, get what there is as text. */

@@ -91,7 +91,7 @@ size_t settings_print(const struct settings *s, char *text, size_t capacity) {
     for (enum setting_id id = 0; id < SETTING_COUNT; id++) {
         text_put(&w, settings__table[id].name);
         text_put(&w, "=");
-        if (id == SETTING_BACKUP_KEY_FILE && s->backup_url[0] == '\0')
+        if (id == SETTING_BACKUP_KEY_FILE && access(s->backup_key_file, F_OK) != 0)
             put_unchecked_path(&w, s->backup_key_file);
         else
             settings__print_value(&settings__table[id], s, &w);
