@@ -26,7 +26,7 @@ doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.
     src/peers/forwarder.h src/peers/proof.h src/members/members.h
     src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
     src/pki/pki.h src/pki/pem.h src/admission/*.h src/lifecycle/lifecycle.h
-    src/debug/debug.h src/debug/gzip.h src/debug/http_server.h src/etcd_data/bolt/bolt.h src/etcd_data/database.h src/etcd_data/wal.h"
+    src/debug/debug.h src/debug/http_server.h src/etcd_data/bolt/bolt.h src/etcd_data/database.h src/etcd_data/wal.h"
 
 pure='assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h stdlib.h
     string.h bsd/sys/** sys/queue.h'
@@ -133,7 +133,7 @@ only   | wslay/**             | src/gateway/websocket.c               | WebSocke
 only   | curl/**              | src/backup/http.c                     | libcurl stays in the backup
 only   | expat.h              | src/backup/s3_xml.c                   | XML is parsed in one file
 only   | zstd.h               | src/backup/format.c                   | backups are compressed in one file
-only   | zlib.h               | src/debug/gzip.c                      | answers are compressed in one file
+only   | zlib.h               | src/debug/gzip.c cmd/phalanx/doctor/bundle.c | responses and bundles are compressed in one file each
 only   | civetweb*.h          | src/debug/http*.[ch]                  | civetweb stays in its files
 only   | version.h            | **                                    |
 EOT

@@ -1,2 +1,2 @@
-phalanx_program(phalanx cli FOLDERS admin client import keys output PRIVATE json-c
+phalanx_program(phalanx cli FOLDERS admin client doctor import keys output PRIVATE json-c z
   ROOMS about backup debug rpc pki gossip recovery etcd_data store kv raft ground)

@@ -23,7 +23,8 @@
 
 #define READING (ASKING | BIT(CONSISTENCY) | BIT(HEX) | BIT(BASE64))
 
-#define POINT (BIT(OUTPUT) | BIT(REVISION) | BIT(TIME) | BIT(CLUSTER) | BIT(ALLOW_PLAINTEXT))
+#define POINT \
+    (BIT(OUTPUT) | BIT(REVISION) | BIT(TIME) | BIT(BEFORE) | BIT(CLUSTER) | BIT(ALLOW_PLAINTEXT))
 #define BACKUP_URL \
     "URL is the servers' BACKUP_URL. BACKUP_KEY or BACKUP_KEY_FILE, and the AWS_* variables,\n" \
     "are read as a server reads them."
@@ -130,6 +131,11 @@ const struct cli_command cli_commands[] = {
      "Makes a linearizable read at every address given. Exits with 0 when all are healthy, with 4\n"
      "when one is unreachable or has no quorum, and with 1 for a full disk or an alarm.",
      0, 0, ASKING | BIT(STRICT), cli_run_health},
+    {"doctor", "", NULL, "compare all members, and say what is wrong and what to do",
+     "Checks versions, settings, clocks, certificates, the backup and the alerts. Needs no "
+     "quorum.\n"
+     "Exits with 1 if it finds a problem, and with 4 if no server responds.",
+     0, 0, ASKING | BIT(BUNDLE), cli_run_doctor},
     {"status", "", NULL, "print what each server says of itself",
      "Asks every address given. JSON is one object for each, on a line of its own. With -all one\n"
      "server tells what is wrong in its cluster, the worst first, and what every node last said "
@@ -248,6 +254,11 @@ const struct cli_command cli_commands[] = {
      "  phalanx backup export URL -prefix app/ -time '10m ago' | phalanx import\n"
      "Leases are left out. Needs space for the state in TMPDIR.\n" BACKUP_URL,
      1, 1, POINT | BIT(PREFIX) | BIT(HEX) | BIT(BASE64), cli_run_backup_export},
+    {"backup history", "URL KEY", NULL, "show who changed a key and when, as far back as a backup",
+     "Includes versions that the cluster has compacted. Exits with 3 if the backup has none.\n"
+     "Needs space for the state in TMPDIR.\n" BACKUP_URL,
+     2, 2, BIT(OUTPUT) | BIT(CLUSTER) | BIT(ALLOW_PLAINTEXT) | BIT(HEX) | BIT(BASE64),
+     cli_run_backup_history},
     {"keygen", "", NULL, "print a new random key",
      "For CLUSTER_KEY, GOSSIP_KEY or BACKUP_KEY. Needs no server.", 0, 0, 0, cli_run_keygen},
     {"cert", "NAME", NULL, "issue a client certificate from the cluster key",

@@ -285,6 +285,10 @@ static const char *set_wal_dir(struct cli_flags *flags, const char *text) {
     return set_path(&flags->wal_dir, text);
 }
 
+static const char *set_bundle(struct cli_flags *flags, const char *text) {
+    return set_path(&flags->bundle, text);
+}
+
 static const char *set_directory(struct cli_flags *flags, const char *text) {
     flags->directory = text;
     return text[0] != '\0' ? NULL : "a directory";
@@ -449,6 +453,9 @@ static const struct {
     [CLI_FLAG_STRICT] = {{"strict", NULL, NULL,
                           "also exit with 1 for a failing backup or an invalid certificate"},
                          set_strict},
+    [CLI_FLAG_BUNDLE] = {{"bundle", "FILE", NULL,
+                          "also write logs, metrics and status to a .tar.gz or .tar file"},
+                         set_bundle},
     [CLI_FLAG_HELP] = {{"help", NULL, NULL, "print this help"}, set_help},
     [CLI_FLAG_VERSION] = {{"version", NULL, NULL, "print the program's version"}, set_version},
 };

@@ -56,6 +56,7 @@ enum cli_flag {
     CLI_FLAG_CLUSTER,
     CLI_FLAG_ALLOW_PLAINTEXT,
     CLI_FLAG_STRICT,
+    CLI_FLAG_BUNDLE,
     CLI_FLAG_HELP,
     CLI_FLAG_VERSION,
     CLI_FLAG_COUNT,
@@ -119,6 +120,7 @@ struct cli_flags {
     uint64_t cluster_id; /* 0: not given */
     bool allows_plaintext;
     bool is_strict;
+    const char *bundle; /* a path; NULL: not given */
     bool wants_help;
     bool wants_version;
 };

@@ -17,7 +17,7 @@ static const struct {
     const char *words;
 } sections[] = {
     {"Keys", " put get delete scan watch history txn "},
-    {"Monitoring", " health status top clients dashboard "},
+    {"Monitoring", " health doctor status top clients dashboard "},
     {"Locks and leases", " lock elect lease "},
     {"Backup, import and recovery", " export import snapshot backup recover compact "},
     {"Membership and placement", " members member transfer-leader leader reads "},

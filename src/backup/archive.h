@@ -104,6 +104,17 @@ struct backup_totals backup_totals(const struct backup_archive *archive);
  * the result is then STATUS_CORRUPT. Afterwards the spans leave out what is corrupt. */
 MUST_USE enum status backup_verify(struct backup_archive *archive);
 
+struct backup_history_query {
+    struct bytes key;
+    void (*visit)(void *context, const struct kv_event *event, const struct kv_origin *origin);
+    void *context;
+};
+
+/* Visit each version and deletion of a key in the listed cluster, the oldest first.
+ * STATUS_CORRUPT: some may be missing, and warnings have said why. */
+MUST_USE enum status backup_history(struct backup_archive *archive,
+                                    const struct backup_history_query *query);
+
 struct backup_target {
     uint64_t cluster_id;               /* 0: the only one */
     int64_t revision;                  /* stop after the entry that made it; 0: not given */

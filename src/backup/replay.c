@@ -37,7 +37,8 @@ enum status backup__start_from(struct backup_replay *r, struct backup_object *ba
                                  : "the temporary directory (TMPDIR)",
                        status == STATUS_BUSY ? "holds data already: name a new directory"
                                              : status_text(status));
-    return backup__load_base(r->archive, base, r->restore);
+    status = backup__load_base(r->archive, base, r->restore);
+    return status == STATUS_OK && r->on_state ? r->on_state(r, NULL) : status;
 }
 
 static bool is_dated_later(const struct backup_replay *r, const struct backup_mark *mark) {
@@ -101,6 +102,9 @@ static enum status apply_segment(struct backup_replay *r, struct backup_object *
             (backup__meta_of(r)->hash != c.mark.hash ||
              backup__meta_of(r)->revision != c.mark.point.revision))
             return backup__reject(a, segment, "does not replay to its state hash");
+        status = r->on_state ? r->on_state(r, &c.entry) : STATUS_OK;
+        if (status != STATUS_OK)
+            return status;
     }
     if (!is_done(r) && (c.rest.len > 0 || backup__meta_of(r)->applied_index < segment->end.index))
         return backup__reject(a, segment, "is corrupt: its entries are malformed");
@@ -148,7 +152,7 @@ enum status backup__apply_segments(struct backup_replay *r) {
 
 /* ---- Restoring ----------------------------------------------------------------------------- */
 
-static enum status choose_cluster(struct backup_replay *r) {
+enum status backup__choose_cluster(struct backup_replay *r) {
     struct backup_archive *a = r->archive;
     if (r->target.cluster_id == 0 && a->count > 0) {
         r->target.cluster_id = a->objects->cluster_id;
@@ -247,7 +251,7 @@ static void warn_of_early_end(const struct backup_replay *r) {
 enum status backup_replay(struct backup_archive *archive, const struct backup_target *target,
                           struct store_restore **ret_restore, uint64_t *ret_at_ms) {
     struct backup_replay r = {.archive = archive, .target = *target};
-    enum status status = choose_cluster(&r);
+    enum status status = backup__choose_cluster(&r);
     if (status == STATUS_OK && target->at_ms > 0)
         r.has_warned_of_clock = backup__warn_of_listed_clock(archive, r.target.cluster_id);
     if (status == STATUS_OK)

@@ -1,4 +1,4 @@
-/* What restoring (replay.c) and verifying (verify.c) share. */
+/* What restoring (replay.c), verifying (verify.c) and a key's history (history.c) share. */
 #ifndef PHALANX_BACKUP_REPLAY_H
 #define PHALANX_BACKUP_REPLAY_H
 
@@ -17,7 +17,9 @@ struct backup_replay {
     bool has_warned_of_clock;
     bool is_store_down; /* the last read failed, and not because of the object */
     size_t fault_count;
-    kv_entry_visit *visit; /* may be NULL */
+    kv_entry_visit *visit; /* before each entry; may be NULL */
+    /* After each entry, and with NULL after each base; may be NULL. */
+    enum status (*on_state)(struct backup_replay *r, const struct raft_entry *entry);
     void *context;
 };
 
@@ -28,9 +30,15 @@ static inline const struct kv_meta *backup__meta_of(const struct backup_replay *
 /* A fault of one object becomes a warning, as others may hold the same. */
 enum status backup__tolerate(struct backup_replay *r, enum status status);
 
+/* The target's, or else the only one. */
+MUST_USE enum status backup__choose_cluster(struct backup_replay *r);
+
 MUST_USE enum status backup__start_from(struct backup_replay *r, struct backup_object *base);
 
 /* Up to the target. It may list the archive again. STATUS_NOT_FOUND: there is a gap. */
 MUST_USE enum status backup__apply_segments(struct backup_replay *r);
+
+/* Every listed span, from its first base. Faults are counted. */
+MUST_USE enum status backup__replay_spans(struct backup_replay *r);
 
 #endif

@@ -36,7 +36,7 @@ static struct backup_object *base_of(const struct backup_archive *a, const struc
 }
 
 /* If pruning overtakes the replay twice, it goes on from the base that will last longest. */
-static enum status replay_spans(struct backup_replay *r) {
+enum status backup__replay_spans(struct backup_replay *r) {
     struct backup_archive *a = r->archive;
     struct backup_span done = {0};
     enum status status = STATUS_OK;
@@ -82,7 +82,7 @@ static enum status check_object(struct backup_archive *a, size_t position) {
 enum status backup_verify(struct backup_archive *archive) {
     struct backup_replay r = {.archive = archive};
     archive->total_bytes = backup_totals(archive).bytes;
-    enum status status = replay_spans(&r);
+    enum status status = backup__replay_spans(&r);
     store_restore_free(r.restore);
     for (size_t i = 0; i < archive->count && status == STATUS_OK; i++)
         if (!archive->objects[i].is_read)

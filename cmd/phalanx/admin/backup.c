@@ -1,9 +1,10 @@
-/* backup list, verify, restore and export. They need no server. */
+/* backup list, verify, restore, export and history. They need no server. */
 #include "backup/archive.h"
 #include "backup/times.h"
 #include "phalanx/admin/sources.h"
 #include "phalanx/argument.h"
 #include "phalanx/import/export.h"
+#include "phalanx/keys/origin.h"
 #include "phalanx/output/output.h"
 
 #include <errno.h>
@@ -17,6 +18,7 @@ struct job {
     struct backup_target target;
     struct store_restore *restore;
     uint64_t at_ms; /* of the last entry in `restore` */
+    uint64_t change_count;
 };
 
 /* ---- Output -------------------------------------------------------------------------------- */
@@ -200,6 +202,28 @@ static enum cli_exit export_keys(struct job *job) {
     return end;
 }
 
+static void print_change(void *context, const struct kv_event *event,
+                         const struct kv_origin *origin) {
+    struct job *job = context;
+    job->change_count++;
+    cli_print_change(job->flags, event, origin);
+    (void)cli_output_flush(); /* the replay may go on for long; a failure shows at the end */
+}
+
+static enum cli_exit history(struct job *job) {
+    struct cli_argument key = {0};
+    if (!cli_argument_read(job->invocation, "KEY", job->invocation->arguments[1], &key))
+        return CLI_EXIT_USAGE;
+    const struct backup_history_query query = {key.bytes, print_change, job};
+    bool is_whole = finish_reading(job, backup_history(job->archive, &query));
+    cli_argument_free(&key);
+    if (!is_whole)
+        return CLI_EXIT_ERROR;
+    if (job->change_count == 0)
+        cli_error("backup history: the backup has no version of this key");
+    return job->change_count > 0 ? CLI_EXIT_OK : CLI_EXIT_NOT_FOUND;
+}
+
 /* ---- Commands ------------------------------------------------------------------------------ */
 
 static enum cli_exit refuse(const struct cli_invocation *invocation, const char *problem) {
@@ -217,8 +241,10 @@ static enum cli_exit run(const struct cli_invocation *invocation,
                                  .revision = flags->revision,
                                  .at_ms = flags->at_ms,
                                  .name = flags->node_id}};
-    if (flags->revision > 0 && flags->at_ms > 0)
-        return refuse(invocation, "give either -revision or -time");
+    if ((flags->revision > 0) + (flags->at_ms > 0) + (flags->before_at_ms > 0) > 1)
+        return refuse(invocation, "give either -revision, -time or -before");
+    if (flags->before_at_ms > 0) /* 0 would mean the newest point */
+        job.target.at_ms = flags->before_at_ms > 1 ? flags->before_at_ms - 1 : 1;
     cli_sources_init(&job.reporter, invocation);
     if (!cli_sources_open_backup(&job.reporter, flags, url))
         return refuse(invocation, job.reporter.failure.text);
@@ -261,4 +287,10 @@ enum cli_exit cli_run_backup_export(const struct cli_invocation *invocation) {
     if (end != CLI_EXIT_OK)
         cli_export_fail(invocation->flags);
     return end;
+}
+
+enum cli_exit cli_run_backup_history(const struct cli_invocation *invocation) {
+    if (*invocation->arguments[1] == '\0')
+        return refuse(invocation, "KEY must not be empty");
+    return run(invocation, history);
 }

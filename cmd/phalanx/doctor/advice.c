@@ -1,0 +1,44 @@
+/* The first step for each alert. docs/monitoring.md has the whole runbook. */
+#include "phalanx/doctor/doctor.h"
+
+static const char *const advice[][2] = {
+    {"NoLeader", "start or reconnect a quorum of the voters"},
+    {"DiskFull", "delete keys and compact, or extend the volume or STATE_MAX_MB"},
+    {"Damage", "let the node repair itself, and replace the disk if the corruption recurs"},
+    {"StartedEmpty", "stop the clients, and restore the older cluster from the backup"},
+    {"NoFailureLeft", "restart or replace the unreachable voters now"},
+    {"CertificatesEnd", "renew the certificate now; no restart is needed"},
+    {"OneWay", "check the routes and firewalls of both nodes"},
+    {"VoterAway", "start it, check its network, or run `phalanx member replace`"},
+    {"NotReady", "read its /ready page, which says what it waits for"},
+    {"Backup", "check the store and its credentials, and set the same BACKUP_URL and BACKUP_KEY on "
+               "every member"},
+    {"SlowDisk", "look for a busy or failing disk"},
+    {"Quota", "delete keys and compact, or raise STATE_MAX_MB"},
+    {"DiskFills", "find what grows, or extend the volume"},
+    {"FollowerBehind", "check its disk, CPU and network"},
+    {"LinkBroken", "check the network between the two nodes"},
+    {"SlowCommits", "look for a slow disk or an overloaded node in `phalanx status -all`"},
+    {"RefusedRequests", "throttle the client that sends most, or look for a full disk"},
+    {"Elections", "look for a slow disk, link or machine, or raise ELECTION on every member"},
+    {"LateReader", "check its disk and network, or exclude it with `phalanx reads set`"},
+    {"ConnectionsRefused", "find the client that holds the connections, or raise `ulimit -n`"},
+    {"CertificateFiles", "fix the file that its log names, before the node restarts"},
+    {"KeyOptional", "remove `none` from CLUSTER_KEY or GOSSIP_KEY on every member"},
+    {"Certificates", "renew the certificate; no restart is needed"},
+    {"ManySessions", "find the client that does not reuse its client_id"},
+    {"RefusedNodes", "shut down the nodes that are no longer used"},
+    {"RefusedMessages", "shut down the sender that its log names"},
+    {"RegionHoldsQuorum", "move voters to other regions, or set NODE_REGION to the zone"},
+    {"LeaderMisplaced", "run `phalanx leader`, which says why the leader cannot move"},
+    {"Clocks", "synchronize the clocks with NTP, for example with chronyd"},
+    {"Versions", "finish the upgrade, one member at a time"},
+};
+
+const char *doctor_advice(const char *alert) {
+    size_t len = strlen("Phalanx");
+    for (size_t i = 0; i < sizeof advice / sizeof *advice; i++)
+        if (strncmp(alert, "Phalanx", len) == 0 && strcmp(alert + len, advice[i][0]) == 0)
+            return advice[i][1];
+    return NULL;
+}

@@ -1,0 +1,181 @@
+/* What is wrong with a member's connections and state, and its alerts. */
+#include "phalanx/doctor/doctor.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct doctor_problem *doctor_add(struct doctor *d, enum doctor_severity severity,
+                                  const char *check, const char *member) {
+    struct doctor_problem *list = reallocarray(d->problems, d->problem_count + 1, sizeof *list);
+    CHECK(list != NULL);
+    d->problems = list;
+    struct doctor_problem *p = &list[d->problem_count++];
+    for (; p > list && p[-1].severity > severity; p--)
+        *p = p[-1];
+    *p = (struct doctor_problem){.severity = severity};
+    (void)snprintf(p->check, sizeof p->check, "%s", check);
+    (void)snprintf(p->member, sizeof p->member, "%s", member);
+    return p;
+}
+
+static bool has_problem(const struct doctor *d, const char *check, const char *member) {
+    for (size_t i = 0; i < d->problem_count; i++)
+        if (strcmp(d->problems[i].check, check) == 0 &&
+            (!member || strcmp(d->problems[i].member, member) == 0))
+            return true;
+    return false;
+}
+
+/* ---- Connections --------------------------------------------------------------------------- */
+
+/* How `m` sees the other; NULL: not as a member. */
+static const struct node_member *view_of(const struct doctor_member *m,
+                                         const struct doctor_member *other) {
+    for (size_t i = 1; m->report && i < m->report->member_count; i++)
+        if (m->report->members[i].identity == other->identity)
+            return &m->report->members[i];
+    return NULL;
+}
+
+static void check_response(struct doctor *d, const struct doctor_member *m) {
+    bool is_heard = false;
+    for (size_t i = 0; i < d->member_count; i++) {
+        const struct node_member *view = view_of(&d->members[i], m);
+        is_heard |= view && view->is_connected;
+    }
+    bool is_refused = !doctor_is_silent(m);
+    struct doctor_problem *p = doctor_add(d, is_heard ? DOCTOR_WARNING : DOCTOR_CRITICAL,
+                                          "unreachable", doctor_name_of(m));
+    failure_print(&p->text, "%s %s%s%s: %s%s", doctor_name_of(m),
+                  is_refused ? "refuses the request" : "is unreachable",
+                  *m->name && *m->address ? " at " : "", *m->name ? m->address : "",
+                  m->failure.detail, cli_caller_hint(&m->failure));
+    failure_print(&p->action, "%s",
+                  is_refused ? "check the credentials, and that this is Phalanx 2.1 or later"
+                  : is_heard ? "other members are still connected to it: check that it runs, and "
+                               "give -addr an address of it that works from this machine"
+                  : *m->name ? "start it, or check its network. If it is lost, run `phalanx member "
+                               "replace` or `phalanx member remove`"
+                             : "check the address, and that the server runs");
+}
+
+static void check_pages(struct doctor *d, const struct doctor_member *m) {
+    bool is_old = m->failure.code == RPC_UNIMPLEMENTED;
+    struct doctor_problem *p =
+        doctor_add(d, is_old ? DOCTOR_NOTE : DOCTOR_WARNING, "incomplete", m->name);
+    failure_print(&p->text, "the settings, clock or logs of %s cannot be read: %s", m->name,
+                  is_old ? "its version is older than 2.3" : m->failure.detail);
+    failure_print(&p->action, "%s",
+                  is_old ? "compare the output of `phalanx-server --check-config` by hand"
+                         : "try again, with a longer -timeout");
+}
+
+static void check_link(struct doctor *d, const struct doctor_member *a,
+                       const struct doctor_member *b) {
+    const struct node_member *there = view_of(a, b);
+    const struct node_member *back = view_of(b, a);
+    if ((!there || there->is_connected) && (!back || back->is_connected))
+        return;
+    const char *reason = *a->status.peer_problem ? a->status.peer_problem : b->status.peer_problem;
+    struct doctor_problem *p = doctor_add(d, DOCTOR_WARNING, "partition", a->name);
+    failure_print(&p->text, "%s and %s both run, but are not connected%s%s", a->name, b->name,
+                  *reason ? ": " : "", reason);
+    failure_print(&p->action, "check the network between them, and their certificates and keys");
+}
+
+/* ---- Each member's state ------------------------------------------------------------------- */
+
+static bool has_quorum(const struct doctor_member *m) {
+    return m->report && *m->status.leader_name && m->report->voters_in_reach >= m->report->quorum;
+}
+
+/* As the member with the most connections sees it. */
+static void check_quorum(struct doctor *d) {
+    const struct doctor_member *best = NULL;
+    for (const struct doctor_member *m = d->members; m < d->members + d->member_count; m++) {
+        if (has_quorum(m))
+            return;
+        if (m->report && m->status.voter_count > 0 &&
+            (!best || m->report->voters_in_reach > best->report->voters_in_reach))
+            best = m;
+    }
+    if (!best)
+        return;
+    bool is_lost = best->report->voters_in_reach < best->report->quorum;
+    struct doctor_problem *p = doctor_add(d, DOCTOR_CRITICAL, "quorum", "");
+    failure_print(&p->text,
+                  "the cluster has no %s, so writes fail: %" PRIu32 " of %" PRIu32
+                  " voters are connected, and %" PRIu32 " are needed",
+                  is_lost ? "quorum" : "leader", best->report->voters_in_reach,
+                  best->status.voter_count, best->report->quorum);
+    failure_print(&p->action, "%s",
+                  is_lost ? "start or reconnect the other voters. If their data is lost, run "
+                            "`phalanx recover`"
+                          : "wait for the election. If it does not end, check the timeouts");
+}
+
+static void check_state(struct doctor *d, const struct doctor_member *m) {
+    const struct node_status *s = &m->status;
+    if (*s->waiting || (!*s->leader_name && !has_problem(d, "quorum", NULL))) {
+        struct doctor_problem *p = doctor_add(d, DOCTOR_WARNING, "waiting", m->name);
+        failure_print(&p->text, "%s waits for %s", m->name, *s->waiting ? s->waiting : "a leader");
+        failure_print(&p->action, "%s",
+                      *s->peer_problem ? s->peer_problem
+                                       : "check its connections, its timeouts and its log");
+    }
+    if ((s->has_space_alarm || s->has_corrupt_alarm) && !has_problem(d, "alarm", NULL)) {
+        struct doctor_problem *p = doctor_add(d, DOCTOR_CRITICAL, "alarm", "");
+        failure_print(&p->text, "the alarm %s is raised",
+                      s->has_corrupt_alarm ? "CORRUPT" : "NOSPACE");
+        failure_print(&p->action, "remove its cause, then run `etcdctl alarm disarm`");
+    }
+}
+
+/* An alert is left out if a check has just found the same. */
+static bool is_known(const struct doctor *d, const struct node_finding *finding) {
+    static const char *const checks[][2] = {
+        {"PhalanxNoLeader", "quorum"},       {"PhalanxNoLeader", "waiting"},
+        {"PhalanxVoterAway", "unreachable"}, {"PhalanxVoterAway", "partition"},
+        {"PhalanxLinkBroken", "partition"},  {"PhalanxNotReady", "quorum"},
+        {"PhalanxClocks", "clock"},          {"PhalanxVersions", "version"}};
+    for (size_t i = 0; i < sizeof checks / sizeof *checks; i++)
+        if (strcmp(finding->name, checks[i][0]) == 0 && has_problem(d, checks[i][1], NULL))
+            return true;
+    return has_problem(d, finding->name, finding->about);
+}
+
+static void check_alerts(struct doctor *d, const struct node_findings *findings) {
+    for (const struct node_finding *f = findings->list; f < findings->list + findings->count; f++) {
+        if (is_known(d, f))
+            continue;
+        struct doctor_problem *p =
+            doctor_add(d, f->severity == NODE_CRITICAL ? DOCTOR_CRITICAL : DOCTOR_WARNING, f->name,
+                       f->about);
+        const char *advice = doctor_advice(f->name);
+        failure_print(&p->text, "%s", f->text);
+        failure_print(&p->action, "%s", advice ? advice : "see this alert in docs/monitoring.md");
+    }
+}
+
+/* ---- All checks ---------------------------------------------------------------------------- */
+
+void doctor_check(struct doctor *d) {
+    const struct doctor_member *end = d->members + d->member_count;
+    check_quorum(d);
+    doctor_compare(d);
+    for (const struct doctor_member *m = d->members; m < end; m++) {
+        if (!m->report) {
+            check_response(d, m);
+            continue;
+        }
+        if (m->failure.code != RPC_OK)
+            check_pages(d, m);
+        check_state(d, m);
+        for (const struct doctor_member *other = m + 1; other < end; other++)
+            if (other->report)
+                check_link(d, m, other);
+    }
+    for (const struct doctor_member *m = d->members; m < end; m++)
+        if (m->report)
+            check_alerts(d, &m->report->findings);
+}

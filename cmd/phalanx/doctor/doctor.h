@@ -1,0 +1,88 @@
+/* `phalanx doctor`: asks every member (survey.c), checks and compares their responses (checks.c,
+ * differences.c), prints the result (doctor.c) and writes the bundle. It needs no leader. */
+#ifndef PHALANX_CLI_DOCTOR_H
+#define PHALANX_CLI_DOCTOR_H
+
+#include "base/failure.h"
+#include "phalanx/client/caller.h"
+
+#include <stdio.h>
+
+enum doctor_page {
+    DOCTOR_STATUS,
+    DOCTOR_SETTINGS,
+    DOCTOR_METRICS, /* this one and the next are read only for a bundle */
+    DOCTOR_LOG,
+    DOCTOR_HISTORY,
+    DOCTOR_PAGE_COUNT,
+};
+
+struct doctor_member {
+    uint64_t identity;         /* 0: an address of -addr that has not responded */
+    char name[NAME_BYTES_MAX]; /* empty: likewise */
+    char address[ADDRESS_BYTES_MAX];
+    bool was_asked;
+    struct rpc_outcome failure; /* of the first request that failed */
+
+    struct node_report *report; /* NULL: it has not responded, and the rest is unset */
+    struct node_status status;
+    char version[VERSION_BYTES_MAX];
+    char *pages[DOCTOR_PAGE_COUNT]; /* NULL: not read. Nodes before 2.3 serve none */
+    bool has_clock;
+    int64_t clock_ms;        /* its wall clock minus this process's clock_ms() */
+    uint64_t clock_error_ms; /* the most by which that may be wrong */
+    int64_t clock_ahead_ms;  /* of the median of all members; doctor_compare() sets it */
+};
+
+/* A note is no fault. */
+enum doctor_severity { DOCTOR_CRITICAL, DOCTOR_WARNING, DOCTOR_NOTE };
+
+struct doctor_problem {
+    enum doctor_severity severity;
+    char check[32];              /* its kind, or the name of an alert */
+    char member[NAME_BYTES_MAX]; /* empty: the cluster */
+    char setting[64];            /* may be empty */
+    struct failure text;
+    struct failure action;
+};
+
+/* The addresses of -addr, and the members of their clusters. */
+#define DOCTOR_MEMBERS_MAX ((size_t)64)
+
+struct doctor {
+    const struct cli_flags *flags;
+    struct doctor_member members[DOCTOR_MEMBERS_MAX];
+    size_t member_count;
+    struct doctor_problem *problems; /* the worst first */
+    size_t problem_count;
+};
+
+/* Fill `members`, in the order of their names. */
+void doctor_survey(struct doctor *d, struct cli_caller *caller);
+
+/* Fill `problems`. The second does the part that compares members. */
+void doctor_check(struct doctor *d);
+void doctor_compare(struct doctor *d);
+
+/* Add a problem, for the caller to describe. The pointer is valid until the next call. */
+struct doctor_problem *doctor_add(struct doctor *d, enum doctor_severity severity,
+                                  const char *check, const char *member);
+
+/* What to do about an alert; NULL: this release does not know it. */
+const char *doctor_advice(const char *alert);
+
+/* Write the pages and `result` to the file of -bundle. False: errno says why not. */
+MUST_USE bool doctor_write_bundle(const struct doctor *d, const char *result);
+
+/* Whether it has neither responded nor refused. */
+static inline bool doctor_is_silent(const struct doctor_member *m) {
+    return !m->report &&
+           (m->failure.code == RPC_UNAVAILABLE || m->failure.code == RPC_DEADLINE_EXCEEDED);
+}
+
+/* Its name, or else its address. */
+static inline const char *doctor_name_of(const struct doctor_member *m) {
+    return *m->name ? m->name : m->address;
+}
+
+#endif

@@ -1,0 +1,119 @@
+/* The changes of one key, from a replay of all spans. Each is read right after its entry, so no
+ * later compaction hides it. */
+#include "backup/replay.h"
+
+#include <inttypes.h>
+
+struct history {
+    const struct backup_history_query *query;
+    int64_t next; /* the first revision that was not searched; 0: no base was loaded */
+    bool has_hole;
+};
+
+/* `entry` NULL: the change is in a base. A command of 2.2 has a time, which the state has not. */
+static enum status tell(struct backup_replay *r, const struct raft_entry *entry,
+                        const struct kv_event *event) {
+    const struct backup_history_query *query = ((struct history *)r->context)->query;
+    struct kv_origin origin = entry ? kv_command_origin(entry->payload) : (struct kv_origin){0};
+    enum status status = entry ? STATUS_OK
+                               : kv_machine_origin(store_restore_machine(r->restore),
+                                                   event->item.mod_revision, &origin);
+    if (status == STATUS_OK)
+        query->visit(query->context, event, &origin);
+    return status;
+}
+
+static enum status tell_matches(struct backup_replay *r, const struct raft_entry *entry,
+                                const struct kv_event *events, size_t count) {
+    const struct history *h = r->context;
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < count && status == STATUS_OK; i++)
+        if (bytes_equal(events[i].item.key, h->query->key))
+            status = tell(r, entry, &events[i]);
+    return status;
+}
+
+static enum status search_large_revision(struct backup_replay *r, const struct raft_entry *entry) {
+    struct history *h = r->context;
+    enum status status = STATUS_OK;
+    for (struct kv_positions unread = {0, UINT32_MAX};
+         status == STATUS_OK && unread.first < unread.end;) {
+        const struct kv_event *events = NULL;
+        size_t count = 0;
+        status = kv_machine_history_part(store_restore_machine(r->restore), h->next, &unread, false,
+                                         &events, &count);
+        if (status == STATUS_OK)
+            status = tell_matches(r, entry, events, count);
+    }
+    h->next++;
+    return status;
+}
+
+static enum status search(struct backup_replay *r, const struct raft_entry *entry) {
+    struct history *h = r->context;
+    const struct kv_meta *meta = backup__meta_of(r);
+    enum status status = STATUS_OK;
+    if (h->next < meta->compact_revision)
+        h->next = meta->compact_revision;
+    while (status == STATUS_OK && h->next <= meta->revision) {
+        const struct kv_event *events = NULL;
+        size_t count = 0;
+        status = kv_machine_history(store_restore_machine(r->restore), h->next, MIB, false, &events,
+                                    &count, &h->next);
+        if (status == STATUS_OK)
+            status = tell_matches(r, entry, events, count);
+        else if (status == STATUS_OVERLOAD)
+            status = search_large_revision(r, entry);
+    }
+    return status;
+}
+
+/* Of the revisions before its compaction, a base has only the last version of each key. */
+static enum status search_compacted(struct backup_replay *r) {
+    struct history *h = r->context;
+    int64_t compact_revision = backup__meta_of(r)->compact_revision;
+    const struct kv_request request = {.operation = KV_RANGE,
+                                       .caller.is_replica = true,
+                                       .range = {.span.key = h->query->key,
+                                                 .revision = compact_revision}};
+    struct kv_response response;
+    struct failure warning;
+    if (compact_revision <= h->next)
+        return STATUS_OK;
+    if (h->next > 0) {
+        h->has_hole = true;
+        failure_print(&warning, "the archive lacks revisions %" PRId64 " to %" PRId64, h->next,
+                      compact_revision - 1);
+        backup__warn(r->archive, warning.text);
+    }
+    kv_machine_read(store_restore_machine(r->restore), &request, &response);
+    if (response.status != STATUS_OK || response.result.item_count == 0)
+        return response.status;
+    const struct kv_event event = {.item = *response.result.items};
+    bool is_new = event.item.mod_revision >= h->next && event.item.mod_revision < compact_revision;
+    return is_new ? tell(r, NULL, &event) : STATUS_OK;
+}
+
+static enum status on_state(struct backup_replay *r, const struct raft_entry *entry) {
+    enum status status = entry ? STATUS_OK : search_compacted(r);
+    if (status == STATUS_OK)
+        status = search(r, entry);
+    if (status != STATUS_OK) /* no fault of an object, which would be skipped */
+        return FAILURE(&r->archive->failure, STATUS_IO, "cannot read the temporary copy: %s",
+                       status_text(status));
+    return STATUS_OK;
+}
+
+enum status backup_history(struct backup_archive *archive,
+                           const struct backup_history_query *query) {
+    struct history h = {.query = query};
+    struct backup_replay r = {.archive = archive, .on_state = on_state, .context = &h};
+    enum status status = backup__choose_cluster(&r);
+    if (status == STATUS_OK)
+        status = backup__replay_spans(&r);
+    store_restore_free(r.restore);
+    if (status == STATUS_OK && (h.has_hole || r.fault_count > 0 || h.next == 0))
+        return FAILURE(&archive->failure, STATUS_CORRUPT,
+                       "objects are missing or unreadable, so the history may be incomplete");
+    return status;
+}
