@@ -7,6 +7,7 @@
 struct kv_memtable {
     struct kv_memtable_order order;
     struct kv_memtable_index index; /* by key */
+    bool has_index;
     struct kv_memtable_memory memory;
     size_t pins;
     size_t pinned_changes; /* of the order, at the last pin */
@@ -18,6 +19,7 @@ enum status kv__memtable_new(struct kv_memtable **ret_memtable) {
     struct kv_memtable *memtable = calloc(1, sizeof *memtable);
     if (!memtable)
         return STATUS_NO_MEMORY;
+    memtable->has_index = true;
     *ret_memtable = memtable;
     return STATUS_OK;
 }
@@ -25,7 +27,7 @@ enum status kv__memtable_new(struct kv_memtable **ret_memtable) {
 void kv__memtable_free(struct kv_memtable *memtable) {
     if (!memtable)
         return;
-    kv__memtable_index_free(&memtable->index);
+    kv__memtable_drop_index(memtable);
     memtable->is_freed = true;
     if (memtable->pins > 0)
         return;
@@ -66,7 +68,7 @@ size_t kv__memtable_retained_bytes(const struct kv_memtable *pinned) {
 static struct kv_memtable_node *node_new(struct kv_memtable *memtable, struct bytes key,
                                          size_t record_len) {
     struct kv_memtable_node *node =
-        kv__memtable_take(&memtable->memory, sizeof *node + key.len + record_len);
+        kv__memtable_take_near(&memtable->memory, key.data[0], sizeof *node + key.len + record_len);
     if (!node)
         return NULL;
     node->record = node->key + key.len;
@@ -82,30 +84,41 @@ static bool is_shared(const struct kv_memtable *memtable, const struct kv_memtab
     return node->epoch < memtable->order.shared_epoch;
 }
 
-static struct kv_memtable_node *replace(struct kv_memtable *memtable, struct kv_memtable_slot *slot,
-                                        size_t record_len) {
-    struct kv_memtable_node *node = node_new(memtable, kv__memtable_key(slot->node), record_len);
-    if (!node || kv__memtable_order_replace(&memtable->order, &memtable->memory, node) != STATUS_OK)
+/* A node that no pin sees. NULL: no memory. */
+static struct kv_memtable_node *open_in_order(struct kv_memtable *memtable, struct bytes key,
+                                              size_t record_len) {
+    struct kv_memtable_spot spot;
+    if (kv__memtable_order_open(&memtable->order, &memtable->memory, key, &spot) != STATUS_OK)
         return NULL;
-    slot->node = node;
+    if (spot.node && !is_shared(memtable, spot.node))
+        return spot.node;
+    struct kv_memtable_node *node = node_new(memtable, key, record_len);
+    if (node)
+        kv__memtable_order_put(&memtable->order, &spot, node);
     return node;
 }
 
-/* A node that no pin sees. NULL: no memory. */
+/* The same, by the index if there is one. */
 static struct kv_memtable_node *find_or_add(struct kv_memtable *memtable, struct bytes key,
                                             size_t record_len) {
     CHECK(key.len > 0 && key.len <= UINT16_MAX && record_len <= UINT32_MAX);
+    if (!memtable->has_index)
+        return open_in_order(memtable, key, record_len);
     if (kv__memtable_index_reserve(&memtable->index) != STATUS_OK &&
         !kv__memtable_index_find(&memtable->index, key))
         return NULL;
     struct kv_memtable_slot *slot = kv__memtable_index_slot(&memtable->index, key);
-    if (slot->node)
-        return is_shared(memtable, slot->node) ? replace(memtable, slot, record_len) : slot->node;
-    struct kv_memtable_node *node = node_new(memtable, key, record_len);
-    if (!node || kv__memtable_order_add(&memtable->order, &memtable->memory, node) != STATUS_OK)
-        return NULL;
-    kv__memtable_index_fill(&memtable->index, slot, node);
+    if (slot->node && !is_shared(memtable, slot->node))
+        return slot->node;
+    struct kv_memtable_node *node = open_in_order(memtable, key, record_len);
+    if (node)
+        kv__memtable_index_fill(&memtable->index, slot, node);
     return node;
+}
+
+void kv__memtable_drop_index(struct kv_memtable *memtable) {
+    kv__memtable_index_free(&memtable->index);
+    memtable->has_index = false;
 }
 
 /* A record that grows little by little gets more than it needs, as the memory of the older ones is
@@ -144,18 +157,18 @@ enum status kv__memtable_delete(struct kv_memtable *memtable, struct bytes key) 
 
 const struct kv_memtable_node *kv__memtable_find(const struct kv_memtable *memtable,
                                                  struct bytes key) {
-    if (!memtable->original)
+    if (memtable->has_index)
         return kv__memtable_index_find(&memtable->index, key);
     const struct kv_memtable_node *node = kv__memtable_seek(memtable, key).node;
     return node && bytes_equal(kv__memtable_key(node), key) ? node : NULL;
 }
 
-struct kv_memtable_place kv__memtable_seek(const struct kv_memtable *memtable, struct bytes key) {
-    return kv__memtable_order_seek(&memtable->order, key);
+void kv__memtable_expect(const struct kv_memtable *memtable, struct bytes key) {
+    kv__memtable_index_expect(&memtable->index, key);
 }
 
-struct kv_memtable_place kv__memtable_next(struct kv_memtable_place place) {
-    return kv__memtable_order_next(place);
+struct kv_memtable_place kv__memtable_seek(const struct kv_memtable *memtable, struct bytes key) {
+    return kv__memtable_order_seek(&memtable->order, key, true);
 }
 
 size_t kv__memtable_count(const struct kv_memtable *memtable) {
@@ -163,7 +176,7 @@ size_t kv__memtable_count(const struct kv_memtable *memtable) {
 }
 
 size_t kv__memtable_bytes(const struct kv_memtable *memtable) {
-    return memtable->memory.bytes + memtable->order.count * KV_MEMTABLE_INDEX_BYTES;
+    return memtable->memory.bytes + memtable->index.count * KV_MEMTABLE_INDEX_BYTES;
 }
 
 enum status kv_memtable_each(const struct kv_memtable *memtable, kv_record_visit *visit,

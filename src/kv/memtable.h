@@ -41,9 +41,15 @@ MUST_USE enum status kv__memtable_delete(struct kv_memtable *memtable, struct by
 const struct kv_memtable_node *kv__memtable_find(const struct kv_memtable *memtable,
                                                  struct bytes key);
 
-/* The place of the first node at or after `key`, and the one after a place that has a node. */
+/* `key` will soon be looked up: begin to load its part of the index into the CPU's cache. */
+void kv__memtable_expect(const struct kv_memtable *memtable, struct bytes key);
+
+/* For a caller that writes very many keys in order and looks up few: keeping the hash index would
+ * cost more than the writes. From now on, lookups search the tree. */
+void kv__memtable_drop_index(struct kv_memtable *memtable);
+
+/* The place of the first node at or after `key`. */
 struct kv_memtable_place kv__memtable_seek(const struct kv_memtable *memtable, struct bytes key);
-struct kv_memtable_place kv__memtable_next(struct kv_memtable_place place);
 
 size_t kv__memtable_count(const struct kv_memtable *memtable); /* nodes, tombstones included */
 size_t kv__memtable_bytes(const struct kv_memtable *memtable); /* memory in use */
@@ -55,6 +61,24 @@ static inline struct bytes kv__memtable_key(const struct kv_memtable_node *node)
 static inline struct bytes kv__memtable_record(const struct kv_memtable_node *node) {
     return bytes_of(node->is_deleted ? NULL : node->record,
                     node->is_deleted ? 0 : node->record_len);
+}
+
+/* A walk reads one node after the other, and each is somewhere else in memory. */
+#define KV_MEMTABLE_NODES_AHEAD 12
+
+/* The place after one that has a node. Inline, as a flush takes this step several times for each
+ * record. */
+static inline struct kv_memtable_place kv__memtable_next(struct kv_memtable_place place) {
+    if (place.changes != place.order->changes || place.rest_count == 0)
+        return kv__memtable_order_seek(place.order, kv__memtable_key(place.node), false);
+    if (place.rest_count > KV_MEMTABLE_NODES_AHEAD) {
+        const uint8_t *ahead = (const uint8_t *)place.rest[KV_MEMTABLE_NODES_AHEAD];
+        __builtin_prefetch(ahead);
+        __builtin_prefetch(ahead + 64);
+    }
+    place.node = *place.rest++;
+    place.rest_count--;
+    return place;
 }
 
 #endif

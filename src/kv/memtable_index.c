@@ -49,6 +49,11 @@ struct kv_memtable_node *kv__memtable_index_find(const struct kv_memtable_index 
     return index->count > 0 ? slot_of(index, key, hash_of(index, key))->node : NULL;
 }
 
+void kv__memtable_index_expect(const struct kv_memtable_index *index, struct bytes key) {
+    if (index->count > 0)
+        __builtin_prefetch(&index->slots[hash_of(index, key) & (index->capacity - 1)]);
+}
+
 struct kv_memtable_slot *kv__memtable_index_slot(struct kv_memtable_index *index,
                                                  struct bytes key) {
     uint32_t hash = hash_of(index, key);
@@ -59,9 +64,8 @@ struct kv_memtable_slot *kv__memtable_index_slot(struct kv_memtable_index *index
 
 void kv__memtable_index_fill(struct kv_memtable_index *index, struct kv_memtable_slot *slot,
                              struct kv_memtable_node *node) {
-    CHECK(!slot->node);
+    index->count += !slot->node;
     slot->node = node;
-    index->count++;
 }
 
 /* All keys differ, so the hash alone is enough to find a free slot. */
@@ -83,7 +87,7 @@ enum status kv__memtable_index_reserve(struct kv_memtable_index *index) {
     struct kv_memtable_index grown = {.capacity =
                                           index->capacity > 0 ? 2 * index->capacity : CAPACITY_MIN};
     void *slots = mmap(NULL, bytes_of_slots(&grown), PROT_READ | PROT_WRITE,
-                       MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
     if (slots == MAP_FAILED)
         return STATUS_NO_MEMORY;
     grown.slots = slots;

@@ -27,11 +27,14 @@ void kv__memtable_index_free(struct kv_memtable_index *index);
 /* Make space for one more node. STATUS_NO_MEMORY: nothing changed. */
 MUST_USE enum status kv__memtable_index_reserve(struct kv_memtable_index *index);
 
-/* The slot of `key`. If it is free, kv__memtable_index_fill() may put the key's node there, until
+/* The slot of `key`. kv__memtable_index_fill() may put the key's node there, or a newer one, until
  * another node is added. kv__memtable_index_reserve() has made space for it. */
 struct kv_memtable_slot *kv__memtable_index_slot(struct kv_memtable_index *index, struct bytes key);
 void kv__memtable_index_fill(struct kv_memtable_index *index, struct kv_memtable_slot *slot,
                              struct kv_memtable_node *node);
+
+/* Prefetches the slot of `key`. */
+void kv__memtable_index_expect(const struct kv_memtable_index *index, struct bytes key);
 
 /* NULL: none. */
 struct kv_memtable_node *kv__memtable_index_find(const struct kv_memtable_index *index,

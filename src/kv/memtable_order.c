@@ -10,18 +10,12 @@
  * was made. Smaller keys are left of it. Only the very first child takes keys that are smaller than
  * its node's. */
 struct kv_memtable_page {
+    struct kv_memtable_page **children; /* NULL: a leaf */
+    uint32_t epoch;
     size_t count;
     size_t shared;                /* so many first bytes are the same in all keys below this page */
     uint64_t heads[PAGE_ENTRIES]; /* the eight bytes that follow them, as a number */
     struct kv_memtable_node *nodes[PAGE_ENTRIES];
-    struct kv_memtable_page **children; /* NULL: a leaf */
-    uint32_t epoch;
-};
-
-/* The keys below a page are at or after `low`, and before `high`. NULL: there is no bound. */
-struct bounds {
-    const struct kv_memtable_node *low;
-    const struct kv_memtable_node *high;
 };
 
 /* ---- Searching ----------------------------------------------------------------------------- */
@@ -67,25 +61,12 @@ static size_t child_of(const struct kv_memtable_page *page, struct bytes key) {
 
 /* ---- Places -------------------------------------------------------------------------------- */
 
-/* Who walks reads one node after the other, and each is somewhere else in memory. */
-#define NODES_AHEAD 12
-
-static void expect_node(const struct kv_memtable_place *place) {
-    size_t ahead = place->index + NODES_AHEAD;
-    if (ahead >= place->leaf->count)
-        return;
-    const uint8_t *node = (const uint8_t *)place->leaf->nodes[ahead];
-    __builtin_prefetch(node);
-    __builtin_prefetch(node + 64);
-}
-
-/* The first node after `key`, or at it. Leaves are not linked, as copying one would then change its
- * neighbor. */
-static struct kv_memtable_place descend(const struct kv_memtable_order *order, struct bytes key,
-                                        bool is_included) {
+/* Leaves are not linked, as copying one would then change its neighbor. */
+struct kv_memtable_place kv__memtable_order_seek(const struct kv_memtable_order *order,
+                                                 struct bytes key, bool is_included) {
     const struct kv_memtable_page *page = order->root;
     const struct kv_memtable_page *following = NULL;
-    if (!page)
+    if (order->count == 0)
         return (struct kv_memtable_place){.order = order};
     while (page->children) {
         size_t child = child_of(page, key);
@@ -102,24 +83,13 @@ static struct kv_memtable_place descend(const struct kv_memtable_order *order, s
         while (page && page->children)
             page = page->children[0];
     }
-    return (struct kv_memtable_place){.node = page ? page->nodes[index] : NULL,
+    if (!page)
+        return (struct kv_memtable_place){.order = order};
+    return (struct kv_memtable_place){.node = page->nodes[index],
                                       .order = order,
-                                      .leaf = page,
-                                      .index = index,
+                                      .rest = page->nodes + index + 1,
+                                      .rest_count = page->count - index - 1,
                                       .changes = order->changes};
-}
-
-struct kv_memtable_place kv__memtable_order_seek(const struct kv_memtable_order *order,
-                                                 struct bytes key) {
-    return descend(order, key, true);
-}
-
-struct kv_memtable_place kv__memtable_order_next(struct kv_memtable_place place) {
-    if (place.changes != place.order->changes || place.index + 1 >= place.leaf->count)
-        return descend(place.order, kv__memtable_key(place.node), false);
-    place.node = place.leaf->nodes[++place.index];
-    expect_node(&place);
-    return place;
 }
 
 /* ---- Pages --------------------------------------------------------------------------------- */
@@ -135,16 +105,31 @@ static struct kv_memtable_page *page_new(struct kv_memtable_memory *memory, bool
     return page;
 }
 
+static bool is_shared(const struct kv_memtable_order *order, const struct kv_memtable_page *page) {
+    return page->epoch < order->shared_epoch;
+}
+
+/* Before a page is split or replaced. Tables that meet in a leaf each have a finger on it. */
+static void lift_fingers(struct kv_memtable_order *order, const struct kv_memtable_page *page) {
+    for (size_t i = 0; i < KV_MEMTABLE_FINGERS; i++)
+        if (order->fingers[i].leaf == page)
+            order->fingers[i].leaf = NULL;
+}
+
 /* Makes a page writable: one that a snapshot may see is replaced by a copy. */
-static enum status unshare(const struct kv_memtable_order *order, struct kv_memtable_memory *memory,
+static enum status unshare(struct kv_memtable_order *order, struct kv_memtable_memory *memory,
                            struct kv_memtable_page **link) {
     const struct kv_memtable_page *page = *link;
-    if (order->shared_epoch == 0 || page->epoch >= order->shared_epoch)
+    if (!is_shared(order, page))
         return STATUS_OK;
+    lift_fingers(order, page);
     struct kv_memtable_page *copy = page_new(memory, !page->children, order->epoch);
     if (!copy)
         return STATUS_NO_MEMORY;
-    memcpy(copy, page, offsetof(struct kv_memtable_page, children));
+    struct kv_memtable_page **children = copy->children;
+    *copy = *page;
+    copy->children = children;
+    copy->epoch = order->epoch;
     if (page->children)
         memcpy(copy->children, page->children, page->count * sizeof page->children[0]);
     *link = copy;
@@ -166,7 +151,7 @@ static void insert(struct kv_memtable_page *page, size_t at, struct kv_memtable_
 }
 
 /* Keys between two that begin alike begin like them. */
-static size_t shared_between(struct bounds bounds) {
+static size_t shared_between(struct kv_memtable_bounds bounds) {
     size_t shared = 0;
     if (!bounds.low || !bounds.high)
         return 0;
@@ -177,7 +162,7 @@ static size_t shared_between(struct bounds bounds) {
     return shared;
 }
 
-static void set_bounds(struct kv_memtable_page *page, struct bounds bounds) {
+static void set_bounds(struct kv_memtable_page *page, struct kv_memtable_bounds bounds) {
     size_t shared = shared_between(bounds);
     if (page->shared == shared)
         return;
@@ -199,9 +184,9 @@ static void move_end(struct kv_memtable_page *from, size_t at, struct kv_memtabl
 
 /* ---- Adding -------------------------------------------------------------------------------- */
 
-static struct bounds bounds_of_child(const struct kv_memtable_page *page, size_t index,
-                                     struct bounds bounds) {
-    return (struct bounds){
+static struct kv_memtable_bounds bounds_of_child(const struct kv_memtable_page *page, size_t index,
+                                                 struct kv_memtable_bounds bounds) {
+    return (struct kv_memtable_bounds){
         .low = index > 0 ? page->nodes[index] : bounds.low,
         .high = index + 1 < page->count ? page->nodes[index + 1] : bounds.high,
     };
@@ -209,8 +194,9 @@ static struct bounds bounds_of_child(const struct kv_memtable_page *page, size_t
 
 /* Split a full child in the middle. Or before its last entry, if `key` comes behind that: keys that
  * come in ascending order leave full pages behind. */
-static enum status split_child(struct kv_memtable_page *page, size_t index, struct bounds bounds,
-                               struct bytes key, struct kv_memtable_memory *memory) {
+static enum status split_child(struct kv_memtable_page *page, size_t index,
+                               struct kv_memtable_bounds bounds, struct bytes key,
+                               struct kv_memtable_memory *memory) {
     struct kv_memtable_page *left = page->children[index];
     struct kv_memtable_page *right = page_new(memory, !left->children, left->epoch);
     if (!right)
@@ -237,48 +223,63 @@ static enum status open_root(struct kv_memtable_order *order, struct kv_memtable
     return STATUS_OK;
 }
 
-/* The leaf where `key` belongs, with space for it. Full pages on the way are split. */
+/* Points the finger at the leaf where `key` belongs, with space for it. Full pages on the way are
+ * split. */
 static enum status open_leaf(struct kv_memtable_order *order, struct kv_memtable_memory *memory,
-                             struct bytes key, struct kv_memtable_page **ret_leaf) {
-    struct bounds bounds = {0};
+                             struct bytes key, struct kv_memtable_finger *ret_finger) {
+    struct kv_memtable_bounds bounds = {0};
     enum status status = open_root(order, memory);
-    order->changes++;
     struct kv_memtable_page *page = order->root;
     while (status == STATUS_OK && page->children) {
         size_t index = child_of(page, key);
         status = unshare(order, memory, &page->children[index]);
         if (status == STATUS_OK && page->children[index]->count == PAGE_ENTRIES) {
+            lift_fingers(order, page->children[index]);
             status = split_child(page, index, bounds, key, memory);
             index = child_of(page, key);
         }
         bounds = bounds_of_child(page, index, bounds);
         page = page->children[index];
     }
-    *ret_leaf = page;
+    if (status == STATUS_OK)
+        *ret_finger = (struct kv_memtable_finger){.leaf = page, .bounds = bounds};
     return status;
 }
 
-enum status kv__memtable_order_add(struct kv_memtable_order *order,
-                                   struct kv_memtable_memory *memory,
-                                   struct kv_memtable_node *node) {
-    struct kv_memtable_page *leaf;
-    struct bytes key = kv__memtable_key(node);
-    enum status status = open_leaf(order, memory, key, &leaf);
+static bool is_open_for(const struct kv_memtable_order *order,
+                        const struct kv_memtable_finger *finger, struct bytes key) {
+    struct kv_memtable_bounds bounds = finger->bounds;
+    return finger->leaf && finger->leaf->count < PAGE_ENTRIES && !is_shared(order, finger->leaf) &&
+           (!bounds.low || bytes_compare(kv__memtable_key(bounds.low), key) <= 0) &&
+           (!bounds.high || bytes_compare(key, kv__memtable_key(bounds.high)) < 0);
+}
+
+enum status kv__memtable_order_open(struct kv_memtable_order *order,
+                                    struct kv_memtable_memory *memory, struct bytes key,
+                                    struct kv_memtable_spot *ret_spot) {
+    struct kv_memtable_finger *finger = &order->fingers[key.data[0] % KV_MEMTABLE_FINGERS];
+    order->changes++;
+    enum status status =
+        is_open_for(order, finger, key) ? STATUS_OK : open_leaf(order, memory, key, finger);
     if (status != STATUS_OK)
         return status;
-    insert(leaf, leaf->count > 0 ? count_until(leaf, key) : 0, node, NULL);
-    order->count++;
+    struct kv_memtable_page *leaf = finger->leaf;
+    size_t count = leaf->count > 0 ? count_until(leaf, key) : 0;
+    bool is_found = count > 0 && leaf->heads[count - 1] == head_of(key, leaf->shared) &&
+                    bytes_equal(kv__memtable_key(leaf->nodes[count - 1]), key);
+    *ret_spot = (struct kv_memtable_spot){.leaf = leaf,
+                                          .index = count - is_found,
+                                          .node = is_found ? leaf->nodes[count - 1] : NULL};
     return STATUS_OK;
 }
 
-/* Branches may keep the old node, as they use only its key. */
-enum status kv__memtable_order_replace(struct kv_memtable_order *order,
-                                       struct kv_memtable_memory *memory,
-                                       struct kv_memtable_node *node) {
-    struct kv_memtable_page *leaf;
-    struct bytes key = kv__memtable_key(node);
-    enum status status = open_leaf(order, memory, key, &leaf);
-    if (status == STATUS_OK)
-        leaf->nodes[count_until(leaf, key) - 1] = node;
-    return status;
+/* Branches may keep a replaced node, as they use only its key. */
+void kv__memtable_order_put(struct kv_memtable_order *order, const struct kv_memtable_spot *spot,
+                            struct kv_memtable_node *node) {
+    if (spot->node) {
+        spot->leaf->nodes[spot->index] = node;
+        return;
+    }
+    insert(spot->leaf, spot->index, node, NULL);
+    order->count++;
 }

@@ -277,10 +277,7 @@ static void assert_grown(struct row *row, bool was_there, size_t bytes) {
     assert_true(bytes < record + node + 16 + (was_there ? 0 : TREE_BYTES));
 }
 
-static void change_one(struct kv_memtable *memtable, struct chance *chance) {
-    struct row *row = &rows[chance_below(chance, MODEL_KEYS)];
-    size_t before = kv__memtable_bytes(memtable);
-    bool was_there = row->is_there;
+static void change_row(struct kv_memtable *memtable, struct row *row, struct chance *chance) {
     row->is_there = true;
     row->is_deleted = chance_one_in(chance, 4);
     if (row->is_deleted) {
@@ -292,6 +289,13 @@ static void change_one(struct kv_memtable *memtable, struct chance *chance) {
         assert_int_equal(kv__memtable_put(memtable, row_key(row), row->len, &record), STATUS_OK);
         memset(record, row->fill, row->len);
     }
+}
+
+static void change_one(struct kv_memtable *memtable, struct chance *chance) {
+    struct row *row = &rows[chance_below(chance, MODEL_KEYS)];
+    size_t before = kv__memtable_bytes(memtable);
+    bool was_there = row->is_there;
+    change_row(memtable, row, chance);
     assert_grown(row, was_there, kv__memtable_bytes(memtable) - before);
 }
 
@@ -347,6 +351,19 @@ static void does_what_a_dumb_table_does(void **state) {
         compare_at(*state, chance_below(&chance, MODEL_KEYS));
         if (step % (MODEL_STEPS / 50) == 0)
             compare_all(*state);
+    }
+    compare_all(*state);
+}
+
+static void does_the_same_after_its_index_is_dropped(void **state) {
+    struct chance chance = chance_new();
+    make_rows(&chance);
+    for (size_t step = 0; step < MODEL_STEPS / 4; step++) {
+        struct row *row = &rows[chance_below(&chance, MODEL_KEYS)];
+        if (step == MODEL_KEYS / 4)
+            kv__memtable_drop_index(*state);
+        change_row(*state, row, &chance);
+        compare_at(*state, chance_below(&chance, MODEL_KEYS));
     }
     compare_all(*state);
 }
@@ -420,6 +437,43 @@ static void a_place_stays_valid_when_nodes_are_added(void **state) {
     assert_string_equal(key_text(kv__memtable_next(place).node), "k501");
 }
 
+static size_t count_in_order(const struct kv_memtable *memtable) {
+    struct bytes last = {0};
+    size_t count = 0;
+    struct kv_memtable_place place = kv__memtable_seek(memtable, last);
+    for (; place.node; place = kv__memtable_next(place), count++) {
+        assert_true(bytes_compare(last, kv__memtable_key(place.node)) < 0);
+        last = kv__memtable_key(place.node);
+        assert_ptr_equal(kv__memtable_seek(memtable, last).node, place.node);
+    }
+    return count;
+}
+
+/* The tables meet in leaves, which a write to one of them splits, or copies for a pin. */
+static void tables_that_take_turns_stay_in_order_beside_pins(void **state) {
+    struct chance chance = chance_new();
+    struct kv_memtable *pinned = NULL;
+    size_t pinned_count = 0;
+    char key[16];
+    for (unsigned i = 0; i < 3000; i++) {
+        int table = (int)chance_below(&chance, 4);
+        (void)snprintf(key, sizeof key, "%c%05u", 'a' + table, table % 2 ? 99999 - i : i);
+        put(*state, key, "r");
+        if (!chance_one_in(&chance, 3))
+            continue;
+        if (pinned) {
+            assert_int_equal(count_in_order(pinned), pinned_count);
+            kv__memtable_unpin(pinned);
+            pinned = NULL;
+        } else {
+            assert_int_equal(kv__memtable_pin(*state, &pinned), STATUS_OK);
+            pinned_count = i + 1;
+        }
+    }
+    kv__memtable_unpin(pinned);
+    assert_int_equal(count_in_order(*state), 3000);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -438,6 +492,8 @@ int main(void) {
         TEST(visits_records_and_tombstones_in_order),
         TEST(a_visit_ends_with_the_first_status_that_is_not_ok),
         TEST(does_what_a_dumb_table_does),
+        TEST(does_the_same_after_its_index_is_dropped),
+        TEST(tables_that_take_turns_stay_in_order_beside_pins),
         TEST(a_place_stays_valid_when_nodes_are_added),
         TEST(keeps_many_keys_in_order_that_begin_alike),
     };
