@@ -21,10 +21,10 @@ int %s(void) { %s fail(env, "Assertion 'rc == 0' failed"); return 0; }
 # Libraries that replace one function of LMDB, the exit status, and what the log has to name.
 LIBRARIES = [
     (ASSERTING % ("mdb_env_open", ""), PASSING, "Assertion 'rc == 0'"),
-    (ASSERTING % ("mdb_put", ""), PASSING, "Assertion 'rc == 0'"),
-    ("int mdb_put(void) { return -30796; }", PASSING, "pages are valid"),
+    (ASSERTING % ("mdb_cursor_put", ""), PASSING, "Assertion 'rc == 0'"),
+    ("int mdb_cursor_put(void) { return -30796; }", PASSING, "pages are valid"),
     ("int mdb_env_open(void) { return -30793; }", VERSION, "MDB_INVALID"),
-    ("int mdb_put(void) { return -30786; }", PASSING, "MDB_PAGE_FULL"),
+    ("int mdb_cursor_put(void) { return -30786; }", PASSING, "MDB_PAGE_FULL"),
     ("int mdb_get(void) { return -30782; }", PASSING, "MDB_BAD_TXN"),
     ("int mdb_get(void) { return -30796; }", PASSING, "checksums are valid"),
     ('char *mdb_version(int *major) { if (major) *major = 1; return "LMDB 1.0.0"; }',
@@ -97,7 +97,7 @@ def an_assertion_on_a_corrupt_file_counts_as_corruption(story):
         mdb_env_get_fd(env, &fd);
         ftruncate(fd, {2 * PAGE});
         unsetenv("LD_PRELOAD");"""
-    server.settings.update(preloading(story, head + ASSERTING % ("mdb_put", corrupt_once)))
+    server.settings.update(preloading(story, head + ASSERTING % ("mdb_cursor_put", corrupt_once)))
     expect(server.launch().exit_status() == DAMAGED, server.log())
     expect("restarts and checks its data" in server.log(), server.log())
 

@@ -202,6 +202,8 @@ uint64_t store__reader_count(struct store_reader *reader); /* records */
 struct store_writer {
     struct store_env *env;
     struct MDB_txn *txn;
+    struct MDB_cursor
+        *cursor; /* a key in the same leaf as the last needs no search from the root */
 };
 
 /* Allocates disk space, then begins the transaction. STATUS_DISK_FULL: it was not begun, nothing
@@ -222,6 +224,8 @@ MUST_USE enum status store__writer_get(struct store_writer *writer, struct bytes
                                        struct bytes *ret_record);
 /* STATUS_NOT_FOUND: there was none. */
 MUST_USE enum status store__writer_delete(struct store_writer *writer, struct bytes key);
+/* The record that store__writer_get() has just found. */
+MUST_USE enum status store__writer_delete_found(struct store_writer *writer);
 
 /* End the transaction. If `so_far` is STATUS_OK, commit and sync; otherwise abort. Returns the
  * first status that is not OK. Then nothing was written, except after STATUS_IO, when that is

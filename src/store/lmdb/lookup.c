@@ -36,13 +36,21 @@ static void fetch_around(struct store_lookup *lookup, uint64_t page) {
     store__env_expect(lookup->env, extent * STORE_EXTENT_PAGES, STORE_EXTENT_PAGES);
 }
 
+/* The checksum reads its input in three short streams, for which the CPU does not fetch ahead. */
+static void prefetch(struct bytes bytes) {
+    for (size_t at = 0; at < least(bytes.len, PREFETCH_BYTES_MAX); at += CACHE_LINE_BYTES)
+        __builtin_prefetch(bytes.data + at);
+}
+
 /* A pinned lookup sees pages that later commits have replaced. The guard compared those then, and
  * forgot their checksums. LMDB does not reuse them while the transaction is open. */
 static bool is_valid(const struct store_lookup *lookup, const struct store_page *page) {
     uint32_t sum = load(&lookup->sums[page->number]);
     if (sum == STORE_SUM_NONE)
         return lookup->is_pinned;
-    return sum == store__page_sum(bytes_of(page->data, lookup->shown.page_bytes));
+    struct bytes bytes = bytes_of(page->data, lookup->shown.page_bytes);
+    prefetch(bytes);
+    return sum == store__page_sum(bytes);
 }
 
 /* A record that was found has a checksum of its own, so it is enough if the pages on the way were
@@ -99,12 +107,6 @@ static enum status find_leaf(struct store_lookup *lookup, struct bytes key, stru
     if (status == STATUS_OK)
         *ret_leaf = page;
     return status;
-}
-
-/* The checksum reads a value in three short streams, for which the CPU does not fetch ahead. */
-static void prefetch(struct bytes value) {
-    for (size_t at = 0; at < least(value.len, PREFETCH_BYTES_MAX); at += CACHE_LINE_BYTES)
-        __builtin_prefetch(value.data + at);
 }
 
 /* A large value has pages of its own: the disk begins to read them all at once. Their neighbors
@@ -186,6 +188,7 @@ void store__lookup_expect(struct store_lookup *lookup, struct bytes key) {
         return;
     uint32_t hash = kv__crc32c(0, key);
     lookup->expected[hash % STORE_EXPECTED_MAX] = (struct store_expected){hash, (uint32_t)way.page};
+    __builtin_prefetch(lookup->shown.file.data + way.page * lookup->shown.page_bytes);
     if (tick_ms() / 1000 > load(&lookup->seen_seconds[way.page]) + WARM_S)
         store__env_expect(lookup->env, way.page, 1);
 }

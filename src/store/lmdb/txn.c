@@ -42,19 +42,14 @@ void store__reader_close(struct store_reader *reader) {
     *reader = (struct store_reader){0};
 }
 
-static enum status get(MDB_txn *txn, const struct store_env *env, struct bytes key,
-                       struct bytes *ret_record) {
+enum status store__reader_get(struct store_reader *reader, struct bytes key,
+                              struct bytes *ret_record) {
     MDB_val name = to_value(key);
     MDB_val record;
-    int result = mdb_get(txn, env->dbi, &name, &record);
+    int result = mdb_get(reader->txn, reader->env->dbi, &name, &record);
     if (result == 0)
         *ret_record = of_value(record);
     return store__env_status(result);
-}
-
-enum status store__reader_get(struct store_reader *reader, struct bytes key,
-                              struct bytes *ret_record) {
-    return get(reader->txn, reader->env, key, ret_record);
 }
 
 static enum status move(struct store_reader *reader, struct bytes from, MDB_cursor_op operation,
@@ -120,6 +115,11 @@ enum status store__writer_begin(struct store_env *env, const struct store_demand
     int result = mdb_txn_begin(env->mdb, NULL, 0, &writer.txn);
     if (result != 0)
         return store__env_status(result);
+    result = mdb_cursor_open(writer.txn, env->dbi, &writer.cursor); /* ends with the transaction */
+    if (result != 0) {
+        mdb_txn_abort(writer.txn);
+        return store__env_status(result);
+    }
     store__store_enter();
     *ret_writer = writer;
     return STATUS_OK;
@@ -128,14 +128,14 @@ enum status store__writer_begin(struct store_env *env, const struct store_demand
 enum status store__writer_put(struct store_writer *writer, struct bytes key, struct bytes record) {
     MDB_val name = to_value(key);
     MDB_val value = to_value(record);
-    return write_status(writer, mdb_put(writer->txn, writer->env->dbi, &name, &value, 0));
+    return write_status(writer, mdb_cursor_put(writer->cursor, &name, &value, 0));
 }
 
 static enum status place(struct store_writer *writer, struct bytes key, size_t len, unsigned flags,
                          uint8_t **ret_record) {
     MDB_val name = to_value(key);
     MDB_val value = {.mv_size = len};
-    int result = mdb_put(writer->txn, writer->env->dbi, &name, &value, flags | MDB_RESERVE);
+    int result = mdb_cursor_put(writer->cursor, &name, &value, flags | MDB_RESERVE);
     if (result == 0)
         *ret_record = value.mv_data;
     return write_status(writer, result);
@@ -173,12 +173,23 @@ enum status store__writer_place(struct store_writer *writer, struct bytes key, s
 
 enum status store__writer_get(struct store_writer *writer, struct bytes key,
                               struct bytes *ret_record) {
-    return get(writer->txn, writer->env, key, ret_record);
+    MDB_val name = to_value(key);
+    MDB_val record;
+    int result = mdb_cursor_get(writer->cursor, &name, &record, MDB_SET);
+    if (result == 0)
+        *ret_record = of_value(record);
+    return store__env_status(result);
+}
+
+enum status store__writer_delete_found(struct store_writer *writer) {
+    return write_status(writer, mdb_cursor_del(writer->cursor, 0));
 }
 
 enum status store__writer_delete(struct store_writer *writer, struct bytes key) {
     MDB_val name = to_value(key);
-    return write_status(writer, mdb_del(writer->txn, writer->env->dbi, &name, NULL));
+    MDB_val record;
+    int result = mdb_cursor_get(writer->cursor, &name, &record, MDB_SET);
+    return result == 0 ? store__writer_delete_found(writer) : write_status(writer, result);
 }
 
 enum status store__writer_end(struct store_writer *writer, enum status so_far) {

@@ -180,7 +180,7 @@ static enum status delete_record(const struct store_state *state, struct store_w
     if (status != STATUS_OK)
         return status == STATUS_NOT_FOUND ? STATUS_OK : status;
     touch(state, record, touched);
-    return store__writer_delete(writer, key);
+    return store__writer_delete_found(writer);
 }
 
 static enum status write_record(const struct store_state *state, struct store_writer *writer,
@@ -205,7 +205,7 @@ static enum status write_records(const struct store_state *state, struct store_w
     bool is_full = false;
     while (walk->next.node && status == STATUS_OK && !is_full) {
         status = write_record(state, writer, walk->next.node, &touched);
-        walk->next = store__part_next(&walk->part, walk->next);
+        store__part_advance(&walk->part, &walk->next);
         is_full = walk->is_sliced && touched.pages >= walk->slice_pages;
     }
     return status;
