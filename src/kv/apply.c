@@ -155,9 +155,8 @@ static enum status run_sweep(struct kv_machine *m, struct kv_task *task) {
     while (status == STATUS_OK && task->sweeps_left > 0 && m->meta.sweep_revision != 0) {
         if (kv__machine_should_pause(m))
             return STATUS_BUSY;
-        task->sweeps_left--;
         uint64_t work = m->view.work;
-        status = kv__sweep(m, 1);
+        status = kv__sweep(m, &task->sweeps_left);
         m->unflushed_sweep_work += m->view.work - work;
     }
     return status;

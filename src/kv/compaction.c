@@ -50,25 +50,79 @@ static enum status sweep_version(struct kv_machine *m, const struct kv_version *
     return status == STATUS_OK ? kv__version_remove(m, version->place) : status;
 }
 
-enum status kv__sweep(struct kv_machine *m, size_t steps) {
-    enum status status = STATUS_OK;
-    int64_t last = m->meta.compact_revision + PLANTED(sweep_too_far);
-    for (size_t i = 0; i < steps && status == STATUS_OK && m->meta.sweep_revision != 0; i++) {
-        struct kv_place from = {.revision = m->meta.sweep_revision,
-                                .sub = (uint32_t)m->meta.sweep_sub};
-        struct kv_version version;
-        status = kv__version_seek(m, from, &version);
-        bool is_done =
-            status == STATUS_NOT_FOUND || (status == STATUS_OK && version.place.revision > last);
-        if (is_done) {
-            m->meta.sweep_revision = 0;
-            return STATUS_OK;
-        }
-        if (status != STATUS_OK)
-            return status;
-        m->meta.sweep_revision = version.place.revision;
-        m->meta.sweep_sub = (uint64_t)version.place.sub + 1;
-        status = sweep_version(m, &version);
+/* ---- Batches ------------------------------------------------------------------------------- */
+
+/* The versions that are removed lie all over the state. So the next ones are read ahead, and the
+ * disk and the CPU's cache fetch what they replaced in parallel. Sweeping a version changes none
+ * after it. */
+#define BATCH_VERSIONS 32
+
+struct batch {
+    struct kv_version versions[BATCH_VERSIONS];
+    size_t count;
+};
+
+/* STATUS_NOT_FOUND: the cursor is beyond the last version to sweep. */
+static enum status add_version(const struct kv_machine *m, const struct kv_cursor *cursor,
+                               struct batch *batch) {
+    struct kv_version *version = &batch->versions[batch->count];
+    if (cursor->key.data[0] != KV_TABLE_VERSION)
+        return STATUS_NOT_FOUND;
+    enum status status = kv__version_decode(cursor->key, cursor->record, version);
+    if (status != STATUS_OK)
+        return status;
+    if (version->place.revision > m->meta.compact_revision + PLANTED(sweep_too_far))
+        return STATUS_NOT_FOUND;
+    batch->count++;
+    return STATUS_OK;
+}
+
+/* The end, or a failure, is reported by the batch that begins there. */
+static enum status read_batch(struct kv_machine *m, size_t count_max, struct batch *batch) {
+    struct kv_internal_key from;
+    struct kv_cursor cursor;
+    uint64_t work_max = m->view.work + kv__slice_of_step(m);
+    kv__version_key((struct kv_place){m->meta.sweep_revision, (uint32_t)m->meta.sweep_sub}, &from);
+    batch->count = 0;
+    enum status status = kv__cursor_seek(&cursor, &m->view, kv__internal_key(&from));
+    while (status == STATUS_OK) {
+        status = add_version(m, &cursor, batch);
+        if (status != STATUS_OK || batch->count == count_max || m->view.work >= work_max)
+            break;
+        status = kv__cursor_next(&cursor);
+    }
+    return batch->count > 0 ? STATUS_OK : status;
+}
+
+static void expect_version(const struct kv_view *view, struct kv_place place) {
+    struct kv_internal_key key;
+    kv__version_key(place, &key);
+    kv__memtable_expect(view->active, kv__internal_key(&key));
+    if (view->frozen)
+        kv__memtable_expect(view->frozen, kv__internal_key(&key));
+    if (view->base.ops->expect)
+        view->base.ops->expect(view->base.context, kv__internal_key(&key));
+}
+
+enum status kv__sweep(struct kv_machine *m, uint64_t *steps) {
+    struct batch batch;
+    CHECK(*steps > 0 && m->meta.sweep_revision != 0);
+    enum status status = read_batch(m, least(*steps, BATCH_VERSIONS), &batch);
+    if (status == STATUS_NOT_FOUND) {
+        m->meta.sweep_revision = 0;
+        return STATUS_OK;
+    }
+    for (size_t i = 1; i < batch.count; i++)
+        if (batch.versions[i].previous.revision > 0)
+            expect_version(&m->view, batch.versions[i].previous);
+    for (size_t i = 0; i < batch.count && status == STATUS_OK; i++) {
+        const struct kv_version *version = &batch.versions[i];
+        m->meta.sweep_revision = version->place.revision;
+        m->meta.sweep_sub = (uint64_t)version->place.sub + 1;
+        --*steps;
+        status = sweep_version(m, version);
+        if (kv__machine_should_pause(m))
+            break;
     }
     return status;
 }

@@ -15,7 +15,8 @@
 MUST_USE enum status kv__compact(struct kv_machine *m, const struct kv_request *request,
                                  struct kv_response *response);
 
-/* Continue the sweep by so many versions. */
-MUST_USE enum status kv__sweep(struct kv_machine *m, size_t steps);
+/* Ends the sweep, or continues it by at least one version and at most `*steps`, which it counts
+ * down. How many one call takes differs between replicas. */
+MUST_USE enum status kv__sweep(struct kv_machine *m, uint64_t *steps);
 
 #endif

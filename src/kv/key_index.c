@@ -80,17 +80,26 @@ void kv__entry_follow(const struct kv_entry *entry, struct kv_place place,
 
 /* ---- Records ------------------------------------------------------------------------------- */
 
-static struct kv_internal_key internal_key(enum kv_table table, struct bytes key) {
+/* Writes only the bytes in use. Clearing or copying the others would cost more than a lookup. */
+static void set_internal_key(struct kv_internal_key *internal, enum kv_table table,
+                             struct bytes key) {
     size_t len = key.len < KEY_BYTES_MAX ? key.len : KEY_BYTES_MAX;
-    struct kv_internal_key internal = {.len = 1 + len};
-    internal.data[0] = (uint8_t)table;
+    internal->len = 1 + len;
+    internal->data[0] = (uint8_t)table;
     if (len > 0)
-        memcpy(internal.data + 1, key.data, len);
-    return internal;
+        memcpy(internal->data + 1, key.data, len);
 }
 
 static bool is_shared(struct bytes internal) {
     return internal.len == 1 + KEY_BYTES_MAX;
+}
+
+void kv__slot_init(struct kv_slot *slot, enum kv_table table, struct bytes key) {
+    set_internal_key(&slot->internal, table, key);
+    slot->record = (struct bytes){0};
+    slot->entry = (struct kv_entry){0};
+    slot->is_found = false;
+    slot->is_shared = is_shared(kv__internal_key(&slot->internal));
 }
 
 /* Find the rest of a long key among those that share the record. */
@@ -120,11 +129,8 @@ static enum status find_shared(struct kv_slot *slot) {
 
 enum status kv__key_find(struct kv_machine *m, enum kv_table table, struct bytes key,
                          struct kv_slot *ret_slot) {
-    ret_slot->internal = internal_key(table, key);
+    kv__slot_init(ret_slot, table, key);
     struct bytes internal = kv__internal_key(&ret_slot->internal);
-    ret_slot->entry = (struct kv_entry){0};
-    ret_slot->is_shared = is_shared(internal);
-    ret_slot->is_found = false;
     enum status status = kv__view_get(&m->view, internal, &ret_slot->record);
     if (status == STATUS_NOT_FOUND)
         ret_slot->record = (struct bytes){0};
@@ -141,15 +147,15 @@ enum status kv__key_find(struct kv_machine *m, enum kv_table table, struct bytes
 
 enum status kv__key_find_absent(struct kv_machine *m, enum kv_table table, struct bytes key,
                                 struct kv_slot *ret_slot) {
-    struct kv_internal_key internal = internal_key(table, key);
-    if (is_shared(kv__internal_key(&internal)))
+    if (key.len >= KEY_BYTES_MAX)
         return kv__key_find(m, table, key, ret_slot);
-    *ret_slot = (struct kv_slot){.internal = internal};
+    kv__slot_init(ret_slot, table, key);
     return STATUS_OK;
 }
 
 void kv__key_expect(struct kv_machine *m, struct bytes key) {
-    struct kv_internal_key internal = internal_key(KV_TABLE_KEY, key);
+    struct kv_internal_key internal;
+    set_internal_key(&internal, KV_TABLE_KEY, key);
     m->view.base.ops->expect(m->view.base.context, kv__internal_key(&internal));
 }
 
@@ -250,7 +256,8 @@ enum status kv__key_next(struct kv_key_cursor *c) {
 enum status kv__key_seek(struct kv_key_cursor *c, struct kv_machine *m, enum kv_table table,
                          const struct kv_span *span) {
     CHECK(span->end.len > 0);
-    struct kv_internal_key from = internal_key(table, span->key);
+    struct kv_internal_key from;
+    set_internal_key(&from, table, span->key);
     c->m = m;
     c->table = table;
     c->end = kv_span_is_open(span) ? (struct bytes){0} : span->end;

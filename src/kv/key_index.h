@@ -39,6 +39,9 @@ struct kv_slot {
     struct bytes after;
 };
 
+/* The slot of a key that has no record. */
+void kv__slot_init(struct kv_slot *slot, enum kv_table table, struct bytes key);
+
 MUST_USE enum status kv__key_find(struct kv_machine *m, enum kv_table table, struct bytes key,
                                   struct kv_slot *ret_slot);
 /* The same for a key that is in the other table, and so not in this one: mostly without a look. */

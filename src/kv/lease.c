@@ -95,13 +95,12 @@ static enum status attach(struct kv_machine *m, const struct kv_entry *entry) {
                            (struct bytes){0});
 }
 
+/* The record is only its seal, which costs less to compute than to look up. */
 static enum status detach(struct kv_machine *m, const struct kv_entry *entry) {
     struct kv_internal_key key = attached_key(entry->lease, entry->place);
-    struct bytes record;
-    enum status status = kv__view_get(&m->view, kv__internal_key(&key), &record);
-    if (status == STATUS_NOT_FOUND)
-        return STATUS_CORRUPT;
-    return status == STATUS_OK ? kv__machine_remove(m, kv__internal_key(&key), record) : status;
+    uint8_t record[KV_SEAL_BYTES];
+    kv__record_seal(kv__internal_key(&key), record, sizeof record);
+    return kv__machine_remove(m, kv__internal_key(&key), bytes_of(record, sizeof record));
 }
 
 enum status kv__lease_move(struct kv_machine *m, const struct kv_entry *old,

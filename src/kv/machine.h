@@ -64,7 +64,9 @@ static inline struct bytes kv__internal_key(const struct kv_internal_key *key) {
 /* Many tables are ordered by a number, which comes first in their keys: 8 bytes, big-endian. */
 static inline struct kv_internal_key kv__number_key(enum kv_table table, uint64_t number) {
     uint64_t big_endian = htobe64(number);
-    struct kv_internal_key key = {.data = {(uint8_t)table}, .len = 1 + sizeof big_endian};
+    struct kv_internal_key key; /* clearing the unused bytes would cost as much as a lookup */
+    key.len = 1 + sizeof big_endian;
+    key.data[0] = (uint8_t)table;
     memcpy(key.data + 1, &big_endian, sizeof big_endian);
     return key;
 }

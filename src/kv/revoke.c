@@ -22,7 +22,7 @@ struct kv_revocation {
     size_t list_bytes; /* that all keys so far would take */
     bool is_listed;
     /* Deleting. */
-    struct kv_keys keys; /* all of them, or those that the last slice of the search has found */
+    struct kv_keys keys; /* all of them, or those that a slice of the search has left */
     size_t deleted;      /* of `keys` */
     bool is_searching;
     struct kv_bookmark first; /* of the search; empty: no bound */
@@ -76,24 +76,50 @@ static enum status delete_next(struct kv_revocation *r, struct kv_changes *chang
     return kv__change_delete_key(r->m, changes, r->keys.keys[r->deleted++], &was_there);
 }
 
-static enum status find_key(void *context, const struct kv_item *item) {
-    struct kv_revocation *r = context;
-    if (r->last.key.len > 0 && bytes_compare(item->key, r->last.key) > 0)
-        return STATUS_STALE;
-    return item->lease == r->lease ? kv__keys_add(&r->keys, item->key) : STATUS_OK;
+static enum status delete_at(struct kv_revocation *r, struct kv_changes *changes,
+                             const struct kv_key_cursor *cursor) {
+    struct kv_slot slot;
+    kv__slot_init(&slot, KV_TABLE_KEY, cursor->key);
+    /* Long keys share the record that the cursor reads. They wait, and so do all after them. */
+    if (slot.is_shared || r->keys.count > 0)
+        return kv__keys_add(&r->keys, cursor->key);
+    slot.record = cursor->cursor.record;
+    slot.entry = cursor->entry;
+    slot.is_found = true;
+    return kv__change_delete(r->m, changes, cursor->key, &slot);
+}
+
+/* STATUS_NOT_FOUND: it has passed the last key. */
+static enum status walk_slice(struct kv_revocation *r, struct kv_changes *changes,
+                              struct kv_key_cursor *cursor) {
+    struct kv_span span = {.key = r->first.key, .end = kv_smallest_key()};
+    enum status status = kv__key_seek(cursor, r->m, KV_TABLE_KEY, &span);
+    for (size_t work = 0; status == STATUS_OK && work < kv__slice_of_step(r->m);) {
+        if (r->last.key.len > 0 && bytes_compare(cursor->key, r->last.key) > 0)
+            return STATUS_NOT_FOUND;
+        work += KV_KEY_WORK + cursor->key.len;
+        if (cursor->entry.lease == r->lease)
+            status = delete_at(r, changes, cursor);
+        if (status == STATUS_OK)
+            status = kv__key_next(cursor);
+    }
+    return status;
 }
 
 /* What it finds is borrowed, so it is deleted before the next pause. */
 static enum status search_slice(struct kv_revocation *r, struct kv_changes *changes) {
-    struct kv_walk walk = {.span = {.key = r->first.key, .end = kv_smallest_key()},
-                           .revision = changes->revision,
-                           .work_max = kv__slice_of_step(r->m)};
+    struct kv_key_cursor cursor;
     r->keys.count = r->deleted = 0;
-    enum status status = kv__range_each(r->m, &walk, find_key, r);
+    kv__memtable_drop_index(r->m->view.active);
+    enum status status = walk_slice(r, changes, &cursor);
+    r->is_searching = status == STATUS_OK;
+    if (status == STATUS_OK)
+        status = kv__bookmark_set(&r->first, cursor.key);
+    else if (status == STATUS_NOT_FOUND)
+        status = STATUS_OK;
     while (status == STATUS_OK && r->deleted < r->keys.count)
         status = delete_next(r, changes);
-    r->is_searching = walk.next.len > 0;
-    return status == STATUS_OK ? kv__bookmark_set(&r->first, walk.next) : status;
+    return status;
 }
 
 static enum status delete_keys(struct kv_revocation *r, struct kv_changes *changes) {

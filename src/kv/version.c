@@ -27,10 +27,10 @@ struct kv_place kv__key_place(struct bytes key) {
     return (struct kv_place){.revision = (int64_t)be64toh(revision), .sub = be32toh(sub)};
 }
 
-static struct kv_internal_key internal_key(struct kv_place place) {
-    struct kv_internal_key key = {.data = {KV_TABLE_VERSION}, .len = 1};
-    kv__key_add_place(&key, place);
-    return key;
+void kv__version_key(struct kv_place place, struct kv_internal_key *ret_key) {
+    ret_key->data[0] = KV_TABLE_VERSION;
+    ret_key->len = 1;
+    kv__key_add_place(ret_key, place);
 }
 
 /* Places go back, so their distance is small. */
@@ -72,7 +72,8 @@ enum status kv__version_put(struct kv_machine *m, const struct kv_version *versi
     struct wire_writer w = wire_writer_of(head, head_bytes);
     encode_head(&w, version);
     CHECK(!w.has_failed);
-    struct kv_internal_key key = internal_key(version->place);
+    struct kv_internal_key key;
+    kv__version_key(version->place, &key);
     enum status status = kv__machine_put(m, kv__internal_key(&key), (struct bytes){0},
                                          bytes_of(head, w.len), version->value);
     m->meta.version_count += status == STATUS_OK;
@@ -85,7 +86,8 @@ enum status kv__version_emit(struct kv_machine *m, const struct kv_version *vers
     uint8_t *record = arena_take(&m->scratch, capacity);
     if (!record)
         return STATUS_NO_MEMORY;
-    struct kv_internal_key key = internal_key(version->place);
+    struct kv_internal_key key;
+    kv__version_key(version->place, &key);
     struct wire_writer w = wire_writer_of(record, capacity);
     wire_put_u32(&w, 0);
     encode_head(&w, version);
@@ -123,7 +125,8 @@ enum status kv__version_decode(struct bytes key, struct bytes record,
 
 enum status kv__version_get(struct kv_machine *m, struct kv_place place,
                             struct kv_version *ret_version) {
-    struct kv_internal_key key = internal_key(place);
+    struct kv_internal_key key;
+    kv__version_key(place, &key);
     struct bytes record;
     enum status status = kv__view_get(&m->view, kv__internal_key(&key), &record);
     return status == STATUS_OK ? kv__version_decode(kv__internal_key(&key), record, ret_version)
@@ -158,7 +161,8 @@ enum status kv__version_at(struct kv_machine *m, struct kv_place newest, int64_t
 }
 
 enum status kv__version_remove(struct kv_machine *m, struct kv_place place) {
-    struct kv_internal_key key = internal_key(place);
+    struct kv_internal_key key;
+    kv__version_key(place, &key);
     struct bytes record;
     enum status status = kv__view_get(&m->view, kv__internal_key(&key), &record);
     if (status == STATUS_NOT_FOUND)
@@ -171,7 +175,8 @@ enum status kv__version_remove(struct kv_machine *m, struct kv_place place) {
 
 enum status kv__version_seek(struct kv_machine *m, struct kv_place place,
                              struct kv_version *ret_version) {
-    struct kv_internal_key key = internal_key(place);
+    struct kv_internal_key key;
+    kv__version_key(place, &key);
     struct kv_cursor cursor;
     enum status status = kv__cursor_seek(&cursor, &m->view, kv__internal_key(&key));
     if (status != STATUS_OK)

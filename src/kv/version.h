@@ -32,6 +32,9 @@ struct kv_version {
 void kv__key_add_place(struct kv_internal_key *key, struct kv_place place);
 struct kv_place kv__key_place(struct bytes key);
 
+/* The internal key of the version at `place`. */
+void kv__version_key(struct kv_place place, struct kv_internal_key *ret_key);
+
 /* Decode a version from its sealed record, where its key and its value stay. STATUS_CORRUPT. */
 MUST_USE enum status kv__version_decode(struct bytes key, struct bytes record,
                                         struct kv_version *ret_version);

@@ -166,9 +166,12 @@ void replica__apply(struct replica *r) {
         apply(r);
         return;
     }
+    bool awaits_sweep = applied_index(r) < r->swept_index;
     uint64_t begun_us = r->ports->stopwatch_us(r->ports->context);
     apply(r);
-    durations_add(r->config.applies, r->ports->stopwatch_us(r->ports->context) - begun_us);
+    uint64_t took_us = r->ports->stopwatch_us(r->ports->context) - begun_us;
+    durations_add(r->config.applies, took_us);
+    r->swept_apply_us += awaits_sweep ? took_us : 0;
 }
 
 bool replica__has_more_to_apply(const struct replica *r) {

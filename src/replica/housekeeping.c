@@ -11,6 +11,9 @@
 #define SWEEP_PAUSE_MS 10
 #define SWEEP_PAUSE_MS_MAX 1000
 
+/* Writes lengthen the pause by at most this many times what the last command took to apply. */
+#define SWEEP_PAUSE_FACTOR 2
+
 /* While authentication is enabled, a command has to say who sends it. */
 struct kv_request replica__own_command(const struct replica *r, enum kv_operation operation) {
     return (struct kv_request){.operation = operation,
@@ -61,7 +64,8 @@ static void compact(struct replica *r) {
 }
 
 /* Commands of clients carry the sweep along. The leader's own go much farther, which takes all
- * members some milliseconds. So they seldom come under load, unless space is short. */
+ * members some milliseconds, and far longer with a cold page cache. So under load their pace
+ * follows what they cost, unless space is short. */
 static uint64_t sweep_ms(const struct replica *r) {
     const struct kv_meta *meta = kv_machine_meta(r->machine);
     uint64_t writes = r->status.proposals_total - r->swept_proposals;
@@ -71,7 +75,9 @@ static uint64_t sweep_ms(const struct replica *r) {
     if (meta->sweep_revision == 0 || is_under_way)
         return UINT64_MAX;
     bool is_urgent = replica__space_is_short(r) || r->now_ms < r->sweep_hurry_ms;
-    uint64_t pause_ms = least((writes + 1) * SWEEP_PAUSE_MS, SWEEP_PAUSE_MS_MAX);
+    uint64_t longer_ms_max = SWEEP_PAUSE_FACTOR * r->swept_apply_us / 1000;
+    uint64_t longer_ms = least(writes * SWEEP_PAUSE_MS, longer_ms_max);
+    uint64_t pause_ms = least(SWEEP_PAUSE_MS + longer_ms, SWEEP_PAUSE_MS_MAX);
     return r->swept_ms + (is_urgent ? 1 : pause_ms);
 }
 
@@ -80,6 +86,7 @@ static void sweep(struct replica *r) {
     if (r->now_ms < sweep_ms(r))
         return;
     r->swept_ms = r->now_ms;
+    r->swept_apply_us = 0;
     r->swept_proposals = r->status.proposals_total;
     replica__try_propose(r, &request);
     r->swept_index = raft_status(r->raft)->last_index;

@@ -75,6 +75,7 @@ struct replica {
     uint64_t swept_ms;          /* when it last proposed to remove what was compacted */
     uint64_t swept_proposals;   /* clients' proposals up to then */
     raft_index swept_index;     /* of that command */
+    uint64_t swept_apply_us;    /* spent on applying it, and the entries that it waited for */
     struct replica_histories histories; /* waiting for the next change */
     struct replica_catch_ups catch_ups; /* waiting until their write is applied here */
 

@@ -82,6 +82,35 @@ static void the_leader_removes_old_versions_beside_writes(void **state) {
     world_free(w);
 }
 
+/* The pause after a command of the sweep that took so long, while clients write. */
+static uint64_t sweep_pause_ms(uint64_t writes, uint64_t apply_us) {
+    struct world *w = given_a_leader();
+    struct replica *r = w->replica;
+    replica_set_format(r, kv_format_of_version(""), true);
+    for (int i = 0; i < 9; i++)
+        put(w, "a");
+    const struct kv_request request = {.operation = KV_COMPACT, .revision = 9};
+    (void)world_ask(w, &request, 1000);
+    while (kv_machine_meta(r->machine)->compact_revision == 0) {
+        r->swept_ms = w->now_ms;
+        world_run(w);
+        world_log_syncs(w);
+    }
+    r->swept_proposals = r->status.proposals_total - writes;
+    r->swept_apply_us = apply_us;
+    uint64_t pause_ms = replica__housekeeping_deadline_ms(r) - r->swept_ms;
+    world_free(w);
+    return pause_ms;
+}
+
+static void under_load_the_pace_of_the_sweep_follows_its_cost(void **state) {
+    (void)state;
+    assert_int_equal(sweep_pause_ms(0, 200000), 10);
+    assert_in_range(sweep_pause_ms(500, 3000), 11, 30);
+    assert_in_range(sweep_pause_ms(500, 200000), 400, 1000);
+    assert_int_equal(sweep_pause_ms(500, 5000000), 1000);
+}
+
 /* ---- Watchers -------------------------------------------------------------------------------- */
 
 static void a_watcher_waits_for_the_next_change(void **state) {
@@ -293,6 +322,7 @@ static void a_node_that_has_joined_gives_a_backup_without_a_quorum(void **state)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(under_load_the_pace_of_the_sweep_follows_its_cost),
         cmocka_unit_test(only_members_that_know_of_it_sweep_little),
         cmocka_unit_test(commands_free_more_space_while_it_is_short),
         cmocka_unit_test(the_leader_removes_old_versions_beside_writes),
