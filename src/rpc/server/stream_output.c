@@ -14,25 +14,52 @@
 /* Progress within a message is not visible, so a client gets a millisecond for so many bytes. */
 #define SLOWEST_BYTES_PER_MS KIB
 
+/* The client works on the first messages of a backlog while the others are being sent. */
+#define HELD_COUNT_MAX 24
+
 /* One message that waits to be sent. */
 struct out_message {
     STAILQ_ENTRY(out_message) next;
     size_t bytes;        /* with this struct */
     size_t shared_bytes; /* of those, counted as watch events */
     size_t count;
+    bool is_packed; /* its only piece holds this struct's memory */
     grpc_slice pieces[];
 };
 
 /* ---- Messages -------------------------------------------------------------------------------- */
 
-static struct out_message *message_new(const struct rpc__stream *stream, const grpc_slice *pieces,
+/* With the lock. NULL: it is not worth it. */
+static struct out_message *message_pack(struct rpc__stream *stream, const grpc_slice *pieces,
+                                        size_t count) {
+    size_t size = sizeof(struct out_message) + sizeof *pieces;
+    size_t backlog_bytes = stream->out_bytes - stream->out_shared_bytes;
+    struct rpc__packed packed =
+        rpc__packer_add(&stream->packer, backlog_bytes, size, pieces, count);
+    struct out_message *message = packed.head;
+    if (message == NULL)
+        return NULL;
+    *message = (struct out_message){.bytes = size + GRPC_SLICE_LENGTH(packed.piece),
+                                    .count = 1,
+                                    .is_packed = true};
+    message->pieces[0] = packed.piece;
+    return message;
+}
+
+/* With the lock. */
+static struct out_message *message_new(struct rpc__stream *stream, const grpc_slice *pieces,
                                        size_t count) {
+    struct out_message *packed =
+        STAILQ_EMPTY(&stream->out) ? NULL : message_pack(stream, pieces, count);
+    if (packed != NULL)
+        return packed;
     size_t size = sizeof(struct out_message) + count * sizeof *pieces;
     struct out_message *message = malloc(size);
     CHECK(message != NULL);
     message->bytes = size;
     message->shared_bytes = 0;
     message->count = count;
+    message->is_packed = false;
     for (size_t i = 0; i < count; i++) {
         message->pieces[i] = grpc_slice_ref(pieces[i]);
         size_t len = GRPC_SLICE_LENGTH(pieces[i]);
@@ -44,6 +71,10 @@ static struct out_message *message_new(const struct rpc__stream *stream, const g
 }
 
 static void message_free(struct out_message *message) {
+    if (message->is_packed) {
+        grpc_slice_unref(message->pieces[0]);
+        return;
+    }
     for (size_t i = 0; i < message->count; i++)
         grpc_slice_unref(message->pieces[i]);
     free(message);
@@ -65,6 +96,7 @@ void rpc__stream_drop_messages(struct rpc__stream *stream) {
         give_back(stream, message->bytes, message->shared_bytes);
         message_free(message);
     }
+    rpc__packer_clear(&stream->packer);
 }
 
 /* ---- Room ------------------------------------------------------------------------------------ */
@@ -161,8 +193,8 @@ static enum status queue_message(struct rpc__stream *stream, struct out_message 
 
 static enum status send_pieces(struct rpc__stream *stream, const grpc_slice *pieces, size_t count,
                                bool is_rest) {
-    struct out_message *message = message_new(stream, pieces, count);
     pthread_mutex_lock(&stream->lock);
+    struct out_message *message = message_new(stream, pieces, count);
     enum status status = queue_message(stream, message, is_rest);
     rpc__stream_unlock_and_post(
         stream); /* also if it awaits permission, which is then checked at once */
@@ -191,9 +223,11 @@ void rpc__stream_respond(struct rpc__stream *stream, grpc_slice message) {
 static void send_message(struct rpc__stream *stream, struct out_message *message,
                          bool is_followed) {
     grpc_byte_buffer *body = grpc_raw_byte_buffer_create(message->pieces, message->count);
+    bool may_hold = is_followed && stream->held_count < HELD_COUNT_MAX;
+    stream->held_count = may_hold ? stream->held_count + 1 : 0;
     grpc_op op = {
         .op = GRPC_OP_SEND_MESSAGE,
-        .flags = is_followed ? GRPC_WRITE_BUFFER_HINT : 0,
+        .flags = may_hold ? GRPC_WRITE_BUFFER_HINT : 0,
         .data.send_message.send_message = body,
     };
     stream->sending_bytes = message->bytes;
@@ -224,6 +258,8 @@ void rpc__stream_send_next(struct rpc__stream *stream) {
         STAILQ_REMOVE_HEAD(&stream->out, next);
     stream->is_sending = message != NULL || stream->is_ending;
     bool is_followed = !STAILQ_EMPTY(&stream->out);
+    if (!is_followed)
+        rpc__packer_clear(&stream->packer);
     pthread_mutex_unlock(&stream->lock);
     if (message != NULL)
         send_message(stream, message, is_followed);

@@ -2,6 +2,7 @@
 #ifndef PHALANX_RPC_STREAM_STATE_H
 #define PHALANX_RPC_STREAM_STATE_H
 
+#include "rpc/server/packer.h"
 #include "rpc/server/stream.h"
 
 struct rpc__stream {
@@ -54,7 +55,9 @@ struct rpc__stream {
     grpc_status_code end_code;
     char *end_detail;
     STAILQ_HEAD(, out_message) out;
-    size_t out_bytes; /* with what is being sent */
+    struct rpc__packer packer; /* empty while `out` is */
+    unsigned held_count;       /* messages that gRPC was last allowed to keep back */
+    size_t out_bytes;          /* with what is being sent */
     size_t out_shared_bytes;
     size_t wanted_bytes; /* of watch events; 0: it waits for none */
     uint64_t waits_since_ms;
