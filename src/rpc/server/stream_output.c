@@ -258,7 +258,9 @@ void rpc__stream_send_next(struct rpc__stream *stream) {
         STAILQ_REMOVE_HEAD(&stream->out, next);
     stream->is_sending = message != NULL || stream->is_ending;
     bool is_followed = !STAILQ_EMPTY(&stream->out);
-    if (!is_followed)
+    if (is_followed)
+        __builtin_prefetch(STAILQ_FIRST(&stream->out)); /* another thread has written it */
+    else
         rpc__packer_clear(&stream->packer);
     pthread_mutex_unlock(&stream->lock);
     if (message != NULL)
