@@ -102,6 +102,38 @@ static void a_revocation_shows_only_when_it_is_complete(void **state) {
     }
 }
 
+/* Of every six keys, three are long and share a record. One in five has no lease. */
+static uint64_t hash_after_mixed_revocation(size_t step_work, bool is_flushed) {
+    struct applier *r = applier_new();
+    char key[KEY_BYTES_MAX + 8];
+    applier_grant(r, LEASE, 60);
+    for (int i = 0; i < KEYS; i++) {
+        int width = i % 6 < 3 ? 1 : (int)KEY_BYTES_MAX;
+        (void)snprintf(key, sizeof key, "k%03d%0*d", i / 6, width, i % 6);
+        struct kv_op put = a_put(key, "v");
+        put.put.lease = i % 5 == 0 ? 0 : LEASE;
+        write_txn(r, txn_of(&put, 1), false);
+    }
+    if (is_flushed)
+        applier_flush(r);
+    if (step_work > 0)
+        applier_use_steps(r, step_work);
+    applier_revoke(r, LEASE);
+    assert_int_equal(applier_meta(r)->key_count, KEYS / 5);
+    uint64_t hash = applier_meta(r)->hash;
+    applier_free(r);
+    return hash;
+}
+
+static void a_search_among_long_keys_does_the_same_as_a_sorted_list(void **state) {
+    (void)state;
+    uint64_t listed = hash_after_mixed_revocation(0, false);
+    for (size_t step_work = 4 * KIB; step_work <= 16 * KIB; step_work += 6 * KIB) {
+        assert_int_equal(hash_after_mixed_revocation(step_work, false), listed);
+        assert_int_equal(hash_after_mixed_revocation(step_work, true), listed);
+    }
+}
+
 static void a_transaction_shows_only_when_it_is_complete(void **state) {
     struct applier *r = *state;
     const struct kv_op ops[] = {a_put("new", "1"), a_range("k0000", "k0002"), a_delete("k", "l"),
@@ -250,6 +282,7 @@ static void only_older_entries_are_charged_for_deleted_keys(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_revocation_shows_only_when_it_is_complete),
+        cmocka_unit_test(a_search_among_long_keys_does_the_same_as_a_sorted_list),
         TEST(a_transaction_shows_only_when_it_is_complete),
         TEST(a_search_for_leased_keys_is_bounded_among_deleted_keys),
         TEST(a_delete_during_an_alarm_counts_as_applied),
