@@ -19,10 +19,17 @@
 #define PAGE_BYTES ((size_t)4096)
 #define LARGE_BYTES ((size_t)64 * 1024)
 
+/* A descriptor that was written to. Its extents keep it after it is closed. */
+struct handle {
+    size_t holders;
+    ino_t file;
+    int fd;         /* of its own */
+    bool is_synced; /* O_DSYNC */
+};
+
 struct sim_extent {
     TAILQ_ENTRY(sim_extent) link;
-    ino_t file;
-    int fd; /* of its own: the file may be closed by now */
+    struct handle *handle;
     uint64_t offset;
     size_t len;
     bool is_dropped; /* its sync failed: no later one takes it along */
@@ -32,6 +39,68 @@ struct sim_extent {
 
 static struct sim_files *used;
 
+/* ---- Handles --------------------------------------------------------------------------------- */
+
+/* By descriptor. Asking the kernel at each write would cost a quarter of a run. */
+static struct handle **handles;
+static size_t handle_count;
+
+static struct handle *find_handle(int fd) {
+    return (size_t)fd < handle_count ? handles[fd] : NULL;
+}
+
+static ino_t file_of(int fd) {
+    struct stat info;
+    if (find_handle(fd))
+        return find_handle(fd)->file;
+    CHECK(fstat(fd, &info) == 0);
+    return info.st_ino;
+}
+
+/* The file is opened once more, to read from too: LMDB has a descriptor that only writes. A
+ * duplicate would keep the locks of a process that was killed. */
+static struct handle *handle_of(int fd) {
+    char path[64];
+    if (find_handle(fd))
+        return find_handle(fd);
+    while (handle_count <= (size_t)fd) {
+        handles = realloc(handles, (handle_count + 1) * sizeof *handles);
+        CHECK(handles);
+        handles[handle_count++] = NULL;
+    }
+    struct handle *handle = malloc(sizeof *handle);
+    CHECK(handle);
+    (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    *handle = (struct handle){.holders = 1,
+                              .file = file_of(fd),
+                              .fd = open(path, O_RDWR | O_CLOEXEC),
+                              .is_synced = (fcntl(fd, F_GETFL) & O_DSYNC) == O_DSYNC};
+    CHECK(handle->fd >= 0);
+    return handles[fd] = handle;
+}
+
+static struct handle *hold(struct handle *handle) {
+    handle->holders++;
+    return handle;
+}
+
+static void release(struct handle *handle) {
+    if (--handle->holders > 0)
+        return;
+    (void)syscall(SYS_close, handle->fd);
+    free(handle);
+}
+
+int close(int fd) {
+    if (find_handle(fd)) {
+        release(handles[fd]);
+        handles[fd] = NULL;
+    }
+    return (int)syscall(SYS_close, fd);
+}
+
+/* ---- Life ------------------------------------------------------------------------------------ */
+
 void sim_files_open(struct sim_files *files, uint64_t seed) {
     *files = (struct sim_files){.random = {.state = seed}, .calls_until_kill = NEVER};
     TAILQ_INIT(&files->unsynced);
@@ -39,7 +108,7 @@ void sim_files_open(struct sim_files *files, uint64_t seed) {
 
 static void forget(struct sim_files *files, struct sim_extent *extent) {
     TAILQ_REMOVE(&files->unsynced, extent, link);
-    (void)syscall(SYS_close, extent->fd);
+    release(extent->handle);
     free(extent);
 }
 
@@ -73,12 +142,6 @@ static void write_bytes(int fd, const uint8_t *memory, size_t len, uint64_t offs
     CHECK(syscall(SYS_pwrite64, fd, memory, len, offset) == (long)len);
 }
 
-static ino_t file_of(int fd) {
-    struct stat info;
-    CHECK(fstat(fd, &info) == 0);
-    return info.st_ino;
-}
-
 /* How much of what lies there may be other than zeros. Large writes are mostly zeros, to where none
  * was written before. */
 static size_t used_len(int fd, size_t len, uint64_t offset) {
@@ -94,19 +157,11 @@ static size_t used_len(int fd, size_t len, uint64_t offset) {
     return is_all_used || (uint64_t)hole > offset + len ? len : (size_t)((uint64_t)hole - offset);
 }
 
-/* The file opened once more, to read from too: LMDB has a descriptor that only writes. A duplicate
- * would keep the locks of a process that was killed. */
-static int reopen(int fd) {
-    char path[64];
-    (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
-    return open(path, O_RDWR | O_CLOEXEC);
-}
-
-/* A file that is never synced would otherwise take a descriptor for each write. */
+/* A file that is never synced would otherwise take an extent for each write. */
 static bool is_remembered(ino_t file, size_t len, uint64_t offset) {
     const struct sim_extent *extent;
     TAILQ_FOREACH (extent, &used->unsynced, link)
-        if (extent->file == file && extent->offset == offset && extent->len == len &&
+        if (extent->handle->file == file && extent->offset == offset && extent->len == len &&
             !extent->is_dropped)
             return true;
     return false;
@@ -114,24 +169,25 @@ static bool is_remembered(ino_t file, size_t len, uint64_t offset) {
 
 /* Before so many bytes are written over. */
 static void remember(int fd, size_t len, uint64_t offset) {
-    ino_t file = file_of(fd);
-    if (is_remembered(file, len, offset))
+    struct handle *handle = handle_of(fd);
+    if (is_remembered(handle->file, len, offset))
         return;
     size_t old_len = used_len(fd, len, offset);
     struct sim_extent *extent = malloc(sizeof *extent + old_len);
     CHECK(extent);
-    *extent = (struct sim_extent){.file = file, .offset = offset, .len = len, .old_len = old_len};
-    const struct sim_extent *last = TAILQ_LAST(&used->unsynced, sim_extents);
-    extent->fd = last && last->file == extent->file ? dup(last->fd) : reopen(fd);
-    CHECK(extent->fd >= 0);
-    read_bytes(extent->fd, extent->old, old_len, offset);
+    *extent = (struct sim_extent){.handle = hold(handle),
+                                  .offset = offset,
+                                  .len = len,
+                                  .old_len = old_len};
+    read_bytes(extent->handle->fd, extent->old, old_len, offset);
     TAILQ_INSERT_TAIL(&used->unsynced, extent, link);
 }
 
 /* ---- Syncs ----------------------------------------------------------------------------------- */
 
 static bool overlap(const struct sim_extent *a, const struct sim_extent *b) {
-    return a->file == b->file && a->offset < b->offset + b->len && b->offset < a->offset + a->len;
+    return a->handle->file == b->handle->file && a->offset < b->offset + b->len &&
+           b->offset < a->offset + a->len;
 }
 
 /* Bytes from `from` on that the disk has, for a part of an extent. */
@@ -142,8 +198,8 @@ static void write_old(const struct sim_extent *extent, uint64_t offset, size_t l
         bool is_known = offset < known_end;
         uint64_t limit = is_known ? known_end - offset : sizeof zeros;
         size_t part = len < limit ? len : (size_t)limit;
-        write_bytes(extent->fd, is_known ? extent->old + (offset - extent->offset) : zeros, part,
-                    offset);
+        write_bytes(extent->handle->fd, is_known ? extent->old + (offset - extent->offset) : zeros,
+                    part, offset);
         offset += part;
         len -= part;
     }
@@ -156,10 +212,9 @@ static void split_off(struct sim_extent *extent, uint64_t from, uint64_t to) {
     known = known < to - from ? known : (size_t)(to - from);
     struct sim_extent *part = malloc(sizeof *part + known);
     CHECK(part);
-    *part = (struct sim_extent){.file = extent->file, .offset = from, .is_dropped = true};
+    *part = (struct sim_extent){.handle = hold(extent->handle), .offset = from, .is_dropped = true};
     part->len = (size_t)(to - from);
     part->old_len = known;
-    part->fd = (int)syscall(SYS_dup, extent->fd);
     if (known > 0)
         memcpy(part->old, extent->old + skip, known);
     TAILQ_INSERT_BEFORE(extent, part, link);
@@ -188,7 +243,7 @@ static void settle(struct sim_files *files, const struct sim_extent *synced) {
 static void sync_file(struct sim_files *files, ino_t file, bool is_failing) {
     struct sim_extent *extent, *next;
     TAILQ_FOREACH_SAFE (extent, &files->unsynced, link, next) {
-        if (extent->file != file || extent->is_dropped)
+        if (extent->handle->file != file || extent->is_dropped)
             continue;
         extent->is_dropped = is_failing;
         if (is_failing)
@@ -202,7 +257,7 @@ static void sync_file(struct sim_files *files, ino_t file, bool is_failing) {
  * never read. Nor is a state that was replaced and removed. */
 static bool is_relied_on(const struct sim_extent *extent) {
     char link[64], path[512];
-    (void)snprintf(link, sizeof link, "/proc/self/fd/%d", extent->fd);
+    (void)snprintf(link, sizeof link, "/proc/self/fd/%d", extent->handle->fd);
     ssize_t len = readlink(link, path, sizeof path - 1);
     CHECK(len > 0);
     path[len] = '\0';
@@ -216,7 +271,7 @@ static bool is_as_before(const struct sim_extent *extent) {
     uint8_t *shown = malloc(extent->len);
     bool is_same = true;
     CHECK(shown);
-    read_bytes(extent->fd, shown, extent->len, extent->offset);
+    read_bytes(extent->handle->fd, shown, extent->len, extent->offset);
     for (size_t i = 0; i < extent->len && is_same; i++)
         is_same = shown[i] == (i < extent->old_len ? extent->old[i] : 0);
     free(shown);
@@ -283,7 +338,7 @@ ssize_t pwrite(int fd, const void *data, size_t len, off_t offset) {
     if (used)
         remember(fd, len, (uint64_t)offset);
     ssize_t written = syscall(SYS_pwrite64, fd, data, len, offset);
-    bool is_synced = used && (fcntl(fd, F_GETFL) & O_DSYNC) == O_DSYNC;
+    bool is_synced = used && handle_of(fd)->is_synced;
     return is_synced && fdatasync(fd) != 0 ? -1 : written;
 }
 
@@ -295,6 +350,9 @@ static void clear(uint8_t *memory, size_t len) {
         memset(memory, 0, len);
         return;
     }
+#ifdef MADV_POPULATE_READ
+    (void)madvise(memory + head, pages, MADV_POPULATE_READ); /* saves a fault for each page */
+#endif
     memset(memory, 0, head);
     memset(memory + head + pages, 0, len - head - pages);
 }
@@ -362,7 +420,8 @@ int posix_fadvise(int fd, off_t offset, off_t len, int advice) {
     struct sim_extent *extent, *before;
     if (!used || advice != POSIX_FADV_DONTNEED)
         return 0; /* advice */
-    struct sim_extent range = {.file = file_of(fd), .offset = (uint64_t)offset, .len = (size_t)len};
+    struct handle file = {.file = file_of(fd)};
+    struct sim_extent range = {.handle = &file, .offset = (uint64_t)offset, .len = (size_t)len};
     TAILQ_FOREACH_REVERSE_SAFE(extent, &used->unsynced, sim_extents, link, before) {
         if (!extent->is_dropped || !overlap(extent, &range))
             continue;
