@@ -87,11 +87,11 @@ static const char *text_of_loss(const struct forwarded *forwarded) {
                    : "the leader was lost before it answered: the request may have taken effect";
 }
 
-/* This leader has not applied the write. One that was lost before may have. */
-static void answer_in_doubt(const struct forwarded *forwarded,
-                            const struct rpc_completion *completion) {
+/* If this leader has not applied a write, one that was lost before may have. */
+static void relay(const struct forwarded *forwarded, const struct rpc_completion *completion) {
     struct rpc_completion told = *completion;
-    told.outcome.is_not_applied = false;
+    told.outcome.is_not_applied &= !forwarded->request->is_in_doubt;
+    told.outcome.least_revision = forwarded->request->least_revision;
     rpc_reply_forwarded(forwarded->call, &told);
 }
 
@@ -102,8 +102,8 @@ static void answer(const struct forwarded *forwarded, const struct rpc_completio
     else if (completion->outcome.code == RPC_CANCELLED)
         rpc_reply_status(forwarded->call, STATUS_ABORTED, false,
                          "the forwarded call was cancelled");
-    else if (forwarded->request && forwarded->request->is_in_doubt)
-        answer_in_doubt(forwarded, completion);
+    else if (forwarded->request)
+        relay(forwarded, completion);
     else
         rpc_reply_forwarded(forwarded->call, completion);
 }

@@ -226,6 +226,8 @@ MUST_USE bool replica__leases_answer(struct replica *r, const struct kv_request 
 bool replica__renewal_waits(struct replica *r, const struct kv_request *request);
 /* Whether a confirmed read is a renewal that need not wait for the entries before it. */
 bool replica__renewal_overtakes(struct replica *r, const struct replica_request *request);
+/* For a request that is about to be forwarded; 0: it is no renewal. */
+int64_t replica__renewal_least_revision(const struct replica *r, const struct kv_request *request);
 /* If a transfer has just begun, checkpoint the leases. Before raft_ready(). */
 void replica__leases_hand_over(struct replica *r);
 void replica__leases_keep(struct replica *r);

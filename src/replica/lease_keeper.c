@@ -101,14 +101,21 @@ static void scan_for_revocations(struct replica *r) {
 
 /* Clients give a lease up when its renewals get no response for its TTL. So a renewal waits for no
  * entry but the revocation of its own lease, which a faster member may have applied already. No
- * client has been told of an entry that this leader has not applied, so the users and keys of its
- * state are new enough for the permission check. */
+ * write that this leader has not applied is acknowledged, so the users and keys of its state are
+ * new enough for the permission check. */
 bool replica__renewal_overtakes(struct replica *r, const struct replica_request *request) {
     const struct lease_timer *timer = renewed_by(r, request->request);
     if (!timer)
         return false;
     scan_for_revocations(r);
     return timer->revocation_index <= kv_machine_meta(r->machine)->applied_index;
+}
+
+/* This node may be ahead of the leader, and its clients must not see the revision go back. The
+ * revision is taken before the leader looks at the lease, so it cannot include the revocation. */
+int64_t replica__renewal_least_revision(const struct replica *r, const struct kv_request *request) {
+    bool is_renewal = request->operation == KV_LEASE_RENEW && !PLANTED(renewal_goes_back);
+    return is_renewal ? kv_machine_meta(r->machine)->revision : 0;
 }
 
 bool replica__leases_answer(struct replica *r, const struct kv_request *request,

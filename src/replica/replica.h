@@ -63,6 +63,8 @@ struct replica_request {
     bool is_forwarded;      /* by another node: it is not forwarded again */
     bool is_local;          /* as in struct kv_response */
     bool is_in_doubt;       /* a leader that was lost may have applied it */
+    /* Of a request that is forwarded: the least revision in the header of its response. */
+    int64_t least_revision;
     /* Not to be forwarded before this moment, as the leader has just sent it back. 0: at once. */
     uint64_t not_before_ms;
 };

@@ -144,6 +144,7 @@ static void go_to_leader(struct replica *r, struct replica_request *request) {
     } else if (is_away && r->now_ms >= request->not_before_ms) {
         if (reads_keys(request->request))
             replica__gate_forwarded(r, request);
+        request->least_revision = replica__renewal_least_revision(r, request->request);
         r->ports->forward(r->ports->context, request, leader);
     } else {
         if (request->not_before_ms > r->now_ms && request->not_before_ms < r->retry_ms)

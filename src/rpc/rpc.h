@@ -153,6 +153,7 @@ struct rpc_outcome {
     raft_index index; /* 0: not known */
     raft_term term;
     uint64_t cluster_id;
+    int64_t least_revision; /* set by a node that relays the response: for its header */
 };
 
 /* ---- Members: what operators see and change -------------------------------------------------- */

@@ -80,7 +80,8 @@ static void relay(const struct rpc_call *call, const struct rpc_outcome *outcome
         grpc_slice body = answer->body;
         answer->body =
             rpc__etcd_readdress(bytes_of(GRPC_SLICE_START_PTR(body), GRPC_SLICE_LENGTH(body)),
-                                atomic_load(&call->queue->server->member_id));
+                                atomic_load(&call->queue->server->member_id),
+                                outcome->least_revision);
         grpc_slice_unref(body);
         return;
     }

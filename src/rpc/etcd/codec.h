@@ -35,8 +35,8 @@ struct mvccpb_KeyValue *rpc__etcd_item_make(const struct kv_item *from, struct u
 /* The newest revision, for headers. */
 int64_t rpc__etcd_revision(struct rpc_server *server);
 
-/* An answer of another node, with `member_id` in its header. */
-grpc_slice rpc__etcd_readdress(struct bytes answer, raft_id member_id);
+/* An answer of another node, with `member_id` and at least `least_revision` in its header. */
+grpc_slice rpc__etcd_readdress(struct bytes answer, raft_id member_id, int64_t least_revision);
 
 /* What etcd's clients are told: they know these texts, and act on some. `method` may be
  * NULL. */

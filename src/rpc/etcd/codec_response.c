@@ -296,12 +296,15 @@ grpc_slice rpc__etcd_encode(const struct rpc__method *method, const struct rpc__
 /* The header is the first field of every answer: number 1, with a length. */
 #define HEADER_TAG 0x0a
 
-static struct bytes change_member(struct bytes from, raft_id member_id, upb_Arena *arena) {
+static struct bytes change_header(struct bytes from, raft_id member_id, int64_t least_revision,
+                                  upb_Arena *arena) {
     size_t size = 0;
     etcdserverpb_ResponseHeader *header = RPC__PARSE(etcdserverpb_ResponseHeader, from, arena);
     if (header == NULL)
         return from;
     etcdserverpb_ResponseHeader_set_member_id(header, member_id);
+    if (etcdserverpb_ResponseHeader_revision(header) < least_revision)
+        etcdserverpb_ResponseHeader_set_revision(header, least_revision);
     const char *data = etcdserverpb_ResponseHeader_serialize(header, arena, &size);
     CHECK(data != NULL);
     return bytes_of(data, size);
@@ -313,7 +316,7 @@ static void put_answer(struct wire_writer *w, struct bytes header, struct bytes 
     wire_put(w, rest.data, rest.len);
 }
 
-grpc_slice rpc__etcd_readdress(struct bytes answer, raft_id member_id) {
+grpc_slice rpc__etcd_readdress(struct bytes answer, raft_id member_id, int64_t least_revision) {
     struct wire_reader r = wire_reader_of(answer);
     bool has_header = answer.len > 0 && wire_get_u8(&r) == HEADER_TAG;
     struct bytes header = has_header ? wire_get_bytes(&r) : (struct bytes){0};
@@ -322,7 +325,7 @@ grpc_slice rpc__etcd_readdress(struct bytes answer, raft_id member_id) {
     upb_Arena *arena = upb_Arena_New();
     struct bytes rest = bytes_of(r.data, r.len);
     struct wire_writer w = wire_counter();
-    header = change_member(header, member_id, arena);
+    header = change_header(header, member_id, least_revision, arena);
     put_answer(&w, header, rest);
     grpc_slice slice = grpc_slice_malloc(w.len);
     w = wire_writer_of(GRPC_SLICE_START_PTR(slice), w.len);

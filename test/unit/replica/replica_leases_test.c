@@ -125,6 +125,9 @@ static void a_follower_passes_renewals_on(void **state) {
     const struct world_client *client = ask(w, KV_LEASE_RENEW, 0);
     world_run(w);
     assert_int_equal(client->forwarded_to, 8);
+    assert_true(client->replica.least_revision > 0);
+    assert_int_equal(client->replica.least_revision,
+                     kv_machine_meta(w->replica->machine)->revision);
     world_free(w);
 }
 

@@ -263,7 +263,7 @@ static void puts_its_own_identity_into_another_nodes_answer(void **state) {
     const struct kv_response response = {.revision = 300, .lease = 8, .granted_ttl_s = 60};
     grpc_slice theirs = rpc__etcd_encode(method("LeaseGrant"), &member, &response);
     struct bytes body = bytes_of(GRPC_SLICE_START_PTR(theirs), GRPC_SLICE_LENGTH(theirs));
-    grpc_slice ours = rpc__etcd_readdress(body, UINT64_MAX);
+    grpc_slice ours = rpc__etcd_readdress(body, UINT64_MAX, 299);
     const etcdserverpb_LeaseGrantResponse *grant =
         etcdserverpb_LeaseGrantResponse_parse((const char *)GRPC_SLICE_START_PTR(ours),
                                               GRPC_SLICE_LENGTH(ours), arena);
@@ -272,6 +272,13 @@ static void puts_its_own_identity_into_another_nodes_answer(void **state) {
     assert_int_equal(etcdserverpb_ResponseHeader_cluster_id(header), 3);
     assert_int_equal(etcdserverpb_ResponseHeader_revision(header), 300);
     assert_int_equal(etcdserverpb_LeaseGrantResponse_TTL(grant), 60);
+    grpc_slice_unref(ours);
+
+    ours = rpc__etcd_readdress(body, UINT64_MAX, 301);
+    grant = etcdserverpb_LeaseGrantResponse_parse((const char *)GRPC_SLICE_START_PTR(ours),
+                                                  GRPC_SLICE_LENGTH(ours), arena);
+    header = etcdserverpb_LeaseGrantResponse_header(grant);
+    assert_int_equal(etcdserverpb_ResponseHeader_revision(header), 301);
     grpc_slice_unref(ours);
     grpc_slice_unref(theirs);
 }
