@@ -108,6 +108,7 @@ static void port_publish(void *context, const struct node_status *status) {
         snprintf(is.leader_address, sizeof is.leader_address, "%s", leader);
     struct node_status was = s->status;
     tell_rpc(s, &was, &is);
+    peers_set_leader(s->peers, is.leader);
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
     s->status = is;
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);

@@ -87,6 +87,7 @@ static void send_hello(struct peers_link *link, const struct handshake_hello *sa
         .objection = (uint32_t)said->objection,
         .is_asking = said->is_asking != 0,
         .last_index = said->last_index,
+        .leader_nonce = said->leader_nonce,
         .is_blank = said->cluster_id == 0,
         .refusal = refusal_of(link->handshake.state),
     };
@@ -116,7 +117,8 @@ static struct handshake_hello heard_of(const struct rpc_hello *hello, enum hands
                                     .seal = seal,
                                     .objection = hello->objection,
                                     .is_asking = hello->is_asking,
-                                    .last_index = hello->last_index};
+                                    .last_index = hello->last_index,
+                                    .leader_nonce = hello->leader_nonce};
 }
 
 /* ---- The handshake --------------------------------------------------------------------------- */
@@ -255,12 +257,11 @@ static void pump(struct peers_link *link) {
 
 void peers__links_pump(struct peers *peers) {
     struct peers_link *link;
-    LIST_FOREACH (link, &peers->links, link) {
-        if (link->is_ended)
-            continue;
-        handshake_review(&link->handshake);
+    LIST_FOREACH (link, &peers->links, link)
+        if (!link->is_ended)
+            handshake_review(&link->handshake);
+    LIST_FOREACH (link, &peers->links, link) /* a hello depends on the other handshakes too */
         pump(link);
-    }
 }
 
 static bool is_open_to(const struct peers_link *link, raft_id id) {
@@ -330,6 +331,8 @@ static void take_note(struct peers_link *link, struct bytes bytes) {
     uint8_t note = wire_get_u8(&r);
     if (note == PEERS_MEMBERS)
         peers__take_members(link, bytes_of(r.data, r.len));
+    else if (note == PEERS_HELD)
+        peers__take_held(link, bytes_of(r.data, r.len));
     else
         peers__take_talk(link, note, bytes_of(r.data, r.len));
     uint64_t value = wire_get_u64(&r);
@@ -450,8 +453,11 @@ static void take_hello(struct peers_link *link, const struct rpc_hello *hello,
     snprintf(link->version, sizeof link->version, "%s", hello->software_version);
     link->has_news = true;
     struct handshake_hello heard = heard_of(hello, seal);
+    bool was_cleared = link->handshake.is_cleared;
     handshake_receive(&link->handshake, &heard);
     pump(link);
+    if (link->handshake.is_cleared && !was_cleared) /* it may be the leader that others wait for */
+        peers__links_pump(link->peers);
     peers_tick(link->peers);
 }
 

@@ -3,11 +3,15 @@
 #include "peers/internal.h"
 
 #include "os/clock.h"
+#include "os/logger.h"
 
 /* A probed node is gone if it has been silent for an election timeout, or SILENT_MS_MIN: it sends a
  * digest each second. The probe gets PROBE_MS in any case, as this process may have been paused. */
 #define SILENT_MS_MIN 2000
 #define PROBE_MS 500
+
+#define WAIT_LOG_MS 10000
+#define AWAITS_LEADER "this node has to reach the leader, which checks that its data is up to date"
 
 static bool is_unanswered(const struct peers_link *link, const struct peers_link *earlier) {
     uint64_t now_ms = clock_ms(), election_ms = link->peers->config.election_ms;
@@ -33,8 +37,58 @@ static void follow_digest(const struct peers_link *link) {
     start_history_held(&link->peers->memory, link->peer->id, link->peer->digest.log.applied);
 }
 
+static void tell_held(struct peers *peers, raft_id id, raft_index index) {
+    uint8_t bytes[1 + 2 * sizeof(uint64_t)];
+    struct wire_writer w = wire_writer_of(bytes, sizeof bytes);
+    struct peers_link *link;
+    wire_put_u8(&w, PEERS_HELD);
+    wire_put_u64(&w, id);
+    wire_put_u64(&w, index);
+    LIST_FOREACH (link, &peers->links, link)
+        if (!link->is_ended && link->handshake.state == HANDSHAKE_OPEN)
+            peers__link_note(link, bytes_of(bytes, w.len));
+}
+
+/* The leader knows best what a member held last, and may be gone when a copy of that one starts. */
+static void share_held(struct peers *peers) {
+    for (size_t i = 0; i < peers->peer_count; i++) {
+        struct peers_peer *peer = &peers->peers[i];
+        const struct handshake_peer *known =
+            peer->links == 0 ? start_history_find(&peers->memory, peer->id) : NULL;
+        if (!known || known->held_index <= peer->told_held_index)
+            continue;
+        peer->told_held_index = known->held_index;
+        tell_held(peers, peer->id, known->held_index);
+    }
+}
+
+void peers__take_held(struct peers_link *link, struct bytes bytes) {
+    struct wire_reader r = wire_reader_of(bytes);
+    raft_id id = wire_get_u64(&r);
+    raft_index index = wire_get_u64(&r);
+    if (!r.has_failed && link->handshake.state == HANDSHAKE_OPEN &&
+        raft_configuration_find(link->peers->newest, link->handshake.peer))
+        start_history_held(&link->peers->memory, id, index);
+}
+
+static void report_wait(const struct peers_link *link) {
+    struct peers *peers = link->peers;
+    if (clock_ms() < peers->started_ms + peers->config.election_ms)
+        return;
+    peers__problem_note(&peers->refusal, "%s: %s", link->name, AWAITS_LEADER);
+    memcpy(peers->refused_name, link->name, sizeof peers->refused_name);
+    log_every(WAIT_LOG_MS, LOG_LEVEL_WARN, "peer handshake is waiting",
+              log_text("reason", AWAITS_LEADER), log_text("peer", link->name));
+}
+
+void peers_set_leader(struct peers *peers, raft_id leader) {
+    peers->leader = leader;
+}
+
 void peers_tick(struct peers *peers) {
     struct peers_link *link;
+    bool has_new_leader = peers->memory.leader != peers->leader;
+    peers->memory.leader = peers->leader;
     LIST_FOREACH (link, &peers->links, link) {
         if (link->is_ended)
             continue;
@@ -42,8 +96,11 @@ void peers_tick(struct peers *peers) {
             follow_digest(link);
         else if (link->handshake.state == HANDSHAKE_HELLO && link->probed_at_us != 0)
             end_silent_connections(link);
+        else if (handshake_awaits_leader(&link->handshake))
+            report_wait(link);
     }
-    if (start_inquiry_ends(&peers->inquiry, peers->newest, clock_ms()))
+    share_held(peers);
+    if (start_inquiry_ends(&peers->inquiry, peers->newest, clock_ms()) || has_new_leader)
         peers__links_pump(peers);
 }
 
@@ -55,7 +112,7 @@ void peers__take_objection(struct peers_link *link) {
     const struct peers *peers = link->peers;
     const struct peers_handlers *handlers = &peers->config.handlers;
     bool is_running = link->handshake.heard.objection == HANDSHAKE_OBJECTION_RUNNING;
-    if (peers->newest->count == 0 || raft_configuration_find(peers->newest, link->handshake.peer))
+    if (start_history_believes(peers->newest, link->handshake.peer))
         handlers->on_copy(handlers->context, link->name, is_running);
 }
 

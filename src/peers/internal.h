@@ -2,7 +2,7 @@
  *
  *   peers.c         the door: dialling, sending
  *   connection.c    one connection, from its first hello to its end
- *   copies.c        the inquiry of a start, and probes
+ *   copies.c        the inquiry of a start, probes, and what members have held
  *   ping.c          digests and round trips
  *   told.c          findings
  *   discovered.c    nodes found by gossip
@@ -50,6 +50,7 @@ struct peers_peer {
     uint64_t heard_ms;           /* last message, on clock_ms(); 0: none since the start */
     uint64_t lost_at_ms;         /* disconnected, and may be back at once (RETURN_MS); 0: not so */
     raft_index noted_held_index; /* as in its note */
+    raft_index told_held_index;  /* as the other nodes were told */
     struct durations trips;      /* all round trips */
     /* The newest round trips, as a ring. */
     uint64_t trips_us[PEERS_TRIPS];
@@ -114,6 +115,7 @@ struct peers {
     struct handshake_self self;
     struct start_history memory;
     struct start_inquiry inquiry;
+    raft_id leader; /* peers_set_leader(); `memory` follows at the next tick */
     struct proof_self proof;
     struct peers_links links;
     struct peers_peer peers[HANDSHAKE_PEERS_MAX];
@@ -153,6 +155,7 @@ enum peers_note {
     PEERS_REMOVED = 8,  /* the receiver is a member no more, as of this index */
     PEERS_WANT = 9,     /* the sender's state is damaged: it wants one that holds this entry */
     PEERS_PROFILE = 16, /* what the sender advertises (profile.c) */
+    PEERS_HELD = 17,    /* the identity and the held index of a disconnected member (copies.c) */
 };
 
 /* peers.c */
@@ -186,6 +189,7 @@ void peers__link_tell(struct peers_link *link);
 
 /* copies.c */
 void peers__take_objection(struct peers_link *link);
+void peers__take_held(struct peers_link *link, struct bytes bytes);
 void peers__probe(struct peers_link *link);
 void peers__probe_answered(struct peers_link *earlier, uint64_t sent_at_us);
 

@@ -186,6 +186,7 @@ void peers_send(void *context, const struct raft_message *message, const struct 
                 size_t count) {
     struct peers *peers = context;
     struct peers_link *link = peers__link_open(peers, message->to);
+    start_history_sending(&peers->memory, message);
     if (!link || !may_speak(peers) || !handshake_lets_out(&link->handshake, message->to))
         return;
     /* The Raft engine sends again what does not fit; a broken connection is dialled again. */

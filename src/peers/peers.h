@@ -122,6 +122,9 @@ void peers_set_configuration(struct peers *peers, const struct raft_configuratio
  * not; borrowed. It decides whose messages count (trust.c). */
 void peers_follow(struct peers *peers, const struct raft_configuration *newest);
 
+/* The leader that the replica follows; 0: none. It takes effect at the next peers_tick(). */
+void peers_set_leader(struct peers *peers, raft_id leader);
+
 /* peers_trusts(): whether messages from this identity count in cluster matters; if not, that is
  * logged and counted. peers_trusted(): all identities that count; returns how many, 0 if everybody
  * does. */

@@ -224,6 +224,32 @@ bool handshake_awaits_objection(const struct handshake *handshake) {
            handshake->heard.objection == HANDSHAKE_OBJECTION_PENDING;
 }
 
+/* It names a start, because a copy of the leader would clear any copy. */
+static uint64_t leader_nonce_of(const struct handshake *handshake) {
+    const struct handshake_peer *leader =
+        start_history_find(handshake->memory, handshake->memory->leader);
+    bool is_undecided = handshake->state == HANDSHAKE_HELLO && handshake->has_heard &&
+                        !has_blank(handshake) &&
+                        handshake->heard.current.counter > newest_of(handshake).counter;
+    return is_undecided && leader && leader->id != handshake->peer ? leader->newest.nonce : 0;
+}
+
+bool handshake_awaits_leader(const struct handshake *handshake) {
+    const struct handshake *other;
+    if (!is_proven(handshake) || handshake_state_is_refusal(handshake->state) ||
+        handshake->heard.leader_nonce == 0 || PLANTED(copy_outruns_leader))
+        return false;
+    LIST_FOREACH (other, &handshake->memory->handshakes, link)
+        if (other->is_cleared && other->heard.current.nonce == handshake->heard.leader_nonce)
+            return false;
+    return true;
+}
+
+/* A peer may connect after the inquiry, if other copies have ended that. */
+static bool is_asking(const struct handshake *handshake) {
+    return handshake->memory->is_asking || handshake_awaits_leader(handshake);
+}
+
 /* Only a start that this node does not doubt can clear it. */
 static bool is_cleared(const struct handshake *handshake) {
     return !handshake_state_is_refusal(handshake->state) && !has_blank(handshake) &&
@@ -299,7 +325,7 @@ void handshake_outlived(struct handshake *handshake) {
 
 /* ---- Output ---------------------------------------------------------------------------------- */
 
-_Static_assert(sizeof(struct handshake_hello) == 15 * sizeof(uint64_t), "compared as memory");
+_Static_assert(sizeof(struct handshake_hello) == 16 * sizeof(uint64_t), "compared as memory");
 
 /* The pair that the other side asked for. Once it remembers this start it asks no more, and the
  * last answer stays. */
@@ -307,7 +333,7 @@ static struct handshake_pair proof_of(const struct handshake *handshake) {
     if (remembers_us(handshake))
         return handshake->said.proof;
     bool is_asked = is_proven(handshake) && is_addressed(handshake) &&
-                    handshake->heard.remembered.counter != 0 && !handshake->memory->is_asking;
+                    handshake->heard.remembered.counter != 0 && !is_asking(handshake);
     return is_asked ? own_start(handshake, handshake->heard.remembered.counter)
                     : (struct handshake_pair){0};
 }
@@ -321,8 +347,9 @@ bool handshake_take_hello(struct handshake *handshake, struct handshake_hello *r
                                     .challenge = handshake->challenge,
                                     .answer = handshake->has_heard ? handshake->heard.challenge : 0,
                                     .objection = handshake->objection,
-                                    .is_asking = handshake->memory->is_asking,
-                                    .last_index = handshake->self->last_index};
+                                    .is_asking = is_asking(handshake),
+                                    .last_index = handshake->self->last_index,
+                                    .leader_nonce = leader_nonce_of(handshake)};
     hello.proof = proof_of(handshake);
     bool says_no = handshake_state_is_refusal(handshake->state) && !handshake->has_said_no;
     if (handshake->has_said && !says_no && memcmp(&hello, &handshake->said, sizeof hello) == 0)

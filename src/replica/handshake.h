@@ -37,6 +37,10 @@
  * the original is still welcome everywhere. Meanwhile the node withholds the pair that it is asked
  * for, which makes a peer of version 2.2 wait too.
  *
+ * The leader knows best what a member has acknowledged, and may be slow to respond. So a peer names
+ * the start of its leader, and the node goes on asking until that start has cleared it or the peer
+ * has lost its leader. Version 2.2 neither names a leader nor waits for one.
+ *
  * Copies of several members may accept each other, and then remember starts that the originals
  * never had. So a node judges a peer's start before it believes that peer. It does not believe an
  * accusation if another start of the same peer has accepted its history.
@@ -58,7 +62,8 @@
  *      handshake_open(...)                  when the connection is up
  *      handshake_receive(handshake, &hello) for each hello that arrives
  *      handshake_review(handshake)          for every handshake, after start_history_noted(), the
- *                                           end of the inquiry, or handshake_close() of another
+ *                                           end of the inquiry, a change of leader, or when
+ *                                           another has closed or has cleared this node
  *      handshake_outlived(handshake)        when the probe has its response
  *      and after each of these calls:
  *          while (handshake_take_hello(handshake, &hello))
@@ -179,9 +184,10 @@ struct handshake_hello {
     uint64_t challenge; /* the sender's for this connection; not 0 */
     uint64_t answer;    /* the other side's; 0: not heard yet, so not signed */
     uint64_t seal;      /* enum handshake_seal, filled in by the receiver */
-    uint64_t objection; /* enum handshake_objection; if UNKNOWN, the next two are 0 */
+    uint64_t objection; /* enum handshake_objection; if UNKNOWN, the next three are 0 */
     uint64_t is_asking; /* the sender's inquiry is not over: its start must not be recorded yet */
     raft_index last_index; /* of the sender's log at its start */
+    uint64_t leader_nonce; /* of the start that has to clear the receiver first; 0: none */
 };
 
 struct handshake {
@@ -223,6 +229,9 @@ void handshake_outlived(struct handshake *handshake);
 
 /* Whether the other side has proven its identity, and its objection is still to come. */
 bool handshake_awaits_objection(const struct handshake *handshake);
+
+/* Whether the other side follows a leader that has not cleared this node. */
+bool handshake_awaits_leader(const struct handshake *handshake);
 
 /* Whether a hello is to be sent now, and which. There is one after a refusal too: it tells the
  * other side the reason. */

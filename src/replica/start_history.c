@@ -1,5 +1,7 @@
 #include "replica/start_history.h"
 
+#include "base/plant.h"
+
 void start_history_init(struct start_history *memory) {
     *memory = (struct start_history){0};
 }
@@ -70,6 +72,11 @@ void start_history_held(struct start_history *memory, raft_id id, raft_index ind
         peer->held_index = index;
 }
 
+void start_history_sending(struct start_history *memory, const struct raft_message *message) {
+    if (message->kind == RAFT_HEARTBEAT && !PLANTED(forget_last_ack))
+        start_history_held(memory, message->to, message->heartbeat.commit_index);
+}
+
 /* ---- Quorums --------------------------------------------------------------------------------- */
 
 static bool has_met(const struct start_history *memory, raft_id id, raft_id self) {
@@ -135,12 +142,16 @@ static bool has_accused(const struct start_history *memory, raft_id id) {
     return is_so;
 }
 
+bool start_history_believes(const struct raft_configuration *configuration, raft_id id) {
+    return configuration->count == 0 || raft_configuration_find(configuration, id);
+}
+
 enum handshake_verdict start_history_accuse(struct start_history *memory,
                                             const struct raft_configuration *configuration,
                                             raft_id self, raft_id id) {
     const size_t max = sizeof memory->accusers / sizeof memory->accusers[0];
     size_t others = configuration->count - (raft_configuration_find(configuration, self) != NULL);
-    if (configuration->count > 0 && !raft_configuration_find(configuration, id))
+    if (!start_history_believes(configuration, id))
         return HANDSHAKE_UNJUDGED;
     if (memory->accuser_count < max && !has_accused(memory, id))
         memory->accusers[memory->accuser_count++] = id;

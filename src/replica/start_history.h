@@ -44,6 +44,7 @@ struct start_history {
     LIST_HEAD(, handshake) handshakes; /* of all connections that are up */
     bool is_asking;                    /* for objections to this node's start (start_inquiry.h) */
     bool may_speak;                    /* start_history_may_speak() has returned true */
+    raft_id leader;                    /* that this node follows; 0: none. The caller sets it */
     raft_id accusers[2];
     size_t accuser_count;
     uint64_t refused_messages_total;
@@ -68,6 +69,10 @@ void start_history_noted(struct start_history *memory, raft_id id, struct handsh
 /* A peer has reported this held index, now or according to the log's store. */
 void start_history_held(struct start_history *memory, raft_id id, raft_index index);
 
+/* Call it for each outgoing message, even without a connection. A heartbeat tells which committed
+ * entries the receiver has acknowledged, before that node can report them itself. */
+void start_history_sending(struct start_history *memory, const struct raft_message *message);
+
 /* This identity is gone for good. The caller deletes its pair from the log's store. */
 void start_history_forget(struct start_history *memory, raft_id id);
 
@@ -89,6 +94,9 @@ bool start_history_may_speak(struct start_history *memory,
                              const struct raft_configuration *configuration, raft_id self,
                              uint64_t waited_ms, uint64_t election_timeout_ms);
 
+/* Whether the objection or accusation of a peer counts: it is a member, or no members are known. */
+bool start_history_believes(const struct raft_configuration *configuration, raft_id id);
+
 /* What follows when a peer remembers a start that this node's directory does not know. */
 enum handshake_verdict {
     HANDSHAKE_UNJUDGED,  /* the peer is no member: ignored */
@@ -96,10 +104,10 @@ enum handshake_verdict {
     HANDSHAKE_CONVICTED, /* two members say so, or all others: it may only return as a new node */
 };
 
-/* Peer `id` has proven its identity and refuses this node with HANDSHAKE_ROLLED_BACK_SELF. A node
- * that knows no members yet believes any peer. An accusation holds until another start of that peer
- * accepts this node. A single damaged member cannot make a node give up its data; and a node that a
- * member refuses could not form a quorum with it anyway. */
+/* Peer `id` has proven its identity and refuses this node with HANDSHAKE_ROLLED_BACK_SELF. An
+ * accusation holds until another start of that peer accepts this node. A single damaged member
+ * cannot make a node give up its data; and a node that a member refuses could not form a quorum
+ * with it anyway. */
 enum handshake_verdict start_history_accuse(struct start_history *memory,
                                             const struct raft_configuration *configuration,
                                             raft_id self, raft_id id);

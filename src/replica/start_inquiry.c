@@ -38,7 +38,7 @@ static bool is_member_checking(const struct start_history *memory,
                                const struct raft_configuration *configuration) {
     const struct handshake *handshake;
     LIST_FOREACH (handshake, &memory->handshakes, link)
-        if (handshake_awaits_objection(handshake) &&
+        if ((handshake_awaits_objection(handshake) || handshake_awaits_leader(handshake)) &&
             raft_configuration_find(configuration, handshake->peer))
             return true;
     return false;

@@ -3,7 +3,8 @@
  *
  * The inquiry ends when all other members have cleared the node. Some may be down, so it also ends
  * 1/HANDSHAKE_SHARE of an election timeout after the first peer did. It does not end while a
- * connected member is still checking, or while a member accuses the node. */
+ * connected member is still checking or follows a leader that has not cleared the node, or while a
+ * member accuses the node. */
 #ifndef PHALANX_REPLICA_START_INQUIRY_H
 #define PHALANX_REPLICA_START_INQUIRY_H
 

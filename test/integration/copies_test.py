@@ -1,10 +1,11 @@
 """A copy of a member's data directory never takes the original's place."""
 
+import re
 import socket
 import time
 
 from support import expect, main, test
-from support.cluster import TIMINGS
+from support.cluster import TIMINGS, Port
 from support.copies import copy_of, expect_serving, expect_stopped
 from support.story import patient, wait_until
 
@@ -54,6 +55,43 @@ def a_follower_knows_an_older_copy_without_the_leader(story):
         expect_serving([node], b"after the copy")
     time.sleep(patient(2))  # members report their state once a second
     node.kill()
+    leader.kill()
+    expect_stopped(copy.launch(), f"witness={witness.name}")
+
+
+@test
+def a_move_waits_for_the_leader_until_that_is_lost(story):
+    cluster = story.cluster(3).start()
+    leader = cluster.leader()
+    node, follower = cluster.others(leader)
+    expect_serving([node, follower], b"before the move")
+    moved = copy_of(story, node, stays_paused=True)
+    node.kill()
+    nowhere = Port()
+    story.at_end(nowhere.end)
+    moved.settings["PEERS"] = re.sub(f"{leader.name}=[^,]*", f"{leader.name}=127.0.0.1:{nowhere.number}",
+                                     moved.settings["PEERS"])
+
+    def has_had_election():  # as it may on a busy machine; then there may be nothing to wait for
+        return len(re.findall("campaigns|follows a leader|became leader", follower.log())) > 1
+
+    moved.launch()
+    wait_until(lambda: "has to reach the leader" in moved.log() or has_had_election(), 20, "that the node waits")
+    leader.kill()
+    expect_serving([moved.wait_until_ready(), follower], b"after the move")
+
+
+@test
+def the_leader_passes_on_what_a_stopped_member_held(story):
+    cluster = story.cluster(3).start()
+    leader = cluster.leader()
+    node, witness = cluster.others(leader)
+    copy = copy_of(story, node)
+    for _ in range(5):
+        expect_serving([node], b"after the copy")
+    node.kill()
+    leader.wait_for_log(f"peer lost.* peer={node.name}")
+    expect_serving([witness], b"after the original")
     leader.kill()
     expect_stopped(copy.launch(), f"witness={witness.name}")
 

@@ -100,6 +100,7 @@ static void take_proofs(const phalanx_v1_Hello *from, struct rpc_hello *hello) {
     hello->answer = phalanx_v1_Hello_answer(from);
     hello->objection = (uint32_t)phalanx_v1_Hello_objection(from);
     hello->is_asking = phalanx_v1_Hello_is_asking(from);
+    hello->leader_nonce = phalanx_v1_Hello_leader_nonce(from);
     hello->last_index = phalanx_v1_Hello_last_index(from);
     hello->proof_of_sender = rpc__proof_of(phalanx_v1_Hello_proof_of_sender(from));
 }

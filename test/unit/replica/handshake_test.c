@@ -811,6 +811,65 @@ static void no_peer_records_a_start_while_a_member_may_object(void **state) {
     assert_true(handshake_pair_equal(start_history_find(&other.memory, 2)->newest, b.self.current));
 }
 
+static void the_leader_counts_the_last_acknowledgement(void **state) {
+    (void)state;
+    struct node a = given_node(1, CLUSTER), b = given_node(2, CLUSTER), copy;
+    given_acknowledged(&a, &b);
+    start_history_sending(&a.memory, &(struct raft_message){.kind = RAFT_HEARTBEAT,
+                                                            .to = 2,
+                                                            .heartbeat.commit_index = 101});
+    given_copy(&copy, &b);
+    copy.self.last_index = 100;
+    assert_states(visit(&a, &copy), HANDSHAKE_COPY_PEER, HANDSHAKE_COPY_SELF);
+}
+
+/* `b` has started again, and has so far met only the follower. */
+static struct connection *given_a_late_leader(struct node *leader, struct node *b,
+                                              struct node *follower) {
+    *leader = given_node(1, CLUSTER);
+    *b = given_node(2, CLUSTER);
+    *follower = given_node(3, CLUSTER);
+    (void)visit(leader, b);
+    (void)visit(follower, b);
+    (void)meet(leader, follower);
+    follower->memory.leader = 1;
+    start(b);
+    struct connection *c = meet(follower, b);
+    assert_int_equal(c->a.handshake.state, HANDSHAKE_HELLO);
+    return c;
+}
+
+static void a_follower_accepts_a_start_only_after_its_leader(void **state) {
+    (void)state;
+    struct node leader, b, follower, copy_of_leader;
+    struct raft_configuration three = given_voters(3);
+    struct start_inquiry inquiry;
+    struct connection *c = given_a_late_leader(&leader, &b, &follower);
+    start_inquiry_begin(&inquiry, &b.memory, &three, 2, 1000);
+    assert_false(start_inquiry_ends(&inquiry, &three, 1));
+    assert_false(start_inquiry_ends(&inquiry, &three, 60000));
+
+    given_copy(&copy_of_leader, &leader);
+    copy_of_leader.memory.is_asking = true;
+    struct connection *beside = meet(&copy_of_leader, &b);
+    assert_false(start_inquiry_ends(&inquiry, &three, 60000));
+    hang_up(beside);
+
+    (void)meet(&leader, &b);
+    assert_true(start_inquiry_ends(&inquiry, &three, 60000));
+    settle(c);
+    assert_states(c, HANDSHAKE_OPEN, HANDSHAKE_OPEN);
+}
+
+static void a_follower_that_loses_its_leader_accepts_a_start(void **state) {
+    (void)state;
+    struct node leader, b, follower;
+    struct connection *c = given_a_late_leader(&leader, &b, &follower);
+    follower.memory.leader = 0;
+    settle(c);
+    assert_states(c, HANDSHAKE_OPEN, HANDSHAKE_OPEN);
+}
+
 static void the_inquiry_ends_at_once_with_all_members_and_later_without(void **state) {
     (void)state;
     for (size_t count = 2; count <= 3; count++) {
@@ -983,6 +1042,9 @@ int main(void) {
         cmocka_unit_test(a_clone_is_not_believed_while_its_original_is_down),
         cmocka_unit_test(the_original_withdraws_the_accusation_of_its_clone),
         cmocka_unit_test(no_peer_records_a_start_while_a_member_may_object),
+        cmocka_unit_test(the_leader_counts_the_last_acknowledgement),
+        cmocka_unit_test(a_follower_accepts_a_start_only_after_its_leader),
+        cmocka_unit_test(a_follower_that_loses_its_leader_accepts_a_start),
         cmocka_unit_test(the_inquiry_ends_at_once_with_all_members_and_later_without),
         cmocka_unit_test(counts_the_voters_that_it_has_met),
         cmocka_unit_test(counts_both_halves_of_a_joint_configuration),
