@@ -93,6 +93,8 @@ static bool has_never_run(const struct lifecycle *l) {
 /* A restore makes a cluster of one. The node leaves that one if it expects others. */
 void lifecycle__open_restored(struct lifecycle *l) {
     read_standing(l);
+    if (PLANTED(forced_hides_state) && l->config.forces_new_cluster)
+        l->standing = (struct lifecycle_standing){0};
     advertise(l);
     if (!l->standing.is_restored || !has_never_run(l))
         return;

@@ -164,6 +164,9 @@ static bool is_settled_in(struct world *w, const struct machine *m, const struct
     const struct lifecycle_status *status = lifecycle_status(m->l);
     raft_id id = machine_identity(w, m)->id;
     bool is_owed_vote = (m->is_owed_vote || w->past == PAST_LOST_AUTO) && !w->has_wiped;
+    if (status->is_refusing && w->forced && cluster->base.family == 0 && m->disk.data.digest != 0)
+        return m->disk.data.digest != cluster->base.digest ||
+               cluster->configuration.count == w->expect;
     if (status->is_refusing) /* it has newer writes, or came after the cluster was complete */
         return m->disk.data.index > cluster->base.index ||
                cluster->configuration.count == w->expect;

@@ -73,6 +73,8 @@ static void pause(struct world *w, struct machine *m) {
 void faults_next(struct world *w) {
     struct machine *m = any_machine(w);
     w->fault_count++;
+    if (w->forced && sim_random_percent(&w->random, 20))
+        operator_force(w);
     switch (sim_random_below(&w->random, 13)) {
     case 0:
     case 1: machine_crash(w, m); break;
@@ -94,6 +96,7 @@ void faults_next(struct world *w) {
 
 void faults_end(struct world *w) {
     LOG(w, "no more faults");
+    operator_force(w);
     w->has_faults = false;
     memset(w->is_cut, 0, sizeof w->is_cut);
 }

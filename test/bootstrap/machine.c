@@ -131,6 +131,7 @@ struct lifecycle_config machine_config(const struct world *w, const struct machi
     struct lifecycle_config config = {.name_count = w->has_names ? w->machine_count : 0,
                                       .expect = w->expect,
                                       .resets_bootstrap = m->resets,
+                                      .forces_new_cluster = m->forces && !m->disk.has_committed,
                                       .has_backup = w->past >= PAST_LOST,
                                       .restores_backup = w->past == PAST_LOST_AUTO,
                                       .retry_ms = w->retry_ms};

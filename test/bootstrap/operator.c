@@ -22,14 +22,10 @@ void operator_choose_past(struct world *w) {
 }
 
 /* As store_restore_install() leaves it: a cluster of one, and a note. */
-void operator_restore(struct world *w, struct machine *m) {
+static void install(struct world *w, struct machine *m, struct data data) {
     struct disk *disk = &m->disk;
-    bool is_related = w->past != PAST_SNAPSHOT;
-    disk->data = (struct data){.digest = is_related ? sim_random_between(&w->random, 1, 4) : 1,
-                               .family = is_related,
-                               .index = RESTORED_INDEX};
-    if (w->past == PAST_SURVIVORS)
-        disk->data.index += disk->data.digest / 2;
+    bool is_related = data.family != 0;
+    disk->data = data;
     disk->cluster_id = sim_random_next(&w->random) | 1;
     disk->members = (struct raft_configuration){.index = disk->data.index, .count = 1};
     disk->members.members[0] = (struct raft_member){machine_identity(w, m)->id, RAFT_VOTER_NEW, ""};
@@ -45,6 +41,32 @@ void operator_restore(struct world *w, struct machine *m) {
     note->len = writer.len;
     m->is_owed_vote = true;
     LOG(w, "%s is restored with state %llu", m->name, (unsigned long long)disk->data.digest);
+}
+
+void operator_restore(struct world *w, struct machine *m) {
+    bool is_related = w->past != PAST_SNAPSHOT;
+    struct data data = {.digest = is_related ? sim_random_between(&w->random, 1, 4) : 1,
+                        .family = is_related,
+                        .index = RESTORED_INDEX};
+    if (w->past == PAST_SURVIVORS)
+        data.index += data.digest / 2;
+    install(w, m, data);
+}
+
+/* As recovery_at_start() does: a node that has left its cluster of one is rebuilt, and then has no
+ * family. */
+void operator_force(struct world *w) {
+    struct machine *m = w->forced;
+    if (!m || m->forces)
+        return;
+    LOG(w, "%s is forced", m->name);
+    machine_crash(w, m);
+    m->forces = true;
+    if (m->disk.cluster_id != 0)
+        return;
+    const struct data data = {.digest = m->disk.data.digest, .index = m->disk.data.index};
+    machine_renew(w, m);
+    install(w, m, data);
 }
 
 struct lifecycle_survey operator_survey(const struct world *w) {

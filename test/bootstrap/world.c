@@ -43,11 +43,23 @@ static void choose_weather(struct world *w) {
     w->has_faults = true;
 }
 
+/* Forcing a node is right only while a majority is away. That starts once it can reach the node. */
+static uint64_t start_delay_ms(struct world *w, const struct machine *m) {
+    size_t count = w->machine_count;
+    if (w->forced && (count + (size_t)(m - w->forced)) % count >= count / 2)
+        return w->faults_end_ms + sim_random_between(&w->random, 220, 260) * w->retry_ms;
+    return sim_random_one_in(&w->random, 3, sim_random_between(&w->random, 0, w->faults_end_ms));
+}
+
 static void prepare(struct world *w) {
     struct sim_random *r = &w->random;
     bool is_restore = w->past != PAST_NOTHING && w->past < PAST_LOST;
     size_t restored = sim_random_below(r, w->machine_count);
     uint64_t restored_percent = 50 * sim_random_below(r, 3);
+    if (is_restore && w->seed % 5 == 0) {
+        w->forced = &w->machines[restored];
+        w->wipes_left = 0;
+    }
     for (size_t i = 0; i < w->machine_count; i++) {
         struct machine *m = &w->machines[i];
         (void)snprintf(m->name, sizeof m->name, "%c", (char)('a' + i));
@@ -56,8 +68,7 @@ static void prepare(struct world *w) {
         w->identities[i] = (struct identity){.id = sim_random_next(&w->random) | 1, .machine = i};
         if (is_restore && (i == restored || sim_random_percent(r, restored_percent)))
             operator_restore(w, m);
-        uint64_t delay_ms = sim_random_one_in(r, 3, sim_random_between(r, 0, w->faults_end_ms));
-        events_add(w, delay_ms, (struct event){.kind = EVENT_START, .machine = i});
+        events_add(w, start_delay_ms(w, m), (struct event){.kind = EVENT_START, .machine = i});
     }
     uint64_t calm_ms = 20 * w->retry_ms;
     if (w->past != PAST_NOTHING && sim_random_percent(r, 50)) {

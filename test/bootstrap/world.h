@@ -80,6 +80,7 @@ struct machine {
     bool has_started;  /* ever; until then it may be a member of the old cluster */
     bool is_owed_vote; /* it was restored, so it must become a voter without an operator */
     bool resets;       /* its next start has --reset-bootstrap */
+    bool forces;       /* its starts have --force-new-cluster, until it has committed */
     /* The server's memory. */
     bool is_performing;
     struct lifecycle_action writes[WRITES_MAX]; /* in flight, the oldest first */
@@ -138,6 +139,7 @@ struct world {
     enum past past;
     uint64_t old_cluster_ends_ms; /* it writes heartbeats until then */
     uint64_t archive_returns_ms;  /* it is unreachable until then */
+    struct machine *forced;       /* the operator will force it, as the majority is away; or NULL */
     bool needs_operator;          /* a fault has left a state in which waiting is right */
     bool has_wiped;
     /* The weather, by seed. */
@@ -211,6 +213,8 @@ void actions_apply_write(struct machine *m, bool is_done);
 void operator_choose_past(struct world *w);
 /* Restore what the past offers into the machine's empty directory. */
 void operator_restore(struct world *w, struct machine *m);
+/* Restart w->forced with --force-new-cluster, unless that was done. */
+void operator_force(struct world *w);
 struct lifecycle_survey operator_survey(const struct world *w);
 /* Whether losing its directory leaves too few machines without a cluster for a second one. */
 bool operator_may_wipe(struct world *w, const struct machine *m);

@@ -439,6 +439,9 @@ static void a_restored_node_serves_if_it_expects_nobody_or_is_forced(void **unus
         node.config.expect = is_forced ? 3 : 1;
         start();
         assert_int_equal(status()->phase, LIFECYCLE_SERVING);
+        assert_memory_equal(node.standing.data + 1,
+                            node.notes[LIFECYCLE_NOTE_RELATED].data + LIFECYCLE_DIGEST_BYTES,
+                            LIFECYCLE_STANDING_BYTES - 1);
     }
 }
 
