@@ -11,10 +11,6 @@ static raft_index last_begun(const struct kv_meta *state) {
     return state->applied_index + state->is_partial;
 }
 
-bool restart_stores_fit(const struct store_log_summary *log, const struct kv_meta *state) {
-    return last_begun(state) <= log->last_index && state->applied_index + 1 >= log->first_index;
-}
-
 static enum status read_declared(struct store_log *log, uint64_t *ret_declared_ms) {
     uint8_t memory[8];
     size_t len = 0;

@@ -13,10 +13,6 @@ struct restart_timing {
     uint64_t now_ms;
 };
 
-/* Whether log and state fit together: the log reaches at least to the state's last entry, and
- * begins no later than right after it. Otherwise entries were lost. */
-bool restart_stores_fit(const struct store_log_summary *log, const struct kv_meta *state);
-
 /* Make `timeout_ms` durable, so that this node may announce it as its election timeout. Other
  * nodes' leases rely on every timeout that it ever announced: after a start it must neither
  * campaign nor vote for the longest of them. `ret_declared_ms` is the longest one announced before

@@ -102,8 +102,18 @@ static void open_parcel(void *context, void *data, uint64_t tag) {
 /* Stale reads may come from the past. A repeated write has the revision of the first time. A member
  * that may read some keys on its own knows of their changes alone. */
 static bool may_be_old(const struct sim *sim, const struct kv_request *request) {
-    bool is_read_anywhere = !kv_request_is_write(request) && sim->weather.holders_percent > 0;
+    bool is_read_anywhere = !kv_request_is_write(request) && request->operation != KV_LEASE_RENEW &&
+                            sim->weather.holders_percent > 0;
     return request->is_stale || request->has_request_id || is_read_anywhere;
+}
+
+/* A renewal cannot know the revision of entries that it overtakes, which a third node may have
+ * shown (docs/guarantees.md). */
+static int64_t least_revision(const struct sim_call *call, const struct sim_answer *answer) {
+    if (answer->has_overtaken)
+        return call->acked_revision > call->node_revision ? call->acked_revision
+                                                          : call->node_revision;
+    return may_be_old(call->sim, &call->request) ? 0 : call->told_revision;
 }
 
 static struct parcel *pack(const struct sim_call *call, const struct sim_answer *answer) {
@@ -115,7 +125,7 @@ static struct parcel *pack(const struct sim_call *call, const struct sim_answer 
         .answered = call->answered,
         .context = call->context,
         .tag = call->tag,
-        .told_revision = may_be_old(call->sim, &call->request) ? 0 : call->told_revision,
+        .told_revision = least_revision(call, answer),
         .relay = call->relay,
         .relay_life = call->relay_life,
     };
@@ -156,6 +166,8 @@ static struct sim_answer answer_of(const struct sim_call *call, const struct sim
         .problem = response->problem,
         .is_not_applied = response->is_not_applied,
         .is_found = response->is_found,
+        .has_overtaken =
+            operation == KV_LEASE_RENEW && call->replica.index > sim_node_applied(node),
         .revision = response->revision,
         .index = response->index,
         .term = response->term,
@@ -210,6 +222,8 @@ static void come_back(void *context, void *data, uint64_t tag) {
     call->answer = parcel.answer;
     call->answer.node = node->number;
     call->answer.life = node->disk.life;
+    if (call->answer.revision < call->replica.least_revision)
+        call->answer.revision = call->replica.least_revision;
     if (parcel.answer.index != 0) {
         call->catch_up = (struct replica_catch_up){.event.kind = REPLICA_CATCH_UP,
                                                    .cluster_id = 1,
@@ -276,6 +290,7 @@ void sim_call_send(struct sim *sim, const struct sim_call *ask) {
         call->request.caller.user = bytes_of_text("root");
     call->sim = sim;
     call->told_revision = sim->told_revision;
+    call->acked_revision = sim->acked_revision;
     sim_plan_owned(sim, trip_us(call), arrive, sim, call, 0);
 }
 
@@ -306,10 +321,6 @@ void sim_call_answer(struct sim_call *call, struct sim_node *node,
                      const struct kv_response *response) {
     struct sim *sim = node->sim;
     struct sim_answer answer = answer_of(call, node, response);
-    /* A renewal that overtakes a large entry has the revision before it (docs/guarantees.md). */
-    if (call->request.operation == KV_LEASE_RENEW && response->status == STATUS_OK &&
-        call->replica.index > replica_meta(node->replica)->applied_index)
-        call->told_revision = 0;
     uint64_t way;
     sim_digest(sim, response->status + ((uint64_t)response->revision << 8));
     LIST_REMOVE(call, link);

@@ -50,8 +50,9 @@ struct sim_answer {
     bool is_not_applied;
     bool is_found;
     bool is_success;
-    int64_t revision; /* of the store */
-    raft_index index; /* of the write's entry; 0: nothing was written */
+    bool has_overtaken; /* a renewal that did not wait for committed entries */
+    int64_t revision;   /* of the store */
+    raft_index index;   /* of the write's entry; 0: nothing was written */
     raft_term term;
     int64_t ttl_s;
     /* Of a get, of a range, or of the range that a transaction ended with. */
@@ -74,6 +75,8 @@ struct sim_call {
     size_t node;
     uint64_t wait_ms;
     int64_t told_revision;     /* the newest that any client knew of when it was sent */
+    int64_t acked_revision;    /* of a write, likewise */
+    int64_t node_revision;     /* of its node, when it arrived */
     struct sim_random *random; /* of who asks */
     sim_answered *answered;
     void *context;

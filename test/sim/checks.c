@@ -77,6 +77,8 @@ void sim_check_answer(struct sim *sim, const struct sim_answer *answer, int64_t 
                  (long long)answer->revision, (long long)least);
     if (answer->revision > sim->told_revision)
         sim->told_revision = answer->revision;
+    if (answer->index != 0 && answer->revision > sim->acked_revision)
+        sim->acked_revision = answer->revision;
 }
 
 void sim_check_step(struct sim *sim, struct sim_node *node) {

@@ -27,6 +27,23 @@ static void take(struct sim_copy *copy, const struct sim_node *node, uint64_t no
     sim_party_start(&copy->party, disk, &copy->members, node->election_ms);
 }
 
+static bool has_seen_more(const struct sim_node *node, size_t number) {
+    const struct handshake_self *copy = &node->sim->copies[number].party.self;
+    return node->shown[number].id == copy->id && node->shown[number].held_index > copy->last_index;
+}
+
+static void collect_evidence(struct sim *sim, size_t number) {
+    struct sim_copy *copy = &sim->copies[number];
+    copy->started_us = sim->now_us;
+    for (size_t i = 0; i < sim->weather.node_count; i++) {
+        struct sim_node *node = &sim->nodes[i];
+        copy->evidence[i] =
+            (struct sim_evidence){.life = node->disk.life,
+                                  .has_seen_more = has_seen_more(node, number),
+                                  .link_number = sim_links_let_out(node, copy->party.self.id)};
+    }
+}
+
 static void boot(void *context, void *data, uint64_t subset) {
     struct sim *sim = context;
     (void)data;
@@ -37,6 +54,7 @@ static void boot(void *context, void *data, uint64_t subset) {
         sim_trace(sim, "a copy of node %zu starts", i);
         sim->result.copy_count++;
         copy->is_running = true;
+        collect_evidence(sim, i);
         sim_links_up(sim, SIM_COPY_OF(i));
     }
 }
@@ -74,9 +92,8 @@ void sim_copies_remove(struct sim *sim, uint64_t subset) {
 
 void sim_copy_refuses(struct sim *sim, size_t number, const struct handshake *handshake) {
     struct sim_copy *copy = &sim->copies[number];
-    bool is_member =
-        copy->members.count == 0 || raft_configuration_find(&copy->members, handshake->peer);
-    bool stops = handshake->state == HANDSHAKE_COPY_SELF && is_member;
+    bool stops = handshake->state == HANDSHAKE_COPY_SELF &&
+                 start_history_believes(&copy->members, handshake->peer);
     if (handshake->state == HANDSHAKE_ROLLED_BACK_SELF)
         stops = start_history_accuse(&copy->party.memory, &copy->members, copy->party.self.id,
                                      handshake->peer) == HANDSHAKE_CONVICTED;
@@ -106,15 +123,52 @@ void sim_copy_is_refused(struct sim_node *node, size_t number, const struct hand
         sim_end_process(sim, node);
 }
 
+/* Whether the node has had a reason to object ever since the copy started. */
+static bool would_object(struct sim_node *node, const struct sim_copy *copy) {
+    const struct sim_evidence *evidence = &copy->evidence[node->number];
+    const struct handshake_self *self = &copy->party.self;
+    const struct handshake_peer *original = start_history_find(&node->party.memory, self->id);
+    if (!node->replica || node->disk.life != evidence->life || !original ||
+        original->newest.counter >= self->current.counter)
+        return false;
+    return evidence->has_seen_more || (evidence->link_number != 0 &&
+                                       evidence->link_number == sim_links_let_out(node, self->id));
+}
+
+static void check_leader_was_heard(struct sim_node *node, size_t number) {
+    struct sim *sim = node->sim;
+    const struct sim_copy *copy = &sim->copies[number];
+    raft_id id = node->party.memory.leader;
+    if (id == 0 || node->leader_since_us >= copy->started_us ||
+        start_history_find(&node->party.memory, copy->party.self.id)->newest.counter == 0)
+        return;
+    struct sim_node *leader = sim_node_of(sim, id);
+    if (leader->id == id && would_object(leader, copy))
+        sim_fail(sim, "node %zu accepts a copy of node %zu, to which its leader objects",
+                 node->number, number);
+}
+
+static void check_members_had_time(struct sim *sim, size_t number) {
+    const struct sim_copy *copy = &sim->copies[number];
+    if (sim->now_us >= copy->started_us + 1000 * copy->party.inquiry.patience_ms)
+        return;
+    for (size_t i = 0; i < sim->weather.node_count; i++)
+        if (raft_configuration_find(&copy->members, sim->nodes[i].id) &&
+            !(copy->met_copies >> i & 1) && would_object(&sim->nodes[i], copy))
+            sim_fail(sim, "a copy of node %zu is accepted before node %zu could object", number, i);
+}
+
 void sim_copy_is_accepted(struct sim_node *node, size_t number) {
     struct sim *sim = node->sim;
     const struct handshake_self *copy = &sim->copies[number].party.self;
     if (sim_links_let_out(node, copy->id) != 0)
         sim_fail(sim, "node %zu accepts a copy of node %zu, to which it is connected", node->number,
                  number);
-    if (node->shown[number].id == copy->id && node->shown[number].held_index > copy->last_index)
+    if (has_seen_more(node, number))
         sim_fail(sim, "node %zu accepts a copy of node %zu, which has acknowledged more",
                  node->number, number);
+    check_leader_was_heard(node, number);
+    check_members_had_time(sim, number);
     sim_trace(sim, "node %zu takes the copy of node %zu for a move", node->number, number);
     sim->result.unnoticed_copy_count++;
     sim_copy_stop(sim, number);

@@ -1,13 +1,14 @@
 /* Copies of running nodes, started beside the cluster: volumes that were cloned for a rehearsal.
  *
  * A copy runs the real handshake and inquiry, with the nodes and with the other copies, and no
- * replica. It may be taken for a move only by a node that has no evidence against it, and ends
- * there, because two live holders of one identity are more than Raft tolerates. No healthy node may
- * be expelled. */
+ * replica. It may be taken for a move only if neither that node nor its leader has evidence
+ * against it, and the other members had time to object. It ends there, because two live holders of
+ * one identity are more than Raft tolerates. No healthy node may be expelled. */
 #ifndef PHALANX_SIM_COPIES_H
 #define PHALANX_SIM_COPIES_H
 
 #include "replica/start_inquiry.h"
+#include "sim/weather.h"
 
 struct sim;
 struct sim_fault;
@@ -20,12 +21,22 @@ struct sim_party {
     struct start_inquiry inquiry;
 };
 
+/* What a node could hold against a copy when that started. */
+struct sim_evidence {
+    uint64_t life;
+    bool has_seen_more;   /* the original had acknowledged entries that the copy lacks */
+    uint64_t link_number; /* of its connection to the original; 0: none */
+};
+
 struct sim_copy {
     uint64_t *nonces; /* of its starts, by counter; NULL: there is no copy of this node */
     bool is_running;
     struct sim_party party;
     struct raft_configuration members;
-    unsigned cleared; /* a bit for each node that it has cleared */
+    unsigned cleared;    /* a bit for each node that it has cleared */
+    unsigned met_copies; /* a bit for each node whose copy it has met */
+    uint64_t started_us;
+    struct sim_evidence evidence[SIM_NODES_MAX];
 };
 
 /* The fault SIM_CLONE: copy any subset of the nodes, start the copies later, remove them. */

@@ -705,17 +705,14 @@ void sim_disk_rot(struct sim_disk *disk, uint64_t pick) {
     }
 }
 
-bool sim_disk_rebuild_state(struct sim_disk *disk) {
-    if (disk->first_index != 1)
-        return false;
-    sim_node_crash(disk->node);
+void sim_disk_empty_state(struct sim_disk *disk) {
+    sim_store_close(&disk->store);
     memory_base_free(disk->base);
     memory_base_free(disk->doubt.base);
     disk->doubt.base = NULL;
     disk->base = memory_base_new();
     sim_store_forget_state(&disk->store);
-    disk->node->is_doomed = false;
-    return true;
+    disk->has_corrupt_state = false;
 }
 
 /* ---- A planted bug --------------------------------------------------------------------------- */

@@ -7,6 +7,7 @@
 #ifndef PHALANX_SIM_DISK_H
 #define PHALANX_SIM_DISK_H
 
+#include "lifecycle/lifecycle.h"
 #include "replica/replica.h"
 #include "replica/start_history.h"
 #include "replica/write_order.h"
@@ -41,6 +42,11 @@ struct sim_doubt {
     struct memory_base *base; /* the state with the flush that was under way; or NULL */
 };
 
+struct sim_lifecycle_note {
+    uint8_t data[LIFECYCLE_NOTE_BYTES_MAX];
+    size_t len;
+};
+
 struct sim_disk {
     struct sim *sim;
     struct sim_node *node;
@@ -64,6 +70,7 @@ struct sim_disk {
     uint64_t nonces[SIM_STARTS_MAX]; /* of the starts, from 1 */
     struct sim_note notes[SIM_NOTES_MAX];
     size_t note_count;
+    struct sim_lifecycle_note lifecycle_notes[LIFECYCLE_NOTE_COUNT];
     raft_index synced_commit_index;  /* the next start must know as much, */
     raft_index written_commit_index; /* and this, unless the power fails */
     struct memory_base *base;
@@ -94,8 +101,9 @@ struct sim_disk {
     bool is_exhausted;    /* and at times not even what may use the reserve */
     bool is_broken;       /* the next write fails, which ends the process */
 
-    bool is_log_rotten;   /* it has a flipped bit */
-    bool has_rotten_meta; /* term, vote, identity */
+    bool is_log_rotten;     /* it has a flipped bit */
+    bool has_rotten_meta;   /* term, vote, identity; or the flipped bit was met */
+    bool has_corrupt_state; /* and that was met */
 };
 
 void sim_disk_open(struct sim_disk *disk, struct sim *sim, struct sim_node *node,
@@ -143,8 +151,8 @@ void sim_disk_erase(struct sim_disk *disk);
 /* Flip a bit somewhere: of the vote, of the log, of the state. */
 void sim_disk_rot(struct sim_disk *disk, uint64_t pick);
 
-/* Without its damaged state the log is replayed. False: the log no longer reaches back so far. */
-bool sim_disk_rebuild_state(struct sim_disk *disk);
+/* Closes the stores, and removes the state for the log to rebuild. */
+void sim_disk_empty_state(struct sim_disk *disk);
 
 void sim_disk_hang(struct sim_disk *disk, bool is_hung);
 

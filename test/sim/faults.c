@@ -80,6 +80,17 @@ static const char *kind_name(enum sim_fault_kind kind) {
     return names[kind];
 }
 
+uint64_t sim_fault_kinds_of(const char *names) {
+    size_t len = strcspn(names, ",");
+    uint64_t rest = names[len] == ',' ? sim_fault_kinds_of(names + len + 1) : 0;
+    if (names[len] == ',' && rest == 0)
+        return 0;
+    for (enum sim_fault_kind kind = 0; kind < SIM_FAULT_KINDS; kind++)
+        if (bytes_equal(bytes_of(names, len), bytes_of_text(kind_name(kind))))
+            return rest | UINT64_C(1) << kind;
+    return 0;
+}
+
 void sim_fault_print(const struct sim_fault *fault, char *text, size_t capacity) {
     snprintf(text, capacity, "%s at %.3f ms for %.3f ms, pick %" PRIu64, kind_name(fault->kind),
              (double)fault->at_us / 1000, (double)fault->lasts_us / 1000, fault->pick);

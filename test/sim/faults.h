@@ -75,6 +75,9 @@ void sim_start_node(struct sim *sim, size_t number);
 /* A process ends by itself; somebody starts it again. */
 void sim_end_process(struct sim *sim, struct sim_node *node);
 
+/* A bit for each name in a list with commas; 0: one is unknown. */
+uint64_t sim_fault_kinds_of(const char *names);
+
 /* One line about a fault, for people. */
 void sim_fault_print(const struct sim_fault *fault, char *text, size_t capacity);
 

@@ -37,6 +37,7 @@ static bool read_tag(struct sim *sim, uint64_t tag, size_t *ret_self, size_t *re
 }
 
 static void settle(struct sim *sim, size_t self, size_t other);
+static void plan_review(struct sim *sim, size_t self, uint64_t delay_us);
 
 /* ---- Parties --------------------------------------------------------------------------------- */
 
@@ -113,7 +114,10 @@ static void take_hellos(struct sim *sim, size_t self, size_t other) {
         end->first = (end->first + 1) % SIM_HELLOS_MAX;
         end->count--;
         hello.seal = hello.answer != 0 ? HANDSHAKE_SEAL_RIGHT : HANDSHAKE_SEAL_NONE;
+        bool was_cleared = end->handshake.is_cleared;
         handshake_receive(&end->handshake, &hello);
+        if (end->handshake.is_cleared && !was_cleared)
+            plan_review(sim, self, 0);
         settle(sim, self, other);
     }
 }
@@ -151,12 +155,12 @@ static void send(struct sim *sim, size_t from, size_t to, const struct handshake
 /* ---- Reviews and probes ---------------------------------------------------------------------- */
 
 static void review(struct sim *sim, size_t self) {
-    for (size_t other = 0; other < SIM_PARTIES_MAX; other++) {
-        if (!is_linked(sim, self, other))
-            continue;
-        handshake_review(&end_of(sim, self, other)->handshake);
-        settle(sim, self, other);
-    }
+    for (size_t other = 0; other < SIM_PARTIES_MAX; other++)
+        if (is_linked(sim, self, other))
+            handshake_review(&end_of(sim, self, other)->handshake);
+    for (size_t other = 0; other < SIM_PARTIES_MAX; other++)
+        if (is_linked(sim, self, other))
+            settle(sim, self, other);
 }
 
 static bool inquiry_ends(struct sim *sim, size_t self) {
@@ -168,8 +172,6 @@ static bool inquiry_ends(struct sim *sim, size_t self) {
     return start_inquiry_ends(inquiry, raft_configuration(node->replica->raft),
                               sim_node_clock_ms(node));
 }
-
-static void plan_review(struct sim *sim, size_t self, uint64_t delay_us);
 
 static void review_now(void *context, void *data, uint64_t self) {
     struct sim *sim = context;
@@ -275,6 +277,8 @@ static void settle(struct sim *sim, size_t self, size_t other) {
         send(sim, self, other, &hello);
     if (is_copy(other) && !is_copy(self) && handshake->is_cleared)
         sim->copies[place_of(other)].cleared |= 1u << self;
+    if (is_copy(other) && is_copy(self))
+        sim->copies[place_of(self)].met_copies |= 1u << place_of(other);
     if (handshake_take_probe(handshake))
         sim_plan(sim, 2 * sim_network_way_us(&sim->network, place_of(self), place_of(other)), probe,
                  sim, NULL, tag_of(sim, self, other));
@@ -286,6 +290,15 @@ static void settle(struct sim *sim, size_t self, size_t other) {
     }
     if (is_running(sim, self))
         inquire(sim, self);
+}
+
+void sim_links_follow(struct sim_node *node) {
+    raft_id leader = raft_status(node->replica->raft)->leader;
+    if (leader == node->party.memory.leader)
+        return;
+    node->party.memory.leader = leader;
+    node->leader_since_us = node->sim->now_us;
+    plan_review(node->sim, node->number, 0);
 }
 
 void sim_links_noted(struct sim_node *node, raft_id id, struct handshake_pair pair) {
@@ -364,6 +377,19 @@ void sim_links_down(struct sim *sim, size_t party) {
 
 /* ---- Messages -------------------------------------------------------------------------------- */
 
+static void show(struct sim_node *node, raft_id id, raft_index held_index) {
+    struct sim_shown *shown = &node->shown[sim_node_of(node->sim, id)->number];
+    if (start_history_find(&node->party.memory, id) &&
+        (shown->id != id || shown->held_index < held_index))
+        *shown = (struct sim_shown){.id = id, .held_index = held_index};
+}
+
+void sim_links_sending(struct sim_node *node, const struct raft_message *message) {
+    start_history_sending(&node->party.memory, message);
+    if (message->kind == RAFT_HEARTBEAT)
+        show(node, message->to, message->heartbeat.commit_index);
+}
+
 uint64_t sim_links_let_out(struct sim_node *node, raft_id to) {
     size_t other = sim_node_of(node->sim, to)->number;
     if (other == node->number)
@@ -390,6 +416,6 @@ bool sim_links_let_in(struct sim_node *node, const struct sim_message *message) 
         sim_fail(node->sim, "node %zu lets node %zu in before its disk holds that start",
                  node->number, other);
     if (is_let_in)
-        node->shown[other] = (struct sim_shown){.id = raft->from, .held_index = raft->held_index};
+        show(node, raft->from, raft->held_index);
     return is_let_in;
 }

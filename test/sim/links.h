@@ -53,6 +53,12 @@ void sim_links_down(struct sim *sim, size_t party);
 /* Two nodes lose their connection, and connect again. */
 void sim_links_break(struct sim *sim, size_t a, size_t b);
 
+/* After a step: the node may follow another leader. */
+void sim_links_follow(struct sim_node *node);
+
+/* The node is about to send a message, if it has a connection. */
+void sim_links_sending(struct sim_node *node, const struct raft_message *message);
+
 /* A note is on the node's disk. */
 void sim_links_noted(struct sim_node *node, raft_id id, struct handshake_pair pair);
 

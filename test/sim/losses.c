@@ -1,6 +1,5 @@
 #include "sim/losses.h"
 
-#include "lifecycle/lifecycle.h"
 #include "raft/tolerance.h"
 #include "sim/image.h"
 #include "sim/sim.h"
@@ -120,58 +119,6 @@ void sim_lose(struct sim *sim, struct sim_node *node) {
     uint64_t timeout_us = 1000 * sim->weather.election_ms;
     sim_plan(sim, sim_random_between(&node->random, timeout_us, 6 * timeout_us), replace_later, sim,
              NULL, node->number);
-}
-
-/* Steps the event, and returns the first of its actions. */
-static enum lifecycle_action_kind action_after(struct lifecycle *l, struct lifecycle_event event) {
-    struct lifecycle_ready first;
-    struct lifecycle_ready later;
-    CHECK(lifecycle_step(l, &event) == STATUS_OK && lifecycle_ready(l, &first));
-    do
-        lifecycle_advance(l);
-    while (lifecycle_ready(l, &later));
-    return first.action.kind;
-}
-
-static enum lifecycle_action_kind ask_lifecycle(const struct sim_node *node, bool is_log_corrupt,
-                                                const struct raft_configuration *members) {
-    struct lifecycle *l = lifecycle_new(&(struct lifecycle_config){.expect = members->count});
-    const struct lifecycle_log log = {.status = is_log_corrupt ? STATUS_CORRUPT : STATUS_OK,
-                                      .self = node->id,
-                                      .name = "node",
-                                      .cluster_id = 1,
-                                      .first_index = node->disk.first_index,
-                                      .last_index = node->disk.last_index,
-                                      .members = members};
-    CHECK(l);
-    enum lifecycle_action_kind action =
-        action_after(l, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_LOG_OPENED, .log = log});
-    if (action == LIFECYCLE_ACTION_OPEN_STATE)
-        action = action_after(l, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_STATE_OPENED,
-                                                          .state.status = STATUS_CORRUPT});
-    lifecycle_free(l);
-    return action;
-}
-
-static bool is_other(const void *node, raft_id id) {
-    return id != ((const struct sim_node *)node)->id;
-}
-
-void sim_repair(struct sim *sim, struct sim_node *node, bool is_log_corrupt) {
-    const struct sim_disk *disk = &node->disk;
-    const struct raft_configuration members =
-        disk->configuration_count > 0 ? disk->configurations[disk->configuration_count - 1]
-                                      : (struct raft_configuration){0};
-    enum lifecycle_action_kind action = ask_lifecycle(node, is_log_corrupt, &members);
-    struct tolerance others = tolerance_of(&members, is_other, node);
-    if (action == LIFECYCLE_ACTION_GIVE_UP && others.in_reach < others.quorum)
-        sim_fail(sim, "node %zu gives up its log, and the others are no quorum", node->number);
-    if (action != LIFECYCLE_ACTION_REPLAY_STATE)
-        sim_lose(sim, node);
-    else if (sim_disk_rebuild_state(&node->disk))
-        sim_end_process(sim, node);
-    else
-        sim_fail(sim, "node %zu replays a log that does not begin at entry 1", node->number);
 }
 
 void sim_replace(struct sim *sim, struct sim_node *node) {

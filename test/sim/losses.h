@@ -37,10 +37,6 @@ bool sim_target_is_sound(struct sim *sim, const struct raft_configuration *targe
 /* The identity is gone; the node is down until it is replaced. */
 void sim_lose(struct sim *sim, struct sim_node *node);
 
-/* The node has met corruption of its log, or else of its state, and src/lifecycle decides. Unless
- * the log can rebuild the state, the identity is lost: by that decision, or by an operator's. */
-void sim_repair(struct sim *sim, struct sim_node *node, bool is_log_corrupt);
-
 /* The disk goes back to node->image, of an earlier start; the node is down. */
 void sim_roll_back(struct sim *sim, struct sim_node *node);
 

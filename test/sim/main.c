@@ -21,6 +21,7 @@ struct settings {
     bool is_minimising;
     bool goes_on; /* after a failure */
     const char *plant;
+    const char *faults;
 };
 
 /* Shared by the processes of one call. */
@@ -45,10 +46,11 @@ struct totals {
 static const struct usage usage = {
     "phalanx-sim",
     "usage: phalanx-sim [--seed N | --seeds A..B] [--nodes N] [--jobs N] [--verbose] [--blind]\n"
-    "                   [--minimise] [--go-on] [--plant NAME]\n"
+    "                   [--faults LIST] [--minimise] [--go-on] [--plant NAME]\n"
     "  --seed N      one run: the same seed gives the same run, to the last bit\n"
     "  --seeds A..B  many; stops at the first one that fails\n"
     "  --nodes N     1 to 7; else the seed decides\n"
+    "  --faults LIST only these, and often, as --verbose names them: clone,crash\n"
     "  --jobs N      processes at a time\n"
     "  --verbose     what happens, line by line\n"
     "  --blind       only the checkers that see what a user could\n"
@@ -59,11 +61,17 @@ static const struct usage usage = {
 
 static struct settings settings_of(int argc, char **argv) {
     static const struct option options[] = {
-        {"seed", required_argument, NULL, 's'},  {"seeds", required_argument, NULL, 'r'},
-        {"nodes", required_argument, NULL, 'n'}, {"jobs", required_argument, NULL, 'j'},
-        {"verbose", no_argument, NULL, 'v'},     {"blind", no_argument, NULL, 'b'},
-        {"minimise", no_argument, NULL, 'm'},    {"go-on", no_argument, NULL, 'g'},
-        {"plant", required_argument, NULL, 'p'}, {NULL, 0, NULL, 0},
+        {"seed", required_argument, NULL, 's'},
+        {"seeds", required_argument, NULL, 'r'},
+        {"nodes", required_argument, NULL, 'n'},
+        {"jobs", required_argument, NULL, 'j'},
+        {"verbose", no_argument, NULL, 'v'},
+        {"blind", no_argument, NULL, 'b'},
+        {"minimise", no_argument, NULL, 'm'},
+        {"go-on", no_argument, NULL, 'g'},
+        {"plant", required_argument, NULL, 'p'},
+        {"faults", required_argument, NULL, 'f'},
+        {NULL, 0, NULL, 0},
     };
     struct settings s = {.first = 1, .last = 100, .jobs = 1};
     int option;
@@ -78,10 +86,14 @@ static struct settings settings_of(int argc, char **argv) {
         case 'm': s.is_minimising = true; break;
         case 'g': s.goes_on = true; break;
         case 'p': s.plant = optarg; break;
+        case 'f': s.faults = optarg; break;
         default: usage_refuse(&usage, "what is that?");
         }
     if (s.options.node_count > SIM_NODES_MAX || s.jobs < 1 || s.jobs > 64 || optind != argc)
         usage_refuse(&usage, "out of range");
+    s.options.fault_kinds = s.faults ? sim_fault_kinds_of(s.faults) : 0;
+    if (s.faults && s.options.fault_kinds == 0)
+        usage_refuse(&usage, "unknown fault");
     return s;
 }
 
@@ -91,6 +103,8 @@ static void report(const struct settings *s, const struct sim_result *result, ui
         printf("  again: phalanx-sim --seed %" PRIu64, seed);
         if (s->options.node_count != 0)
             printf(" --nodes %zu", s->options.node_count);
+        if (s->faults)
+            printf(" --faults '%s'", s->faults);
         printf("%s%s%s\n", s->options.is_blind ? " --blind" : "", s->plant ? " --plant " : "",
                s->plant ? s->plant : "");
     }

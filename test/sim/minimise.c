@@ -36,7 +36,7 @@ static void print_faults(const struct sim_options *options, const bool *is_spare
     struct sim *sim = calloc(1, sizeof *sim);
     CHECK(sim);
     sim->options = *options;
-    sim->weather = sim_weather_of(options->seed, options->node_count);
+    sim->weather = sim_weather_for(options);
     sim_faults_open(&sim->faults, sim);
     for (size_t i = 0; i < sim->faults.count; i++) {
         char text[128];

@@ -3,6 +3,7 @@
 #include "base/plant.h"
 #include "sim/checks.h"
 #include "sim/image.h"
+#include "sim/process.h"
 #include "sim/sim.h"
 #include "store/restart.h"
 #include "support/pin_reader.h"
@@ -11,6 +12,7 @@
 #include <stdlib.h>
 
 #define RUNS_MAX 4096
+#define EPOCH_MS ((uint64_t)1800000000000)
 
 /* ---- The clock ------------------------------------------------------------------------------- */
 
@@ -61,6 +63,8 @@ static bool run_step(struct sim_node *node) {
     if (setjmp(node->escape) != 0)
         return false;
     uint64_t local_reads = node->replica->status.reads_local_total;
+    /* Dates differ between leaders and step back, and all nodes must store the same origins. */
+    replica_set_wall_time(node->replica, EPOCH_MS + local_ms(node) + 5000 * node->number);
     replica_run(node->replica, local_ms(node), &node->event_queue);
     node->sim->result.local_read_count += node->replica->status.reads_local_total - local_reads;
     if (node->has_met_rot)
@@ -82,7 +86,9 @@ static void take_step(void *context, void *data, uint64_t tag) {
         sim_rules_appoint(node);
     sim_check_step(node->sim, node);
     sim_plot_watch(node->sim);
+    sim_links_follow(node);
     plan_next_step(node);
+    sim_process_tend(node);
 }
 
 void sim_node_post(struct sim_node *node, struct replica_event *event) {
@@ -124,6 +130,7 @@ static bool may_speak(struct sim_node *node) {
 static void port_send(void *context, const struct raft_message *message,
                       const struct raft_entry *entries, size_t count) {
     struct sim_node *node = context;
+    sim_links_sending(node, message);
     uint64_t link_number = may_speak(node) ? sim_links_let_out(node, message->to) : 0;
     if (link_number == 0)
         return;
@@ -251,6 +258,7 @@ static void port_members(void *context, const struct raft_configuration *configu
     struct sim_node *node = context;
     sim_trace(node->sim, "node %zu knows %zu members at %llu", node->number, configuration->count,
               (unsigned long long)configuration->index);
+    sim_process_configure(node, configuration);
 }
 
 static void port_snapshot(void *context, struct replica_snapshot *snapshot) {
@@ -347,8 +355,6 @@ static struct raft_config engine_config(struct sim_node *node,
     uint64_t declared_ms;
     size_t run_count;
     node->election_ms = timing.election_timeout_ms;
-    if (!restart_stores_fit(found, meta))
-        sim_fail(node->sim, "node %zu: log and state do not fit", node->number);
     CHECK(sim_store_declare(store, &found->identity, timing.election_timeout_ms, &declared_ms) ==
           STATUS_OK);
     CHECK(store_log_runs(store->log, found->first_index, found->last_index, runs, RUNS_MAX,
@@ -430,10 +436,8 @@ void sim_node_boot(struct sim_node *node) {
     struct raft_term_run runs[RUNS_MAX];
     struct store_log_summary found;
     CHECK(!node->replica && !node->is_lost);
-    if (!sim_disk_start(&node->disk, &found)) {
-        sim_repair(node->sim, node, true);
+    if (!sim_process_start(node, &found))
         return;
-    }
     if (PLANTED(forget_answers))
         sim_disk_forget_answers(node->disk.base);
     STAILQ_INIT(&node->event_queue);
@@ -505,6 +509,7 @@ void sim_node_crash(struct sim_node *node) {
     drop_snapshots(node);
     replica_free(node->replica);
     node->replica = NULL;
+    sim_process_close(node);
     wake_never(node);
 }
 
@@ -516,7 +521,7 @@ void sim_node_give_up(struct sim_node *node) {
     if (node->is_rolled_back)
         sim_lose(node->sim, node);
     else
-        sim_repair(node->sim, node, node->disk.is_log_rotten);
+        sim_process_meet_corruption(node);
 }
 
 void sim_node_close(struct sim_node *node) {
@@ -536,6 +541,7 @@ void sim_node_lose(struct sim_node *node, raft_id peer) {
 void sim_node_call(struct sim_node *node, struct sim_call *call) {
     LIST_INSERT_HEAD(&node->calls, call, link);
     call->replica.deadline_ms = local_ms(node) + call->wait_ms;
+    call->node_revision = replica_meta(node->replica)->revision;
     sim_node_post(node, &call->replica.event);
 }
 

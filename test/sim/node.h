@@ -23,7 +23,7 @@ struct sim_change {
 };
 LIST_HEAD(sim_changes, sim_change);
 
-/* The held index in a peer's last message. */
+/* The committed entries that a peer has reported or acknowledged. */
 struct sim_shown {
     raft_id id;
     raft_index held_index;
@@ -32,10 +32,11 @@ struct sim_shown {
 struct sim_node {
     struct sim *sim;
     size_t number;
-    raft_id id;              /* number + 1; once lost, SIM_NODES_MAX more */
-    struct replica *replica; /* NULL: down */
-    uint64_t told_division;  /* as a leader: for which rules, and in which term, it was told who */
-    raft_term told_term;     /* may have read leases */
+    raft_id id;                  /* number + 1; once lost, SIM_NODES_MAX more */
+    struct replica *replica;     /* NULL: down */
+    struct lifecycle *lifecycle; /* of its process; NULL: down */
+    uint64_t told_division; /* as a leader: for which rules, and in which term, it was told who */
+    raft_term told_term;    /* may have read leases */
     struct sim_disk disk;
     struct replica_events event_queue;
     struct sim_calls calls;         /* requests that the replica has */
@@ -57,6 +58,7 @@ struct sim_node {
     struct sim_disk *image; /* what it will be set back to; or NULL */
     struct sim_party party;
     struct sim_shown shown[SIM_NODES_MAX]; /* by each other node, since this one's start */
+    uint64_t leader_since_us;              /* when `party.memory.leader` changed */
     uint64_t started_ms;                   /* on its own clock */
     uint64_t election_ms;                  /* its election timeout */
     jmp_buf escape;                        /* from a step that cannot go on */

@@ -12,6 +12,7 @@
 /* Four times the longest lease: a new leader gives each its full time again, and clocks differ. */
 #define LEASE_US ((uint64_t)20 * 1000000)
 #define STEP_US ((uint64_t)50 * 1000)
+#define DIRECTED_GAP_US ((uint64_t)200 * 1000)
 #define BREATH_US ((uint64_t)500 * 1000)
 
 static struct sim *running; /* the one whose CHECKs fail */
@@ -288,6 +289,15 @@ static bool all_are_members(struct sim *sim) {
     return false;
 }
 
+static bool all_are_serving(struct sim *sim) {
+    for (size_t i = 0; i < sim->weather.node_count; i++) {
+        const struct lifecycle_status *status = lifecycle_status(sim->nodes[i].lifecycle);
+        if (status->phase != LIFECYCLE_SERVING || !status->has_been_member)
+            return false;
+    }
+    return true;
+}
+
 static bool clients_have_finished(struct sim *sim) {
     return clients_are_idle(sim);
 }
@@ -316,6 +326,7 @@ static void calm(struct sim *sim) {
     await(sim, clients_have_finished, "clients get no answers");
     await_for(sim, LEASE_US, leases_have_ended, "leases do not end");
     await(sim, is_level, "the nodes do not come level");
+    await(sim, all_are_serving, "a member takes itself for removed");
     await(sim, watchers_are_level, "watchers miss changes");
 }
 
@@ -327,14 +338,23 @@ static void sum_up(struct sim *sim) {
     result->is_torn = sim->revisions.is_torn;
 }
 
+struct sim_weather sim_weather_for(const struct sim_options *options) {
+    struct sim_weather weather = sim_weather_of(options->seed, options->node_count);
+    if (options->fault_kinds != 0) {
+        weather.fault_kinds = options->fault_kinds;
+        weather.fault_gap_us = DIRECTED_GAP_US;
+    }
+    if (options->direct)
+        options->direct(&weather);
+    return weather;
+}
+
 void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     struct sim *sim = calloc(1, sizeof *sim);
     if (!sim)
         abort();
     sim->options = *options;
-    sim->weather = sim_weather_of(options->seed, options->node_count);
-    if (options->direct)
-        options->direct(&sim->weather);
+    sim->weather = sim_weather_for(options);
     running = sim;
     if (setjmp(sim->escape) == 0) {
         open_all(sim);

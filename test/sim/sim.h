@@ -27,7 +27,8 @@
 
 struct sim_options {
     uint64_t seed;
-    size_t node_count; /* 0: the seed decides */
+    size_t node_count;    /* 0: the seed decides */
+    uint64_t fault_kinds; /* only these, and often: a bit for each; 0: the seed decides */
     bool is_verbose;
     bool is_blind;         /* leave out the checkers that see more than a user could */
     const bool *is_spared; /* by number of the fault: true: it does not happen; or NULL */
@@ -79,6 +80,7 @@ struct sim {
     struct sim_revisions revisions;
     int64_t told_revision;  /* the newest that a client has heard of */
     int64_t told_compacted; /* likewise */
+    int64_t acked_revision; /* the newest in the response to a write */
     uint64_t forwarded;     /* requests, until now */
     struct sim_faults faults;
     struct sim_plot plot;
@@ -87,6 +89,8 @@ struct sim {
     struct sim_result result;
     jmp_buf escape; /* from a failure, to the end of the run */
 };
+
+struct sim_weather sim_weather_for(const struct sim_options *options);
 
 /* One run, from nothing. */
 void sim_run(const struct sim_options *options, struct sim_result *ret_result);

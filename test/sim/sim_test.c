@@ -30,6 +30,13 @@ static void clusters_of_each_size_hold_their_promises(void **state) {
             assert_sound(seed, nodes, false);
 }
 
+/* In both, a follower relayed a renewal from a leader that had applied less. */
+static void seeds_that_once_failed_pass(void **state) {
+    (void)state;
+    assert_sound(4200809, 0, false);
+    assert_sound(4201206, 0, false);
+}
+
 static uint64_t digest_of(uint64_t seed, bool is_blind) {
     struct sim_options options = {.seed = seed, .is_blind = is_blind};
     struct sim_result result;
@@ -116,6 +123,7 @@ int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(clusters_of_any_size_hold_their_promises),
         cmocka_unit_test(clusters_of_each_size_hold_their_promises),
+        cmocka_unit_test(seeds_that_once_failed_pass),
         cmocka_unit_test(a_replay_is_the_same_to_the_last_bit),
         cmocka_unit_test(looking_on_changes_nothing),
         cmocka_unit_test(faults_can_be_left_out),
