@@ -59,6 +59,16 @@ static void boot(void *context, void *data, uint64_t subset) {
     }
 }
 
+/* A move, but of a directory that was copied too early. */
+static void stop_original(void *context, void *data, uint64_t number) {
+    struct sim *sim = context;
+    (void)data;
+    if (sim->is_calm)
+        return;
+    sim->copies[number].has_stopped_original = true;
+    sim_stop_node(sim, number);
+}
+
 /* One time in three, all nodes are copied. */
 void sim_copies_take(struct sim *sim, struct sim_fault *fault) {
     uint64_t wanted = fault->pick % 3 == 0 ? UINT64_MAX : fault->pick >> 8;
@@ -70,7 +80,11 @@ void sim_copies_take(struct sim *sim, struct sim_fault *fault) {
         take(&sim->copies[i], node, sim_mix(fault->pick, i));
         fault->mark |= UINT64_C(1) << i;
     }
-    sim_plan(sim, (fault->pick >> 24) % (fault->lasts_us / 2), boot, sim, NULL, fault->mark);
+    uint64_t delay_us = (fault->pick >> 24) % (fault->lasts_us / 2);
+    size_t moved = (size_t)(fault->pick >> 48) % sim->weather.node_count;
+    if (sim->weather.stops_originals && fault->mark >> moved & 1)
+        sim_plan(sim, delay_us >> (fault->pick >> 61), stop_original, sim, NULL, moved);
+    sim_plan(sim, delay_us, boot, sim, NULL, fault->mark);
 }
 
 void sim_copy_stop(struct sim *sim, size_t number) {
@@ -85,6 +99,8 @@ void sim_copies_remove(struct sim *sim, uint64_t subset) {
         sim_copy_stop(sim, i);
         free(sim->copies[i].nonces);
         sim->copies[i].nonces = NULL;
+        if (sim->copies[i].has_stopped_original && !sim->is_calm)
+            sim_start_node(sim, i);
     }
 }
 

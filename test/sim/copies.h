@@ -31,6 +31,7 @@ struct sim_evidence {
 struct sim_copy {
     uint64_t *nonces; /* of its starts, by counter; NULL: there is no copy of this node */
     bool is_running;
+    bool has_stopped_original; /* until the copy is removed */
     struct sim_party party;
     struct raft_configuration members;
     unsigned cleared;    /* a bit for each node that it has cleared */

@@ -102,6 +102,7 @@ static void a_sole_node_finishes_a_partly_applied_entry_after_a_crash(void **sta
 
 static void clone_only(struct sim_weather *weather) {
     weather->fault_kinds = UINT64_C(1) << SIM_CLONE;
+    weather->stops_originals = false;
     weather->fault_gap_us = 500000;
     weather->storm_us = 5000000;
 }

@@ -23,6 +23,7 @@ struct sim_weather {
     /* Steps and memtables are so small that deletes and revocations pause after each key, and are
      * flushed in the middle. */
     bool has_large_entries;
+    bool stops_originals;      /* before their copies start */
     bool has_users;            /* authentication is enabled */
     uint64_t forwards_percent; /* requests that a follower forwards to the leader, not refuses */
     uint64_t think_us;         /* between two operations of a client */
