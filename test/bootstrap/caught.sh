@@ -6,8 +6,9 @@ set -euo pipefail
 for plant in accept_before_durable start_without_all drop_when_one_is_gone \
     drop_committed let_go_in_silence bootstrap_before_durable \
     give_up_without_quorum leave_for_old_configuration alone_in_silence recovered_serves_at_once \
-    witnesses_promise_nothing join_with_other_state any_survivor_wins empty_cluster_is_silent \
-    unreachable_is_lost unreachable_archive_is_empty restore_beside_heartbeat; do
+    witnesses_promise_nothing join_with_other_state any_survivor_wins forced_hides_state \
+    empty_cluster_is_silent unreachable_is_lost unreachable_archive_is_empty \
+    restore_beside_heartbeat; do
     if "$1" --plant $plant --seeds 1..5000 >/dev/null; then
         echo "$plant was not caught" >&2
         exit 1
