@@ -14,6 +14,8 @@
  * longest time makes room. */
 #define AUTH__USE_SETS ((size_t)4096)
 #define AUTH__USES_A_SET ((size_t)4)
+/* A set has the lock of its index modulo this, so threads with different tokens rarely meet. */
+#define AUTH__USE_LOCKS ((size_t)64)
 
 struct auth__use {
     uint64_t token; /* 0: this place is free */
@@ -21,10 +23,14 @@ struct auth__use {
 };
 
 struct auth__uses {
-    pthread_mutex_t lock;
+    pthread_mutex_t locks[AUTH__USE_LOCKS];
     uint64_t token_s; /* a token expires after this time without use */
     struct auth__use sets[AUTH__USE_SETS][AUTH__USES_A_SET];
 };
+
+/* For a struct that is all zeros. */
+void auth__uses_init(struct auth__uses *uses);
+void auth__uses_close(struct auth__uses *uses);
 
 /* Note a use of a token at `now_ms`, on a clock that never jumps. False: its time is over.
  * `is_fresh`: if it was never used here, it may still be valid. */

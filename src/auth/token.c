@@ -47,10 +47,17 @@ static uint64_t now_s(void) {
     return (uint64_t)time(NULL);
 }
 
+/* Each thread keeps a copy, and takes the lock only when the key has changed. */
 static void copy_key(struct auth *auth, uint8_t key[static KV_TOKEN_KEY_BYTES]) {
-    CHECK(pthread_mutex_lock(&auth->lock) == 0);
-    memcpy(key, auth->status.token_key, KV_TOKEN_KEY_BYTES);
-    CHECK(pthread_mutex_unlock(&auth->lock) == 0);
+    static _Thread_local uint64_t known_id; /* a digest of the key; 0: none */
+    static _Thread_local uint8_t known[KV_TOKEN_KEY_BYTES];
+    if (known_id != atomic_load(&auth->key_id)) {
+        CHECK(pthread_mutex_lock(&auth->lock) == 0);
+        known_id = atomic_load(&auth->key_id);
+        memcpy(known, auth->status.token_key, KV_TOKEN_KEY_BYTES);
+        CHECK(pthread_mutex_unlock(&auth->lock) == 0);
+    }
+    memcpy(key, known, KV_TOKEN_KEY_BYTES);
 }
 
 /* ---- Rotation -------------------------------------------------------------------------------- */
@@ -265,8 +272,7 @@ struct auth *auth_new(void) {
     struct auth *auth = calloc(1, sizeof *auth);
     CHECK(auth != NULL && sodium_init() >= 0);
     CHECK(pthread_mutex_init(&auth->lock, NULL) == 0);
-    CHECK(pthread_mutex_init(&auth->uses.lock, NULL) == 0);
-    auth->uses.token_s = AUTH_TOKEN_S;
+    auth__uses_init(&auth->uses);
     note_key(auth, auth->status.token_key);
     auth__hasher_start(&auth->hasher);
     return auth;
@@ -282,7 +288,7 @@ void auth_free(struct auth *auth) {
         return;
     auth__hasher_stop(&auth->hasher);
     auth__jwt_free(auth->jwt);
-    CHECK(pthread_mutex_destroy(&auth->uses.lock) == 0);
+    auth__uses_close(&auth->uses);
     CHECK(pthread_mutex_destroy(&auth->lock) == 0);
     free(auth);
 }

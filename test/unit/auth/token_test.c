@@ -191,13 +191,12 @@ static void a_member_that_is_behind_asks_for_a_new_login(void **state) {
 static struct auth__uses *given_uses(void) {
     struct auth__uses *uses = calloc(1, sizeof *uses);
     assert_non_null(uses);
-    assert_int_equal(pthread_mutex_init(&uses->lock, NULL), 0);
-    uses->token_s = AUTH_TOKEN_S;
+    auth__uses_init(uses);
     return uses;
 }
 
 static void free_uses(struct auth__uses *uses) {
-    pthread_mutex_destroy(&uses->lock);
+    auth__uses_close(uses);
     free(uses);
 }
 
@@ -210,6 +209,14 @@ static void a_token_stays_valid_as_long_as_it_is_used(void **state) {
         assert_true(auth__use(uses, 77, false, now_ms += 4 * MINUTE_MS));
     assert_false(auth__use(uses, 77, true, now_ms + 6 * MINUTE_MS));
     assert_false(auth__use(uses, 77, true, now_ms + 7 * MINUTE_MS));
+    free_uses(uses);
+}
+
+static void a_thread_that_read_the_clock_earlier_finds_the_token_valid(void **state) {
+    (void)state;
+    struct auth__uses *uses = given_uses();
+    assert_true(auth__use(uses, 77, true, MINUTE_MS + 1));
+    assert_true(auth__use(uses, 77, true, MINUTE_MS));
     free_uses(uses);
 }
 
@@ -246,6 +253,7 @@ int main(void) {
         cmocka_unit_test(tokens_say_nothing_until_authentication_is_enabled),
         cmocka_unit_test(a_member_that_is_behind_asks_for_a_new_login),
         cmocka_unit_test(a_token_stays_valid_as_long_as_it_is_used),
+        cmocka_unit_test(a_thread_that_read_the_clock_earlier_finds_the_token_valid),
         cmocka_unit_test(an_old_token_is_not_valid_where_it_was_never_used),
         cmocka_unit_test(many_logins_push_out_those_that_are_not_used),
     };
