@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "rpc/codec/codec.h"
 #include "rpc/transport/buffer.h"
+#include "rpc/transport/hand_over.h"
 
 #include <stdlib.h>
 
@@ -54,10 +55,12 @@ grpc_slice rpc__slice_part(const grpc_slice *slice, struct bytes part) {
 }
 
 static void free_arena(void *arena) {
+    rpc__take_over(arena);
     upb_Arena_Free(arena);
 }
 
 grpc_slice rpc__slice_of_arena(upb_Arena *arena, char *data, size_t size) {
+    rpc__hand_over(arena);
     return grpc_slice_new_with_user_data(data, size, free_arena, arena);
 }
 

@@ -8,7 +8,7 @@
  *
  * Whoever gives gRPC a connection on which data waits may have to read it, for as long as more
  * comes: a flood would keep the listener from everybody else. So the threads of the queues do it,
- * and the first that has time takes a connection. */
+ * and the first that has time hands a connection to its shard. */
 #include "rpc/server/internal.h"
 #include "rpc/transport/credentials.h"
 
@@ -42,21 +42,22 @@ static int compare_places(void *a, void *b) {
     return ((uintptr_t)a > (uintptr_t)b) - ((uintptr_t)a < (uintptr_t)b);
 }
 
-grpc_arg rpc__adoption_arg(struct rpc__endpoint *endpoint) {
+grpc_arg rpc__adoption_arg(struct rpc__shard *shard) {
     static const grpc_arg_pointer_vtable vtable = {copy_place, forget_place, compare_places};
     return (grpc_arg){.type = GRPC_ARG_POINTER,
                       .key = (char *)(uintptr_t)ADDRESS,
-                      .value.pointer = {.p = &endpoint->taker, .vtable = &vtable}};
+                      .value.pointer = {.p = &shard->taker, .vtable = &vtable}};
 }
 
 static void adopt(struct rpc__job *job);
 
 void rpc__adoption_open(struct rpc__endpoint *endpoint) {
     struct rpc_server *server = endpoint->server;
-    rpc__credentials_add_port(endpoint->credentials, endpoint->grpc, ADDRESS);
-    CHECK(endpoint->taker != NULL);
-    for (unsigned i = 0; i < server->queue_count; i++)
+    for (unsigned i = 0; i < server->queue_count; i++) {
+        rpc__credentials_add_port(endpoint->credentials, endpoint->shards[i].grpc, ADDRESS);
+        CHECK(endpoint->shards[i].taker != NULL);
         server->queues[i].adopt.run = adopt;
+    }
 }
 
 /* False: none waits. */
@@ -83,7 +84,7 @@ static void adopt(struct rpc__job *job) {
     struct rpc__accepted accepted;
     atomic_store(&queue->is_to_adopt, false);
     while (begin_one(adoption, &accepted)) {
-        struct taker *taker = accepted.endpoint->taker;
+        struct taker *taker = accepted.shard->taker;
         taker->table->take(taker, -1, accepted.fd, NULL);
         end_one(adoption);
     }
@@ -101,9 +102,9 @@ static void add(struct rpc__adoption *adoption, struct rpc__accepted accepted) {
     pthread_mutex_unlock(&adoption->lock);
 }
 
-void rpc__adopt(struct rpc__endpoint *endpoint, int fd) {
-    struct rpc_server *server = endpoint->server;
-    add(&server->adoption, (struct rpc__accepted){endpoint, fd});
+void rpc__adopt(struct rpc__shard *shard, int fd) {
+    struct rpc_server *server = shard->queue->server;
+    add(&server->adoption, (struct rpc__accepted){shard, fd});
     for (unsigned i = 0; i < server->queue_count; i++) {
         struct rpc__queue *queue = &server->queues[i];
         if (!atomic_exchange(&queue->is_to_adopt, true))

@@ -31,6 +31,7 @@ static void to_phase(struct rpc_call *call, enum rpc__phase from, enum rpc__phas
 }
 
 void rpc__batch_start(grpc_call *call, const grpc_op *ops, size_t count, struct rpc__event *event) {
+    rpc__hand_over(event);
     CHECK(grpc_call_start_batch(call, ops, count, event, NULL) == GRPC_CALL_OK);
 }
 
@@ -51,8 +52,6 @@ static void on_arrival(struct rpc__event *event, bool is_ok) {
         rpc__queue_give_back(call->queue, call);
         return;
     }
-    /* One call is awaited at a time. At each event gRPC, as Debian builds it, looks through all
-     * that a queue awaits: for 1,200 calls it took a quarter of a get's instructions. */
     rpc__call_arm(call->queue, call->endpoint);
     call->route = rpc__route_find(call->queue->server, rpc__slice_bytes(&call->details.method));
     call->method = call->route->method;
@@ -71,8 +70,9 @@ void rpc__call_arm(struct rpc__queue *queue, struct rpc__endpoint *endpoint) {
     call->endpoint = endpoint;
     call->event.run = on_arrival;
     to_phase(call, RPC__PHASE_FREE, RPC__PHASE_ARMED);
-    CHECK(grpc_server_request_call(endpoint->grpc, &call->grpc, &call->details, &call->metadata,
-                                   queue->cq, queue->cq, &call->event) == GRPC_CALL_OK);
+    grpc_server *grpc = endpoint->shards[queue - queue->server->queues].grpc;
+    CHECK(grpc_server_request_call(grpc, &call->grpc, &call->details, &call->metadata, queue->cq,
+                                   queue->cq, &call->event) == GRPC_CALL_OK);
 }
 
 /* A message that came in several pieces becomes one, and the pieces go. */
@@ -263,12 +263,6 @@ static size_t answer_ops(struct rpc_call *call, const struct rpc__answer *answer
     return count;
 }
 
-/* Answers to writes leave at once. Their clients then write again while others are still answered,
- * so more writes share a sync of the log. */
-static bool is_write(const struct rpc_call *call) {
-    return call->has_request && kv_request_is_write(&call->request);
-}
-
 /* A client that does not read its response must not keep the memory of its request. */
 static void release_request(struct rpc_call *call) {
     rpc__receipt_leave(call->queue, &call->receipt);
@@ -297,8 +291,8 @@ static void send(struct rpc_call *call, const struct rpc__answer *answer) {
     if (answer->code == GRPC_STATUS_PERMISSION_DENIED && !rpc_call_is_forwarded(call))
         rpc__denial_add_trailer(&ops[count - 1], call->caller);
     call->event.run = on_away;
-    if (!is_write(call))
-        rpc__burst_join(&call->queue->burst, call->grpc);
+    if (call->client != 0 && !call->endpoint->is_in_process)
+        rpc__burst_join(&call->queue->burst, (int)admission_account(call->client));
     rpc__batch_start(call->grpc, ops, count, &call->event);
     rpc__ending_close(&ending);
     release_request(call);
@@ -310,7 +304,7 @@ void rpc__call_answer(struct rpc_call *call, const struct rpc__answer *answer) {
 }
 
 void rpc__call_return(struct rpc_call *call, const struct rpc__answer *answer) {
-    if (rpc__queue_is_own(call->queue)) {
+    if (rpc__queue_is_own(call->queue) && !call->queue->is_pausing) {
         rpc__call_answer(call, answer);
         return;
     }

@@ -52,7 +52,7 @@ static size_t within(size_t value, size_t min, size_t max) {
     return value < max ? value : max;
 }
 
-static grpc_server *grpc_new(struct rpc__endpoint *endpoint) {
+static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__shard *shard) {
     const struct rpc_server *server = endpoint->server;
     size_t memory_bytes = server->memory_bytes;
     size_t window_bytes = within(memory_bytes / WINDOW_PART, WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
@@ -61,7 +61,7 @@ static grpc_server *grpc_new(struct rpc__endpoint *endpoint) {
         streams = server->streams_max; /* not for the gateway, whose connections serve many */
     grpc_arg list[] = {
         quota_arg(server->quota),
-        rpc__adoption_arg(endpoint),
+        rpc__adoption_arg(shard),
         rpc__integer_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, LARGE_MESSAGE_BYTES_MAX),
         rpc__integer_arg(GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, -1),
         rpc__integer_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, (int)streams),
@@ -101,10 +101,19 @@ static const struct rpc_service *const no_services[] = {NULL};
 static struct rpc__endpoint *add_endpoint(struct rpc_server *server) {
     struct rpc__endpoint *endpoint = &server->endpoints[server->endpoint_count++];
     endpoint->server = server;
-    endpoint->grpc = grpc_new(endpoint);
-    for (unsigned i = 0; i < server->queue_count; i++)
-        grpc_server_register_completion_queue(endpoint->grpc, server->queues[i].cq, NULL);
+    for (unsigned i = 0; i < server->queue_count; i++) {
+        struct rpc__shard *shard = &endpoint->shards[i];
+        shard->queue = &server->queues[i];
+        shard->grpc = grpc_new(endpoint, shard);
+        grpc_server_register_completion_queue(shard->grpc, shard->queue->cq, NULL);
+    }
     return endpoint;
+}
+
+/* Connections go to the threads in turn, and stay there. */
+static struct rpc__shard *next_shard(struct rpc__endpoint *endpoint) {
+    unsigned number = atomic_fetch_add(&endpoint->connection_count, 1);
+    return &endpoint->shards[number % endpoint->server->queue_count];
 }
 
 static struct rpc__endpoint *add_acceptor(struct rpc_server *server,
@@ -129,9 +138,7 @@ static void open_port(struct rpc__port *port, const struct rpc_listener_config *
 }
 
 void rpc__endpoints_open(struct rpc_server *server, const struct rpc_server_config *config) {
-    struct rpc__endpoint *in_process = add_endpoint(server);
-    in_process->is_in_process = true;
-    server->grpc = in_process->grpc;
+    add_endpoint(server)->is_in_process = true;
     for (size_t i = 0; i < server->port_count; i++)
         if (config->listeners[i].services != NULL)
             open_port(&server->ports[i], &config->listeners[i]);
@@ -189,7 +196,7 @@ int rpc_server_connect(struct rpc_server *server) {
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) != 0)
         return -1;
     grpc_server_credentials *credentials = grpc_insecure_server_credentials_create();
-    grpc_server_add_channel_from_fd(server->grpc, ends[1], credentials);
+    grpc_server_add_channel_from_fd(next_shard(&server->endpoints[0])->grpc, ends[1], credentials);
     grpc_server_credentials_release(credentials);
     return ends[0];
 }
@@ -237,9 +244,9 @@ static void take_connection(void *context, enum rpc__protocol protocol, bool has
     if (has_http && (protocol != RPC__PROTOCOL_GRPC || endpoint == NULL))
         port->http.on_connection(port->http.context, fd, has_tls);
     else if (endpoint != NULL && (protocol == RPC__PROTOCOL_GRPC || has_tls))
-        rpc__adopt(endpoint, fd);
+        rpc__adopt(next_shard(endpoint), fd);
     else if (!port->has_scheme[has_tls] && port->endpoints[!has_tls] != NULL)
-        rpc__adopt(port->endpoints[!has_tls], fd); /* fails in a way that clients recognise */
+        rpc__adopt(next_shard(port->endpoints[!has_tls]), fd); /* fails as clients expect */
     else
         close(fd);
 }

@@ -39,6 +39,7 @@
 #include "rpc/transport/buffer.h"
 #include "rpc/transport/burst.h"
 #include "rpc/transport/connections.h"
+#include "rpc/transport/hand_over.h"
 #include "rpc/transport/metadata.h"
 #include "rpc/transport/outcome.h"
 
@@ -144,6 +145,8 @@ struct rpc__queue {
     atomic_bool is_to_adopt;   /* `adopt` is posted */
     struct rpc__timers timers; /* the thread's own */
     unsigned unsettled;        /* events since the last on_pause() */
+    uint64_t pause_at_us;      /* the latest time for the next; 0: there were no events */
+    bool is_pausing;           /* on_pause() runs, and `returned` is sent after it */
     struct rpc__job shortage;  /* memory is short: rpc__streams_relieve() */
     atomic_bool is_shortage_posted;
     uint64_t seen_shortages[2];   /* by then, of responses and of watch events */
@@ -210,16 +213,24 @@ struct rpc__load {
     struct rpc__clients *clients;
 };
 
-/* A gRPC server for one scheme of one listener. gRPC does not tell on which port a call arrived, so
- * this is how a call knows which credentials have verified it. All share the queues. */
+/* The gRPC server of one endpoint for one queue. A server with several queues would give each call
+ * to any of them, and wake a thread for almost every call. */
+struct rpc__shard {
+    struct rpc__queue *queue;
+    grpc_server *grpc;
+    struct taker *taker;       /* gRPC's: adopt.c */
+    struct rpc__event stopped; /* every call and connection is gone */
+};
+
+/* One scheme of one listener. gRPC does not tell on which port a call arrived, so each endpoint has
+ * its own gRPC servers: this is how a call knows which credentials have verified it. */
 struct rpc__endpoint {
     struct rpc_server *server;
-    grpc_server *grpc;
-    struct taker *taker; /* gRPC's: adopt.c */
     struct rpc_credentials *credentials;
     const struct rpc_service *const *services;
-    bool is_in_process;        /* the gateway's; it serves every method that is not for nodes */
-    struct rpc__event stopped; /* every call and connection is gone */
+    bool is_in_process;           /* the gateway's; it serves every method that is not for nodes */
+    atomic_uint connection_count; /* since the start */
+    struct rpc__shard shards[RPC__THREADS_MAX]; /* by the index of their queue */
 };
 
 /* A listener, with the endpoints that get its connections. */
@@ -233,7 +244,7 @@ struct rpc__port {
 };
 
 struct rpc__accepted {
-    struct rpc__endpoint *endpoint;
+    struct rpc__shard *shard;
     int fd;
 };
 
@@ -257,10 +268,9 @@ struct rpc_server {
     size_t memory_bytes; /* of the process, for all that it does */
     size_t streams_max;
     grpc_resource_quota *quota;
-    grpc_server *grpc; /* of the endpoint for connections within the process */
     struct rpc__port ports[RPC_LISTENERS_MAX];
     size_t port_count;
-    struct rpc__endpoint endpoints[1 + 3 * RPC_LISTENERS_MAX];
+    struct rpc__endpoint endpoints[1 + 3 * RPC_LISTENERS_MAX]; /* the in-process one first */
     size_t endpoint_count;
     struct rpc_credentials *dial_credentials;
     struct rpc_credentials *upgrade_credentials;
@@ -295,7 +305,7 @@ struct rpc_server {
     struct rpc__guard guard; /* while is_started */
     pthread_mutex_t stop_lock;
     pthread_cond_t stop_changed;
-    size_t stopped_count; /* of the endpoints */
+    size_t stopped_count; /* of the shards */
     size_t stream_count;  /* whose events may start further batches */
     size_t fence_count;   /* on their way */
 };
@@ -338,10 +348,10 @@ struct rpc__error rpc__endpoint_check(const struct rpc_call *call);
 /* adopt.c */
 void rpc__adoption_init(struct rpc__adoption *adoption);
 /* For gRPC's server when it is made, and once it is. */
-grpc_arg rpc__adoption_arg(struct rpc__endpoint *endpoint);
+grpc_arg rpc__adoption_arg(struct rpc__shard *shard);
 void rpc__adoption_open(struct rpc__endpoint *endpoint);
 /* The listener's thread, while the server runs. Takes the descriptor over. */
-void rpc__adopt(struct rpc__endpoint *endpoint, int fd);
+void rpc__adopt(struct rpc__shard *shard, int fd);
 /* None comes any more: before gRPC's server is shut down. */
 void rpc__adoption_end(struct rpc__adoption *adoption);
 void rpc__adoption_close(struct rpc__adoption *adoption);

@@ -1,3 +1,4 @@
+#include "os/clock.h"
 #include "os/thread.h"
 #include "rpc/server/caller.h"
 #include "rpc/server/reply_budget.h"
@@ -8,8 +9,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* So many events at most between two pauses. */
-#define RPC__EVENTS_A_PAUSE 32
+/* While more events come, requests gather for this long before the replica sees them. They then
+ * share its step, an append to each follower and a sync of each log. */
+#define GATHER_US_MAX 2000
+
+/* Calls that each of several queues awaits on an endpoint. With one, the thread that reads a burst
+ * would wake the queue's thread for each call. A single queue gains nothing, and gRPC as Debian
+ * builds it scans all that a queue awaits at each event. */
+#define AWAITED_CALLS 64
 
 static struct rpc_call *call_new(struct rpc__queue *queue) {
     struct rpc_call *call = calloc(1, sizeof *call + queue->server->user_bytes);
@@ -119,7 +126,7 @@ void rpc__queue_return(struct rpc__queue *queue, struct rpc_call *call) {
         call->next = top;
     } while (!atomic_compare_exchange_weak_explicit(&queue->returned, &top, call,
                                                     memory_order_release, memory_order_relaxed));
-    leave(queue, top == NULL);
+    leave(queue, top == NULL && !(rpc__queue_is_own(queue) && queue->is_pausing));
 }
 
 void rpc__queue_post(struct rpc__queue *queue, struct rpc__job *job) {
@@ -154,10 +161,7 @@ static void run_jobs(struct rpc__queue *queue) {
     }
 }
 
-static void on_woken(struct rpc__event *event, bool is_ok) {
-    (void)is_ok; /* an empty batch cannot fail */
-    struct rpc__queue *queue = CONTAINER_OF(event, struct rpc__queue, woken);
-    run_jobs(queue);
+static void send_returned(struct rpc__queue *queue) {
     struct rpc_call *list =
         reverse(atomic_exchange_explicit(&queue->returned, NULL, memory_order_acquire));
     if (list != NULL && list->next != NULL)
@@ -165,9 +169,17 @@ static void on_woken(struct rpc__event *event, bool is_ok) {
     while (list != NULL) {
         struct rpc_call *call = list;
         list = call->next;
+        queue->unsettled += call->on_answer != NULL; /* its asker may make the next request */
         rpc__call_answer_returned(call);
     }
     rpc__burst_close(&queue->burst);
+}
+
+static void on_woken(struct rpc__event *event, bool is_ok) {
+    (void)is_ok; /* an empty batch cannot fail */
+    struct rpc__queue *queue = CONTAINER_OF(event, struct rpc__queue, woken);
+    run_jobs(queue);
+    send_returned(queue);
 }
 
 /* A call to nowhere, on a channel that is dead from birth. */
@@ -247,23 +259,45 @@ static void run_later(struct rpc__queue *queue) {
     }
 }
 
-/* What is there already; after it, or after many, the holder has time for what he was handed. */
-static grpc_event next_event(struct rpc__queue *queue) {
+/* The holder may run the replica here, which only one thread can do at a time. So the responses are
+ * sent afterwards, when other threads can run it again. */
+static void pause_queue(struct rpc__queue *queue) {
     const struct rpc_handlers *handlers = &queue->server->handlers;
-    while (queue->unsettled > 0 && handlers->on_pause != NULL) {
-        grpc_event next = {.type = GRPC_QUEUE_TIMEOUT};
-        if (queue->unsettled < RPC__EVENTS_A_PAUSE)
-            next = grpc_completion_queue_next(queue->cq, gpr_time_0(GPR_CLOCK_MONOTONIC), NULL);
-        if (next.type != GRPC_QUEUE_TIMEOUT)
-            return next;
-        if (queue->unsettled > 1)
-            rpc__burst_open(&queue->burst);
-        queue->unsettled = 0;
-        handlers->on_pause(handlers->context);
-        rpc__burst_close(&queue->burst);
-        run_later(queue);
-    }
-    return grpc_completion_queue_next(queue->cq, next_look(queue), NULL);
+    queue->unsettled = 0;
+    queue->pause_at_us = 0;
+    queue->is_pausing = true;
+    handlers->on_pause(handlers->context);
+    queue->is_pausing = false;
+    send_returned(queue);
+}
+
+/* An event that has come already, or GRPC_QUEUE_TIMEOUT. gRPC's first attempt usually only consumes
+ * a stale wakeup, and each further one reads one socket, which may have nothing for this queue. But
+ * only one thread at a time may read: for the others, a further attempt is a context switch. */
+static grpc_event poll_event(struct rpc__queue *queue) {
+    unsigned attempts = queue->server->queue_count > 1 ? 1 : 3;
+    grpc_event next = {.type = GRPC_QUEUE_TIMEOUT};
+    for (unsigned i = 0; i < attempts && next.type == GRPC_QUEUE_TIMEOUT; i++)
+        next = grpc_completion_queue_next(queue->cq, gpr_time_0(GPR_CLOCK_MONOTONIC), NULL);
+    return next;
+}
+
+static bool may_gather(struct rpc__queue *queue) {
+    uint64_t now_us = clock_us();
+    if (queue->pause_at_us == 0)
+        queue->pause_at_us = now_us + GATHER_US_MAX;
+    return now_us < queue->pause_at_us;
+}
+
+static grpc_event next_event(struct rpc__queue *queue) {
+    if (queue->unsettled == 0 || queue->server->handlers.on_pause == NULL)
+        return grpc_completion_queue_next(queue->cq, next_look(queue), NULL);
+    grpc_event next = {.type = GRPC_QUEUE_TIMEOUT};
+    if (may_gather(queue))
+        next = poll_event(queue);
+    if (next.type == GRPC_QUEUE_TIMEOUT)
+        pause_queue(queue);
+    return next;
 }
 
 static void *run(void *argument) {
@@ -275,6 +309,7 @@ static void *run(void *argument) {
             break;
         struct rpc__event *event = next.tag;
         if (next.type == GRPC_OP_COMPLETE) {
+            rpc__take_over(event);
             event->run(event, next.success != 0);
             queue->unsettled++;
         }
@@ -309,8 +344,10 @@ void rpc__queue_init(struct rpc__queue *queue, struct rpc_server *server) {
 }
 
 void rpc__queue_start(struct rpc__queue *queue) {
+    unsigned count = queue->server->queue_count > 1 ? AWAITED_CALLS : 1;
     for (size_t i = 0; i < queue->server->endpoint_count; i++)
-        rpc__call_arm(queue, &queue->server->endpoints[i]);
+        for (unsigned j = 0; j < count; j++)
+            rpc__call_arm(queue, &queue->server->endpoints[i]);
     queue->thread = thread_start("grpc", run, queue);
 }
 

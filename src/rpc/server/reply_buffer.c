@@ -59,6 +59,7 @@ void rpc__reply_buffer_free(struct rpc__reply_buffer *buffer) {
 
 static void on_sent(void *context) {
     struct piece *piece = context;
+    rpc__take_over(piece);
     release(piece->data, piece->len, piece->is_mapped);
     rpc__grant_unref(piece->grant, piece->len);
     free(piece);
@@ -70,6 +71,7 @@ static grpc_slice slice_of(struct piece from, size_t len) {
     *piece = from;
     piece->len = len;
     rpc__grant_ref(piece->grant);
+    rpc__hand_over(piece);
     return grpc_slice_new_with_user_data(piece->data, len, on_sent, piece);
 }
 
@@ -106,6 +108,7 @@ bool rpc__reply_buffer_attach(struct rpc__reply_buffer *buffer, struct rpc__gran
 
 static void on_copy_sent(void *context) {
     grpc_slice *both = context;
+    rpc__take_over(both);
     grpc_slice_unref(both[0]);
     grpc_slice_unref(both[1]);
     free(both);
@@ -116,6 +119,7 @@ grpc_slice rpc__reply_copy_keeping(grpc_slice copy, grpc_slice original) {
     CHECK(both != NULL);
     both[0] = copy;
     both[1] = original;
+    rpc__hand_over(both);
     return grpc_slice_new_with_user_data(GRPC_SLICE_START_PTR(both[0]), GRPC_SLICE_LENGTH(both[0]),
                                          on_copy_sent, both);
 }

@@ -18,9 +18,19 @@
 
 /* ---- Start --------------------------------------------------------------------------------- */
 
+static void for_each_shard(struct rpc_server *server, void (*visit)(struct rpc__shard *shard)) {
+    for (size_t i = 0; i < server->endpoint_count; i++)
+        for (unsigned j = 0; j < server->queue_count; j++)
+            visit(&server->endpoints[i].shards[j]);
+}
+
+static void start_shard(struct rpc__shard *shard) {
+    grpc_server_start(shard->grpc);
+}
+
 static void on_stopped(struct rpc__event *event, bool is_ok) {
     (void)is_ok; /* there is no other way to stop */
-    struct rpc_server *server = CONTAINER_OF(event, struct rpc__endpoint, stopped)->server;
+    struct rpc_server *server = CONTAINER_OF(event, struct rpc__shard, stopped)->queue->server;
     pthread_mutex_lock(&server->stop_lock);
     server->stopped_count++;
     pthread_cond_signal(&server->stop_changed);
@@ -81,8 +91,7 @@ void rpc_server_handle(struct rpc_server *server, const struct rpc_handlers *han
 void rpc_server_start(struct rpc_server *server) {
     CHECK(!server->is_started);
     server->is_started = true;
-    for (size_t i = 0; i < server->endpoint_count; i++)
-        grpc_server_start(server->endpoints[i].grpc);
+    for_each_shard(server, start_shard);
     for (unsigned i = 0; i < server->queue_count; i++)
         rpc__queue_start(&server->queues[i]);
     rpc__guard_start(&server->guard);
@@ -177,7 +186,7 @@ static void on_fence(struct rpc__job *job) {
 static void wait_until_stopped(struct rpc_server *server) {
     struct fence fences[RPC__THREADS_MAX];
     pthread_mutex_lock(&server->stop_lock);
-    while (server->stopped_count < server->endpoint_count)
+    while (server->stopped_count < server->endpoint_count * server->queue_count)
         pthread_cond_wait(&server->stop_changed, &server->stop_lock);
     server->fence_count = server->queue_count;
     pthread_mutex_unlock(&server->stop_lock);
@@ -191,15 +200,21 @@ static void wait_until_stopped(struct rpc_server *server) {
     pthread_mutex_unlock(&server->stop_lock);
 }
 
+static void stop_shard(struct rpc__shard *shard) {
+    shard->stopped.run = on_stopped;
+    rpc__hand_over(&shard->stopped);
+    grpc_server_shutdown_and_notify(shard->grpc, shard->queue->cq, &shard->stopped);
+    grpc_server_cancel_all_calls(shard->grpc);
+}
+
+static void free_shard(struct rpc__shard *shard) {
+    grpc_server_destroy(shard->grpc);
+}
+
 static void stop_endpoints(struct rpc_server *server) {
     for (size_t i = 0; i < server->port_count; i++)
         rpc__connections_cut(&server->ports[i]);
-    for (size_t i = 0; i < server->endpoint_count; i++) {
-        struct rpc__endpoint *endpoint = &server->endpoints[i];
-        endpoint->stopped.run = on_stopped;
-        grpc_server_shutdown_and_notify(endpoint->grpc, server->queues[0].cq, &endpoint->stopped);
-        grpc_server_cancel_all_calls(endpoint->grpc);
-    }
+    for_each_shard(server, stop_shard);
 }
 
 void rpc_server_free(struct rpc_server *server) {
@@ -214,8 +229,7 @@ void rpc_server_free(struct rpc_server *server) {
         wait_until_stopped(server);
         rpc__guard_stop(&server->guard);
     }
-    for (size_t i = 0; i < server->endpoint_count; i++)
-        grpc_server_destroy(server->endpoints[i].grpc);
+    for_each_shard(server, free_shard);
     grpc_resource_quota_unref(server->quota);
     for (unsigned i = 0; i < server->queue_count; i++)
         rpc__queue_close(&server->queues[i], server->is_started);

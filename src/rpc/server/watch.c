@@ -307,6 +307,7 @@ struct charged_piece {
 
 static void on_piece_sent(void *context) {
     struct charged_piece *charged = context;
+    rpc__take_over(charged);
     admission_give_back(charged->admission, ADMISSION_EVENTS, charged->client,
                         GRPC_SLICE_LENGTH(charged->piece));
     admission_unref(charged->admission);
@@ -325,6 +326,7 @@ static grpc_slice charge(const struct rpc__stream *stream, grpc_slice piece) {
         (struct charged_piece){piece, rpc__stream_admission(stream), rpc__stream_client(stream)};
     admission_ref(charged->admission);
     admission_take(charged->admission, ADMISSION_EVENTS, charged->client, len);
+    rpc__hand_over(charged);
     return grpc_slice_new_with_user_data(GRPC_SLICE_START_PTR(piece), len, on_piece_sent, charged);
 }
 

@@ -1,7 +1,5 @@
 #include "rpc/transport/burst.h"
 
-#include "rpc/transport/connections.h"
-
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
@@ -32,13 +30,12 @@ void rpc__burst_open(struct rpc__burst *burst) {
     burst->is_open = true;
 }
 
-void rpc__burst_join(struct rpc__burst *burst, grpc_call *call) {
+void rpc__burst_join(struct rpc__burst *burst, int fd) {
     if (!burst->is_open)
         return;
     if (burst->answers++ == ANSWERS_AT_ONCE)
         uncork(burst);
-    int fd = rpc__connection_of(call);
-    if (fd < 0 || burst->count == RPC__CORKED_MAX || is_corked(burst, fd))
+    if (burst->count == RPC__CORKED_MAX || is_corked(burst, fd))
         return;
     set_cork(fd, 1);
     burst->corked[burst->count++] = fd;

@@ -6,7 +6,6 @@
 #ifndef PHALANX_RPC_BURST_H
 #define PHALANX_RPC_BURST_H
 
-#include <grpc/grpc.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -23,8 +22,8 @@ struct rpc__burst {
 
 /* Several answers will follow. */
 void rpc__burst_open(struct rpc__burst *burst);
-/* This call is about to be answered. Does nothing outside of a burst. */
-void rpc__burst_join(struct rpc__burst *burst, grpc_call *call);
+/* A response is about to be sent on this connection. Does nothing outside of a burst. */
+void rpc__burst_join(struct rpc__burst *burst, int fd);
 /* Send what has gathered. */
 void rpc__burst_close(struct rpc__burst *burst);
 

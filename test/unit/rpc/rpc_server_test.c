@@ -48,6 +48,8 @@ static struct {
     uint64_t wait_ms;            /* of the last request */
     struct kv_request last;      /* its values, not what they point to */
     bool user_was_zero;
+    pthread_t last_thread;     /* that brought a request */
+    unsigned thread_changes;   /* requests that came on another thread than the one before */
     struct rpc_stream *stream; /* taken by on_snapshot() */
 } holder = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 
@@ -61,6 +63,8 @@ static enum status take_request(void *context, struct rpc_call *call,
     holder.last = *request;
     holder.user_was_zero = holder.user_was_zero && user->seen == 0;
     user->seen = 1;
+    holder.thread_changes += !pthread_equal(holder.last_thread, pthread_self());
+    holder.last_thread = pthread_self();
     if (status == STATUS_OK) {
         holder.requests[holder.count] = request;
         holder.calls[holder.count++] = call;
@@ -189,6 +193,8 @@ static int start(void **state) {
     holder.take = STATUS_OK;
     holder.response = (struct kv_response){0};
     holder.user_was_zero = true;
+    holder.last_thread = pthread_self();
+    holder.thread_changes = 0;
     holder.stream = NULL;
     struct rpc_server_config config = config_of("127.0.0.1:0");
     if (rpc_server_new(&config, &server) != STATUS_OK)
@@ -324,6 +330,27 @@ static void answers_a_thousand_calls_each_its_own(void **state) {
         assert_memory_equal(outcome.body + 4, key, strlen(key));
     }
     assert_true(users_were_zero());
+}
+
+static unsigned thread_changes_after_a_burst(struct raw_client *sender) {
+    struct raw_call *calls[100];
+    struct raw_outcome outcome;
+    for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++)
+        calls[i] = raw_call_start(sender, GET, get_k(), 60000);
+    for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++)
+        raw_call_finish(calls[i], &outcome);
+    pthread_mutex_lock(&holder.lock);
+    unsigned count = holder.thread_changes;
+    pthread_mutex_unlock(&holder.lock);
+    return count;
+}
+
+static void a_connection_stays_on_one_thread_and_the_next_gets_another(void **state) {
+    (void)state;
+    assert_int_equal(thread_changes_after_a_burst(client), 1);
+    struct raw_client *second = raw_client_new(rpc_server_port(server));
+    assert_int_equal(thread_changes_after_a_burst(second), 2);
+    raw_client_free(second);
 }
 
 static bool is_corked(int fd) {
@@ -920,6 +947,7 @@ int main(void) {
         SERVER_TEST(answers_a_get),
         SERVER_TEST(a_missing_key_is_no_error),
         SERVER_TEST(answers_a_thousand_calls_each_its_own),
+        SERVER_TEST(a_connection_stays_on_one_thread_and_the_next_gets_another),
         SERVER_TEST(no_connection_stays_corked),
         SERVER_TEST(tells_who_leads),
         SERVER_TEST(tells_who_leads_to_those_who_fail_by_etcds_api),
