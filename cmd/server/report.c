@@ -401,6 +401,9 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     if (s->replica)
         report->step_downs_total = replica_raft(s->replica)->step_downs_total;
     report->leader_changes_total = s->leader_changes_total;
+    struct event_queue_busy busy = event_queue_busy(&s->event_queue);
+    report->replica_busy_ms = busy.wall_ns / 1000000;
+    report->replica_cpu_ms = busy.cpu_ns / 1000000;
     members_place(s->members, report);
     if (s->backup)
         backup_uploader_report(s->backup, report);

@@ -20,12 +20,18 @@ static void put_node(struct text_writer *w, const struct debug_view *view) {
 
 /* ---- The process ----------------------------------------------------------------------------- */
 
+static void put_seconds_total(struct text_writer *w, const char *name, const char *help,
+                              uint64_t ms) {
+    debug__head(w, name, "counter", help);
+    text_put(w, name);
+    text_put(w, " ");
+    text_put_thousandths(w, ms);
+    text_put(w, "\n");
+}
+
 /* The names that Prometheus's own libraries use. */
 static void put_use(struct text_writer *w, const struct process_use *use) {
-    debug__head(w, "process_cpu_seconds_total", "counter", "On all processors.");
-    text_put(w, "process_cpu_seconds_total ");
-    text_put_thousandths(w, use->cpu_ms);
-    text_put(w, "\n");
+    put_seconds_total(w, "process_cpu_seconds_total", "User and system CPU time.", use->cpu_ms);
     debug__gauge(w, "process_resident_memory_bytes", "Memory that is there.", use->memory_bytes);
     debug__gauge(w, "process_virtual_memory_bytes", "Memory that is mapped.", use->virtual_bytes);
     debug__gauge(w, "process_open_fds", "Open files and other descriptors.", use->open_files);
@@ -71,6 +77,12 @@ static void put_process(struct text_writer *w, const struct debug_view *view) {
     put_build(w, view);
     put_node(w, view);
     put_use(w, &view->process);
+    put_seconds_total(
+        w, "phalanx_replica_busy_seconds_total",
+        "Time spent in Raft and the state machine, which run on one thread at a time.",
+        view->report.replica_busy_ms);
+    put_seconds_total(w, "phalanx_replica_cpu_seconds_total",
+                      "CPU time of Raft and the state machine.", view->report.replica_cpu_ms);
     debug__seconds(w, "phalanx_uptime_seconds", "Since the node started.",
                    view->status.uptime_ms + view->age_ms);
     debug__seconds(w, "phalanx_clock_seconds", "The node's clock, since 1970.",

@@ -361,6 +361,8 @@ struct node_report {
     uint32_t failures_left;   /* voters that may still fail before writes stop */
     uint64_t leader_changes_total;
     uint64_t step_downs_total;
+    uint64_t replica_busy_ms; /* in steps of the replica, since the start */
+    uint64_t replica_cpu_ms;  /* the CPU time of those */
     uint64_t rate_window_ms;
     uint64_t latency_window_ms;
     uint64_t commit_p50_us;

@@ -106,6 +106,30 @@ void event_queue_refuse(struct event_queue *event_queue) {
     unlock(event_queue);
 }
 
+/* ---- Busy time ------------------------------------------------------------------------------- */
+
+static uint64_t read_ns(clockid_t clock) {
+    struct timespec now;
+    CHECK(clock_gettime(clock, &now) == 0);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
+static void begin_step(struct event_queue *event_queue) {
+    event_queue->began.wall_ns = read_ns(CLOCK_MONOTONIC);
+    event_queue->began.cpu_ns = read_ns(CLOCK_THREAD_CPUTIME_ID);
+}
+
+static void end_step(struct event_queue *event_queue) {
+    if (event_queue->began.wall_ns == 0)
+        return;
+    event_queue->busy.cpu_ns += read_ns(CLOCK_THREAD_CPUTIME_ID) - event_queue->began.cpu_ns;
+    event_queue->busy.wall_ns += read_ns(CLOCK_MONOTONIC) - event_queue->began.wall_ns;
+}
+
+struct event_queue_busy event_queue_busy(const struct event_queue *event_queue) {
+    return event_queue->busy;
+}
+
 /* ---- Taking ---------------------------------------------------------------------------------- */
 
 static void take(struct event_queue *event_queue, struct replica_events *ret_events) {
@@ -140,11 +164,13 @@ static void sleep_until(struct event_queue *event_queue, uint64_t deadline_ms) {
 
 void event_queue_take(struct event_queue *event_queue, uint64_t deadline_ms,
                       struct replica_events *ret_events) {
+    end_step(event_queue);
     lock(event_queue);
     if (STAILQ_EMPTY(&event_queue->events))
         sleep_until(event_queue, deadline_ms);
     take(event_queue, ret_events);
     unlock(event_queue);
+    begin_step(event_queue);
 }
 
 /* ---- Lending --------------------------------------------------------------------------------- */
@@ -179,7 +205,10 @@ void event_queue_run_or_wake(struct event_queue *event_queue) {
         event_queue->loop = EVENT_QUEUE_BORROWED;
         take(event_queue, &events);
         unlock(event_queue);
-        give_back(event_queue, event_queue->replica(event_queue->context, &events));
+        begin_step(event_queue);
+        uint64_t deadline_ms = event_queue->replica(event_queue->context, &events);
+        end_step(event_queue);
+        give_back(event_queue, deadline_ms);
     } else if (has_events) {
         unlock_and_wake_sleeper(event_queue);
     } else {

@@ -34,6 +34,12 @@ enum event_queue_loop {
     EVENT_QUEUE_WAITING,  /* the loop is awake, and waits for that thread */
 };
 
+/* What steps have taken, on whichever thread they ran. */
+struct event_queue_busy {
+    uint64_t wall_ns;
+    uint64_t cpu_ns;
+};
+
 struct event_queue {
     pthread_mutex_t mutex;
     int timer; /* a timerfd that wakes the loop; the thread that ran the replica last sets it */
@@ -44,6 +50,9 @@ struct event_queue {
     uint64_t wake_ms;          /* when the timer wakes the sleeping loop */
     event_queue_step *replica; /* NULL: only the loop runs the replica */
     void *context;             /* for `replica` */
+    /* These two belong to the thread that runs the replica. */
+    struct event_queue_busy busy;  /* since the start, without the present step */
+    struct event_queue_busy began; /* the clocks when that began; 0 before the first */
 };
 
 void event_queue_init(struct event_queue *event_queue);
@@ -74,6 +83,9 @@ void event_queue_take(struct event_queue *event_queue, uint64_t deadline_ms,
 
 /* From now on other threads may run `replica` while the loop sleeps; NULL: none may. */
 void event_queue_lend(struct event_queue *event_queue, event_queue_step *replica, void *context);
+
+/* The time of all finished steps. The loop's lasts from one event_queue_take() to the next. */
+struct event_queue_busy event_queue_busy(const struct event_queue *event_queue);
 
 /* Refuse requests from now on. */
 void event_queue_refuse(struct event_queue *event_queue);

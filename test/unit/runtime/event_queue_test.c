@@ -288,6 +288,19 @@ static void all_of_it_is_taken_once_and_in_one_step_at_a_time(void **state) {
     free(events);
 }
 
+static void a_step_that_waits_is_busy_time_but_not_cpu_time(void **state) {
+    (void)state;
+    struct replica_event event = {.kind = REPLICA_REQUEST};
+    borrower.stays_ms = 50;
+    start();
+    event_queue_put(&event_queue, &event);
+    event_queue_run_or_wake(&event_queue);
+    stop();
+    struct event_queue_busy busy = event_queue_busy(&event_queue);
+    assert_true(busy.wall_ns >= borrower.stays_ms * 1000000);
+    assert_true(busy.cpu_ns > 0 && busy.cpu_ns < busy.wall_ns);
+}
+
 #define QUEUE_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
@@ -303,6 +316,7 @@ int main(void) {
         QUEUE_TEST(a_step_that_is_not_lent_is_the_loops),
         QUEUE_TEST(a_request_after_the_refusal_is_not_taken),
         QUEUE_TEST(all_of_it_is_taken_once_and_in_one_step_at_a_time),
+        QUEUE_TEST(a_step_that_waits_is_busy_time_but_not_cpu_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
