@@ -1,6 +1,7 @@
 #include "os/memory.h"
 
 #include "base/bounds.h"
+#include "os/cores.h"
 #include "support/temporary.h"
 
 #include <setjmp.h>
@@ -75,13 +76,49 @@ static void without_groups_it_is_the_machines(void **state) {
     assert_true(limit(*state) > 64 * MIB);
 }
 
+/* ---- Cores, which come from the same groups -------------------------------------------------- */
+
+static uint64_t cores(const struct temporary *t) {
+    return cores_available(t->path);
+}
+
+static void a_cpu_quota_counts_in_whole_cores(void **state) {
+    uint64_t all = cores(*state);
+    write_file(*state, "proc/self/cgroup", "0::/app/node\n");
+    write_file(*state, "sys/fs/cgroup/app/node/cpu.max", "max 100000\n");
+    assert_int_equal(cores(*state), all);
+    write_file(*state, "sys/fs/cgroup/app/cpu.max", "200000 100000\n");
+    assert_int_equal(cores(*state), all < 2 ? all : 2);
+    write_file(*state, "sys/fs/cgroup/app/cpu.max", "190000 100000\n");
+    assert_int_equal(cores(*state), 1);
+    write_file(*state, "sys/fs/cgroup/app/cpu.max", "10000 100000\n");
+    assert_int_equal(cores(*state), 1);
+}
+
+static void a_cpu_quota_of_the_first_version_counts_too(void **state) {
+    uint64_t all = cores(*state);
+    write_file(*state, "proc/self/cgroup", "3:cpuset:/other\n2:cpu,cpuacct:/a\n");
+    write_file(*state, "sys/fs/cgroup/cpu/other/cpu.cfs_quota_us", "50000\n");
+    write_file(*state, "sys/fs/cgroup/cpu/other/cpu.cfs_period_us", "50000\n");
+    write_file(*state, "sys/fs/cgroup/cpu/a/cpu.cfs_quota_us", "-1\n");
+    write_file(*state, "sys/fs/cgroup/cpu/a/cpu.cfs_period_us", "50000\n");
+    assert_int_equal(cores(*state), all);
+    write_file(*state, "sys/fs/cgroup/cpu/a/cpu.cfs_quota_us", "50000\n");
+    assert_int_equal(cores(*state), 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, temporary_setup, temporary_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(group_allows_less_than_the_machine_has), TEST(group_around_it_allows_less),
-        TEST(container_sees_its_group_at_the_top),    TEST(first_version_counts_too),
-        TEST(without_groups_it_is_the_machines),      TEST(throttling_limit_counts_too),
+        TEST(group_allows_less_than_the_machine_has),
+        TEST(group_around_it_allows_less),
+        TEST(container_sees_its_group_at_the_top),
+        TEST(first_version_counts_too),
+        TEST(without_groups_it_is_the_machines),
+        TEST(throttling_limit_counts_too),
+        TEST(a_cpu_quota_counts_in_whole_cores),
+        TEST(a_cpu_quota_of_the_first_version_counts_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
