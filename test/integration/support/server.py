@@ -65,8 +65,8 @@ class Server:
     # ---- Starting
 
     def environment(self):
-        """Only the settings of this test, whatever the caller's environment holds."""
-        kept = {key: os.environ[key] for key in ("PATH", "HOME") if key in os.environ}
+        """Only the settings of this test, and the caller's GRPC_THREADS."""
+        kept = {key: os.environ[key] for key in ("PATH", "HOME", "GRPC_THREADS") if key in os.environ}
         return {**kept, **SANITIZERS, "DATA_DIR": str(self.data_dir),
                 **{name: str(value) for name, value in self.settings.items()}}
 
