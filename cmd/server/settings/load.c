@@ -10,6 +10,7 @@
 
 #include "about/about.h"
 #include "base/secret.h"
+#include "os/cores.h"
 #include "os/memory.h"
 #include "os/process.h"
 #include "rpc/server/server.h"
@@ -201,6 +202,7 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
         .variable = environment_variable,
         .host_name = host_name,
         .memory_bytes = memory_limit_bytes(""),
+        .cores = cores_available(""),
     };
     enum settings_request request = SETTINGS_RUN;
     char error[SETTINGS_ERROR_BYTES_MAX];

@@ -5,6 +5,7 @@
 #include "server/settings/peer_list.h"
 #include "server/settings/rules.h"
 #include "server/settings/table.h"
+#include "server/settings/threads.h"
 #include "server/settings/tls.h"
 
 #include <stdio.h>
@@ -371,6 +372,8 @@ static enum status read_settings(const struct settings_source *source, struct gi
     if (status != STATUS_OK)
         return status;
     work_out(given, &settings);
+    if (settings.grpc_threads == 0)
+        settings.grpc_threads = settings__auto_threads(source->cores, settings.memory_bytes);
     *ret_settings = settings;
     return STATUS_OK;
 }

@@ -283,6 +283,7 @@ struct settings_source {
     void *context;
     const char *host_name;
     uint64_t memory_bytes;       /* that there is; 0: not known */
+    uint64_t cores;              /* likewise */
     bool is_forcing_new_cluster; /* as if that flag were among the arguments */
 };
 

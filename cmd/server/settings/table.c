@@ -168,8 +168,8 @@ const struct setting settings__table[SETTING_COUNT] = {
         SWITCH(has_debug_pages)},
     [SETTING_LEASE_READS] = {"LEASE_READS", "on", NULL, "serve linearizable reads from the leader lease",
         SWITCH(uses_lease_reads)},
-    [SETTING_GRPC_THREADS] = {"GRPC_THREADS", "1", NULL, "gRPC worker threads",
-        NUMBER(grpc_threads, 1, 16)},
+    [SETTING_GRPC_THREADS] = {"GRPC_THREADS", "auto", NULL, "gRPC threads; auto: by cores and memory",
+        NUMBER(grpc_threads, 1, 16), .allows_auto = true},
     [SETTING_GRPC_STREAMS_MAX] = {"GRPC_STREAMS_MAX", "0", NULL, "concurrent calls per connection; 0: built-in",
         NUMBER(grpc_streams_max, 0, UINT32_MAX)},
     [SETTING_WATCH_PROGRESS_MS] = {"WATCH_PROGRESS_MS", "600000", NULL, "interval of watch progress notifications",
@@ -266,7 +266,9 @@ static bool parse_number(const char *text, uint64_t *ret_number) {
 
 static bool read_number(const struct setting *setting, const char *text, uint64_t *field) {
     uint64_t number = 0;
-    if (!parse_number(text, &number) || number < setting->min || number > setting->max)
+    bool is_auto = setting->allows_auto && strcasecmp(text, "auto") == 0;
+    if (!is_auto &&
+        (!parse_number(text, &number) || number < setting->min || number > setting->max))
         return false;
     *field = number * setting->unit;
     return true;
@@ -337,6 +339,7 @@ static void print_range(const struct setting *setting, struct text_writer *w) {
     text_put_u64(w, setting->min);
     text_put(w, " to ");
     text_put_u64(w, setting->max);
+    text_put(w, setting->allows_auto ? ", or auto" : "");
 }
 
 static void print_choices(const struct setting *setting, struct text_writer *w) {

@@ -125,6 +125,7 @@ struct setting {
     uint64_t min; /* number: as it is written */
     uint64_t max;
     uint64_t unit;
+    bool allows_auto; /* "auto" is read as 0, which settings.c replaces */
 
     const char *const *choices; /* choice: ends with NULL */
 };

@@ -16,6 +16,7 @@ static struct {
     const char *variables[8][2];
     size_t variable_count;
     const char *host_name;
+    uint64_t cores;
 } world;
 
 static struct settings settings;
@@ -51,6 +52,7 @@ static enum status parse(int argc, const char *const *argv) {
         .argv = (char *const *)argv,
         .variable = variable,
         .host_name = world.host_name,
+        .cores = world.cores,
     };
     return settings_parse(&source, &settings, &request, error);
 }
@@ -325,11 +327,31 @@ static void names_variable_value_and_what_is_allowed(void **state) {
     refuses("NODE_ID", "a b", "NODE_ID=\"a b\": must be 1 to 253 characters of A-Z a-z 0-9 . _ -");
 }
 
+static void derives_the_threads_from_cores_and_memory(void **state) {
+    static const struct {
+        uint64_t cores;
+        const char *memory_mb;
+        uint64_t threads;
+    } cases[] = {{1, "8192", 1}, {2, "8192", 1},  {3, "8192", 2}, {4, "8192", 3},
+                 {8, "8192", 6}, {64, "8192", 8}, {8, "512", 2},  {8, "128", 1}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        blank_world(state);
+        world.cores = cases[i].cores;
+        given("MEMORY_MB", cases[i].memory_mb);
+        assert_int_equal(parse_variables(), STATUS_OK);
+        assert_int_equal(settings.grpc_threads, cases[i].threads);
+    }
+    assert_int_equal(PARSE("--grpc-threads", "5"), STATUS_OK);
+    assert_int_equal(settings.grpc_threads, 5);
+    assert_int_equal(parse_with("TICK_MS", "auto"), STATUS_INVALID);
+}
+
 static void names_the_flag_that_a_bad_value_came_from(void **state) {
     (void)state;
     assert_int_equal(PARSE("--grpc-threads", "17"), STATUS_INVALID);
     assert_string_equal(
-        error, "GRPC_THREADS=\"17\" (--grpc-threads): must be a whole number from 1 to 16");
+        error,
+        "GRPC_THREADS=\"17\" (--grpc-threads): must be a whole number from 1 to 16, or auto");
 }
 
 static void says_when_the_host_name_is_no_node_id(void **state) {
@@ -770,6 +792,7 @@ int main(void) {
         TEST(checks_the_values_for_check_config),
         TEST(refuses_unknown_arguments),
         TEST(names_variable_value_and_what_is_allowed),
+        TEST(derives_the_threads_from_cores_and_memory),
         TEST(names_the_flag_that_a_bad_value_came_from),
         TEST(says_when_the_host_name_is_no_node_id),
         TEST(keeps_a_nasty_value_on_one_short_line),
