@@ -79,6 +79,8 @@ def a_revoked_role_ends_the_watches_on_all_threads(story):
     root = server.client()
     enable(root, *READER)
     watches = watches_on_all_threads(server, token=login(root, "ann", "a"))
+    ask(root, 'root:r@KV/Put key:"p/1" value:"first"')
+    expect(all(watch.next().events for watch in watches))
     for step in (*['KV/Put key:"p/1" value:"allowed"'] * 20, 'Auth/UserRevokeRole name:"ann" role:"reader"',
                  *['KV/Put key:"p/1" value:"secret"'] * 5):
         said = ask(root, f"root:r@{step}")
