@@ -2,14 +2,17 @@
 
 #include "kv/key_index.h"
 
-enum part { PART_NEWEST = 0xfd, PART_USER = 0xfe, PART_BLOCK = 0xff };
+enum part { PART_NEWEST = 0xfc, PART_OPEN = 0xfd, PART_USER = 0xfe, PART_PAGE = 0xff };
+
+/* Such a record has one page of LMDB to itself, and fills it. */
+#define PAGE_BYTES_MAX (4 * KIB - 16 - KV_SEAL_BYTES)
 
 /* A name is stored again after this many revisions, so compaction needs no reference counts. */
 #define USER_REVISIONS INT64_C(65536)
 _Static_assert(USER_REVISIONS < KV_ORIGIN_USER_ID_MAX, "a free ID is always found");
 
 /* Origins follow the sweep in strides, as a search in each command would slow puts. */
-#define SWEEP_STRIDE 64
+#define SWEEP_STRIDE 256
 
 /* The most records of a part that one command removes. The next compaction removes the rest. */
 #define SWEEP_RECORDS_MAX 4096
@@ -29,13 +32,18 @@ static struct bytes bytes_of_key(const struct key *key) {
 }
 
 static struct bytes newest_key(void) {
-    static const uint8_t key[] = {KV_TABLE_SETTING, PART_NEWEST};
+    static const uint8_t key[] = {KV_TABLE_CONFIGURATION, PART_NEWEST};
+    return bytes_of(key, sizeof key);
+}
+
+static struct bytes open_key(void) {
+    static const uint8_t key[] = {KV_TABLE_CONFIGURATION, PART_OPEN};
     return bytes_of(key, sizeof key);
 }
 
 static struct key key_of(enum part part, int64_t revision) {
     uint64_t big_endian = htobe64((uint64_t)revision);
-    struct key key = {{KV_TABLE_SETTING, (uint8_t)part}, PREFIX_BYTES + sizeof big_endian};
+    struct key key = {{KV_TABLE_CONFIGURATION, (uint8_t)part}, PREFIX_BYTES + sizeof big_endian};
     memcpy(key.data + PREFIX_BYTES, &big_endian, sizeof big_endian);
     return key;
 }
@@ -48,29 +56,65 @@ static struct key user_key(int64_t revision, uint32_t id) {
     return key;
 }
 
+/* Empty for no record. */
 static struct bytes body_of(struct bytes record) {
-    struct wire_reader r = kv__machine_body(record);
-    return bytes_of(r.data, r.len);
+    return record.data ? bytes_of(record.data + KV_SEAL_BYTES, record.len - KV_SEAL_BYTES) : record;
+}
+
+/* A missing record has data NULL. */
+static enum status get(struct kv_machine *m, struct bytes key, struct bytes *ret_record) {
+    *ret_record = (struct bytes){0};
+    enum status status = kv__view_get(&m->view, key, ret_record);
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
 /* ---- Writing ------------------------------------------------------------------------------- */
 
-static enum status put_new(struct kv_machine *m, struct key key, struct bytes body) {
-    return kv__machine_put(m, bytes_of_key(&key), (struct bytes){0}, body, (struct bytes){0});
+static enum status put(struct kv_machine *m, struct bytes key, struct bytes old,
+                       struct bytes body) {
+    return kv__machine_put(m, key, old, body, (struct bytes){0});
 }
 
-/* The ID is a hash of the name, or the next free number after it. */
+/* The ID is a hash of the name, or the next free number after it. A known name is copied to the
+ * memtable, which changes no state and spares the next writes a search on the disk. */
 static enum status store_user(struct kv_machine *m, struct bytes name, uint32_t *ret_id) {
     for (uint32_t id = kv__crc32c(0, name);;) {
         struct bytes record;
         id = id % KV_ORIGIN_USER_ID_MAX + 1;
         struct key key = user_key(m->meta.revision, id);
-        enum status status = kv__view_get(&m->view, bytes_of_key(&key), &record);
-        if (status == STATUS_OK && !bytes_equal(body_of(record), name))
+        enum status status = get(m, bytes_of_key(&key), &record);
+        if (status != STATUS_OK)
+            return status;
+        if (record.data && !bytes_equal(body_of(record), name))
             continue;
         *ret_id = id;
-        return status == STATUS_NOT_FOUND ? put_new(m, key, name) : status;
+        bool is_in_memtable = record.data && kv__memtable_find(m->view.active, bytes_of_key(&key));
+        return is_in_memtable ? STATUS_OK : put(m, bytes_of_key(&key), record, name);
     }
+}
+
+static int64_t last_revision_of(struct bytes page) {
+    struct bytes block = {0};
+    for (struct wire_reader r = wire_reader_of(page); r.len > 0 && !r.has_failed;)
+        block = wire_get_bytes(&r);
+    return kv__origin_block_revision(block);
+}
+
+static enum status store_full_block(struct kv_machine *m, struct bytes block) {
+    uint8_t memory[PAGE_BYTES_MAX];
+    struct wire_writer w = wire_writer_of(memory, sizeof memory);
+    struct bytes record;
+    enum status status = get(m, open_key(), &record);
+    struct bytes page = body_of(record);
+    wire_put(&w, page.data, page.len);
+    wire_put_bytes(&w, block);
+    if (status == STATUS_OK && w.has_failed) {
+        struct key key = key_of(PART_PAGE, last_revision_of(page));
+        status = put(m, bytes_of_key(&key), (struct bytes){0}, page);
+        w = wire_writer_of(memory, sizeof memory);
+        wire_put_bytes(&w, block);
+    }
+    return status == STATUS_OK ? put(m, open_key(), record, bytes_of(memory, w.len)) : status;
 }
 
 static enum status store(struct kv_machine *m, const struct kv_origin *origin) {
@@ -78,23 +122,19 @@ static enum status store(struct kv_machine *m, const struct kv_origin *origin) {
                                       .at_ms = origin->at_ms,
                                       .cause = origin->cause,
                                       .address = origin->address};
-    struct bytes record = {0};
+    struct bytes record;
     struct kv_origin_block block;
     bool is_split = false;
-    enum status status =
-        origin->user.len > 0 ? store_user(m, origin->user, &stored.user_id) : STATUS_OK;
+    enum status status = get(m, newest_key(), &record);
+    if (status == STATUS_OK && origin->user.len > 0)
+        status = store_user(m, origin->user, &stored.user_id);
     if (status == STATUS_OK)
-        status = kv__view_get(&m->view, newest_key(), &record);
-    if (status != STATUS_OK && status != STATUS_NOT_FOUND)
-        return status;
-    struct bytes old = record.data ? body_of(record) : record;
-    status = kv__origin_block_add(old, stored, m->meta.logged_ms, &block, &is_split);
+        status =
+            kv__origin_block_add(body_of(record), stored, m->meta.logged_ms, &block, &is_split);
     if (status == STATUS_OK && is_split)
-        status = put_new(m, key_of(PART_BLOCK, kv__origin_block_revision(old)), old);
-    if (status != STATUS_OK)
-        return status;
-    return kv__machine_put(m, newest_key(), record, bytes_of(block.data, block.len),
-                           (struct bytes){0});
+        status = store_full_block(m, body_of(record));
+    return status == STATUS_OK ? put(m, newest_key(), record, bytes_of(block.data, block.len))
+                               : status;
 }
 
 /* Removes the records that end at a revision from `from`, included, to `to`, excluded. */
@@ -123,7 +163,7 @@ static enum status follow_sweep(struct kv_machine *m, const struct kv_meta *befo
     int64_t to = swept_until(&m->meta);
     if (to <= from)
         return STATUS_OK;
-    enum status status = remove_between(m, PART_BLOCK, from, to);
+    enum status status = remove_between(m, PART_PAGE, from, to);
     return status == STATUS_OK ? remove_between(m, PART_USER, from, to) : status;
 }
 
@@ -139,82 +179,96 @@ enum status kv__origin_apply(struct kv_machine *m, const struct kv_request *requ
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
-struct decoded {
-    struct kv_stored_origin origins[KV_ORIGIN_BLOCK_BYTES_MAX]; /* the newest first */
-    size_t count;
+/* Visits the origins from revision `first` to `last`, the oldest first. */
+struct walk {
+    int64_t first;
+    int64_t last;
+    kv_origin_visit *visit;
+    void *context;
+    bool is_done;
 };
 
-static enum status decode(struct bytes record, struct decoded *ret_block) {
-    return kv__origin_block_decode(body_of(record), ret_block->origins, &ret_block->count);
+static enum status walk_block(struct walk *walk, struct bytes block) {
+    struct kv_stored_origin origins[KV_ORIGIN_BLOCK_BYTES_MAX];
+    size_t count = 0;
+    int64_t newest = kv__origin_block_revision(block);
+    if (newest < walk->first)
+        return STATUS_OK;
+    enum status status = kv__origin_block_decode(block, origins, &count);
+    while (status == STATUS_OK && count-- > 0)
+        if (origins[count].revision >= walk->first && origins[count].revision <= walk->last)
+            walk->visit(walk->context, &origins[count]);
+    walk->is_done = newest >= walk->last;
+    return status;
 }
 
-/* The only block that can have the revision. */
-static enum status find_block(struct kv_machine *m, int64_t revision, struct decoded *ret_block) {
-    struct key key = key_of(PART_BLOCK, revision);
-    struct kv_cursor cursor;
-    enum status status = kv__cursor_seek(&cursor, &m->view, bytes_of_key(&key));
-    if (status == STATUS_NOT_FOUND)
-        status = kv__view_get(&m->view, newest_key(), &cursor.record);
-    return status == STATUS_OK ? decode(cursor.record, ret_block) : status;
-}
-
-static enum status load(struct kv_machine *m, const struct kv_stored_origin *stored,
-                        struct kv_origin *ret_origin) {
-    struct kv_origin origin = {.at_ms = stored->at_ms,
-                               .cause = stored->cause,
-                               .address = stored->address};
-    if (stored->user_id != 0) {
-        struct key key = user_key(stored->revision, stored->user_id);
-        struct bytes record;
-        enum status status = kv__view_get(&m->view, bytes_of_key(&key), &record);
-        if (status != STATUS_OK)
-            return status == STATUS_NOT_FOUND ? STATUS_CORRUPT : status;
-        origin.user = body_of(record);
+static enum status walk_page(struct walk *walk, struct bytes page) {
+    struct wire_reader r = wire_reader_of(page);
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && r.len > 0 && !walk->is_done) {
+        struct bytes block = wire_get_bytes(&r);
+        status = r.has_failed ? STATUS_CORRUPT : walk_block(walk, block);
     }
-    *ret_origin = origin;
-    return STATUS_OK;
+    return status;
+}
+
+static enum status walk_full_pages(struct kv_machine *m, struct walk *walk) {
+    struct key first = key_of(PART_PAGE, walk->first);
+    struct kv_cursor cursor;
+    enum status status = kv__cursor_seek(&cursor, &m->view, bytes_of_key(&first));
+    while (status == STATUS_OK && !walk->is_done && cursor.key.data[0] == KV_TABLE_CONFIGURATION) {
+        status = walk_page(walk, body_of(cursor.record));
+        if (status == STATUS_OK && !walk->is_done)
+            status = kv__cursor_next(&cursor);
+    }
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
+static enum status walk_all(struct kv_machine *m, struct walk walk) {
+    struct bytes page = {0};
+    struct bytes block = {0};
+    enum status status = walk_full_pages(m, &walk);
+    if (status == STATUS_OK && !walk.is_done)
+        status = get(m, open_key(), &page);
+    if (status == STATUS_OK)
+        status = walk_page(&walk, body_of(page));
+    if (status == STATUS_OK && !walk.is_done)
+        status = get(m, newest_key(), &block);
+    return status == STATUS_OK && block.data ? walk_block(&walk, body_of(block)) : status;
+}
+
+enum status kv__origin_each(struct kv_machine *m, kv_origin_visit *visit, void *context) {
+    return walk_all(m, (struct walk){.first = m->meta.compact_revision,
+                                     .last = INT64_MAX,
+                                     .visit = visit,
+                                     .context = context});
+}
+
+static void copy_origin(void *context, const struct kv_stored_origin *origin) {
+    *(struct kv_stored_origin *)context = *origin;
 }
 
 enum status kv_machine_origin(struct kv_machine *m, int64_t revision,
                               struct kv_origin *ret_origin) {
-    struct decoded block;
-    bool is_kept = revision > 0 && revision >= m->meta.compact_revision;
-    enum status status = is_kept ? find_block(m, revision, &block) : STATUS_NOT_FOUND;
-    if (status != STATUS_OK && status != STATUS_NOT_FOUND)
-        return status;
-    for (size_t i = 0; status == STATUS_OK && i < block.count; i++)
-        if (block.origins[i].revision == revision)
-            return load(m, &block.origins[i], ret_origin);
-    *ret_origin = (struct kv_origin){0};
-    return STATUS_OK;
-}
-
-static enum status visit_block(struct kv_machine *m, struct bytes record, kv_origin_visit *visit,
-                               void *context) {
-    struct decoded block;
-    enum status status = decode(record, &block);
-    if (status != STATUS_OK)
-        return status;
-    for (size_t i = block.count; i-- > 0;)
-        if (block.origins[i].revision >= m->meta.compact_revision)
-            visit(context, &block.origins[i]);
-    return STATUS_OK;
-}
-
-enum status kv__origin_each(struct kv_machine *m, kv_origin_visit *visit, void *context) {
-    struct key first = key_of(PART_BLOCK, m->meta.compact_revision);
-    struct kv_cursor cursor;
-    enum status status = kv__cursor_seek(&cursor, &m->view, bytes_of_key(&first));
-    while (status == STATUS_OK) {
-        status = visit_block(m, cursor.record, visit, context);
-        if (status == STATUS_OK)
-            status = kv__cursor_next(&cursor);
+    struct kv_stored_origin stored = {0};
+    struct bytes user = {0};
+    enum status status = STATUS_OK;
+    if (revision > 0 && revision >= m->meta.compact_revision)
+        status = walk_all(m, (struct walk){.first = revision,
+                                           .last = revision,
+                                           .visit = copy_origin,
+                                           .context = &stored});
+    if (status == STATUS_OK && stored.user_id != 0) {
+        struct key key = user_key(revision, stored.user_id);
+        status = kv__view_get(&m->view, bytes_of_key(&key), &user);
     }
-    if (status == STATUS_NOT_FOUND)
-        status = kv__view_get(&m->view, newest_key(), &cursor.record);
-    if (status == STATUS_OK)
-        status = visit_block(m, cursor.record, visit, context);
-    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+    if (status != STATUS_OK)
+        return status == STATUS_NOT_FOUND ? STATUS_CORRUPT : status;
+    *ret_origin = (struct kv_origin){.at_ms = stored.at_ms,
+                                     .cause = stored.cause,
+                                     .user = body_of(user),
+                                     .address = stored.address};
+    return STATUS_OK;
 }
 
 /* The permission to read a key must not reveal who writes other keys. */

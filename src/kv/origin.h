@@ -1,14 +1,15 @@
 /* The origin of each revision: when, by whom and from where it was written.
  *
- * The records lie in KV_TABLE_SETTING, under names that no setting has. Version 2.2 keeps and
- * ignores them there, so its programs still read snapshots and states. Only commands of
- * KV_FORMAT_2_3 add or remove them.
+ * The records lie in KV_TABLE_CONFIGURATION, where version 2.2 keeps and ignores them, so its
+ * programs still read snapshots and states. Only commands of KV_FORMAT_2_3 add or remove them. They
+ * must not follow the versions: LMDB fills pages only by half unless it appends at the end.
  *
- *     0xfd                       the block (origin_block.h) with the newest revision
- *     0xfe, revision, u32 ID     a user's name, for the 65,536 revisions that end with this one
- *     0xff, revision             a full block that ends with this revision
+ *     0xfc                     the newest block (origin_block.h)
+ *     0xfd                     the open page: the blocks before it, the oldest first, with lengths
+ *     0xfe, revision, u32 ID   a user's name, for the 65,536 revisions that end with this one
+ *     0xff, revision           a full page that ends with this revision
  *
- * Numbers are big-endian. Full blocks come last in the state, where LMDB fills its pages best. */
+ * Numbers in keys are big-endian. */
 #ifndef PHALANX_KV_ORIGIN_H
 #define PHALANX_KV_ORIGIN_H
 

@@ -11,7 +11,7 @@
 
 #include "kv/kv.h"
 
-/* A block is rewritten with each revision. Its record's overhead is spread over at least nine. */
+/* The newest block is rewritten with each revision, so blocks are small. */
 #define KV_ORIGIN_BLOCK_BYTES_MAX ((size_t)240)
 
 /* User IDs take three bytes at most. */

@@ -13,7 +13,7 @@ enum kv_table {
     KV_TABLE_META = 1,          /* struct kv_meta, a paused entry; not counted, nor in a snapshot */
     KV_TABLE_SESSION = 2,       /* client id; for a response also its slot */
     KV_TABLE_KEY = 3,           /* clients' keys */
-    KV_TABLE_CONFIGURATION = 4, /* one record: the newest configuration applied */
+    KV_TABLE_CONFIGURATION = 4, /* the newest configuration applied; origins (origin.h) */
     KV_TABLE_RETIRED = 5,   /* where the search for sessions to evict continues; who was evicted */
     KV_TABLE_DELETED = 6,   /* clients' keys that only old revisions have */
     KV_TABLE_LEASE = 7,     /* lease id */
@@ -24,7 +24,7 @@ enum kv_table {
     KV_TABLE_AUTH = 12,     /* one record: whether authentication is enabled */
     KV_TABLE_ROLE = 13,     /* role */
     KV_TABLE_USER = 14,     /* user */
-    KV_TABLE_SETTING = 15,  /* name of a cluster's setting; the origins of revisions (origin.h) */
+    KV_TABLE_SETTING = 15,  /* name of a cluster's setting */
     KV_TABLE_LAST = KV_TABLE_SETTING,
 };
 

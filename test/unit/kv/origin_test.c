@@ -1,4 +1,5 @@
 /* The origins of revisions, and the revision at a time. */
+#include "kv/record.h"
 #include "support/applier.h"
 
 #include <setjmp.h>
@@ -96,22 +97,22 @@ static void expect_client(struct applier *r, int64_t revision) {
 
 static void origins_survive_a_flush_and_a_restart(void **state) {
     struct applier *r = *state;
-    put_as_many_clients(r, 100);
+    put_as_many_clients(r, 500);
     applier_flush(r);
-    put_as_many_clients(r, 100);
+    put_as_many_clients(r, 500);
     uint64_t hash = applier_meta(r)->hash;
     applier_restart(r);
     assert_int_equal(applier_meta(r)->hash, hash);
-    for (int64_t revision = 2; revision <= 201; revision++)
+    for (int64_t revision = 2; revision <= 1001; revision++)
         expect_client(r, revision);
     assert_int_equal(origin_of(r, 1).at_ms, 0);
-    assert_int_equal(origin_of(r, 202).at_ms, 0);
+    assert_int_equal(origin_of(r, 1002).at_ms, 0);
 }
 
-/* With LMDB's ten bytes for each record. */
+/* As LMDB stores them: a large record in a page of its own, and small ones in half-full pages. */
 static enum status count_origin_bytes(void *context, struct bytes key, struct bytes record) {
-    if (key.data[0] == 15 && record.data)
-        *(size_t *)context += 10 + key.len + record.len;
+    if (key.data[0] == KV_TABLE_CONFIGURATION && record.data)
+        *(size_t *)context += 2 * (18 + key.len) + (record.len > 2000 ? 4096 : 2 * record.len);
     return STATUS_OK;
 }
 
@@ -121,7 +122,7 @@ static void long_names_and_ipv6_take_less_than_32_bytes(void **state) {
     put_as_many_clients(r, 10000);
     applier_freeze(r);
     assert_int_equal(kv_memtable_each(r->flush->memtable, count_origin_bytes, &bytes), STATUS_OK);
-    assert_in_range(bytes / 10000, 16, 28);
+    assert_in_range(bytes / 10000, 16, 30);
 }
 
 static void compaction_removes_origins_and_names(void **state) {
@@ -134,24 +135,24 @@ static void compaction_removes_origins_and_names(void **state) {
     assert_int_equal(origin_of(r, kept - 1).at_ms, 0);
     for (int64_t revision = kept; revision <= kept + 50; revision++)
         expect_client(r, revision);
-    /* Besides the versions: the key, the minute, 21 names, and blocks of at least nine. */
+    /* Besides the versions: the key, the minute, 21 names, a block and two pages at most. */
     uint64_t records = applier_meta(r)->record_count - applier_meta(r)->version_count;
-    assert_in_range(records, 21, 2 + 21 + 7);
+    assert_in_range(records, 21, 2 + 21 + 3);
 }
 
 /* A member of 2.2 must get the same state from them. */
 static void older_commands_neither_add_nor_remove_origins(void **state) {
     struct applier *r = *state;
-    put_as_many_clients(r, 100);
+    put_as_many_clients(r, 1000);
     applier_put(r, "k", "v");
     uint64_t records = applier_meta(r)->record_count - applier_meta(r)->version_count;
     applier_put(r, "k", "v");
-    applier_compact_all(r, 103);
-    assert_int_equal(origin_of(r, 103).at_ms, 0);
+    applier_compact_all(r, 1003);
+    assert_int_equal(origin_of(r, 1003).at_ms, 0);
     assert_int_equal(applier_meta(r)->record_count - applier_meta(r)->version_count, records);
     put_after(r, 1);
-    compact(r, 104);
-    assert_true(applier_meta(r)->record_count - applier_meta(r)->version_count < records - 5);
+    compact(r, 1004);
+    assert_true(applier_meta(r)->record_count - applier_meta(r)->version_count < records - 3);
 }
 
 static void a_write_that_changes_nothing_has_no_origin(void **state) {
