@@ -145,14 +145,19 @@ def streams_and_locks_end_at_their_deadline_although_their_clients_are_frozen(st
 
 @test
 def pipelines_that_were_silent_wait_for_their_turn(story):
-    server = story.server(MEMORY_MB=64, **STEADY).start()
+    place = Neighborhood(story, 2, 64)
+    server, follower = place.leader, place.node("follower")
     pipelines = [Pipeline(server.client()) for _ in range(10)]
     for pipeline in pipelines:
         pipeline.send(put(1, "small", b"v"))
         pipeline.take(1)
+    follower.pause()  # so that nothing is committed while they arrive
     for pipeline in pipelines:
         pipeline.send(put(2, "large", bytes(1_000_000)))
-    expect([pipeline.take(1)[2].detail for pipeline in pipelines] == [""] * len(pipelines))
+    time.sleep(0.5)
+    follower.resume()
+    errors = [pipeline.take(1)[2].detail for pipeline in pipelines]
+    expect(not any(errors), errors)
     for pipeline in pipelines:
         pipeline.end()
     for name in ("stream_messages", "bulk_requests"):

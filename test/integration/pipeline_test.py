@@ -58,6 +58,17 @@ def a_message_may_have_more_requests_than_are_worked_on_at_a_time(story):
 
 
 @test
+def a_message_waits_until_the_one_before_it_has_been_begun(story):
+    stream = Pipeline(story.server().start().client())
+    stream.send(get(0, "key"))
+    stream.take(1)
+    stream.send(*(put(number, "key", b"v", method="" if number else PUT) for number in range(2500)))
+    stream.send(get(2500, "key"))
+    stream.sent.put(None)
+    expect(sum(len(message.responses) for message in stream.stream) == 2501)
+
+
+@test
 def large_values_come_in_messages_that_any_client_takes(story):
     """Python's takes 4 MiB unless told otherwise; the test's client takes all, so they are measured."""
     cluster = story.cluster(3, **STEADY).start()

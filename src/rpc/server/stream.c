@@ -218,6 +218,9 @@ static bool is_ending(struct rpc__stream *stream) {
 static void deliver(struct rpc__stream *stream) {
     grpc_byte_buffer *body = stream->body;
     stream->body = NULL;
+    pthread_mutex_lock(&stream->lock);
+    stream->wants_message = false; /* whoever has asked again has asked for this one */
+    pthread_mutex_unlock(&stream->lock);
     rpc__stream_count_message(stream, &stream->route->use.received_bytes, body);
     grpc_slice message = rpc__message_take(body);
     stream->kind->on_message(stream, message);
