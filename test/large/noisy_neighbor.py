@@ -3,7 +3,10 @@
 
 Run it by `make noisy`. NOISY_ONLY is a regular expression that selects cases such as
 "http list follower". It needs the right to create cgroups, and 8 GB of disk space."""
+import contextlib
+import http.client
 import itertools
+import json
 import os
 import re
 import sys
@@ -22,12 +25,16 @@ KEYS = 250_000
 ROLES = ("leader", "follower")
 
 
-def cross(story, memory_mb):
-    allow_files(4096)
-    groups = [Cgroup(name, memory_mb * bulk.MIB) for name in "abc"]
+def confine(story, size, memory_mb):
+    groups = [Cgroup(str(number), memory_mb * bulk.MIB) for number in range(size)]
     for group in groups:
         story.at_end(group.remove)
-    place = Neighborhood(story, 3, memory_mb, groups)
+    return Neighborhood(story, size, memory_mb, groups), groups
+
+
+def cross(story, memory_mb):
+    allow_files(4096)
+    place, groups = confine(story, 3, memory_mb)
     noise.fill(place.leader.client(), KEYS)
     cases = [(way, load, role) for load, (_, ways) in noise.LOADS.items()
              for way, role in itertools.product(ways, ROLES)
@@ -45,6 +52,19 @@ def cross(story, memory_mb):
         expect(not any(group.oom_kills() for group in groups), "a node was killed")
         place.compact()
     expect(not failed, failed)
+
+
+@test
+def an_http_list_of_650_000_keys_fits_128_megabytes(story):
+    keys = 650_000
+    place, _ = confine(story, 1, 128)
+    noise.fill(place.leader.client(), keys)
+    with place.watched(), contextlib.closing(http.client.HTTPConnection(place.leader.address)) as connection:
+        connection.request("POST", "/v3/kv/range", json.dumps({"key": "ay8=", "range_end": "azA="}))
+        response = connection.getresponse()
+        text = response.read()
+    story.say(f"{len(text) / bulk.MIB:.0f} MiB of JSON, {place.peak_mb:.0f} MB")
+    expect(response.status == http.HTTPStatus.OK and text.count(b'"key"') == keys, text[:200])
 
 
 @test
