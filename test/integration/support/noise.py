@@ -4,6 +4,7 @@ They run in a process of their own, so that they do not slow down the bystander'
 
 import collections
 import contextlib
+import functools
 import http.client
 import itertools
 import json
@@ -200,15 +201,21 @@ def _repeat(make_calls, outcomes):
         time.sleep(BACKOFF_S)
 
 
-def _main(address, way, load, clients, seed):
+def _client_calls(address, ways, load, number, value):
+    return [call for way in ways for call in _calls(address, way, load, number, value)]
+
+
+def _main(address, ways, load, clients, seed):
     value = random.Random(seed).randbytes(MIB)
     outcomes = collections.Counter()
     for put in _large_puts(address, value) if load == "stall" else ():
         put()  # so that the watchers stall on the delete
-    stalled = [_stalled_watcher(address, way) for _ in range(clients if load == "stall" else 0)]
+    stalled = [_stalled_watcher(address, ways[number % len(ways)])
+               for number in range(clients if load == "stall" else 0)]
     for number in range(1 if stalled else clients):
+        own = ways[number % len(ways):][:1] if stalled or clients >= len(ways) else ways[number::clients]
         threading.Thread(target=_repeat, daemon=True, args=(
-            lambda number=number: _calls(address, way, load, number, value), outcomes)).start()
+            functools.partial(_client_calls, address, own, load, number, value), outcomes)).start()
     for _ in sys.stdin:
         print(json.dumps(dict(outcomes)), flush=True)
     shutil.rmtree(Path(kv.__file__).parents[2])  # what support.proto does at a normal exit,
@@ -216,10 +223,10 @@ def _main(address, way, load, clients, seed):
 
 
 class Noise:
-    """One load through one way, until end()."""
+    """One load until end(). `way` may name several, such as "unary+http", which its clients share."""
 
     def __init__(self, address, way, load, seed, clients=None):
-        arguments = [address, way, load, clients or LOADS[load][0], seed]
+        arguments = [address, way.split("+"), load, clients or LOADS[load][0], seed]
         self._process = subprocess.Popen(
             [*DIE_WITH_THE_TEST, sys.executable, "-m", "support.noise", json.dumps(arguments)],
             cwd=Path(__file__).parents[1], text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
