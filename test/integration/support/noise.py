@@ -130,7 +130,10 @@ def _websocket(address, method, request):
         connection = _connect_websocket(address, f"/v3/kv/{PATHS[method]}?method=POST")
         with contextlib.closing(connection.sock):
             connection.sock.sendall(frame)
-            text = connection.recv_data()[1]
+            part = connection.recv_frame()
+            text = part.data
+            while not part.fin:  # recv() would take quadratic time to join them
+                part = connection.recv_frame()
         if not text.startswith(b'{"header"'):
             raise RefusedError(text[:40])
     return call
