@@ -91,7 +91,7 @@ def main():
         if "neighbors" in parts:
             import neighbors  # only this part needs grpcio
 
-            neighbors.measure(programs, results, seconds=number("BENCH_NEIGHBOR_SECONDS", 8.0),
+            neighbors.measure(programs, results, seconds=number("BENCH_NEIGHBOR_SECONDS", 6.0),
                               loads=os.environ.get("BENCH_LOADS", "").split())
         if "growth" in parts:
             growth.measure_keys(programs, results,

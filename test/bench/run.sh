@@ -23,8 +23,9 @@
 #   large        one node with MEMORY_MB=512 fills, lists, snapshots, restarts and serves a state of
 #                BENCH_LARGE_MB=16384
 #   backup       three nodes with and without BACKUP_URL: put throughput, memory, replay rate
-#   neighbors    a bystander's p99 beside noisy neighbors, for BENCH_NEIGHBOR_SECONDS=8 with each of
-#                BENCH_LOADS="put list compare delete flood stall" through each way in
+#   neighbors    a bystander's p99 beside noisy neighbors, for BENCH_NEIGHBOR_SECONDS=6 with each of
+#                BENCH_LOADS="put list compare delete flood stall" through all ways in at once.
+#                BENCH_WAYS="unary pipeline http websocket stream" measures them one by one
 #   builds       two builds of ours by turns: BENCH_BEFORE is the bin folder of the other one. Only when
 #                asked for
 #   growth       three nodes of ours with BENCH_GROWTH="100000 1000000 10000000" keys, a column each.
