@@ -35,11 +35,12 @@ def confine(story, size, memory_mb):
 def cross(story, memory_mb):
     allow_files(4096)
     place, groups = confine(story, 3, memory_mb)
-    noise.fill(place.leader.client(), KEYS)
     cases = [(way, load, role) for load, (_, ways) in noise.LOADS.items()
              for way, role in itertools.product(ways, ROLES)
              if re.search(os.environ.get("NOISY_ONLY", ""), f"{way} {load} {role}")]
     expect(cases, "NOISY_ONLY selects nothing")
+    if any(load in ("list", "compare") for _, load, _ in cases):
+        noise.fill(place.leader.client(), KEYS)
     story.random.shuffle(cases)
     failed = []
     for _, (way, load, role) in itertools.product(range(story.rounds(1)), cases):
