@@ -52,15 +52,17 @@ def etcd_members(node):
 # The first one, as it makes a network before there are threads (support/mesh.py).
 @test
 def read_leases_continue_during_an_upgrade(story):
-    mesh = Mesh(story)
-    mixed = story.directory / "mixed"
-    mixed.mkdir()
-    (mixed / "phalanx-mesh").symlink_to(pathlib.Path(SERVER).with_name("phalanx-mesh"))
-    (mixed / "phalanx-server").symlink_to(PREVIOUS)
+    previous = story.directory / "previous"
+    previous.mkdir()
+    for name in ("phalanx-mesh", "phalanx"):
+        (previous / name).symlink_to(pathlib.Path(SERVER).with_name(name))
+    (previous / "phalanx-server").symlink_to(PREVIOUS)
+    mesh = Mesh(story, PHALANX_BIN=previous)
+    mesh.environment["PHALANX_BIN"] = str(pathlib.Path(SERVER).parent)
     history = History(story)
     clients = Clients(history, mesh, count=4, timeout=5.0, pause_s=0.02).start()
 
-    node, witness = story.random.sample(mesh.others(mesh.leader()), 2)
+    last, witness = story.random.sample(mesh.others(mesh.leader()), 2)
 
     def readers():
         """How many members may answer reads, the leader included; 0: there is none."""
@@ -69,17 +71,17 @@ def read_leases_continue_during_an_upgrade(story):
             messages.GetReadRulesResponse, timeout=10)).rules
         return len(rules[0].readers) if rules else 0
 
-    def restart(node, program):
+    def upgrade(node):
         mesh.stop(node)
-        mesh.environment["PHALANX_BIN"] = str(pathlib.Path(program).parent)
         mesh.launch(node)
         mesh.wait_until_all_follow()
 
     wait_until(lambda: readers() > 1, 120, "that members answer reads")
-    restart(node, mixed / "phalanx-server")
+    for node in mesh.others(last):
+        upgrade(node)
     wait_until(lambda: readers() > 1, 120, "that members of a mixed cluster serve reads")
     clients.wait_for(written=50)
-    restart(node, SERVER)
+    upgrade(last)
     wait_until(lambda: readers() > 1, 120, "that members answer reads again")
     clients.wait_for(written=50)
     clients.stop()
