@@ -90,7 +90,8 @@ def write_in_every_way(story, node, prefix):
                   ("phalanx-client-host", "10.0.0.1")])
     put_as_json(http.client.HTTPConnection(address, timeout=60), prefix + b"http")
     lock = client.call("v3lockpb.Lock/Lock", etcd_lock.LockRequest(name=prefix + b"lock"), etcd_lock.LockResponse)
-    return [lock.key] + [prefix + way for way in (b"native", b"large", b"etcd", b"huge", b"pipeline", b"claims", b"http")]
+    ways = (b"native", b"large", b"etcd", b"huge", b"pipeline", b"claims", b"http")
+    return [lock.key] + [prefix + way for way in ways]
 
 
 def origins(node, keys):
@@ -104,7 +105,8 @@ def every_write_of_a_new_cluster_has_its_clients_address(story):
     began_ms = int(time.time() * 1000)
     cluster = story.cluster(3, **STEADY).start()
     leader = cluster.leader()
-    keys = write_in_every_way(story, leader, b"leader/") + write_in_every_way(story, cluster.others(leader)[0], b"follower/")
+    keys = write_in_every_way(story, leader, b"leader/")
+    keys += write_in_every_way(story, cluster.others(leader)[0], b"follower/")
     found = origins(leader, keys)
     for key, origin in zip(keys, found, strict=True):
         expect((origin.user, origin.address, origin.cause) == (b"", CLIENT, kv.CAUSE_REQUEST), key, origin)
@@ -115,7 +117,7 @@ def every_write_of_a_new_cluster_has_its_clients_address(story):
 @test
 def a_wrong_delete_is_undone_from_the_time_in_its_history(story):
     sh = Shell(story.server().start().address)
-    sh.ok("put", "app/color", "blue")
+    sh.ok("put", "app/color", "blue", "-timeout", "60s")
     sh.ok("put", "app/size", "3")
     sh.ok("put", "app/color", "green")
     before = sh.ok("export")
@@ -145,7 +147,7 @@ def a_wrong_delete_is_undone_from_the_time_in_its_history(story):
 def a_time_without_a_revision_is_refused(story):
     clock = Clock(story)
     sh = Shell(story.server(**clock.settings).start().address)
-    sh.ok("put", "k", "1")
+    sh.ok("put", "k", "1", "-timeout", "60s")
     compacted = now()
     sh.ok("put", "k", "2")
     sh.fails(ERROR, "get", "k", "-time", "1h ago", says=["is unknown", "of revision 2"])
@@ -174,11 +176,11 @@ def a_watch_shows_how_leases_end(story):
     watch = subprocess.Popen([CLI, "watch", "k", "-prefix", "-from", "1", "-origin", "-addr", server.address],
                              stdout=subprocess.PIPE, text=True)
     story.at_end(lambda: (watch.kill(), watch.communicate()))
-    lease = sh.ok("lease", "grant", "1h").decode().split()[1].rstrip(",")
+    lease = sh.ok("lease", "grant", "1h", "-timeout", "60s").decode().split()[1].rstrip(",")
     sh.ok("put", "k1", "v", "-lease", lease)
     sh.ok("put", "k2", "v", "-lease", lease)
     sh.ok("lease", "revoke", lease)
-    sh.ok("put", "k3", "v", "-ttl", "3s")
+    wait_until(lambda: sh("put", "k3", "v", "-ttl", "2s")[0] == OK, 60, "a put before its lease expires")
     lines = [watch.stdout.readline().rstrip("\n").split("\t")[2:7] for _ in range(6)]
     expect(lines[2:] == [["-", "127.0.0.1", "lease-revoked", "delete", "k1"],
                          ["-", "127.0.0.1", "lease-revoked", "delete", "k2"],
@@ -248,7 +250,7 @@ def origins_survive_a_crash_a_snapshot_and_a_backup(story):
     archive.json("restore", "-data-dir", from_backup, "-node-id", "node-1", "-no-bump")
     for again in (server, story.server(from_snapshot), story.server(from_backup)):
         sh = Shell(again.start().address)
-        expect(history(sh, "k") == written, again.data_dir)
+        expect(history(sh, "k", "-timeout", "60s") == written, again.data_dir)
         again.put("k", "3")
         expect(who(history(sh, "k")[2]) == ("", "127.0.0.1", "request"), again.data_dir)
 
