@@ -607,7 +607,7 @@ static void there_is_always_room_for_a_new_node(void **state) {
 /* ---- Notes ----------------------------------------------------------------------------------- */
 
 struct note {
-    uint8_t bytes[512];
+    uint8_t bytes[1024];
     size_t len;
 };
 
