@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Each planted bug must be caught by a directed test, every time: prints by which one.
+# Each planted bug must be caught by the directed test that catchers.txt names, every time.
 #
 #   plants.sh build-folder           what `make test` runs
 #   plants.sh build-folder seeds     and after how many seeds a simulation catches it, if it does
@@ -13,8 +13,9 @@ for_seeds_alone=' forget_answers snapshot_forgets '
 missed=0
 cd "$(dirname "${BASH_SOURCE[0]}")/.." # where the stories of test/script are
 
-programs_of() { # simulation
-    sed -n "s/^$1 //p" "$build/test/planted/programs"
+programs_of() { # pattern of a plant
+    sed -nE "s|^([a-z_]+/)+([a-z_]+) (.* )?$1( .*)?\$|$build/test/planted/\2_test|p" \
+        planted/catchers.txt | sort -u
 }
 
 # A test that fails without any bug would prove nothing.
@@ -34,14 +35,12 @@ first_failure() {
         sed -n 's/^\[  FAILED  \] //; 1p'
 }
 
-by_test() { # plant program...: the first that fails
-    local plant=$1 program out
-    for program in "${@:2}"; do
-        if ! out=$( (PHALANX_PLANT=$plant timeout 60 "$program") 2>&1); then
-            printf '%s: %s' "$(basename "$program")" "$(first_failure <<<"$out" || true)"
-            return
-        fi
-    done
+by_test() { # plant
+    local program out
+    program=$(programs_of "$1")
+    if [ -n "$program" ] && ! out=$( (PHALANX_PLANT=$1 timeout 300 "$program") 2>&1); then
+        printf '%s: %s' "$(basename "$program")" "$(first_failure <<<"$out" || true)"
+    fi
 }
 
 by_seeds() { # simulation plant: after how many
@@ -50,9 +49,9 @@ by_seeds() { # simulation plant: after how many
     sed -n 's/.*first: seed [0-9]*, after \([0-9]*\)).*/\1/p' <<<"$out"
 }
 
-look_at() { # simulation plant program...
+look_at() { # simulation plant
     local plant=$2 test count=
-    test=$(by_test "$plant" "${@:3}")
+    test=$(by_test "$plant")
     [ "$seeds" -eq 0 ] || count=$(by_seeds "$1" "$plant")
     printf '%-26s %6s   %s\n' "$plant" "${count:--}" "${test:--}"
     if [[ $for_seeds_alone == *" $plant "* ]]; then
@@ -60,16 +59,16 @@ look_at() { # simulation plant program...
     elif [ -n "$test" ]; then
         return
     fi
-    echo "$plant was not caught" >&2
+    echo "$plant was not caught; does test/planted/catchers.txt name its test?" >&2
     missed=$((missed + 1))
 }
 
+mapfile -t programs < <(programs_of '[a-z_]+')
+check_without_plants "${programs[@]}"
 printf '%-26s %6s   %s\n' 'planted bug' seeds 'directed test'
 for simulation in phalanx-sim bootstrap-sim gossip-sim; do
-    mapfile -t programs < <(programs_of "$simulation")
-    check_without_plants "${programs[@]}"
     while read -r plant _; do
-        look_at "$simulation" "$plant" "${programs[@]}"
+        look_at "$simulation" "$plant"
     done < <("$build/bin/$simulation-planted" --plant list || true)
 done
 exit $((missed > 0))
