@@ -30,11 +30,11 @@ static void clusters_of_each_size_hold_their_promises(void **state) {
             assert_sound(seed, nodes, false);
 }
 
-/* In both, a follower relayed a renewal from a leader that had applied less. */
 static void seeds_that_once_failed_pass(void **state) {
     (void)state;
-    assert_sound(4200809, 0, false);
-    assert_sound(4201206, 0, false);
+    assert_sound(4200809, 0, false); /* a follower relayed a renewal from a slower leader */
+    assert_sound(4201206, 0, false); /* likewise */
+    assert_sound(5103076, 0, false); /* a crash hid a corrupt record from the snapshot's sender */
 }
 
 static uint64_t digest_of(uint64_t seed, bool is_blind) {

@@ -131,20 +131,6 @@ void memory_base_write(struct memory_base *base, struct bytes key, struct bytes 
     count(base, node, +1);
 }
 
-struct memory_base *memory_base_copy(const struct memory_base *base) {
-    struct memory_base *copy = memory_base_new();
-    struct tree *tree = (struct tree *)(uintptr_t)&base->tree;
-    struct node *node;
-    RB_FOREACH (node, tree, tree) {
-        const uint8_t *record = node->is_pending ? node->newest : node->seen;
-        size_t len = node->is_pending ? node->newest_len : node->seen_len;
-        if (record)
-            memory_base_write(copy, key_of(node), bytes_of(record, len));
-    }
-    copy->meta = base->meta;
-    return copy;
-}
-
 static enum status write_record(void *context, struct bytes key, struct bytes record) {
     memory_base_write(context, key, record);
     return STATUS_OK;
@@ -174,6 +160,24 @@ static void show_all(struct memory_base *base) {
         SLIST_REMOVE_HEAD(&base->pending, pending_link);
         show(base, node);
     }
+}
+
+struct memory_base *memory_base_copy(const struct memory_base *base) {
+    struct memory_base *copy = memory_base_new();
+    struct tree *tree = (struct tree *)(uintptr_t)&base->tree;
+    struct node *node;
+    RB_FOREACH (node, tree, tree) {
+        const uint8_t *record = node->is_pending ? node->newest : node->seen;
+        size_t len = node->is_pending ? node->newest_len : node->seen_len;
+        if (record)
+            memory_base_write(copy, key_of(node), bytes_of(record, len));
+    }
+    show_all(copy);
+    RB_FOREACH (node, tree, tree)
+        if (node->is_damaged && !node->is_pending)
+            find(copy, key_of(node))->is_damaged = true;
+    copy->meta = base->meta;
+    return copy;
 }
 
 bool memory_base_is_partial(const struct memory_base *base) {
