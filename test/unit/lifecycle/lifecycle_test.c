@@ -279,7 +279,9 @@ enum {
     IS_ALONE = 8,
     JOINS_EXISTING = 16,
     RESETS = 32,
-    FLAG_COMBINATIONS = 64,
+    WAS_RESTORED = 64, /* and has run since */
+    FORCES = 128,
+    FLAG_COMBINATIONS = 256,
 };
 
 static void assert_exit(enum server_exit exit_status) {
@@ -329,6 +331,9 @@ static void check_start(size_t configuration, enum status log, size_t state, uns
     node.config.is_alone = flags & IS_ALONE;
     node.config.joins_existing = flags & JOINS_EXISTING;
     node.config.resets_bootstrap = flags & RESETS;
+    node.config.forces_new_cluster = flags & FORCES;
+    if (flags & WAS_RESTORED)
+        node.notes[LIFECYCLE_NOTE_RESTORED] = restored(1, 0, 0);
     if (flags & WAS_REMOVED)
         copy(&node.notes[LIFECYCLE_NOTE_MEMBER], bytes_of(removal, sizeof removal));
     bool has_others = node.members.count > 1;
