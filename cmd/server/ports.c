@@ -13,8 +13,11 @@
 
 static void port_forward(void *context, struct replica_request *request, raft_id leader) {
     struct server *s = context;
-    forwarder_send(s->forwarder, request, peers_link(s->peers, leader),
-                   peers_address(s->peers, leader));
+    if (server__call_of(request) == NULL) /* the dashboard's reads stay on this node */
+        server__reply(request, &(struct kv_response){.status = STATUS_UNAVAILABLE});
+    else
+        forwarder_send(s->forwarder, request, peers_link(s->peers, leader),
+                       peers_address(s->peers, leader));
 }
 
 static void tell_member(struct server *s, const struct node_status *status) {
