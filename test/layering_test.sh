@@ -9,7 +9,7 @@ common='src/base/*.h src/node/*.h src/os/*.h'
 
 # The layers of src/rpc. Each may include itself and those before it.
 rpc_transport="$common src/admission/*.h src/pki/pem.h src/raft/raft.h src/rpc/rpc.h src/rpc/transport/*.h"
-rpc_codec="$rpc_transport src/kv/kv.h src/rpc/codec/*.h"
+rpc_codec="$rpc_transport src/kv/kv.h src/kv/inspect.h src/rpc/codec/*.h"
 rpc_client="$rpc_codec src/rpc/client/*.h"
 rpc_server="$rpc_client src/kv/pin.h src/watch/watch.h src/auth/auth.h src/rpc/nodes.h src/rpc/server/*.h"
 
@@ -17,7 +17,7 @@ rpc='src/rpc/rpc.h src/rpc/services.h src/rpc/server/server.h src/rpc/client/cli
 
 doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/replica.h
     src/watch/watch.h src/store/store.h src/store/restart.h src/store/etcd_guard.h
-    src/kv/pin.h src/reads/readers.h src/rpc/server/large_reply.h
+    src/kv/pin.h src/kv/inspect.h src/reads/readers.h src/rpc/server/large_reply.h
     src/kv/load.h src/store/restore.h src/store/survivor.h src/recovery/recovery.h
     src/backup/archive.h src/backup/times.h src/backup/uploader.h
     src/bootstrap/bootstrap.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
@@ -47,7 +47,7 @@ own    | src/node/**          | src/base/*.h src/node/*.h             | node dep
 own    | src/about/**         | src/about/**                          | about depends on no module
 own    | src/raft/**          | $common src/raft/**                   | raft knows the ground floor and itself
 own    | src/kv/**            | $common src/raft/raft.h src/kv/**     | the data model knows raft's types
-own    | src/replica/**       | $common src/raft/raft.h src/kv/kv.h src/kv/pin.h src/replica/** | a replica knows raft and the data model
+own    | src/replica/**       | $common src/raft/raft.h src/kv/kv.h src/kv/pin.h src/kv/inspect.h src/replica/** | a replica knows raft and the data model
 own    | src/watch/**         | $common src/kv/kv.h src/watch/**      | watches know the ground floor and the data model
 own    | src/store/**         | $common src/raft/raft.h src/kv/kv.h src/kv/load.h src/kv/record.h src/kv/memtable.h src/store/** | the stores know what they write
 own    | src/bootstrap/**     | $common src/raft/raft.h src/bootstrap/** | bootstrap knows the ground floor and the raft door
@@ -72,7 +72,7 @@ own    | src/peers/**         | $common src/raft/raft.h src/kv/kv.h src/replica/
 own    | src/members/autopilot.* | $common src/raft/raft.h src/members/autopilot.h src/members/invitation.h | the autopilot decides by what it is shown
 own    | src/members/placement.* src/members/placement_cost.* src/members/distance.* | $common src/raft/raft.h src/members/autopilot.h src/members/distance.h src/members/placement*.h | likewise where the leader should be
 own    | src/members/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/members/** | the members are changed through the replica
-own    | src/reads/**         | $common src/admission/*.h src/kv/pin.h src/replica/replica.h src/rpc/server/large_reply.h src/runtime/*.h src/reads/** | large reads go from the replica to rpc
+own    | src/reads/**         | $common src/admission/*.h src/kv/pin.h src/kv/inspect.h src/replica/replica.h src/rpc/server/large_reply.h src/runtime/*.h src/reads/** | large reads go from the replica to rpc
 own    | src/snapshots/**     | $common src/raft/raft.h src/kv/kv.h src/etcd_data/checksum.h src/etcd_data/etcd_record.h src/etcd_data/bolt/writer.h src/replica/replica.h src/store/defragment.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/snapshots/** | snapshots go from the stores to rpc
 own    | src/findings/**      | $common src/findings/**               | findings are judged by the node's report
 own    | src/series/**        | $common src/series/**                 | time series know the ground floor and themselves

@@ -1,6 +1,7 @@
 #include "reads/readers.h"
 
 #include "admission/queue.h"
+#include "kv/inspect.h"
 #include "os/worker.h"
 #include "runtime/callback.h"
 
@@ -24,7 +25,8 @@
 struct read {
     struct admission_entry entry;
     struct replica_request *request; /* gone once it has its response */
-    struct rpc_large_reply reply;
+    struct rpc_large_reply reply;    /* without a call for an inspection of the dashboard */
+    bool is_inspection;
 };
 
 struct reader {
@@ -36,6 +38,7 @@ struct reader {
     struct kv_pin *pin;
     struct state_ref *state;
     bool has_responded;
+    struct kv_response inspected; /* the response of an inspection, which borrows from the pin */
     struct callback done;
 };
 
@@ -67,13 +70,25 @@ static void dequeue(struct readers *readers, size_t queue, struct read *read) {
 }
 
 static void read_free(struct read *read) {
-    rpc_large_reply_close(&read->reply);
+    if (read->reply.call != NULL)
+        rpc_large_reply_close(&read->reply);
     free(read);
 }
 
-static void refuse(struct read *read, enum status status) {
-    const char *detail = status == STATUS_UNAVAILABLE ? "the server is stopping" : NULL;
-    rpc_reply(read->reply.call, &(struct kv_response){.status = status, .detail = detail});
+static bool is_wanted(const struct read *read, uint64_t now_ms) {
+    return read->reply.call != NULL ? rpc_large_reply_is_wanted(&read->reply, now_ms)
+                                    : now_ms < read->request->deadline_ms;
+}
+
+static void refuse(struct readers *readers, struct read *read, enum status status) {
+    const struct kv_response response = {
+        .status = status,
+        .detail = status == STATUS_UNAVAILABLE ? "the server is stopping" : NULL,
+    };
+    if (read->is_inspection)
+        replica_reply_inspection(readers->replica, read->request, response);
+    else
+        rpc_reply(read->reply.call, &response);
     read_free(read);
 }
 
@@ -86,10 +101,10 @@ static bool keep_if_wanted(void *context, struct admission_entry *entry) {
     const struct expiry *expiry = context;
     struct read *read = CONTAINER_OF(entry, struct read, entry);
     bool is_stopping = atomic_load(&expiry->readers->is_stopping);
-    if (!is_stopping && rpc_large_reply_is_wanted(&read->reply, expiry->now_ms))
+    if (!is_stopping && is_wanted(read, expiry->now_ms))
         return true;
     expiry->readers->waiting--;
-    refuse(read, is_stopping ? STATUS_UNAVAILABLE : STATUS_TIMEOUT);
+    refuse(expiry->readers, read, is_stopping ? STATUS_UNAVAILABLE : STATUS_TIMEOUT);
     return false;
 }
 
@@ -98,9 +113,11 @@ static bool keep_if_wanted(void *context, struct admission_entry *entry) {
 static void on_done(struct callback *event) {
     struct reader *reader = CONTAINER_OF(event, struct reader, done);
     struct readers *readers = reader->readers;
+    if (reader->read->is_inspection)
+        replica_reply_inspection(readers->replica, reader->read->request, reader->inspected);
     replica_unpin(readers->replica, reader->pin);
     state_release(readers->config.states, reader->state);
-    if (reader->has_responded)
+    if (reader->read->is_inspection || reader->has_responded)
         read_free(reader->read);
     else
         enqueue(readers, reader->read->reply.pool, reader->read);
@@ -119,11 +136,21 @@ static bool await_work(struct reader *reader) {
     return has_work;
 }
 
+static enum status check_inspection(void *context) {
+    const struct reader *reader = context;
+    if (atomic_load(&reader->readers->is_stopping))
+        return STATUS_UNAVAILABLE;
+    return is_wanted(reader->read, clock_ms()) ? STATUS_OK : STATUS_TIMEOUT;
+}
+
 static void *run_thread(void *context) {
     struct reader *reader = context;
     while (await_work(reader)) {
-        reader->has_responded =
-            rpc_large_reply_run(&reader->read->reply, reader->pin, &reader->readers->is_stopping);
+        if (reader->read->is_inspection)
+            kv_pin_inspect(reader->pin, check_inspection, reader, &reader->inspected);
+        else
+            reader->has_responded = rpc_large_reply_run(&reader->read->reply, reader->pin,
+                                                        &reader->readers->is_stopping);
         event_queue_post(reader->readers->config.event_queue, callback_of(&reader->done, on_done));
     }
     return NULL;
@@ -135,7 +162,7 @@ static void return_to_replica(struct readers *readers, struct read *read) {
     if (status == STATUS_OK)
         read_free(read);
     else
-        refuse(read, status);
+        refuse(readers, read, status);
 }
 
 static void start(struct readers *readers, struct read *read, struct state_ref *state) {
@@ -146,7 +173,7 @@ static void start(struct readers *readers, struct read *read, struct state_ref *
     if (status == STATUS_STALE)
         return_to_replica(readers, read);
     else if (status != STATUS_OK)
-        refuse(read, status);
+        refuse(readers, read, status);
     if (status != STATUS_OK)
         return;
     reader->read = read;
@@ -241,13 +268,16 @@ static size_t port_work_max(void *context, struct replica_request *request, bool
 static void port_take(void *context, struct replica_request *request) {
     struct readers *readers = context;
     struct rpc_call *call = readers->config.call_of(request);
-    struct read *read = malloc(sizeof *read);
+    struct read *read = calloc(1, sizeof *read);
+    CHECK(read != NULL || call != NULL);
     if (read == NULL) {
         rpc_reply(call, &(struct kv_response){.status = STATUS_NO_MEMORY});
         return;
     }
-    rpc_large_reply_init(&read->reply, call, request->is_local);
+    if (call != NULL)
+        rpc_large_reply_init(&read->reply, call, request->is_local);
     read->request = request;
+    read->is_inspection = request->request->operation == KV_INSPECT;
     read->entry.client = read->reply.client;
     enqueue(readers, NEW_READS, read);
 }

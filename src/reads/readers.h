@@ -8,6 +8,8 @@
  * A read that waits holds neither a pin nor memory. It sees the state at which it last runs, which
  * is linearizable too: that moment lies between its read index and its response.
  *
+ * An inspection (kv/inspect.h) has a small response, which the replica sends after the run.
+ *
  * Every function belongs to the thread that runs the replica. */
 #ifndef PHALANX_READS_READERS_H
 #define PHALANX_READS_READERS_H
@@ -21,7 +23,7 @@ struct readers;
 struct readers_config {
     struct event_queue *event_queue;
     struct state_refs *states;
-    /* NULL for a request of the server itself, which the replica then answers. */
+    /* NULL for a request of the server itself, of which only inspections come here. */
     struct rpc_call *(*call_of)(struct replica_request *request);
     size_t retained_bytes_max; /* no read starts while pins keep more of flushed memtables */
 };

@@ -1,0 +1,198 @@
+#include "kv/inspect_internal.h"
+
+#include "kv/lease.h"
+#include "kv/permission.h"
+
+#define LEASES_DEFAULT 100
+#define VERSIONS_DEFAULT 20
+
+struct kv_request kv_inspection_request(struct kv_inspection *inspection, bool is_stale) {
+    CHECK(inspection->prefix.len <= KEY_BYTES_MAX);
+    struct kv_request request = {.operation = KV_INSPECT,
+                                 .inspection = inspection,
+                                 .is_stale = is_stale,
+                                 .wants_ttl = inspection->kind == KV_INSPECT_LOCKS};
+    request.range.span = inspection->kind == KV_INSPECT_VERSIONS
+                             ? (struct kv_span){.key = inspection->prefix}
+                             : kv_prefix_span(inspection->prefix, inspection->end);
+    return request;
+}
+
+/* ---- Walks ----------------------------------------------------------------------------------- */
+
+enum status kv__inspect_check(struct kv_inspector *in) {
+    if (in->m->view.work < in->check_at_work)
+        return STATUS_OK;
+    in->check_at_work = in->m->view.work + KV_STEP_WORK;
+    return in->pin->output->check(in->pin->output->context);
+}
+
+size_t kv__inspect_limit(const struct kv_inspector *in, size_t default_limit) {
+    size_t limit = in->inspection->limit;
+    return limit > 0 ? least(limit, KV_INSPECTION_LIMIT_MAX) : default_limit;
+}
+
+enum status kv__inspect_author(struct kv_inspector *in, int64_t revision,
+                               struct kv_author *ret_author) {
+    struct kv_origin origin;
+    char address[IP_TEXT_BYTES];
+    enum status status = kv_machine_origin(in->m, revision, &origin);
+    if (status != STATUS_OK)
+        return status;
+    *ret_author = (struct kv_author){
+        .at_ms = origin.at_ms,
+        .user = arena_copy(&in->m->results, origin.user),
+        .address = arena_copy(&in->m->results, bytes_of_text(ip_text(&origin.address, address))),
+        .cause = kv_cause_text(origin.cause),
+    };
+    return STATUS_OK;
+}
+
+/* Unlike `cursor->key`, it never lies in the scratch memory. */
+static struct bytes name_at(const struct kv_key_cursor *cursor) {
+    return bytes_of(cursor->cursor.key.data + 1, cursor->cursor.key.len - 1);
+}
+
+enum status kv__inspect_index(struct kv_inspector *in, const struct kv_span *span,
+                              kv_index_visit *visit, void *context) {
+    struct kv_key_cursor cursors[2];
+    enum status at[2] = {kv__key_seek(&cursors[0], in->m, KV_TABLE_KEY, span),
+                         kv__key_seek(&cursors[1], in->m, KV_TABLE_DELETED, span)};
+    for (;;) {
+        for (size_t i = 0; i < 2; i++)
+            if (at[i] != STATUS_OK && at[i] != STATUS_NOT_FOUND)
+                return at[i];
+        if (at[0] != STATUS_OK && at[1] != STATUS_OK)
+            return STATUS_OK;
+        size_t next =
+            at[0] != STATUS_OK ||
+            (at[1] == STATUS_OK && bytes_compare(name_at(&cursors[1]), name_at(&cursors[0])) < 0);
+        struct kv_key_cursor *cursor = &cursors[next];
+        enum status status = kv__inspect_check(in);
+        if (status == STATUS_OK)
+            status = visit(context, name_at(cursor), cursor->key.len, &cursor->entry);
+        if (status != STATUS_OK)
+            return status;
+        if (cursor->key.len >= KEY_BYTES_MAX)
+            arena_clear(&in->m->scratch);
+        at[next] = kv__key_next(cursor);
+    }
+}
+
+/* Versions that are compacted but not yet swept are left out, and so are those of a paused entry.
+ * So all members report the same at one revision. */
+enum status kv__inspect_versions(struct kv_inspector *in, struct kv_place newest,
+                                 kv_version_visit *visit, void *context) {
+    const struct kv_meta *meta = &in->m->meta;
+    enum status status = STATUS_OK;
+    for (struct kv_place place = newest; status == STATUS_OK && place.revision > 0;) {
+        struct kv_version version;
+        bool is_oldest = place.revision <= meta->compact_revision;
+        status = kv__inspect_check(in);
+        if (status == STATUS_OK)
+            status = kv__version_get(in->m, place, &version);
+        if (status != STATUS_OK || (is_oldest && version.is_tombstone))
+            break;
+        if (place.revision <= meta->revision)
+            status = visit(context, &version);
+        place = is_oldest ? (struct kv_place){0} : version.previous;
+    }
+    return status == STATUS_NOT_FOUND || status == STATUS_STALE ? STATUS_OK : status;
+}
+
+/* ---- The versions of a key ------------------------------------------------------------------- */
+
+static enum status list_version(void *context, const struct kv_version *version) {
+    struct kv_inspector *in = context;
+    struct kv_inspected *result = in->result;
+    if (in->inspection->before > 0 && version->place.revision >= in->inspection->before)
+        return STATUS_OK;
+    result->has_more = result->version_count == kv__inspect_limit(in, VERSIONS_DEFAULT);
+    if (result->has_more)
+        return STATUS_STALE;
+    struct kv_revision *row = &result->versions[result->version_count++];
+    row->item = kv__version_item(version);
+    row->is_deletion = version->is_tombstone;
+    return kv__inspect_author(in, version->place.revision, &row->author);
+}
+
+static enum status inspect_versions(struct kv_inspector *in) {
+    struct kv_slot slot;
+    in->result->versions =
+        arena_take_zeroed(&in->m->results, kv__inspect_limit(in, VERSIONS_DEFAULT),
+                          sizeof *in->result->versions);
+    if (!in->result->versions)
+        return STATUS_NO_MEMORY;
+    enum status status = kv__key_find(in->m, KV_TABLE_KEY, in->inspection->prefix, &slot);
+    if (status == STATUS_OK && !slot.is_found)
+        status = kv__key_find(in->m, KV_TABLE_DELETED, in->inspection->prefix, &slot);
+    return status == STATUS_OK ? kv__inspect_versions(in, slot.entry.place, list_version, in)
+                               : status;
+}
+
+/* ---- Leases ---------------------------------------------------------------------------------- */
+
+static enum status count_key(void *context, struct bytes key) {
+    struct kv_inspector *in = context;
+    struct kv_lease_use *use = &in->result->leases[in->result->lease_count - 1];
+    if (use->key_count++ == 0)
+        use->first_key = key;
+    return kv__inspect_check(in);
+}
+
+static enum status list_lease(void *context, const struct kv_lease *lease) {
+    struct kv_inspector *in = context;
+    struct kv_inspected *result = in->result;
+    result->has_more = result->lease_count == kv__inspect_limit(in, LEASES_DEFAULT);
+    if (result->has_more)
+        return STATUS_STALE;
+    result->leases[result->lease_count++].lease =
+        (struct kv_lease_ttl){.id = lease->id, .granted_s = lease->ttl_s, .remaining_s = -1};
+    return kv__lease_each_key(in->m, lease->id, &(struct kv_place){0}, count_key, in);
+}
+
+static enum status inspect_leases(struct kv_inspector *in) {
+    CHECK(in->inspection->prefix.len == 0); /* the permission check covered all keys */
+    in->result->leases = arena_take_zeroed(&in->m->results, kv__inspect_limit(in, LEASES_DEFAULT),
+                                           sizeof *in->result->leases);
+    if (!in->result->leases)
+        return STATUS_NO_MEMORY;
+    enum status status = kv_machine_leases(in->m, list_lease, in);
+    return status == STATUS_STALE ? STATUS_OK : status;
+}
+
+/* ---- All kinds ------------------------------------------------------------------------------- */
+
+static enum status inspect(struct kv_pin *pin, struct kv_inspected **ret_result) {
+    struct kv_inspector in = {
+        .pin = pin,
+        .m = &pin->machine,
+        .inspection = pin->request->inspection,
+        .result = arena_take_zeroed(&pin->machine.results, 1, sizeof *in.result),
+    };
+    if (!in.result)
+        return STATUS_NO_MEMORY;
+    in.result->revision = in.m->meta.revision;
+    *ret_result = in.result;
+    switch (in.inspection->kind) {
+    case KV_INSPECT_USAGE: return kv__inspect_usage(&in);
+    case KV_INSPECT_LOCKS: return kv__inspect_locks(&in);
+    case KV_INSPECT_LEASES: return inspect_leases(&in);
+    case KV_INSPECT_VERSIONS: return inspect_versions(&in);
+    }
+    return STATUS_INVALID;
+}
+
+void kv_pin_inspect(struct kv_pin *pin, enum status (*check)(void *context), void *context,
+                    struct kv_response *ret_response) {
+    const struct kv_output output = {.context = context, .check = check};
+    struct kv_response response = {0};
+    pin->output = &output;
+    enum status status = kv__permission_check(&pin->machine, pin->request, &response);
+    if (status == STATUS_OK && response.problem == KV_PROBLEM_NONE)
+        status = inspect(pin, &response.inspected);
+    if (status != STATUS_OK)
+        response = (struct kv_response){.status = status};
+    pin->output = NULL;
+    *ret_response = response;
+}

@@ -1,0 +1,129 @@
+/* Inspections tell an operator what fills the store, who holds its locks, and what became of a key.
+ *
+ * An inspection is a KV_INSPECT request. It scans a pin in linear time, and its memory and result
+ * are bounded by its limit, however many keys there are. It needs read permission for its span. */
+#ifndef PHALANX_KV_INSPECT_H
+#define PHALANX_KV_INSPECT_H
+
+#include "kv/kv.h"
+
+#define KV_INSPECTION_LIMIT_MAX ((size_t)1000)
+
+enum kv_inspection_kind {
+    KV_INSPECT_USAGE,
+    KV_INSPECT_LOCKS,
+    KV_INSPECT_LEASES,   /* all of them: the prefix is empty */
+    KV_INSPECT_VERSIONS, /* of one key: the prefix is that key */
+};
+
+struct kv_inspection {
+    enum kv_inspection_kind kind;
+    struct bytes prefix;        /* at most KEY_BYTES_MAX bytes */
+    size_t limit;               /* the most rows of each list; 0: the kind's default */
+    int64_t before;             /* versions: only those of earlier revisions; 0: all */
+    bool accepts_partial;       /* usage: at the deadline, return what was counted */
+    uint8_t end[KEY_BYTES_MAX]; /* memory for the request's span */
+};
+
+/* The request borrows the inspection. */
+struct kv_request kv_inspection_request(struct kv_inspection *inspection, bool is_stale);
+
+/* ---- Usage ----------------------------------------------------------------------------------- */
+
+/* Of a key, or of several. Bytes are those of keys and values, without the store's overhead. */
+struct kv_usage {
+    struct bytes name;
+    bool is_name_cut; /* the key is longer than KEY_BYTES_MAX */
+    uint64_t keys;
+    uint64_t live_bytes;
+    /* What a compaction at the newest revision would discard. A deletion counts as a version. */
+    uint64_t deleted_keys;
+    uint64_t old_versions;
+    uint64_t history_bytes;
+};
+
+/* A key's folder ends at the first slash after the prefix. A slash that directly follows the prefix
+ * ends none, so /a/b is in the folder /a/. */
+struct kv_usage_report {
+    struct kv_usage total;    /* the folders and these two: */
+    struct kv_usage unlisted; /* the folders beyond the limit */
+    struct kv_usage direct;   /* the keys in no folder */
+    uint64_t unlisted_count;
+    struct kv_usage *folders; /* both lists have the largest first, history included */
+    size_t folder_count;
+    struct kv_usage *keys;
+    size_t key_count;
+};
+
+/* ---- Versions, leases and locks -------------------------------------------------------------- */
+
+/* The origin of a revision, for display. */
+struct kv_author {
+    uint64_t at_ms; /* since 1970; 0: unknown */
+    struct bytes user;
+    struct bytes address;
+    const char *cause; /* of versions only */
+};
+
+/* One version of a key. */
+struct kv_revision {
+    struct kv_item item; /* of a deletion: only its key and mod_revision */
+    bool is_deletion;
+    struct kv_author author;
+};
+
+struct kv_lease_ttl {
+    int64_t id; /* 0: no lease */
+    int64_t granted_s;
+    int64_t remaining_s; /* -1: unknown, as on followers */
+};
+
+struct kv_lease_use {
+    struct kv_lease_ttl lease;
+    uint64_t key_count;
+    struct bytes first_key;
+};
+
+/* A key in the queue of a lock. */
+struct kv_contender {
+    struct bytes key;
+    struct bytes value;      /* its beginning */
+    int64_t revision;        /* that created the key */
+    struct kv_author author; /* of that revision */
+    struct kv_lease_ttl lease;
+};
+
+/* Locks and elections are queues of keys NAME/LEASE, with the key's own lease in hexadecimal. The
+ * oldest key under NAME/ is the holder, even if it is no such key: it blocks the others. */
+struct kv_lock {
+    struct bytes name;
+    uint64_t held_at_ms; /* when the holder got it, since 1970; 0: unknown */
+    bool is_held_longer; /* compaction discarded that moment, which was before `held_at_ms` */
+    uint64_t waiter_count;
+    struct kv_contender *queue; /* the holder, then the first waiters */
+    size_t queue_count;
+};
+
+/* ---- Running one ----------------------------------------------------------------------------- */
+
+/* The result. The fields of other kinds are empty. */
+struct kv_inspected {
+    int64_t revision;
+    bool has_more; /* than the limit; of usage: the scan is partial */
+    struct kv_usage_report usage;
+    struct kv_lock *locks;
+    size_t lock_count;
+    struct kv_lease_use *leases; /* by ID */
+    size_t lease_count;
+    struct kv_revision *versions; /* the newest first */
+    size_t version_count;
+};
+
+struct kv_pin;
+
+/* In place of kv_pin_read(). The response borrows from the pin. `check` is called every few
+ * milliseconds, and a status other than STATUS_OK ends the scan. */
+void kv_pin_inspect(struct kv_pin *pin, enum status (*check)(void *context), void *context,
+                    struct kv_response *ret_response);
+
+#endif
