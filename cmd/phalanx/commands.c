@@ -72,6 +72,12 @@ const struct cli_command cli_commands[] = {
      "Each change since the last compaction, in order, as `phalanx watch` prints them; first what\n"
      "the key was then. Exits with 3 when nothing is known of it.",
      1, 1, ASKING | BIT(HEX) | BIT(BASE64) | BIT(ORIGIN), cli_run_history},
+    {"du", "[PREFIX]", NULL, "show what fills the store, by folder and key",
+     "Sums the keys that begin with PREFIX by folder, which ends at the next slash. LIVE counts\n"
+     "the current keys and values, HISTORY the old versions and deleted keys that compaction\n"
+     "discards. Lists the 50 largest folders and the 10 largest keys, or -limit of each, up to\n"
+     "1000. It needs read permission for PREFIX. Without -timeout the scan may take 5 minutes.",
+     0, 1, READING | BIT(LIMIT), cli_run_du},
     {"txn", "[LINE...]", NULL, "compare, then change several keys at once",
      "Compares, operations if all of them hold, operations if not: one a line, with an empty line\n"
      "after each of the three parts, from stdin as etcdctl takes it, or as arguments. `then` and\n"
@@ -89,11 +95,16 @@ const struct cli_command cli_commands[] = {
      "what CMD writes to should refuse lower ones, as a paused holder may outlive its lock. When\n"
      "the lock is lost, CMD gets SIGTERM. SIGINT and SIGTERM are passed on to it.\n"
      "-ttl (10s): how soon others get the lock after the holder's machine died.",
-     1, SIZE_MAX, ASKING | BIT(TTL), cli_run_lock},
+     1, SIZE_MAX, ASKING | BIT(TTL) | BIT(WAIT), cli_run_lock},
+    {"locks", "[PREFIX]", NULL, "list locks and elections with their holders and queues",
+     "Shows who holds each lock whose name begins with PREFIX, since when, the TTL of its lease,\n"
+     "and who waits. This includes the locks and elections of etcd's clients. It needs read\n"
+     "permission for PREFIX, and lists at most 1000 locks.",
+     0, 1, READING | BIT(LIMIT), cli_run_locks},
     {"elect", "NAME [VALUE [-- CMD...]]", NULL, "take part in an election, or watch it",
      "As `phalanx lock`, but the leader's key has VALUE, for others to find it. Without VALUE it\n"
      "prints the leader's value, and the next one's whenever it changes.",
-     1, SIZE_MAX, ASKING | BIT(TTL), cli_run_elect},
+     1, SIZE_MAX, ASKING | BIT(TTL) | BIT(WAIT), cli_run_elect},
     {"lease grant", "TIME", NULL, "make a lease",
      "Keys that are put with -lease are deleted with it: after TIME, unless it is kept alive.", 1,
      1, ASKING, cli_run_lease_grant},

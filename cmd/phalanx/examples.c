@@ -14,6 +14,8 @@ static const struct {
     {"history", "config/color -origin"},
     {"txn", "'version(owner) = 0' then 'put owner ann' else 'get owner'"},
     {"lock", "nightly-backup -- ./backup.sh"},
+    {"locks", "nightly-"},
+    {"du", "config/"},
     {"elect", "scheduler host-1 -- ./scheduler"},
     {"lease grant", "30s"},
     {"lease revoke", "694d7aa3b8f1c204"},

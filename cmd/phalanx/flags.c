@@ -213,6 +213,14 @@ static const char *set_ttl(struct cli_flags *flags, const char *text) {
     return cli_parse_ttl(text, &flags->ttl_s) ? NULL : "a time such as 30s, 5m or 2h";
 }
 
+static const char *set_wait(struct cli_flags *flags, const char *text) {
+    double ms = parse_ms(text, 1000);
+    if (ms < 0 || ms / 1000 > TTL_S_MAX)
+        return "a time such as 30s or 5m, or 0";
+    flags->wait_ms = (uint64_t)ms;
+    return NULL;
+}
+
 static const char *set_lease(struct cli_flags *flags, const char *text) {
     return cli_parse_lease(text, &flags->lease) ? NULL
                                                 : "a lease, as `phalanx lease list` shows it";
@@ -402,6 +410,8 @@ static const struct {
                       set_revision},
     [CLI_FLAG_TTL] = {{"ttl", "TIME", NULL, "how long it lasts unless renewed, such as 30s"},
                       set_ttl},
+    [CLI_FLAG_WAIT] = {{"wait", "TIME", NULL, "give up after TIME and exit with 75; 0: at once"},
+                       set_wait},
     [CLI_FLAG_LEASE] = {{"lease", "ID", NULL, "the key ends with this lease"}, set_lease},
     [CLI_FLAG_ALL] = {{"all", NULL, NULL, "every node, as one server sees them"}, set_all},
     [CLI_FLAG_KEYS_ONLY] = {{"keys-only", NULL, NULL, "leave out the values"}, set_keys_only},

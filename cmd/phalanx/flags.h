@@ -29,6 +29,7 @@ enum cli_flag {
     CLI_FLAG_EXEC,
     CLI_FLAG_REV,
     CLI_FLAG_TTL,
+    CLI_FLAG_WAIT,
     CLI_FLAG_LEASE,
     CLI_FLAG_KEYS_ONLY,
     CLI_FLAG_DRY_RUN,
@@ -96,6 +97,7 @@ struct cli_flags {
     int64_t revision; /* to read; 0: the newest */
     int64_t ttl_s;    /* when given */
     int64_t lease;    /* when given */
+    uint64_t wait_ms; /* when given */
     bool keys_only;
     bool is_dry_run;
     bool wants_origin;

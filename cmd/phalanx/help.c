@@ -16,9 +16,9 @@ static const struct {
     const char *title;
     const char *words;
 } sections[] = {
-    {"Keys", " put get delete scan watch history txn "},
+    {"Keys", " put get delete scan watch history txn du "},
     {"Monitoring", " health doctor status top clients dashboard "},
-    {"Locks and leases", " lock elect lease "},
+    {"Locks and leases", " lock locks elect lease "},
     {"Backup, import and recovery", " export import snapshot backup recover compact "},
     {"Membership and placement", " members member transfer-leader leader reads "},
     {"Security", " keygen cert login auth user role "},

@@ -11,6 +11,7 @@ import time
 
 import backup_cost
 import beside_etcd
+import du_growth
 import failover
 import footprint
 import growth
@@ -81,6 +82,8 @@ def main():
         if "footprint" in parts:
             footprint.measure(programs, results, keys=keys,
                               many_keys=number("BENCH_MANY_KEYS", 1000000))
+        if "footprint" in parts or "du" in parts:
+            du_growth.measure(programs, results, keys=number("BENCH_MANY_KEYS", 1000000))
         if "cluster" in parts:
             side_by_side.measure(programs, results, numbers("BENCH_SIZES", "3 5"),
                                  rounds=number("BENCH_ROUNDS", 5), seconds=number("BENCH_SECONDS", 3.0),

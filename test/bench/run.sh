@@ -14,7 +14,8 @@
 #   etcd         three nodes beside three of etcd: the first table of docs/benchmarks.md
 #   consensus    the engine alone
 #   throughput   one node: operations a second, latency
-#   footprint    one node: memory, bytes written, starts
+#   footprint    one node: memory, bytes written, starts; includes du
+#   du           one node: CPU time of `phalanx du` with BENCH_MANY_KEYS keys, and with a tenth of them
 #   cluster      clusters: operations a second with so many in flight; latency at equal rates, of
 #                calls that come at given moments whatever the answers do; memory, bytes written,
 #                starts and restarts; a picture

@@ -5,11 +5,13 @@ import signal
 import subprocess
 
 from support import expect, main, test
-from support.shell import Shell
+from support.shell import USAGE, Shell
 from support.story import CLI, wait_until
 
 # A holder that the machine keeps waiting for less keeps its lock.
 TTL = "10s"
+
+LOCK_HELD = 75
 
 # Longer than any election here, on the slowest machine.
 PATIENCE = ("-timeout", "60s")
@@ -42,7 +44,8 @@ def the_next_gets_the_lock_of_a_holder_that_was_killed(story):
         expect(second.poll() is None, "it waits")
         first.kill()
         out, err = second.communicate(timeout=60)
-        expect((second.returncode, err) == (9, b""), second.returncode, err)
+        expect(second.returncode == 9, second.returncode, err)
+        expect(err.startswith(f"phalanx: lock: waiting: L is held by {key}".encode()), err)
         expect(int(out.split()[1]) > int(revision), out, revision)
         expect(holders(sh, "L") == [], "it was released")
     finally:
@@ -50,6 +53,26 @@ def the_next_gets_the_lock_of_a_holder_that_was_killed(story):
             if process is not None:
                 process.kill()
                 process.communicate()
+
+
+@test
+def wait_gives_up_and_leaves_nothing_behind(story):
+    sh = Shell(story.server().start().address)
+    holder = start(sh.address, "elect", "L", "host-1", "-ttl", "10m")
+    story.at_end(lambda: (holder.kill(), holder.communicate()))
+    key = holder.stdout.readline().decode().split("\t")[0]
+    for words in (("lock", "L", "-wait", "0"), ("lock", "L", "-wait", "300ms"), ("elect", "L", "me", "-wait=0")):
+        status, out, err = sh(*words, *PATIENCE, "--", "echo", "ran")
+        expect((status, out) == (LOCK_HELD, b""), words, status, out, err)
+        expect(f"giving up: L is held by {key}".encode() in err.splitlines()[-1], err)
+        expect(holders(sh, "L") == [key] and len(sh.json("lease", "list", *PATIENCE)) == 1, "something was left")
+    expect(sh.ok("lock", "free", "-wait", "0", *PATIENCE, "--", "echo", "ran") == b"ran\n")
+    sh.fails(USAGE, "lock", "L", "-wait", "soon", says=["-wait"])
+    sh.fails(USAGE, "elect", "L", "-wait", "1s", says=["VALUE"])
+    patient = start(sh.address, "lock", "L", "-wait", "1h", "--", "echo", "mine")
+    expect(b"waiting: L is held by" in patient.stderr.readline())
+    holder.terminate()
+    expect(patient.communicate(timeout=60)[0] == b"mine\n" and patient.returncode == 0)
 
 
 @test

@@ -7,6 +7,7 @@
 #include "phalanx/keys/hook.h"
 #include "phalanx/keys/keeper.h"
 #include "phalanx/keys/lease.h"
+#include "phalanx/keys/locks.h"
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
@@ -26,13 +27,15 @@ struct place {
     struct bytes value;
     int64_t lease;
     char key[KEY_BYTES_MAX + 1];
-    int64_t revision; /* that created the key */
+    int64_t revision;       /* that created the key */
+    uint64_t give_up_at_ms; /* UINT64_MAX: never */
 };
 
 /* ---- Waiting for changes ------------------------------------------------------------------- */
 
 struct wait {
     struct rpc_watch_request request;
+    uint64_t until_ms;
     bool has_begun; /* a server has answered */
 };
 
@@ -42,22 +45,23 @@ static enum status stop_at_change(void *context, const struct kv_event *events, 
     (void)events;
     (void)revision;
     wait->has_begun = true;
-    return count > 0 ? STATUS_ABORTED : STATUS_OK;
+    return count > 0 || clock_ms() >= wait->until_ms ? STATUS_ABORTED : STATUS_OK;
 }
 
-/* However it ends, what has changed is read again. */
+/* However it ends, what has changed is read again. etcd's watch also calls its sink while idle. */
 static void attempt_wait(void *context, struct rpc_client *client, uint64_t timeout_ms,
                          struct rpc_outcome *ret_outcome) {
     struct wait *wait = context;
-    rpc_client_watch(client, &wait->request, timeout_ms, stop_at_change, wait, ret_outcome);
-    if (wait->has_begun)
+    rpc_client_etcd_watch(client, &wait->request, timeout_ms, stop_at_change, wait, ret_outcome);
+    if (wait->has_begun || ret_outcome->code == RPC_OUT_OF_RANGE)
         ret_outcome->code = RPC_OK;
 }
 
-/* Returns once something may have changed after `revision`. */
+/* Returns once something may have changed after `revision`, or it is time to give up. */
 static enum cli_exit wait_for_change(const struct place *place, struct bytes key, bool is_prefix,
                                      int64_t revision) {
-    struct wait wait = {.request = {.key = key, .is_prefix = is_prefix, .from = revision + 1}};
+    struct wait wait = {.request = {.key = key, .is_prefix = is_prefix, .from = revision + 1},
+                        .until_ms = place->give_up_at_ms};
     return cli_caller_read(place->caller, place->invocation->command->name, true, attempt_wait,
                            &wait);
 }
@@ -101,13 +105,26 @@ static enum cli_exit take_place(struct place *place) {
     return CLI_EXIT_OK;
 }
 
+/* Names the holder on stderr. False: there is nobody before us any more. */
+static bool report_holder(const struct place *place, const char *action) {
+    struct kv_response response;
+    if (read_queue(place, KV_SORT_ASCENDING, 1, 0, &response) != CLI_EXIT_OK)
+        return true;
+    const struct kv_item *holder = response.result.items;
+    if (response.result.item_count == 0 || holder->create_revision >= place->revision)
+        return false;
+    cli_lock_report(place->caller, place->invocation, action, place->prefix, holder);
+    return true;
+}
+
 /* Wait until no key in the queue is older than ours. A failure that lasts longer than the lease
  * ends the process: the keeper does that. */
 static enum cli_exit wait_in_queue(struct place *place) {
     for (;;) {
         struct kv_response response;
         enum cli_exit end = read_queue(place, KV_SORT_DESCENDING, 2, place->revision, &response);
-        if (end == CLI_EXIT_UNAVAILABLE)
+        bool is_late = clock_ms() >= place->give_up_at_ms;
+        if (end == CLI_EXIT_UNAVAILABLE && !is_late)
             continue;
         if (end != CLI_EXIT_OK)
             return end;
@@ -121,6 +138,10 @@ static enum cli_exit wait_in_queue(struct place *place) {
         uint8_t key[KEY_BYTES_MAX];
         size_t len = queue->items[1].key.len < sizeof key ? queue->items[1].key.len : sizeof key;
         memcpy(key, queue->items[1].key.data, len);
+        if (!report_holder(place, is_late ? "giving up" : "waiting"))
+            continue;
+        if (is_late)
+            return CLI_EXIT_LOCK_HELD;
         end = wait_for_change(place, bytes_of(key, len), false, response.revision);
         if (end != CLI_EXIT_OK && end != CLI_EXIT_UNAVAILABLE)
             return end;
@@ -243,6 +264,12 @@ static enum cli_exit run(const struct cli_invocation *invocation, const char *va
     memcpy(prefix, name, len);
     prefix[len] = '/';
     struct place place = {.invocation = invocation, .prefix = bytes_of(prefix, len + 1)};
+    bool has_wait = invocation->flags->given & CLI_FLAG_BIT(CLI_FLAG_WAIT);
+    place.give_up_at_ms = has_wait ? clock_ms() + invocation->flags->wait_ms : UINT64_MAX;
+    if (value == NULL && has_wait) {
+        cli_error("elect: -wait is for candidates: give a VALUE");
+        return CLI_EXIT_USAGE;
+    }
     if (value == NULL)
         return cli_caller_run(invocation->flags, observe, &place);
     place.value = bytes_of(value, strlen(value));

@@ -96,6 +96,12 @@ void rpc_client_clients(struct rpc_client *client, uint64_t timeout_ms,
 void rpc_client_page(struct rpc_client *client, struct bytes request, uint64_t timeout_ms,
                      struct bytes *ret_response, struct rpc_outcome *ret_outcome);
 
+/* InspectService, for a KV_INSPECT of usage or locks. On RPC_OK the result is valid until the next
+ * call on this client. */
+void rpc_client_inspect(struct rpc_client *client, const struct kv_request *request,
+                        uint64_t timeout_ms, struct kv_inspected *ret_inspected,
+                        struct rpc_outcome *ret_outcome);
+
 /* ClusterService.GetPlacement: `placement`, and the members' names, regions and who leads. And
  * SetPlacement. */
 void rpc_client_placement(struct rpc_client *client, uint64_t timeout_ms,

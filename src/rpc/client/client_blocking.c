@@ -4,6 +4,7 @@
 #include "rpc/codec/codec_backup.h"
 #include "rpc/codec/codec_clients.h"
 #include "rpc/codec/codec_cluster.h"
+#include "rpc/codec/codec_inspect.h"
 #include "rpc/codec/codec_revision.h"
 
 #include <stdio.h>
@@ -157,6 +158,17 @@ void rpc_client_etcd(struct rpc_client *client, const struct kv_request *request
     if (ask(client, method, message, timeout_ms, ret_outcome, &body) &&
         rpc__etcd_client_decode(client->queue->memory, body, request->operation, ret_response) !=
             STATUS_OK)
+        outcome_unreadable(ret_outcome);
+}
+
+void rpc_client_inspect(struct rpc_client *client, const struct kv_request *request,
+                        uint64_t timeout_ms, struct kv_inspected *ret_inspected,
+                        struct rpc_outcome *ret_outcome) {
+    enum kv_inspection_kind kind = request->inspection->kind;
+    struct bytes body;
+    if (ask(client, kind == KV_INSPECT_USAGE ? RPC__GET_USAGE : RPC__LIST_LOCKS,
+            rpc__inspection_encode(request), timeout_ms, ret_outcome, &body) &&
+        !rpc__inspected_decode(kind, body, rpc__memory_start(client->queue->memory), ret_inspected))
         outcome_unreadable(ret_outcome);
 }
 

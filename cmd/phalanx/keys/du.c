@@ -1,0 +1,106 @@
+/* du: what fills the store. */
+#include "phalanx/keys/inspect.h"
+#include "phalanx/output/output.h"
+
+#include <inttypes.h>
+
+/* ---- JSON ------------------------------------------------------------------------------------ */
+
+static void put_sums(struct json *json, const struct kv_usage *usage) {
+    json_u64(json, "keys", usage->keys);
+    json_u64(json, "live_bytes", usage->live_bytes);
+    json_u64(json, "history_bytes", usage->history_bytes);
+    json_u64(json, "old_versions", usage->old_versions);
+    json_u64(json, "deleted_keys", usage->deleted_keys);
+}
+
+static void put_rows(struct json *json, const char *label, const struct kv_usage *rows,
+                     size_t count, enum cli_encoding encoding) {
+    for (size_t i = 0; i < count; i++) {
+        json_open(json, NULL, '{');
+        cli_json_bytes(json, label, rows[i].name, encoding);
+        if (rows[i].is_name_cut)
+            json_bool(json, "key_is_cut", true);
+        put_sums(json, &rows[i]);
+        json_close(json, '}');
+    }
+}
+
+static void print_json(struct bytes prefix, const struct kv_inspected *inspected,
+                       enum cli_encoding encoding) {
+    const struct kv_usage_report *usage = &inspected->usage;
+    struct json json = {.w = cli_stdout()};
+    json_open(&json, NULL, '{');
+    cli_json_bytes(&json, "prefix", prefix, encoding);
+    json_i64(&json, "revision", inspected->revision);
+    put_sums(&json, &usage->total);
+    json_open(&json, "folders", '[');
+    put_rows(&json, "folder", usage->folders, usage->folder_count, encoding);
+    json_close(&json, ']');
+    json_open(&json, "other_folders", '{');
+    json_u64(&json, "count", usage->unlisted_count);
+    put_sums(&json, &usage->unlisted);
+    json_close(&json, '}');
+    json_open(&json, "no_folder", '{');
+    put_sums(&json, &usage->direct);
+    json_close(&json, '}');
+    json_open(&json, "largest_keys", '[');
+    put_rows(&json, "key", usage->keys, usage->key_count, encoding);
+    json_close(&json, ']');
+    json_close(&json, '}');
+    putchar('\n');
+}
+
+/* ---- Text ------------------------------------------------------------------------------------ */
+
+/* Names come last, as they may be long. */
+static void print_columns(uint64_t count, const struct kv_usage *usage) {
+    char live[TEXT_SIZE_BYTES], history[TEXT_SIZE_BYTES];
+    printf("%9" PRIu64 " %9s %9s  ", count, text_print_size(live, usage->live_bytes),
+           text_print_size(history, usage->history_bytes));
+}
+
+static void print_folders(const struct kv_usage_report *usage, enum cli_encoding encoding) {
+    printf("%9s %9s %9s  %s\n", "KEYS", "LIVE", "HISTORY", "FOLDER");
+    for (size_t i = 0; i < usage->folder_count; i++) {
+        print_columns(usage->folders[i].keys, &usage->folders[i]);
+        cli_print_line_bytes(stdout, usage->folders[i].name, encoding);
+        putchar('\n');
+    }
+    if (usage->unlisted_count > 0) {
+        print_columns(usage->unlisted.keys, &usage->unlisted);
+        printf("(%" PRIu64 " more folder%s)\n", usage->unlisted_count,
+               usage->unlisted_count == 1 ? "" : "s");
+    }
+    if (usage->direct.keys + usage->direct.deleted_keys > 0) {
+        print_columns(usage->direct.keys, &usage->direct);
+        puts("(in no folder)");
+    }
+    print_columns(usage->total.keys, &usage->total);
+    puts("(total)");
+}
+
+static void print_keys(const struct kv_usage_report *usage, enum cli_encoding encoding) {
+    if (usage->key_count > 0)
+        printf("\n%9s %9s %9s  %s\n", "VERSIONS", "LIVE", "HISTORY", "LARGEST KEYS");
+    for (size_t i = 0; i < usage->key_count; i++) {
+        const struct kv_usage *key = &usage->keys[i];
+        print_columns(key->keys + key->old_versions, key);
+        cli_print_line_bytes(stdout, key->name, encoding);
+        printf("%s%s\n", key->is_name_cut ? "..." : "", key->keys == 0 ? " (deleted)" : "");
+    }
+}
+
+static void print(const struct cli_flags *flags, struct bytes prefix,
+                  const struct kv_inspected *inspected) {
+    if (flags->is_json) {
+        print_json(prefix, inspected, flags->encoding);
+        return;
+    }
+    print_folders(&inspected->usage, flags->encoding);
+    print_keys(&inspected->usage, flags->encoding);
+}
+
+enum cli_exit cli_run_du(const struct cli_invocation *invocation) {
+    return cli_inspect(invocation, KV_INSPECT_USAGE, print);
+}

@@ -1,0 +1,42 @@
+"""The server's CPU time for `phalanx du`, on one node with a number of keys and with ten times as many."""
+
+import json
+import subprocess
+
+KEYS_PER_FOLDER = 10
+SCANNED_KEYS = 3000000  # of each size, so that the clock's ticks do not matter
+RATIO_MAX = 12
+
+
+def cli(programs, server, *words, text=None):
+    command = [programs.bin / "phalanx", *words, "-addr", server.address]
+    return subprocess.run(command, input=text, stdout=subprocess.PIPE, check=True, text=True).stdout
+
+
+def fill(programs, server, keys):
+    """Every tenth key gets an old version."""
+    for step in (1, 10):
+        lines = (f"folder-{i // KEYS_PER_FOLDER}/{i}\t{step:0100}\n" for i in range(0, keys, step))
+        cli(programs, server, "import", "-", "-merge", "-timeout", "60s", text="".join(lines))
+
+
+def scan_ms(programs, keys):
+    # With a small memtable, both sizes are read from the state file.
+    with programs.phalanx(f"du-{keys}", STATE_OVERLAY_MB=2) as server:
+        server.wait_until_open()
+        fill(programs, server, keys)
+        server.wait_until_idle()
+        if json.loads(cli(programs, server, "du", "-o", "json"))["keys"] != keys:
+            raise RuntimeError("du has not counted all keys")
+        runs = max(3, min(100, SCANNED_KEYS // keys))
+        before_us = server.cpu_us()
+        for _ in range(runs):
+            cli(programs, server, "du")
+        return (server.cpu_us() - before_us) / runs / 1000
+
+
+def measure(programs, results, keys):
+    small_ms, large_ms = scan_ms(programs, keys // 10), scan_ms(programs, keys)
+    results.add("du", keys=keys, cpu_ms=large_ms, tenth_cpu_ms=small_ms)
+    print(f"bench: du: {small_ms:.0f} ms of CPU for {keys // 10} keys, {large_ms:.0f} ms for {keys}: "
+          f"{large_ms / small_ms:.1f} times as long (goal: at most {RATIO_MAX})", flush=True)
