@@ -145,6 +145,9 @@ static void put_store(struct json *j, const struct node_status *s) {
     json_hex(j, "state_hash", s->state_hash);
     json_u64(j, "flushed_index", s->flushed_index);
     json_u64(j, "state_file_bytes", s->state_file_bytes);
+    json_u64(j, "state_used_bytes", s->state_used_bytes);
+    json_u64(j, "unflushed_bytes", s->unflushed_bytes);
+    json_u64(j, "quota_bytes", s->state_bytes_max);
     json_bool(j, "disk_full", s->disk_is_full);
     json_u64(j, "damaged_records", s->damaged_records);
     json_close(j, '}');

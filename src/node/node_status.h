@@ -60,6 +60,7 @@ struct node_status {
     uint64_t state_bytes; /* of that file, without the space that is reserved for a full disk */
     uint64_t state_used_bytes; /* and without its free pages */
     uint64_t state_bytes_max;  /* with more in the state, puts are refused */
+    uint64_t unflushed_bytes;  /* of the memtables: applied, but not in that file yet */
     char waiting[512];         /* what a node without a cluster waits for; empty: it has one */
     char peer_problem[512];    /* why peers cannot be connected; empty: no reason is known */
     bool is_ready;             /* a leader is known and the state has caught up */

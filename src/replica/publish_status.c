@@ -50,6 +50,7 @@ static void fill_state(struct replica *r, struct node_status *status) {
     status->lease_count = meta->lease_count;
     status->key_count = meta->key_count;
     status->key_value_bytes = meta->key_value_bytes;
+    status->unflushed_bytes = kv_machine_unflushed_bytes(r->machine);
     status->state_hash = meta->hash;
     status->session_count = meta->session_count;
     status->sessions_retired_total = kv_machine_sessions_retired(r->machine);

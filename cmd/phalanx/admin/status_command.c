@@ -71,6 +71,9 @@ static void print_json(const char *address, const struct answer *answer) {
     json_u64(&json, "session_count", s->session_count);
     json_u64(&json, "log_file_bytes", s->log_file_bytes);
     json_u64(&json, "state_file_bytes", s->state_file_bytes);
+    json_u64(&json, "state_used_bytes", s->state_used_bytes);
+    json_u64(&json, "unflushed_bytes", s->unflushed_bytes);
+    json_u64(&json, "quota_bytes", s->state_bytes_max);
     json_bool(&json, "disk_is_full", s->disk_is_full);
     json_u64(&json, "damaged_records", s->damaged_records);
     json_u64(&json, "uptime_ms", s->uptime_ms);
@@ -127,6 +130,17 @@ static void print_history(const struct node_status *s) {
            watches->watchers, watches->streams, watches->behind, watches->events_total);
 }
 
+/* Servers before 2.3 report no quota. */
+static void print_quota(const struct node_status *s) {
+    char used[TEXT_SIZE_BYTES], quota[TEXT_SIZE_BYTES], unflushed[TEXT_SIZE_BYTES];
+    uint64_t used_bytes = s->state_used_bytes + s->unflushed_bytes;
+    if (s->state_bytes_max == 0)
+        return;
+    printf("  quota     %s of %s used (%" PRIu64 " %%), including %s not yet flushed\n",
+           text_print_size(used, used_bytes), text_print_size(quota, s->state_bytes_max),
+           used_bytes * 100 / s->state_bytes_max, text_print_size(unflushed, s->unflushed_bytes));
+}
+
 static void print_state(const struct node_status *s) {
     printf("  log       %" PRIu64 " to %" PRIu64 ", committed %" PRIu64 ", %" PRIu64 " bytes\n",
            s->first_index, s->last_index, s->commit_index, s->log_file_bytes);
@@ -137,6 +151,7 @@ static void print_state(const struct node_status *s) {
            " sessions\n",
            s->key_count, s->key_value_bytes, s->revision, s->session_count);
     print_history(s);
+    print_quota(s);
     if (s->disk_is_full)
         printf("  DISK FULL: writes are refused\n");
     if (s->damaged_records > 0)

@@ -137,6 +137,9 @@ static void fill_state(phalanx_v1_StatusResponse *to, const struct node_status *
     phalanx_v1_StatusResponse_set_session_count(to, from->session_count);
     phalanx_v1_StatusResponse_set_log_file_bytes(to, from->log_file_bytes);
     phalanx_v1_StatusResponse_set_state_file_bytes(to, from->state_file_bytes);
+    phalanx_v1_StatusResponse_set_state_used_bytes(to, from->state_used_bytes);
+    phalanx_v1_StatusResponse_set_unflushed_bytes(to, from->unflushed_bytes);
+    phalanx_v1_StatusResponse_set_quota_bytes(to, from->state_bytes_max);
     phalanx_v1_StatusResponse_set_disk_is_full(to, from->disk_is_full);
     phalanx_v1_StatusResponse_set_has_space_alarm(to,
                                                   from->has_space_alarm || from->is_cluster_full);
