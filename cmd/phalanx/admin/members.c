@@ -93,12 +93,13 @@ static void print_member(const struct rpc_member *member, const struct widths *w
     char match[24];
     char lag[24];
     char silence[24];
+    bool has_match = member->has_progress && member->match_index > 0; /* it has acknowledged some */
     printf("%-*s  %016" PRIx64 "  %-7s  %-*s  %-7s  %-*s  %-*s  %10s  %8s  %s\n", w->name,
            member->name, (uint64_t)member->id, role_of(member), w->address,
            or_dash(member->address), gossip_text(member), w->region, or_dash(member->region),
            w->version, or_dash(member->version),
-           count_text(match, sizeof match, member->has_progress, member->match_index),
-           count_text(lag, sizeof lag, member->has_progress, member->lag),
+           count_text(match, sizeof match, has_match, member->match_index),
+           count_text(lag, sizeof lag, has_match, member->lag),
            silence_text(silence, sizeof silence, member));
 }
 
