@@ -220,6 +220,7 @@ struct discovery_handlers server__discovery_handlers(struct server *s);
 /* key_browser.c: called by the debug room; and the replica's answer to it. */
 enum status server__browse(void *context, const struct debug_client *client, struct bytes prefix,
                            struct bytes after, struct debug_keys *ret_keys);
+debug_inspector server__inspect;
 void server__browsed(struct server_call *call, const struct kv_response *response);
 
 /* watches.c */

@@ -1,6 +1,7 @@
-/* The key browser reads as a client does: it posts stale scans to the event queue. Once
+/* The dashboard reads keys as a client does: it posts stale reads to the event queue. Once
  * authentication is enabled, they are those of the user whose name and password the browser
  * sends. */
+#include "server/data_json.h"
 #include "server/internal.h"
 
 #include <semaphore.h>
@@ -8,7 +9,7 @@
 #include <string.h>
 
 /* A question is answered or refused by then. */
-#define WAIT_MS 2000
+#define WAIT_MS 3000
 
 /* A question to the replica, and the thread that waits for the answer. */
 struct question {
@@ -17,12 +18,14 @@ struct question {
     void (*take)(void *context, const struct kv_response *response); /* on the loop */
     void *context;
     enum status status;
+    enum kv_problem problem;
     sem_t answered;
 };
 
 void server__browsed(struct server_call *call, const struct kv_response *response) {
     struct question *question = (struct question *)call;
     question->status = response->status;
+    question->problem = response->problem;
     if (response->status == STATUS_OK)
         question->take(question->context, response);
     CHECK(sem_post(&question->answered) == 0);
@@ -119,6 +122,14 @@ static void log_failed_login(const struct debug_client *client, const struct aut
                                     .subjects = {auth_audit_failed_user(login->caller.user)}});
 }
 
+static enum status log_in(struct server *s, const struct debug_client *client,
+                          struct auth_login *ret_login) {
+    enum status status = identify(s, client->authorization, ret_login);
+    if (status == STATUS_PRECONDITION && client->authorization)
+        log_failed_login(client, ret_login);
+    return status;
+}
+
 /* ---- What is there --------------------------------------------------------------------------- */
 
 static void take_item(const struct kv_item *item, struct debug_key *key) {
@@ -171,11 +182,63 @@ enum status server__browse(void *context, const struct debug_client *client, str
         .take = take_items,
         .context = ret_keys,
     };
-    enum status status = identify(context, client->authorization, &login);
-    if (status == STATUS_PRECONDITION && client->authorization)
-        log_failed_login(client, &login);
+    enum status status = log_in(context, client, &login);
     if (status != STATUS_OK || !find_range(&range, prefix, after, &question.request))
         return status; /* or an empty page */
     question.request.caller = login.caller;
     return ask(context, &question);
+}
+
+/* ---- Inspections ----------------------------------------------------------------------------- */
+
+/* What a page shows at once. */
+#define LOCKS_MAX 100
+
+struct view {
+    struct kv_inspection inspection;
+    struct text_writer *w;
+};
+
+static void take_inspected(void *context, const struct kv_response *response) {
+    struct view *view = context;
+    data_json_print(view->inspection.kind, response->inspected, view->w);
+}
+
+static bool read_query(const struct debug_query *query, struct kv_inspection *inspection) {
+    if (!data_json_find_view(query->view, &inspection->kind))
+        return false;
+    inspection->prefix = inspection->kind == KV_INSPECT_LEASES ? (struct bytes){0} : query->prefix;
+    inspection->limit = inspection->kind == KV_INSPECT_LOCKS ? LOCKS_MAX : 0;
+    inspection->before = query->before;
+    inspection->accepts_partial = true;
+    return true;
+}
+
+static int fail(struct text_writer *w, int code, const char *text) {
+    text_put(w, text);
+    return code;
+}
+
+int server__inspect(void *context, const struct debug_client *client,
+                    const struct debug_query *query, struct text_writer *w) {
+    struct auth_login login;
+    struct view view = {.w = w};
+    if (!read_query(query, &view.inspection))
+        return fail(w, 400, "view must be usage, locks, leases or versions\n");
+    struct question question = {.request = kv_inspection_request(&view.inspection, true),
+                                .take = take_inspected,
+                                .context = &view};
+    enum status status = log_in(context, client, &login);
+    question.request.caller = login.caller;
+    if (status == STATUS_OK)
+        status = ask(context, &question);
+    if (status == STATUS_OK)
+        return 200;
+    if (question.problem == KV_PROBLEM_PERMISSION_DENIED)
+        return fail(w, 403, "permission denied: this user may not read all of these keys\n");
+    if (status == STATUS_PRECONDITION)
+        return fail(w, 401, "log in as a user who may read these keys\n");
+    return fail(w, 503,
+                status == STATUS_TIMEOUT ? "the scan timed out; use a longer prefix\n"
+                                         : "this node cannot serve reads now; try again\n");
 }

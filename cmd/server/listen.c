@@ -111,7 +111,9 @@ static enum status bind_debug(struct server *s) {
         .read_status = server__read_status,
         .read_report = server__read_report,
         .print_settings = print_settings,
-        .read_keys = s->settings->shows_keys ? server__browse : NULL,
+        .shows_keys = s->settings->shows_keys,
+        .read_keys = server__browse,
+        .inspect = server__inspect,
     };
     return debug_server_new(&config, &s->debug); /* it logs why not */
 }

@@ -14,12 +14,13 @@
  *
  * GET and HEAD only. All but /health, /ready and /metrics, which show no data, want to be called by
  * an address, or by a name that no stranger can own or that is known (origin.h): 421. Pages of
- * other sites may link to them, and not read them: 403. No path shows keys or values but one, which
- * is there only when it was switched on (DEBUG_KEYS):
+ * other sites may link to them, and not read them: 403. Only two paths show keys or values.
+ * They need DEBUG_KEYS, or a request from debug_submit():
  *
  *     /debug/keys?prefix=P&after=K   up to 64 keys that begin with P, after K, both percent-encoded
+ *     /debug/data?view=V&prefix=P    usage, locks, leases, or a key's versions (docs/http.md)
  *
- * Once authentication is enabled, it answers 401 to who does not send a name and a password that
+ * Once authentication is enabled, they answer 401 or 403 without a name and a password that
  * may read them, as browsers do after asking for both.
  *
  *     {"items":[{"key":"a\\xff","key_hex":"61ff","value":"its beginning","value_bytes":1000,
@@ -128,12 +129,13 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/status.h"
+#include "base/text.h"
 #include "debug/http_submit.h"
 #include "node/node_report.h"
 
 struct debug_server;
 
-/* One page of the store, for people: only with a read_keys(). */
+/* One page of the store, for people. */
 #define DEBUG_KEYS_MAX ((size_t)64)
 #define DEBUG_VALUE_BYTES_MAX ((size_t)256)
 
@@ -159,6 +161,18 @@ struct debug_client {
     const char *authorization; /* the request's header of that name; NULL: it has none */
 };
 
+/* The parameters of /debug/data. */
+struct debug_query {
+    const char *view;
+    struct bytes prefix; /* at most KEY_BYTES_MAX bytes */
+    int64_t before;      /* a revision; 0: not given */
+};
+
+/* Writes the body of /debug/data and returns its HTTP status: JSON with 200, otherwise a line of
+ * text. On a thread that may wait. */
+typedef int debug_inspector(void *context, const struct debug_client *client,
+                            const struct debug_query *query, struct text_writer *w);
+
 /* Of all names by which browsers may call, with the final zero. */
 #define DEBUG_HOSTS_BYTES_MAX ((size_t)4096)
 
@@ -173,6 +187,7 @@ struct debug_server_config {
     /* host:port; "[::]:8080" is dual-stack; port 0: a free one. NULL: only debug_submit(). */
     const char *address;
     bool is_probes_only; /* on that port, all but the probes and /metrics is 403 */
+    bool shows_keys;     /* on that port too, and not only to debug_submit() */
     const char *region;  /* NODE_REGION; may be empty */
     const char *hosts;   /* names by which browsers may call, with commas; NULL: none */
     /* The file that keeps the history and the timeline; NULL: they end with the process. */
@@ -193,6 +208,7 @@ struct debug_server_config {
      * this one. Any other status than STATUS_OK: it cannot tell at the moment. */
     enum status (*read_keys)(void *context, const struct debug_client *client, struct bytes prefix,
                              struct bytes after, struct debug_keys *ret_keys);
+    debug_inspector *inspect; /* set together with read_keys() */
     void *context;
 };
 

@@ -76,10 +76,15 @@ static const struct page *find_page(const char *path) {
 
 /* ---- Views --------------------------------------------------------------------------------- */
 
-static void take_view(struct debug_server *server, struct debug_view *ret_view) {
+/* Who can submit a request can also read the keys through the client port, as the same user. */
+static bool shows_keys(const struct debug_server *server, bool is_submitted) {
+    return server->config.read_keys && (server->config.shows_keys || is_submitted);
+}
+
+static void take_view(struct debug_server *server, bool is_submitted, struct debug_view *ret_view) {
     struct debug_view view = {
         .stall_ms = server->config.stall_ms,
-        .shows_keys = server->config.read_keys != NULL,
+        .shows_keys = shows_keys(server, is_submitted),
         .region = server->region,
         .version = PHALANX_VERSION,
         .commit = PHALANX_COMMIT,
@@ -109,7 +114,7 @@ static void send_page(struct debug_server *server, struct http_exchange *exchang
                       const struct page *page) {
     struct debug_view view;
     size_t len = 0;
-    take_view(server, &view);
+    take_view(server, http_is_submitted(exchange), &view);
     char *body = print_page(page, &view, &len);
     if (!body) {
         http_respond_text(exchange, 503, "no memory\n");
@@ -143,19 +148,24 @@ static void send_asset(struct http_exchange *exchange, const struct debug_asset 
 
 char *debug_print_metrics(struct debug_server *server, size_t *ret_len) {
     struct debug_view view;
-    take_view(server, &view);
+    take_view(server, false, &view);
     return print_page(find_page("/metrics"), &view, ret_len);
 }
 
 /* ---- Streams ------------------------------------------------------------------------------- */
 
 /* The status as one server-sent event. Its page ends with a line feed: one more ends the event. */
-static void print_status_event(void *context, struct text_writer *w) {
+static void print_status_event(struct debug_server *server, bool is_submitted,
+                               struct text_writer *w) {
     struct debug_view view;
-    take_view(context, &view);
+    take_view(server, is_submitted, &view);
     text_put(w, "event: status\ndata: ");
     debug__print_status(&view, w);
     text_put(w, "\n");
+}
+
+static void print_streamed_status(void *context, struct text_writer *w) {
+    print_status_event(context, false, w);
 }
 
 static void on_stream(void *context, struct http_exchange *exchange, void *cursor) {
@@ -189,7 +199,7 @@ static void send_events(struct debug_server *server, struct http_exchange *excha
         .number = hub_cursor_after(hub, http_header(exchange, "Last-Event-ID")).event_number};
     for (uint64_t i = 0; i < TIMELINE_EVENTS && hub_read(hub, event.number, &event); i++)
         timeline_print(&event, &w);
-    print_status_event(server, &w);
+    print_status_event(server, true, &w);
     CHECK(!w.is_cut);
     http_respond(exchange, &(struct http_response){.code = 200,
                                                    .type = HTTP_EVENTS,
@@ -209,7 +219,8 @@ void debug_tell(struct debug_server *server, enum debug_level level, const char 
 
 static bool may_wait(const struct http_exchange *exchange) {
     const char *path = http_path(exchange);
-    return strcmp(path, HTTP_HISTORY_PATH) == 0 || strcmp(path, HTTP_KEYS_PATH) == 0;
+    return strcmp(path, HTTP_HISTORY_PATH) == 0 || strcmp(path, HTTP_KEYS_PATH) == 0 ||
+           strcmp(path, HTTP_DATA_PATH) == 0;
 }
 
 /* The caller of a submitted request was checked where it arrived. */
@@ -229,6 +240,7 @@ static void on_request(void *context, struct http_exchange *exchange) {
     const char *path = http_path(exchange);
     const struct page *page = find_page(path);
     const struct debug_asset *asset = debug__find_asset(path);
+    bool has_keys = shows_keys(server, http_is_submitted(exchange));
     if (!(page && page->is_for_probes) && refuse(server, exchange))
         return;
     if (strcmp(path, STREAM_PATH) == 0)
@@ -239,8 +251,10 @@ static void on_request(void *context, struct http_exchange *exchange) {
         debug__http_send_log(exchange);
     else if (http_is_submitted(exchange) && strcmp(path, "/debug/settings") == 0)
         send_settings(&server->config, exchange);
-    else if (server->config.read_keys && strcmp(path, HTTP_KEYS_PATH) == 0)
+    else if (has_keys && strcmp(path, HTTP_KEYS_PATH) == 0)
         debug__http_send_keys(exchange, &server->config);
+    else if (has_keys && strcmp(path, HTTP_DATA_PATH) == 0)
+        debug__http_send_data(exchange, &server->config);
     /* Programs that do not say that they speak gzip, such as curl, get what there is as text. */
     else if (asset && http_header_has(exchange, "Accept-Encoding", "gzip"))
         send_asset(exchange, asset);
@@ -282,7 +296,7 @@ enum status debug_server_new(const struct debug_server_config *config,
     snprintf(server->region, sizeof server->region, "%s", config->region ? config->region : "");
     snprintf(server->hosts, sizeof server->hosts, "%s", config->hosts ? config->hosts : "");
     hub_init(&server->hub,
-             &(struct hub_config){.print = print_status_event,
+             &(struct hub_config){.print = print_streamed_status,
                                   .print_bytes_max = STATUS_EVENT_BYTES_MAX,
                                   .context = server,
                                   .interval_ms = STREAM_INTERVAL_MS,

@@ -52,3 +52,42 @@ void debug__http_send_keys(struct http_exchange *exchange,
     send(exchange, status, keys);
     free(keys);
 }
+
+static void send_inspection(struct http_exchange *exchange,
+                            const struct debug_server_config *config,
+                            const struct debug_query *query) {
+    const struct debug_client client = {http_client(exchange),
+                                        http_header(exchange, "Authorization")};
+    char *body = NULL;
+    size_t len = 0;
+    struct text_writer w = text_writer_to(open_memstream(&body, &len));
+    CHECK(w.out != NULL);
+    int code = config->inspect(config->context, &client, query, &w);
+    if (fclose(w.out) != 0)
+        http_respond_text(exchange, 503, "no memory\n");
+    else
+        http_respond(exchange, &(struct http_response){.code = code,
+                                                       .type = code == 200 ? HTTP_JSON : HTTP_TEXT,
+                                                       .body = bytes_of(body, len)});
+    free(body);
+}
+
+void debug__http_send_data(struct http_exchange *exchange,
+                           const struct debug_server_config *config) {
+    char view[16];
+    char prefix[KEY_BYTES_MAX + 1];
+    char before[19]; /* too short to overflow */
+    struct bytes text;
+    struct debug_query query = {.view = view};
+    if (!http_parameter(exchange, "view", view, sizeof view, &text) ||
+        !http_parameter(exchange, "prefix", prefix, sizeof prefix, &query.prefix) ||
+        !http_parameter(exchange, "before", before, sizeof before, &text) ||
+        strspn(before, "0123456789") != text.len) {
+        http_respond_text(exchange, 400,
+                          "view must be a view's name, prefix at most 480 bytes, and before a "
+                          "revision\n");
+        return;
+    }
+    query.before = strtoll(before, NULL, 10);
+    send_inspection(exchange, config, &query);
+}

@@ -21,7 +21,7 @@ struct debug_view {
     uint64_t age_ms;           /* since it was published, at most this much */
     uint64_t stall_ms;         /* see debug_server_config */
     struct process_use process;
-    bool shows_keys; /* DEBUG_KEYS */
+    bool shows_keys; /* to this request */
     const char *region;
     const char *version;
     const char *commit;

@@ -2,12 +2,14 @@
 """The dashboard in a real browser, beside a real cluster: it shows what is, and says when it cannot."""
 
 import json
+import re
 import time
 
 from support import expect, main, test
 from support.browser import Browser, find_browser
 from support.cluster import STEADY, Port
 from support.pages import Session
+from support.queue import grant, start_lock
 from support.story import ROOT, Skip, is_soon, wait_until
 
 REGIONS = ("jnb", "lhr", "ord", "sin", "fra")
@@ -181,7 +183,7 @@ def judged(*findings):
 
 VERDICTS = [
     ("Healthy", all_are_well()),
-    ("At the edge", example()),
+    ("No redundancy", example()),
     ("Degraded", changed(cluster__failures_left=1)),
     ("Degraded", judged(finding("SlowDisk"))),
     ("At risk", judged(finding("Damage", "critical"), finding("SlowDisk"))),
@@ -193,39 +195,33 @@ VERDICTS = [
 ]
 
 
-@test
-def it_judges_health_in_words(story):
-    browser = look_at(story, story.cluster(1).start()["a"])
-    for word, status in VERDICTS:
-        judged = browser.evaluate("import('/dashboard.js').then(({ modelOf }) =>"
-                                  f" modelOf({json.dumps(status)}).health.word)")
-        expect(judged == word, judged, "instead of", word)
-    expect_quiet(browser)
-
-
 def better(moves_in_ms):
     return {"id": "node-1", "for_ms": 1, "moves_in_ms": moves_in_ms}
 
 
 ADVICE = [
-    ("lhr would save 145 ms a request. It moves in 2\u00a0min\u00a00\u00a0s.", example()),
-    ("lhr would save 145 ms a request. It waits until all members are heard.",
+    ("lhr would save 145 ms per request. Leadership moves in 2\u00a0min\u00a00\u00a0s.", example()),
+    ("lhr would save 145 ms per request. The transfer waits until all members are reachable.",
      changed(placement__better=better(None))),
     ("", changed(placement__better=None)),
     ("", changed(leader_id="")),
     ("Pinned to lhr, fra.", changed(placement__better=None, placement__mode="pinned",
                                     placement__pinned="lhr,fra")),
-    ("node-2 is preferred. It moves now.",
+    ("node-2 is preferred. Leadership is moving.",
      changed(placement__mode="pinned", placement__better={**better(0), "id": "node-2"})),
-    ("Transferred by hand: stays for an hour.", changed(placement__better=None,
-                                                        placement__held="node-0")),
-    ("Stays where it is.", changed(placement__better=None, placement__mode="off")),
+    ("Transferred manually: placement is paused for an hour.",
+     changed(placement__better=None, placement__held="node-0")),
+    ("Automatic placement is off.", changed(placement__better=None, placement__mode="off")),
 ]
 
 
 @test
-def it_says_where_the_leader_should_be(story):
+def it_judges_health_and_the_leaders_place_in_words(story):
     browser = look_at(story, story.cluster(1).start()["a"])
+    for word, status in VERDICTS:
+        judged = browser.evaluate("import('/dashboard.js').then(({ modelOf }) =>"
+                                  f" modelOf({json.dumps(status)}).health.word)")
+        expect(judged == word, judged, "instead of", word)
     for advice, status in ADVICE:
         said = browser.evaluate("import('/dashboard.js').then(({ adviceOf }) =>"
                                 f" adviceOf({json.dumps(status)}))")
@@ -338,7 +334,7 @@ def the_row_of_a_node_cut_off_says_so(story):
     cluster.cut([lost], cluster.others(lost))
     wait_for_link(browser, lost.name, "lost")
     row = f"document.querySelector('#peers tr[data-node={lost.name}]')"
-    browser.wait(f"{row}.innerText.includes('no connection')", "that it says so in words")
+    browser.wait(f"{row}.innerText.includes('unreachable')", "that it says so in words")
     wait_for_text(browser, "#health-word", "Degraded")
     wait_for_text(browser, "#failures", "1")
     browser.wait("document.querySelectorAll('#topology .edge.is-lost').length >= 4", "four lost edges")
@@ -407,7 +403,8 @@ def rows_of_keys(browser):
 
 
 def wait_for_rows(browser, names):
-    browser.wait(f"document.querySelectorAll('#keys-table tbody tr').length === {len(names)} &&"
+    browser.wait("document.getElementById('keys').checkVisibility() &&"
+                 f" document.querySelectorAll('#keys-table tbody tr').length === {len(names)} &&"
                  f" document.querySelector('#keys-table tbody th').innerText === {names[0]!r}",
                  f"keys from {names[0]} on")
     expect(rows_of_keys(browser) == names, rows_of_keys(browser))
@@ -420,6 +417,7 @@ def keys_are_shown_page_by_page_where_switched_on(story):
     for name in names:
         node.client().put(name, b"v" * 300)
     browser = look_at(story, node)
+    follow(browser, ".tabs", "Data")
     wait_for_rows(browser, names[:64])
     browser.evaluate("document.getElementById('keys-more').click()")
     wait_for_rows(browser, names[64:])
@@ -436,21 +434,69 @@ def keys_are_shown_page_by_page_where_switched_on(story):
     expect_quiet(browser)
 
 
+def wait_for_cells(browser, table, rows):
+    cells = (f"JSON.stringify([...document.querySelectorAll('{table} tbody tr')].filter((row) => row.checkVisibility())"
+             f".map((row) => [...row.children].slice(0, {len(rows[0])}).map((cell) => cell.lastChild.textContent)))")
+    browser.wait(f"{cells} === JSON.stringify({json.dumps(rows)})", f"that {table} shows {rows}")
+
+
+def follow(browser, selector, text):
+    browser.wait(f"(() => {{ const link = [...document.querySelectorAll('{selector} a')].find((a) => a.checkVisibility()"
+                 f" && a.textContent === {json.dumps(text)}); link?.click(); return Boolean(link); }})()", f"a link {text}")
+
+
+def expect_to_fit(browser):
+    for width in (390, 1440):
+        browser.resize(width)
+        browser.wait(f"document.documentElement.scrollWidth <= {width} && innerWidth === {width}",
+                     f"that it fits {width} pixels")
+
+
+EVIL = '<img src="x" class="evil">#?&%41'
+
+
 @test
-def a_few_keys_are_kept_up_to_date(story):
+def the_data_tab_leads_from_folders_to_a_diff(story):
     node = story.cluster(1, DEBUG_KEYS="on").start()["a"]
+    client = node.client()
     browser = look_at(story, node)
-    for names in (["color"], ["color", "shape"]):
-        node.client().put(names[-1], b"value")
-        wait_for_rows(browser, names)
+    follow(browser, ".tabs", "Data")
+    wait_for_cells(browser, "#folders-table", [["total", "0"]])
+    key = b"app/\xff/" + EVIL.encode()
+    for value in (f"size=1 {EVIL} color=red", f"size=2 {EVIL} color=red " + "x" * 300):
+        client.put(key, value)
+    client.delete(key)
+    lock = start_lock(client, "job", grant(client)).result().key.decode()
+    wait_for_cells(browser, "#folders-table", [["app/", "0"], ["job/", "1"], ["total", "1"]])  # by itself
+    wait_for_cells(browser, "#locks-table", [["job", "holder", lock]])
+    wait_for_cells(browser, "#leases-table", [[lock.split("/")[1], lock]])
+    expect_to_fit(browser)
+    follow(browser, "#folders", "app/")
+    follow(browser, "#folders", r"app/\xff/")
+    follow(browser, "#largest", rf"app/\xff/{EVIL} (deleted)")
+    wait_for_count(browser, "#versions li", 3)
+    heads = browser.evaluate("[...document.querySelectorAll('#versions li > p')].map((head) => head.textContent)")
+    for head, start_of in zip(heads, ("revision 4deleted", "revision 3updated", "revision 2created")):
+        expect(re.match(start_of + r"\d{4}-\d\d-\d\dT.*Z127\.0\.0\.1", head), head)
+    changes = browser.evaluate("[...document.querySelectorAll('#versions :is(del, ins)')].map((part) => part.localName + part.textContent)")
+    expect(changes == ["del1", "ins2", "ins " + "x" * 300], changes)
+    expect(EVIL in browser.text("#versions") and count(browser, ".evil") == 0, "data became a part of the page")
+    expect_to_fit(browser)
+    browser.evaluate("history.back()")
+    wait_for_cells(browser, "#folders-table", [["in no folder", "0"], ["total", "0"]])
+    follow(browser, ".tabs", "Overview")
+    browser.wait("/^[\\d.]+ kB$/.test(document.getElementById('figure-size').innerText)", "the store's size")
+    expect(browser.evaluate(IS_MARKED), "it was loaded again")
     expect_quiet(browser)
 
 
 @test
 def keys_are_not_shown_unless_asked_for(story):
     browser = look_at(story, story.cluster(1).start()["a"])
-    wait_for_text(browser, "#health-word", "Healthy")
+    follow(browser, ".tabs", "Data")
+    browser.wait("document.getElementById('data-off').checkVisibility()", "that it says how to get the data view")
     expect(not browser.evaluate("document.getElementById('keys').checkVisibility()"))
+    expect_quiet(browser)
 
 
 # The texts whose contrast to what is behind them is too low, each with its ratio: 4.5 is what the Web
@@ -495,6 +541,10 @@ WHAT_IS_WRONG = """() => {
 }"""
 
 
+ROW_OF_NODE_2 = """() => ['role', 'state', 'match', 'lag'].map((name) => document.querySelector(
+    `#peers tbody:last-child [data-node=node-2] [data-name=${name}] a`).textContent)"""
+
+
 @test
 def it_says_what_is_wrong_and_where(story):
     browser = look_at(story, story.cluster(1).start()["a"])
@@ -504,6 +554,8 @@ def it_says_what_is_wrong_and_where(story):
     expect(worst == ["this is Elections", "#timeline"], worst)
     expect(others == [["this is SlowDisk", "#peers"]], others)
     expect(marked == [["node-1", "sync", "!", "this is SlowDisk"]], marked)
+    lost = show_all(browser, example(), ENTRY, ROW_OF_NODE_2)  # as a killed leader, it has acknowledged nothing
+    expect(lost == ["voter", "unreachable", "\u2013", "\u2013"], lost)
     browser.open(browser.origin)
     _, others, marked = show_all(browser, judged(), ENTRY, WHAT_IS_WRONG)
     expect((others, marked) == ([], []), others, marked)

@@ -20,6 +20,7 @@ def is_not_there_unless_it_is_switched_on(story):
     node = story.server().start()
     node.client().put("key", b"value")
     expect(node.http("/debug/keys")[0] == 404)
+    expect(node.http("/debug/data?view=usage")[0] == 404)
     expect(json.loads(node.http("/debug/status")[1])["key_browser"] is False)
 
 
@@ -74,6 +75,9 @@ def refuses_what_is_no_key_and_writes_nothing(story):
     expect(page(node, after="k" * 480)["items"] == [])
     expect(page(node, after=b"\xff" * 480)["items"] == [])
     expect(node.http("/debug/keys?prefix=" + "k" * 481)[0] == 400)
+    for query in ("", "view=all", "view=usage&prefix=" + "k" * 481, "view=versions&prefix=k&before=-1",
+                  "view=versions&prefix=k&before=" + "9" * 30):
+        expect(node.http("/debug/data?" + query)[0] == 400, query)
     expect(client.put("key", b"v").revision == revision + 1, "something was written")
 
 
@@ -95,7 +99,8 @@ def shows_nothing_to_a_page_whose_name_was_led_here(story):
     """DNS rebinding: the browser believes that the answer belongs to the page."""
     node = story.server(DEBUG_KEYS="on", DEBUG_HOSTS="db.example.com,other.example.com").start()
     node.client().put("secret-key", b"secret-value")
-    for path in ("/debug/keys", "/debug/status", "/debug/events", "/debug/log", "/debug/history", "/"):
+    for path in ("/debug/keys", "/debug/data?view=usage", "/debug/status", "/debug/events", "/debug/log",
+                 "/debug/history", "/"):
         status, body = ask(node, path, Host="evil.example:8080")
         expect(status == 421 and b"secret" not in body, path, status, body)
     for host in ("db.example.com", f"127.0.0.1:{node.debug_port}", "localhost", "node-0:8080",

@@ -160,7 +160,7 @@ const struct setting settings__table[SETTING_COUNT] = {
         NUMBER(heartbeat_ticks, 1, 9999)},
     [SETTING_NODE_REGION] = {"NODE_REGION", "", NULL, "region, for status, placement and read leases",
         TEXT(node_region), RULE(settings__is_short_name, NAME_ALLOWED(63))},
-    [SETTING_DEBUG_KEYS] = {"DEBUG_KEYS", "off", NULL, "on: /debug/keys shows keys and values",
+    [SETTING_DEBUG_KEYS] = {"DEBUG_KEYS", "off", NULL, "on: the dashboard shows keys and values",
         SWITCH(shows_keys)},
     [SETTING_DEBUG_HOSTS] = {"DEBUG_HOSTS", "", NULL, "additional Host headers that DEBUG_ADDR accepts",
         TEXT(debug_hosts), RULE(settings__is_hosts, "up to 16 host names, comma-separated")},

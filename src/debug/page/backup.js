@@ -33,9 +33,9 @@ export function showBackup(status, stretch) {
   drawSpan(span, stretch);
   setText(byId('backup-span'), span
     ? `The backup restores ${dayAndClock(span.fromMs)} to ${dayAndClock(span.untilMs)}.`
-    : 'No restorable span is known.');
+    : 'No restorable time range is known.');
   setText(byId('backup-lag'), `Lag: ${duration(status.backup.lag_ms)}.`);
   setText(byId('backup-verified'), status.backup.verified_at_ms === null ? 'Not verified yet.' : `Verified ${dayAndClock(status.backup.verified_at_ms)}.`);
-  setText(byId('backup-hint'), isRestorable ? 'Restore this moment:' : 'This moment is outside the newest span. List all:');
+  setText(byId('backup-hint'), isRestorable ? 'Restore to this time:' : 'This time is outside the newest restorable range. List all ranges:');
   setText(byId('backup-command'), isRestorable ? restoreCommand(status, atMs) : `phalanx backup list ${forShell(status.backup.url)}`);
 }

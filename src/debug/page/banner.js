@@ -13,6 +13,6 @@ export function createBanner(goNow) {
     byId('past').hidden = !isPast;
     if (!isPast) return;
     setText(byId('past-when'), dayAndClock(atMs));
-    setText(byId('past-ago'), isKnown ? `${duration(nowMs - atMs)} ago` : 'of which this node knows nothing');
+    setText(byId('past-ago'), isKnown ? `${duration(nowMs - atMs)} ago` : 'this node has no data for that time');
   };
 }

@@ -27,10 +27,10 @@ const TABLES = {
     keyOf: ({ method, code, reason }) => `${method} ${code} ${reason}`,
     rowsOf: ({ errors }) => errors,
     columns: [
-      { name: 'reason', head: 'failed calls', cell: ({ reason, code }) => ({ text: reason || code, title: code }) },
+      { name: 'reason', head: 'errors', cell: ({ reason, code }) => ({ text: reason || code, title: code }) },
       { name: 'method', head: 'method', cell: ({ method }) => ({ text: shortName(method), title: method }) },
       { name: 'recent', head: 'recent', isNumber: true,
-        cell: ({ recent, total }) => ({ text: count(recent), ...(recent > 0 && WARNING), title: `${count(total)} since its start` }) },
+        cell: ({ recent, total }) => ({ text: count(recent), ...(recent > 0 && WARNING), title: `${count(total)} since the node started` }) },
       { name: 'last', head: 'last', isNumber: true, cell: ({ age_ms: ms }) => `${ago(ms)} ago` },
     ],
   },
@@ -40,7 +40,7 @@ const TABLES = {
     columns: [
       { name: 'method', head: 'calls', cell: ({ method }) => ({ text: shortName(method), title: method }) },
       { name: 'rate', head: 'rate', isNumber: true, cell: ({ per_s: rate }) => perSecond(rate) },
-      { name: 'mean', head: 'mean time', isNumber: true, cell: ({ mean_ms: ms }) => milliseconds(ms) },
+      { name: 'mean', head: 'mean latency', isNumber: true, cell: ({ mean_ms: ms }) => milliseconds(ms) },
     ],
   },
   prefixes: {

@@ -4,13 +4,13 @@ import { showBackup } from './backup.js';
 import { createBanner } from './banner.js';
 import { createCharts } from './charts.js';
 import { createClients } from './clients.js';
+import { createData } from './data.js';
 import { byId } from './dom.js';
 import { asPast } from './findings.js';
 import { showDoubt, showGlance, showLive, showLost } from './glance.js';
 import { createGossip } from './gossip.js';
 import { createHistory, indexAt } from './history.js';
 import { createIncidents } from './incidents.js';
-import { createKeys } from './keys.js';
 import { createLanes } from './lanes.js';
 import { createLog } from './log.js';
 import { createLogs } from './logs.js';
@@ -33,12 +33,13 @@ const go = (atMs) => view.go({ atMs });
 const glance = (atMs) => view.glance({ atMs });
 
 const panels = [showGlance, createTopology(), createMatrix(), createSpans(), createPeers(), createLogs(), createClients()];
-const panelsOfNow = [showStart, showProtections, createReads(), showStore, createGossip(), createKeys()];
+const panelsOfNow = [showStart, showProtections, createReads(), showStore, createGossip()];
 const stretches = [createLanes({ glance, go }), createCharts(go)];
 const showIncidents = createIncidents(go);
 const showBanner = createBanner(() => go(null));
 const timeline = createTimeline(go);
 const log = createLog(go);
+const data = createData(showAll);
 
 let newest = null; // status
 let shown = null; // model
@@ -57,6 +58,10 @@ function showMoment(status, isNow) {
 
 function showAll() {
   if (!newest) return;
+  if (data.isOpen()) {
+    showGlance(modelOf(newest));
+    return;
+  }
   const { atMs, range } = view.get();
   past.look(RANGES[range], atMs);
   const { moments, past: wrong, ...edges } = past.stretch();
@@ -79,6 +84,7 @@ function takeStatus(status) {
   lostBy = null;
   past.add(status);
   showLive(status.as_of_ms);
+  data.show(status);
   // A moment of the past stands still.
   if (isFirst || view.get().atMs === null) showAll();
 }

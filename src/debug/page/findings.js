@@ -9,7 +9,7 @@ function awayFrom({ nodes, viewer }, known) {
       figure: 'age_ms',
       section: 'peers',
       for_ms: null,
-      text: link === 'silent' ? `${id} is connected, and does not report` : `${id} is away: ${viewer.id} does not hear it`,
+      text: link === 'silent' ? `${id} is connected but not reporting` : `${id} is unreachable from ${viewer.id}`,
     }));
 }
 

@@ -80,7 +80,7 @@ function showShields({ nodes, status }) {
 function quorumText({ cluster }) {
   if (cluster.voters === 0) return 'no cluster yet';
   const learners = cluster.learners > 0 ? `, ${plural(cluster.learners, 'learner')}` : '';
-  const change = cluster.joint ? '; the voters are being changed' : '';
+  const change = cluster.joint ? '; membership change in progress' : '';
   return `${cluster.voters_in_reach} of ${plural(cluster.voters, 'voter')} connected, ` +
     `quorum ${cluster.quorum}${learners}${change}`;
 }
@@ -116,7 +116,7 @@ function showWhere({ status }) {
   const { node, cluster } = status;
   const name = nameOf(cluster);
   setText(byId('cluster'), name);
-  setAttributes(byId('cluster'), { title: name === cluster.label ? null : 'CLUSTER gives it a name' });
+  setAttributes(byId('cluster'), { title: name === cluster.label ? null : 'Set CLUSTER to name it' });
   setText(byId('viewer'), node.region ? `${node.id} (${node.region})` : node.id);
   setText(byId('build'), `${node.version}, up ${duration(node.uptime_ms)}`);
   byId('build').title = `commit ${node.commit}`;
@@ -155,7 +155,7 @@ export function showDoubt(reason, model) {
   const since = model ? clock(model.atMs) : null;
   byId('health').dataset.tone = 'unknown';
   setText(byId('health-word'), 'Unknown');
-  const text = `${since ? `this is how it was at ${since}` : 'nothing to show yet'}: ${reason}. Trying again.`;
+  const text = `${since ? `showing the status of ${since}` : 'no data yet'}: ${reason}. Retrying.`;
   if (byId('health-text').textContent === text) return; // or it would be read out at each try
   const pages = otherPages(model).flatMap((link, i) => [i ? ', ' : ' Other nodes: ', link]);
   setText(byId('health-text'), text);

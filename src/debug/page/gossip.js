@@ -22,7 +22,7 @@ const columns = [
 
 // Lifeguard's local health: a node that misses answers doubts itself before it doubts the others.
 function note({ health }, { id }) {
-  return health === 0 ? `SWIM gossip, as ${id} sees it` : `${id} misses answers and may be slow itself: local health ${health}`;
+  return health === 0 ? `SWIM gossip, as ${id} sees it` : `${id} misses probe responses and may be overloaded: local health ${health}`;
 }
 
 export function createGossip() {

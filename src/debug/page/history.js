@@ -73,7 +73,7 @@ function momentOf(status) {
 async function fetchHistory(fromMs, untilMs) {
   const query = `from_ms=${Math.round(fromMs)}&until_ms=${Math.round(untilMs)}&points=${POINTS}`;
   const answer = await fetch(`debug/history?${query}`, { cache: 'no-store' });
-  if (!answer.ok) throw new Error(`the node answered ${answer.status}`);
+  if (!answer.ok) throw new Error(`the node responded with HTTP ${answer.status}`);
   return answer.json();
 }
 

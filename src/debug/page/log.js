@@ -7,7 +7,7 @@ const PAUSE_MS = 3000;
 
 async function fetchAfter(id) {
   const answer = await fetch(`debug/log?after=${id}`, { cache: 'no-store' });
-  if (!answer.ok) throw new Error(`the node answered ${answer.status}`);
+  if (!answer.ok) throw new Error(`the node responded with HTTP ${answer.status}`);
   return (await answer.json()).lines;
 }
 
@@ -31,7 +31,7 @@ export function createLog(go) {
       lastId = newer.at(-1)?.id ?? lastId;
       setText(byId('log-note'), '');
     } catch (error) {
-      setText(byId('log-note'), `not read: ${error.message}`);
+      setText(byId('log-note'), `failed to load: ${error.message}`);
     }
     clearTimeout(timer);
     timer = setTimeout(follow, PAUSE_MS);

@@ -27,7 +27,7 @@ function createBar() {
 }
 
 function describe({ log, id }) {
-  return `${id}: first entry ${count(log.first)}, state saved up to ${count(log.snapshot)}, ` +
+  return `${id}: first entry ${count(log.first)}, flushed up to ${count(log.snapshot)}, ` +
     `applied ${count(log.applied)}, committed ${count(log.commit)}, last ${count(log.last)}`;
 }
 
@@ -37,7 +37,7 @@ function updateBar(node, member, place, finding) {
   node.classList.toggle('is-old', !member.isUp);
   setText(name, finding ? `! ${member.id}` : member.id);
   setAttributes(name, { 'data-tone': finding ? 'warn' : null, title: finding?.text });
-  setText(text, log ? `applied ${count(log.applied)} of ${count(log.last)}` : 'not known yet');
+  setText(text, log ? `applied ${count(log.applied)} of ${count(log.last)}` : 'unknown');
   if (!log) return;
   const title = describe(member);
   node.title = title;

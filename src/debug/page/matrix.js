@@ -12,7 +12,7 @@ function cellOf(from, to) {
   const isOld = !from.self && from.age_ms > SILENT_MS;
   const title = isOld ? `${from.id} reported this ${ago(from.age_ms)} ago` : `${from.id} to ${to.id}`;
   const value = from.rtt_ms[to.id];
-  if (value === null) return { text: '\u2715', label: 'no connection', tone: isOld ? 'old' : 'bad', title };
+  if (value === null) return { text: '\u2715', label: 'unreachable', tone: isOld ? 'old' : 'bad', title };
   return { text: number(value), tone: isOld || value === undefined ? 'old' : null, title };
 }
 

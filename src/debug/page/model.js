@@ -15,7 +15,7 @@ export const LINKS = {
   self: { word: 'this node', mark: '\u25c6', tone: 'good' },
   ok: { word: 'connected', mark: '\u25cf', tone: 'good' },
   silent: { word: 'not reporting', mark: '\u25d0', tone: 'warn' },
-  lost: { word: 'no connection', mark: '\u2715', tone: 'bad' },
+  lost: { word: 'unreachable', mark: '\u2715', tone: 'bad' },
 };
 
 function linkOf(member, peer) {
@@ -24,9 +24,11 @@ function linkOf(member, peer) {
   return member.age_ms === null || member.age_ms > SILENT_MS ? 'silent' : 'ok';
 }
 
-function roleOf(member, leader) {
+// The role of an unreachable voter is not known: it may have been the leader.
+function roleOf(member, leader, link) {
   if (member.id === leader) return 'leader';
   if (!member.voter) return 'learner';
+  if (link === 'lost') return 'voter';
   return member.state === 'CANDIDATE' ? 'candidate' : 'follower';
 }
 
@@ -40,7 +42,7 @@ function nodeOf(member, status, peers) {
     isUp: link === 'self' || link === 'ok',
     isLeader: member.id === status.leader_id,
     isReader: member.id !== status.leader_id && status.reads.some(({ readers }) => readers.includes(member.id)),
-    role: roleOf(member, status.leader_id),
+    role: roleOf(member, status.leader_id, link),
   };
 }
 
@@ -83,15 +85,15 @@ function edgesOf(nodes) {
 function whyNoLeader({ cluster, node }) {
   if (cluster.voters === 0) return `${node.id} waits for ${node.waiting_for.join(', ') || 'the others'}`;
   if (cluster.voters_in_reach < cluster.quorum) {
-    return `nothing is written: ${node.id} reaches ${cluster.voters_in_reach} of ` +
-      `${plural(cluster.voters, 'voter')}, and a quorum takes ${cluster.quorum}`;
+    return `writes are unavailable: ${node.id} reaches ${cluster.voters_in_reach} of ` +
+      `${plural(cluster.voters, 'voter')}, and a quorum needs ${cluster.quorum}`;
   }
-  return 'nothing is written until a leader is elected';
+  return 'writes are unavailable until a leader is elected';
 }
 
 function calm({ cluster, node }) {
   if (!node.ready) return { tone: 'warn', word: 'Catching up', text: `${node.id} waits for ${node.waiting_for.join(', ')}` };
-  if (cluster.voters === 1) return { tone: 'good', word: 'Healthy', text: 'one node alone: if it fails, all stands still' };
+  if (cluster.voters === 1) return { tone: 'good', word: 'Healthy', text: 'single node: no fault tolerance' };
   return { tone: 'good', word: 'Healthy', text: `all ${cluster.voters} voters are connected` };
 }
 
@@ -100,13 +102,13 @@ function health({ status, findings }) {
   const { cluster, node } = status;
   const isKnown = findings[0]?.severity === 'critical';
   const why = isKnown ? findings[0] : { text: whyNoLeader(status), section: 'topology' };
-  if (!node.sound) return { tone: 'bad', word: 'Stalled', text: `the main thread of ${node.id} does not answer` };
+  if (!node.sound) return { tone: 'bad', word: 'Stalled', text: `the main thread of ${node.id} is not responding` };
   if (cluster.voters === 0) return { tone: 'warn', word: 'Waiting', ...why };
   if (cluster.voters_in_reach < cluster.quorum) return { tone: 'bad', word: 'No quorum', ...why };
   if (!status.leader_id) return { tone: 'bad', word: 'No leader', ...why };
   if (findings.length === 0) return calm(status);
   const isAtTheEdge = cluster.failures_left === 0 && cluster.voters_in_reach < cluster.voters;
-  if (isAtTheEdge) return { tone: 'bad', word: 'At the edge', ...findings[0] };
+  if (isAtTheEdge) return { tone: 'bad', word: 'No redundancy', ...findings[0] };
   if (findings[0].severity === 'critical') return { tone: 'bad', word: 'At risk', ...findings[0] };
   return { tone: 'warn', word: 'Degraded', ...findings[0] };
 }

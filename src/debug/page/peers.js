@@ -20,11 +20,14 @@ function role(node) {
 
 function snapshot({ peer }) {
   if (!peer || !peer.snapshot) return UNKNOWN;
-  return { text: bytes(peer.snapshot.sent_bytes), title: `sent of a snapshot of entry ${count(peer.snapshot.index)}` };
+  return { text: bytes(peer.snapshot.sent_bytes), title: `bytes sent of the snapshot at index ${count(peer.snapshot.index)}` };
 }
 
-// The leader knows it exactly.
-const lag = (node, { leader }) => count(node.peer?.lag ?? lagOf(node, leader));
+// An index of 0 means that the node has acknowledged nothing to this leader, not that its log is empty.
+const match = ({ peer }) => count(peer?.match_index || null);
+
+// The leader knows it exactly. Otherwise it follows from the node's last report.
+const lag = (node, { leader }) => count(node.peer?.match_index ? node.peer.lag : lagOf(node, leader));
 
 function inFlight({ peer }) {
   if (!Number.isInteger(peer?.in_flight)) return UNKNOWN;
@@ -34,7 +37,7 @@ function inFlight({ peer }) {
 const ofPeer = (field, show) => (node) => (node.peer ? show(node.peer[field]) : UNKNOWN);
 
 function freeDisk(node) {
-  const title = `log and state take ${bytes(node.log_file_bytes + node.state_file_bytes)}` +
+  const title = `log and state use ${bytes(node.log_file_bytes + node.state_file_bytes)}` +
     (node.disk_full_in_ms ? `; full in ${duration(node.disk_full_in_ms)} at this rate` : '');
   return { text: bytes(node.disk_free_bytes), title };
 }
@@ -53,19 +56,19 @@ const COLUMNS = [
   { name: 'region', head: 'region', cell: (node) => node.region || UNKNOWN },
   { name: 'role', head: 'role', figures: ['ready'], cell: role },
   { name: 'state', head: 'connection', cell: state },
-  { name: 'rtt', head: 'round trip', isNumber: true, figures: ['rtt_ms'], cell: ofPeer('rtt_ms', milliseconds) },
-  { name: 'match', head: 'match index', title: 'the last entry that the leader knows it has', isNumber: true,
-    cell: ofPeer('match_index', count) },
+  { name: 'rtt', head: 'RTT', isNumber: true, figures: ['rtt_ms'], cell: ofPeer('rtt_ms', milliseconds) },
+  { name: 'match', head: 'match index', title: 'the last log entry that it has acknowledged to the leader', isNumber: true,
+    cell: match },
   { name: 'lag', head: 'lag', title: 'log entries behind the leader', isNumber: true, figures: ['log'], cell: lag },
   { name: 'in-flight', head: 'in flight', title: 'appends sent, not yet acknowledged', isNumber: true, cell: inFlight },
   { name: 'snapshot', head: 'snapshot', isNumber: true, cell: snapshot },
-  { name: 'sync', head: 'log sync', title: '99th percentile of a synced write of the log', isNumber: true,
+  { name: 'sync', head: 'fsync p99', title: '99th percentile of the log fsync latency', isNumber: true,
     figures: ['sync_p99_ms'], cell: (node) => milliseconds(node.sync_p99_ms) },
-  { name: 'processor', head: 'processor', title: '100 %: one core all the time', isNumber: true, figures: ['cpu_cores'],
+  { name: 'processor', head: 'CPU', title: '100 % is one core', isNumber: true, figures: ['cpu_cores'],
     cell: (node) => percent(node.cpu_cores && 100 * node.cpu_cores) },
   { name: 'memory', head: 'memory', isNumber: true, cell: (node) => bytes(node.memory_bytes) },
   { name: 'disk', head: 'disk free', isNumber: true, figures: ['disk_full', 'disk_free_bytes', 'disk_full_in_ms'], cell: freeDisk },
-  { name: 'certificate', head: 'certificate', title: 'until its certificate expires', isNumber: true,
+  { name: 'certificate', head: 'certificate', title: 'time until its certificate expires', isNumber: true,
     figures: ['certificates_end_ms'], cell: untilExpiry },
   { name: 'version', head: 'version', figures: ['version'], cell: version },
   { name: 'uptime', head: 'uptime', isNumber: true, cell: (node) => duration(node.uptime_ms) },

@@ -3,15 +3,15 @@
 import { duration } from './format.js';
 
 function wayOf({ moves_in_ms: ms }) {
-  if (ms === null) return 'It waits until all members are heard.';
+  if (ms === null) return 'The transfer waits until all members are reachable.';
   // A number stays with its unit.
-  return ms > 0 ? `It moves in ${duration(ms).replaceAll(' ', '\u00a0')}.` : 'It moves now.';
+  return ms > 0 ? `Leadership moves in ${duration(ms).replaceAll(' ', '\u00a0')}.` : 'Leadership is moving.';
 }
 
 function gainOf({ places, better }, leader) {
   const costOf = (id) => places.find((place) => place.id === id)?.cost_ms ?? NaN;
   const gain = costOf(leader) - costOf(better.id);
-  return gain > 0 ? `would save ${Math.round(gain)} ms a request` : 'is preferred';
+  return gain > 0 ? `would save ${Math.round(gain)} ms per request` : 'is preferred';
 }
 
 export function adviceOf({ placement, leader_id: leader, mesh }) {
@@ -21,7 +21,7 @@ export function adviceOf({ placement, leader_id: leader, mesh }) {
     const region = mesh.find((member) => member.id === better.id)?.region;
     return `${region || better.id} ${gainOf(placement, leader)}. ${wayOf(better)}`;
   }
-  if (mode === 'off') return 'Stays where it is.';
-  if (held) return 'Transferred by hand: stays for an hour.';
+  if (mode === 'off') return 'Automatic placement is off.';
+  if (held) return 'Transferred manually: placement is paused for an hour.';
   return mode === 'pinned' ? `Pinned to ${pinned.replaceAll(',', ', ')}.` : '';
 }

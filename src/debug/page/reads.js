@@ -13,8 +13,8 @@ function placesOf({ readers }, nodes) {
 const columns = [
   { name: 'keys', head: 'keys', cell: ({ prefix }) => (prefix ? `${prefix}\u2026` : 'all others') },
   { name: 'mode', head: 'mode', cell: ({ mode }) => mode },
-  { name: 'places', head: 'answered in', cell: ({ places }) => places },
-  { name: 'write', head: 'write waits', isNumber: true, cell: ({ write_ms: ms }) => milliseconds(ms) },
+  { name: 'places', head: 'served in', cell: ({ places }) => places },
+  { name: 'write', head: 'added write latency', isNumber: true, cell: ({ write_ms: ms }) => milliseconds(ms) },
 ];
 
 export function createReads() {

@@ -24,17 +24,17 @@ function spansOf(model) {
   const { leader, status, nodes, traffic } = model;
   const slowest = slowestSync(nodes);
   return [
-    { name: 'round trip to a quorum', ms: quorumRoundTrip(model) },
-    { name: `log sync p99, leader${leader ? ` ${leader.id}` : ''}`, ms: leader ? leader.sync_p99_ms : null },
-    { name: `log sync p99, slowest${slowest ? ` ${slowest.id}` : ''}`, ms: slowest ? slowest.sync_p99_ms : null },
+    { name: 'RTT to a quorum', ms: quorumRoundTrip(model) },
+    { name: `log fsync p99, leader${leader ? ` ${leader.id}` : ''}`, ms: leader ? leader.sync_p99_ms : null },
+    { name: `log fsync p99, slowest${slowest ? ` ${slowest.id}` : ''}`, ms: slowest ? slowest.sync_p99_ms : null },
     { name: `apply p99, ${status.node.id}`, ms: status.latency_ms.apply_p99 },
-    { name: 'from proposal to commit, p99', ms: traffic.commitP99Ms },
+    { name: 'commit p99, from proposal', ms: traffic.commitP99Ms },
   ];
 }
 
 const columns = [
-  { name: 'span', head: 'span', cell: (span) => span.name },
-  { name: 'ms', head: 'time', isNumber: true, isKept: true, cell: (span) => milliseconds(span.ms) },
+  { name: 'span', head: 'stage', cell: (span) => span.name },
+  { name: 'ms', head: 'latency', isNumber: true, isKept: true, cell: (span) => milliseconds(span.ms) },
 ];
 
 export function createSpans() {

@@ -28,7 +28,7 @@ function createParser(handle) {
   return function take(piece) {
     const lines = (rest + piece).split('\n');
     rest = lines.pop();
-    if (rest.length > LINE_LENGTH_MAX) throw new Error('a line without end');
+    if (rest.length > LINE_LENGTH_MAX) throw new Error('an event exceeds the size limit');
     lines.forEach(takeLine);
   };
 }
@@ -52,20 +52,20 @@ export function openStream(url, handlers) {
     try {
       const headers = { Accept: 'text/event-stream', ...(lastId && { 'Last-Event-ID': lastId }) };
       const answer = await fetch(url, { headers, cache: 'no-store', signal: stopper.signal });
-      if (!answer.ok) throw new Error(`the node answered ${answer.status}`);
+      if (!answer.ok) throw new Error(`the node responded with HTTP ${answer.status}`);
       const take = createParser(takeEvent);
       const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
       for (;;) {
         const { value, done } = await reader.read();
         if (done && answer.headers.has('Content-Length')) return null;
-        if (done) throw new Error('the node ended the stream');
+        if (done) throw new Error('the node closed the stream');
         clearTimeout(watch);
         watch = setTimeout(() => stopper.abort(), SILENCE_MS);
         take(value);
       }
     } catch (error) {
-      if (stopper.signal.aborted) return 'the node went silent';
-      return error instanceof TypeError ? 'the node cannot be reached' : error.message;
+      if (stopper.signal.aborted) return 'the node stopped responding';
+      return error instanceof TypeError ? 'the node is unreachable' : error.message;
     } finally {
       clearTimeout(watch);
       stopper.abort();

@@ -43,7 +43,7 @@ function updateNode(group, node, layout, shelf) {
   setAttributes(group, {
     class: nodeClass(node), transform: `translate(${point.x.toFixed(1)} ${point.y.toFixed(1)})`,
   });
-  setText(title, `${node.id}, ${node.role}, ${LINKS[node.link].word}${node.isReader ? ', answers reads' : ''}`);
+  setText(title, `${node.id}, ${node.role}, ${LINKS[node.link].word}${node.isReader ? ', serves reads locally' : ''}`);
   const y = label.y - point.y;
   const where = { x: label.textX, 'text-anchor': label.anchor };
   setAttributes(name, { ...where, y: (place ? y - 2 : y + 4).toFixed(1) });
@@ -99,7 +99,7 @@ function labelEdge(group, edge, layout, shelf) {
 
 function describe({ nodes, edges, status }) {
   const lost = edges.filter((edge) => edge.link === 'lost').length;
-  const leader = status.leader_id ? `${status.leader_id} leads` : 'nobody leads';
+  const leader = status.leader_id ? `leader ${status.leader_id}` : 'no leader';
   return `${nodes.length} nodes, ${leader}, ${lost} connections lost`;
 }
 

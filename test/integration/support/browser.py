@@ -131,7 +131,7 @@ class Browser:
 
     def open(self, url):
         """Until all that it is made of is loaded."""
-        self.origin = url.partition("?")[0]
+        self.origin = url.partition("#")[0].partition("?")[0]
         loader = self._call("Page.navigate", {"url": url})["loaderId"]
         while loader not in self._loaded:
             event = self._read(patient(ANSWER_S))

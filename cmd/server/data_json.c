@@ -1,0 +1,153 @@
+#include "server/data_json.h"
+
+#include "base/json.h"
+
+/* The replica's thread prints these, and a page of them has to fit one gRPC message. */
+#define SHOWN_VALUE_BYTES_MAX (16 * KIB)
+
+/* The text is for reading. It is ambiguous for binary keys, so links use the digits. */
+static void put_key(struct json *j, struct bytes key, bool is_cut) {
+    static const char digits[] = "0123456789abcdef";
+    char hex[2 * KEY_BYTES_MAX];
+    size_t len = least(key.len, KEY_BYTES_MAX);
+    for (size_t i = 0; i < 2 * len; i++)
+        hex[i] = digits[key.data[i / 2] >> (i % 2 ? 0 : 4) & 15];
+    json_bytes(j, "key", bytes_of(key.data, len));
+    json_bytes(j, "key_hex", bytes_of(hex, 2 * len));
+    json_bool(j, "key_is_cut", is_cut || len < key.len);
+}
+
+static void put_time(struct json *j, const char *name, uint64_t at_ms) {
+    json_known(j, name, at_ms > 0 ? at_ms : NODE_UNKNOWN);
+}
+
+static void put_author(struct json *j, const struct kv_author *author) {
+    put_time(j, "at_ms", author->at_ms);
+    json_bytes(j, "user", author->user);
+    json_bytes(j, "address", author->address);
+}
+
+static void put_lease(struct json *j, const struct kv_lease_ttl *lease) {
+    json_hex(j, "lease", (uint64_t)lease->id);
+    json_i64(j, "granted_ttl_s", lease->granted_s);
+    json_known(j, "remaining_ttl_s",
+               lease->remaining_s < 0 ? NODE_UNKNOWN : (uint64_t)lease->remaining_s);
+}
+
+/* ---- The views ------------------------------------------------------------------------------- */
+
+static void put_sums(struct json *j, const char *name, const struct kv_usage *usage) {
+    json_open(j, name, '{');
+    if (usage->name.len > 0)
+        put_key(j, usage->name, usage->is_name_cut);
+    json_u64(j, "keys", usage->keys);
+    json_u64(j, "live_bytes", usage->live_bytes);
+    json_u64(j, "old_versions", usage->old_versions);
+    json_u64(j, "history_bytes", usage->history_bytes);
+    json_close(j, '}');
+}
+
+static void put_rows(struct json *j, const char *name, const struct kv_usage *rows, size_t count) {
+    json_open(j, name, '[');
+    for (size_t i = 0; i < count; i++)
+        put_sums(j, NULL, &rows[i]);
+    json_close(j, ']');
+}
+
+static void put_usage(struct json *j, const struct kv_inspected *inspected) {
+    const struct kv_usage_report *usage = &inspected->usage;
+    put_sums(j, "total", &usage->total);
+    put_sums(j, "no_folder", &usage->direct);
+    put_sums(j, "other_folders", &usage->unlisted);
+    json_u64(j, "other_folder_count", usage->unlisted_count);
+    put_rows(j, "folders", usage->folders, usage->folder_count);
+    put_rows(j, "largest_keys", usage->keys, usage->key_count);
+}
+
+static void put_lock(struct json *j, const struct kv_lock *lock) {
+    json_open(j, NULL, '{');
+    put_key(j, lock->name, false);
+    put_time(j, "held_since_ms", lock->held_at_ms);
+    json_bool(j, "held_longer", lock->is_held_longer);
+    json_u64(j, "waiting", lock->waiter_count);
+    json_open(j, "queue", '[');
+    for (size_t i = 0; i < lock->queue_count; i++) {
+        json_open(j, NULL, '{');
+        put_key(j, lock->queue[i].key, false);
+        json_bytes(j, "value", lock->queue[i].value);
+        put_author(j, &lock->queue[i].author);
+        put_lease(j, &lock->queue[i].lease);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+    json_close(j, '}');
+}
+
+static void put_locks(struct json *j, const struct kv_inspected *inspected) {
+    json_open(j, "locks", '[');
+    for (size_t i = 0; i < inspected->lock_count; i++)
+        put_lock(j, &inspected->locks[i]);
+    json_close(j, ']');
+}
+
+static void put_leases(struct json *j, const struct kv_inspected *inspected) {
+    json_open(j, "leases", '[');
+    for (size_t i = 0; i < inspected->lease_count; i++) {
+        json_open(j, NULL, '{');
+        put_lease(j, &inspected->leases[i].lease);
+        json_u64(j, "keys", inspected->leases[i].key_count);
+        put_key(j, inspected->leases[i].first_key, false);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+static void put_versions(struct json *j, const struct kv_inspected *inspected) {
+    json_open(j, "versions", '[');
+    for (size_t i = 0; i < inspected->version_count; i++) {
+        const struct kv_revision *version = &inspected->versions[i];
+        const struct bytes value = version->item.value;
+        json_open(j, NULL, '{');
+        json_i64(j, "revision", version->item.mod_revision);
+        json_i64(j, "version", version->item.version);
+        json_bool(j, "deleted", version->is_deletion);
+        json_bytes(j, "value", bytes_of(value.data, least(value.len, SHOWN_VALUE_BYTES_MAX)));
+        json_u64(j, "value_bytes", value.len);
+        json_bool(j, "value_is_cut", value.len > SHOWN_VALUE_BYTES_MAX);
+        put_author(j, &version->author);
+        json_text(j, "cause", version->author.cause);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+static const struct {
+    const char *name;
+    void (*put)(struct json *j, const struct kv_inspected *inspected);
+} views[] = {
+    [KV_INSPECT_USAGE] = {"usage", put_usage},
+    [KV_INSPECT_LOCKS] = {"locks", put_locks},
+    [KV_INSPECT_LEASES] = {"leases", put_leases},
+    [KV_INSPECT_VERSIONS] = {"versions", put_versions},
+};
+
+bool data_json_find_view(const char *name, enum kv_inspection_kind *ret_kind) {
+    for (size_t i = 0; i < sizeof views / sizeof views[0]; i++) {
+        if (strcmp(name, views[i].name) == 0) {
+            *ret_kind = (enum kv_inspection_kind)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+void data_json_print(enum kv_inspection_kind kind, const struct kv_inspected *inspected,
+                     struct text_writer *w) {
+    struct json j = {.w = w};
+    json_open(&j, NULL, '{');
+    json_i64(&j, "revision", inspected->revision);
+    views[kind].put(&j, inspected);
+    json_bool(&j, "more", inspected->has_more);
+    json_close(&j, '}');
+    text_put(w, "\n");
+}

@@ -1,0 +1,133 @@
+// The data tab: a folder or a key, as this node has it. Each of its panels is { ids, url(place), show(body,
+// place) }, where show() returns the note below it.
+
+import { byId, element, setAttributes, setText } from './dom.js';
+import { createFolders } from './folders.js';
+import { clock, count, iso } from './format.js';
+import { createKeys } from './keys.js';
+import { createLeases, createLocks } from './locks.js';
+import { folderEnds, folderLink, hexOfName, nameOfHex, readPlace } from './names.js';
+import { createVersions } from './versions.js';
+
+// Every load scans the prefix, so only a store with few versions is followed automatically.
+const FOLLOWED_VERSIONS_MAX = 10000;
+
+async function fetchBody(url) {
+  const response = await fetch(url, { cache: 'no-store' });
+  if (!response.ok) throw new Error((await response.text()).trim());
+  return response.json();
+}
+
+function showCrumbs({ hex, isKey }) {
+  const ends = [...new Set([0, ...folderEnds(hex), hex.length])];
+  byId('crumbs').replaceChildren(...ends.map((end, i) => element(
+    'a',
+    { href: isKey && end === hex.length ? null : folderLink(hex.slice(0, end)) },
+    i === 0 ? 'All keys' : nameOfHex(hex.slice(ends[i - 1], end)),
+  )));
+  byId('keys-prefix').value = nameOfHex(hex);
+}
+
+function showTab(isData) {
+  document.body.classList.toggle('is-data', isData);
+  byId('data').hidden = !isData;
+  setAttributes(byId('tab-data'), { 'aria-current': isData ? 'page' : null });
+  setAttributes(byId('tab-overview'), { 'aria-current': isData ? null : 'page' });
+  document.querySelector('.skip').hidden = isData;
+}
+
+// Shows a panel's note, and its first section. The others appear only with a response.
+function showNote({ ids }, text, hasBody) {
+  ids.forEach((id, i) => { byId(id).hidden = i > 0 && !hasBody; });
+  byId(ids[0]).classList.toggle('is-empty', !hasBody);
+  setText(byId(`${ids[0]}-note`), text);
+}
+
+// Calls leftTab() when the overview is shown again.
+export function createData(leftTab) {
+  const [folders, locks, leases, versions] = [createFolders(), createLocks(), createLeases(), createVersions()];
+  const keys = createKeys((after) => {
+    place = { ...place, after };
+    load([keys]);
+  });
+  let place = null;
+  let status = null;
+  let shown = null; // the state of the store when it was loaded; null: nothing is
+  let isIdle = false; // and the last load succeeded. A failed one may have asked for a password
+  let newest = 0; // of the loads; an older one stops
+
+  const stateOf = ({ store }) => `${store.revision} ${store.compact_revision} ${store.leases}`;
+
+  function panelsHere() {
+    if (place.isKey) return [versions];
+    return place.hex === '' ? [folders, locks, leases, keys] : [folders, locks, keys];
+  }
+
+  // One request at a time, so that the status gets through between them.
+  async function load(panels = panelsHere()) {
+    newest += 1;
+    const number = newest;
+    shown = stateOf(status);
+    isIdle = false;
+    let hasFailed = false;
+    for (const panel of panels) {
+      const result = await fetchBody(panel.url(place)).then((body) => ({ body }), (error) => ({ error }));
+      if (number !== newest) return;
+      if (result.error) {
+        showNote(panel, `Failed to load: ${result.error.message}.`, false);
+        if (panel === panels[0]) return; // the others would fail alike
+        hasFailed = true;
+        continue;
+      }
+      showNote(panel, panel.show(result.body, place), true);
+      if (!result.body.revision) continue;
+      setText(byId('data-as-of'), `revision ${count(result.body.revision)}, loaded at ${clock(Date.now())}`);
+      byId('data-as-of').dateTime = iso(Date.now());
+    }
+    isIdle = !hasFailed;
+  }
+
+  function update() {
+    if (!place || !status) return;
+    byId('data-off').hidden = status.key_browser;
+    byId('location').hidden = !status.key_browser;
+    if (!status.key_browser) return;
+    if (shown === null) showNote(panelsHere()[0], 'Loading\u2026', false);
+    if (shown === null || (isIdle && shown !== stateOf(status) && status.store.versions <= FOLLOWED_VERSIONS_MAX)) load();
+  }
+
+  function follow() {
+    const wasOpen = place !== null;
+    place = readPlace(location.hash);
+    shown = null;
+    newest += 1;
+    [folders, locks, leases, versions, keys].flatMap(({ ids }) => ids).forEach((id) => { byId(id).hidden = true; });
+    showTab(place !== null);
+    if (place) {
+      showCrumbs(place);
+      window.scrollTo(0, 0);
+      update();
+    } else if (wasOpen) {
+      leftTab();
+      byId(location.hash.slice(1))?.scrollIntoView();
+    }
+  }
+
+  byId('keys-form').addEventListener('submit', (event) => {
+    event.preventDefault();
+    const link = folderLink(hexOfName(byId('keys-prefix').value));
+    if (link === location.hash) follow();
+    else location.hash = link;
+  });
+  byId('data-refresh').addEventListener('click', () => load());
+  window.addEventListener('hashchange', follow);
+  follow();
+
+  return {
+    isOpen: () => place !== null,
+    show(newStatus) {
+      status = newStatus;
+      update();
+    },
+  };
+}
