@@ -17,7 +17,7 @@ def fill(programs, server, keys):
     """Every tenth key gets an old version."""
     for step in (1, 10):
         lines = (f"folder-{i // KEYS_PER_FOLDER}/{i}\t{step:0100}\n" for i in range(0, keys, step))
-        cli(programs, server, "import", "-", "-merge", "-timeout", "60s", text="".join(lines))
+        cli(programs, server, "import", "-", "-timeout", "60s", text="".join(lines))
 
 
 def scan_ms(programs, keys):
