@@ -10,6 +10,7 @@
 #define SEGMENT_MS 1000
 #define HEARTBEAT_MS 5000
 #define POSITION_POLL_MS 10
+#define ARCHIVE_POLL_MS 250
 
 /* Longer than the time between two reports, and shorter than the data loss that is promised. */
 #define LEADER_SILENCE_MS 1300
@@ -145,6 +146,24 @@ static void work(struct backup_uploader *u) {
     backup__finish(u, &u->segments, status, BACKUP_SHORT_BACKOFF_MS);
 }
 
+/* A member may not upload for two or three reports after its start, or while its settings differ.
+ * If it stops then, only the archive can tell it that a leader has uploaded its entries. */
+static void await_leader(struct backup_uploader *u) {
+    struct backup_archive *a = u->segments.archive;
+    const struct backup_shared seen = backup__look(u);
+    if (seen.leads || backup__may_upload(&seen) || seen.shipped_index >= seen.applied_index)
+        return;
+    while (!a->storage->is_cancelled && backup_list(a, seen.cluster_id) == STATUS_OK) {
+        const struct backup_object *base = backup__newest_base(a, seen.cluster_id);
+        bool is_uploaded = base && backup__span_from(a, base).until.index >= seen.applied_index;
+        backup__lock(u)->shipped_index = is_uploaded ? seen.applied_index : seen.shipped_index;
+        backup__unlock(u);
+        if (is_uploaded || !base || !seen.has_leader)
+            return;
+        (void)poll(NULL, 0, ARCHIVE_POLL_MS);
+    }
+}
+
 void *backup__run_segments(void *uploader) {
     struct backup_uploader *u = uploader;
     while (backup__wait(u, &u->segments))
@@ -153,5 +172,6 @@ void *backup__run_segments(void *uploader) {
            !u->segments.archive->storage->is_cancelled)
         (void)poll(NULL, 0, POSITION_POLL_MS);
     work(u);
+    await_leader(u);
     return NULL;
 }
