@@ -118,7 +118,8 @@ static enum status put(struct backup_storage *storage, const char *name, struct 
     if (status == STATUS_IO)
         return status;
     if (status == STATUS_NOT_FOUND && storage->needs_folder) /* the bases are gone with it */
-        return FAILURE(storage->failure, STATUS_IO, "%s has disappeared", folder);
+        return FAILURE(storage->failure, STATUS_IO,
+                       "%s has disappeared: it was deleted, or is no longer mounted", folder);
     if (!d->has_swept)
         sweep(folder);
     d->has_swept = true;
