@@ -72,6 +72,7 @@ static void stop_original(void *context, void *data, uint64_t number) {
 /* One time in three, all nodes are copied. */
 void sim_copies_take(struct sim *sim, struct sim_fault *fault) {
     uint64_t wanted = fault->pick % 3 == 0 ? UINT64_MAX : fault->pick >> 8;
+    CHECK(sim->weather.node_count > 0);
     fault->mark = 0;
     for (size_t i = 0; i < sim->weather.node_count; i++) {
         const struct sim_node *node = &sim->nodes[i];
