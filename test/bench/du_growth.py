@@ -1,10 +1,12 @@
 """The server's CPU time for `phalanx du`, on one node with a number of keys and with ten times as many."""
 
+import contextlib
 import json
+import statistics
 import subprocess
 
 KEYS_PER_FOLDER = 10
-SCANNED_KEYS = 3000000  # of each size, so that the clock's ticks do not matter
+ROUNDS = 7
 RATIO_MAX = 12
 
 
@@ -20,7 +22,8 @@ def fill(programs, server, keys):
         cli(programs, server, "import", "-", "-timeout", "60s", text="".join(lines))
 
 
-def scan_ms(programs, keys):
+@contextlib.contextmanager
+def filled(programs, keys):
     # With a small memtable, both sizes are read from the state file.
     with programs.phalanx(f"du-{keys}", STATE_OVERLAY_MB=2) as server:
         server.wait_until_open()
@@ -28,15 +31,21 @@ def scan_ms(programs, keys):
         server.wait_until_idle()
         if json.loads(cli(programs, server, "du", "-o", "json"))["keys"] != keys:
             raise RuntimeError("du has not counted all keys")
-        runs = max(3, min(100, SCANNED_KEYS // keys))
-        before_us = server.cpu_us()
-        for _ in range(runs):
-            cli(programs, server, "du")
-        return (server.cpu_us() - before_us) / runs / 1000
+        yield server
+
+
+def scan_ms(programs, server, runs):
+    before_us = server.cpu_us()
+    for _ in range(runs):
+        cli(programs, server, "du")
+    return (server.cpu_us() - before_us) / runs / 1000
 
 
 def measure(programs, results, keys):
-    small_ms, large_ms = scan_ms(programs, keys // 10), scan_ms(programs, keys)
+    """The sizes alternate, so that other load on the machine affects both alike."""
+    with filled(programs, keys // 10) as small, filled(programs, keys) as large:
+        rounds = [(scan_ms(programs, small, 10), scan_ms(programs, large, 1)) for _ in range(ROUNDS)]
+    small_ms, large_ms = map(statistics.median, zip(*rounds))
     results.add("du", keys=keys, cpu_ms=large_ms, tenth_cpu_ms=small_ms)
     print(f"bench: du: {small_ms:.0f} ms of CPU for {keys // 10} keys, {large_ms:.0f} ms for {keys}: "
           f"{large_ms / small_ms:.1f} times as long (goal: at most {RATIO_MAX})", flush=True)
