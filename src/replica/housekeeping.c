@@ -11,8 +11,11 @@
 #define SWEEP_PAUSE_MS 10
 #define SWEEP_PAUSE_MS_MAX 1000
 
-/* Writes lengthen the pause by at most this many times what the last command took to apply. */
+/* Writes lengthen the pause by at most this many times what the last command took to apply. A slow
+ * one has waited for the disk or read large values, which writes would notice far more. */
 #define SWEEP_PAUSE_FACTOR 2
+#define SLOW_SWEEP_PAUSE_FACTOR 10
+#define SLOW_SWEEP_US 30000
 
 /* While authentication is enabled, a command has to say who sends it. */
 struct kv_request replica__own_command(const struct replica *r, enum kv_operation operation) {
@@ -75,8 +78,9 @@ static uint64_t sweep_ms(const struct replica *r) {
     if (meta->sweep_revision == 0 || is_under_way)
         return UINT64_MAX;
     bool is_urgent = replica__space_is_short(r) || r->now_ms < r->sweep_hurry_ms;
-    uint64_t longer_ms_max = SWEEP_PAUSE_FACTOR * r->swept_apply_us / 1000;
-    uint64_t longer_ms = least(writes * SWEEP_PAUSE_MS, longer_ms_max);
+    uint64_t factor =
+        r->swept_apply_us < SLOW_SWEEP_US ? SWEEP_PAUSE_FACTOR : SLOW_SWEEP_PAUSE_FACTOR;
+    uint64_t longer_ms = least(writes * SWEEP_PAUSE_MS, factor * r->swept_apply_us / 1000);
     uint64_t pause_ms = least(SWEEP_PAUSE_MS + longer_ms, SWEEP_PAUSE_MS_MAX);
     return r->swept_ms + (is_urgent ? 1 : pause_ms);
 }
