@@ -137,6 +137,10 @@ installers: programs ## run the configurations of etcd's installers, on Phalanx 
 	scripts/setup.sh test
 	test/foreign/installers/run.sh
 
+robustness: programs ## run etcd's robustness traffic and validators under faults, on Phalanx and on etcd; needs root
+	scripts/setup.sh test
+	test/foreign/robustness/run.sh
+
 kubeadm: programs ## let kubeadm install, grow and shrink a control plane, on Phalanx and on etcd; needs root
 	scripts/setup.sh test
 	test/foreign/kubeadm/run.sh

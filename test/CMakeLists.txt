@@ -54,6 +54,7 @@ add_subdirectory(bootstrap)
 add_subdirectory(mesh)
 add_subdirectory(gossip)
 add_subdirectory(planted)
+add_subdirectory(foreign/robustness EXCLUDE_FROM_ALL)
 
 foreach(name layering_test format_test)
   add_test(NAME style/${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh

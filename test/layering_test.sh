@@ -88,6 +88,7 @@ own    | test/fuzz/**         | **                                    |
 own    | test/sim/**          | src/** test/**                        | the simulator runs the real thing, inside as well
 own    | test/bootstrap/duel.c | $doors src/bootstrap/internal.h test/** | an adversary tells messages apart
 own    | test/bench/**        | $doors src/rpc/transport/grpc_release.h cmd/** test/** | some benchmarks call gRPC directly
+own    | test/foreign/robustness/** | $doors src/kv/*.h               | it decodes commands, and wraps a function of kv
 own    | test/**              | $doors cmd/** test/**                 | of tests, only some see private headers
 
 never  | src/raft/**          | src/os/**                             | raft does not log; its caller decides
