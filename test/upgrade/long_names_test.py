@@ -21,11 +21,9 @@ def previous(story, name):
 
 @test
 def a_long_name_joins_once_all_members_are_upgraded(story):
-    members = bootstrap(Member(story, "a"))
-    new, old, late = members[0], previous(story, "b"), Member(story, LONG)
-    new.member("Add", peerURLs=[old.peer_url])
-    members.append(old.join(new).wait_for_writes())
-    wait_until(lambda: "b" in new.members(), 60, "that b votes")
+    new, old, late = Member(story, "a"), previous(story, "b"), Member(story, LONG)
+    members = bootstrap(new, old)
+    expect(Shell(new.address)("transfer-leader", "a", "-timeout", "60s")[0] == 0)
     new.member("Add", peerURLs=[late.peer_url])
     late.join(*members).wait_for_log(RULE, 60)
     new.wait_for_log("cannot add a node.*" + RULE, 60)
