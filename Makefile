@@ -199,6 +199,16 @@ asan: setup ## build and test with AddressSanitizer and UndefinedBehaviorSanitiz
 tsan: setup ## build and test with ThreadSanitizer
 	cmake --workflow --preset tsan
 
+threads: build ## run the integration and stress tests with four gRPC threads
+	scripts/setup.sh test
+	GRPC_THREADS=4 scripts/test.sh -L 'integration|stress'
+
+tsan-threads: setup ## the same under ThreadSanitizer, with its unit tests
+	scripts/setup.sh test
+	GRPC_THREADS=4 cmake --workflow --preset tsan
+	GRPC_THREADS=4 TSAN_OPTIONS=ignore_noninstrumented_modules=1 \
+	  PHALANX_SERVER=$(CURDIR)/build/tsan/bin/phalanx-server test/stress/api_stress.py --seconds 60 --seed 1
+
 fuzz: setup ## build and run each fuzz target for ten seconds
 	scripts/setup.sh fuzz
 	cmake --workflow --preset fuzz
@@ -207,8 +217,12 @@ bench: build ## measure this build, beside etcd where it is installed
 	scripts/setup.sh test
 	test/bench/run.sh
 
-bench-dist: archive ## the same for the release archive, as published in docs/benchmarks.md
+bench-dist: archive ## the same for the release archive
 	BENCH_PROGRAMS=build/dist/root/bin BENCH_BEFORE=$${BENCH_BEFORE:-$(CURDIR)/build/bin} test/bench/run.sh
+
+bench-page: archive ## measure the release archive and update docs/benchmarks.md; needs root and Go
+	scripts/setup.sh test
+	test/bench/page.sh
 
 format: ## format all C files
 	test/format_test.sh --write

@@ -5,16 +5,19 @@ import os
 import pathlib
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import time
 
 import backup_cost
 import beside_etcd
+import cores
 import du_growth
-import failover
 import footprint
+import go_client
 import growth
+import kubernetes_table
 import large_state
 import million
 import side_by_side
@@ -55,6 +58,14 @@ def consensus(programs, results):
           "{runs} runs [{fastest_ms:.2f}-{slowest_ms:.2f}]".format(**figures), flush=True)
 
 
+def bulk(programs, results, keys):
+    import bulk_work  # it needs grpcio
+
+    bulk_work.measure_fan_out(programs, results)
+    bulk_work.measure_compaction(programs, results, keys, number("BENCH_VERSIONS", 1000000))
+    bulk_work.measure_revocation(programs, results, number("BENCH_LEASE_KEYS", 1500000))
+
+
 def main():
     signal.signal(signal.SIGTERM, stop_on_signal)
     build = pathlib.Path(sys.argv[1]).resolve()
@@ -62,7 +73,8 @@ def main():
     results = Results(build / time.strftime("bench-%Y%m%d-%H%M%S.jsonl"))
     programs = Programs(build / "bin", folder)
     keys = number("BENCH_KEYS", 100000)
-    parts = os.environ.get("BENCH_PARTS", "etcd consensus throughput footprint cluster failover backup large neighbors").split()
+    parts = os.environ.get("BENCH_PARTS", "etcd go-client cores bulk consensus throughput footprint cluster "
+                                          "backup large neighbors").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)
@@ -70,7 +82,19 @@ def main():
         if "etcd" in parts:
             beside_etcd.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
                                 seconds=number("BENCH_SECONDS", 3.0), keys=keys,
-                                versions=number("BENCH_VERSIONS", 1000000))
+                                failovers=number("BENCH_FAILOVERS", 20))
+        if "go-client" in parts:
+            go_client.measure(programs, results, seconds=2 * number("BENCH_SECONDS", 3.0))
+        if "cores" in parts:
+            cores.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
+                          seconds=number("BENCH_SECONDS", 3.0))
+        if "cities" in parts:
+            subprocess.run([pathlib.Path(__file__).with_name("cities.py")], check=True, env=os.environ | {
+                "PHALANX_SERVER": str(build / "bin/phalanx-server"), "PHALANX_CLI": str(build / "bin/phalanx")})
+        if "bulk" in parts:
+            bulk(programs, results, keys)
+        if "kubernetes-table" in parts:
+            kubernetes_table.measure(programs, results, objects=max(numbers("BENCH_OBJECTS", "150000")))
         if "builds" in parts:
             two_builds.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
                                seconds=number("BENCH_SECONDS", 3.0), keys=keys)
@@ -106,8 +130,6 @@ def main():
             large_state.measure(programs, results, state_mb=number("BENCH_LARGE_MB", 16384))
         if "million" in parts:
             million.measure(programs, results, keys=number("BENCH_MANY_KEYS", 1000000))
-        if "failover" in parts:
-            failover.measure(programs, results, tries=number("BENCH_FAILOVERS", 20))
     except KeyboardInterrupt:
         sys.exit("bench: interrupted")
     finally:

@@ -1,51 +1,51 @@
 """What people ask first: three nodes of ours beside three of etcd's, by turns, in one table.
 
-Both are asked through etcd's API, by the same client. Besides the usual figures: how soon 10,000
-watchers hear of a change, and what puts take while a million versions are compacted."""
+Both are asked through etcd's API, by the same client."""
 
 import base64
 import contextlib
+import os
+import subprocess
 import threading
 import time
 from statistics import median
 
 import clusters
+import failover
 from cluster_use import (BOOTSTRAP, MEMORY, RESTART, RESTARTS, WRITTEN, Use, bootstrapped, fill,
-                         measure_restarts, measure_written, print_figures)
-from points import ECHO, ETCD, OURS
+                         measure_restarts, written_by)
+from points import ETCD, OURS
 from rivals import TIMINGS, alone, follower_of, leader_of, makers, rest
+from table import Table, amount
 
 SIZE = 3
 INFLIGHT, CONNECTIONS = 256, 4
-BLANK_TRIES = 4  # besides the clusters that are kept
-WATCHERS, WATCH_RUNS = 10000, 3
-WATCHED_PUTS = {"all": 50, "each": 5000}
-COMPACTION_SECONDS = 10
-EQUAL_RATES = {"put": 2000, "get": 8000}  # a second: etcd reaches both
+BLANK_TRIES = 2  # besides the clusters that are kept
+WATCHERS, WATCHED_PUTS = 10000, 2000
+GET_RATE = 8000  # per second: etcd reaches it
+SPINNERS_PER_CORE = 2
 
-LONE_PUT = "one client's put, median, ms"
-HEARD = {"all": "watchers, 10,000 of one key, until all have heard of a put:",
-         "each": "watchers, 10,000 with a key each, fed 1,000 puts a second:"}
-BEFORE, DURING = "puts' p99, ms, with old versions", "  while these are compacted"
-COMPACTION = "  how long that takes, s"
-
-
-def names_of(op, door):
-    """Of the figures with many in flight."""
-    told = f"{op}s through {door}"
-    return (f"{told}: a second", f"{told}: p99, ms", f"{told}: processor time, all nodes, us",
-            f"{told}: of it that node, us", f"{told}: the client's, us")
+PUTS = ("put throughput (puts/s)", "put latency, p99 (ms)", "CPU time per put, all nodes (µs)")
+FOLLOWER_PUTS = "put throughput through a follower (puts/s)"
+GETS = ("linearizable get throughput (gets/s)", "get latency, p99 (ms)",
+        "CPU time per get, all nodes (µs)")
+PACED_GETS = f"get latency at {GET_RATE:,} gets/s with random arrivals, p99 (ms)"
+LONE_PUT = "single-client put latency, median (ms)"
+CONTENDED_PUT = f"the same beside {SPINNERS_PER_CORE} busy processes per core (ms)"
+WATCH = f"watch latency, {WATCHERS:,} watchers of separate keys, 1,000 puts/s, p99 (ms)"
+FAILOVER = "failover time after `kill -9` of the leader (ms)"
+NAMES = (*PUTS, FOLLOWER_PUTS, *GETS, PACED_GETS, LONE_PUT, CONTENDED_PUT, MEMORY, WRITTEN, WATCH,
+         BOOTSTRAP, RESTART, FAILOVER)
 
 
-def name_of_rate(op):
-    return f"{op}s at random moments, {EQUAL_RATES[op]} a second: p99, ms"
-
-
-NAMES = (*names_of("put", "the leader"), *names_of("put", "a follower"), LONE_PUT,
-         *map(name_of_rate, EQUAL_RATES),
-         *names_of("get", "the leader"), *names_of("get", "a follower"), MEMORY, WRITTEN,
-         *(f"{heard} {what}, ms" for heard in HEARD.values() for what in ("median", "p99")),
-         BEFORE, DURING, COMPACTION, BOOTSTRAP, RESTART)
+@contextlib.contextmanager
+def busy_processes():
+    """They also end if this process is killed."""
+    command = ["setpriv", "--pdeathsig", "KILL", "sh", "-c", "while :; do :; done"]
+    with contextlib.ExitStack() as stack:
+        for _ in range(SPINNERS_PER_CORE * len(os.sched_getaffinity(0))):
+            stack.callback(stack.enter_context(subprocess.Popen(command)).kill)
+        yield
 
 
 class Comparison:
@@ -60,37 +60,33 @@ class Comparison:
                                   **{**self._options, **options})
 
     def take_busy(self, door, op, names):
-        before = door.own_cpu_us()
         line = self.load(door, op)
-        asked_us = (door.own_cpu_us() - before) / line["calls"]
-        figures = (line["ops_per_second"], line["p99_us"] / 1e3, line["server_cpu_us_per_op"],
-                   asked_us, line["client_cpu_us_per_op"])
+        figures = (line["ops_per_second"], line["p99_us"] / 1e3, line["server_cpu_us_per_op"])
         for name, figure in zip(names, figures):
             self.use.add(door.name, name, figure)
 
+    def take_written(self, cluster):
+        written_by(self.use, cluster,
+                   lambda: self.load(leader_of(cluster), "put", warmup=0, requests=self.use.keys))
+
     def take_round(self, cluster):
-        leader, follower = leader_of(cluster), follower_of(cluster)
-        for op in ("get", "put"):
-            rest(cluster)  # straight after puts, etcd's gets are slow
-            self.take_busy(leader, op, names_of(op, "the leader"))
-            self.take_busy(follower, op, names_of(op, "a follower"))
-            rest(cluster)
-            line = self.load(leader, op, 1000, rate=EQUAL_RATES[op])
-            self.use.add(cluster.kind, name_of_rate(op), line["p99_us"] / 1e3)
-        rest(cluster)
-        self.use.add(cluster.kind, LONE_PUT, self.load(leader, "put", 1)["p50_us"] / 1e3)
+        leader, kind = leader_of(cluster), cluster.kind
+        rest(cluster)  # straight after puts, etcd's gets are slow
+        self.take_busy(leader, "get", GETS)
+        self.use.add(kind, PACED_GETS, self.load(leader, "get", 1000, rate=GET_RATE)["p99_us"] / 1e3)
+        self.use.add(kind, LONE_PUT, self.load(leader, "put", 1)["p50_us"] / 1e3)
+        with busy_processes():
+            self.use.add(kind, CONTENDED_PUT, self.load(leader, "put", 1)["p50_us"] / 1e3)
+        self.take_busy(leader, "put", PUTS)
+        self.use.add(kind, FOLLOWER_PUTS, self.load(follower_of(cluster), "put")["ops_per_second"])
 
-    def take_echo(self):
-        """What a server reaches that does nothing but answer."""
-        with self.programs.echo() as echo:
-            echo.wait_until_open()
-            self.take_busy(echo, "get", names_of("get", "the leader"))
-
-    def take_watchers(self, cluster):
-        for whose, heard in HEARD.items():
-            line = self.programs.watchers(leader_of(cluster), whose, WATCHERS, WATCHED_PUTS[whose])
-            self.use.add(cluster.kind, f"{heard} median, ms", line["p50_ms"])
-            self.use.add(cluster.kind, f"{heard} p99, ms", line["p99_ms"])
+    def take_rest(self, cluster, failovers):
+        """What takes too long for every round."""
+        line = self.programs.watchers(leader_of(cluster), "each", WATCHERS, WATCHED_PUTS)
+        self.use.add(cluster.kind, WATCH, line["p99_ms"])
+        measure_restarts(self.programs, self.use, cluster, min(RESTARTS, failovers))
+        for _ in range(failovers if failover.import_grpc() else 0):
+            self.use.add(cluster.kind, FAILOVER, 1000 * failover.one_gap(cluster))
 
 
 # ---- History ------------------------------------------------------------------------------------
@@ -125,22 +121,6 @@ class Compaction(threading.Thread):
         self.seconds = time.monotonic() - began
 
 
-def take_compaction(comparison, cluster, versions):
-    leader = leader_of(cluster)
-    missing = versions - newest_revision(leader.member.server)
-    if missing > 0:
-        comparison.load(leader, "put", requests=missing, warmup=0)
-    rest(cluster)
-    before = comparison.load(leader, "put", seconds=COMPACTION_SECONDS)
-    compaction = Compaction(leader.member.server)
-    compaction.start()
-    during = comparison.load(leader, "put", seconds=COMPACTION_SECONDS, warmup=0)
-    compaction.join()
-    for name, figure in ((BEFORE, before["p99_us"] / 1e3), (DURING, during["p99_us"] / 1e3),
-                         (COMPACTION, compaction.seconds)):
-        comparison.use.add(cluster.kind, name, figure)
-
-
 # ---- All of it ----------------------------------------------------------------------------------
 
 def say(words):
@@ -164,29 +144,31 @@ def by_turns(both, times, what, take):
                 take(cluster)
 
 
-def measure(programs, results, rounds, seconds, keys, versions):
+def cell_of(values):
+    if len(values) < 2:
+        return "".join(map(amount, values))
+    return f"{amount(median(values))} [{amount(min(values))}-{amount(max(values))}]"
+
+
+def publish(use):
+    table = Table("metric", "Phalanx", "etcd", "ratio")
+    for name in NAMES:
+        seen = [use.figures.get((name, kind), []) for kind in (OURS, ETCD)]
+        table.add(name, *map(cell_of, seen), f"{use.ratio(name):.2f}" if all(seen) else "")
+    table.publish()
+
+
+def measure(programs, results, rounds, seconds, keys, failovers):
     comparison = Comparison(programs, results, seconds, keys)
-    use = comparison.use
     say("first puts of blank nodes")
     take_blank_starts(comparison)
     with contextlib.ExitStack() as stack:
         both = [make(programs, SIZE, TIMINGS) for make in makers()]
         for cluster in both:
-            stack.enter_context(bootstrapped(programs, use, cluster))
-            fill(programs, use, cluster)
+            stack.enter_context(bootstrapped(programs, comparison.use, cluster))
+            fill(programs, comparison.use, cluster)
+            comparison.take_written(cluster)
         by_turns(both, rounds, "puts and gets", comparison.take_round)
-        for _ in range(rounds):
-            comparison.take_echo()
-        by_turns(both, WATCH_RUNS, "watchers", comparison.take_watchers)
-        by_turns(both, 1, "bytes written", lambda cluster: measure_written(programs, use, cluster))
-        by_turns(both, 1, "compaction",
-                 lambda cluster: take_compaction(comparison, cluster, versions))
-        by_turns(both, 1, "restarts",
-                 lambda cluster: measure_restarts(programs, use, cluster, RESTARTS))
-    print(f"\n{OURS} {clusters.version_of(programs.bin / 'phalanx-server')}, {ETCD} "
-          f"{clusters.version_of('etcd') if clusters.has_etcd() else 'is not installed'}. Medians; "
-          f"{INFLIGHT} calls in flight unless it says otherwise.")
-    print_figures(use, NAMES)
-    echoes, _, cpu_us, *_ = (median(use.figures[name, ECHO]) for name in names_of("get", "the leader"))
-    print(f"\nA bare gRPC echo answers {echoes:.0f} calls a second, with {cpu_us:.1f} us of its "
-          "processor time each.")
+        by_turns(both, 1, "watchers, restarts and failovers",
+                 lambda cluster: comparison.take_rest(cluster, failovers))
+    publish(comparison.use)

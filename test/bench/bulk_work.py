@@ -31,13 +31,13 @@ LEASE = 1
 def report(results, kind, rows):
     """`rows`: by metric, the value of each contender, ours first."""
     contenders = list(next(iter(rows.values())))
-    table = Table(kind, *contenders, "ratio")
+    table = Table(kind, *contenders, *["ratio"][:len(contenders) - 1])
     for metric, values in rows.items():
         ours, *others = values.values()
         table.add(metric, *(f"{value:.1f}" for value in values.values()),
-                  f"{ours / others[0]:.2f}" if others else "")
+                  *(f"{ours / other:.2f}" for other in others))
         results.add(kind, metric=metric, **values)
-    table.print()
+    table.publish()
 
 
 def call(channel, method, request):

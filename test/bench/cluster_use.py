@@ -7,15 +7,15 @@ from statistics import median
 from rivals import alone, follower_of, leader_of, settle, total
 from table import Table, spread
 
-FILL_INFLIGHT = 64
+FILL_INFLIGHT = 256
 WRITE_INFLIGHT = 256
 PUTS_A_KEY = 5  # of random keys: enough of them that a store which flushes seldom does so often
-BOOTSTRAP = "all started blank: first put, ms"
-MEMORY = "resident memory of a node, MB"
+BOOTSTRAP = "bootstrap to first put (ms)"
+MEMORY = "resident memory per node (MB)"
 ANONYMOUS = "  of it beyond mapped files, MB"
-WRITTEN = "bytes written to disk a put, all nodes"
+WRITTEN = "disk writes per put, all nodes (bytes)"
 DIRTIED = "  page cache dirtied, the same"
-RESTART = "a follower killed and started: first get, ms"
+RESTART = "restart of a killed follower to first get (ms)"
 RESTART_ALL = "all killed and started: first get, ms"
 RESTARTS = 5
 NAMES = (BOOTSTRAP, MEMORY, ANONYMOUS, WRITTEN, DIRTIED, RESTART, RESTART_ALL)

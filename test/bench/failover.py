@@ -3,13 +3,6 @@ writes, of clients that go on all the time through the other nodes."""
 
 import threading
 import time
-from statistics import median
-
-import clusters
-from table import Table, spread
-
-# TICK_MS, ELECTION, HEARTBEAT: the mission's for one machine.
-TIMINGS = (100, 10, 3)
 
 # Each writer gives a try up after this, and goes on with the next.
 TRY_SECONDS = 0.5
@@ -90,22 +83,3 @@ def one_gap(cluster):
     cluster.wait_for_leader()
     time.sleep(1)  # everybody is back and quiet
     return gap
-
-
-def measure(programs, results, tries, size=3):
-    if not import_grpc():
-        print("bench: no failover without grpcio for python3")
-        return
-    makers = [clusters.phalanx] + ([clusters.etcd] if clusters.has_etcd() else [])
-    gaps = {}
-    for make in makers:
-        with make(programs, size, TIMINGS) as cluster:
-            for number in range(tries):
-                gap_ms = one_gap(cluster) * 1000
-                gaps.setdefault(cluster.kind, []).append(gap_ms)
-                results.add("failover", server=cluster.kind, number=number, gap_ms=gap_ms)
-    table = Table(f"no write after kill -9 of the leader, {size} nodes", "median ms", "[min-max]")
-    for kind, values in gaps.items():
-        table.add(kind, f"{median(values):.0f}", spread(values, ".0f"))
-    print("\nTimings {} ms, {} and {} ticks; {} tries each.".format(*TIMINGS, tries))
-    table.print()

@@ -4,7 +4,9 @@
 #   BENCH_ROUNDS=5 BENCH_SECONDS=3   how often and how long each point is measured
 #   BENCH_KEYS=100000 BENCH_MANY_KEYS=1000000   what is stored
 #   BENCH_VERSIONS=1000000           of keys, when they are compacted
-#   BENCH_PARTS="etcd consensus throughput footprint cluster failover backup large neighbors kubernetes"   what to measure, see below
+#   BENCH_LEASE_KEYS=1500000         of the lease that is revoked
+#   BENCH_PARTS="etcd go-client cores bulk consensus throughput footprint cluster backup large neighbors kubernetes"
+#                                    what to measure, see below
 #   BENCH_PROGRAMS=DIR               measure the server and CLI in DIR, with this build's load generators
 #   BENCH_SIZES="3 5"                nodes of the clusters
 #   BENCH_FAILOVERS=20               how often the leader is killed
@@ -12,6 +14,11 @@
 # The parts:
 #
 #   etcd         three nodes beside three of etcd: the first table of docs/benchmarks.md
+#   go-client    the workloads of etcd's performance page, with etcd's Go client; needs Go
+#   cores        CPU time per request by thread, with 1 to 8 gRPC threads, and the model for more cores
+#   bulk         watch fan-out, a compaction under load, and the revocation of a large lease
+#   cities       latency from five emulated cities; needs root. Only when asked for
+#   kubernetes-table   one run of the main phases of the part kubernetes. Only when asked for
 #   consensus    the engine alone
 #   throughput   one node: operations a second, latency
 #   footprint    one node: memory, bytes written, starts; includes du
@@ -19,7 +26,6 @@
 #   cluster      clusters: operations a second with so many in flight; latency at equal rates, of
 #                calls that come at given moments whatever the answers do; memory, bytes written,
 #                starts and restarts; a picture
-#   failover     how long nobody can write after kill -9 of the leader
 #   kubernetes   lists, counts and updates of a large Kubernetes, beside etcd 3.7: kubernetes/run.sh
 #   large        one node with MEMORY_MB=512 fills, lists, snapshots, restarts and serves a state of
 #                BENCH_LARGE_MB=16384
@@ -37,9 +43,7 @@
 #                those that are measured unasked, as filling etcd takes minutes
 #
 # etcd is measured beside it where it is in the PATH; both clusters are asked through etcd's API, by the
-# same client. The machine should be quiet. That table alone takes a quarter of an hour:
-#
-#   BENCH_PARTS="etcd failover" BENCH_FAILOVERS=8 test/bench/run.sh
+# same client. The machine should be quiet. page.sh runs the parts of docs/benchmarks.md.
 set -euo pipefail
 
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
@@ -47,7 +51,7 @@ build=${BENCH_BUILD:-build}
 
 cmake --preset release -B "$build" >/dev/null
 cmake --build "$build" --target phalanx phalanx-server phalanx-load echo_server log_commit first_answer consensus \
-    watchers
+    watchers phalanx-mesh
 if [ -n "${BENCH_PROGRAMS:-}" ]; then
     mkdir -p "$build/measured/bin"
     ln -sfr "$build"/bin/* "$build/measured/bin"
