@@ -8,7 +8,14 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 PATH=$(test/foreign/tools.sh etcd):$PATH
 export BENCH_PAGE=${BENCH_PAGE:-$PWD/docs/benchmarks.md}
 export BENCH_PROGRAMS=${BENCH_PROGRAMS:-build/dist/root/bin}
-export BENCH_PARTS=${BENCH_PARTS:-etcd go-client cores cities bulk kubernetes-table}
 export BENCH_ROUNDS=${BENCH_ROUNDS:-3} BENCH_SECONDS=${BENCH_SECONDS:-1} BENCH_KEYS=${BENCH_KEYS:-50000}
 export BENCH_VERSIONS=${BENCH_VERSIONS:-150000} BENCH_FAILOVERS=${BENCH_FAILOVERS:-3}
-exec test/bench/run.sh
+failed=
+for part in ${BENCH_PARTS:-etcd cores go-client cities bulk kubernetes-table}; do
+    BENCH_PARTS=$part test/bench/run.sh || failed+=" $part"
+    echo "bench: $part ended after $SECONDS s in all"
+done
+if [ -n "$failed" ]; then
+    echo "bench: these parts failed, so their tables are not current:$failed" >&2
+    exit 1
+fi
