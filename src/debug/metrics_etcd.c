@@ -96,6 +96,15 @@ static void put_store(struct text_writer *w, const struct node_status *s) {
                    s->watches.events_total);
 }
 
+static void put_operations(struct text_writer *w, const struct node_status *s) {
+    debug__counter(w, "etcd_mvcc_put_total", "Puts applied on this node.", s->puts_total);
+    debug__counter(w, "etcd_mvcc_delete_total", "Deletes applied on this node.", s->deletes_total);
+    debug__counter(w, "etcd_mvcc_range_total", "Reads of keys on this node.",
+                   s->key_reads_total + s->applied_ranges_total);
+    debug__counter(w, "etcd_mvcc_txn_total", "Writes with several operations applied on this node.",
+                   s->txns_total);
+}
+
 /* ---- The network ----------------------------------------------------------------------------- */
 
 static const char *print_id(const struct node_member *peer, char id[static 17]) {
@@ -261,6 +270,7 @@ void debug__put_etcd_metrics(struct text_writer *w, const struct debug_view *vie
     put_descriptors(w, &view->process);
     put_disk(w, view);
     put_store(w, &view->status);
+    put_operations(w, &view->status);
     put_trips(w, &view->report);
     put_active_peers(w, view);
     put_peer_traffic(w, &view->report);

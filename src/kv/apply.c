@@ -7,6 +7,7 @@
 #include "kv/permission.h"
 #include "kv/session.h"
 #include "kv/setting.h"
+#include "kv/tally.h"
 #include "kv/task.h"
 #include "kv/times.h"
 #include "kv/txn.h"
@@ -145,9 +146,11 @@ static enum status run_write(struct kv_machine *m, struct kv_task *task) {
     enum status status = request->has_request_id
                              ? apply_in_session(m, request, task->entry.index, &task->response)
                              : apply_write(m, request, task->entry.index, &task->response);
-    if (status == STATUS_OK)
-        begin_sweep(m, task);
-    return status;
+    if (status != STATUS_OK)
+        return status;
+    kv__tally(m, task);
+    begin_sweep(m, task);
+    return STATUS_OK;
 }
 
 static enum status run_sweep(struct kv_machine *m, struct kv_task *task) {

@@ -769,6 +769,15 @@ uint64_t kv_machine_damaged(const struct kv_machine *m); /* damaged records foun
 /* Sessions that were evicted because there were too many. */
 uint64_t kv_machine_sessions_retired(const struct kv_machine *m);
 
+/* Operations that this machine has applied since it was made. */
+struct kv_tally {
+    uint64_t puts;
+    uint64_t deletes; /* a range counts once, a lease once for each key */
+    uint64_t ranges;  /* and compares, in transactions */
+    uint64_t txns;    /* commands with more than one operation */
+};
+struct kv_tally kv_machine_tally(const struct kv_machine *m);
+
 /* The newest configuration that was applied. STATUS_NOT_FOUND: there is none. STATUS_CORRUPT,
  * STATUS_IO: as for kv_machine_apply(). */
 MUST_USE enum status kv_machine_configuration(struct kv_machine *m,

@@ -30,6 +30,7 @@ struct kv_machine {
     struct arena results;                 /* what the last response points to */
     struct arena scratch;                 /* for the command or the read at hand */
     uint64_t sessions_retired;            /* since this machine was made */
+    struct kv_tally tally;                /* likewise */
     struct kv_counts *counts;             /* NULL until the first is known */
     struct kv_lease_checks *lease_checks; /* likewise */
     struct kv_logins *logins;             /* likewise */

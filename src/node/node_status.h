@@ -79,7 +79,12 @@ struct node_status {
     /* Totals since the start. */
     uint64_t proposals_total;
     uint64_t proposals_failed_total; /* writes that were refused, or whose outcome is unknown */
+    uint64_t puts_total;             /* this and the next three: struct kv_tally */
+    uint64_t deletes_total;
+    uint64_t applied_ranges_total;
+    uint64_t txns_total;
     uint64_t reads_total;
+    uint64_t key_reads_total;   /* of them of keys */
     uint64_t reads_local_total; /* of them linearizable and answered under a read lease */
     uint64_t elections_total;
     uint64_t messages_sent_total;

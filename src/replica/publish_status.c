@@ -54,6 +54,11 @@ static void fill_state(struct replica *r, struct node_status *status) {
     status->state_hash = meta->hash;
     status->session_count = meta->session_count;
     status->sessions_retired_total = kv_machine_sessions_retired(r->machine);
+    const struct kv_tally tally = kv_machine_tally(r->machine);
+    status->puts_total = tally.puts;
+    status->deletes_total = tally.deletes;
+    status->applied_ranges_total = tally.ranges;
+    status->txns_total = tally.txns;
     status->damaged_records = kv_machine_damaged(r->machine);
     status->has_space_alarm = (meta->alarms & KV_ALARM_BIT(KV_ALARM_NOSPACE)) != 0;
     status->has_corrupt_alarm = (meta->alarms & KV_ALARM_BIT(KV_ALARM_CORRUPT)) != 0;

@@ -254,6 +254,7 @@ static bool is_far_behind(const struct replica *r) {
  * read as a linearizable one. */
 static void read_request(struct replica *r, struct replica_request *request) {
     r->status.reads_total++;
+    r->status.key_reads_total += reads_keys(request->request);
     bool is_alone = PLANTED(renew_alone) && is_leader(r) && is_of_leader(request->request);
     bool may_be_old = (request->request->is_stale && replica__may_read_stale(r)) || is_alone;
     request->local_index = NEVER;
