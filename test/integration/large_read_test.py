@@ -95,7 +95,8 @@ def ranges_streams_and_transactions_agree(story):
     bulk.call(client, "DeleteRange", key=bulk.key(100), range_end=bulk.key(200))
     streamed = [{}, {"limit": 1}, {"limit": 700}, {"limit": 1400}, {"revision": old},
                 {"count_only": True}, {"keys_only": True, "serializable": True},
-                {"key": bulk.key(900), "range_end": b""}, {"key": b"z", "range_end": b"\0"}]
+                {"key": bulk.key(900), "range_end": b""}, {"key": b"z", "range_end": b"\0"},
+                {"sort_target": "VALUE"}, {"sort_target": "MOD", "limit": 30}]
     others = [{"sort_order": "DESCEND", "limit": 9}, {"min_mod_revision": old + 1, "limit": 50},
               {"sort_order": "ASCEND", "sort_target": "VALUE", "keys_only": True}]
     for fields in streamed + others:

@@ -1,6 +1,9 @@
 /* KV.RangeStream: a range as pages at one revision. Each page is a Range inside the server, so it
  * is authorized like one. One page is read while the one before it is sent, and nothing of the
- * state is held between them: as in etcd, a compaction past the revision ends the stream. */
+ * state is held between them: as in etcd, a compaction past the revision ends the stream.
+ *
+ * etcd refuses a sort order, but accepts a sort target without one. Such a range is one page, since
+ * its last key may sort first. */
 #include "base/wire.h"
 #include "rpc/client/codec_client.h"
 #include "rpc/codec/codec.h"
@@ -165,13 +168,15 @@ static const struct rpc__stream_kind kind = {
 };
 
 static struct rpc__error decode(struct rpc_call *call) {
+    const struct kv_range *range = &call->request.range;
     struct bytes body = {0};
     (void)rpc__call_body(call, &body); /* none is refused like an empty one */
     struct rpc__error error = rpc__api(call)->decode(call, body);
-    if (error.code == GRPC_STATUS_OK && !kv_range_is_in_key_order(&call->request.range))
+    if (error.code == GRPC_STATUS_OK && range->order != KV_SORT_NONE &&
+        !kv_range_is_in_key_order(range))
         return (struct rpc__error){GRPC_STATUS_UNIMPLEMENTED,
                                    "RangeStream does not support custom sort orders"};
-    if (error.code == GRPC_STATUS_OK && kv_range_has_filter(&call->request.range))
+    if (error.code == GRPC_STATUS_OK && kv_range_has_filter(range))
         return (struct rpc__error){GRPC_STATUS_UNIMPLEMENTED,
                                    "RangeStream does not support revision filters"};
     return error;
@@ -186,13 +191,15 @@ void rpc__etcd_range_stream_on_call(struct rpc_call *call) {
     }
     if (rpc__refuse_stream(call))
         return;
-    struct listing first = {.origin = {.page_bytes = PAGE_BYTES},
+    bool is_paged = kv_range_is_in_key_order(range);
+    struct listing first = {.origin = {.page_bytes = is_paged ? PAGE_BYTES : 0},
                             .caller = rpc__caller_ref(call->caller),
                             .request = call->request,
                             .items_left = range->limit > 0 ? range->limit : INT64_MAX,
                             .has_limit = range->limit > 0 || range->is_count_only};
     set_span(&first, range->span, false);
-    first.request.range.limit = FIRST_LIMIT;
+    if (is_paged)
+        first.request.range.limit = FIRST_LIMIT;
     first.origin.skips_count = !first.has_limit;
     first.origin.stream = rpc__stream_open(call, &kind);
     struct listing *l = rpc__stream_user(first.origin.stream);
