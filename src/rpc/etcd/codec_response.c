@@ -253,7 +253,8 @@ char *rpc__etcd_encode_hash(struct rpc__encoding *e) {
     etcdserverpb_HashKVResponse *hash = NEW(HashKVResponse, e);
     CHECK(hash != NULL);
     etcdserverpb_HashKVResponse_set_header(hash, rpc__etcd_make_header(e));
-    etcdserverpb_HashKVResponse_set_hash(hash, response->hash);
+    /* JSON would leave out the 0 of an empty store, and scripts read the field. */
+    etcdserverpb_HashKVResponse_set_hash(hash, response->hash != 0 ? response->hash : 1);
     etcdserverpb_HashKVResponse_set_hash_revision(hash, response->hash_revision);
     etcdserverpb_HashKVResponse_set_compact_revision(hash, response->compact_revision > 0
                                                                ? response->compact_revision
