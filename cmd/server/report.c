@@ -420,10 +420,19 @@ static void explain_peers(struct server *s) {
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
 }
 
+/* Tools wait for the line that says so. */
+static bool has_become_ready(struct server *s) {
+    struct node_status status;
+    if (!s->settings->is_etcd || s->reporter.was_ready)
+        return false;
+    server__read_status(s, &status);
+    return status.is_ready;
+}
+
 void reporter_tend(struct server *s, uint64_t now_ms) {
     struct reporter *reporter = &s->reporter;
     struct node_status status;
-    if (now_ms < reporter->due_ms)
+    if (now_ms < reporter->due_ms && !has_become_ready(s))
         return;
     reporter->due_ms = now_ms + REPORT_MS;
     explain_peers(s);
