@@ -164,6 +164,10 @@ static void find_address(const char *configured, int port, bool is_found_out,
                          char address[ADDRESS_BYTES_MAX]) {
     struct address given;
     char host[HOST_NAME_MAX + 1] = "localhost";
+    if (address_socket_path(configured)) {
+        snprintf(address, ADDRESS_BYTES_MAX, "%s", configured);
+        return;
+    }
     CHECK(address_split(configured, &given)); /* by its rule */
     if (!address_is_wildcard(&given)) {
         snprintf(address, ADDRESS_BYTES_MAX, given.has_brackets ? "[%s]:%d" : "%s:%d", given.host,

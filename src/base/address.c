@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/un.h>
 
 static bool parse_port(const char *text, uint16_t *ret_port) {
     size_t len = strlen(text);
@@ -30,6 +31,17 @@ bool address_split(const char *text, struct address *ret_address) {
         return false;
     *ret_address = address;
     return true;
+}
+
+const char *address_socket_path(const char *text) {
+    if (strncmp(text, ADDRESS_SOCKET_PREFIX, strlen(ADDRESS_SOCKET_PREFIX)) != 0)
+        return NULL;
+    const char *path = text + strlen(ADDRESS_SOCKET_PREFIX);
+    size_t len = 0;
+    while ((unsigned char)path[len] >= ' ' && path[len] != 0x7f && path[len] != ',')
+        len++;
+    bool fits = len > 0 && len < sizeof((struct sockaddr_un *)0)->sun_path;
+    return fits && path[len] == '\0' ? path : NULL;
 }
 
 bool address_is_wildcard(const struct address *address) {

@@ -1,4 +1,5 @@
-/* Network addresses as text: host:port, [v6]:port, or :port for all addresses of this host. */
+/* Network addresses as text: host:port, [v6]:port, or :port for all addresses of this host; and
+ * unix://PATH for a Unix socket. */
 #ifndef PHALANX_ADDRESS_H
 #define PHALANX_ADDRESS_H
 
@@ -20,5 +21,11 @@ MUST_USE bool address_split(const char *text, struct address *ret_address);
 
 /* Whether it stands for all addresses of this host: no host, ::, or 0.0.0.0. */
 bool address_is_wildcard(const struct address *address);
+
+#define ADDRESS_SOCKET_PREFIX "unix://"
+
+/* The path in the address of a Unix socket. NULL: it is another address, or the path is empty, is
+ * too long for a socket, or has a comma or a control character. */
+const char *address_socket_path(const char *text);
 
 #endif

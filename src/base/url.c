@@ -1,6 +1,6 @@
 #include "base/url.h"
 
-#include "base/text.h"
+#include "base/address.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -16,19 +16,41 @@ static bool skip(const char **text, const char *prefix) {
 
 bool url_take(const char **list, struct url *ret_url) {
     const char *address = *list;
+    const char *prefix = "";
     bool has_tls = skip(&address, "https://");
-    if (!has_tls && !skip(&address, "http://"))
+    if (!has_tls && !skip(&address, "http://")) {
+        has_tls = skip(&address, "unixs:");
+        if (!has_tls && !skip(&address, "unix:"))
+            return false;
+        (void)skip(&address, "//"); /* optional */
+        prefix = ADDRESS_SOCKET_PREFIX;
+    } else if (skip(&address, ADDRESS_SOCKET_PREFIX)) {
         return false;
+    }
     size_t len = strcspn(address, ",");
     const char *next = address + len + (address[len] == ',');
     while (len > 0 && address[len - 1] == '/')
         len--;
-    if (len >= sizeof ret_url->address)
+    if (strlen(prefix) + len >= sizeof ret_url->address)
         return false;
     *ret_url = (struct url){.has_tls = has_tls};
-    memcpy(ret_url->address, address, len);
+    memcpy(stpcpy(ret_url->address, prefix), address, len);
     *list = next;
     return true;
+}
+
+bool url_take_tcp(const char **list, struct url *ret_url) {
+    while (url_take(list, ret_url))
+        if (!address_socket_path(ret_url->address))
+            return true;
+    return false;
+}
+
+void url_put(struct text_writer *w, const char *address, bool has_tls) {
+    const char *path = address_socket_path(address);
+    text_put(w, path ? "unix" : "http");
+    text_put(w, has_tls ? "s://" : "://");
+    text_put(w, path ? path : address);
 }
 
 bool urls_have_address(const char *list, const char *address) {

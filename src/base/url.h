@@ -3,6 +3,7 @@
 #define PHALANX_BASE_URL_H
 
 #include "base/bounds.h"
+#include "base/text.h"
 
 #include <stdbool.h>
 
@@ -11,12 +12,20 @@
 
 struct url {
     bool has_tls;
-    char address[ADDRESS_BYTES_MAX]; /* without a final slash; its form is not checked */
+    /* As in address.h, without a final slash; its form is not checked. */
+    char address[ADDRESS_BYTES_MAX];
 };
 
 /* Read the first URL of a list, and move `*list` to the next. False: the list is empty, or the item
- * is too long or begins with neither http:// nor https://. */
+ * is too long or has another scheme than http, https, unix and unixs. As in etcd, all that follows
+ * unix:// is the path: unix://localhost:2379 is a file in the working directory. */
 bool url_take(const char **list, struct url *ret_url);
+
+/* Likewise, but skips Unix sockets. */
+bool url_take_tcp(const char **list, struct url *ret_url);
+
+/* Write the URL of an address, which may be a Unix socket's. */
+void url_put(struct text_writer *w, const char *address, bool has_tls);
 
 /* Whether a URL of the list has this host:port, with any scheme. */
 bool urls_have_address(const char *list, const char *address);

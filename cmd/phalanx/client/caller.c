@@ -1,5 +1,7 @@
 #include "phalanx/client/caller.h"
 
+#include "base/address.h"
+#include "base/url.h"
 #include "os/clock.h"
 #include "phalanx/client/login.h"
 #include "phalanx/client/retry.h"
@@ -66,20 +68,20 @@ static void server_close(struct server *server) {
     server->address[0] = '\0';
 }
 
-/* What stands before an address of etcd. tls.h decides about TLS, for all addresses alike. */
-static size_t scheme_len(const char *address) {
-    size_t secure = strlen("https://"), clear = strlen("http://");
-    return strncasecmp(address, "https://", secure) == 0 ? secure
-           : strncasecmp(address, "http://", clear) == 0 ? clear
-                                                         : 0;
-}
-
+/* It may be a URL, as for etcdctl; but unix:2379 is a host and a port. tls.h decides about TLS, for
+ * all addresses alike. */
 static bool add_server(struct cli_caller *caller, const char *address, size_t len) {
+    const char *rest = address;
+    struct url url;
+    if (memchr(address, '/', len) != NULL && url_take(&rest, &url)) {
+        address = url.address;
+        len = strlen(address);
+    }
     if (caller->count == SERVERS_MAX) {
         cli_error("-addr: at most %zu addresses", SERVERS_MAX);
         return false;
     }
-    if (memchr(address, '@', len) != NULL) {
+    if (memchr(address, '@', len) != NULL && address_socket_path(address) == NULL) {
         cli_error("-addr: must not contain a user or a password; give them with -user");
         return false;
     }
@@ -100,7 +102,6 @@ static struct cli_caller *caller_new(const struct cli_flags *flags,
     caller->owns_credentials = owns_credentials;
     caller->login = cli_login_of(flags);
     for (const char *address = flags->addresses;; address++) {
-        address += scheme_len(address);
         size_t len = strcspn(address, ",");
         if (!add_server(caller, address, len)) {
             cli_caller_free(caller);

@@ -126,7 +126,8 @@ bool cli_tls_has_flags(const struct cli_flags *flags) {
 
 bool cli_tls_open(const struct cli_flags *flags, bool uses_cluster_key,
                   struct rpc_credentials **ret_credentials) {
-    bool has_https = strcasestr(flags->addresses, "https://") != NULL;
+    bool has_https = strcasestr(flags->addresses, "https://") != NULL ||
+                     strcasestr(flags->addresses, "unixs:/") != NULL;
     char keys[CLI_KEYS_BYTES_MAX] = "";
     struct cluster_key key;
     *ret_credentials = NULL;

@@ -27,6 +27,8 @@ static void complete_address(char address[ADDRESS_BYTES_MAX]) {
 static bool is_one_port(const char *one, const char *other) {
     struct address a;
     struct address b;
+    if (address_socket_path(one) || address_socket_path(other))
+        return strcmp(one, other) == 0;
     CHECK(address_split(one, &a) && address_split(other, &b)); /* by their rule */
     bool is_one_host =
         strcmp(a.host, b.host) == 0 || address_is_wildcard(&a) || address_is_wildcard(&b);
@@ -126,7 +128,7 @@ static void list_grpc_addresses(struct settings *s) {
     if (s->listen_client_urls[0] != '\0')
         listed |= SETTINGS_SERVES_PEERS;
     for (size_t i = 0; i < s->listener_count; i++) {
-        if (!(s->listeners[i].services & listed))
+        if (!(s->listeners[i].services & listed) || address_socket_path(s->listeners[i].address))
             continue;
         text_put(&w, w.len == 0 ? "" : ",");
         text_put(&w, s->listeners[i].address);
@@ -134,10 +136,33 @@ static void list_grpc_addresses(struct settings *s) {
     memcpy(s->grpc_address, s->listeners[0].address, sizeof s->grpc_address);
 }
 
-static void default_to_first(char address[ADDRESS_BYTES_MAX], const char *urls) {
+/* Other hosts are told the first listener's address, and cannot reach a Unix socket. */
+static bool put_tcp_first(struct builder *b) {
+    struct settings *s = b->settings;
+    for (size_t i = 0; i < s->listener_count; i++) {
+        struct settings_listener listener = s->listeners[i];
+        enum setting_id origin = b->origins[i];
+        if (address_socket_path(listener.address))
+            continue;
+        s->listeners[i] = s->listeners[0];
+        b->origins[i] = b->origins[0];
+        s->listeners[0] = listener;
+        b->origins[0] = origin;
+        return true;
+    }
+    return settings_is_alone(s) || s->listen_peer_urls[0] != '\0' ||
+           settings__conflict(b->conflict, SETTING_LISTEN_CLIENT,
+                              "given with LISTEN_PEER if it has only Unix sockets");
+}
+
+static void default_addresses(struct settings *s) {
+    const char *client_urls = s->advertise_client_urls;
+    const char *peer_urls = s->advertise_peer_urls;
     struct url url;
-    if (address[0] == '\0' && url_take(&urls, &url))
-        memcpy(address, url.address, sizeof url.address);
+    if (s->advertise_address[0] == '\0' && url_take_tcp(&client_urls, &url))
+        memcpy(s->advertise_address, url.address, sizeof url.address);
+    if (s->advertise_peer_address[0] == '\0' && url_take(&peer_urls, &url))
+        memcpy(s->advertise_peer_address, url.address, sizeof url.address);
 }
 
 bool settings__make_listeners(struct settings *settings, struct settings__conflict *ret_conflict) {
@@ -149,14 +174,13 @@ bool settings__make_listeners(struct settings *settings, struct settings__confli
         client |= SETTINGS_SERVES_PEERS;
     complete_address(settings->debug_address);
     if (!add_urls(&b, SETTING_LISTEN_CLIENT, client) || !add_grpc_addresses(&b, client) ||
-        !add_urls(&b, SETTING_LISTEN_PEER, SETTINGS_SERVES_PEERS) ||
+        !put_tcp_first(&b) || !add_urls(&b, SETTING_LISTEN_PEER, SETTINGS_SERVES_PEERS) ||
         !add_urls(&b, SETTING_LISTEN_HTTP, SETTINGS_SERVES_HTTP) ||
         !add_urls(&b, SETTING_LISTEN_METRICS, SETTINGS_SERVES_METRICS) ||
         (strcmp(settings->debug_address, "off") != 0 &&
          !check_port(&b, SETTING_DEBUG_ADDR, settings->debug_address)))
         return false;
     list_grpc_addresses(settings);
-    default_to_first(settings->advertise_address, settings->advertise_client_urls);
-    default_to_first(settings->advertise_peer_address, settings->advertise_peer_urls);
+    default_addresses(settings);
     return true;
 }

@@ -109,7 +109,8 @@ bool settings__is_listen_addresses(const char *text) {
 
 static bool is_listen_url(const char *item) {
     struct url url;
-    return url_take(&item, &url) && settings__is_listen_address(url.address);
+    return url_take(&item, &url) &&
+           (address_socket_path(url.address) || settings__is_listen_address(url.address));
 }
 
 bool settings__is_listen_urls(const char *text) {
@@ -118,7 +119,8 @@ bool settings__is_listen_urls(const char *text) {
 
 static bool is_advertised_url(const char *item) {
     struct url url;
-    return url_take(&item, &url) && settings__is_call_address(url.address);
+    return url_take(&item, &url) &&
+           (address_socket_path(url.address) || settings__is_call_address(url.address));
 }
 
 bool settings__is_advertised_urls(const char *text) {
@@ -135,7 +137,7 @@ static bool is_peer(const char *item) {
     if (!equals)
         return settings__is_name(item);
     return copy_part(item, (size_t)(equals - item), name) && settings__is_name(name) &&
-           is_peer_address(equals + 1);
+           (address_socket_path(equals + 1) || is_peer_address(equals + 1));
 }
 
 bool settings__is_peers(const char *text) {

@@ -20,7 +20,8 @@ bool settings__is_debug_address(const char *text);
 bool settings__is_listen_addresses(const char *text);
 bool settings__is_call_address(const char *text); /* the same, but with a host */
 
-/* Comma-separated, at most SETTINGS_LISTEN_MAX: http:// or https://, and such an address. */
+/* Comma-separated, at most SETTINGS_LISTEN_MAX: http:// or https://, and such an address; or
+ * unix:// or unixs://, and a path. */
 bool settings__is_listen_urls(const char *text);
 bool settings__is_advertised_urls(const char *text);
 

@@ -11,7 +11,9 @@
 
 #define NAME_ALLOWED(max) "1 to " #max " characters of A-Z a-z 0-9 . _ -"
 #define ADDRESS_ALLOWED "host:port, [v6 address]:port or :port"
-#define URLS_ALLOWED "up to 4 URLs, comma-separated: http://host:port or https://host:port"
+#define URLS_ALLOWED \
+    "up to 4 URLs, comma-separated: http://host:port or https://host:port; or unix://PATH or " \
+    "unixs://PATH, with a path of up to 107 bytes"
 #define KEYS_ALLOWED \
     "up to 8 keys of 32 bytes (phalanx keygen), comma-separated, in hexadecimal or base64"
 

@@ -21,7 +21,7 @@ static const struct rpc__error ok = {GRPC_STATUS_OK, NULL};
 static const struct rpc__error bad_urls = {GRPC_STATUS_INVALID_ARGUMENT,
                                            "etcdserver: given member URLs are invalid"};
 
-/* Appends one URL to a list. False: it is not http(s)://host:port. */
+/* Appends one URL to a list. False: it is neither http(s)://host:port nor unix(s)://PATH. */
 static bool put_url(struct text_writer *w, upb_StringView given) {
     char text[ADDRESS_BYTES_MAX + sizeof "https://"];
     struct url url;
@@ -133,7 +133,9 @@ static const char *urls_or_address(const char *urls, const char *address, bool h
     size_t capacity = strlen(address) + sizeof "https://";
     char *url = upb_Arena_Malloc(arena, capacity);
     CHECK(url != NULL);
-    snprintf(url, capacity, "http%s://%s", has_tls ? "s" : "", address);
+    struct text_writer w = text_writer_of(url, capacity - 1);
+    url_put(&w, address, has_tls);
+    url[w.len] = '\0';
     return url;
 }
 

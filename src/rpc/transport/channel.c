@@ -6,6 +6,7 @@
 #include "rpc/transport/credentials.h"
 #include "rpc/transport/grpc_release.h"
 
+#include <ctype.h>
 #include <grpc/support/time.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,19 +14,23 @@
 
 /* ---- Addresses ----------------------------------------------------------------------------- */
 
-/* host:port or [IPv6]:port. */
+/* host:port, [IPv6]:port or unix://PATH. */
 bool rpc__address_is_valid(const char *address) {
     struct address parts;
+    if (address_socket_path(address) != NULL)
+        return true;
     return strlen(address) < ADDRESS_BYTES_MAX && address_split(address, &parts) &&
            (parts.has_brackets || (parts.host[0] != '\0' && !strpbrk(parts.host, "/%")));
 }
 
-/* "dns:///host:port", escaped: the scheme is spelled out so that no host name is taken for one. */
+/* "dns:///host:port" or "unix:PATH", escaped. The scheme is spelled out so that no host name is
+ * taken for one. */
 static void target_of(const char *address, char *ret_target) {
-    char *end = stpcpy(ret_target, "dns:///");
-    for (const char *c = address; *c != '\0'; c++) {
-        if (*c == '[' || *c == ']' || *c == '%')
-            end += sprintf(end, "%%%02X", (unsigned)*c);
+    const char *path = address_socket_path(address);
+    char *end = stpcpy(ret_target, path != NULL ? "unix:" : "dns:///");
+    for (const char *c = path != NULL ? path : address; *c != '\0'; c++) {
+        if (path != NULL ? !isalnum((unsigned char)*c) : strchr("[]%", *c) != NULL)
+            end += sprintf(end, "%%%02X", (unsigned char)*c);
         else
             *end++ = *c;
     }
@@ -72,11 +77,13 @@ grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *cred
         {.key = NULL},
     };
     grpc_channel_args channel_args = {.num_args = sizeof args / sizeof args[0] - 2, .args = args};
-    struct address parts;
-    CHECK(address_split(address, &parts));
+    struct address parts = {.host = "localhost"};
+    bool is_socket = address_socket_path(address) != NULL;
+    CHECK(is_socket || address_split(address, &parts));
     const char *name = rpc__credentials_server_name(credentials);
-    if (name == NULL && config->route != NULL) {
-        args[channel_args.num_args++] = text_arg(GRPC_ARG_DEFAULT_AUTHORITY, address);
+    if (name == NULL && (config->route != NULL || is_socket)) {
+        args[channel_args.num_args++] =
+            text_arg(GRPC_ARG_DEFAULT_AUTHORITY, is_socket ? parts.host : address);
         name = parts.host;
     }
     if (name != NULL && credentials != NULL)

@@ -5,6 +5,7 @@
 #include "os/logger.h"
 #include "os/thread.h"
 #include "rpc/transport/connections.h"
+#include "rpc/transport/socket_file.h"
 #include "rpc/transport/tls_failures.h"
 
 #include <errno.h>
@@ -48,6 +49,7 @@ struct newcomer {
 struct rpc__listener {
     int ports[PORTS_MAX];
     size_t port_count;
+    struct rpc__socket_file file;
     int epoll;
     int stop;  /* an eventfd */
     int spare; /* a descriptor kept for what cannot be accepted otherwise */
@@ -89,6 +91,8 @@ static uint16_t port_of(int fd) {
     struct sockaddr_storage address = {0};
     socklen_t len = sizeof address;
     CHECK(getsockname(fd, (struct sockaddr *)&address, &len) == 0);
+    if (address.ss_family == AF_UNIX)
+        return 0;
     return ntohs(address.ss_family == AF_INET6 ? ((struct sockaddr_in6 *)&address)->sin6_port
                                                : ((struct sockaddr_in *)&address)->sin_port);
 }
@@ -154,6 +158,12 @@ static enum status listen_at_text(struct rpc__listener *listener, const char *te
 
 static enum status listen_at_each(struct rpc__listener *listener, const char *addresses) {
     enum status status = STATUS_OK;
+    const char *path = address_socket_path(addresses);
+    if (path != NULL) {
+        status = rpc__socket_file_listen(&listener->file, path, &listener->ports[0]);
+        listener->port_count = status == STATUS_OK;
+        return status;
+    }
     for (const char *rest = addresses; status == STATUS_OK && rest;) {
         char address[ADDRESS_BYTES_MAX];
         size_t len = strcspn(rest, ",");
@@ -368,6 +378,7 @@ void rpc__listener_free(struct rpc__listener *listener) {
         return;
     if (listener->is_started)
         stop(listener);
+    rpc__socket_file_remove(&listener->file);
     for (size_t i = 0; i < listener->port_count; i++)
         close(listener->ports[i]);
     free(listener);

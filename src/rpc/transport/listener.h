@@ -15,13 +15,14 @@
 
 struct rpc__listener;
 
-/* Bind addresses, several with commas. Nothing is accepted before rpc__listener_start().
+/* Bind one Unix socket, or TCP addresses with commas. Nothing is accepted before
+ * rpc__listener_start().
  *
  * STATUS_BUSY     a port is taken.
  * STATUS_INVALID  one is not host:port, or not an address of this host, or not allowed. */
 MUST_USE enum status rpc__listener_new(const char *addresses, struct rpc__listener **ret_listener);
 
-/* The bound port of the first address. */
+/* The bound port of the first address; 0 for a Unix socket. */
 int rpc__listener_port(const struct rpc__listener *listener);
 
 /* `take` gets each connection, which nobody has read from, and owns its descriptor. On the

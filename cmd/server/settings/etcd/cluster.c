@@ -61,11 +61,6 @@ static void set_default(struct etcd__options *o, enum setting_id id, const char 
 }
 
 static void set_listeners(struct etcd__options *o) {
-    for (enum setting_id id = SETTING_LISTEN_CLIENT; id <= SETTING_ADVERTISE_PEER; id++) {
-        const char *urls = o->derived[id];
-        if (urls && (strstr(urls, "unix:/") || strstr(urls, "unixs:/")))
-            etcd__refuse(o, o->origins[id], "=%s: Unix sockets are not served", urls);
-    }
     set_default(o, SETTING_DEBUG_ADDR, NULL,
                 "localhost:0"); /* etcd's users reserve no port for it */
     if (settings__flag_value(&o->native, SETTING_GRPC_ADDR)) {
@@ -194,7 +189,7 @@ static void default_to_listener(struct etcd__options *o, enum setting_id id,
     struct address address;
     if (!urls)
         return;
-    for (const char *rest = urls; url_take(&rest, &url);)
+    for (const char *rest = urls; url_take_tcp(&rest, &url);)
         if (!address_split(url.address, &address) || address_is_wildcard(&address) ||
             address.port == 0)
             return;
@@ -208,8 +203,8 @@ void etcd__translate_advertised(struct etcd__options *o) {
     const char *peer_urls = etcd__text(o, "initial-advertise-peer-urls", "");
     struct url client;
     struct url peer;
-    bool has_client = url_take(&client_urls, &client);
-    bool has_peer = url_take(&peer_urls, &peer);
+    bool has_client = url_take_tcp(&client_urls, &client);
+    bool has_peer = url_take_tcp(&peer_urls, &peer);
     if (!etcd__setting(o, SETTING_ADVERTISE_ADDR)) {
         default_to_listener(o, SETTING_ADVERTISE_CLIENT, SETTING_LISTEN_CLIENT);
         default_to_listener(o, SETTING_ADVERTISE_PEER, SETTING_LISTEN_PEER);
