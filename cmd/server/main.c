@@ -1,3 +1,4 @@
+#include "os/log_stderr.h"
 #include "os/process.h"
 #include "server/server.h"
 #include "server/settings/settings.h"
@@ -11,6 +12,7 @@ int main(int argc, char **argv) {
     if (!settings_load(argc, argv, &settings, &exit_status))
         return exit_status;
     log_configure(settings.log_level, settings.log_format);
+    log_stderr_set_level(LOG_LEVEL_ERROR);
     settings_log(&settings);
     return server_run(&settings);
 }

@@ -3,6 +3,7 @@
 #include "server/settings/backup.h"
 #include "server/settings/etcd/etcd.h"
 #include "server/settings/files.h"
+#include "server/settings/log_format.h"
 #include "server/settings/settings.h"
 #include "server/settings/table.h"
 #include "server/settings/tidy.h"
@@ -11,6 +12,7 @@
 #include "about/about.h"
 #include "base/secret.h"
 #include "os/cores.h"
+#include "os/log_stderr.h"
 #include "os/memory.h"
 #include "os/process.h"
 #include "rpc/server/server.h"
@@ -118,6 +120,7 @@ static const char *environment_variable(void *context, const char *name) {
 /* An error quotes the value that was refused, and a secret may have been put in the wrong place. */
 static void print_error(const char *program, char error[static SETTINGS_ERROR_BYTES_MAX]) {
     secret_hide(error, SETTINGS_ERROR_BYTES_MAX);
+    log_stderr_set_level(LOG_LEVEL_ERROR);
     fprintf(stderr, "%s: %s\n", program, error);
 }
 
@@ -168,14 +171,24 @@ static void warn_of_mistakes(const struct settings_source *source, bool is_etcd,
     settings__warn_of_unused(&variables, s, stderr);
 }
 
+/* All that is printed from here on is a warning, until an error or the start. */
+static void use_log_format(enum log_format format) {
+    log_configure(LOG_LEVEL_INFO, format);
+    log_stderr_set_level(LOG_LEVEL_WARN);
+    if (format == LOG_FORMAT_JSON)
+        log_stderr_capture();
+}
+
 /* Its warnings quote values, as errors do. */
 static enum status parse_etcd(const struct settings_source *source, struct settings *ret_settings,
                               enum settings_request *ret_request, char *ret_error) {
     char text[OUTPUT_BYTES_MAX] = "";
     FILE *warnings = fmemopen(text, sizeof text - 1, "w");
     CHECK(warnings != NULL);
-    enum status status =
-        settings_parse_etcd(source, environ, warnings, ret_settings, ret_request, ret_error);
+    enum log_format format = LOG_FORMAT_LOGFMT;
+    enum status status = settings_parse_etcd(source, environ, warnings, ret_settings, ret_request,
+                                             &format, ret_error);
+    use_log_format(format);
     (void)fclose(warnings); /* what did not fit is left out */
     secret_hide(text, sizeof text);
     fputs(text, stderr);
@@ -206,6 +219,8 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
     };
     enum settings_request request = SETTINGS_RUN;
     char error[SETTINGS_ERROR_BYTES_MAX];
+    if (!is_etcd)
+        use_log_format(settings__log_format(&source));
     enum status status = is_etcd ? parse_etcd(&source, ret_settings, &request, error)
                                  : settings_parse(&source, ret_settings, &request, error);
     bool has_settings = request == SETTINGS_RUN || request == SETTINGS_CHECK;

@@ -1,6 +1,8 @@
 /* Derives native settings from etcd's, and hands them to the native parser as its environment. */
 #include "server/settings/etcd/internal.h"
 
+#include "server/settings/log_format.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -186,13 +188,18 @@ static void print_origin(void *context, const char *name, struct text_writer *w)
     text_put(w, ")");
 }
 
-static void parse_native(struct etcd__options *o, struct settings *ret_settings,
-                         enum settings_request *ret_request) {
-    char error[SETTINGS_ERROR_BYTES_MAX];
+static struct settings_source derived_source(struct etcd__options *o) {
     struct settings_source source = o->native;
     source.variable = derived_variable;
     source.print_origin = print_origin;
     source.context = o;
+    return source;
+}
+
+static void parse_native(struct etcd__options *o, struct settings *ret_settings,
+                         enum settings_request *ret_request) {
+    char error[SETTINGS_ERROR_BYTES_MAX];
+    struct settings_source source = derived_source(o);
     source.is_forcing_new_cluster = etcd__is_on(o, "force-new-cluster");
     if (o->error[0] != '\0')
         return;
@@ -206,7 +213,7 @@ static void parse_native(struct etcd__options *o, struct settings *ret_settings,
 
 enum status settings_parse_etcd(const struct settings_source *source, char *const *environment,
                                 FILE *warnings, struct settings *ret_settings,
-                                enum settings_request *ret_request,
+                                enum settings_request *ret_request, enum log_format *ret_format,
                                 char ret_error[SETTINGS_ERROR_BYTES_MAX]) {
     char *held = NULL; /* the warnings, which would bury an error */
     size_t held_len = 0;
@@ -216,6 +223,8 @@ enum status settings_parse_etcd(const struct settings_source *source, char *cons
     if (request == SETTINGS_RUN) {
         translate(&o);
         parse_native(&o, ret_settings, &request);
+        const struct settings_source derived = derived_source(&o);
+        *ret_format = settings__log_format(&derived);
     }
     CHECK(fclose(o.warnings) == 0);
     bool is_valid = o.error[0] == '\0';
