@@ -139,6 +139,10 @@ static struct rpc_tls describe(const struct credentials *credentials,
         .refuses_tls_1_3 = settings->tls_version_max == SETTINGS_TLS_1_2,
     };
     describe_roles(credentials, settings, use, &tls);
+    if (settings->has_unverified_peers && use != CREDENTIALS_CLIENTS) {
+        tls.ignores_certificates = tls.trusts_any_server = true;
+        tls.serves_peers = tls.dials_peers = false;
+    }
     if (settings_has_cluster_key(settings)) {
         tls.certificate_path = credentials->issued.certificate;
         tls.key_path = credentials->issued.key;

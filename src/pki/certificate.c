@@ -5,6 +5,7 @@
 #include <openssl/err.h>
 #include <openssl/param_build.h>
 #include <openssl/pem.h>
+#include <openssl/rand.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
@@ -210,6 +211,14 @@ enum status pki_issue(const struct pki_ca *cas, size_t ca_count, const struct pk
     signer_close(&leaf);
     ERR_clear_error();
     return is_valid ? STATUS_OK : STATUS_INVALID;
+}
+
+void pki_issue_untrusted(const char *hosts, struct pki_identity *ret_identity) {
+    const struct pki_request request = {.hosts = hosts, .expires_at_s = PKI_NEVER};
+    struct pki_ca ca = {.name = "auto-tls"};
+    CHECK(RAND_priv_bytes(ca.seed, sizeof ca.seed) == 1);
+    CHECK(pki_issue(&ca, 1, &request, ret_identity) == STATUS_OK);
+    OPENSSL_cleanse(ca.seed, sizeof ca.seed);
 }
 
 bool pki_names_issuer(const char *pem, const char *ca_name) {

@@ -42,6 +42,9 @@ MUST_USE enum status pki_issue(const struct pki_ca *cas, size_t ca_count,
                                const struct pki_request *request,
                                struct pki_identity *ret_identity);
 
+/* A certificate for `hosts` from a random CA, whose key is discarded. It never expires. */
+void pki_issue_untrusted(const char *hosts, struct pki_identity *ret_identity);
+
 /* Whether `pem` begins with a certificate whose issuer is a pki_ca of this name. Verifies
  * nothing. */
 bool pki_names_issuer(const char *pem, const char *ca_name);

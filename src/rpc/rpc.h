@@ -50,6 +50,8 @@ struct rpc_tls {
      * that they have dialled, and every certificate may be a node's. */
     const char *server_name;
 
+    bool trusts_any_server; /* whoever signed its certificate, and for whatever name */
+
     /* These apply to listeners. */
     bool admits_uncertified;       /* a client needs no certificate */
     bool ignores_certificates;     /* and is not asked for one */

@@ -165,12 +165,12 @@ def does_not_start_where_ignoring_a_flag_could_do_harm(story):
     refused(story, "--peer-cert-file=x", says="--peer-cert-file")
     refused(story, "--client-crl-file=x", says="--client-crl-file")
     refused(story, "--name=x", "--initial-cluster=a=http://a:1", says="--name=x")
-    refused(story, "--listen-client-urls=unix://x", says="Unix")
+    refused(story, "--listen-client-urls=unix://" + "x" * 108, says="107 bytes")
     refused(story, "--auto-compaction-retention=1d", says="1d")
     refused(story, "server", says="server")
     for flag in ("--listen-client-urls=https://localhost:1", "--listen-peer-urls=https://localhost:1",
                  "--listen-metrics-urls=https://localhost:1", "--client-cert-auth", "--peer-client-cert-auth",
-                 "--client-cert-aut", "--client-cert-auth=ture", "--auto-tls", "--auth-token=jwt", "--proxy=on",
+                 "--client-cert-aut", "--client-cert-auth=ture", "--auto-tls=ture", "--auth-token=jwt", "--proxy=on",
                  "--initial-cluster-state=exists", "--tls-min-version=TLS1.4", "--data-dir",
                  "--heartbeat-interval=0", "--discovery-token=x", "--watch-progress-notify-interval=5"):
         refused(story, flag, "--", "--check-config", says=flag.split("=")[0])

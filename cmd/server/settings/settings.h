@@ -126,6 +126,7 @@ struct settings {
     char peer_dial_certificate[SETTINGS_PEM_BYTES_MAX];
     char peer_dial_key[SETTINGS_PEM_BYTES_MAX];
     bool peer_tls_auth;
+    bool has_unverified_peers; /* etcd's --peer-auto-tls: any certificate is accepted */
     char peer_tls_common_names[SETTINGS_LIST_BYTES_MAX];
     char peer_tls_hosts[SETTINGS_LIST_BYTES_MAX];
 

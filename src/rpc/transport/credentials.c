@@ -46,6 +46,8 @@ void rpc__credentials_expect_peers(void) {
 
 /* `host`: where a server was dialled. */
 static struct rpc__tls_rules rules_of(const struct rpc_tls *tls, bool is_server, const char *host) {
+    if (is_server && tls->trusts_any_server)
+        return (struct rpc__tls_rules){.is_server = true, .trusts_any_ca = true};
     bool has_name = rpc__tls_is_set(tls->server_name);
     const char *dialled = has_name ? tls->server_name : host;
     return (struct rpc__tls_rules){.is_server = is_server,

@@ -48,6 +48,7 @@ struct etcd__options {
     char *derived[SETTING_COUNT];       /* NULL: the environment decides */
     const char *origins[SETTING_COUNT]; /* the flag behind each */
     char bootstrap_problem[SETTINGS_ERROR_BYTES_MAX];
+    bool has_unverified_peers;
 
     FILE *warnings;
     char error[SETTINGS_ERROR_BYTES_MAX];
@@ -105,9 +106,17 @@ void etcd__set_number(struct etcd__options *o, enum setting_id id, const char *f
 /* A native setting so far: by its flag, as derived, or from the environment. NULL: unset. */
 const char *etcd__setting(const struct etcd__options *o, enum setting_id id);
 
+/* Whether a native switch is given as anything but off. */
+bool etcd__is_switched_on(const struct etcd__options *o, enum setting_id id);
+
 /* In this order. */
 void etcd__translate_cluster(struct etcd__options *o);
 void etcd__translate_security(struct etcd__options *o);
 void etcd__translate_advertised(struct etcd__options *o);
+
+/* ---- auto_tls.c ---------------------------------------------------------------------------- */
+
+void etcd__translate_auto_tls(struct etcd__options *o, bool clients_have_https,
+                              bool peers_have_https);
 
 #endif

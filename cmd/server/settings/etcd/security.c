@@ -12,9 +12,15 @@
 
 /* ---- TLS ----------------------------------------------------------------------------------- */
 
+/* unixs counts too. */
 static bool has_https(const struct etcd__options *o, enum setting_id id) {
     const char *urls = etcd__setting(o, id);
-    return urls && strcasestr(urls, "https://");
+    return urls && (strcasestr(urls, "https://") || strcasestr(urls, "unixs:"));
+}
+
+static bool clients_have_https(const struct etcd__options *o) {
+    return has_https(o, SETTING_LISTEN_CLIENT) || has_https(o, SETTING_LISTEN_HTTP) ||
+           has_https(o, SETTING_LISTEN_METRICS);
 }
 
 /* etcd ignores a certificate if no URL has https. Here the certificate wins, as in version 2.1. */
@@ -26,15 +32,15 @@ static void force_https(struct etcd__options *o, enum setting_id id, const char 
     if (!rest || !settings__is_listen_urls(rest) || has_https(o, id))
         return;
     while (url_take(&rest, &url)) {
-        text_put(&w, w.len > 0 ? ",https://" : "https://");
-        text_put(&w, url.address);
+        text_put(&w, w.len > 0 ? "," : "");
+        url_put(&w, url.address, true);
     }
     if (etcd__has(o, flag))
         etcd__warn(o, flag, " has no https URL although TLS is configured: serving %s", urls);
     etcd__set(o, id, flag, urls);
 }
 
-static bool is_switched_on(const struct etcd__options *o, enum setting_id id) {
+bool etcd__is_switched_on(const struct etcd__options *o, enum setting_id id) {
     const char *text = etcd__setting(o, id);
     bool is_on = false;
     return text && (!settings__read_switch(text, &is_on) || is_on);
@@ -49,7 +55,7 @@ static void set_client_auth(struct etcd__options *o) {
         etcd__set(o, SETTING_TLS_CLIENT_AUTH, NULL, "on");
     if (etcd__setting(o, SETTING_TLS_CA))
         return;
-    if (is_asked || (certificate && is_switched_on(o, SETTING_TLS_CLIENT_AUTH)))
+    if (is_asked || (certificate && etcd__is_switched_on(o, SETTING_TLS_CLIENT_AUTH)))
         etcd__refuse(o, "client-cert-auth",
                      " needs --trusted-ca-file, the CA that verifies clients");
     if (etcd__setting(o, SETTING_TLS_CLIENT_HOSTS))
@@ -85,9 +91,9 @@ static void set_peer_tls(struct etcd__options *o, bool is_forced) {
     if (!has_https(o, SETTING_LISTEN_PEER) || etcd__setting(o, SETTING_PEER_TLS_CA) ||
         etcd__setting(o, SETTING_TLS_CA))
         return;
-    if (peers && strchr(peers, ','))
+    if (peers && strchr(peers, ',') && !o->has_unverified_peers)
         etcd__refuse(o, "peer-trusted-ca-file", " is missing: the CA that verifies peers");
-    else if (own)
+    else if (own && !(o->has_unverified_peers && etcd__setting(o, SETTING_TLS_CERT)))
         etcd__set(o, SETTING_PEER_TLS_CA, NULL, own);
 }
 
@@ -102,8 +108,8 @@ static void set_version(struct etcd__options *o, enum setting_id id, const char 
 }
 
 static void set_tls(struct etcd__options *o) {
-    bool is_forced = etcd__setting(o, SETTING_TLS_CERT) && !has_https(o, SETTING_LISTEN_CLIENT) &&
-                     !has_https(o, SETTING_LISTEN_HTTP) && !has_https(o, SETTING_LISTEN_METRICS);
+    etcd__translate_auto_tls(o, clients_have_https(o), has_https(o, SETTING_LISTEN_PEER));
+    bool is_forced = etcd__setting(o, SETTING_TLS_CERT) && !clients_have_https(o);
     if (is_forced) {
         force_https(o, SETTING_LISTEN_CLIENT, "listen-client-urls");
         force_https(o, SETTING_LISTEN_HTTP, "listen-client-http-urls");

@@ -208,6 +208,7 @@ static void parse_native(struct etcd__options *o, struct settings *ret_settings,
         return;
     }
     ret_settings->is_etcd = true;
+    ret_settings->has_unverified_peers = o->has_unverified_peers;
     memcpy(ret_settings->bootstrap_problem, o->bootstrap_problem, sizeof o->bootstrap_problem);
 }
 

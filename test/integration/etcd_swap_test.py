@@ -1,0 +1,167 @@
+#!/usr/bin/env python3
+"""What deployments of etcd rely on when phalanx-etcd replaces the binary: generated certificates, Unix
+sockets, JSON logs and metrics. With ETCD_CONTROL, the tests that apply run on etcd."""
+
+import http.client
+import json
+import os
+import re
+import signal
+import socket
+import ssl
+import subprocess
+
+from support import expect, main, test
+from support.client import Client
+from support.etcd_member import CONTROL, PROGRAM, Member, initial_cluster, skip_on_etcd
+from support.scene import ask
+from support.shell import Shell
+from support.story import SANITIZERS, SERVER, wait_until
+from support.tls import Authority
+
+READY = "ready to serve client requests"
+
+
+def post(connection, path, body):
+    connection.request("POST", path, json.dumps(body))
+    response = connection.getresponse()
+    expect(response.status == 200, response.status)
+    return json.load(response)
+
+
+def unverified(address):
+    context = ssl.create_default_context()
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    return http.client.HTTPSConnection(address, context=context, timeout=60)
+
+
+def over_socket(path):
+    connection = http.client.HTTPConnection("localhost")
+    connection.sock = socket.socket(socket.AF_UNIX)
+    connection.sock.connect(str(path))
+    return connection
+
+
+def refusal(story, *arguments, **variables):
+    done = subprocess.run(arguments, capture_output=True, text=True, timeout=120, cwd=story.directory, check=False,
+                          env={"PHALANX_SERVER": os.path.abspath(SERVER), **SANITIZERS, **variables})
+    expect(done.returncode == 2, done)
+    return done.stderr
+
+
+def json_lines(text):
+    return [json.loads(line) for line in text.splitlines()]
+
+
+@test
+def members_with_generated_certificates_form_a_cluster(story):
+    members = [Member(story, name, auto_tls="true", peer_auto_tls="true") for name in "ab"]
+    for member in members:
+        member.flags = {name: str(value).replace("http://", "https://") for name, value in member.flags.items()}
+    for member in members:
+        member.run(initial_cluster=initial_cluster(*members))
+    for member in members:
+        member.wait_for_log(READY, 60)
+        expect(CONTROL or member.log().count("authenticates nobody") == 2, member.log())
+    post(unverified(members[0].address), "/v3/kv/put", {"key": "aw==", "value": "dg=="})
+    members[1].terminate()
+    members[1].run().wait_for_log(READY, 60)
+    expect(post(unverified(members[1].address), "/v3/kv/range", {"key": "aw=="})["kvs"][0]["value"] == "dg==")
+
+
+@test
+def generated_certificates_never_replace_a_verification(story):
+    skip_on_etcd("it ignores these flags")
+    own = Authority(story.directory, "ca").issue("a", "IP:127.0.0.1")
+    for flag in ("--peer-client-cert-auth", f"--peer-trusted-ca-file={own.ca}", "--peer-cert-allowed-cn=a"):
+        said = refusal(story, PROGRAM, "--peer-auto-tls", "--listen-peer-urls=https://localhost:1", flag)
+        expect("cannot be combined with " + flag.split("=")[0] in said, said)
+    settings = subprocess.check_output(
+        [SERVER, "--etcd", "--auto-tls", "--listen-client-urls=https://localhost:1", f"--trusted-ca-file={own.ca}",
+         "--", "--check-config"], text=True, stderr=subprocess.DEVNULL)
+    expect("TLS_CLIENT_AUTH=on" in settings and f"TLS_CA={own.ca}" in settings and "PRIVATE" not in settings, settings)
+
+
+@test
+def clients_use_a_unix_socket_that_a_crash_has_left(story):
+    path = story.directory / "a b:2379"
+    member = Member(story, "a")
+    member.run(listen_client_urls=f"unix://{path},{member.client_url}").wait_for_log(READY, 60)
+    post(over_socket(path), "/v3/kv/put", {"key": "aw==", "value": "dg=="})
+    member.kill()
+    expect(path.is_socket())
+    member.run().wait_for_log(READY, 60)
+    expect(post(over_socket(path), "/v3/kv/range", {"key": "aw=="})["count"] == "1")
+    expect(CONTROL or Shell(f"unix://{path}").ok("get", "k").strip() == b"v")
+    member.terminate()
+    expect(not path.exists())
+
+
+@test
+def a_socket_never_replaces_a_live_socket_or_a_file(story):
+    skip_on_etcd("it deletes both")
+    live, file = story.directory / "live", story.directory / "file"
+    file.write_text("kept")
+    with socket.socket(socket.AF_UNIX) as other:
+        other.bind(str(live))
+        other.listen()
+        for path, reason in ((live, "already in use"), (file, "File exists")):
+            member = Member(story, path.name).run(listen_client_urls=f"unix://{path}")
+            expect(member.exit_status(60) != 0 and reason in member.log(), member.log())
+        expect(live.is_socket() and file.read_text() == "kept")
+
+
+@test
+def the_cli_uses_tls_on_a_unix_socket(story):
+    skip_on_etcd("the CLI needs the native API")
+    own = Authority(story.directory, "ca").issue("a", "DNS:localhost")
+    url = f"unixs://{story.directory}/tls.sock"
+    member = Member(story, "a", cert_file=own.cert, key_file=own.key)
+    member.run(listen_client_urls=url, advertise_client_urls=url).wait_for_log(READY, 60)
+    Shell(url).ok("put", "k", "v", "-tls-ca", str(own.ca))
+
+
+@test
+def every_line_of_a_json_log_is_json(story):
+    skip_on_etcd("it prints usage errors and panics as text")
+    for arguments, variables in (
+            ([PROGRAM, "--data-dir", "--log-format=json"], {}),
+            ([PROGRAM, "--name=a b"], {"ETCD_LOG_FORMAT": "json"}),
+            ([SERVER, "--nonsense", "--log-format", "json"], {}),
+            ([SERVER], {"LOG_FORMAT": "json", "TICK_MS": 'so"on'})):
+        expect([line["level"] for line in json_lines(refusal(story, *arguments, **variables))] == ["error"], arguments)
+    member = Member(story, "a", log_format="json", snapshot_count=1)
+    member.settings["GRPC_VERBOSITY"] = "debug"
+    member.run().wait_for_log(READY, 60)
+    member.send_signal(signal.SIGABRT)
+    member.exit_status(60)
+    lines = json_lines(member.log())
+    for level, text in (("warn", "--snapshot-count is ignored"), ("info", r"\.cc:\d+"), ("error", "stack trace")):
+        expect(any(line["level"] == level and re.search(text, line["msg"]) for line in lines), "no", level, text)
+
+
+@test
+def operations_are_counted_as_in_etcd(story):
+    member = Member(story, "a").run()
+    member.wait_for_log(READY, 60)
+    client = Client(member.address)
+    story.at_end(client.close)
+
+    def counts():
+        connection = http.client.HTTPConnection(member.address, timeout=60)
+        connection.request("GET", "/metrics")
+        found = re.findall(r"^etcd_mvcc_(put|delete|range|txn)_total (\d+)", connection.getresponse().read().decode(),
+                           re.MULTILINE)
+        return {name: int(count) for name, count in found}
+
+    for request in ('KV/Put key:"a"', 'KV/Range key:"a"', 'KV/DeleteRange key:"missing"',
+                    'KV/Txn success{request_put{key:"b"}} success{request_put{key:"c"}} failure{request_put{key:"d"}}',
+                    'KV/DeleteRange key:"a" range_end:"z"', "Lease/LeaseGrant ID:7 TTL:600",
+                    'KV/Put key:"x" lease:7', 'KV/Put key:"y" lease:7', "Lease/LeaseRevoke ID:7"):
+        expect(ask(client, request).startswith("header"), request)
+    wait_until(lambda: counts()["delete"] == 4, 60, "the last delete")
+    expect(counts() == {"put": 5, "delete": 4, "range": 1, "txn": 2}, counts())
+
+
+if __name__ == "__main__":
+    main()
