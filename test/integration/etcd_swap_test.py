@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """What deployments of etcd rely on when phalanx-etcd replaces the binary: generated certificates, Unix
-sockets, JSON logs and metrics. With ETCD_CONTROL, the tests that apply run on etcd."""
+sockets, discovery, JSON logs and metrics. With ETCD_CONTROL, the tests that apply run on etcd."""
 
 import http.client
 import json
@@ -138,6 +138,30 @@ def every_line_of_a_json_log_is_json(story):
     lines = json_lines(member.log())
     for level, text in (("warn", "--snapshot-count is ignored"), ("info", r"\.cc:\d+"), ("error", "stack trace")):
         expect(any(line["level"] == level and re.search(text, line["msg"]) for line in lines), "no", level, text)
+
+
+@test
+def members_find_each_other_through_a_discovery_service(story):
+    service = Member(story, "service").run().wait_for_writes()
+    flags = {"discovery_token": "t", "discovery_endpoints": service.client_url}
+    expect(Member(story, "early", **flags).run().exit_status(60) != 0, "it started without a size")
+    expect(ask(service.client(), 'KV/Put key:"/_etcd/registry/t/_config/size" value:"2"').startswith("header"))
+    members = [Member(story, name, **flags).run() for name in "ab"]
+    expect(set(members[0].wait_for_writes().members()) == {"a", "b"})
+    expect(Member(story, "late", **flags).run().exit_status(60) != 0, "it started in a full cluster")
+    service.terminate()
+    members[1].terminate()
+    expect(set(members[1].run().wait_for_writes().members()) == {"a", "b"})
+
+
+@test
+def discovery_refuses_members_that_share_a_name(story):
+    skip_on_etcd("it merges them")
+    service = Member(story, "service").run().wait_for_writes()
+    for key, value in (("_config/size", "2"), ("members/1", "a=http://127.0.0.1:1")):
+        ask(service.client(), f'KV/Put key:"/_etcd/registry/t/{key}" value:"{value}"')
+    member = Member(story, "a", discovery_token="t", discovery_endpoints=service.address).run()
+    expect(member.exit_status(60) == 2 and "distinct names" in member.log(), member.log())
 
 
 @test

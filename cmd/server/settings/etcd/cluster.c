@@ -14,7 +14,7 @@
 
 /* ---- The data directory -------------------------------------------------------------------- */
 
-static bool holds(const char *directory, const char *name) {
+bool etcd__holds(const char *directory, const char *name) {
     char path[PATH_MAX];
     if (!directory || directory[0] == '\0')
         return false;
@@ -31,7 +31,7 @@ static void check_misread_directory(struct etcd__options *o, const char *directo
         if (!strchr(" []\"'", *at))
             misread[len++] = *at;
     misread[len] = '\0';
-    if (holds(misread, "log"))
+    if (etcd__holds(misread, "log"))
         etcd__refuse(o, "data-dir",
                      ": version 2.1 stored this member's data in \"%s\": move it to \"%s\"",
                      misread, directory);
@@ -42,11 +42,11 @@ static void set_directory(struct etcd__options *o, const char *name) {
     snprintf(fallback, sizeof fallback, "%s.etcd", name);
     etcd__set(o, SETTING_DATA_DIR, "data-dir", etcd__text(o, "data-dir", fallback));
     const char *directory = etcd__setting(o, SETTING_DATA_DIR);
-    if (!directory || holds(directory, "log"))
+    if (!directory || etcd__holds(directory, "log"))
         return;
     check_misread_directory(o, directory);
-    if (etcd__has(o, "wal-dir") && holds(directory, "member/snap/db") &&
-        !holds(directory, "member/wal"))
+    if (etcd__has(o, "wal-dir") && etcd__holds(directory, "member/snap/db") &&
+        !etcd__holds(directory, "member/wal"))
         etcd__refuse(o, "wal-dir",
                      ": etcd's data is converted together with its WAL: link %s/member/wal to it",
                      directory);
@@ -79,7 +79,7 @@ static void set_listeners(struct etcd__options *o) {
  * which the server finds out when it opens it. */
 static void complain(struct etcd__options *o, const char *problem, const char *subject) {
     const char *directory = etcd__setting(o, SETTING_DATA_DIR);
-    if (holds(directory, "log") || holds(directory, "member/snap/db"))
+    if (etcd__holds(directory, "log") || etcd__holds(directory, "member/snap/db"))
         snprintf(o->bootstrap_problem, sizeof o->bootstrap_problem, "--initial-cluster: %s%.400s",
                  problem, subject);
     else

@@ -2,14 +2,15 @@
 
 #define BBOLT "it tunes etcd's storage engine"
 #define CHECKSUMS "data is always checksummed and compared"
-#define DISCOVERY "give --initial-cluster, or DISCOVERY_DNS"
+#define DISCOVERY "give --initial-cluster, --discovery-token or DISCOVERY_DNS"
 #define INTERNALS "it tunes etcd's internals"
 #define RETENTION "LOG_KEEP_MB and LOG_KEEP_ENTRIES bound the log"
 #define SAN "source addresses are not compared with SANs"
+#define SERVICE "the connection to that service"
 #define STDERR "the log goes to standard error"
 #define TIMEOUTS "connection timeouts are built in"
 #define TRACING "there is no tracing"
-#define UNUSED "no discovery service is used"
+#define UNUSED "only the v3 discovery service is supported"
 #define V2 "there is no v2 API"
 
 /* clang-format off */
@@ -32,6 +33,15 @@ const struct etcd__flag etcd__flags[] = {
     DERIVED("initial-cluster", LIST, "PEERS"),
     DERIVED("initial-cluster-state", TEXT, "JOIN_EXISTING"),
     DERIVED("initial-cluster-token", TEXT, "CLUSTER"),
+    DERIVED("discovery-token", TEXT, "PEERS, from the v3 discovery service"),
+    DERIVED("discovery-endpoints", LIST, SERVICE),
+    DERIVED("discovery-cacert", TEXT, SERVICE),
+    DERIVED("discovery-cert", TEXT, SERVICE),
+    DERIVED("discovery-key", TEXT, SERVICE),
+    DERIVED("discovery-insecure-transport", BOOLEAN, SERVICE),
+    DERIVED("discovery-insecure-skip-tls-verify", BOOLEAN, SERVICE),
+    DERIVED("discovery-user", TEXT, SERVICE),
+    DERIVED("discovery-password", TEXT, SERVICE),
     DERIVED("force-new-cluster", BOOLEAN, "--force-new-cluster"),
     DERIVED("max-learners", NUMBER, "LEARNERS_MAX"),
     DERIVED("heartbeat-interval", NUMBER, "TICK_MS"),
@@ -136,25 +146,16 @@ const struct etcd__flag etcd__flags[] = {
     IGNORED("proxy-read-timeout", V2),
     IGNORED("proxy-refresh-interval", V2),
     IGNORED("proxy-write-timeout", V2),
-    IGNORED("discovery-cacert", UNUSED),
-    IGNORED("discovery-cert", UNUSED),
-    IGNORED("discovery-dial-timeout", UNUSED),
+    IGNORED("discovery-dial-timeout", TIMEOUTS),
     IGNORED("discovery-fallback", UNUSED),
-    IGNORED("discovery-insecure-skip-tls-verify", UNUSED),
-    IGNORED("discovery-insecure-transport", UNUSED),
-    IGNORED("discovery-keepalive-time", UNUSED),
-    IGNORED("discovery-keepalive-timeout", UNUSED),
-    IGNORED("discovery-key", UNUSED),
-    IGNORED("discovery-password", UNUSED),
+    IGNORED("discovery-keepalive-time", TIMEOUTS),
+    IGNORED("discovery-keepalive-timeout", TIMEOUTS),
     IGNORED("discovery-proxy", UNUSED),
-    IGNORED("discovery-request-timeout", UNUSED),
+    IGNORED("discovery-request-timeout", TIMEOUTS),
     IGNORED("discovery-srv-name", UNUSED),
-    IGNORED("discovery-user", UNUSED),
 
     REFUSED("discovery", DISCOVERY),
     REFUSED("discovery-srv", DISCOVERY),
-    REFUSED("discovery-token", DISCOVERY),
-    REFUSED("discovery-endpoints", DISCOVERY),
     REFUSED("proxy", "there is no v2 proxy"),
     REFUSED("client-cert-allowed-cn", "use allowed-hostname, or users and roles"),
     {0},

@@ -106,6 +106,9 @@ void etcd__set_number(struct etcd__options *o, enum setting_id id, const char *f
 /* A native setting so far: by its flag, as derived, or from the environment. NULL: unset. */
 const char *etcd__setting(const struct etcd__options *o, enum setting_id id);
 
+/* Whether the directory, which may be NULL, has a file of this name. */
+bool etcd__holds(const char *directory, const char *name);
+
 /* Whether a native switch is given as anything but off. */
 bool etcd__is_switched_on(const struct etcd__options *o, enum setting_id id);
 
@@ -113,6 +116,14 @@ bool etcd__is_switched_on(const struct etcd__options *o, enum setting_id id);
 void etcd__translate_cluster(struct etcd__options *o);
 void etcd__translate_security(struct etcd__options *o);
 void etcd__translate_advertised(struct etcd__options *o);
+
+/* ---- discovery.c --------------------------------------------------------------------------- */
+
+void etcd__check_discovery(struct etcd__options *o);
+
+/* Asks the discovery service, if the flags name one. `settings` is the translation so far. True:
+ * the options have changed, and must be translated again. */
+bool etcd__discover(struct etcd__options *o, const struct settings *settings);
 
 /* ---- auto_tls.c ---------------------------------------------------------------------------- */
 

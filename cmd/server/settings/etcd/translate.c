@@ -212,6 +212,22 @@ static void parse_native(struct etcd__options *o, struct settings *ret_settings,
     memcpy(ret_settings->bootstrap_problem, o->bootstrap_problem, sizeof o->bootstrap_problem);
 }
 
+/* A member registers for discovery only once its other settings are known to be valid. */
+static void derive(struct etcd__options *o, struct settings *ret_settings,
+                   enum settings_request *ret_request) {
+    long warned = ftell(o->warnings);
+    etcd__check_discovery(o);
+    translate(o);
+    parse_native(o, ret_settings, ret_request);
+    if (o->error[0] != '\0' || *ret_request != SETTINGS_RUN || !etcd__discover(o, ret_settings))
+        return;
+    memset(o->derived, 0, sizeof o->derived);
+    o->has_unverified_peers = false;
+    CHECK(fseek(o->warnings, warned, SEEK_SET) == 0);
+    translate(o);
+    parse_native(o, ret_settings, ret_request);
+}
+
 enum status settings_parse_etcd(const struct settings_source *source, char *const *environment,
                                 FILE *warnings, struct settings *ret_settings,
                                 enum settings_request *ret_request, enum log_format *ret_format,
@@ -222,8 +238,7 @@ enum status settings_parse_etcd(const struct settings_source *source, char *cons
     CHECK(o.warnings != NULL);
     enum settings_request request = etcd__collect(&o, source, environment);
     if (request == SETTINGS_RUN) {
-        translate(&o);
-        parse_native(&o, ret_settings, &request);
+        derive(&o, ret_settings, &request);
         const struct settings_source derived = derived_source(&o);
         *ret_format = settings__log_format(&derived);
     }
