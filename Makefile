@@ -149,6 +149,10 @@ kubernetes: programs ## run Kubernetes' API servers on three nodes that die; nee
 	scripts/setup.sh test
 	test/foreign/kubernetes/run.sh
 
+etcd-e2e: programs ## run etcd's black-box suites on phalanx-etcd; CONTROL=1 runs them on etcd
+	scripts/setup.sh test
+	test/foreign/etcd/e2e/run.py $(if $(CONTROL),--etcd)
+
 etcd-tests: programs ## run etcd's own integration tests on Phalanx nodes; needs Go
 	scripts/setup.sh test
 	test/foreign/etcd/run.sh
