@@ -75,9 +75,40 @@ static void drop_message(struct listing *l) {
     }
 }
 
+/* The length of the first items that make a message. Only a sorted range has more than those. */
+static size_t part_len(struct bytes items) {
+    struct wire_reader r = wire_reader_of(items);
+    while (r.len > 0 && items.len - r.len < 2 * PAGE_BYTES) {
+        (void)wire_get_varint(&r); /* the tag */
+        (void)wire_get_bytes(&r);
+        CHECK(!r.has_failed); /* rpc__etcd_page_parse() has read them */
+    }
+    return items.len - r.len;
+}
+
+/* Sends what comes before the last message of the page. */
+static enum status send_parts(struct rpc__stream *stream, grpc_slice *items) {
+    enum status status = STATUS_OK;
+    for (size_t len; status == STATUS_OK &&
+                     (len = part_len(rpc__slice_bytes(items))) < GRPC_SLICE_LENGTH(*items);) {
+        grpc_slice part[] = {rpc__etcd_page_prefix(len), grpc_slice_sub(*items, 0, len)};
+        status = rpc__stream_send(stream, part, 2);
+        grpc_slice_unref(part[0]);
+        grpc_slice_unref(part[1]);
+        if (status == STATUS_OK)
+            grpc_slice_unref(grpc_slice_split_head(items, len));
+    }
+    return status;
+}
+
 static void send_message(struct rpc__stream *stream) {
     struct listing *l = rpc__stream_user(stream);
-    enum status status = rpc__stream_send(stream, l->message, PIECES);
+    enum status status = send_parts(stream, &l->message[ITEMS]);
+    grpc_slice_unref(l->message[PREFIX]);
+    l->message[PREFIX] = rpc__etcd_page_prefix(GRPC_SLICE_LENGTH(l->message[ITEMS]) +
+                                               GRPC_SLICE_LENGTH(l->message[SUMMARY]));
+    if (status == STATUS_OK)
+        status = rpc__stream_send(stream, l->message, PIECES);
     if (status == STATUS_OVERLOAD)
         return;
     drop_message(l);
@@ -129,8 +160,6 @@ static void take_page(struct listing *l, const grpc_slice *body) {
         advance(l, &page);
     if (page.items.len > 0)
         l->message[ITEMS] = rpc__slice_part(body, page.items);
-    l->message[PREFIX] =
-        rpc__etcd_page_prefix(page.items.len + GRPC_SLICE_LENGTH(l->message[SUMMARY]));
     send_message(stream);
 }
 
