@@ -13,9 +13,10 @@
 #include <stdio.h>
 
 /* As settings_parse(), but the arguments are etcd's up to a "--", and native ones after it.
- * `environment` holds NAME=value texts and ends with NULL. Reads the configuration file and looks
- * at the data directory; with --discovery-token it waits for the other members. On success it writes a line to `warnings` for each flag that it
- * ignores. `ret_format` gets the requested log format, also on failure. */
+ * `environment` holds NAME=value texts and ends with NULL. Reads the configuration file and
+ * looks at the data directory; with --discovery-token it waits for the other members. On success
+ * it writes a line to `warnings` for each flag that it ignores. `ret_format` gets the requested
+ * log format, also on failure. */
 MUST_USE enum status
 settings_parse_etcd(const struct settings_source *source, char *const *environment, FILE *warnings,
                     struct settings *ret_settings, enum settings_request *ret_request,
