@@ -80,7 +80,7 @@ def run(work, test, timeout_s):
     shutil.rmtree(directory)
     results = re.findall(rf"^--- (PASS|SKIP|FAIL): {name} ", log.read_text(errors="replace"), re.MULTILINE)
     result = results[-1] if results else "FAIL"
-    print(f"{result} {test} {time.monotonic() - started:.0f} s", flush=True)
+    print(f"{result} {test} {time.monotonic() - started:.0f} s\n", end="", flush=True)  # one write
     return result
 
 
