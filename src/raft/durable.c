@@ -58,8 +58,13 @@ bool raft__next_batch(const struct raft *r, struct raft_batch *ret_batch) {
 
 void raft__batch_handed(struct raft *r, const struct raft_batch *batch) {
     CHECK(r->handed_count < BATCHES_IN_FLIGHT_MAX);
-    r->handed[r->handed_count++] =
-        (struct raft_handed){.batch = *batch, .counts_to = batch->last, .handed_ms = r->now_ms};
+    struct raft_handed *handed = &r->handed[r->handed_count++];
+    *handed = (struct raft_handed){.batch = *batch,
+                                   .counts_to = batch->last,
+                                   .handed_ms = r->now_ms,
+                                   .from_bytes = r->handed_bytes};
+    r->handed_bytes = r->log.appended_bytes;
+    handed->load_bytes = r->handed_bytes - r->handed[0].from_bytes;
     r->batch_number = batch->number;
     r->handed_index = batch->last;
     r->is_hard_dirty = false;
@@ -148,7 +153,7 @@ enum status raft__batch_durable(struct raft *r, const struct raft_event *event) 
         return STATUS_STALE;
     const struct raft_batch *batch = &r->handed[at].batch;
     r->handed[at].is_durable = true;
-    raft__write_measured(r, r->now_ms - r->handed[at].handed_ms);
+    raft__write_measured(r, &r->handed[at]);
     if (batch->has_hard_state) {
         if (batch->hard.term > r->durable_term)
             r->durable_term = batch->hard.term;

@@ -16,8 +16,15 @@
 
 /* ---- This node ------------------------------------------------------------------------------- */
 
-void raft__write_measured(struct raft *r, uint64_t write_ms) {
-    r->write_ms[r->write_count++ % WRITES_MEASURED] = write_ms;
+/* A large write counts by the MiB. Under bulk load a leader writes far more at a time than its
+ * followers do, and is no slower for that. */
+static uint64_t taken_ms(const struct raft *r, const struct raft_handed *handed) {
+    uint64_t ms = r->now_ms - handed->handed_ms;
+    return handed->load_bytes > MIB ? ms * MIB / handed->load_bytes : ms;
+}
+
+void raft__write_measured(struct raft *r, const struct raft_handed *handed) {
+    r->write_ms[r->write_count++ % WRITES_MEASURED] = taken_ms(r, handed);
 }
 
 /* The shortest of the last writes, as one write may be slow by chance; 0: too few were measured. */
@@ -33,8 +40,8 @@ static uint64_t usual_write_ms(const struct raft *r) {
 struct raft_fitness raft__fitness(const struct raft *r) {
     uint64_t write_ms = usual_write_ms(r);
     uint64_t waiting_ms = r->handed_count > 0 ? r->now_ms - r->handed[0].handed_ms : 0;
-    if (waiting_ms > r->election_timeout_ms / 2 && waiting_ms > write_ms)
-        write_ms = waiting_ms; /* it may never end */
+    if (waiting_ms > r->election_timeout_ms / 2 && taken_ms(r, &r->handed[0]) > write_ms)
+        write_ms = taken_ms(r, &r->handed[0]); /* it may never end */
     return (struct raft_fitness){.is_full = r->is_full,
                                  .is_damaged = r->is_damaged,
                                  .write_ms = write_ms};

@@ -58,6 +58,8 @@ struct raft_handed {
     struct raft_batch batch;
     raft_index counts_to; /* entries up to here become durable with it; truncation lowers this */
     uint64_t handed_ms;   /* when it was handed out, or last reported as delayed */
+    uint64_t from_bytes;  /* raft_log.appended_bytes where it begins */
+    uint64_t load_bytes;  /* its payloads, and those of the batches that it waits for */
     bool is_durable;      /* it is durable, but an older batch is not yet */
 };
 
@@ -154,6 +156,7 @@ struct raft {
     bool is_damaged;
     uint64_t write_ms[WRITES_MEASURED]; /* a ring */
     size_t write_count;
+    uint64_t handed_bytes;   /* raft_log.appended_bytes at the last batch */
     uint64_t offer_after_ms; /* no new offer of leadership before it */
     bool is_offered;         /* the current or last transfer is such an offer */
 
@@ -295,8 +298,8 @@ void raft__committed_in(struct raft *r, raft_index index, raft_term term);
 void raft__commit_to(struct raft *r, raft_index index);
 
 /* ---- fitness.c ------------------------------------------------------------------------------- */
-struct raft_fitness raft__fitness(const struct raft *r);      /* this node's */
-void raft__write_measured(struct raft *r, uint64_t write_ms); /* a batch became durable */
+struct raft_fitness raft__fitness(const struct raft *r);                     /* this node's */
+void raft__write_measured(struct raft *r, const struct raft_handed *handed); /* it is durable */
 /* Update and read the peer's measure of catch_up.h. */
 void raft__peer_follow(struct raft *r, struct raft_progress *peer);
 bool raft__is_caught_up(const struct raft *r, const struct raft_progress *peer);

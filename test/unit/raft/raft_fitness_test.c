@@ -123,6 +123,25 @@ static void leader_among_equally_slow_ones_stays(void **state) {
     solo_stop(&s);
 }
 
+static void leader_that_writes_more_at_a_time_stays(void **state) {
+    (void)state;
+    struct solo s;
+    const struct raft_fitness fast = {.write_ms = 10};
+    const struct raft_event large = {.kind = RAFT_EVENT_PROPOSE, .propose = {MIB}};
+    solo_start_as_leader(&s, 3);
+    for (int batch = 0; batch < 6; batch++) {
+        for (int entry = 0; entry < 9; entry++)
+            assert_int_equal(solo_step_only(&s, large), STATUS_OK);
+        solo_take(&s);
+        s.now_ms += 90;
+        solo_sync_all(&s);
+        solo_forget(&s);
+        ack_all(&s, 2, 3);
+    }
+    assert_int_equal(target(&s, (struct raft_fitness[]){fast, fast}, 2), 0);
+    solo_stop(&s);
+}
+
 static void one_slow_write_is_chance(void **state) {
     (void)state;
     struct solo s;
@@ -203,6 +222,7 @@ int main(void) {
         cmocka_unit_test(leader_stays_where_nobody_could_write_without_it),
         cmocka_unit_test(leader_that_writes_far_more_slowly_transfers_leadership),
         cmocka_unit_test(leader_among_equally_slow_ones_stays),
+        cmocka_unit_test(leader_that_writes_more_at_a_time_stays),
         cmocka_unit_test(one_slow_write_is_chance),
         cmocka_unit_test(leader_whose_write_hangs_transfers_leadership_within_a_timeout),
         cmocka_unit_test(leader_stays_while_all_writes_hang),
