@@ -73,7 +73,7 @@ def measure(programs, results, seconds, loads):
         together = list(group)
         print("bench: a bystander beside the load", " and ".join(together), flush=True)
         stores = [measure_on_one_cluster(programs, make, together, seconds) for make in all_makers]
-        for taken in itertools.chain(*zip(*stores)):
+        for taken in itertools.chain(*zip(*stores, strict=True)):
             results.add("bystander", **taken)
             table.add(taken["load"] if "+" in taken["way"] else f"{taken['load']}, {taken['way']}", taken["store"],
                       *(f"{taken['p99_ms'][kind]:.0f}" for kind in KINDS),
