@@ -1,8 +1,7 @@
 # Tests by kind: every *_test.c below test/<kind> is one cmocka program, linked with
-# all rooms and with test/support/*.c and test/<kind>/support/*.c. The label in
-# ctest is the kind: `ctest -L unit`. Exit status 77 means skipped.
-
-set(rooms server cli backup recovery etcd_data debug findings series gateway members reads snapshots peers runtime rpc auth pki gossip lifecycle admission bootstrap replica store watch kv raft ground)
+# test/support/*.c and test/<kind>/support/*.c. A test in test/unit/<module> links that module and
+# its dependencies only, so an edit relinks few programs. The label in ctest is the kind:
+# `ctest -L unit`. Exit status 77 means skipped.
 
 function(phalanx_test_support name)
   file(GLOB sources CONFIGURE_DEPENDS ${ARGN})
@@ -11,11 +10,11 @@ function(phalanx_test_support name)
   endif()
   add_library(phalanx_${name} STATIC ${sources})
   phalanx_include(phalanx_${name} PUBLIC src cmd test)
-  target_link_libraries(phalanx_${name} PUBLIC cmocka PRIVATE phalanx_flags)
-  phalanx_link_rooms(phalanx_${name} ${rooms})
+  target_link_libraries(phalanx_${name} PUBLIC cmocka phalanx_version PRIVATE phalanx_flags)
 endfunction()
 
 function(phalanx_c_tests kind)
+  add_custom_target(${kind}-tests)
   phalanx_test_support(${kind}_support ${kind}/support/*.c)
   if(TARGET phalanx_${kind}_support)
     phalanx_include(phalanx_${kind}_support PUBLIC test/${kind})
@@ -25,6 +24,7 @@ function(phalanx_c_tests kind)
     get_filename_component(name ${file} NAME_WE)
     set(target ${kind}_${name})
     add_executable(${target} ${kind}/${file})
+    add_dependencies(${kind}-tests ${target})
     set_target_properties(${target} PROPERTIES
       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/test/${kind} OUTPUT_NAME ${name})
     phalanx_include(${target} PRIVATE src cmd test test/${kind})
@@ -32,7 +32,11 @@ function(phalanx_c_tests kind)
       $<TARGET_NAME_IF_EXISTS:phalanx_${kind}>
       $<TARGET_NAME_IF_EXISTS:phalanx_${kind}_support>
       $<TARGET_NAME_IF_EXISTS:phalanx_test_support>)
-    phalanx_link_rooms(${target} ${rooms})
+    string(REGEX MATCH "^[^/]+" module ${file})
+    if(NOT kind STREQUAL unit)
+      set(module raft)
+    endif()
+    phalanx_link_rooms(${target} ${module} ground)
     # The wire is tested where it is spoken: against the generated code too.
     target_link_libraries(${target} PRIVATE
       phalanx_flags phalanx_version cmocka phalanx_proto upb Threads::Threads m)
@@ -104,7 +108,7 @@ if(PHALANX_FUZZ)
     set_target_properties(fuzz_${name} PROPERTIES
       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/test/fuzz OUTPUT_NAME ${name}_fuzz)
     phalanx_include(fuzz_${name} PRIVATE src cmd test)
-    phalanx_link_rooms(fuzz_${name} ${rooms})
+    phalanx_link_rooms(fuzz_${name} server cli)
     target_link_libraries(fuzz_${name} PRIVATE
       phalanx_test_support phalanx_flags phalanx_proto upb Threads::Threads -fsanitize=fuzzer)
     set(grown ${CMAKE_BINARY_DIR}/test/fuzz/corpus/${name})
