@@ -14,7 +14,7 @@ from support import expect, main, test
 from support.client import insist
 from support.history import Clients, History
 from support.mesh import ADDRESSES, ROUND_TRIPS, Mesh, machine, quorum_trip, region_of
-from support.story import ROOT, is_soon, slowness, wait_until
+from support.story import ROOT, is_soon, long_test, slowness, wait_until
 
 # An election timeout is 4 to 8 s, and the first vote may be split. Then votes and the first commit
 # go around the world.
@@ -164,11 +164,18 @@ def the_leader_follows_the_load(story):
     mesh = Mesh(story, LEADER_MOVE_S=3)
     mesh.wait_until_all_follow()
     elections = mesh.elections()
+    work_until_followed(mesh, next(busy for busy in SHIFTS if busy != region_of(mesh.leader())))
+    moves = mesh.elections() - elections
+    expect(moves < 10, moves, "moves")  # there is time for one every three seconds
+
+
+@long_test
+def a_leader_that_follows_beats_one_that_stays(story):
+    mesh = Mesh(story, LEADER_MOVE_S=3)
+    mesh.wait_until_all_follow()
     following = {}
     for busy in SHIFTS:
         following[busy] = work_until_followed(mesh, busy)
-    moves = mesh.elections() - elections
-    expect(moves < 10, moves, "moves")  # there is time for one every three seconds
 
     staying = {}  # wherever chance puts it
     for node in mesh:
@@ -179,7 +186,7 @@ def the_leader_follows_the_load(story):
         taken_ms = work(mesh, None, 5)
         staying[place] = statistics.mean(mean_of_all(taken_ms, busy) for busy in SHIFTS)
     follows, stays = statistics.mean(following.values()), statistics.mean(staying.values())
-    story.say(f"a write takes {follows:.0f} ms with a leader that follows, in {moves} moves; with one that "
+    story.say(f"a write takes {follows:.0f} ms with a leader that follows; with one that "
               f"stays {stays:.0f} ms:", ", ".join(f"{ms:.0f} in {place}" for place, ms in staying.items()))
     expect(follows < stays, follows, stays)
 

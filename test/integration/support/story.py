@@ -165,6 +165,11 @@ def test(function):
     return function
 
 
+def long_test(function):
+    """A test for the long runs only, which set PHALANX_ROUNDS."""
+    return test(function) if "PHALANX_ROUNDS" in os.environ else function
+
+
 def _out_of_time(*_):
     raise TimeoutError(f"the tests of this script took longer than {TIME_LIMIT_S} s")
 
