@@ -10,6 +10,7 @@
 #   scripts/setup.sh runtime  what the image needs beside the release archive
 #   scripts/setup.sh package  what `make package` needs on top
 #   scripts/setup.sh          build and test
+#   scripts/setup.sh libraries  installs nothing: lists the build's libraries, for cross-compiling
 #
 # Asks dpkg first and calls apt only for what is missing, so it is quick on a
 # machine that is ready and needs neither root nor a network there.
@@ -117,7 +118,7 @@ package_packages=(
 )
 
 usage() {
-    echo "usage: scripts/setup.sh [build|test|lint|debootstrap|containers|docker|go|node|fuzz|browser|model|runtime|package|patroni|proxies|python-clients]" >&2
+    echo "usage: scripts/setup.sh [build|test|lint|debootstrap|containers|docker|go|node|fuzz|browser|model|runtime|package|patroni|proxies|python-clients|arm64|libraries]" >&2
     exit 2
 }
 
@@ -139,6 +140,8 @@ case "${1:-all}" in
     proxies) wanted=(haproxy python3-venv) ;;
     patroni) wanted=("${patroni_packages[@]}") ;;
     python-clients) wanted=("${python_clients_packages[@]}") ;;
+    arm64) wanted=(g++-aarch64-linux-gnu mmdebstrap qemu-user) ;;
+    libraries) printf '%s\n' "${build_packages[@]}" | grep '^lib' && exit ;;
     all) wanted=("${build_packages[@]}" "${test_packages[@]}") ;;
     *) usage ;;
 esac

@@ -1,0 +1,44 @@
+#!/usr/bin/env bash
+# Cross-compiles for arm64 against Debian's packages, and runs the unit tests and arm64_test.py under
+# qemu. The arm64 libraries are unpacked into build/arm64/root, not installed. Needs the ordinary build.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+
+folder=$PWD/build/arm64
+root=$folder/root
+if [ ! -d "$root" ]; then
+    libraries=$(scripts/setup.sh libraries | paste -sd,)
+    rm -rf "$root.new"
+    mkdir -p "$root.new"
+    mmdebstrap --quiet --variant=extract --architectures=arm64 --include="$libraries" \
+        "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)" "$root.new"
+    # An absolute symbolic link would lead to this machine's libraries.
+    find "$root.new" -type l -lname '/*' -printf '%l\0%p\0' |
+        while IFS= read -r -d '' target && IFS= read -r -d '' link; do
+            ln -sfnr "$root.new$target" "$link"
+        done
+    mv "$root.new" "$root"
+fi
+
+# The cross-compiler has its own copy of libc's headers, which must not mix with these.
+headers="-isystem $root/usr/include/aarch64-linux-gnu -isystem $root/usr/include"
+cmake -S . -B "$folder" -GNinja -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR=aarch64 \
+    -DCMAKE_C_COMPILER=aarch64-linux-gnu-gcc -DCMAKE_CXX_COMPILER=aarch64-linux-gnu-g++ \
+    -DCMAKE_SYSROOT="$root" -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER \
+    -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -g1 $headers" -DPHALANX_WERROR=ON \
+    -DCMAKE_CROSSCOMPILING_EMULATOR="qemu-aarch64;-L;$root" \
+    -DPHALANX_UPB_GENERATOR="${PHALANX_UPB_GENERATOR:-$PWD/build/third_party/protoc-gen-upb}" >/dev/null
+cmake --build "$folder" --target phalanx-server phalanx unit-tests -- --quiet
+
+mkdir -p "$folder/emulated"
+for program in phalanx-server phalanx; do
+    printf '#!/bin/sh\nexec qemu-aarch64 -L "%s" "%s" "$@"\n' "$root" "$folder/bin/$program" \
+        >"$folder/emulated/$program"
+    chmod +x "$folder/emulated/$program"
+done
+
+status=0
+ARM64_PROGRAMS=$folder/emulated PYTHONPATH=test/integration PYTHONDONTWRITEBYTECODE=1 \
+    /usr/bin/python3 test/arm64/arm64_test.py || status=$?
+ctest --test-dir "$folder" -L unit --output-on-failure -j"$(nproc)" || status=$?
+exit $status
