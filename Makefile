@@ -6,6 +6,10 @@
 # `make install` and `make package`; DESTDIR= is put before every path that is installed to.
 prefix ?= /usr/local
 
+# `make sim` and `make plants`.
+SEEDS ?= 1..10000
+PLANT_SEEDS ?= 2000
+
 help: ## list these targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 29
 
@@ -63,14 +67,17 @@ test: build lint ## run the linters, then the tests
 	scripts/setup.sh test
 	scripts/test.sh
 
+verify: ## run the long checks in short form, with one result line each; resumable; CHECKS= selects
+	@scripts/verify.sh $(CHECKS)
+
 sim: build ## simulate 10,000 clusters, a seed each, with all kinds of faults
-	build/bin/phalanx-sim --seeds 1..10000 --jobs 2
-	build/bin/bootstrap-sim --seeds 1..10000
-	build/bin/gossip-sim --seeds 1..10000
+	build/bin/phalanx-sim --seeds $(SEEDS) --jobs 2
+	build/bin/bootstrap-sim --seeds $(SEEDS)
+	build/bin/gossip-sim --seeds $(SEEDS)
 	build/bin/gossip-sim --calm 10 --seeds 1..50
 
 plants: build ## see that tests, and how soon simulations, catch each planted bug
-	test/planted/plants.sh build 2000
+	test/planted/plants.sh build $(PLANT_SEEDS)
 
 model: ## search a model of the read leases for a stale read, with spin
 	scripts/setup.sh model
@@ -101,6 +108,7 @@ noisy: programs ## run noisy neighbors through every way in, in 128 and 512 MB c
 mesh: build ## ten rounds of chaos in five emulated regions; needs root
 	scripts/setup.sh test
 	scripts/chaos.sh --driver mesh --rounds 10
+	PHALANX_ROUNDS=1 /usr/bin/python3 test/integration/mesh_test.py a_leader_that_follows_beats_one_that_stays
 
 accidents: build ## six accidents in five emulated regions, and what the dashboard says of them later; needs root
 	scripts/setup.sh test
@@ -110,6 +118,11 @@ accidents: build ## six accidents in five emulated regions, and what the dashboa
 upgrade: build ## upgrade clusters from the version before, which it builds, while clients work
 	scripts/setup.sh test
 	test/upgrade/run.sh
+
+arm64: programs ## cross-compile for arm64, and run the unit tests and a cluster under qemu
+	scripts/setup.sh test
+	scripts/setup.sh arm64
+	test/arm64/run.sh
 
 migration: programs ## convert the data of etcd 3.4 to 3.7 and back, and that of version 1.0.0; needs Go
 	scripts/setup.sh test
