@@ -16,7 +16,7 @@ help: ## list these targets
 setup: ## install the Debian packages that building needs
 	scripts/setup.sh build
 
-build: setup ## fetch third parties, build build/bin/phalanx-server and build/bin/phalanx
+build: setup ## fetch the third-party sources, and build build/bin/phalanx-server and build/bin/phalanx
 	third_party/fetch.sh
 	cmake --preset release
 	cmake --build --preset release
@@ -70,20 +70,20 @@ test: build lint ## run the linters, then the tests
 verify: ## run the long checks in short form, with one result line each; resumable; CHECKS= selects
 	@scripts/verify.sh $(CHECKS)
 
-sim: build ## simulate 10,000 clusters, a seed each, with all kinds of faults
+sim: build ## simulate 10,000 seeded clusters with crashes, partitions and disk faults
 	build/bin/phalanx-sim --seeds $(SEEDS) --jobs 2
 	build/bin/bootstrap-sim --seeds $(SEEDS)
 	build/bin/gossip-sim --seeds $(SEEDS)
 	build/bin/gossip-sim --calm 10 --seeds 1..50
 
-plants: build ## see that tests, and how soon simulations, catch each planted bug
+plants: build ## check that tests and simulations catch each planted bug
 	test/planted/plants.sh build $(PLANT_SEEDS)
 
 model: ## search a model of the read leases for a stale read, with spin
 	scripts/setup.sh model
 	test/model/check.sh
 
-soak: build ## long runs: API stress, crashes, power cuts, damage, rude clients, clusters of five and three
+soak: build ## long runs: API stress, crashes, power loss, corruption, misbehaving clients
 	scripts/setup.sh test
 	test/stress/run.sh --seconds 3600 --seed $$(date +%s)
 	PHALANX_ROUNDS=200 /usr/bin/python3 test/integration/crash_test.py
@@ -110,12 +110,12 @@ mesh: build ## ten rounds of chaos in five emulated regions; needs root
 	scripts/chaos.sh --driver mesh --rounds 10
 	PHALANX_ROUNDS=1 /usr/bin/python3 test/integration/mesh_test.py a_leader_that_follows_beats_one_that_stays
 
-accidents: build ## six accidents in five emulated regions, and what the dashboard says of them later; needs root
+accidents: build ## stage six incidents in five emulated regions, with dashboard screenshots; needs root
 	scripts/setup.sh test
 	scripts/setup.sh browser
 	/usr/bin/python3 test/accidents/stage.py
 
-upgrade: build ## upgrade clusters from the version before, which it builds, while clients work
+upgrade: build ## test a rolling upgrade from the previous versions under load
 	scripts/setup.sh test
 	test/upgrade/run.sh
 
@@ -158,7 +158,7 @@ kubeadm: programs ## let kubeadm install, grow and shrink a control plane, on Ph
 	scripts/setup.sh test
 	test/foreign/kubeadm/run.sh
 
-kubernetes: programs ## run Kubernetes' API servers on three nodes that die; needs Go
+kubernetes: programs ## run Kubernetes' API servers on three nodes that crash and restart; needs Go
 	scripts/setup.sh test
 	test/foreign/kubernetes/run.sh
 
@@ -170,12 +170,12 @@ etcd-tests: programs ## run etcd's own integration tests on Phalanx nodes; needs
 	scripts/setup.sh test
 	test/foreign/etcd/run.sh
 
-same-as-etcd: programs ## ask an etcd and Phalanx the same, at random; needs an etcd 3.6 in PATH
+same-as-etcd: programs ## compare the responses of etcd and Phalanx to random requests; needs an etcd 3.6 in PATH
 	scripts/setup.sh test
 	test/foreign/etcd/requests_test.py
 	test/foreign/etcd/users_test.py
 
-python-clients: programs ## run the own tests of etcd's Python clients on Phalanx nodes
+python-clients: programs ## run the test suites of etcd's Python clients on Phalanx nodes
 	scripts/setup.sh test
 	scripts/setup.sh python-clients
 	test/foreign/python/run.sh
@@ -198,16 +198,16 @@ backup-s3: programs ## back up to SeaweedFS, destroy all nodes and restore
 	scripts/setup.sh test
 	test/foreign/s3/run.sh
 
-patroni: programs ## let Patroni run PostgreSQL on three nodes, and break both
+patroni: programs ## run PostgreSQL under Patroni on three nodes, with failovers of both
 	scripts/setup.sh test
 	scripts/setup.sh patroni
 	test/foreign/patroni/run.sh
 
-prometheus: programs ## let a real Prometheus look at three nodes, with the alerts and Grafana's board
+prometheus: programs ## check the alerts and the Grafana dashboard against a real Prometheus
 	scripts/setup.sh test
 	/usr/bin/python3 test/foreign/prometheus/prometheus_test.py
 
-board: ## write deploy/grafana.json, Grafana's board, by scripts/board.py
+board: ## regenerate the Grafana dashboard, deploy/grafana.json
 	scripts/board.py >deploy/grafana.json
 
 asan: setup ## build and test with AddressSanitizer and UndefinedBehaviorSanitizer
@@ -244,5 +244,5 @@ bench-page: archive ## measure the release archive and update docs/benchmarks.md
 format: ## format all C files
 	test/format_test.sh --write
 
-clean: ## remove what was built; fetched third parties stay
+clean: ## remove the build output, but keep the third-party sources
 	rm -rf build

@@ -7,7 +7,7 @@ groups:
         expr: max(phalanx_raft_has_leader) == 0
         for: 30s
         labels: {severity: critical}
-        annotations: {summary: "No node knows a leader: nothing is written."}
+        annotations: {summary: "The cluster has no leader: writes are unavailable."}
       - alert: PhalanxDiskFull
         expr: phalanx_store_disk_full == 1
         labels: {severity: critical}
@@ -15,7 +15,7 @@ groups:
       - alert: PhalanxDamage
         expr: increase(phalanx_store_damaged_records[1h]) > 0
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }} read records that do not check."}
+        annotations: {summary: "Corrupt records were detected on disk on {{ $labels.instance }}."}
       - alert: PhalanxStartedEmpty
         expr: phalanx_backup_has_older_cluster == 1
         labels: {severity: critical}
@@ -26,21 +26,21 @@ groups:
           and on(instance) phalanx_raft_is_leader == 1
         for: 2m
         labels: {severity: critical}
-        annotations: {summary: "One more failure stops the writes."}
+        annotations: {summary: "One more voter failure will lose the quorum and stop all writes."}
       - alert: PhalanxCertificatesEnd
         expr: phalanx_certificates_end_timestamp_seconds > 0 and (phalanx_certificates_end_timestamp_seconds - time()) / 3600 < 24  # LIMIT_CERTIFICATE_HOURS
         labels: {severity: critical}
-        annotations: {summary: "A certificate of {{ $labels.instance }} runs out within a day, or has."}
+        annotations: {summary: "A certificate of {{ $labels.instance }} has expired, or expires within a day."}
       - alert: PhalanxOneWay
         expr: phalanx_raft_peer_one_way == 1
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.peer }} does not hear {{ $labels.instance }}, which hears it."}
+        annotations: {summary: "One-way network partition: {{ $labels.instance }} cannot reach {{ $labels.peer }}."}
       - alert: PhalanxVoterAway
         expr: max((phalanx_raft_voters - phalanx_raft_voters_in_reach) and on(instance) phalanx_raft_is_leader == 1) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "The leader does not hear every voter."}
+        annotations: {summary: "A voter is unreachable from the leader."}
       - alert: PhalanxNotReady
         expr: phalanx_ready == 0
         for: 2m
@@ -50,12 +50,12 @@ groups:
         expr: phalanx_backup_failing == 1 or phalanx_backup_lag_seconds > 10  # LIMIT_BACKUP_LAG_S
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} reports that the backup fails or is behind."}
+        annotations: {summary: "{{ $labels.instance }} reports that the backup is failing or lagging."}
       - alert: PhalanxSlowDisk
         expr: 1000 * rate(phalanx_log_sync_duration_seconds_sum[5m]) / rate(phalanx_log_sync_duration_seconds_count[5m]) > 100  # LIMIT_SYNC_MS
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "A sync takes {{ $value | printf \"%.0f\" }} ms on {{ $labels.instance }}."}
+        annotations: {summary: "The mean fsync latency is {{ $value | printf \"%.0f\" }} ms on {{ $labels.instance }}."}
       - alert: PhalanxQuota
         expr: 100 * etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes >= 80 and on(instance) phalanx_ready  # LIMIT_QUOTA_PERCENT
         for: 1m
@@ -70,35 +70,35 @@ groups:
         expr: phalanx_raft_peer_match_index < ignoring(peer) group_left() (phalanx_raft_last_index offset 30s)  # LIMIT_BEHIND_S
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.peer }} cannot keep up with the leader."}
+        annotations: {summary: "{{ $labels.peer }} has growing replication lag: it cannot keep up with the leader."}
       - alert: PhalanxLinkBroken
         expr: phalanx_raft_peer_connected == 0 and on(peer) phalanx_raft_peer_connected == 1
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} does not reach {{ $labels.peer }}, and others do."}
+        annotations: {summary: "{{ $labels.instance }} is partitioned from {{ $labels.peer }}, which other nodes can reach."}
       - alert: PhalanxSlowCommits
         expr: 1000 * (rate(phalanx_commit_duration_seconds_sum[5m]) / rate(phalanx_commit_duration_seconds_count[5m]) - 2 * phalanx_write_distance_seconds) > 100  # LIMIT_COMMIT_TRIPS, LIMIT_COMMIT_MS
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "Writes take far longer than the distances between the nodes explain."}
+        annotations: {summary: "Commit latency is far above the network RTT between the nodes."}
       - alert: PhalanxRefusedRequests
         expr: sum by (instance) (rate(phalanx_grpc_server_handled_total{code=~"RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED"}[5m])) > 1  # LIMIT_REFUSED_PER_S
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} fails {{ $value | printf \"%.0f\" }} requests a second."}
+        annotations: {summary: "{{ $labels.instance }} fails {{ $value | printf \"%.0f\" }} requests per second."}
       - alert: PhalanxElections
         expr: increase(phalanx_raft_leader_changes_total[30m]) > 3  # LIMIT_LEADER_CHANGES
         labels: {severity: warning}
-        annotations: {summary: "Leaders come and go on {{ $labels.instance }}."}
+        annotations: {summary: "Frequent leader failovers, as seen by {{ $labels.instance }}."}
       - alert: PhalanxLateReader
         expr: 100 * rate(phalanx_raft_peer_late_seconds_total[10m]) > 1  # LIMIT_LATE_PERCENT
         labels: {severity: warning}
-        annotations: {summary: "Writes waited for {{ $labels.peer }}, which answers reads: {{ $value | printf \"%.0f\" }} % of the time."}
+        annotations: {summary: "Writes waited for {{ $labels.peer }}, a slow read lease holder, {{ $value | printf \"%.0f\" }} % of the time."}
       - alert: PhalanxConnectionsRefused
         expr: rate(phalanx_connections_refused_total[10m]) > 0
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} has no place for further connections."}
+        annotations: {summary: "{{ $labels.instance }} refuses connections: it is at its connection limit."}
       - alert: PhalanxCertificateFiles
         expr: phalanx_certificates_invalid == 1
         for: 1m
@@ -112,22 +112,22 @@ groups:
       - alert: PhalanxCertificates
         expr: phalanx_certificates_end_timestamp_seconds > 0 and (phalanx_certificates_end_timestamp_seconds - time()) / 86400 < 14  # LIMIT_CERTIFICATE_DAYS
         labels: {severity: warning}
-        annotations: {summary: "A certificate of {{ $labels.instance }} runs out within two weeks."}
+        annotations: {summary: "A certificate of {{ $labels.instance }} expires within two weeks."}
       - alert: PhalanxManySessions
         expr: 100 * phalanx_store_sessions / phalanx_sessions_max > 75  # LIMIT_SESSIONS_PERCENT
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} keeps answers for nearly as many clients as it can."}
+        annotations: {summary: "{{ $labels.instance }} is near its limit of client sessions."}
       - alert: PhalanxRefusedNodes
         expr: increase(phalanx_nodes_refused_total[10m]) > 0
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} has no room for another node."}
+        annotations: {summary: "{{ $labels.instance }} rejects new nodes: its peer table is full."}
       - alert: PhalanxRefusedMessages
         expr: rate(phalanx_raft_messages_refused_total[10m]) > 1  # LIMIT_REFUSED_PER_S
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} hears from nodes that it refuses."}
+        annotations: {summary: "{{ $labels.instance }} rejects messages from other nodes."}
       - alert: PhalanxRegionHoldsQuorum
         expr: phalanx_raft_region_holds_quorum == 1 and on(instance) phalanx_raft_is_leader == 1
         for: 30m
@@ -137,12 +137,12 @@ groups:
         expr: phalanx_leader_misplaced == 1 and on(instance) phalanx_raft_is_leader == 1
         for: 30m
         labels: {severity: warning}
-        annotations: {summary: "Another node should lead, and something is in the way."}
+        annotations: {summary: "A leadership transfer to a node with lower client latency is blocked."}
       - alert: PhalanxClocks
         expr: abs(phalanx_clock_seconds - timestamp(phalanx_clock_seconds)) > 5  # LIMIT_CLOCK_S
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "The clock of {{ $labels.instance }} is {{ $value | printf \"%.0f\" }} s off."}
+        annotations: {summary: "The clock of {{ $labels.instance }} is {{ $value | printf \"%.0f\" }} s off (clock skew)."}
       - alert: PhalanxVersions
         expr: count(count by (version) (phalanx_build_info)) > 1
         for: 24h  # LIMIT_VERSIONS_HOURS

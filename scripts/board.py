@@ -100,73 +100,73 @@ COMMIT = "phalanx_commit_duration_seconds"
 
 ROWS = {
     "Overview": [
-        figure("Leader", "none", "max(phalanx_raft_has_leader)", "Without one, nothing is written.",
+        figure("Leader", "none", "max(phalanx_raft_has_leader)", "Without a leader, writes are unavailable.",
                limit=1, is_least=True, words={"0": "none", "1": "known"}),
-        figure("Failures it can still take", "none", f"max(phalanx_raft_failures_left{LEADS})",
-               "Voters that may still fail before writes stop.", limit=1, is_least=True),
+        figure("Failure tolerance", "none", f"max(phalanx_raft_failures_left{LEADS})",
+               "Further voter failures that the quorum tolerates.", limit=1, is_least=True),
         figure("Alerts", "none",
                'count(ALERTS{alertname=~"Phalanx.+", alertstate="firing"}) or vector(0)',
                "Of deploy/alerts.yaml; docs/monitoring.md says what each means.", limit=1),
         figure("Writes", "wps", f"sum({rate('phalanx_raft_proposals_committed_total')})"),
         figure("Reads", "rps", f"sum({rate('phalanx_reads_total')})"),
         figure("Keys", "short", "max(phalanx_store_keys)"),
-        states("Who leads", "phalanx_raft_is_leader", "{{instance}}",
-               {"0": ("follows", "transparent"), "1": ("leads", "green")}),
-        states("Who is ready", "phalanx_ready", "{{instance}}",
+        states("Role", "phalanx_raft_is_leader", "{{instance}}",
+               {"0": ("follower", "transparent"), "1": ("leader", "green")}),
+        states("Readiness", "phalanx_ready", "{{instance}}",
                {"0": ("not ready", "red"), "1": ("ready", "green")}),
     ],
     "Latency": [
-        chart("Commit", "s", {
-            "half of them": quantile(0.5, COMMIT) + " > 0",
-            "99 %": quantile(0.99, COMMIT) + " > 0",
-            "by distance": f"phalanx_write_distance_seconds{LEADS}",
-        }, "From proposed to committed, on the leader, beside what the round trips to the members that a "
-           "write needs explain."),
-        chart("Commit, beyond what distances explain", "ms", {
+        chart("Commit latency", "s", {
+            "p50": quantile(0.5, COMMIT) + " > 0",
+            "p99": quantile(0.99, COMMIT) + " > 0",
+            "network RTT": f"phalanx_write_distance_seconds{LEADS}",
+        }, "From proposal to commit on the leader, beside the network RTT to the members that a "
+           "write needs."),
+        chart("Commit latency beyond network RTT", "ms", {
             "{{instance}}": f"1000 * ({mean(COMMIT)} - {LIMITS['COMMIT_TRIPS']} * "
                             "phalanx_write_distance_seconds)",
         }, "PhalanxSlowCommits", limit=LIMITS["COMMIT_MS"]),
-        chart("Calls, 99 %", "s", {
+        chart("Request latency, p99", "s", {
             "{{method}}": "histogram_quantile(0.99, sum by (le, method) "
                           "(rate(phalanx_grpc_server_handling_seconds_bucket[$__rate_interval]))) > 0",
-        }, "From the arrival of a call to its answer, on all nodes."),
+        }, "From the arrival of a call to its response, on all nodes."),
     ],
     "Disks": [
-        chart("A sync of the log, on average", "ms", {"{{instance}}": f"1000 * {mean(SYNC)}"},
+        chart("Log fsync latency, mean", "ms", {"{{instance}}": f"1000 * {mean(SYNC)}"},
               "PhalanxSlowDisk", limit=LIMITS["SYNC_MS"]),
-        chart("A sync of the log, 99 %", "s", {"{{instance}}": quantile(0.99, SYNC)}),
-        chart("A flush of the state, 99 %", "s", {
+        chart("Log fsync latency, p99", "s", {"{{instance}}": quantile(0.99, SYNC)}),
+        chart("State flush latency, p99", "s", {
             "{{instance}}": quantile(0.99, "phalanx_state_flush_duration_seconds")}),
         chart("Free space", "bytes", {"{{instance}}": "phalanx_disk_free_bytes"}, "PhalanxDiskFills"),
         chart("State and log", "bytes", {"{{instance}}, state": "phalanx_store_size_bytes",
                                          "{{instance}}, log": "phalanx_log_size_bytes"}),
-        chart("Damaged records", "none", {"{{instance}}": "phalanx_store_damaged_records"},
-              "Found by all starts of the node. PhalanxDamage tells when there are more."),
+        chart("Corrupt records", "none", {"{{instance}}": "phalanx_store_damaged_records"},
+              "Accumulated across restarts. PhalanxDamage fires on an increase."),
     ],
     "Members": [
-        chart("Entries that a member lacks", "none", {"{{peer}}": f"phalanx_raft_peer_lag_entries{LEADS}"},
+        chart("Replication lag, in entries", "none", {"{{peer}}": f"phalanx_raft_peer_lag_entries{LEADS}"},
               "As the leader sees it. PhalanxFollowerBehind", width=6),
-        chart("Round trips", "s", {"{{instance}} to {{peer}}": "phalanx_raft_peer_rtt_seconds"},
+        chart("Peer RTT", "s", {"{{instance}} to {{peer}}": "phalanx_raft_peer_rtt_seconds"},
               width=6),
-        chart("New leaders in half an hour", "none", {
+        chart("Leader changes in half an hour", "none", {
             "{{instance}}": "increase(phalanx_raft_leader_changes_total[30m])",
         }, "PhalanxElections", limit=LIMITS["LEADER_CHANGES"], width=6),
-        chart("Clocks, beside Prometheus's", "s", {
+        chart("Clock skew from Prometheus", "s", {
             "{{instance}}": "abs(phalanx_clock_seconds - timestamp(phalanx_clock_seconds))",
         }, "PhalanxClocks", limit=LIMITS["CLOCK_S"], width=6),
         states("Connections", "phalanx_raft_peer_connected", "{{instance}} to {{peer}}",
                {"0": ("broken", "red"), "1": ("connected", "green")}, "PhalanxVoterAway, PhalanxLinkBroken"),
         chart("Memory", "bytes", {"{{instance}}": "process_resident_memory_bytes"}, width=6),
-        chart("Processor", "none", {"{{instance}}": rate("process_cpu_seconds_total")},
-              "1: one core all the time.", width=6),
+        chart("CPU", "none", {"{{instance}}": rate("process_cpu_seconds_total")},
+              "In cores.", width=6),
     ],
     "Reads by region": [
         chart("Reads", "rps", {"{{region}}": by_region(rate("phalanx_reads_total"))}),
-        chart("Answered without asking the leader", "rps", {
+        chart("Served locally", "rps", {
             "{{region}}": by_region(rate("phalanx_reads_local_total"))}, "Under a read lease."),
-        chart("Writes waited for a reader", "percent", {
+        chart("Writes waiting for a read lease holder", "percent", {
             "{{peer}}": f"100 * {rate('phalanx_raft_peer_late_seconds_total')}",
-        }, "Of the time. PhalanxLateReader", limit=LIMITS["LATE_PERCENT"]),
+        }, "Share of the time. PhalanxLateReader", limit=LIMITS["LATE_PERCENT"]),
     ],
     "Clients": [
         chart("Calls", "reqps", {
@@ -181,7 +181,7 @@ ROWS = {
         chart("Watchers", "none", {"{{instance}}": "phalanx_watchers",
                                    "{{instance}}, behind": "phalanx_watchers_behind"}),
         chart("Events sent to watchers", "cps", {"{{instance}}": rate("phalanx_watch_events_total")}),
-        chart("Sessions", "percent", {"of those there may be": "max(100 * phalanx_store_sessions / "
+        chart("Sessions", "percent", {"of the limit": "max(100 * phalanx_store_sessions / "
                                                                "phalanx_sessions_max)"},
               "PhalanxManySessions", limit=LIMITS["SESSIONS_PERCENT"]),
     ],

@@ -14,7 +14,7 @@ bool cli_argument_read(const struct cli_invocation *invocation, const char *what
     CHECK(data != NULL);
     size_t len = 0;
     if (!cli_decode(encoding, word, data, &len)) {
-        cli_error("%s: %s: %s: not written in %s", invocation->command->name, what, word,
+        cli_error("%s: %s: %s: not valid %s", invocation->command->name, what, word,
                   encoding == CLI_HEX ? "hexadecimal digits, two for each byte" : "base64");
         free(data);
         return false;

@@ -16,10 +16,10 @@
 #define WRITING (ASKING | BIT(PREV_REVISION) | BIT(REQUEST_ID) | BIT(HEX) | BIT(BASE64))
 /* Nodes and how to name them; shared by the commands that change the cluster. */
 #define NODE_NAMES \
-    "A node is named by its NODE_ID, or as id:HEX by the identity that `phalanx members` shows.\n" \
-    "Any server takes it. Exits with 3 when there is no such node, with 6 when the cluster\n" \
-    "refuses and says why, with 4 when nothing was begun, as while another change is under\n" \
-    "way, and with 5 when it may have been done."
+    "Name a node by its NODE_ID, or as id:HEX with the identity that `phalanx members` shows.\n" \
+    "Any server accepts the request. Exits with 3 if the node does not exist, 6 if the cluster\n" \
+    "refuses the change, 4 if the change did not start (for example, while another is in\n" \
+    "progress), and 5 if its outcome is unknown."
 
 #define READING (ASKING | BIT(CONSISTENCY) | BIT(HEX) | BIT(BASE64))
 
@@ -37,40 +37,40 @@
 
 const struct cli_command cli_commands[] = {
     {"put", "KEY VALUE", NULL, "set a key",
-     "VALUE - takes the value from stdin, any bytes. Prints the new revision.\n"
-     "Each put carries a request id, so that a retry takes effect once. With -request-id none\n"
-     "it is repeated only while it has certainly not been applied.\n"
-     "With -ttl the key is deleted after that time; `phalanx lease keep-alive` prolongs it.\n"
-     "Puts with -ttl or -lease carry no request id.",
+     "VALUE - reads the value from stdin, as raw bytes. Prints the new revision.\n"
+     "Each put carries a request ID, so a retry takes effect only once. With -request-id none,\n"
+     "a put is retried only if it was certainly not applied.\n"
+     "With -ttl the key expires after that time; `phalanx lease keep-alive` renews it.\n"
+     "Puts with -ttl or -lease carry no request ID.",
      2, 2, WRITING | BIT(TTL) | BIT(LEASE), cli_run_put},
     {"get", "KEY", NULL, "print a key's value",
-     "Prints the value's bytes as they are, and a newline after them on a terminal.\n"
-     "Exits with 3 when there is no such key.",
+     "Prints the raw value, followed by a newline on a terminal.\n"
+     "Exits with 3 if the key does not exist.",
      1, 1, READING | BIT(REV) | BIT(TIME) | BIT(BEFORE), cli_run_get},
-    {"delete", "KEY", NULL, "remove a key",
-     "Prints the revision, and with -prefix how many keys it removed: all under one revision.\n"
-     "During an upgrade from 2.1, or on a full disk, more than 131,072 are removed in parts;\n"
-     "the user then has to be permitted to read them.\n"
-     "Exits with 3 when there was no such key.",
+    {"delete", "KEY", NULL, "delete a key",
+     "Prints the revision, and with -prefix the number of keys deleted, all in one revision.\n"
+     "During an upgrade from 2.1, or on a full disk, more than 131,072 keys are deleted in\n"
+     "batches, which requires read permission.\n"
+     "Exits with 3 if the key does not exist.",
      1, 1, WRITING | BIT(IS_PREFIX) | BIT(DRY_RUN), cli_run_delete},
     {"scan", "[START [END]]", NULL, "print keys and values in order",
-     "From START, included, to END, excluded. One line each: the key, a tab, the value;\n"
-     "what is not printable appears as \\xHH, a backslash as \\\\. The whole is read in\n"
-     "pages: each is consistent, keys written meanwhile may or may not appear.",
+     "From START (inclusive) to END (exclusive). Each line has a key, a tab and the value.\n"
+     "Unprintable bytes appear as \\xHH, a backslash as \\\\. Keys are read in pages: each page\n"
+     "is consistent, but concurrent writes may or may not appear.",
      0, 2, READING | BIT(LIMIT) | BIT(PREFIX) | BIT(KEYS_ONLY) | BIT(REV) | BIT(TIME) | BIT(BEFORE),
      cli_run_scan},
     {"watch", "KEY", NULL, "print each change of a key as it happens",
-     "One line each: the revision, put or delete, the key, and what was put, with tabs between;\n"
-     "what is not printable as `scan` shows it. Goes on after a failure where it was, until\n"
-     "Ctrl-C. Exits with 1 when the revision that it needs was compacted.\n"
-     "CMD runs once for each change, one after the other. It gets the value on its stdin, and\n"
+     "Each line has the revision, put or delete, the key and the value, separated by tabs and\n"
+     "escaped as in `scan`. Resumes after a failover, and runs until Ctrl-C. Exits with 1 if\n"
+     "the revision that it needs was compacted.\n"
+     "CMD runs once per change, in order. It gets the value on stdin, and the variables\n"
      "PHALANX_WATCH_REVISION, PHALANX_WATCH_EVENT (put or delete), PHALANX_WATCH_KEY and,\n"
      "with -origin, PHALANX_WATCH_ORIGIN.",
      1, 1, ASKING | BIT(HEX) | BIT(BASE64) | BIT(IS_PREFIX) | BIT(FROM) | BIT(EXEC) | BIT(ORIGIN),
      cli_run_watch},
-    {"history", "KEY", NULL, "print what a key was, until now",
-     "Each change since the last compaction, in order, as `phalanx watch` prints them; first what\n"
-     "the key was then. Exits with 3 when nothing is known of it.",
+    {"history", "KEY", NULL, "print the versions of a key",
+     "Prints the key as of the last compaction, then each change in order, in the format of\n"
+     "`phalanx watch`. Exits with 3 if the key has no history.",
      1, 1, ASKING | BIT(HEX) | BIT(BASE64) | BIT(ORIGIN), cli_run_history},
     {"du", "[PREFIX]", NULL, "show what fills the store, by folder and key",
      "Sums the keys that begin with PREFIX by folder, which ends at the next slash. LIVE counts\n"
@@ -79,61 +79,61 @@ const struct cli_command cli_commands[] = {
      "1000. It needs read permission for PREFIX. Without -timeout the scan may take 5 minutes.",
      0, 1, READING | BIT(LIMIT), cli_run_du},
     {"txn", "[LINE...]", NULL, "compare, then change several keys at once",
-     "Compares, operations if all of them hold, operations if not: one a line, with an empty line\n"
-     "after each of the three parts, from stdin as etcdctl takes it, or as arguments. `then` and\n"
-     "`else` may stand in place of the empty lines:\n"
+     "A transaction has three parts: comparisons, operations if all succeed, and operations if\n"
+     "not. Give them on stdin as for etcdctl, one per line with an empty line after each part,\n"
+     "or as arguments. `then` and `else` may replace the empty lines:\n"
      "  phalanx txn 'mod(a) = 7' then 'put a new' 'delete b' else 'get a'\n"
-     "Compares: value, version, create, mod or lease of (KEY), then = != < or >, and a value.\n"
+     "Comparisons: value, version, create, mod or lease of (KEY), then = != < or >, and a value.\n"
      "Operations: put KEY VALUE [-lease=ID], get KEY [END], delete KEY [END], with -prefix or\n"
      "-from-key in place of END. Quote words with spaces: 'literally', or \"with \\n escapes\".\n"
-     "Exits with 6 when a compare did not hold; what stands after `else` was then carried out.",
+     "Exits with 6 if a comparison failed; the operations after `else` were then applied.",
      0, SIZE_MAX, ASKING | BIT(HEX) | BIT(BASE64), cli_run_txn},
     {"lock", "NAME [-- CMD...]", NULL, "run a command while holding a lock",
-     "Waits for the lock, runs CMD, and ends with its exit status; without CMD it prints the key\n"
-     "and its revision and holds the lock until Ctrl-C. etcd's clients queue for the same locks.\n"
-     "CMD gets PHALANX_LOCK_KEY and PHALANX_LOCK_REVISION. That revision grows with each holder:\n"
-     "what CMD writes to should refuse lower ones, as a paused holder may outlive its lock. When\n"
-     "the lock is lost, CMD gets SIGTERM. SIGINT and SIGTERM are passed on to it.\n"
-     "-ttl (10s): how soon others get the lock after the holder's machine died.",
+     "Waits for the lock, runs CMD, and exits with its status. Without CMD it prints the key and\n"
+     "its revision, and holds the lock until Ctrl-C. etcd clients queue for the same locks.\n"
+     "CMD gets PHALANX_LOCK_KEY and PHALANX_LOCK_REVISION. Use the revision as a fencing token:\n"
+     "it grows with each holder, and a paused holder may outlive its lock. If the lock is lost,\n"
+     "CMD gets SIGTERM. SIGINT and SIGTERM are forwarded to it.\n"
+     "-ttl (10s): how long the lock stays held after its holder crashes.",
      1, SIZE_MAX, ASKING | BIT(TTL) | BIT(WAIT), cli_run_lock},
     {"locks", "[PREFIX]", NULL, "list locks and elections with their holders and queues",
      "Shows who holds each lock whose name begins with PREFIX, since when, the TTL of its lease,\n"
      "and who waits. This includes the locks and elections of etcd's clients. It needs read\n"
      "permission for PREFIX, and lists at most 1000 locks.",
      0, 1, READING | BIT(LIMIT), cli_run_locks},
-    {"elect", "NAME [VALUE [-- CMD...]]", NULL, "take part in an election, or watch it",
-     "As `phalanx lock`, but the leader's key has VALUE, for others to find it. Without VALUE it\n"
-     "prints the leader's value, and the next one's whenever it changes.",
+    {"elect", "NAME [VALUE [-- CMD...]]", NULL, "campaign in a leader election, or observe it",
+     "Like `phalanx lock`, but the leader's key holds VALUE for others to read. Without VALUE it\n"
+     "prints the leader's value, and again whenever the leader changes.",
      1, SIZE_MAX, ASKING | BIT(TTL) | BIT(WAIT), cli_run_elect},
-    {"lease grant", "TIME", NULL, "make a lease",
-     "Keys that are put with -lease are deleted with it: after TIME, unless it is kept alive.", 1,
-     1, ASKING, cli_run_lease_grant},
-    {"lease revoke", "ID", NULL, "end a lease and delete its keys", NULL, 1, 1, ASKING,
+    {"lease grant", "TIME", NULL, "create a lease",
+     "The lease expires after TIME unless it is renewed. Keys put with -lease are deleted with "
+     "it.",
+     1, 1, ASKING, cli_run_lease_grant},
+    {"lease revoke", "ID", NULL, "revoke a lease and delete its keys", NULL, 1, 1, ASKING,
      cli_run_lease_revoke},
     {"lease keep-alive", "ID", NULL, "renew a lease until Ctrl-C",
-     "Exits with 3 when there is no such lease any more.", 1, 1, ASKING, cli_run_lease_keep_alive},
-    {"lease list", "", NULL, "print all leases", NULL, 0, 0, ASKING, cli_run_lease_list},
-    {"lease show", "ID", NULL, "print the time that a lease has left, and its keys", NULL, 1, 1,
+     "Exits with 3 if the lease has expired or was revoked.", 1, 1, ASKING,
+     cli_run_lease_keep_alive},
+    {"lease list", "", NULL, "list all leases", NULL, 0, 0, ASKING, cli_run_lease_list},
+    {"lease show", "ID", NULL, "print the remaining TTL of a lease, and its keys", NULL, 1, 1,
      ASKING | BIT(HEX) | BIT(BASE64), cli_run_lease_show},
     {"compact", "REVISION", NULL, "discard the history before a revision",
-     "Reads and watches of older revisions then fail. The servers do it by themselves, too.", 1, 1,
-     ASKING, cli_run_compact},
-    {"export", "", NULL, "print all keys as they are at one moment",
-     "One line each, as `phalanx scan` prints them and `phalanx import` reads them. What a key "
-     "has\n"
-     "besides its value, such as a lease, is left out. -o json prints one object with all items.",
+     "Reads and watches of older revisions then fail. The servers also compact automatically.", 1,
+     1, ASKING, cli_run_compact},
+    {"export", "", NULL, "print all keys as of one revision",
+     "One line per key, as `phalanx scan` prints them and `phalanx import` reads them. Leases and\n"
+     "other metadata are omitted. -o json prints one object with all items.",
      0, 0, ASKING | BIT(HEX) | BIT(BASE64) | BIT(PREFIX) | BIT(REV) | BIT(TIME) | BIT(BEFORE),
      cli_run_export},
-    {"import", "[FILE]", NULL, "put the keys of an etcd, or those that stdin lists",
+    {"import", "[FILE]", NULL, "import keys from etcd, a file or stdin",
      "FILE is a snapshot or a stopped member's data directory, of etcd or Phalanx. With -source\n"
-     "the keys come from a living etcd, and with -follow each of its changes, too, until Ctrl-C:\n"
-     "that is the moment to switch. Keys are put as they are at the newest revision, with their\n"
-     "leases. If the cluster has other keys, that needs -merge or -replace. What was cut short "
-     "can\n"
-     "be run again. As both speak etcd's API, it works in either direction.\n"
+     "the keys come from a running etcd. -follow then mirrors its changes until Ctrl-C, which is\n"
+     "the moment to switch over. The newest version of each key is imported, with its lease. If\n"
+     "the cluster has other keys, give -merge or -replace. An interrupted import can be run\n"
+     "again. Both use etcd's API, so this works in either direction.\n"
      "FILE or stdin may also be the output of `phalanx export`: lines of key, tab and value, or\n"
-     "JSON. After a failure, the keys before the line that it names are stored.\n"
-     "A put may be repeated, so that nobody else should write the same keys meanwhile.",
+     "JSON. After a failure, the keys before the reported line are stored.\n"
+     "A put may be retried, so no other client should write the same keys during the import.",
      0, 1,
      ASKING | BIT(HEX) | BIT(BASE64) | BIT(SOURCE) | BIT(SOURCE_USER) | BIT(FOLLOW) | BIT(MERGE) |
          BIT(REPLACE) | OFFLINE,
@@ -143,19 +143,18 @@ const struct cli_command cli_commands[] = {
      "when one is unreachable or has no quorum, and with 1 for a full disk or an alarm.",
      0, 0, ASKING | BIT(STRICT), cli_run_health},
     {"doctor", "", NULL, "compare all members, and say what is wrong and what to do",
-     "Checks versions, settings, clocks, certificates, the backup and the alerts. Needs no "
+     "Checks versions, settings, clocks, certificates, the backup and the alerts. Needs no\n"
      "quorum.\n"
      "Exits with 1 if it finds a problem, and with 4 if no server responds.",
      0, 0, ASKING | BIT(BUNDLE), cli_run_doctor},
-    {"status", "", NULL, "print what each server says of itself",
-     "Asks every address given. JSON is one object for each, on a line of its own. With -all one\n"
-     "server tells what is wrong in its cluster, the worst first, and what every node last said "
-     "of\n"
-     "itself; `!` stands behind what is out of its range.",
+    {"status", "", NULL, "print the status of each server",
+     "Queries every address given. JSON output has one object per line. With -all, one server\n"
+     "reports the cluster's problems, most severe first, and the last status of every node;\n"
+     "`!` marks a value that is out of range.",
      0, 0, ASKING | BIT(ALL), cli_run_status},
-    {"top", "", NULL, "show every node, once a second",
-     "What `phalanx status -all` prints, until q or Ctrl-C; once when the output is no terminal.\n"
-     "Latencies are milliseconds of the last ten seconds, RTT is from the asked server and back.",
+    {"top", "", NULL, "show every node, refreshed each second",
+     "Shows `phalanx status -all` until q or Ctrl-C, or once if the output is not a terminal.\n"
+     "Latencies are in milliseconds over the last ten seconds; RTT is from the queried server.",
      0, 0, ASKING, cli_run_top},
     {"clients", "", NULL, "show the load of each user and address, for the whole cluster",
      "Calls, stream messages, bytes and waiting time of the last five minutes, and the watches\n"
@@ -163,85 +162,78 @@ const struct cli_command cli_commands[] = {
      "or else at its own, and warns of those that it has to leave out. Needs the role root.",
      0, 0, ASKING, cli_run_clients},
     {"dashboard", "[HOST:PORT]", NULL, "show the dashboard in a browser, with these credentials",
-     "Serves the dashboard of the server on a loopback port (default 127.0.0.1:0) until Ctrl-C, "
-     "and\n"
-     "prints its URL, which contains a secret token. Pages travel over the client port, so it "
-     "works\n"
-     "with TLS, with authentication and with DEBUG_ADDR=off.",
+     "Serves the dashboard of the server on a loopback port (default 127.0.0.1:0) until Ctrl-C,\n"
+     "and prints its URL, which contains a secret token. Pages travel over the client port, so it\n"
+     "works with TLS, with authentication and with DEBUG_ADDR=off.",
      0, 1, ASKING, cli_run_dashboard},
     {"members", "", NULL, "list the cluster's members",
-     "As the leader sees them: how far the log of each is known to equal the leader's, how many\n"
-     "entries it lacks, and for how long nothing was heard of it. While there is no leader, any\n"
-     "server tells what it knows.",
+     "Shows the leader's view: each member's match index, its replication lag in entries, and the\n"
+     "time since its last contact. Without a leader, any server reports what it knows.",
      0, 0, ASKING, cli_run_members},
-    {"member add", "NODE", NULL, "take a node in as a learner",
-     "A learner receives everything and does not vote. The node runs, and has met the "
-     "cluster.\n" NODE_NAMES,
+    {"member add", "NODE", NULL, "add a node as a learner",
+     "A learner replicates all data but does not vote. The node must be running and "
+     "connected.\n" NODE_NAMES,
      1, 1, ASKING, cli_run_member_add},
-    {"member promote", "NODE", NULL, "make a learner a voter",
-     "Once it has caught up. A silent member of the same name leaves with the same "
-     "change.\n" NODE_NAMES,
+    {"member promote", "NODE", NULL, "promote a learner to a voter",
+     "The learner must have caught up. The same change removes an unreachable member of that\n"
+     "name.\n" NODE_NAMES,
      1, 1, ASKING, cli_run_member_promote},
-    {"member remove", "NODE", NULL, "remove a member",
-     "The node then stops by itself.\n" NODE_NAMES, 1, 1, ASKING, cli_run_member_remove},
-    {"member replace", "OLD NEW", NULL, "let a learner vote in a member's place",
-     "Both in one change.\n" NODE_NAMES, 2, 2, ASKING, cli_run_member_replace},
+    {"member remove", "NODE", NULL, "remove a member", "The node then shuts down.\n" NODE_NAMES, 1,
+     1, ASKING, cli_run_member_remove},
+    {"member replace", "OLD NEW", NULL, "replace a member with a learner",
+     "Promotes NEW and removes OLD in one membership change.\n" NODE_NAMES, 2, 2, ASKING,
+     cli_run_member_replace},
     {"transfer-leader", "[NODE]", NULL, "transfer leadership",
-     "To NODE, or to the best voter. Where clients wait for the leader, it stays there for an "
-     "hour.\n"
-     "`phalanx leader pin` moves it for good.\n" NODE_NAMES,
+     "To NODE, or to the best voter. Automatic leader placement then pauses for an hour.\n"
+     "`phalanx leader pin` moves the leader permanently.\n" NODE_NAMES,
      0, 1, ASKING, cli_run_transfer_leader},
-    {"leader pin", "PLACE[,PLACE...]", NULL, "keep the leader in a place",
-     "A region, or the name of a node. Of several, the first one whose voter is well leads.", 1, 1,
-     ASKING, cli_run_leader_pin},
-    {"leader auto", "", NULL, "let the leader go where clients wait the least",
-     "This is the default. It moves once another place has saved clients 15 % of their waiting "
-     "for\n"
-     "LEADER_MOVE_S, and never where all round trips are short.",
+    {"leader pin", "PLACE[,PLACE...]", NULL, "pin the leader to a region or node",
+     "Give regions or node names. The first one with a healthy voter leads.", 1, 1, ASKING,
+     cli_run_leader_pin},
+    {"leader auto", "", NULL, "place the leader where client latency is lowest",
+     "This is the default. The leader moves once another node would have cut client latency by\n"
+     "15 % for LEADER_MOVE_S. It does not move if all RTTs are short.",
      0, 0, ASKING, cli_run_leader_auto},
-    {"leader off", "", NULL, "let the leader stay where it is", NULL, 0, 0, ASKING,
+    {"leader off", "", NULL, "turn off automatic leader placement", NULL, 0, 0, ASKING,
      cli_run_leader_off},
     /* After its group, whose commands begin with the same word. */
-    {"leader", "", NULL, "show where the leader is, and what other places would cost",
-     "A star marks the leader. A place costs the mean time of all clients' requests for the "
-     "leader,\n"
-     "if it were there. Every node works this out once a second.",
+    {"leader", "", NULL, "show the leader, and the latency with other leaders",
+     "A star marks the leader. A node's cost is the mean latency of all client requests if it\n"
+     "were the leader. Every node computes this once per second.",
      0, 0, ASKING, cli_run_leader},
-    {"reads set", "[PREFIX] MODE", NULL, "say which members answer linearizable reads",
-     "Of the keys that begin with PREFIX, or of all keys without a rule of their own. MODE:\n"
+    {"reads set", "[PREFIX] MODE", NULL, "choose which members serve linearizable reads",
+     "For the keys that begin with PREFIX, or for all keys without their own rule. MODE:\n"
      "  near        the leader, and members that a write waits for in any case: the default\n"
      "  leader      the leader alone\n"
      "  everywhere  all members; a write then waits for the farthest\n"
      "  lhr,fra     the members in these regions, or with these names",
      1, 2, ASKING | BIT(HEX) | BIT(BASE64), cli_run_reads_set},
     {"reads remove", "PREFIX", NULL, "remove the rule for these keys",
-     "Exits with 6 when there is none.", 1, 1, ASKING | BIT(HEX) | BIT(BASE64),
+     "Exits with 6 if there is no such rule.", 1, 1, ASKING | BIT(HEX) | BIT(BASE64),
      cli_run_reads_remove},
     /* After its group, as above. */
-    {"reads", "", NULL,
-     "show where linearizable reads are answered without a question to the leader",
-     "And how long a write waits for these members and for a majority.", 0, 0,
+    {"reads", "", NULL, "show which members serve linearizable reads locally",
+     "Also shows the write latency to these members and to a quorum.", 0, 0,
      ASKING | BIT(HEX) | BIT(BASE64), cli_run_reads},
-    {"snapshot save", "FILE", NULL, "write the whole state of a server to a file",
-     "The file appears only once it is complete, checked and synced. It replaces an older\n"
-     "snapshot, and nothing else.\n"
-     "FILE - is standard output. It reads from a server that is confirmed current. If there is\n"
-     "none, it saves the newest state with a warning; -consistency linearizable exits with 4.\n"
-     "-timeout is how long to wait for the confirmation, and for each next piece.",
+    {"snapshot save", "FILE", NULL, "save a snapshot of a server's state to a file",
+     "The file appears only once it is complete, verified and synced. It replaces an older\n"
+     "snapshot, but no other kind of file.\n"
+     "FILE - is stdout. The snapshot comes from a server that a quorum confirms as current.\n"
+     "Without one, the newest state is saved with a warning; -consistency linearizable exits with\n"
+     "4.\n"
+     "-timeout applies to the confirmation, and to each chunk.",
      1, 1, ASKING | BIT(CONSISTENCY), cli_run_snapshot_save},
-    {"snapshot inspect", "FILE | DIR...", NULL, "check a snapshot and print what it holds",
-     "It takes the same sources as `snapshot restore`. All but a snapshot of Phalanx need space "
-     "for\n"
-     "a temporary copy in TMPDIR.",
+    {"snapshot inspect", "FILE | DIR...", NULL, "verify a snapshot and print its summary",
+     "Accepts the same sources as `snapshot restore`. All but a Phalanx snapshot need space for a\n"
+     "temporary copy in TMPDIR.",
      1, SIZE_MAX, BIT(OUTPUT) | OFFLINE, cli_run_snapshot_inspect},
-    {"snapshot restore", "FILE | DIR...", NULL, "make a data directory of a snapshot",
+    {"snapshot restore", "FILE | DIR...", NULL, "create a data directory from a snapshot",
      "The source is a snapshot, or the data directories of a majority of stopped members, of\n"
-     "Phalanx since 1.0 or of etcd 3.4 to 3.7. History, leases and users are kept. If the old "
-     "cluster\n"
-     "went on after the snapshot, add -bump-revision 1000000000 -mark-compacted.\n"
+     "Phalanx since 1.0 or of etcd 3.4 to 3.7. History, leases and users are kept. If the old\n"
+     "cluster kept writing after the snapshot, add -bump-revision 1000000000 -mark-compacted.\n"
      "Restore the same source on every member, or on one that the others then join.",
      1, SIZE_MAX, BUILDING, cli_run_snapshot_restore},
-    {"recover", "DIR...", NULL, "make a new cluster from the survivors of a lost majority",
+    {"recover", "DIR...", NULL, "create a cluster from the survivors of a lost quorum",
      "Reads the data directories of stopped members and applies the newest log to its end. Writes\n"
      "that only the lost members had are gone, so the revision is bumped and watchers list again.\n"
      "With BACKUP_URL set, the writes in the continuous backup are kept too.\n"
@@ -256,14 +248,14 @@ const struct cli_command cli_commands[] = {
      "Exits with 1 if an object is missing or corrupt. Needs space for the state in "
      "TMPDIR.\n" BACKUP_URL,
      1, 1, BIT(OUTPUT) | BIT(CLUSTER) | BIT(ALLOW_PLAINTEXT), cli_run_backup_verify},
-    {"backup restore", "URL", NULL, "make a data directory from a backup, at any point in it",
+    {"backup restore", "URL", NULL, "create a data directory from any point in a backup",
      "Restores the newest point unless -revision or -time is given. The revision is bumped, so\n"
      "watchers list again. Restore one node; the others join it with empty "
      "directories.\n" BACKUP_URL,
      1, 1, POINT | BIT(DATA_DIR) | BIT(NODE_ID) | BIT(NO_BUMP), cli_run_backup_restore},
     {"backup export", "URL", NULL, "print keys as they were at a point in a backup",
      "  phalanx backup export URL -prefix app/ -time '10m ago' | phalanx import\n"
-     "Leases are left out. Needs space for the state in TMPDIR.\n" BACKUP_URL,
+     "Leases are omitted. Needs space for the state in TMPDIR.\n" BACKUP_URL,
      1, 1, POINT | BIT(PREFIX) | BIT(HEX) | BIT(BASE64), cli_run_backup_export},
     {"backup history", "URL KEY", NULL, "show who changed a key and when, as far back as a backup",
      "Includes versions that the cluster has compacted. Exits with 3 if the backup has none.\n"
@@ -279,49 +271,48 @@ const struct cli_command cli_commands[] = {
      1, 1, BIT(TTL) | BIT(DIR) | BIT(OUTPUT), cli_run_cert},
     {"login", "USER", NULL, "log in, and print a token for further commands",
      "  export PHALANX_TOKEN=$(phalanx login ann)\n"
-     "Every server of the cluster takes the token, until 5 minutes after its last use there. "
-     "Without\n"
-     "a terminal, the password is the first line of stdin. Programs that run for longer are "
-     "better\n"
-     "off with PHALANX_USER=NAME:PASSWORD, as they then log in again by themselves.",
+     "Every server of the cluster accepts the token, until 5 minutes after its last use there.\n"
+     "Without a terminal, the password is the first line of stdin. Long-running programs should\n"
+     "use PHALANX_USER=NAME:PASSWORD, with which they log in again automatically.",
      1, 1, ASKING & ~BIT(USER), cli_run_login},
     {"auth enable", "", NULL, "require authentication",
-     "Needs a user root with the role root, who may do everything:\n"
+     "Requires a user root with the role root, which has all permissions:\n"
      "  phalanx user add root\n"
      "  phalanx user grant root root\n"
-     "From then on each request needs a login, whichever API and node it comes to.",
+     "Every request then needs a login, on every API and node.",
      0, 0, ASKING, cli_run_auth_enable},
     {"auth disable", "", NULL, "stop requiring authentication",
-     "Users, roles and permissions stay.", 0, 0, ASKING, cli_run_auth_disable},
+     "Users, roles and permissions are kept.", 0, 0, ASKING, cli_run_auth_disable},
     {"auth status", "", NULL, "print whether authentication is enabled", NULL, 0, 0, ASKING,
      cli_run_auth_status},
     {"user add", "USER[:PASSWORD]", NULL, "add a user",
      "Asks for the password unless it is given. Without a terminal, it is the first line of\n"
      "stdin. At most 72 bytes.",
      1, 1, ASKING | BIT(NO_PASSWORD), cli_run_user_add},
-    {"user password", "USER", NULL, "give a user another password",
-     "This ends all logins of the user.", 1, 1, ASKING, cli_run_user_password},
+    {"user password", "USER", NULL, "change a user's password",
+     "This invalidates all tokens of the user.", 1, 1, ASKING, cli_run_user_password},
     {"user delete", "USER", NULL, "delete a user", NULL, 1, 1, ASKING, cli_run_user_delete},
-    {"user grant", "USER ROLE", NULL, "give a user a role", "The role root permits everything.", 2,
-     2, ASKING, cli_run_user_grant},
-    {"user revoke", "USER ROLE", NULL, "take a role back from a user", NULL, 2, 2, ASKING,
+    {"user grant", "USER ROLE", NULL, "grant a role to a user",
+     "The role root has all permissions.", 2, 2, ASKING, cli_run_user_grant},
+    {"user revoke", "USER ROLE", NULL, "revoke a role from a user", NULL, 2, 2, ASKING,
      cli_run_user_revoke},
     {"user list", "", NULL, "list all users", NULL, 0, 0, ASKING, cli_run_user_list},
     {"user show", "USER", NULL, "list the roles of a user", NULL, 1, 1, ASKING, cli_run_user_show},
-    {"role add", "ROLE", NULL, "add a role, which permits nothing yet", NULL, 1, 1, ASKING,
+    {"role add", "ROLE", NULL, "add a role without permissions", NULL, 1, 1, ASKING,
      cli_run_role_add},
-    {"role delete", "ROLE", NULL, "delete a role, and take it back from all users", NULL, 1, 1,
-     ASKING, cli_run_role_delete},
-    {"role grant", "ROLE read|write|readwrite KEY [END]", NULL, "let a role read or write keys",
-     "One key, those from KEY to END, excluded, or with -prefix all that begin with KEY:\n"
+    {"role delete", "ROLE", NULL, "delete a role, and revoke it from all users", NULL, 1, 1, ASKING,
+     cli_run_role_delete},
+    {"role grant", "ROLE read|write|readwrite KEY [END]", NULL,
+     "grant a role permission to read or write keys",
+     "One key, the range from KEY to END (exclusive), or with -prefix all that begin with KEY:\n"
      "  phalanx role grant reader read config/ -prefix\n"
      "  phalanx role grant operator readwrite '' -prefix",
      3, 4, ASKING | BIT(HEX) | BIT(BASE64) | BIT(IS_PREFIX), cli_run_role_grant},
-    {"role revoke", "ROLE KEY [END]", NULL, "take back what a role was granted",
-     "KEY, END and -prefix as they were granted.", 2, 3,
+    {"role revoke", "ROLE KEY [END]", NULL, "revoke a permission from a role",
+     "Give KEY, END and -prefix as they were granted.", 2, 3,
      ASKING | BIT(HEX) | BIT(BASE64) | BIT(IS_PREFIX), cli_run_role_revoke},
     {"role list", "", NULL, "list all roles", NULL, 0, 0, ASKING, cli_run_role_list},
-    {"role show", "ROLE", NULL, "list what a role permits", NULL, 1, 1,
+    {"role show", "ROLE", NULL, "list the permissions of a role", NULL, 1, 1,
      ASKING | BIT(HEX) | BIT(BASE64), cli_run_role_show},
     {"context save", "NAME", NULL, "save an address and its credentials under a name",
      "Saves -addr, -user and the -tls flags, or their variables, and PHALANX_CLUSTER_KEY or its\n"
@@ -333,7 +324,7 @@ const struct cli_command cli_commands[] = {
      cli_run_context_list},
     {"context delete", "NAME", NULL, "delete a context", NULL, 1, 1, 0, cli_run_context_delete},
     {"version", "", NULL, "print the program's version", NULL, 0, 0, BIT(OUTPUT), cli_run_version},
-    {"completion", "SHELL", "bash zsh fish", "print a script that completes commands",
+    {"completion", "SHELL", "bash zsh fish", "print a shell completion script",
      "bash: source <(phalanx completion bash)\n"
      "zsh:  source <(phalanx completion zsh)\n"
      "fish: phalanx completion fish | source",
@@ -446,7 +437,7 @@ static bool flags_fit(const struct cli_command *command, const struct cli_flags 
     }
     if ((flags->given & BIT(HEX)) == 0 || (flags->given & BIT(BASE64)) == 0)
         return true;
-    cli_error("%s: either -hex or -base64", command->name);
+    cli_error("%s: give either -hex or -base64, not both", command->name);
     return false;
 }
 

@@ -86,7 +86,7 @@ void cli_help_print(const struct cli_command *command, const char *word) {
         print_section(i, word);
     if (word != NULL)
         return;
-    printf("\n`phalanx help COMMAND` tells the flags. All that ask a server take -addr\n"
+    printf("\n`phalanx help COMMAND` lists the flags. Commands that call a server take -addr\n"
            "HOST:PORT[,...] (or PHALANX_ADDR; default 127.0.0.1:9000), -timeout, -o text|json,\n"
            "and -tls-cert, -tls-key, -tls-ca and -tls-name (or PHALANX_TLS_CERT and so on). Once\n"
            "authentication is enabled, they need -user (or PHALANX_USER) or a `phalanx login`.\n"

@@ -14,7 +14,7 @@ static enum status give_up(struct server *s) {
     char name[STORE_ASIDE_NAME_BYTES] = "";
     enum status status = store_directory_give_up(s->directory, name);
     if (status == STATUS_OK)
-        log_warn("what this node held was set aside, and it joins its cluster again as a new node",
+        log_warn("this node's data was set aside; it rejoins its cluster as a new node",
                  log_text("folder", name));
     return status;
 }
@@ -23,7 +23,7 @@ static enum status set_aside(struct server *s) {
     char name[STORE_ASIDE_NAME_BYTES] = "";
     enum status status = store_directory_set_aside(s->directory, name);
     if (status == STATUS_OK)
-        log_info("starts again as a new node", log_text("folder", name));
+        log_info("restarting as a new node", log_text("folder", name));
     return status;
 }
 
@@ -57,18 +57,18 @@ static void close_state(struct server *s, const char *why) {
 }
 
 static enum status replay_state(struct server *s) {
-    close_state(s, "the state is damaged; it is made anew from the log");
+    close_state(s, "the state is corrupt; rebuilding it from the log");
     return store_log_restart_state(s->log, s->directory, &s->summary.state_generation);
 }
 
 static void discard_state(struct server *s) {
-    close_state(s, "the state is damaged; this node serves nothing until another member has sent "
-                   "its own");
+    close_state(s, "the state is corrupt; this node serves no requests until another member has "
+                   "sent a snapshot");
 }
 
 static void fetch_state(struct server *s, const struct raft_member *member, raft_index index) {
     if (peers_ask_state(s->peers, member->id, index))
-        log_info("asks another node for its state", log_text("node", member->name));
+        log_info("requesting a snapshot from another node", log_text("node", member->name));
 }
 
 /* ---- Writes to the log's store --------------------------------------------------------------- */
@@ -218,12 +218,12 @@ static void log_reason(const struct server *s, const struct lifecycle_status *li
     case LIFECYCLE_REASON_OTHER_NAME: log_other_name(s); break;
     case LIFECYCLE_REASON_CANNOT_JOIN: log_cannot_join(s); break;
     case LIFECYCLE_REASON_INTERRUPTED:
-        log_error("work on the data directory was cut short and has to be repeated",
+        log_error("an operation on the data directory was interrupted and must be repeated",
                   log_text("data_dir", s->settings->data_dir),
                   log_text("problem", store_directory_problem(s->directory)));
         break;
     case LIFECYCLE_REASON_LOG_NEEDED:
-        log_error("no majority is left without this node, so its data is not touched: restore a "
+        log_error("there is no quorum without this node, so its data is not touched: restore a "
                   "backup into another directory, with phalanx snapshot restore");
         break;
     case LIFECYCLE_REASON_LOG_OLDER:
@@ -237,7 +237,7 @@ static void log_reason(const struct server *s, const struct lifecycle_status *li
                   log_u64("last_index", s->summary.last_index));
         break;
     case LIFECYCLE_REASON_STATE_LOST:
-        log_error("the state is damaged, and no other node has a copy: restore a backup into "
+        log_error("the state is corrupt, and no other node has a copy: restore a backup into "
                   "another directory, with phalanx snapshot restore",
                   state_problem(s));
         break;
@@ -291,8 +291,8 @@ static void check(struct server *s, const char *what, enum status status) {
 }
 
 static void perform(struct server *s, const struct lifecycle_action *action) {
-    const char *cannot_set_aside = "cannot set aside what the data directory holds";
-    const char *cannot_note = "cannot read or write the notes";
+    const char *cannot_set_aside = "cannot set aside the contents of the data directory";
+    const char *cannot_note = "cannot read or write the notes in the data directory";
     switch (action->kind) {
     case LIFECYCLE_ACTION_NONE: break;
     case LIFECYCLE_ACTION_OPEN_LOG: server__open_log(s, action->creates_cluster); break;

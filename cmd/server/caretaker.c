@@ -45,10 +45,10 @@ static void warn(struct caretaker *c, const struct rpc_tls *tls, uint64_t end_s)
         return;
     c->warned_ms = clock_ms();
     if (left_s == 0)
-        log_error("a certificate has expired: no new connection succeeds",
+        log_error("a certificate has expired: new connections will fail",
                   log_text("tls_cert", pem_shown(tls->certificate_path)));
     else
-        log_warn("a certificate expires soon: renew it in its place",
+        log_warn("a certificate expires soon: replace its file with a renewed one",
                  log_u64("days_left", left_s / DAY_S),
                  log_text("tls_cert", pem_shown(tls->certificate_path)),
                  log_text("tls_ca", pem_shown(tls->ca_path)));
@@ -62,7 +62,7 @@ static void report_problem(struct caretaker *c, const struct rpc_credentials_sta
     atomic_store(&c->has_invalid_certificates, problem[0] != '\0');
     memcpy(c->problem, problem, sizeof c->problem);
     if (is_new && problem[0] == '\0')
-        log_info("the certificates can be read again");
+        log_info("the certificates are valid again");
     if (problem[0] == '\0' ||
         (!is_new && !is_hurried && clock_ms() < c->invalid_at_ms + INVALID_MS))
         return;

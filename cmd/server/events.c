@@ -31,11 +31,11 @@ void server__tell(const struct server *s, enum debug_level level, const char *ki
 static const char *campaign_reason(enum raft_campaign_reason reason) {
     switch (reason) {
     case RAFT_CAMPAIGN_NONE: return "for no reason";
-    case RAFT_CAMPAIGN_SILENCE: return "no leader was heard for an election timeout";
-    case RAFT_CAMPAIGN_LOST: return "the connection to the leader broke";
+    case RAFT_CAMPAIGN_SILENCE: return "no heartbeat from a leader for an election timeout";
+    case RAFT_CAMPAIGN_LOST: return "the connection to the leader was lost";
     case RAFT_CAMPAIGN_ASKED: return "the leader transfers leadership";
     }
-    return "for a reason unknown";
+    return "for an unknown reason";
 }
 
 static const char *step_down_reason(enum raft_step_down_reason reason) {
@@ -43,12 +43,13 @@ static const char *step_down_reason(enum raft_step_down_reason reason) {
     case RAFT_STEP_DOWN_NONE: return "for no reason";
     case RAFT_STEP_DOWN_TERM: return "there is a newer term";
     case RAFT_STEP_DOWN_HANDOVER: return "it transferred leadership";
-    case RAFT_STEP_DOWN_UNFIT: return "others can write where it cannot, or far faster";
-    case RAFT_STEP_DOWN_NO_QUORUM: return "it heard no quorum for an election timeout";
-    case RAFT_STEP_DOWN_LOG: return "a write to its log hangs";
-    case RAFT_STEP_DOWN_REMOVED: return "it is no voter any more";
+    case RAFT_STEP_DOWN_UNFIT:
+        return "its disk is full, or its fsync latency is far above the others'";
+    case RAFT_STEP_DOWN_NO_QUORUM: return "it could not reach a quorum for an election timeout";
+    case RAFT_STEP_DOWN_LOG: return "an fsync of its log is stalled";
+    case RAFT_STEP_DOWN_REMOVED: return "it is no longer a voter";
     }
-    return "for a reason unknown";
+    return "for an unknown reason";
 }
 
 /* ---- Who leads ------------------------------------------------------------------------------- */
@@ -98,11 +99,11 @@ static void tell_move(struct server *s, raft_id from, raft_id to) {
         return;
     if (to_us + TOLD_GAIN_US <= from_us)
         server__tell(s, DEBUG_INFO, "leader",
-                     "the leader moved from %s to %s: saves %" PRIu64 " ms a request",
+                     "the leader moved from %s to %s: latency falls by %" PRIu64 " ms per request",
                      place_of(s, from), place_of(s, to), (from_us - to_us) / 1000);
     else if (from_us + TOLD_GAIN_US <= to_us)
         server__tell(s, DEBUG_INFO, "leader",
-                     "the leader moved from %s to %s: costs %" PRIu64 " ms more a request",
+                     "the leader moved from %s to %s: latency rises by %" PRIu64 " ms per request",
                      place_of(s, from), place_of(s, to), (to_us - from_us) / 1000);
 }
 
@@ -118,7 +119,7 @@ static void tell_leader(struct server *s, const struct node_status *was,
     else if (!leads && is->leader != was->leader && is->leader != 0)
         tell_following(s, is);
     else if (!leads && is->leader == 0 && was->leader != 0 && was->role != NODE_LEADER)
-        server__tell(s, DEBUG_WARN, "leader", "%s hears nothing of %s any more", is->name,
+        server__tell(s, DEBUG_WARN, "leader", "%s has lost contact with %s", is->name,
                      was->leader_name);
 }
 
@@ -150,9 +151,9 @@ static void tell_disk(struct server *s, const struct node_status *was,
     if (is->disk_is_full != was->disk_is_full)
         s->reporter.due_ms = 0; /* the leader has to know */
     if (is->damaged_records > was->damaged_records) {
-        log_error("a damaged record was read", log_u64("damaged", is->damaged_records),
+        log_error("a corrupt record was detected on disk", log_u64("damaged", is->damaged_records),
                   log_u64("applied_index", is->applied_index));
-        server__tell(s, DEBUG_ERROR, "disk", "a damaged record was read");
+        server__tell(s, DEBUG_ERROR, "disk", "a corrupt record was detected on disk");
     }
 }
 
@@ -165,14 +166,15 @@ static bool are_many(const struct node_status *status) {
 static void tell_sessions(struct server *s, const struct node_status *was,
                           const struct node_status *is) {
     if (are_many(is) && !are_many(was)) {
-        log_warn("clients' sessions are nearly as many as there may be",
-                 log_u64("sessions", is->session_count), log_u64("max", SESSIONS_MAX));
-        server__tell(s, DEBUG_WARN, "sessions", "%" PRIu64 " sessions of clients, of %zu at most",
+        log_warn("client sessions are near their limit", log_u64("sessions", is->session_count),
+                 log_u64("max", SESSIONS_MAX));
+        server__tell(s, DEBUG_WARN, "sessions", "%" PRIu64 " client sessions; the limit is %zu",
                      is->session_count, SESSIONS_MAX);
     }
     if (is->sessions_retired_total > was->sessions_retired_total)
         log_every(RETIRED_LOG_MS, LOG_LEVEL_WARN,
-                  "sessions end early: does a client take a new client_id for each request?",
+                  "sessions are evicted early: check whether a client uses a new client_id for "
+                  "each request",
                   log_u64("retired", is->sessions_retired_total));
 }
 
@@ -188,9 +190,9 @@ void server__events_syncs(struct server *s) {
     uint64_t worst_us = log_writer_take_worst_us(s->log_writer);
     if (worst_us < SLOW_SYNC_US)
         return;
-    log_warn("a slow sync of the log", log_u64("took_ms", worst_us / 1000));
+    log_warn("slow fsync of the log", log_u64("took_ms", worst_us / 1000));
     char took[TEXT_DURATION_BYTES];
-    server__tell(s, DEBUG_WARN, "slow_sync", "a sync of the log took %s",
+    server__tell(s, DEBUG_WARN, "slow_sync", "an fsync of the log took %s",
                  text_print_latency(took, worst_us));
 }
 
@@ -213,7 +215,7 @@ static bool is_out_of_reach(const struct node_report *report, const char *name) 
 
 static void tell_end(struct server *s, const struct node_finding *finding) {
     char took[TEXT_DURATION_BYTES];
-    server__tell(s, DEBUG_INFO, "finding", "over after %s: %s",
+    server__tell(s, DEBUG_INFO, "finding", "resolved after %s: %s",
                  text_print_duration(took, finding->for_ms), finding->past);
 }
 

@@ -61,7 +61,7 @@ static enum status bind_rpc(struct server *s) {
     }
     enum status status = rpc_server_new(&config, &s->rpc);
     if (status == STATUS_BUSY)
-        log_error("the gRPC port is taken", log_text("grpc_addr", addresses));
+        log_error("the gRPC port is already in use", log_text("grpc_addr", addresses));
     else if (status != STATUS_OK)
         log_error("cannot listen for gRPC", log_text("grpc_addr", addresses),
                   log_status("status", status));

@@ -43,7 +43,8 @@ enum status listener_upgrade_begin(struct server *s) {
     if (status == STATUS_NOT_FOUND)
         status = write_note(NULL, s->log);
     if (status != STATUS_OK)
-        log_error("cannot read or write the notes", log_status("status", status));
+        log_error("cannot read or write the notes in the data directory",
+                  log_status("status", status));
     return status;
 }
 

@@ -47,8 +47,8 @@ static enum status set_aside(struct server *s) {
     enum status status = store_directory_set_aside(s->directory, name);
     if (status == STATUS_OK) /* the operator's word: it is as blank as an empty directory */
         status = store_directory_regain(s->directory);
-    if (!open_failed(s, "cannot set aside what the data directory holds", status) && *name)
-        log_warn("set aside what the data directory held: start without --rejoin from now on",
+    if (!open_failed(s, "cannot set aside the contents of the data directory", status) && *name)
+        log_warn("set aside the contents of the data directory: start without --rejoin from now on",
                  log_text("data_dir", s->settings->data_dir), log_text("folder", name));
     return status;
 }
@@ -69,8 +69,9 @@ void server__open_log(struct server *s, bool creates_cluster) {
     enum status status = store_log_open(s->directory, &options, &s->log, &s->summary);
     struct raft_configuration members = s->summary.configuration;
     if (status == STATUS_CORRUPT) {
-        log_error("the log is damaged: this node may have forgotten what it promised to others",
-                  log_text("problem", store_directory_problem(s->directory)));
+        log_error(
+            "the log is corrupt: this node may have lost votes or entries that it acknowledged",
+            log_text("problem", store_directory_problem(s->directory)));
         if (store_directory_members(s->directory, &members) != STATUS_OK)
             members.count = 0;
     } else if (status != STATUS_BUSY && status != STATUS_INVALID) {
@@ -113,8 +114,7 @@ static enum status open_state(struct server *s) {
     if (status != STATUS_OK)
         return status;
     if (*store_directory_problem(s->directory) != '\0')
-        log_info("removed what is not used any more",
-                 log_text("what", store_directory_problem(s->directory)));
+        log_info("removed unused files", log_text("what", store_directory_problem(s->directory)));
     s->states = state_refs_new(state, s->summary.state_generation);
     if (s->states)
         return STATUS_OK;
@@ -223,7 +223,7 @@ static enum status take_notes(struct server *s) {
         status = common_format_load(&s->reporter.format, s->log);
     if (status == STATUS_OK)
         status = count_damage(s);
-    (void)open_failed(s, "cannot read or write the notes", status);
+    (void)open_failed(s, "cannot read or write the notes in the data directory", status);
     return status;
 }
 

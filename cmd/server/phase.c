@@ -40,8 +40,8 @@ static void add_stranger(const struct server *s, char text[static LIFECYCLE_TEXT
     size_t len = strlen(text);
     if (peers_stranger(s->peers, stranger) || discovery_stranger(s->discovery, stranger))
         (void)snprintf(text + len, LIFECYCLE_TEXT_BYTES_MAX - len,
-                       "; %s, this one has CLUSTER=%s: only nodes with the same one meet", stranger,
-                       peers_label(s->peers));
+                       "; %s, this one has CLUSTER=%s: only nodes with the same label connect",
+                       stranger, peers_label(s->peers));
 }
 
 static void publish_waiting(struct server *s) {
@@ -55,7 +55,7 @@ static void publish_waiting(struct server *s) {
     if (strcmp(text, s->waiting) == 0)
         return;
     if (lifecycle_status(s->lifecycle)->is_refusing)
-        log_error("refuses to form a cluster", log_text("problem", text));
+        log_error("refusing to form a cluster", log_text("problem", text));
     else if (text[0] != '\0')
         log_info("not serving yet", log_text("waiting", text));
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);

@@ -131,11 +131,11 @@ static uint64_t port_stopwatch_us(void *context) {
 
 static void port_fail(void *context, enum status status, raft_index index) {
     if (status == STATUS_CORRUPT) {
-        log_error("the state or the log is damaged; this node starts again to replace it",
+        log_error("the state or the log is corrupt; this node restarts to repair it",
                   log_u64("index", index));
         server__stop(context, LIFECYCLE_REASON_CORRUPT_ENTRY);
     }
-    log_error("the state cannot follow the log; this node stops", log_status("status", status),
+    log_error("cannot apply the log to the state; this node stops", log_status("status", status),
               log_u64("index", index));
     server__fail(context, server_exit_of(status));
 }
@@ -241,11 +241,11 @@ static void on_rolled_back(void *context, const char *accuser, bool is_certain) 
                   "persists, see docs/troubleshooting.md",
                   log_text("member", accuser));
         server__tell(context, DEBUG_ERROR, "rolled_back",
-                     "%s says that this node runs on an older copy of its disk", accuser);
+                     "%s reports that this node runs on an older copy of its disk", accuser);
         return;
     }
-    log_error("the data directory is an older copy: this node may have forgotten what it promised, "
-              "and can only come back as a new one, with --rejoin");
+    log_error("the data directory is an older copy: this node may have lost votes or entries that "
+              "it acknowledged, and can only return as a new node, with --rejoin");
     server__stop(context, LIFECYCLE_REASON_ROLLED_BACK);
 }
 
@@ -290,7 +290,7 @@ static void on_observed(void *context, const char *address, const char *http_add
 }
 
 static void on_seeds(void *context, size_t count) {
-    server__tell(context, DEBUG_INFO, "seeds", "a name look-up found %zu seeds", count);
+    server__tell(context, DEBUG_INFO, "seeds", "a DNS lookup found %zu seeds", count);
 }
 
 struct discovery_handlers server__discovery_handlers(struct server *s) {

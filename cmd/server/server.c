@@ -75,7 +75,7 @@ static void install_state(struct server *s, struct replica_install *install) {
 static void state_installed(struct server *s, struct replica_install *install) {
     bool is_done = install->status == STATUS_OK;
     if (is_done)
-        log_info("the damaged state was replaced by another node's; this node starts again",
+        log_info("the corrupt state was replaced with another node's; this node restarts",
                  log_u64("index", install->index), log_u64("generation", install->generation));
     server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_STATE_INSTALLED,
                                              .written.is_done = is_done});
@@ -117,7 +117,7 @@ static void early_requests_run(struct server *s) {
     bool is_stopping = lifecycle_status(s->lifecycle)->phase == LIFECYCLE_STOPPING;
     bool takes_none = is_stopping || server__is_rebuilding(s);
     const char *why = is_stopping  ? "the server is stopping"
-                      : takes_none ? "this node's state is damaged and is being replaced"
+                      : takes_none ? "this node's state is corrupt and is being repaired"
                                    : "this node belongs to no cluster yet";
     early_requests_take_expired(&s->early_requests, takes_none ? UINT64_MAX : clock_ms(), &expired);
     server__refuse_requests(&expired, why);
@@ -173,8 +173,7 @@ static void look_for_damage(struct server *s) {
     uint64_t damaged = s->status.damaged_records + scrubber_damaged(s->scrubber);
     if (damaged == 0 || lifecycle_status(s->lifecycle)->phase == LIFECYCLE_STOPPING)
         return;
-    log_error("the state is damaged; this node starts again to replace it",
-              log_u64("damaged", damaged));
+    log_error("the state is corrupt; this node restarts to repair it", log_u64("damaged", damaged));
     server__stop(s, LIFECYCLE_REASON_CORRUPT_STATE);
 }
 

@@ -183,7 +183,7 @@ static enum status count_start(struct server *s) {
     store_keep_etcd_out(s->directory);
     enum status status = store_log_start(s->log);
     if (status == STATUS_DISK_FULL)
-        log_error("no space on the disk to count this start",
+        log_error("no disk space to record this start",
                   log_text("data_dir", s->settings->data_dir));
     return status;
 }

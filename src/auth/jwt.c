@@ -100,8 +100,8 @@ enum status auth__jwt_new(const char *path, const char **ret_problem, struct aut
     pem_free(text, len);
     const struct algorithm *algorithm = key ? algorithm_for(key, bytes_of("", 0)) : NULL;
     if (algorithm == NULL) {
-        *ret_problem = "has no key for web tokens: PEM, without a passphrase; RSA, P-256, P-384, "
-                       "P-521 or Ed25519";
+        *ret_problem =
+            "has no JWT key: PEM, without a passphrase; RSA, P-256, P-384, P-521 or Ed25519";
         EVP_PKEY_free(key);
         return STATUS_INVALID;
     }

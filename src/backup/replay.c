@@ -35,7 +35,7 @@ enum status backup__start_from(struct backup_replay *r, struct backup_object *ba
         return FAILURE(&r->archive->failure, STATUS_IO, "%s: %s",
                        directory ? store_directory_path(directory)
                                  : "the temporary directory (TMPDIR)",
-                       status == STATUS_BUSY ? "holds data already: name a new directory"
+                       status == STATUS_BUSY ? "already holds data: choose a new directory"
                                              : status_text(status));
     status = backup__load_base(r->archive, base, r->restore);
     return status == STATUS_OK && r->on_state ? r->on_state(r, NULL) : status;
@@ -56,12 +56,13 @@ static bool stops_before(const struct backup_replay *r, const struct raft_entry 
         return true;
     if (entry->type != RAFT_ENTRY_COMMAND)
         return false;
-    failure_print(&warning,
-                  "writes after revision %" PRId64 " are left out, but may be older than -time: "
-                  "they were logged without a time, and are only known to precede %s. "
-                  "To include them, use that time or -revision %" PRId64,
-                  backup__meta_of(r)->revision, backup_print_time(time, date->point.at_ms),
-                  date->point.revision);
+    failure_print(
+        &warning,
+        "writes after revision %" PRId64
+        " are omitted, but may be older than -time: they were logged without a time, and are only "
+        "known to precede %s. To include them, use that time or -revision %" PRId64,
+        backup__meta_of(r)->revision, backup_print_time(time, date->point.at_ms),
+        date->point.revision);
     backup__warn(r->archive, warning.text);
     return true;
 }

@@ -185,6 +185,6 @@ void backup_uploader_report(struct backup_uploader *uploader, struct node_report
     report->backup.gaps_total = shared->gaps_total;
     backup__unlock(uploader);
     if (!is_told && own->lag_ms > LOGGED_LAG_MS)
-        log_every(LOG_PAUSE_MS, LOG_LEVEL_WARN, "backup is behind", log_u64("lag_ms", own->lag_ms),
+        log_every(LOG_PAUSE_MS, LOG_LEVEL_WARN, "backup is lagging", log_u64("lag_ms", own->lag_ms),
                   log_text("problem", report->backup.problem));
 }

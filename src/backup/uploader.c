@@ -85,7 +85,7 @@ void backup__finish(struct backup_uploader *u, struct backup_thread *thread, enu
     if (has_changed && has_failed)
         log_error("backup failed", log_text("problem", problem));
     else if (has_changed)
-        log_info("backup works again");
+        log_info("backup has recovered");
     thread->backoff_ms =
         has_failed ? least(2 * thread->backoff_ms + BACKOFF_MS_MIN, backoff_ms_max) : 0;
     if (has_failed)

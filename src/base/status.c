@@ -8,23 +8,23 @@ struct status_row {
 };
 
 static const struct status_row rows[STATUS_COUNT] = {
-    [STATUS_OK] = {"ok", "it worked"},
-    [STATUS_INVALID] = {"invalid", "the argument is not allowed"},
-    [STATUS_NOT_FOUND] = {"not_found", "there is no such thing"},
+    [STATUS_OK] = {"ok", "success"},
+    [STATUS_INVALID] = {"invalid", "invalid argument"},
+    [STATUS_NOT_FOUND] = {"not_found", "not found"},
     [STATUS_PRECONDITION] = {"precondition", "the revision did not match"},
-    [STATUS_EXISTS] = {"exists", "it is there already"},
-    [STATUS_OVERLOAD] = {"overload", "too much is waiting already"},
+    [STATUS_EXISTS] = {"exists", "already exists"},
+    [STATUS_OVERLOAD] = {"overload", "overloaded: too many requests are waiting"},
     [STATUS_DISK_FULL] = {"disk_full", "the disk is full"},
-    [STATUS_CORRUPT] = {"corrupt", "stored data is damaged"},
-    [STATUS_IO] = {"io", "the device failed to read or write"},
-    [STATUS_NO_MEMORY] = {"no_memory", "no memory left"},
-    [STATUS_STALE] = {"stale", "it is out of date"},
+    [STATUS_CORRUPT] = {"corrupt", "stored data is corrupt"},
+    [STATUS_IO] = {"io", "disk I/O error"},
+    [STATUS_NO_MEMORY] = {"no_memory", "out of memory"},
+    [STATUS_STALE] = {"stale", "stale data"},
     [STATUS_NOT_LEADER] = {"not_leader", "this node is not the leader"},
-    [STATUS_ABORTED] = {"aborted", "it is unknown whether it took effect"},
-    [STATUS_TIMEOUT] = {"timeout", "the deadline passed before the answer was known"},
+    [STATUS_ABORTED] = {"aborted", "the outcome is unknown"},
+    [STATUS_TIMEOUT] = {"timeout", "deadline exceeded before the outcome was known"},
     [STATUS_UNAVAILABLE] = {"unavailable", "there is no leader at the moment"},
-    [STATUS_BUSY] = {"busy", "another process holds it"},
-    [STATUS_UNSUPPORTED] = {"unsupported", "another version made it"},
+    [STATUS_BUSY] = {"busy", "in use by another process"},
+    [STATUS_UNSUPPORTED] = {"unsupported", "unsupported format version"},
 };
 
 static const struct status_row *row_of(enum status status) {

@@ -30,14 +30,14 @@ static void tell_clustered(struct text_writer *w, const struct bootstrap *f,
         text_put_escaped(w, bytes_of_text(member->name), 4 * NAME_BYTES_MAX);
         text_put(w, ", which belongs to ");
         put_cluster(w, member->cluster_id);
-        text_put(w, " and is silent");
+        text_put(w, " and is unreachable");
     } else if (bootstrap__joinable(f) == 0) {
         text_put(w, "waiting for an operator: there are two clusters with this label, and ");
         text_put(w, "this node will not choose");
     } else {
         text_put(w, "waiting for ");
         put_cluster(w, member->cluster_id);
-        text_put(w, " to take this node in");
+        text_put(w, " to add this node");
     }
 }
 
@@ -49,7 +49,7 @@ static void tell_missing(struct text_writer *w, const struct bootstrap *f,
     text_put(w, " of ");
     text_put_u64(w, f->expect);
     if (!f->has_names) {
-        text_put(w, ": blank nodes of this label in sight");
+        text_put(w, ": blank nodes with this label are visible");
         for (size_t i = 0; i < candidates->count; i++)
             put_name(w, &count, candidates->list[i].name);
         return;
@@ -64,9 +64,9 @@ static void tell_crowd(struct text_writer *w, const struct bootstrap *f,
                        const struct bootstrap_candidates *candidates) {
     text_put(w, "waiting for an operator: ");
     text_put_u64(w, candidates->count);
-    text_put(w, " blank nodes are in sight and ");
+    text_put(w, " blank nodes are visible and ");
     text_put_u64(w, f->expect);
-    text_put(w, " are expected; twice as many could found two clusters");
+    text_put(w, " are expected; twice as many could form two clusters");
 }
 
 static void tell_idle(struct text_writer *w, const struct bootstrap *f) {
@@ -87,7 +87,7 @@ static void tell_idle(struct text_writer *w, const struct bootstrap *f) {
     } else {
         text_put(w, "waiting for a proposal of ");
         text_put_escaped(w, bytes_of_text(candidates.list[0].name), 4 * NAME_BYTES_MAX);
-        text_put(w, ", the smallest identity in sight");
+        text_put(w, ", the smallest visible identity");
     }
 }
 

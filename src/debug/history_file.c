@@ -49,8 +49,7 @@ void history_file_load(struct history_file *file, struct series *series) {
         *series_memory(series) = 0; /* no part of it counts */
     if (series_resume(series))
         return;
-    log_warn("the history of this node's figures begins anew: its file cannot be used",
-             log_text("file", file->path));
+    log_warn("the metric history starts empty: its file is unusable", log_text("file", file->path));
     history_file_close(file);
     (void)unlink(file->path); /* or else it is written over */
 }

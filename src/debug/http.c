@@ -117,7 +117,7 @@ static void send_page(struct debug_server *server, struct http_exchange *exchang
     take_view(server, http_is_submitted(exchange), &view);
     char *body = print_page(page, &view, &len);
     if (!body) {
-        http_respond_text(exchange, 503, "no memory\n");
+        http_respond_text(exchange, 503, "out of memory\n");
         return;
     }
     const struct http_response answer = {
@@ -178,7 +178,7 @@ static void on_stream(void *context, struct http_exchange *exchange, void *curso
 static void send_stream(struct debug_server *server, struct http_exchange *exchange) {
     struct hub_cursor *cursor = malloc(sizeof *cursor);
     if (!cursor) {
-        http_respond_text(exchange, 503, "no memory\n");
+        http_respond_text(exchange, 503, "out of memory\n");
         return;
     }
     *cursor = hub_cursor_after(&server->hub, http_header(exchange, "Last-Event-ID"));
@@ -190,7 +190,7 @@ static void send_events(struct debug_server *server, struct http_exchange *excha
     size_t capacity = TIMELINE_EVENTS * TIMELINE_PRINTED_BYTES_MAX + STATUS_EVENT_BYTES_MAX;
     char *body = malloc(capacity);
     if (!body) {
-        http_respond_text(exchange, 503, "no memory\n");
+        http_respond_text(exchange, 503, "out of memory\n");
         return;
     }
     struct text_writer w = text_writer_of(body, capacity);
@@ -261,9 +261,9 @@ static void on_request(void *context, struct http_exchange *exchange) {
     else if (page)
         send_page(server, exchange, page);
     else if (asset)
-        http_respond_text(exchange, 406, "this file is sent as gzip only\n");
+        http_respond_text(exchange, 406, "this file is available with gzip encoding only\n");
     else
-        http_respond_text(exchange, 404, "there is no such path; / lists them\n");
+        http_respond_text(exchange, 404, "not found; / lists the paths\n");
 }
 
 enum status debug_submit(struct debug_server *server, struct bytes request,

@@ -118,9 +118,9 @@ static void send(struct http_exchange *exchange, struct body *body, size_t len) 
 void debug__http_send_history(struct http_exchange *exchange, struct recorder *recorder) {
     struct series_range range;
     if (!read_range(exchange, &range)) {
-        http_respond_text(exchange, 400,
-                          "from_ms, until_ms and points are numbers, and time goes "
-                          "forward\n");
+        http_respond_text(
+            exchange, 400,
+            "from_ms, until_ms and points must be numbers, and from_ms must precede until_ms\n");
         return;
     }
     struct body *body = take_pages(sizeof *body);
@@ -128,6 +128,6 @@ void debug__http_send_history(struct http_exchange *exchange, struct recorder *r
     if (print_in_turn(recorder, &range, &w))
         send(exchange, body, w.len);
     else
-        http_respond_text(exchange, 503, "no memory\n");
+        http_respond_text(exchange, 503, "out of memory\n");
     give_pages_back(body, sizeof *body);
 }

@@ -9,7 +9,7 @@
 static void send_page(struct http_exchange *exchange, const struct debug_keys *keys) {
     char *body = malloc(DEBUG_KEYS_BYTES_MAX);
     if (!body) {
-        http_respond_text(exchange, 503, "no memory\n");
+        http_respond_text(exchange, 503, "out of memory\n");
         return;
     }
     struct text_writer w = text_writer_of(body, DEBUG_KEYS_BYTES_MAX);
@@ -64,7 +64,7 @@ static void send_inspection(struct http_exchange *exchange,
     CHECK(w.out != NULL);
     int code = config->inspect(config->context, &client, query, &w);
     if (fclose(w.out) != 0)
-        http_respond_text(exchange, 503, "no memory\n");
+        http_respond_text(exchange, 503, "out of memory\n");
     else
         http_respond(exchange, &(struct http_response){.code = code,
                                                        .type = code == 200 ? HTTP_JSON : HTTP_TEXT,

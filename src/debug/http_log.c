@@ -35,7 +35,7 @@ static bool read_id(const char *text, uint64_t *ret_id) {
 static void send_lines(struct http_exchange *exchange, enum log_level level, uint64_t after) {
     char *body = malloc(DEBUG_PAGE_BYTES_MAX);
     if (!body) {
-        http_respond_text(exchange, 503, "no memory\n");
+        http_respond_text(exchange, 503, "out of memory\n");
         return;
     }
     struct text_writer w = text_writer_of(body, DEBUG_PAGE_BYTES_MAX);

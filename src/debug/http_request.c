@@ -67,11 +67,11 @@ bool http_refuse_other_sites(struct http_exchange *exchange, const char *hosts) 
         .fetch_mode = http_header(exchange, "Sec-Fetch-Mode"),
     };
     if (!debug__is_known_host(origin.host, hosts))
-        http_respond_text(exchange, 421,
-                          "this name is not known here: call the node by its address, or add the "
-                          "name to DEBUG_HOSTS\n");
+        http_respond_text(
+            exchange, 421,
+            "unknown Host header: use the node's address, or add the name to DEBUG_HOSTS\n");
     else if (debug__is_from_elsewhere(&origin))
-        http_respond_text(exchange, 403, "no page of another site may read this\n");
+        http_respond_text(exchange, 403, "cross-origin requests are not allowed\n");
     else
         return false;
     return true;

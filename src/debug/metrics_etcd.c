@@ -14,24 +14,24 @@ uint64_t debug__pending(const struct node_status *s) {
 
 static void put_server(struct text_writer *w, const struct debug_view *view) {
     const struct node_status *s = &view->status;
-    debug__gauge(w, "etcd_server_has_leader", "1 while a leader is known.",
-                 s->leader_name[0] != '\0');
-    debug__gauge(w, "etcd_server_is_leader", "1 on the leader.", s->role == NODE_LEADER);
-    debug__gauge(w, "etcd_server_is_learner", "1 on a learner.", s->is_etcd_learner);
+    debug__gauge(w, "etcd_server_has_leader", "1 if a leader is known.", s->leader_name[0] != '\0');
+    debug__gauge(w, "etcd_server_is_leader", "1 if this node is the leader.",
+                 s->role == NODE_LEADER);
+    debug__gauge(w, "etcd_server_is_learner", "1 if this node is a learner.", s->is_etcd_learner);
     debug__counter(w, "etcd_server_leader_changes_seen_total",
-                   "Leaders that this node has seen come.", view->report.leader_changes_total);
+                   "Leader changes that this node has seen.", view->report.leader_changes_total);
     debug__counter(w, "etcd_server_proposals_failed_total",
-                   "Writes refused by this node, or whose fate it left open.",
+                   "Writes that this node rejected, or whose outcome is unknown.",
                    s->proposals_failed_total);
-    debug__gauge(w, "etcd_server_proposals_pending",
-                 "Entries of a leader that are not yet committed.", debug__pending(s));
+    debug__gauge(w, "etcd_server_proposals_pending", "Uncommitted log entries on the leader.",
+                 debug__pending(s));
     /* Indexes of the log, as etcd has it: these go on where they were after a restart. */
-    debug__counter(w, "etcd_server_proposals_committed_total", "Last entry known to be committed.",
-                   s->commit_index);
-    debug__counter(w, "etcd_server_proposals_applied_total", "Last entry applied to the state.",
-                   s->applied_index);
-    debug__gauge(w, "etcd_server_quota_backend_bytes", "With more in the state, puts are refused.",
-                 s->state_bytes_max);
+    debug__counter(w, "etcd_server_proposals_committed_total",
+                   "Index of the last entry known to be committed.", s->commit_index);
+    debug__counter(w, "etcd_server_proposals_applied_total",
+                   "Index of the last entry applied to the state.", s->applied_index);
+    debug__gauge(w, "etcd_server_quota_backend_bytes",
+                 "Storage quota in bytes; puts are refused above it.", s->state_bytes_max);
 }
 
 static void put_identity(struct text_writer *w, const struct debug_view *view) {
@@ -39,7 +39,8 @@ static void put_identity(struct text_writer *w, const struct debug_view *view) {
     snprintf(id, sizeof id, "%" PRIx64, view->status.member_id);
     debug__head(w, "etcd_server_id", "gauge", "Always 1; the label is this member's ID.");
     debug__sample(w, "etcd_server_id", "server_id", id, 1);
-    debug__head(w, "etcd_server_version", "gauge", "Always 1; the label is the API's version.");
+    debug__head(w, "etcd_server_version", "gauge",
+                "Always 1; the label is the version of etcd's API.");
     if (view->report.etcd_version != NULL)
         debug__sample(w, "etcd_server_version", "server_version", view->report.etcd_version, 1);
 }
@@ -60,10 +61,10 @@ static void put_descriptors(struct text_writer *w, const struct process_use *use
 }
 
 static void put_disk(struct text_writer *w, const struct debug_view *view) {
-    debug__histogram(w, "etcd_disk_wal_fsync_duration_seconds", "Synced writes of the log.",
-                     &view->report.syncs);
-    debug__histogram(w, "etcd_disk_backend_commit_duration_seconds", "Synced writes of the state.",
-                     &view->report.flushes);
+    debug__histogram(w, "etcd_disk_wal_fsync_duration_seconds",
+                     "Write and fsync latency of the Raft log, in seconds.", &view->report.syncs);
+    debug__histogram(w, "etcd_disk_backend_commit_duration_seconds",
+                     "Write and fsync latency of the state, in seconds.", &view->report.flushes);
 }
 
 static uint64_t count_of(int64_t revision) {
@@ -78,20 +79,22 @@ static void put_number(struct text_writer *w, const char *name, const char *help
 
 static void put_store(struct text_writer *w, const struct node_status *s) {
     debug__gauge(w, "etcd_mvcc_db_total_size_in_bytes",
-                 "Size of the state's file, without its reserve.", s->state_bytes);
-    debug__gauge(w, "etcd_mvcc_db_total_size_in_use_in_bytes", "The same without its free pages.",
-                 s->state_used_bytes);
-    put_number(w, "etcd_debugging_mvcc_keys_total", "Keys in the store.", s->key_count);
-    debug__gauge(w, "etcd_debugging_mvcc_current_revision", "The store's revision.",
+                 "Size of the state file in bytes, without the space reserved for a full disk.",
+                 s->state_bytes);
+    debug__gauge(w, "etcd_mvcc_db_total_size_in_use_in_bytes",
+                 "Size of the state file in bytes, without free pages.", s->state_used_bytes);
+    put_number(w, "etcd_debugging_mvcc_keys_total", "Number of keys in the store.", s->key_count);
+    debug__gauge(w, "etcd_debugging_mvcc_current_revision", "Current revision of the store.",
                  count_of(s->revision));
     debug__gauge(w, "etcd_debugging_mvcc_compact_revision",
-                 "Older revisions can no longer be read.", count_of(s->compact_revision));
-    put_number(w, "etcd_debugging_mvcc_watch_stream_total", "Streams on which clients watch.",
+                 "Revision of the last compaction; older revisions cannot be read.",
+                 count_of(s->compact_revision));
+    put_number(w, "etcd_debugging_mvcc_watch_stream_total", "Open watch streams.",
                s->watches.streams);
-    put_number(w, "etcd_debugging_mvcc_watcher_total", "Watchers on these streams.",
+    put_number(w, "etcd_debugging_mvcc_watcher_total", "Watchers on the open watch streams.",
                s->watches.watchers);
     put_number(w, "etcd_debugging_mvcc_slow_watcher_total",
-               "Watchers that have not been sent everything yet.", s->watches.behind);
+               "Slow watchers, which have undelivered events.", s->watches.behind);
     debug__counter(w, "etcd_debugging_mvcc_events_total", "Events sent to watchers.",
                    s->watches.events_total);
 }
@@ -127,7 +130,7 @@ static bool is_superseded(const struct node_report *report, const struct node_me
 static void put_trips(struct text_writer *w, const struct node_report *report) {
     static const char name[] = "etcd_network_peer_round_trip_time_seconds";
     char id[17];
-    debug__head(w, name, "histogram", "To a peer and back, by its id.");
+    debug__head(w, name, "histogram", "Round-trip time to each peer, in seconds.");
     for (size_t i = 1; i < report->member_count; i++) {
         const struct node_member *peer = &report->members[i];
         if (!is_superseded(report, peer))
@@ -157,9 +160,11 @@ static void put_peer_traffic(struct text_writer *w, const struct node_report *re
         const char *label;
         const char *help;
     } counters[] = {
-        {"etcd_network_peer_sent_bytes_total", "To", "Messages sent to a peer."},
-        {"etcd_network_peer_received_bytes_total", "From", "Messages received from a peer."},
-        {"etcd_network_peer_sent_failures_total", "To", "Messages that could not be sent."},
+        {"etcd_network_peer_sent_bytes_total", "To", "Bytes of messages sent to each peer."},
+        {"etcd_network_peer_received_bytes_total", "From",
+         "Bytes of messages received from each peer."},
+        {"etcd_network_peer_sent_failures_total", "To",
+         "Messages that could not be sent to each peer."},
     };
     char id[17];
     for (size_t c = 0; c < sizeof counters / sizeof counters[0]; c++) {
@@ -190,9 +195,9 @@ static void put_traffic(struct text_writer *w, const struct node_report *report)
         sent += report->methods[i].sent_bytes_total;
     }
     debug__counter(w, "etcd_network_client_grpc_received_bytes_total",
-                   "Messages received from clients.", received);
-    debug__counter(w, "etcd_network_client_grpc_sent_bytes_total", "Messages sent to clients.",
-                   sent);
+                   "Bytes of messages received from clients.", received);
+    debug__counter(w, "etcd_network_client_grpc_sent_bytes_total",
+                   "Bytes of messages sent to clients.", sent);
 }
 
 /* ---- Calls ----------------------------------------------------------------------------------- */
@@ -256,11 +261,11 @@ static void put_each(struct text_writer *w, const struct node_report *report, co
 
 static void put_methods(struct text_writer *w, const struct node_report *report) {
     put_each(w, report, "grpc_server_started_total", "counter",
-             "Calls and streams begun by clients.", put_started);
-    put_each(w, report, "grpc_server_handled_total", "counter",
-             "Calls and streams that have ended.", put_handled);
-    put_each(w, report, "grpc_server_handling_seconds", "histogram", "Latency of unary calls.",
-             put_latency);
+             "Calls and streams started by clients.", put_started);
+    put_each(w, report, "grpc_server_handled_total", "counter", "Calls and streams completed.",
+             put_handled);
+    put_each(w, report, "grpc_server_handling_seconds", "histogram",
+             "Latency of unary calls, in seconds.", put_latency);
 }
 
 void debug__put_etcd_metrics(struct text_writer *w, const struct debug_view *view) {

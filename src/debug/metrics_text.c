@@ -4,7 +4,8 @@
 
 static void put_build(struct text_writer *w, const struct debug_view *view) {
     const struct debug_label labels[] = {{"version", view->version}, {"commit", view->commit}};
-    debug__head(w, "phalanx_build_info", "gauge", "Always 1; the labels tell what is running.");
+    debug__head(w, "phalanx_build_info", "gauge",
+                "Always 1; the labels are the version and commit of this build.");
     debug__labelled(w, "phalanx_build_info", labels, 2);
     text_put(w, "1\n");
 }
@@ -13,7 +14,7 @@ static void put_build(struct text_writer *w, const struct debug_view *view) {
 static void put_node(struct text_writer *w, const struct debug_view *view) {
     const struct debug_label labels[] = {{"node", view->status.name}, {"region", view->region}};
     debug__head(w, "phalanx_node_info", "gauge",
-                "Always 1; the labels tell the node's name and region.");
+                "Always 1; the labels are the node's name and region.");
     debug__labelled(w, "phalanx_node_info", labels, 2);
     text_put(w, "1\n");
 }
@@ -32,11 +33,13 @@ static void put_seconds_total(struct text_writer *w, const char *name, const cha
 /* The names that Prometheus's own libraries use. */
 static void put_use(struct text_writer *w, const struct process_use *use) {
     put_seconds_total(w, "process_cpu_seconds_total", "User and system CPU time.", use->cpu_ms);
-    debug__gauge(w, "process_resident_memory_bytes", "Memory that is there.", use->memory_bytes);
-    debug__gauge(w, "process_virtual_memory_bytes", "Memory that is mapped.", use->virtual_bytes);
-    debug__gauge(w, "process_open_fds", "Open files and other descriptors.", use->open_files);
-    debug__gauge(w, "process_max_fds", "How many there may be.", use->open_files_max);
-    debug__seconds(w, "process_start_time_seconds", "When it began, since 1970.",
+    debug__gauge(w, "process_resident_memory_bytes", "Resident memory of the process, in bytes.",
+                 use->memory_bytes);
+    debug__gauge(w, "process_virtual_memory_bytes", "Virtual memory of the process, in bytes.",
+                 use->virtual_bytes);
+    debug__gauge(w, "process_open_fds", "Number of open file descriptors.", use->open_files);
+    debug__gauge(w, "process_max_fds", "Limit on open file descriptors.", use->open_files_max);
+    debug__seconds(w, "process_start_time_seconds", "Start time of the process, in Unix time.",
                    use->start_unix_ms);
 }
 
@@ -62,14 +65,14 @@ static void put_backup(struct text_writer *w, const struct node_report *report) 
 }
 
 static void put_resources(struct text_writer *w, const struct node_resources *resources) {
-    debug__gauge(
-        w, "phalanx_certificates_end_timestamp_seconds",
-        "When the first certificate that this node needs runs out, since 1970; 0 without TLS.",
-        known(resources->certificates_end_s));
+    debug__gauge(w, "phalanx_certificates_end_timestamp_seconds",
+                 "Earliest expiry of this node's certificates, in Unix time; 0 without TLS.",
+                 known(resources->certificates_end_s));
     debug__gauge(w, "phalanx_disk_free_bytes",
-                 "Free space on the file system that has the data directory.",
+                 "Free space on the data directory's file system, in bytes.",
                  known(resources->disk_free_bytes));
-    debug__gauge(w, "phalanx_disk_size_bytes", "Size of that file system.",
+    debug__gauge(w, "phalanx_disk_size_bytes",
+                 "Size of the data directory's file system, in bytes.",
                  known(resources->disk_total_bytes));
 }
 
@@ -83,11 +86,11 @@ static void put_process(struct text_writer *w, const struct debug_view *view) {
         view->report.replica_busy_ms);
     put_seconds_total(w, "phalanx_replica_cpu_seconds_total",
                       "CPU time of Raft and the state machine.", view->report.replica_cpu_ms);
-    debug__seconds(w, "phalanx_uptime_seconds", "Since the node started.",
+    debug__seconds(w, "phalanx_uptime_seconds", "Time since the node started, in seconds.",
                    view->status.uptime_ms + view->age_ms);
-    debug__seconds(w, "phalanx_clock_seconds", "The node's clock, since 1970.",
+    debug__seconds(w, "phalanx_clock_seconds", "The node's wall clock, in Unix time.",
                    view->report.unix_ms + view->age_ms);
-    debug__seconds(w, "phalanx_status_age_seconds", "Since these values were published.",
+    debug__seconds(w, "phalanx_status_age_seconds", "Age of these metric values, in seconds.",
                    view->age_ms);
     put_resources(w, &view->report.members[0].digest.resources);
     put_backup(w, &view->report);
@@ -104,26 +107,26 @@ static void put_proposals(struct text_writer *w, const struct debug_view *view) 
     debug__counter(w, "phalanx_raft_proposals_total", "Writes proposed on this node.",
                    s->proposals_total);
     debug__counter(w, "phalanx_raft_proposals_committed_total",
-                   "Entries committed while this node led.",
+                   "Entries committed while this node was the leader.",
                    durations_count(&view->report.commits));
     debug__counter(w, "phalanx_raft_proposals_failed_total",
-                   "Writes refused by this node, or whose fate it left open.",
+                   "Writes that this node rejected, or whose outcome is unknown.",
                    s->proposals_failed_total);
-    debug__gauge(w, "phalanx_raft_proposals_pending",
-                 "Entries of a leader that are not yet committed.", debug__pending(s));
+    debug__gauge(w, "phalanx_raft_proposals_pending", "Uncommitted log entries on the leader.",
+                 debug__pending(s));
 }
 
 /* Of the leader's peers: what it knows of them. */
 static void put_matches(struct text_writer *w, const struct debug_view *view) {
     const struct node_report *report = &view->report;
     debug__head(w, "phalanx_raft_peer_match_index", "gauge",
-                "How far a peer's log equals the leader's.");
+                "Index of the last entry replicated to each peer.");
     for (size_t i = 1; i < report->member_count; i++)
         if (report->members[i].progress)
             debug__sample(w, "phalanx_raft_peer_match_index", "peer", report->members[i].name,
                           report->members[i].match_index);
     debug__head(w, "phalanx_raft_peer_lag_entries", "gauge",
-                "Entries of the leader's log that a peer lacks.");
+                "Replication lag of each peer, in log entries.");
     for (size_t i = 1; i < report->member_count; i++) {
         const struct node_member *peer = &report->members[i];
         uint64_t last = view->status.last_index;
@@ -142,7 +145,7 @@ static void put_read_leases(struct text_writer *w, const struct node_report *rep
             debug__sample(w, "phalanx_raft_peer_read_lease", "peer", report->members[i].name,
                           report->members[i].has_read_lease);
     debug__head(w, late, "counter",
-                "How long writes waited for a peer that had a read lease and answered late.");
+                "Time that writes waited for a slow peer that holds a read lease, in seconds.");
     for (size_t i = 1; i < report->member_count; i++) {
         const struct debug_label labels[] = {{"peer", report->members[i].name}};
         if (!report->members[i].progress)
@@ -161,7 +164,8 @@ static void put_us(struct text_writer *w, uint64_t us) {
 }
 
 static void put_trips(struct text_writer *w, const struct node_report *report) {
-    debug__head(w, "phalanx_raft_peer_rtt_seconds", "gauge", "To a peer and back.");
+    debug__head(w, "phalanx_raft_peer_rtt_seconds", "gauge",
+                "Round-trip time to each peer, in seconds.");
     for (size_t i = 1; i < report->member_count; i++) {
         const struct debug_label labels[] = {{"peer", report->members[i].name}};
         if (report->members[i].trip_us == NODE_UNKNOWN)
@@ -170,11 +174,11 @@ static void put_trips(struct text_writer *w, const struct node_report *report) {
         put_us(w, report->members[i].trip_us);
     }
     debug__head(w, "phalanx_raft_peer_one_way", "gauge",
-                "1 while what it sends arrives, and it does not hear this node.");
+                "1 in a one-way partition: this node receives from the peer but cannot reach it.");
     for (size_t i = 1; i < report->member_count; i++)
         debug__sample(w, "phalanx_raft_peer_one_way", "peer", report->members[i].name,
                       report->members[i].is_one_way);
-    debug__head(w, "phalanx_raft_peer_connected", "gauge", "1 while there is a connection.");
+    debug__head(w, "phalanx_raft_peer_connected", "gauge", "1 if the peer is connected.");
     for (size_t i = 1; i < report->member_count; i++)
         debug__sample(w, "phalanx_raft_peer_connected", "peer", report->members[i].name,
                       report->members[i].is_connected);
@@ -199,24 +203,20 @@ static void put_cost(struct text_writer *w, const char *place, uint64_t us) {
 
 static void put_placement(struct text_writer *w, const struct debug_view *view) {
     const struct node_placement *placement = &view->report.placement;
-    debug__head(
-        w, "phalanx_leader_request_seconds", "gauge",
-        "What clients' requests for the leader take by their round trips, on average: where it "
-        "is, and at the best place.");
+    debug__head(w, "phalanx_leader_request_seconds", "gauge",
+                "Estimated mean request latency with the current leader and with the best one, in "
+                "seconds.");
     put_cost(w, "present", node_place_cost_us(placement, view->status.leader));
     put_cost(w, "best", least_cost_us(placement));
-    debug__gauge(w, "phalanx_leader_misplaced",
-                 "1 while another member should lead and something is in the way.",
+    debug__gauge(w, "phalanx_leader_misplaced", "1 if a move to a better leader is blocked.",
                  placement->better != 0 && placement->moves_in_ms == NODE_UNKNOWN);
 }
 
 static void put_distance(struct text_writer *w, const struct node_reads *reads) {
     static const char name[] = "phalanx_write_distance_seconds";
     uint64_t us = node_reads_write_us(reads);
-    debug__head(
-        w, name, "gauge",
-        "How long a write waits for messages to the members that it needs, as far as they are "
-        "away.");
+    debug__head(w, name, "gauge",
+                "Network round-trip time to the members that a write needs, in seconds.");
     if (us == NODE_UNKNOWN)
         return;
     text_put(w, name);
@@ -226,104 +226,109 @@ static void put_distance(struct text_writer *w, const struct node_reads *reads) 
 
 static void put_cluster(struct text_writer *w, const struct debug_view *view) {
     const struct node_report *report = &view->report;
-    debug__gauge(w, "phalanx_raft_voters", "Members that vote.", view->status.voter_count);
-    debug__gauge(w, "phalanx_raft_learners", "Members that do not vote.",
+    debug__gauge(w, "phalanx_raft_voters", "Number of voting members.", view->status.voter_count);
+    debug__gauge(w, "phalanx_raft_learners", "Number of learners (non-voting members).",
                  view->status.learner_count);
-    debug__gauge(w, "phalanx_raft_voters_in_reach", "Voters that this node hears, itself included.",
+    debug__gauge(w, "phalanx_raft_voters_in_reach", "Reachable voters, including this node.",
                  report->voters_in_reach);
-    debug__gauge(w, "phalanx_raft_failures_left", "Voters that may still fail before writes stop.",
-                 report->failures_left);
+    debug__gauge(w, "phalanx_raft_failures_left",
+                 "Further voter failures that the quorum tolerates.", report->failures_left);
     const char *region = NULL;
     debug__gauge(w, "phalanx_raft_region_holds_quorum",
                  "1 if the loss of one region would cost the quorum.",
                  node_report_critical_region(report, &region) > 0);
-    debug__counter(w, "phalanx_raft_leader_changes_total", "Leaders that this node has seen come.",
-                   report->leader_changes_total);
-    debug__counter(w, "phalanx_raft_step_downs_total", "How often this node stopped leading.",
-                   report->step_downs_total);
+    debug__counter(w, "phalanx_raft_leader_changes_total",
+                   "Leader changes that this node has seen.", report->leader_changes_total);
+    debug__counter(w, "phalanx_raft_step_downs_total",
+                   "Times that this node stepped down as leader.", report->step_downs_total);
     put_placement(w, view);
     put_distance(w, &report->reads);
     put_matches(w, view);
     put_read_leases(w, report);
     put_trips(w, report);
     debug__histogram(w, "phalanx_commit_duration_seconds",
-                     "From proposed to committed, while this node led.", &report->commits);
-    debug__histogram(w, "phalanx_log_sync_duration_seconds", "Synced writes of the log.",
-                     &report->syncs);
-    debug__histogram(w, "phalanx_state_flush_duration_seconds", "Synced writes of the state.",
-                     &report->flushes);
+                     "Latency from proposal to commit on the leader, in seconds.",
+                     &report->commits);
+    debug__histogram(w, "phalanx_log_sync_duration_seconds",
+                     "Write and fsync latency of the Raft log, in seconds.", &report->syncs);
+    debug__histogram(w, "phalanx_state_flush_duration_seconds",
+                     "Write and fsync latency of the state, in seconds.", &report->flushes);
     debug__histogram(w, "phalanx_apply_duration_seconds",
-                     "Applying the committed entries of one step.", &report->applies);
+                     "Time to apply one batch of committed entries, in seconds.", &report->applies);
 }
 
 static void put_raft(struct text_writer *w, const struct node_status *s) {
-    debug__gauge(w, "phalanx_raft_term", "The current term.", s->term);
-    debug__gauge(w, "phalanx_raft_is_leader", "1 on the leader.", s->role == NODE_LEADER);
-    debug__gauge(w, "phalanx_raft_has_leader", "1 while a leader is known.",
+    debug__gauge(w, "phalanx_raft_term", "Current Raft term.", s->term);
+    debug__gauge(w, "phalanx_raft_is_leader", "1 if this node is the leader.",
+                 s->role == NODE_LEADER);
+    debug__gauge(w, "phalanx_raft_has_leader", "1 if a leader is known.",
                  s->leader_name[0] != '\0');
-    debug__gauge(w, "phalanx_raft_first_index", "First entry kept in the log.", s->first_index);
-    debug__gauge(w, "phalanx_raft_last_index", "Last entry of the log.", s->last_index);
-    debug__gauge(w, "phalanx_raft_commit_index", "Last entry known to be committed.",
+    debug__gauge(w, "phalanx_raft_first_index",
+                 "Index of the first entry retained in the Raft log.", s->first_index);
+    debug__gauge(w, "phalanx_raft_last_index", "Index of the last entry in the Raft log.",
+                 s->last_index);
+    debug__gauge(w, "phalanx_raft_commit_index", "Index of the last entry known to be committed.",
                  s->commit_index);
-    debug__gauge(w, "phalanx_raft_applied_index", "Last entry applied to the state.",
+    debug__gauge(w, "phalanx_raft_applied_index", "Index of the last entry applied to the state.",
                  s->applied_index);
     debug__counter(w, "phalanx_raft_elections_total", "Elections this node has started.",
                    s->elections_total);
     debug__counter(w, "phalanx_raft_messages_sent_total", "Raft messages sent.",
                    s->messages_sent_total);
     debug__counter(w, "phalanx_raft_messages_refused_total",
-                   "Messages not for this node, malformed, or sent before the handshake.",
+                   "Raft messages that were misaddressed, malformed, or sent before the handshake.",
                    s->refused_messages_total);
     debug__counter(w, "phalanx_nodes_refused_total",
-                   "Nodes turned away for want of room: too many others are around.",
-                   s->refused_nodes_total);
-    debug__counter(w, "phalanx_snapshots_sent_total", "Snapshots begun, to peers.",
+                   "Nodes rejected because the peer table is full.", s->refused_nodes_total);
+    debug__counter(w, "phalanx_snapshots_sent_total", "Snapshot transfers started to peers.",
                    s->snapshots_sent_total);
-    debug__counter(w, "phalanx_snapshots_installed_total", "Snapshots installed, from peers.",
-                   s->snapshots_installed_total);
-    debug__counter(w, "phalanx_reads_total", "Reads answered by this node.", s->reads_total);
+    debug__counter(w, "phalanx_snapshots_installed_total",
+                   "Snapshots received from peers and installed.", s->snapshots_installed_total);
+    debug__counter(w, "phalanx_reads_total", "Reads that this node served.", s->reads_total);
     debug__counter(w, "phalanx_reads_local_total",
-                   "Of them, linearizable ones that needed no question to the leader.",
+                   "Linearizable reads served locally, without contacting the leader.",
                    s->reads_local_total);
-    debug__gauge(w, "phalanx_log_size_bytes", "Size of the log's file.", s->log_file_bytes);
+    debug__gauge(w, "phalanx_log_size_bytes", "Size of the Raft log, in bytes.", s->log_file_bytes);
 }
 
 static void put_store(struct text_writer *w, const struct node_status *s) {
     /* A revision is a count and starts at 0. */
     uint64_t revision = s->revision > 0 ? (uint64_t)s->revision : 0;
-    debug__gauge(w, "phalanx_store_revision", "The store's revision.", revision);
+    debug__gauge(w, "phalanx_store_revision", "Current revision of the store.", revision);
     debug__gauge(w, "phalanx_store_compact_revision",
-                 "Older revisions can no longer be read; 0: all can.",
+                 "Revision of the last compaction; 0 before the first.",
                  s->compact_revision > 0 ? (uint64_t)s->compact_revision : 0);
-    debug__gauge(w, "phalanx_store_versions", "Versions of keys that are kept, deletions included.",
+    debug__gauge(w, "phalanx_store_versions", "Retained versions of keys, including tombstones.",
                  s->version_count);
-    debug__gauge(w, "phalanx_store_leases", "Leases that have not ended.", s->lease_count);
-    debug__gauge(w, "phalanx_store_keys", "Keys in the store.", s->key_count);
-    debug__gauge(w, "phalanx_store_key_value_bytes", "Keys and values, without overhead.",
-                 s->key_value_bytes);
-    debug__gauge(w, "phalanx_store_size_bytes", "Size of the state's file.", s->state_file_bytes);
-    debug__gauge(w, "phalanx_store_flushed_index", "The state on disk holds everything up to it.",
-                 s->flushed_index);
-    debug__gauge(w, "phalanx_store_sessions", "Clients whose answers are kept for retries.",
+    debug__gauge(w, "phalanx_store_leases", "Number of active leases.", s->lease_count);
+    debug__gauge(w, "phalanx_store_keys", "Number of keys in the store.", s->key_count);
+    debug__gauge(w, "phalanx_store_key_value_bytes",
+                 "Size of keys and values in bytes, without overhead.", s->key_value_bytes);
+    debug__gauge(w, "phalanx_store_size_bytes", "Size of the state file, in bytes.",
+                 s->state_file_bytes);
+    debug__gauge(w, "phalanx_store_flushed_index",
+                 "Index of the last entry included in the state on disk.", s->flushed_index);
+    debug__gauge(w, "phalanx_store_sessions", "Client sessions kept to deduplicate retries.",
                  s->session_count);
     debug__gauge(w, "phalanx_store_damaged_records",
-                 "Damage found on the disk, by all starts of this node.", s->damaged_records);
-    debug__gauge(w, "phalanx_sessions_max", "So many there may be.", SESSIONS_MAX);
+                 "Corrupt records detected on disk, accumulated across restarts.",
+                 s->damaged_records);
+    debug__gauge(w, "phalanx_sessions_max", "Limit on client sessions.", SESSIONS_MAX);
     debug__counter(w, "phalanx_sessions_retired_total",
-                   "Sessions that ended early, to make room for others.",
+                   "Client sessions evicted early because the limit was reached.",
                    s->sessions_retired_total);
     debug__gauge(w, "phalanx_backup_has_older_cluster",
                  "1 if this cluster started empty beside the backup of an older one.",
                  s->replaced_cluster_id != 0);
-    debug__gauge(w, "phalanx_store_disk_full", "1 while writes are refused for want of room.",
+    debug__gauge(w, "phalanx_store_disk_full",
+                 "1 while puts are refused because the disk or the storage quota is full.",
                  s->disk_is_full);
 }
 
 static void put_watches(struct text_writer *w, const struct node_watches *watches) {
-    debug__gauge(w, "phalanx_watch_streams", "Streams on which clients watch this node.",
-                 watches->streams);
-    debug__gauge(w, "phalanx_watchers", "Watchers on these streams.", watches->watchers);
-    debug__gauge(w, "phalanx_watchers_behind", "Watchers that have not been sent everything yet.",
+    debug__gauge(w, "phalanx_watch_streams", "Open watch streams on this node.", watches->streams);
+    debug__gauge(w, "phalanx_watchers", "Watchers on the open watch streams.", watches->watchers);
+    debug__gauge(w, "phalanx_watchers_behind", "Slow watchers, which have undelivered events.",
                  watches->behind);
     debug__counter(w, "phalanx_watch_events_total", "Events sent to watchers.",
                    watches->events_total);
@@ -340,14 +345,14 @@ static uint64_t count_in(const struct node_report *report, enum node_gossip_stat
 
 static void put_gossip(struct text_writer *w, const struct node_report *report) {
     static const char name[] = "phalanx_gossip_members";
-    debug__head(w, name, "gauge", "Other nodes that gossip knows, by their state.");
+    debug__head(w, name, "gauge", "Other nodes known to gossip, by state.");
     debug__sample(w, name, "state", "alive", count_in(report, NODE_ALIVE));
     debug__sample(w, name, "state", "suspect", count_in(report, NODE_SUSPECT));
     debug__sample(w, name, "state", "dead", count_in(report, NODE_DEAD));
     debug__sample(w, name, "state", "left", count_in(report, NODE_LEFT));
-    debug__counter(w, "phalanx_gossip_probe_failures_total", "Probes that nobody answered.",
-                   report->probe_failures_total);
-    debug__gauge(w, "phalanx_gossip_health", "0: this node hears well; 8: hardly at all.",
+    debug__counter(w, "phalanx_gossip_probe_failures_total",
+                   "Gossip probes that were not acknowledged.", report->probe_failures_total);
+    debug__gauge(w, "phalanx_gossip_health", "Lifeguard local health score, from 0 (healthy) to 8.",
                  report->gossip_health);
 }
 
@@ -433,10 +438,9 @@ static void put_connections(struct text_writer *w, const struct node_connections
     debug__gauge(w, "phalanx_connections_limit", "Most connections that this node accepts.",
                  connections->limit);
     debug__counter(w, "phalanx_connections_closed_total",
-                   "Connections closed because they were silent, to let others in.",
-                   connections->closed_total);
+                   "Idle connections closed to admit new ones.", connections->closed_total);
     debug__counter(w, "phalanx_connections_refused_total",
-                   "Connections refused: there were too many, and none was silent.",
+                   "Connections refused at the limit, because none was idle.",
                    connections->refused_total);
 }
 
@@ -444,8 +448,7 @@ static void put_failures(struct text_writer *w, const struct node_load *load) {
     static const char name[] = "phalanx_grpc_server_failures_total";
     debug__head(
         w, name, "counter",
-        "Calls that failed and streams that broke off, by method, code and reason: the most "
-        "frequent ones of the last minutes.");
+        "The most frequent recent failures of calls and streams, by method, code and reason.");
     for (size_t i = 0; i < load->failure_count; i++) {
         const struct node_failure *failure = &load->failures[i];
         const struct debug_label labels[] = {{"method", failure->method},
@@ -463,11 +466,11 @@ static void put_grpc(struct text_writer *w, const struct node_report *report) {
     put_admission(w, report->admission);
     put_protection(w, report);
     debug__head(w, "phalanx_grpc_server_handled_total", "counter",
-                "Calls answered and streams ended, by method and code.");
+                "Calls and streams completed, by method and code.");
     for (size_t i = 0; i < report->method_count; i++)
         put_method(w, &report->methods[i]);
     put_failures(w, &report->load);
-    debug__head(w, name, "histogram", "From the arrival of a unary call to its answer.");
+    debug__head(w, name, "histogram", "Latency of unary calls in seconds, by method.");
     for (size_t i = 0; i < report->method_count; i++)
         if (durations_count(&report->methods[i].durations) > 0)
             debug__durations(w, name, "method", report->methods[i].name,

@@ -138,7 +138,7 @@ static bool take_piece(struct recorder *recorder) {
 
 static void give_up(struct recorder *recorder, enum status status) {
     log_every(FAILED_LOG_MS, LOG_LEVEL_WARN,
-              "the history of this node's figures is not saved: a restart would lose it",
+              "cannot save the metric history: a restart would lose it",
               log_text("file", recorder->file.path), log_status("status", status));
     lock(recorder);
     series_renew(recorder->series);

@@ -26,16 +26,17 @@ void findings__no_leader(struct findings_look *look) {
         return;
     if (report->voters_in_reach >= report->quorum)
         findings__find(look, NULL, 0,
-                       "nothing {is|was} written: a new leader {is|was} being elected");
+                       "writes {are|were} unavailable: a leader election {is|was} in progress");
     else
         findings__find(look, NULL, 1,
-                       "nothing {is|was} written: %s {hears|heard} %" PRIu32 " of %" PRIu32
-                       " voters, itself included, and %" PRIu32 " {are|were} needed%s%s",
+                       "no quorum, so writes {are|were} unavailable: %s {reaches|reached} %" PRIu32
+                       " of %" PRIu32 " voters, itself included, and %" PRIu32
+                       " {are|were} needed%s%s",
                        status->name, report->voters_in_reach, status->voter_count, report->quorum,
                        status->peer_problem[0] ? "; " : "", status->peer_problem);
 }
 
-#define AT_THE_EDGE "one more failure {stops|would have stopped} all writes: "
+#define AT_THE_EDGE "one more failure {loses|would have lost} the quorum: "
 
 /* A cluster of one or two survives no failure in the best of times. */
 void findings__no_failure_left(struct findings_look *look) {
@@ -51,10 +52,11 @@ void findings__no_failure_left(struct findings_look *look) {
     if (!away || report->failures_left > 0 || report->voters_in_reach < report->quorum)
         return;
     if (count == 1)
-        findings__find(look, NULL, count, AT_THE_EDGE "%s {is|was} away", away->name);
+        findings__find(look, NULL, count, AT_THE_EDGE "%s {is|was} unreachable", away->name);
     else
-        findings__find(look, NULL, count, AT_THE_EDGE "%s and %" PRIu32 " more {are|were} away",
-                       away->name, count - 1);
+        findings__find(look, NULL, count,
+                       AT_THE_EDGE "%s and %" PRIu32 " more {are|were} unreachable", away->name,
+                       count - 1);
 }
 
 void findings__voter_away(struct findings_look *look) {
@@ -62,7 +64,7 @@ void findings__voter_away(struct findings_look *look) {
     for (size_t i = 0; i < report->member_count; i++)
         if (is_away(&report->members[i]))
             findings__find(look, &report->members[i], 0,
-                           "%s {is|was} away: %s {does|did} not hear it", report->members[i].name,
+                           "%s {is|was} unreachable from the leader, %s", report->members[i].name,
                            look->view->status->name);
 }
 
@@ -94,8 +96,8 @@ void findings__link_broken(struct findings_look *look) {
             bool are_heard = a->is_connected && b->is_connected &&
                              a->digest_age_ms != NODE_UNKNOWN && b->digest_age_ms != NODE_UNKNOWN;
             if (are_heard && !(reaches(a, b) && reaches(b, a)))
-                findings__find(look, a, 0, "%s and %s {do|did} not reach each other", a->name,
-                               b->name);
+                findings__find(look, a, 0, "%s and %s {are|were} partitioned from each other",
+                               a->name, b->name);
         }
 }
 
@@ -113,7 +115,8 @@ static uint64_t last_index_before(struct findings *f, const struct findings_view
 
 static void tell_lag(struct findings_look *look, const struct node_member *member, uint64_t lag) {
     findings__find(look, member, lag,
-                   "%s {cannot|could not} keep up: it {lacks|lacked} %" PRIu64 " entries",
+                   "%s {cannot|could not} keep up: its replication lag {is|was} %" PRIu64
+                   " entries",
                    member->name, lag);
 }
 
@@ -149,8 +152,8 @@ void findings__late_reader(struct findings_look *look) {
         uint64_t percent = (member->late_ms - was_ms) * 100 / (LATE_MINUTES * 60000);
         if (percent > LIMIT_LATE_PERCENT)
             findings__find(look, member, percent,
-                           "writes {wait|waited} for %s, which {answers|answered} reads and "
-                           "{is|was} late: %" PRIu64 " %% of the time",
+                           "writes {wait|waited} for %s, a slow read lease holder, %" PRIu64
+                           " %% of the time",
                            member->name, percent);
     }
 }
@@ -162,7 +165,7 @@ void findings__elections(struct findings_look *look) {
     uint64_t count = look->view->report->leader_changes_total - was;
     if (count > LIMIT_LEADER_CHANGES)
         findings__find(look, NULL, count,
-                       "leaders {come|came} and {go|went}: %" PRIu64 " new ones in half an hour",
+                       "leadership {is|was} flapping: %" PRIu64 " failovers in half an hour",
                        count);
 }
 
@@ -175,7 +178,7 @@ void findings__slow_commits(struct findings_look *look) {
         return;
     char took[TEXT_DURATION_BYTES], explained[TEXT_DURATION_BYTES];
     findings__find(look, findings__self(look), us,
-                   "a write {takes|took} %s, of which the distances explain %s",
+                   "commit latency {is|was} %s, of which network RTT explains %s",
                    text_print_latency(took, us), text_print_latency(explained, explained_us));
 }
 
@@ -184,7 +187,7 @@ void findings__leader_misplaced(struct findings_look *look) {
     const struct node_member *better = member_of(look->view->report, placement->better);
     if (placement->better != 0 && better && placement->moves_in_ms == NODE_UNKNOWN)
         findings__find(look, NULL, 0,
-                       "%s should {lead|have led}, and something {is|was} in the way",
+                       "%s {is|was} the best leader, but the leadership transfer {is|was} blocked",
                        better->name);
 }
 
@@ -206,7 +209,7 @@ void findings__versions(struct findings_look *look) {
     }
     if (other)
         findings__find(look, other, 0,
-                       "%s {has|had} version %s, and %s {has|had} %s, for more than a day",
+                       "%s {runs|ran} version %s and %s {runs|ran} %s, for more than a day",
                        other->name, other->digest.version, self->name, self->digest.version);
 }
 

@@ -65,7 +65,7 @@ void findings__damage(struct findings_look *look) {
     uint64_t count = status->damaged_records - findings__before(look, 60)->damaged_records;
     if (count > 0)
         findings__find(look, findings__self(look), count,
-                       "%s found damage on its disk: %" PRIu64 " record%s within an hour",
+                       "%s detected corruption on its disk: %" PRIu64 " record%s within an hour",
                        status->name, count, count == 1 ? "" : "s");
 }
 
@@ -82,10 +82,10 @@ void findings__slow_disk(struct findings_look *look) {
     if (us == NODE_UNKNOWN || us <= LIMIT_SYNC_MS * 1000)
         return;
     findings__find(look, findings__self(look), (leads || has_led ? WORST : 0) + us,
-                   "%s's disk {takes|took} %s for a synced write%s", status->name,
+                   "%s's disk {has|had} an fsync latency of %s%s", status->name,
                    text_print_latency(time, us),
                    leads     ? ", and all writes {wait|waited} for it"
-                   : has_led ? ", and the leader moved away"
+                   : has_led ? ", and leadership moved to another node"
                              : "");
 }
 
@@ -130,13 +130,13 @@ void findings__one_way(struct findings_look *look) {
     }
     if (count == 1)
         findings__find(look, deaf, count,
-                       "%s {hears|heard} nothing from %s, which {hears|heard} it: the network "
-                       "between them {is|was} cut in one direction",
+                       "%s {receives|received} nothing from %s, but {reaches|reached} it: a "
+                       "one-way network partition",
                        deaf->name, findings__self(look)->name);
     else if (count > 1)
         findings__find(look, findings__self(look), count,
-                       "the others {hear|heard} nothing from %s, though it {hears|heard} them: its "
-                       "network {is|was} cut in one direction",
+                       "the other members {receive|received} nothing from %s, which "
+                       "{receives|received} from them: a one-way network partition",
                        findings__self(look)->name);
 }
 
@@ -152,7 +152,7 @@ void findings__not_ready(struct findings_look *look) {
                        status->waiting, status->peer_problem[0] ? "; " : "", status->peer_problem);
     else
         findings__find(look, findings__self(look), 0,
-                       "%s {is|was} not ready: it {has|had} to catch up", status->name);
+                       "%s {is|was} not ready: it {is|was} catching up", status->name);
 }
 
 /* How long the node's certificates are good for. */
@@ -212,7 +212,7 @@ void findings__sessions(struct findings_look *look) {
     uint64_t count = look->view->status->session_count;
     if (count * 100 > SESSIONS_MAX * LIMIT_SESSIONS_PERCENT)
         findings__find(look, NULL, count,
-                       "%" PRIu64 " clients {have|had} a session, of %zu at most", count,
+                       "%" PRIu64 " client sessions {are|were} open; the limit is %zu", count,
                        SESSIONS_MAX);
 }
 
@@ -261,13 +261,13 @@ void findings__refused_requests(struct findings_look *look) {
     look->is_effect = client == NULL;
     if (client)
         findings__find(look, findings__self(look), WORST + rate,
-                       "the client %s {floods|flooded} %s with %" PRIu64
-                       " requests and %s a second, and %" PRIu64 " a second {fail|failed}%s",
+                       "the client %s {overloads|overloaded} %s with %" PRIu64
+                       " requests and %s per second, and %" PRIu64 " per second {fail|failed}%s",
                        client->address, name, client->per_1000s / 1000,
                        text_print_size(size, client->bytes_per_s), rate, reason_of(load, reason));
     else
         findings__find(look, findings__self(look), rate,
-                       "%s {fails|failed} %" PRIu64 " requests a second%s", name, rate,
+                       "%s {fails|failed} %" PRIu64 " requests per second%s", name, rate,
                        reason_of(load, reason));
 }
 
@@ -276,7 +276,7 @@ void findings__refused_connections(struct findings_look *look) {
     uint64_t count = now.refused_connections - findings__before(look, 10)->refused_connections;
     if (count > 0)
         findings__find(look, findings__self(look), count,
-                       "%s {has|had} no place for more connections: it refused %" PRIu64
+                       "%s {is|was} at its connection limit: it refused %" PRIu64
                        " within ten minutes",
                        look->view->status->name, count);
 }
@@ -285,7 +285,7 @@ void findings__refused_nodes(struct findings_look *look) {
     struct findings_totals now = findings__now(look->view);
     if (now.refused_nodes > findings__before(look, 10)->refused_nodes)
         findings__find(look, findings__self(look), 0,
-                       "%s {has|had} no room for another node: too many {are|were} around",
+                       "%s {rejects|rejected} new nodes: its peer table {is|was} full",
                        look->view->status->name);
 }
 
@@ -294,6 +294,6 @@ void findings__refused_messages(struct findings_look *look) {
     uint64_t count = now.refused_messages - findings__before(look, 10)->refused_messages;
     if (per_second(count, 10) > LIMIT_REFUSED_PER_S)
         findings__find(look, findings__self(look), 0,
-                       "%s {hears|heard} from nodes that it refuses, and its log names them",
+                       "%s {rejects|rejected} messages from other nodes; its log names them",
                        look->view->status->name);
 }

@@ -87,7 +87,7 @@ static void serve_metrics(struct gateway__request *request) {
         return;
     char *text = gateway->config.print_metrics(gateway->config.context, &len);
     if (text == NULL) {
-        gateway__respond_text(request, 503, "no memory\n");
+        gateway__respond_text(request, 503, "out of memory\n");
         return;
     }
     gateway__buffer_adopt(&request->response.body, text, len);
@@ -129,8 +129,9 @@ static void dispatch_method(struct gateway__request *request) {
     else if (!gateway__has_verb(request, "POST") && !request->is_websocket)
         gateway__respond_error(request, RPC_UNIMPLEMENTED, "Method Not Allowed");
     else if (is_from_web_page(request))
-        gateway__respond_error(request, RPC_PERMISSION_DENIED,
-                               "web pages may not call this API: there is an Origin header");
+        gateway__respond_error(
+            request, RPC_PERMISSION_DENIED,
+            "cross-origin requests are not allowed: the request has an Origin header");
     else if (!rpc_json_find(request->gateway->json, request->method_path, &request->method))
         gateway__respond_error(request, RPC_UNIMPLEMENTED, "this server has no such method");
     else

@@ -31,7 +31,7 @@ static void start_call(struct gateway__request *request) {
     struct gateway__buffer metadata = {0};
     if (timeout != NULL && !is_valid_timeout(timeout)) {
         gateway__call_fail(&request->call, RPC_INVALID_ARGUMENT,
-                           "Grpc-Timeout is not like 5S or 200m");
+                           "Grpc-Timeout must be a duration such as 5S or 200m");
         return;
     }
     if (timeout != NULL)

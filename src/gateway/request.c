@@ -98,9 +98,10 @@ void gateway__claim_evict(struct gateway__claim *claim) {
         return;
     }
     admission_count_refusal(request->gateway->admission, request->claim.pool->class);
-    log_every(10000, LOG_LEVEL_WARN,
-              "an HTTP client does not read, and others need its memory: its request is ended",
-              log_text("client", request->connection->host), log_text("path", request->path));
+    log_every(
+        10000, LOG_LEVEL_WARN,
+        "an HTTP client is not reading its response; its request was cancelled to free memory",
+        log_text("client", request->connection->host), log_text("path", request->path));
     abort_request(request);
 }
 

@@ -101,13 +101,13 @@ static void take_node(const struct ares_addrinfo_node *node, uint16_t port, stru
 
 static void note_failure(struct question *question, int status) {
     if (atomic_exchange(&question->failure, status) == ARES_SUCCESS)
-        log_warn("a name cannot be looked up", log_text("name", question->name.host),
+        log_warn("DNS lookup failed", log_text("name", question->name.host),
                  log_text("reason", ares_strerror(status)));
 }
 
 static void note_success(struct question *question) {
     if (atomic_exchange(&question->failure, ARES_SUCCESS) != ARES_SUCCESS)
-        log_info("a name can be looked up again", log_text("name", question->name.host),
+        log_info("DNS lookup succeeded again", log_text("name", question->name.host),
                  log_u64("addresses", question->answer.count));
 }
 

@@ -19,10 +19,10 @@ bool kv__alarm_refuses(const struct kv_machine *m, const struct kv_request *requ
     *response = (struct kv_response){.status = STATUS_OK};
     if ((alarms & KV_ALARM_BIT(KV_ALARM_CORRUPT)) && is_change(request)) {
         response->status = STATUS_CORRUPT;
-        response->detail = "the alarm CORRUPT is raised";
+        response->detail = "the CORRUPT alarm is active";
     } else if ((alarms & KV_ALARM_BIT(KV_ALARM_NOSPACE)) && is_put(request)) {
         response->status = STATUS_DISK_FULL;
-        response->detail = "the alarm NOSPACE is raised";
+        response->detail = "the NOSPACE alarm is active";
     }
     response->is_not_applied = response->status != STATUS_OK;
     return response->is_not_applied;

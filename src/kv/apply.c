@@ -26,7 +26,7 @@ struct kv_response kv__precondition_failed(void) {
     return (struct kv_response){
         .status = STATUS_PRECONDITION,
         .is_not_applied = true,
-        .detail = "prev_revision: the key's modification revision is another",
+        .detail = "prev_revision: the key's modification revision does not match",
     };
 }
 

@@ -307,14 +307,14 @@ const char *kv_problem_text(enum kv_problem problem) {
     case KV_PROBLEM_SORT_OPTION: return "the sort order or target is unknown";
     case KV_PROBLEM_TOO_MANY_OPS: return "too many operations in one transaction";
     case KV_PROBLEM_DUPLICATE_KEY: return "the transaction changes a key twice";
-    case KV_PROBLEM_VALUE_PROVIDED: return "a value is given, and the old one is to be kept";
-    case KV_PROBLEM_LEASE_PROVIDED: return "a lease is given, and the old one is to be kept";
+    case KV_PROBLEM_VALUE_PROVIDED: return "a value cannot be combined with ignore_value";
+    case KV_PROBLEM_LEASE_PROVIDED: return "a lease cannot be combined with ignore_lease";
     case KV_PROBLEM_KEY_NOT_FOUND: return "there is no such key";
     case KV_PROBLEM_FUTURE_REVISION: return "the store has not reached this revision";
     case KV_PROBLEM_COMPACTED: return "this revision was compacted";
     case KV_PROBLEM_LEASE_NOT_FOUND: return "there is no such lease";
-    case KV_PROBLEM_LEASE_EXISTS: return "the lease exists already";
-    case KV_PROBLEM_LEASE_TTL: return "the lease's time is too long";
+    case KV_PROBLEM_LEASE_EXISTS: return "the lease already exists";
+    case KV_PROBLEM_LEASE_TTL: return "the lease TTL is too large";
     case KV_PROBLEM_TOO_MANY_KEYS:
         return "the transaction visits too many keys, or reads, returns or writes too many bytes";
     case KV_PROBLEM_LONG_KEYS: return "too many long keys begin with the same 480 bytes";
@@ -327,11 +327,11 @@ const char *kv_problem_text(enum kv_problem problem) {
     case KV_PROBLEM_NO_ROOT_USER: return "there is no user root: add it first";
     case KV_PROBLEM_NO_ROOT_ROLE:
         return "the user root does not have the role root: grant it first";
-    case KV_PROBLEM_USER_EMPTY: return "the name of the user is empty";
-    case KV_PROBLEM_USER_EXISTS: return "the user exists already";
+    case KV_PROBLEM_USER_EMPTY: return "the user name is empty";
+    case KV_PROBLEM_USER_EXISTS: return "the user already exists";
     case KV_PROBLEM_USER_NOT_FOUND: return "there is no such user";
-    case KV_PROBLEM_ROLE_EMPTY: return "the name of the role is empty";
-    case KV_PROBLEM_ROLE_EXISTS: return "the role exists already";
+    case KV_PROBLEM_ROLE_EMPTY: return "the role name is empty";
+    case KV_PROBLEM_ROLE_EXISTS: return "the role already exists";
     case KV_PROBLEM_ROLE_NOT_FOUND: return "there is no such role";
     case KV_PROBLEM_ROLE_NOT_GRANTED: return "the user does not have this role";
     case KV_PROBLEM_PERMISSION_NOT_GRANTED: return "the role does not have this permission";

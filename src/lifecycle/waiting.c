@@ -16,7 +16,7 @@ static const char *fixed_reason(const struct lifecycle *l) {
         return l->store == LIFECYCLE_WRITE_FAILED ? "waiting for disk space to store its cluster"
                                                   : "waiting for the disk to store its cluster";
     case LIFECYCLE_REBUILDING:
-        return "its state is damaged, and it waits for another one from a connected member of this "
+        return "its state is corrupt; it waits for a snapshot from a connected member of this "
                "version";
     case LIFECYCLE_REMOVED: return "member add: this node was removed from its cluster";
     case LIFECYCLE_BLANK:
@@ -26,8 +26,8 @@ static const char *fixed_reason(const struct lifecycle *l) {
     if (!l->joins_only || l->verdict.obstacle != LIFECYCLE_OBSTACLE_NONE)
         return NULL;
     return l->config.joins_existing ? "waiting for a member of the existing cluster"
-                                    : "its log was damaged or its restore superseded: it waits for "
-                                      "its cluster to take it in as a new node";
+                                    : "its log was corrupt or its restore superseded: it waits for "
+                                      "its cluster to add it as a new node";
 }
 
 static void explain_backup(const struct lifecycle *l, char *text) {

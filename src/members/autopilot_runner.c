@@ -139,13 +139,15 @@ static enum replica_change_kind change_of(enum autopilot_kind kind) {
 static const char *words_of(const struct replica_change *change) {
     struct invitation invitation;
     if (invitation_read(change->name, &invitation))
-        return invitation.is_to_vote ? "lets an invited node vote" : "an invited node has come";
+        return invitation.is_to_vote ? "promoting an invited node"
+                                     : "an invited node has connected";
     switch (change->kind) {
-    case REPLICA_CHANGE_ADD: return "takes a node in as a learner";
-    case REPLICA_CHANGE_PROMOTE: return "promotes a learner";
-    case REPLICA_CHANGE_REPLACE: return "replaces a dead voter";
-    case REPLICA_CHANGE_REMOVE: return "removes a silent learner whose name another node has taken";
-    case REPLICA_CHANGE_SET: return "stores the IDs and URLs of the members";
+    case REPLICA_CHANGE_ADD: return "adding a node as a learner";
+    case REPLICA_CHANGE_PROMOTE: return "promoting a learner";
+    case REPLICA_CHANGE_REPLACE: return "replacing a dead voter";
+    case REPLICA_CHANGE_REMOVE:
+        return "removing an unreachable learner whose name another node has taken";
+    case REPLICA_CHANGE_SET: return "storing the IDs and URLs of the members";
     case REPLICA_CHANGE_TRANSFER:
     case REPLICA_CHANGE_CONFIGURE: break;
     }
@@ -202,11 +204,11 @@ static bool leads(const struct members *m) {
 static void tell_guarded(const struct autopilot_view *view) {
     for (size_t i = 0; i < view->node_count; i++)
         if (!raft_configuration_find(view->members, view->nodes[i].id))
-            log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN,
-                      "a new node is not taken in: authentication is enabled, and without TLS_NAME "
-                      "or GOSSIP_KEY it may be a stranger's. Add it with phalanx member add",
-                      log_text("node", view->nodes[i].name),
-                      log_hex("identity", view->nodes[i].id));
+            log_every(
+                REFUSED_LOG_MS, LOG_LEVEL_WARN,
+                "a new node is not added automatically: authentication is enabled, and without "
+                "TLS_NAME or GOSSIP_KEY the node cannot be trusted. Add it with phalanx member add",
+                log_text("node", view->nodes[i].name), log_hex("identity", view->nodes[i].id));
 }
 
 static bool has_joining_node(const struct autopilot_view *view) {

@@ -59,7 +59,7 @@ static const char *reason_of(const struct node_placement *placement) {
     if (placement->held != 0)
         return "an operator transferred leadership there";
     return placement->wish.mode == PLACEMENT_PINNED ? "an operator pinned it there"
-                                                    : "clients wait less for it there";
+                                                    : "client latency is lower there";
 }
 
 static void move(struct members *m, raft_id to, const struct node_placement *placement) {
@@ -71,7 +71,7 @@ static void move(struct members *m, raft_id to, const struct node_placement *pla
                                       .member = to,
                                       .deadline_ms = clock_ms() + MOVE_MS};
     snprintf(change->name, sizeof change->name, "%s", member ? member->name : "");
-    log_info("the leader moves", log_text("node", change->name),
+    log_info("transferring leadership", log_text("node", change->name),
              log_text("reason", reason_of(placement)),
              log_u64("request_ms", cost_ms(placement, m->config.identity->id)),
              log_u64("request_ms_there", cost_ms(placement, to)));
@@ -83,7 +83,7 @@ void members__placer_change_done(struct placement_runner *placer) {
     const struct replica_change *change = &placer->change;
     placer->is_moving = false;
     if (change->status != STATUS_OK)
-        log_warn("the leader could not move", log_text("node", change->name),
+        log_warn("leadership transfer failed", log_text("node", change->name),
                  log_status("status", change->status), log_text("reason", change->detail));
 }
 

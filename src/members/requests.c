@@ -258,7 +258,8 @@ static bool goes_elsewhere(struct members *m, const struct member_request *reque
 
 static void start_change(struct members *m, const struct member_request *request) {
     if (clock_ms() >= request->deadline_ms)
-        rpc_reply_status(request->rpc, STATUS_TIMEOUT, true, "another change is under way");
+        rpc_reply_status(request->rpc, STATUS_TIMEOUT, true,
+                         "another membership change is in progress");
     else if (goes_elsewhere(m, request))
         return;
     else if (request->change.kind == RPC_CHANGE_UPDATE)

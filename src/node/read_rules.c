@@ -80,8 +80,8 @@ const char *read_rule_check(struct bytes prefix, struct bytes mode) {
     if (prefix.len > READ_PREFIX_BYTES_MAX)
         return "prefix: at most 64 bytes";
     if (mode.len > 0 && !read_rule_set_mode(&rule, mode))
-        return "mode: must be leader, near, everywhere, or regions and names of nodes with commas "
-               "between, 255 bytes together";
+        return "mode: must be leader, near, everywhere, or comma-separated regions and node names, "
+               "at most 255 bytes";
     return NULL;
 }
 
@@ -101,7 +101,7 @@ const char *read_rules_change(struct read_rules *rules, struct bytes data) {
     struct bytes prefix = wire_get_bytes(&r);
     struct bytes mode = wire_get_bytes(&r);
     if (!is_known || !wire_reader_is_done(&r) || read_rule_check(prefix, mode))
-        return "the rule is not one that this version knows";
+        return "this version does not support the rule";
     if (mode.len == 0)
         return read_rules_remove(rules, prefix) ? NULL : "there is no rule for this prefix";
     struct read_rule rule = {.prefix_len = prefix.len};
@@ -109,9 +109,9 @@ const char *read_rules_change(struct read_rules *rules, struct bytes data) {
         memcpy(rule.prefix, prefix.data, prefix.len);
     CHECK(read_rule_set_mode(&rule, mode));
     _Static_assert(READ_RULES_MAX == 16, "as the text says");
-    return read_rules_put(rules, &rule) ? NULL
-                                        : "there are rules for 15 prefixes, which is the most: "
-                                          "remove one first";
+    return read_rules_put(rules, &rule)
+               ? NULL
+               : "the limit of 15 prefix rules is reached: remove one first";
 }
 
 /* ---- The setting ----------------------------------------------------------------------------- */

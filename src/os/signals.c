@@ -47,7 +47,8 @@ static void tell_to_stop(void) {
 /* Dies of the signal, so that the parent process sees which one it was. */
 static _Noreturn void end_at_once(int number) {
     sigset_t signals;
-    log_warn("a second signal: the process ends at once", log_text("signal", sigabbrev_np(number)));
+    log_warn("received a second signal: exiting immediately",
+             log_text("signal", sigabbrev_np(number)));
     sigemptyset(&signals);
     sigaddset(&signals, number);
     (void)signal(number, SIG_DFL);
@@ -91,7 +92,7 @@ static void take_stop(int number) {
 }
 
 static void take_reload(void) {
-    log_info("reads the files that may have been renewed", log_text("signal", "HUP"));
+    log_info("reloading certificates and key files", log_text("signal", "HUP"));
     if (state.handlers.on_reload)
         state.handlers.on_reload(state.handlers.context);
 }

@@ -58,7 +58,8 @@ static struct peers_peer *idlest(struct peers *peers) {
 static void forget(struct peers *peers, struct peers_peer *peer) {
     struct peers_peer *last = &peers->peers[--peers->peer_count];
     struct peers_link *link;
-    log_debug("forgets a node", log_text("peer", peer->name), log_hex("identity", peer->id));
+    log_debug("removed a node from the address book", log_text("peer", peer->name),
+              log_hex("identity", peer->id));
     if (start_history_find(&peers->memory, peer->id))
         peers__peer_note(peers, peer->id, (struct handshake_pair){0});
     start_history_forget(&peers->memory, peer->id);

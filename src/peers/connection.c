@@ -396,7 +396,7 @@ static bool check_label(struct peers_link *link, const struct rpc_hello *hello) 
     }
     if (may_adopt(link, hello)) {
         snprintf(peers->label, sizeof peers->label, "%s", hello->cluster_label);
-        log_info("takes the label of an existing cluster", log_text("cluster", peers->label),
+        log_info("adopting the label of an existing cluster", log_text("cluster", peers->label),
                  log_text("peer", hello->name));
         peers_join(peers, 0); /* new connections begin with the new label */
         return false;
@@ -430,7 +430,7 @@ static bool has_room_for(struct peers_link *link, const struct rpc_hello *hello,
         peers__peers_make_room(peers))
         return true;
     peers->crowded_out_total++;
-    log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN, "no room for another node: too many are connected",
+    log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN, "rejected a node: the peer table is full",
               log_text("peer", hello->name), log_hex("identity", hello->sender),
               log_u64("nodes", peers->peer_count));
     end(link);

@@ -148,7 +148,7 @@ static void take_change(struct discovery *g, const struct gossip_change *change)
         return;
     switch (change->kind) {
     case GOSSIP_JOINED:
-        log_change(member, "gossip has found a node");
+        log_change(member, "gossip discovered a node");
         tell_found(g, member);
         return;
     case GOSSIP_UPDATED:
@@ -165,7 +165,7 @@ static void take_change(struct discovery *g, const struct gossip_change *change)
 /* The table is full of living nodes. */
 static void tell_refused(struct discovery *g, uint64_t refused_total) {
     if (refused_total > g->refused_total)
-        log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN, "no room for another node in gossip",
+        log_every(REFUSED_LOG_MS, LOG_LEVEL_WARN, "gossip ignored a node: its member table is full",
                   log_u64("nodes", gossip_count(g->machine)));
     g->refused_total = refused_total;
 }
@@ -418,7 +418,7 @@ static enum status bind_socket(struct discovery *g) {
                   log_u64("bind_port", asked->bind_port), log_status("status", status),
                   log_errno("error", errno));
     else if (udp_port(g->udp) != asked->bind_port)
-        log_info("the gossip port is taken: bound the next free one",
+        log_info("the gossip port is already in use: bound the next free one",
                  log_u64("bind_port", asked->bind_port), log_u64("port", udp_port(g->udp)));
     return status;
 }
@@ -487,7 +487,7 @@ static void start_look_ups(struct discovery *g) {
                                 .on_addresses = on_addresses};
     enum status status = dns_new(&config, &g->dns);
     if (status != STATUS_OK)
-        log_error("cannot look up names", log_status("status", status));
+        log_error("cannot start DNS lookups", log_status("status", status));
 }
 
 void discovery_start(struct discovery *g) {

@@ -83,8 +83,8 @@ static void count(struct forwarder *f, int more) {
  * at the end of their time. */
 static const char *text_of_loss(const struct forwarded *forwarded) {
     bool is_read = forwarded->request && !kv_request_is_write(forwarded->request->request);
-    return is_read ? "the leader was lost before it answered"
-                   : "the leader was lost before it answered: the request may have taken effect";
+    return is_read ? "the leader was lost before it responded"
+                   : "the leader was lost before it responded: the request may have taken effect";
 }
 
 /* If this leader has not applied a write, one that was lost before may have. */

@@ -37,7 +37,7 @@ bool peers_trusts(struct peers *peers, raft_id id) {
         return true;
     peers->memory.refused_messages_total++;
     log_every(STRANGER_LOG_MS, LOG_LEVEL_WARN,
-              "ignores messages of a node that is not a known member", log_hex("identity", id));
+              "ignoring messages from a node that is not a known member", log_hex("identity", id));
     return false;
 }
 

@@ -83,7 +83,7 @@ static enum status finish(struct recovery *r, enum status status,
     else if (!*r->failure->text)
         failure_print(r->failure, "%s: %s",
                       r->target_path ? r->target_path : "the temporary directory (TMPDIR)",
-                      status == STATUS_BUSY ? "holds data already: name a new directory"
+                      status == STATUS_BUSY ? "already holds data: choose a new directory"
                                             : status_text(status));
     return status;
 }

@@ -43,7 +43,7 @@ enum status recovery__read_snapshot(struct recovery *r) {
     if (r->result.info.stamp.taken_at_unix_s > 0)
         r->result.written_at_ms = r->result.info.stamp.taken_at_unix_s * 1000;
     if (status == STATUS_CORRUPT)
-        failure_print(r->failure, "not a whole and sound snapshot: it is truncated, corrupt, or %s",
+        failure_print(r->failure, "not a valid snapshot: it is truncated, corrupt, or %s",
                       is_file && strcmp(path, "-") != 0
                           ? "not a file of etcd or Phalanx"
                           : "in etcd's format, which cannot be read from a pipe");

@@ -15,7 +15,7 @@ struct survivor {
 static enum status fail(struct recovery *r, const struct survivor *s, enum status status) {
     const char *problem = store_survivor_problem(s->store);
     if (status == STATUS_BUSY)
-        problem = "a server has it open: stop it first";
+        problem = "it is in use by a running server: stop it first";
     return FAILURE(r->failure, status, "%s: %s", s->path, *problem ? problem : status_text(status));
 }
 

@@ -48,10 +48,10 @@ static enum status check_quorum(const struct replica *r, struct replica_change *
         well += replica__is_heard(r, member->id);
     }
     if (voters == 0)
-        return explain(change, STATUS_PRECONDITION, "no voter would be left");
+        return explain(change, STATUS_PRECONDITION, "no voter would remain");
     if (well <= voters / 2)
         return explain(change, STATUS_PRECONDITION,
-                       "only %zu of the %zu voters that would be left are heard: no quorum", well,
+                       "only %zu of the %zu remaining voters are reachable: no quorum", well,
                        voters);
     return STATUS_OK;
 }
@@ -61,7 +61,7 @@ static enum status check_caught_up(const struct replica *r, struct replica_chang
     struct raft_peer_status peer;
     raft_index last = raft_status(r->raft)->last_index;
     if (!replica__is_heard(r, id) || !raft_peer_status(r->raft, id, &peer))
-        return explain(change, STATUS_PRECONDITION, "%016" PRIx64 " is not heard", id);
+        return explain(change, STATUS_PRECONDITION, "%016" PRIx64 " is unreachable", id);
     if (peer.state == RAFT_SNAPSHOT)
         return explain(change, STATUS_PRECONDITION,
                        "%016" PRIx64 " has not caught up: it is receiving a snapshot", id);
@@ -79,14 +79,14 @@ static struct raft_member *find(struct replica_change *change, raft_id id) {
 }
 
 static enum status not_a_member(struct replica_change *change, raft_id id) {
-    return explain(change, STATUS_NOT_FOUND, "%016" PRIx64 " is no member", id);
+    return explain(change, STATUS_NOT_FOUND, "%016" PRIx64 " is not a member", id);
 }
 
 static enum status add(struct replica_change *change) {
     if (find(change, change->member))
-        return explain(change, STATUS_EXISTS, "it is a member already");
+        return explain(change, STATUS_EXISTS, "it is already a member");
     if (change->target.count == MEMBERS_MAX)
-        return explain(change, STATUS_PRECONDITION, "%zu members are the most there can be",
+        return explain(change, STATUS_PRECONDITION, "the limit of %zu members is reached",
                        MEMBERS_MAX);
     struct raft_member *member = &change->target.members[change->target.count++];
     *member = (struct raft_member){.id = change->member, .rights = RAFT_LEARNER};
@@ -105,7 +105,8 @@ static enum status replace_namesake(const struct replica *r, struct replica_chan
             continue;
         if (replica__is_heard(r, other->id) && other->id != change->member)
             return explain(change, STATUS_PRECONDITION,
-                           "%016" PRIx64 ", of the same name, was heard only just now", other->id);
+                           "%016" PRIx64 ", which has the same name, is still reachable",
+                           other->id);
         change->target.members[i] = change->target.members[--change->target.count];
     }
     return STATUS_OK;
@@ -116,7 +117,7 @@ static enum status promote(const struct replica *r, struct replica_change *chang
     if (!member)
         return not_a_member(change, id);
     if (member->rights == RAFT_VOTER_NEW)
-        return explain(change, STATUS_EXISTS, "it votes already");
+        return explain(change, STATUS_EXISTS, "it is already a voter");
     enum status status = check_caught_up(r, change, id);
     if (status != STATUS_OK)
         return status;
@@ -178,8 +179,10 @@ static enum status step(struct replica *r, struct replica_change *change,
                         const struct raft_event *event) {
     enum status status = replica__step(r, event);
     switch ((int)status) {
-    case STATUS_BUSY: return explain(change, status, "another change is under way");
-    case STATUS_INVALID: return explain(change, STATUS_PRECONDITION, "it makes no sense now");
+    case STATUS_BUSY: return explain(change, status, "another membership change is in progress");
+    case STATUS_INVALID:
+        return explain(change, STATUS_PRECONDITION,
+                       "the change is not valid for the current membership");
     default: return status;
     }
 }
@@ -201,7 +204,7 @@ static enum status set_value(struct replica *r, struct replica_change *change) {
     if (!replica__is_known_to_all(r, &request))
         return explain(change, STATUS_UNSUPPORTED, "upgrade all members first");
     if (!is_value_current(r, change))
-        return explain(change, STATUS_BUSY, "another change is under way");
+        return explain(change, STATUS_BUSY, "another membership change is in progress");
     enum status status = replica__propose(r, &request, NULL);
     change->value_index = raft_status(r->raft)->last_index;
     return status;
@@ -209,7 +212,7 @@ static enum status set_value(struct replica *r, struct replica_change *change) {
 
 static enum status configure(struct replica *r, struct replica_change *change) {
     if (raft_configuration(r->raft)->is_joint)
-        return explain(change, STATUS_BUSY, "another change is under way");
+        return explain(change, STATUS_BUSY, "another membership change is in progress");
     enum status status = make_target(r, change);
     if (status == STATUS_OK && change->kind != REPLICA_CHANGE_CONFIGURE)
         status = check_quorum(r, change);
@@ -255,7 +258,7 @@ static enum status transfer(struct replica *r, struct replica_change *change) {
     if (change->member == 0)
         change->member = replica__successor(r);
     if (change->member == 0)
-        return explain(change, STATUS_PRECONDITION, "no other voter is heard");
+        return explain(change, STATUS_PRECONDITION, "no other voter is reachable");
     change->is_waiting = is_voter_behind(r, change->member);
     if (change->is_waiting)
         return r->now_ms < change->waits_until_ms ? STATUS_OK
@@ -279,7 +282,7 @@ void replica__change(struct replica *r, struct replica_change *change) {
     if (r->is_stopping)
         status = explain(change, STATUS_UNAVAILABLE, "the server is stopping");
     else if (r->change)
-        status = explain(change, STATUS_BUSY, "another change is under way");
+        status = explain(change, STATUS_BUSY, "another membership change is in progress");
     else if (raft_status(r->raft)->role == RAFT_LEADER)
         status = is_transfer ? transfer(r, change) : configure(r, change);
     if (status != STATUS_OK) {
@@ -324,15 +327,17 @@ void replica__change_watch(struct replica *r) {
         finish(r, r->change, STATUS_OK);
     else if (is_lost)
         finish(r, r->change,
-               explain(r->change, STATUS_ABORTED, "leadership was lost; it may still happen"));
+               explain(r->change, STATUS_ABORTED,
+                       "leadership was lost; the change may still be applied"));
     else if (r->now_ms >= r->change->deadline_ms)
-        finish(r, r->change, explain(r->change, STATUS_TIMEOUT, "it may still happen"));
+        finish(r, r->change, explain(r->change, STATUS_TIMEOUT, "the change may still be applied"));
 }
 
 void replica__change_abandon(struct replica *r) {
     if (r->change)
         finish(r, r->change,
-               explain(r->change, STATUS_ABORTED, "the server is stopping; it may still happen"));
+               explain(r->change, STATUS_ABORTED,
+                       "the server is stopping; the change may still be applied"));
 }
 
 uint64_t replica__change_deadline_ms(const struct replica *r) {

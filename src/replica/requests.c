@@ -176,8 +176,9 @@ static bool waits_for_versions(const struct replica *r, const struct kv_request 
 /* False: the leader has no objection. */
 static bool leader_refuses(struct replica *r, struct replica_request *request) {
     if (!replica__is_known_to_all(r, request->request))
-        refuse(r, request, STATUS_UNSUPPORTED,
-               "a member runs an older version that does not know this: upgrade all members first");
+        refuse(
+            r, request, STATUS_UNSUPPORTED,
+            "a member runs an older version that does not support this: upgrade all members first");
     else if (!replica__disk_takes(r, request->request))
         refuse(r, request, STATUS_DISK_FULL, "the disk is nearly full");
     else if (is_over_budget(r, request->request))
@@ -377,7 +378,7 @@ static void answer_read(struct replica *r, struct replica_request *request, bool
     }
     response.is_local = request->is_local;
     if (response.status == STATUS_CORRUPT) /* another node has an undamaged copy */
-        refuse(r, request, STATUS_UNAVAILABLE, "this node's state is damaged");
+        refuse(r, request, STATUS_UNAVAILABLE, "this node's state is corrupt");
     else if (is_of_leader(request->request) &&
              !replica__leases_answer(r, request->request, &response))
         go_to_leader(r, request); /* this node led when the request came */

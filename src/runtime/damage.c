@@ -23,7 +23,7 @@ static void on_assertion(const char *what, bool is_corrupt) {
                   log_text("assertion", what));
         _exit(SERVER_EXIT_PASSING);
     }
-    log_error("found a damaged page; this node restarts and checks its data",
+    log_error("found a corrupt page; this node restarts and checks its data",
               log_text("assertion", what));
     damage_start_again();
 }
@@ -32,8 +32,8 @@ static void on_assertion(const char *what, bool is_corrupt) {
  * make LMDB raise any of these signals. The logger takes no lock and allocates nothing. */
 static void on_fault(int number) {
     bool is_corrupt = number == SIGBUS || store_is_in_store();
-    log_error(is_corrupt ? "found a damaged page; this node restarts and checks its data"
-                         : "fatal signal; this process ends",
+    log_error(is_corrupt ? "found a corrupt page; this node restarts and checks its data"
+                         : "fatal signal; this process exits",
               log_text("signal", sigabbrev_np(number)));
     stack_trace_log();
     if (is_corrupt)

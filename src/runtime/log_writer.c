@@ -137,7 +137,7 @@ static void cut_slice(struct log_writer *w, struct replica_cut *cut) {
     /* On a full disk `first_index` is unchanged, and the replica sees that nothing was cut. */
     enum status status = store_log_cut(w->log, cut->through, &cut->first_index);
     if (status != STATUS_OK && status != STATUS_DISK_FULL)
-        die("log cut failed", status);
+        die("log truncation failed", status);
     event_queue_post(w->event_queue, &cut->event);
 }
 

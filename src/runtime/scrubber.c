@@ -46,13 +46,13 @@ struct scrubber {
 /* "A node that may have forgotten an ack may return only as a new identity": the next start
  * enforces this. */
 static _Noreturn void die_of_log_damage(const struct store_scrub *scrub) {
-    log_error("the log is damaged; this node must not go on with it, and restarts",
+    log_error("the log is corrupt; this node restarts to repair it",
               log_u64("damaged", scrub->damaged));
     damage_start_again();
 }
 
 static void report_state_damage(struct scrubber *s) {
-    log_error("the state is damaged", log_u64("damaged", s->state_scrub.damaged),
+    log_error("the state is corrupt", log_u64("damaged", s->state_scrub.damaged),
               log_u64("mismatches", s->state_scrub.mismatches),
               log_u64("walks", s->state_scrub.walks));
     atomic_store(&s->damaged, s->state_scrub.damaged + s->state_scrub.mismatches);

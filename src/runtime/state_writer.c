@@ -66,7 +66,7 @@ static void write_flush(struct state_writer *w, struct replica_flush *flush) {
     flush->status = store_state_flush(held->store, flush->flush, &flush->is_done);
     durations_add(&w->syncs, clock_us() - begun_us);
     if (flush->status == STATUS_CORRUPT) {
-        log_error("the state is damaged; this node starts again to replace it");
+        log_error("the state is corrupt; this node restarts to repair it");
         damage_start_again();
     }
     if (flush->status != STATUS_OK && flush->status != STATUS_DISK_FULL) {

@@ -21,7 +21,7 @@ static void end_job(struct job *job, enum status status, const char *detail) {
 void snapshots_ask(void *snapshots, struct rpc_stream *stream) {
     struct snapshots *s = snapshots;
     if (!snapshots__enter(s, SNAPSHOTS_STREAMED)) {
-        rpc_stream_finish(stream, STATUS_OVERLOAD, "as many snapshots as allowed are under way");
+        rpc_stream_finish(stream, STATUS_OVERLOAD, "too many snapshots are in progress");
         return;
     }
     struct job *job = calloc(1, sizeof *job);
@@ -90,7 +90,7 @@ void snapshots_save(void *snapshots, struct replica_snapshot *snapshot) {
                 "this node has not applied its log since it started, so a snapshot may lack "
                 "acknowledged writes: if the majority is lost, use `phalanx recover`");
     else if (snapshots__start(run, job) != STATUS_OK)
-        end_job(job, STATUS_NO_MEMORY, "no thread left");
+        end_job(job, STATUS_NO_MEMORY, "cannot start a thread");
 }
 
 void snapshots_refuse(struct replica_snapshot *snapshot) {

@@ -140,7 +140,7 @@ void snapshots_receive(void *snapshots, struct rpc_incoming *incoming,
     if (snapshots__start(run_receiving, r) == STATUS_OK)
         return;
     free(r);
-    rpc_incoming_finish(incoming, STATUS_NO_MEMORY, "no thread left", 0);
+    rpc_incoming_finish(incoming, STATUS_NO_MEMORY, "cannot start a thread", 0);
     snapshots__leave(t, SNAPSHOTS_RECEIVED);
 }
 

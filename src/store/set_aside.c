@@ -99,11 +99,11 @@ enum status store__aside_check(struct store_directory *directory) {
     struct asides asides;
     enum status status = find_asides(directory, &asides);
     if (status == STATUS_OK && asides.unfinished != 0)
-        return store__directory_problem(directory, STATUS_BUSY,
-                                        "setting aside what the directory holds was cut short, and "
-                                        "part of it is in " PREFIX "%" PRIu64 UNFINISHED
-                                        ": start with --rejoin again",
-                                        asides.unfinished);
+        return store__directory_problem(
+            directory, STATUS_BUSY,
+            "setting aside the directory's contents was interrupted, and part of them is in " PREFIX
+            "%" PRIu64 UNFINISHED ": start with --rejoin again",
+            asides.unfinished);
     return status;
 }
 

@@ -168,7 +168,7 @@ def revisions_rise_with_each_restore(story):
     old.put("key", "uploaded at the shutdown")
     old.terminate()
     expect(archive.keys() == {"key": "uploaded at the shutdown"})
-    archive.fails("restore", "-data-dir", old.data_dir, says=["holds data already"])
+    archive.fails("restore", "-data-dir", old.data_dir, says=["already holds data"])
     for _ in range(2):
         server = story.server(**archive.settings)
         archive.json("restore", "-data-dir", server.data_dir, "-revision", 2, "-cluster", cluster_id)

@@ -38,7 +38,7 @@ def order(sh, *words):
     def is_done():
         status, _, err = sh(*words, *PATIENCE)
         expect(status == OK or (status in (NOT_FOUND, PRECONDITION) and
-                                (b"heard" in err or b"no connected" in err or b"behind" in err)),
+                                (b"reachable" in err or b"no connected" in err or b"behind" in err)),
                words, status, err)
         return status == OK
     wait_until(is_done, 60, words)
@@ -108,11 +108,11 @@ def takes_in_promotes_replaces_and_removes(story):
     wait_until(lambda: b"waits to be taken in" in Shell(d.address)("status")[1], 20, "what d says")
     order(sh, "member", "add", "d")
     expect(members(sh)["d"]["role"] == "learner")
-    sh.fails(PRECONDITION, "member", "add", identity, *PATIENCE, says=["a member already"])
+    sh.fails(PRECONDITION, "member", "add", identity, *PATIENCE, says=["already a member"])
     sh.fails(PRECONDITION, "transfer-leader", "d", *PATIENCE)
     order(sh, "member", "promote", identity)
     expect(members(sh)["d"]["role"] == "voter")
-    sh.fails(PRECONDITION, "member", "promote", "d", *PATIENCE, says=["votes already"])
+    sh.fails(PRECONDITION, "member", "promote", "d", *PATIENCE, says=["already a voter"])
     e = newcomer(cluster, "e")
     order(sh, "member", "add", "e")
     staying = Shell(",".join(cluster[name].address for name in "bc"))
@@ -213,7 +213,7 @@ def keeps_the_leader_where_it_is_pinned(story):
     cluster = story.cluster(3, NODE_REGION="eu", LEADER_MOVE_S=1, **STEADY).start()
     sh = shell_of(cluster)
     last, next_to_last = cluster.others(cluster.leader())
-    expect(b"no member is called lhr" in sh(*"leader pin lhr".split(), *PATIENCE)[2])
+    expect(b"no member has the name or region lhr" in sh(*"leader pin lhr".split(), *PATIENCE)[2])
     places = f"{last.name},{next_to_last.name}"
     expect(sh.ok("leader", "pin", places, *PATIENCE) == f"the leader is pinned to {places}\n".encode())
     wait_until(leads(last), 60, f"that {last.name} leads")
@@ -264,7 +264,7 @@ def says_who_answers_reads(story):
     expect(sh.ok("reads", "set", "leader", *PATIENCE) == b"all other keys: leader\n")
     expect(sh.ok("reads", "set", "config/", "everywhere", *PATIENCE) == b"config/: everywhere\n")
     sh.ok("reads", "set", "flags/", names[0], *PATIENCE)
-    expect(b"no member is called lhr" in sh("reads", "set", "lhr", *PATIENCE)[2])
+    expect(b"no member has the name or region lhr" in sh("reads", "set", "lhr", *PATIENCE)[2])
 
     def has(modes):
         return lambda: {prefix: rule["mode"] for prefix, rule in rules().items()} == modes

@@ -101,7 +101,7 @@ def a_command_hears_that_its_lock_is_lost(story):
     sh.ok("lease", "revoke", holders(sh, "L")[0].split("/")[1])
     _, err = holder.communicate(timeout=60)
     expect(holder.returncode == 128 + signal.SIGTERM, holder.returncode)
-    expect(b"the lease has ended" in err, err)
+    expect(b"the lease has expired" in err, err)
 
 
 @test

@@ -159,11 +159,11 @@ def ends_with_2_when_called_wrongly(story):
                         (("scan", "a", "-prefix", "b"), "-prefix"),
                         (("member",), "which one"), (("member", "add"), "too few"),
                         (("member", "promote", "id:"), "identity"),
-                        (("member", "remove", "127.0.0.1:9000"), "a node's name"),
+                        (("member", "remove", "127.0.0.1:9000"), "a node name"),
                         (("member", "replace", "a"), "too few"),
                         (("transfer-leader", "a", "b"), "too many"),
                         (("leader", "a"), "too many"),
-                        (("leader", "pin", "a,,b"), "regions or names of nodes"),
+                        (("leader", "pin", "a,,b"), "regions or node names"),
                         (("reads", "set", "config/", "a,,b"), "mode: must be leader, near"),
                         (("reads", "set", "k" * 65, "near"), "at most 64 bytes"),
                         (("reads", "remove"), "too few"),
@@ -457,7 +457,7 @@ def takes_a_snapshot_there_and_back(story):
     expect(restored == saved)
     sh.fails(ERROR, "snapshot", "restore", str(path), "-data-dir", str(folder), says=["holds data"])
     sh.fails(ERROR, "snapshot", "restore", str(path), "-data-dir", str(server.data_dir),
-             says=["server has it open"])
+             says=["in use by a running server"])
     other = story.server(data_dir=folder, NODE_ID="beta", TICK_MS=20).start()
     told = other.cli_status()
     expect(told["state_hash"] != saved["state_hash"], "its configuration is part of the state")
@@ -538,7 +538,7 @@ def leaves_no_half_file_when_interrupted(story):
     expect(list(folder.iterdir()) == [], list(folder.iterdir()))
     path.write_bytes(b"no snapshot")
     sh = Shell(server.address)
-    sh.fails(ERROR, "snapshot", "save", str(path), says=["is no snapshot"])
+    sh.fails(ERROR, "snapshot", "save", str(path), says=["is not a snapshot"])
     expect(path.read_bytes() == b"no snapshot")
     path.write_bytes(b"PHLXSNAP: an older one")
     expect(b"replaced  the older snapshot" in sh.ok("snapshot", "save", str(path)))
@@ -564,8 +564,8 @@ def leaves_no_half_file_when_the_server_dies(story):
 def says_where_a_snapshot_cannot_go(story):
     sh = Shell(story.server().start().address)
     sh.fails(ERROR, "snapshot", "save", "/nowhere/at/all.snap", says=["/nowhere/at/all.snap"])
-    sh.fails(ERROR, "snapshot", "save", str(story.directory), says=["must be a file"])
-    sh.fails(ERROR, "snapshot", "save", "/dev/null", says=["must be a file"])
+    sh.fails(ERROR, "snapshot", "save", str(story.directory), says=["must be a regular file"])
+    sh.fails(ERROR, "snapshot", "save", "/dev/null", says=["must be a regular file"])
     wait_until(lambda: not list(story.directory.glob("*.part")), 5, "no part is left")
 
 

@@ -165,7 +165,7 @@ def leadership_leaves_a_node_with_a_slow_disk(story):
     clients = Clients(history, cluster).start()
     cluster.leader(among=cluster.others(slow))
     clients.wait_for(written=50)
-    expect("others can write" in slow.log(), slow.log())
+    expect("fsync latency is far above" in slow.log(), slow.log())
     clients.stop()
     slow.kill()
     slow.launch()

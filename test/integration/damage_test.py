@@ -64,7 +64,7 @@ def refuses_to_start_with_a_damaged_entry_to_replay(story):
     expect(flip(newest_segment(server), value) > 0)
     server.launch()
     expect(server.exit_status() == DAMAGED, server.log())
-    expect(re.search("level=error.*the log is damaged", server.log()), server.log())
+    expect(re.search("level=error.*the log is corrupt", server.log()), server.log())
 
 
 @test
@@ -77,7 +77,7 @@ def refuses_to_start_with_a_large_damaged_entry(story):
     expect(flip(newest_segment(server), value[50000:50100]) > 0)
     server.launch()
     expect(server.exit_status() == DAMAGED, server.log())
-    expect(re.search("level=error.*the log is damaged", server.log()), server.log())
+    expect(re.search("level=error.*the log is corrupt", server.log()), server.log())
 
 
 # Before the record that says where the newest version of the key "damaged" lies.
@@ -100,7 +100,7 @@ def server_with_damaged_record(story, value, of_index=False, **settings):
 
 def expect_repaired(server, value):
     """It starts again by itself, and makes its state anew from its log."""
-    server.wait_for_log("level=error.*made anew from the log", 20)
+    server.wait_for_log("level=error.*rebuilding it from the log", 20)
     wait_until(lambda: server.log().count("msg=serving") == 2, 20, "that it serves again")
     server.is_serving()
     expect(server.get("damaged").value == value)

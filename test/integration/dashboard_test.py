@@ -585,9 +585,9 @@ def it_says_what_was_wrong_before_and_leads_there(story):
             was("SlowDisk", (10, 12), "the disk was slow"),
             was("SlowDisk", (13, 14), "the disk was very slow"),  # it had not ended
             was("DiskFull", (30, 34), "the disk was full", severity="critical"),
-            was("VoterAway", (50, 52), "node-1 was away", effect=True)]
+            was("VoterAway", (50, 52), "node-1 was unreachable", effect=True)]
     said, ways, part = browser.evaluate(SHOW_INCIDENTS.replace("PAST", json.dumps(past)))
-    expect(said == [["the disk was full", ""], ["node-1 was away", ""],
+    expect(said == [["the disk was full", ""], ["node-1 was unreachable", ""],
                     ["the disk was very slow", "at the same time: writes took a second"]], said)
     expect((ways, part) == ([32 * 60000], "#peers"), ways, part)
     expect_quiet(browser)

@@ -46,7 +46,7 @@ def keep_only(server, mib):
 def expect_intact(server, mib):
     items = list(server.client().scan_all("k/", end="k0"))
     expect([item.value for item in items] == [VALUE] * (mib * KEYS_PER_MIB), len(items), "keys")
-    expect("damaged" not in server.log(everything=True), server.log(everything=True))
+    expect("corrupt" not in server.log(everything=True), server.log(everything=True))
     expect(not (server.data_dir / "defragment").exists(), "a copy is left")
 
 

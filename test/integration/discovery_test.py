@@ -99,7 +99,7 @@ def five_machines_that_share_a_name_become_one_cluster(story):
     story.random.shuffle(machines)
     for machine in machines:
         machine.launch()
-    machines[0].wait_for_log("a name cannot be looked up")
+    machines[0].wait_for_log("DNS lookup failed")
     expect(all(status.cluster_id == 0 for status in map(status_of, machines) if status))
     net.start_name_server()
     began = time.monotonic()
@@ -242,7 +242,7 @@ def one_is_killed_or_wiped_while_they_found_a_cluster(story):
         story.random.shuffle(nodes)
         for node in nodes[2:]:
             node.launch()
-        nodes[2].wait_for_log("gossip has found a node")
+        nodes[2].wait_for_log("gossip discovered a node")
         for node in nodes[:2]:
             node.launch()
         time.sleep(story.random.uniform(0, 2))
@@ -312,7 +312,7 @@ def once_users_log_in_an_operator_adds_what_may_be_a_stranger(story):
     first.settings = told
     first.launch()
     other.launch()
-    first.wait_for_log("a new node is not taken in", LIMIT_S)
+    first.wait_for_log("a new node is not added automatically", LIMIT_S)
     expect(first.is_serving(), "it has a new address")
     expect(len(json.loads(ask("members", "-o", "json"))["members"]) == 1)
     ask("member", "add", other.settings["NODE_ID"])
@@ -343,7 +343,7 @@ def two_clusters_on_one_host_never_meet(story):
     expect(len(clusters) == 2, clusters)
     for nodes, names in ((some, "abc"), (others, "def")):
         expect("".join(sorted(members(nodes[0]))) == names, members(nodes[0]))
-        found = re.findall(r'msg="gossip has found a node" node=(\w)', nodes[0].log())
+        found = re.findall(r'msg="gossip discovered a node" node=(\w)', nodes[0].log())
         expect(set(found) <= set(names), found)
 
 

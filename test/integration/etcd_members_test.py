@@ -141,7 +141,7 @@ def once_users_log_in_an_operator_adds_who_only_claims_the_invited_address(story
     for step in ("user add root", "user grant root root", "auth enable"):
         order(*step.split())
     new.launch()
-    first.wait_for_log("a new node is not taken in", 60)
+    first.wait_for_log("a new node is not added automatically", 60)
     expect("d" not in members(), members())
     order("member", "add", "d")
     wait_until(lambda: members().get("d") == "voter", 60, "that it votes")

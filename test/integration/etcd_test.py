@@ -132,7 +132,7 @@ def large_answers_cost_nobody_the_connection(story):
         while not all(done.done() for done in reads):
             insist(lambda: other.put("a", "1"))
     expect(all(len(done.result().kvs) == 6000 for done in reads))
-    expect("eats memory" not in server.log(), server.log())
+    expect("used too much memory" not in server.log(), server.log())
 
 
 if __name__ == "__main__":

@@ -432,7 +432,7 @@ def who_does_not_read_is_sent_no_more(story):
     for number in range(100):
         server.client().put("a", str(number))
     expect(get(server, "/health")[0] == 200)
-    server.wait_for_log("an HTTP client does not read, and others need its memory", 60)
+    server.wait_for_log("an HTTP client is not reading its response", 60)
     with open(f"/proc/{server.process.pid}/status", encoding="ascii") as status:
         used_mb = next(int(line.split()[1]) for line in status if line.startswith("RssAnon:")) // 1024
     story.say(used_mb, "MB in use")

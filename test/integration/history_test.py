@@ -67,14 +67,14 @@ def what_was_wrong_is_told_with_its_end(story):
                 if event["kind"] == "finding" and event["text"].startswith(wanted)]
 
     follower.kill()
-    wait_until(lambda: told(f"{follower.name} is away"), 90, "that it is away")
+    wait_until(lambda: told(f"{follower.name} is unreachable"), 90, "that it is away")
     follower.start()
-    wait_until(lambda: told("over after "), 90, "that it is over")
+    wait_until(lambda: told("resolved after "), 90, "that it is over")
     away = wait_until(lambda: [was for was in history_of(leader)["findings"]
                                if (was["name"], was["about"]) == ("PhalanxVoterAway", follower.name)],
                       60, "that it is kept")
     expect(away[0]["from_ms"] < away[0]["until_ms"], away)
-    expect(away[0]["text"].startswith(f"{follower.name} was away"), away)
+    expect(away[0]["text"].startswith(f"{follower.name} was unreachable"), away)
 
 
 @test
@@ -84,7 +84,7 @@ def a_damaged_file_keeps_nobody_from_starting(story):
     node.kill()
     (node.data_dir / "history").write_bytes(b"something else" * 1000)
     node.start()
-    node.wait_for_log("begins anew")
+    node.wait_for_log("history starts empty")
     wait_until(lambda: history_of(node)["at_ms"], 60, "new samples")
 
 

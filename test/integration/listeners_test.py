@@ -171,7 +171,7 @@ def the_last_valid_files_stay_in_use(story):
         expect(session_at(member.client_url, context), path)
         wait_until(lambda: member.is_serving() and member.metric("phalanx_certificates_invalid"), 30, "the metric")
         path.write_bytes(valid)
-        wait_until(lambda n=count: member.log().count("can be read again") == n, 30, "the reload")
+        wait_until(lambda n=count: member.log().count("are valid again") == n, 30, "the reload")
 
 
 @test

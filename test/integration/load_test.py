@@ -10,7 +10,7 @@ from support.story import wait_until
 from support.watch import Watch
 
 PUT = "phalanx.v1.KVService/Put"
-REASON = "prev_revision: the key's modification revision is another"
+REASON = "prev_revision: the key's modification revision does not match"
 
 
 def status_of(node):

@@ -201,7 +201,7 @@ def elections_are_told_with_their_reasons(story):
     new = cluster.leader(among=survivors)
     wait_status(new, lambda status: status["metrics"]["leader_changes_total"] >= 2, "both changes")
     texts = [text for kind, text in kinds(new) if kind == "election"]
-    expect(texts and (texts[-1].endswith("the connection to the leader broke")
+    expect(texts and (texts[-1].endswith("the connection to the leader was lost")
                       or texts[-1].endswith("for an election timeout")), kinds(new))
 
 
@@ -252,7 +252,7 @@ def every_node_says_what_is_wrong(story):
         wait_status(node, lambda status: found(status) == wanted, f"that {node.name} says it")
         for command in ("top", "status"):
             wait_until(lambda: Shell(node.address).ok(command).decode().startswith(
-                f"CRITICAL: one more failure stops all writes: {gone.name} is away"), 60,
+                f"CRITICAL: one more failure loses the quorum: {gone.name} is unreachable"), 60,
                 f"that {command} says it")
     gone.start()
     for node in left:

@@ -80,8 +80,8 @@ def a_follower_with_damaged_pages_takes_the_state_of_another(story):
     expect(damaged.terminate() == 0)
     copy_page_over_its_neighbour(damaged)
     damaged.launch()
-    damaged.wait_for_log("level=error.*the state is damaged", 20)
-    damaged.wait_for_log("damaged state was replaced", 30)
+    damaged.wait_for_log("level=error.*the state is corrupt", 20)
+    damaged.wait_for_log("corrupt state was replaced", 30)
     expect(ask(leader.client(), "root:r@Auth/AuthDisable").startswith("header"))
     damaged.wait_for_status(lambda status: True, 60, "that it asks for no login any more")
     expect_right_answers(damaged)
@@ -101,7 +101,7 @@ def a_node_with_damage_answers_nobody_while_the_others_are_away(story):
     copy_page_over_its_neighbour(leader)
     leader.launch()
     leader.wait_for_log("msg=serving", 20)
-    wait_until(lambda: "damaged" in leader.http("/ready")[1], 20, "that it says what it waits for")
+    wait_until(lambda: "corrupt" in leader.http("/ready")[1], 20, "that it says what it waits for")
     expect(leader.http("/ready")[0] == 503)
     for stale in (True, False):
         try:
@@ -135,7 +135,7 @@ def a_node_with_a_damaged_log_comes_back_as_a_new_one_in_its_own_place(story):
     expect(damaged.terminate() == 0)
     damage_log(damaged)
     damaged.launch()
-    damaged.wait_for_log("level=error.*the log is damaged", 20)
+    damaged.wait_for_log("level=error.*the log is corrupt", 20)
     leader = cluster.leader()
 
     def votes_alone():
@@ -160,11 +160,11 @@ def nodes_that_all_lost_their_logs_found_no_empty_cluster(story):
         damage_log(node)
     cluster.launch()
     for node in cluster:
-        node.wait_for_log("it waits for its cluster to take it in", 20)
+        node.wait_for_log("it waits for its cluster to add it", 20)
     time.sleep(8)  # a bootstrap among blank nodes takes two
     for node in cluster:
         status, text = node.http("/ready")
-        expect(status == 503 and "damaged" in text, status, text)
+        expect(status == 503 and "corrupt" in text, status, text)
         expect(node.client().status().cluster_id == 0, "it is in a cluster")
 
 
@@ -226,7 +226,7 @@ def a_lone_node_makes_its_state_anew_from_its_log(story):
     expect(server.terminate() == 0)
     copy_page_over_its_neighbour(server)
     server.start()
-    expect("made anew from the log" in server.log(), server.log())
+    expect("rebuilding it from the log" in server.log(), server.log())
     for number in range(300):
         expect(server.client().get(f"key-{number:06}").value == value_of(number), number)
 

@@ -84,7 +84,7 @@ def the_single_node_works_as_printed(story):
 def the_five_terminals_work_as_printed(story):
     at_work = run(story, "five.sh", 5)
     moved = [line for log in at_work.logs() for line in log.splitlines()
-             if "gossip port is taken" in line]
+             if "gossip port is already in use" in line]
     expect(len(moved) == 4, "each but the first says once that it took another port:", moved)
 
 

@@ -48,7 +48,7 @@ def survivors_keep_every_write_of_their_logs(story):
     wanted = keys(fill(ahead, 200))
     new = story.server()
     target = ("-data-dir", str(new.data_dir))
-    offline.fails(ERROR, "recover", str(ahead.data_dir), *target, says=["has it open"])
+    offline.fails(ERROR, "recover", str(ahead.data_dir), *target, says=["in use by a running server"])
     ahead.kill()
     lost.kill()
     before = files_of(ahead.data_dir)

@@ -158,7 +158,8 @@ static enum cli_exit restore(struct job *job) {
     const char *path = job->flags->data_dir;
     enum status status = store_restore_open(path, &job->target.directory);
     if (status != STATUS_OK)
-        return fail(job, path, status == STATUS_BUSY ? "a server has it open" : strerror(errno));
+        return fail(job, path,
+                    status == STATUS_BUSY ? "it is in use by a running server" : strerror(errno));
     if (!replay(job))
         return CLI_EXIT_ERROR;
     struct kv_meta meta = *kv_machine_meta(store_restore_machine(job->restore));
@@ -276,7 +277,7 @@ enum cli_exit cli_run_backup_verify(const struct cli_invocation *invocation) {
 enum cli_exit cli_run_backup_restore(const struct cli_invocation *invocation) {
     const struct cli_flags *flags = invocation->flags;
     if (!flags->data_dir)
-        return refuse(invocation, "-data-dir DIR is missing: where to make the new directory");
+        return refuse(invocation, "-data-dir DIR is required: the directory to create");
     if (flags->node_id && strlen(flags->node_id) >= NAME_BYTES_MAX)
         return refuse(invocation, "-node-id: at most 253 bytes");
     return run(invocation, restore);

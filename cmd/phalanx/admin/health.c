@@ -107,7 +107,7 @@ static void examine_findings(struct cli_caller *caller, size_t index, bool is_st
     health->end = CLI_EXIT_ERROR;
     if (outcome.code == RPC_OK)
         snprintf(health->problem, sizeof health->problem, "%s",
-                 *health->backup.text ? "the backup fails or is behind"
+                 *health->backup.text ? "the backup is failing or lagging"
                                       : "a certificate is invalid or expires within a day");
     else
         snprintf(health->problem, sizeof health->problem, "cannot check the backup: %s",
@@ -138,7 +138,7 @@ static struct health examine(struct cli_caller *caller, size_t index, bool is_st
         snprintf(health.problem, sizeof health.problem, "NOSPACE: writes are refused");
     } else if (probe.status.has_corrupt_alarm) {
         health.end = CLI_EXIT_ERROR;
-        snprintf(health.problem, sizeof health.problem, "the alarm CORRUPT is raised");
+        snprintf(health.problem, sizeof health.problem, "the CORRUPT alarm is active");
     }
     if (outcome.code == RPC_OK)
         examine_findings(caller, index, is_strict, &health);

@@ -103,7 +103,7 @@ static void print_move(const struct node_placement *placement, const struct row 
     print_gain(row, leader);
     printf(" for %s; ", text_print_duration(since, placement->better_ms));
     if (placement->moves_in_ms == NODE_UNKNOWN)
-        printf("waits until all members are heard");
+        printf("waits until all members are reachable");
     else
         printf("moves in %s", text_print_duration(in, placement->moves_in_ms));
 }
@@ -207,7 +207,7 @@ static enum cli_exit set(const struct cli_invocation *invocation, enum placement
     struct order order = {.invocation = invocation, .wish = {.mode = mode}};
     const char *places = invocation->argument_count > 0 ? invocation->arguments[0] : "";
     if (mode == PLACEMENT_PINNED && !placement_places_are_valid(bytes_of_text(places))) {
-        cli_error("%s: %s: must be regions or names of nodes, with commas between",
+        cli_error("%s: %s: must be comma-separated regions or node names",
                   invocation->command->name, places);
         return CLI_EXIT_USAGE;
     }

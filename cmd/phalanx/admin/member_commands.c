@@ -13,7 +13,7 @@ static bool read_word(const struct cli_invocation *invocation, size_t index,
     const char *word = invocation->arguments[index];
     if (cli_member_read(word, ret_name))
         return true;
-    cli_error("%s: %s: must be a node's name, or id: and its identity's hexadecimal digits",
+    cli_error("%s: %s: must be a node name, or id: followed by its identity in hexadecimal",
               invocation->command->name, word);
     return false;
 }

@@ -27,7 +27,7 @@ static void report_waiting(const struct node_status *status, struct node_finding
                                      .severity = NODE_CRITICAL,
                                      .for_ms = status->uptime_ms};
     memcpy(finding->about, status->name, sizeof finding->about);
-    snprintf(finding->text, sizeof finding->text, "%.40s does not serve: %.195s", status->name,
+    snprintf(finding->text, sizeof finding->text, "%.40s is not serving: %.195s", status->name,
              status->waiting);
 }
 

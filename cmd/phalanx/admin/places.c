@@ -15,8 +15,7 @@ enum cli_exit cli_places_check(const char *command, const char *places,
     for (const char *at = places; *at;) {
         size_t len = strcspn(at, ",");
         if (!is_known(report, bytes_of(at, len))) {
-            cli_error("%s: no member is called %.*s, or is in a region of this name", command,
-                      (int)len, at);
+            cli_error("%s: no member has the name or region %.*s", command, (int)len, at);
             return CLI_EXIT_NOT_FOUND;
         }
         at += len + (at[len] == ',');

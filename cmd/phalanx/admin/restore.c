@@ -124,7 +124,7 @@ static enum cli_exit build(const struct cli_invocation *invocation, struct cli_s
                            struct recovery_target *target) {
     const struct cli_flags *flags = invocation->flags;
     if (flags->data_dir == NULL)
-        return usage(invocation, "-data-dir DIR is missing: where to make the new directory");
+        return usage(invocation, "-data-dir DIR is required: the directory to create");
     if (flags->node_id != NULL && strlen(flags->node_id) >= NAME_BYTES_MAX) {
         cli_error("%s: -node-id: at most %zu bytes", invocation->command->name, NAME_BYTES_MAX - 1);
         return CLI_EXIT_USAGE;
@@ -135,7 +135,7 @@ static enum cli_exit build(const struct cli_invocation *invocation, struct cli_s
         status = recovery_build(&s->sources, target, &s->result, &s->failure);
     else
         failure_print(&s->failure, "%s: %s", flags->data_dir,
-                      status == STATUS_BUSY ? "a server has it open" : strerror(errno));
+                      status == STATUS_BUSY ? "it is in use by a running server" : strerror(errno));
     store_directory_close(target->directory);
     if (!cli_sources_finish(s, status))
         return CLI_EXIT_ERROR;

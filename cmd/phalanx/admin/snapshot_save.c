@@ -79,12 +79,13 @@ static bool check_old(struct save *save) {
     if (stat(save->path, &old) != 0)
         return true;
     if (!S_ISREG(old.st_mode)) {
-        cli_error("snapshot save: %s: must be a file: a device would be replaced", save->path);
+        cli_error("snapshot save: %s: must be a regular file, not a device", save->path);
         return false;
     }
     if (!is_replaceable(save->path)) {
-        cli_error("snapshot save: %s: is there already and is no snapshot: name another file",
-                  save->path);
+        cli_error(
+            "snapshot save: %s: already exists and is not a snapshot: choose another file name",
+            save->path);
         return false;
     }
     save->is_replacing = old.st_size > 0;
@@ -181,8 +182,8 @@ static enum cli_exit fail_sink(const struct save *save) {
     if (save->failed == STATUS_IO && save->error != 0)
         (void)save_fail("cannot write", save->temporary, save->error);
     else
-        cli_error("snapshot save: the stream is damaged (%s); no file was made: try again, or ask "
-                  "another server with -addr",
+        cli_error("snapshot save: the stream is corrupt (%s); no file was created: try again, or "
+                  "use another server with -addr",
                   status_text(save->failed));
     return CLI_EXIT_ERROR;
 }

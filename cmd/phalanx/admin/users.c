@@ -259,7 +259,7 @@ static enum cli_exit change_permission(struct order *order, size_t first) {
     struct cli_argument key = {0}, end = {0};
     enum cli_exit ended = CLI_EXIT_USAGE;
     if (has_end && invocation->flags->is_prefix)
-        cli_error("%s: either END or -prefix", invocation->command->name);
+        cli_error("%s: give either END or -prefix, not both", invocation->command->name);
     else if (cli_argument_read(invocation, "KEY", words[0], &key) &&
              (!has_end || cli_argument_read(invocation, "END", words[1], &end)))
         ended = run_with_span(order, &key, &end);

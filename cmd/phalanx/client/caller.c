@@ -298,22 +298,22 @@ struct advice {
     const char *unknown;
 };
 
-static const struct advice read_advice = {"; try again, or name other servers with -addr", "", ""};
+static const struct advice read_advice = {"; try again, or use other servers with -addr", "", ""};
 static const struct advice write_advice = {
-    "; nothing was applied: try again, or name other servers with -addr",
+    "; nothing was applied: try again, or use other servers with -addr",
     "; nothing was applied: get the key for its revision",
     "; it may have been applied",
 };
 static const struct advice order_advice = {
-    "; nothing was changed: try again, or name other servers with -addr",
+    "; nothing was changed: try again, or use other servers with -addr",
     "; nothing was changed",
-    "; it may have been done: `phalanx members` shows it",
+    "; it may have been applied: check with `phalanx members`",
 };
 
 static const struct advice users_advice = {
-    "; nothing was changed: try again, or name other servers with -addr",
+    "; nothing was changed: try again, or use other servers with -addr",
     "",
-    "; it may have been done: look before you try again",
+    "; it may have been applied: check before you retry",
 };
 
 static const char *advice_on(const struct advice *advice, enum cli_exit end) {
@@ -331,7 +331,7 @@ static const char *advice_on(const struct advice *advice, enum cli_exit end) {
 
 /* By words of the libraries, which know nothing of our flags, and of etcd. */
 const char *cli_caller_hint(const struct rpc_outcome *outcome) {
-    static const char login_hint[] = " (-user is missing, or a `phalanx login`)";
+    static const char login_hint[] = " (log in with -user or `phalanx login`)";
     static const struct {
         enum rpc_code code;
         const char *words;
@@ -345,7 +345,8 @@ const char *cli_caller_hint(const struct rpc_outcome *outcome) {
         {RPC_UNAVAILABLE, "wrong version number",
          " (it speaks no TLS: leave out -tls-cert, -tls-key and -tls-ca, https:// and the cluster "
          "key)"},
-        {RPC_UNAVAILABLE, "http1.x server", " (this is its port for HTTP: clients call GRPC_ADDR)"},
+        {RPC_UNAVAILABLE, "http1.x server",
+         " (this is the server's HTTP port: connect to GRPC_ADDR)"},
         {RPC_INVALID_ARGUMENT, "etcdserver: user name is empty", login_hint},
         {RPC_UNAUTHENTICATED, "log in first", login_hint},
     };

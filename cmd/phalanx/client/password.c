@@ -49,7 +49,7 @@ static bool ask(const char *what, const char *user,
                 char ret_password[static CLI_PASSWORD_BYTES_MAX]) {
     FILE *terminal = fopen("/dev/tty", "r");
     if (terminal == NULL) {
-        cli_error("the password of %s: there is no terminal to ask on", user);
+        cli_error("cannot prompt for the password of %s: there is no terminal", user);
         return false;
     }
     bool is_read = read_hidden(terminal, what, user, ret_password);
@@ -81,10 +81,10 @@ bool cli_password_read_new(const char *user, char ret_password[static CLI_PASSWO
     char again[CLI_PASSWORD_BYTES_MAX];
     if (!isatty(STDIN_FILENO))
         return read_stdin(ret_password);
-    if (!ask("New password", user, ret_password) || !ask("Again, the new password", user, again))
+    if (!ask("New password", user, ret_password) || !ask("Repeat the new password", user, again))
         return false;
     bool is_same = strcmp(ret_password, again) == 0;
     if (!is_same)
-        cli_error("these were two different passwords");
+        cli_error("the passwords do not match");
     return is_same;
 }

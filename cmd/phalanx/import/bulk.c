@@ -109,13 +109,13 @@ static bool flags_fit(const struct cli_invocation *invocation, bool is_text) {
     const struct cli_flags *flags = invocation->flags;
     bool has_file = invocation->argument_count > 0, has_source = flags->source != NULL;
     if (has_file && has_source)
-        return refuse("either FILE or -source");
+        return refuse("give either FILE or -source, not both");
     if (flags->follows && !has_source)
-        return refuse("-follow needs -source: the etcd that goes on changing");
+        return refuse("-follow requires -source: the running etcd to mirror");
     if (flags->merges && (flags->replaces || flags->follows))
-        return refuse("-merge goes with neither -replace nor -follow");
+        return refuse("-merge cannot be combined with -replace or -follow");
     if ((flags->merges || flags->replaces) && is_text)
-        return refuse("-merge and -replace are for the keys of an etcd: FILE or -source");
+        return refuse("-merge and -replace require etcd data: FILE or -source");
     return true;
 }
 

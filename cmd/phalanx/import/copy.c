@@ -147,8 +147,8 @@ static enum cli_exit check(struct walk *walk) {
     while (walk->found != NULL) {
         int order = order_of(walk);
         if (order > 0 || (order == 0 && !bytes_equal(walk->wanted->value, walk->found->value))) {
-            cli_error("%s: the cluster has other keys, and nothing was changed: -merge leaves them "
-                      "there, -replace deletes them",
+            cli_error("%s: the cluster has other keys, and nothing was changed: -merge keeps them, "
+                      "-replace deletes them",
                       walk->copy->command);
             return CLI_EXIT_PRECONDITION;
         }

@@ -79,7 +79,8 @@ static enum cli_exit copy_file(struct import *import) {
         end = cli_leases_renew(&copy->leases);
     if (end != CLI_EXIT_OK || !copy->leases.has_lost)
         return end;
-    cli_error("import: a lease ended meanwhile, and its keys with it: run it again");
+    cli_error("import: a lease expired during the import, and its keys were deleted: run the "
+              "import again");
     return CLI_EXIT_ERROR;
 }
 

@@ -89,8 +89,8 @@ static bool has_no_item(const struct cli_items *items) {
 static enum cli_exit take_line(struct cli_items *items) {
     static const char *const encoding_problems[] = {
         [CLI_RAW] = "a backslash must begin \\\\, \\n, \\t or \\xHH",
-        [CLI_HEX] = "not written in hexadecimal digits",
-        [CLI_BASE64] = "not written in base64",
+        [CLI_HEX] = "not valid hexadecimal",
+        [CLI_BASE64] = "not valid base64",
     };
     struct kv_op op = {.kind = KV_OP_PUT};
     char *value = items->line;

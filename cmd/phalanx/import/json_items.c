@@ -99,8 +99,7 @@ static bool take_field(struct reader *r, struct json_object *item, const char *n
         bool is_decoded = encoding == CLI_RAW || cli_decode(encoding, text, data, &len);
         *bytes = bytes_of(data, len);
         if (!is_decoded)
-            return fail(r, encoding == CLI_HEX ? "not written in hexadecimal digits"
-                                               : "not written in base64");
+            return fail(r, encoding == CLI_HEX ? "not valid hexadecimal" : "not valid base64");
     }
     return true;
 }

@@ -149,8 +149,8 @@ static enum cli_exit copy_again(struct mirror *mirror, bool waits) {
         if (!is_compacted && !(waits && is_passing(end)))
             break;
         if (is_compacted)
-            cli_error(
-                "import: the source forgot that revision: what is missing comes from a newer one");
+            cli_error("import: the source has compacted that revision: the remaining keys come "
+                      "from a newer one");
         end = copy_all(mirror);
     }
     return end;
@@ -327,7 +327,7 @@ static enum cli_exit run(struct mirror *mirror) {
         end = follow(mirror);
         if (end != CLI_EXIT_OK || !mirror->must_copy)
             continue;
-        cli_error("import: changes are missing: all keys are compared again");
+        cli_error("import: changes were missed: comparing all keys again");
         end = copy_again(mirror, true);
     }
     return end == CLI_EXIT_OK ? print_end(mirror) : end;

@@ -65,7 +65,7 @@ enum cli_exit cli_run_delete_dry(const struct cli_invocation *invocation) {
     const struct cli_flags *flags = invocation->flags;
     struct cli_argument key = {0};
     if (flags->given & CLI_FLAG_BIT(CLI_FLAG_PREV_REVISION)) {
-        cli_error("delete: no -prev-revision with -dry-run");
+        cli_error("delete: -prev-revision cannot be combined with -dry-run");
         return CLI_EXIT_USAGE;
     }
     if (!cli_argument_read(invocation, "KEY", invocation->arguments[0], &key))

@@ -80,7 +80,7 @@ static void wait_for(const char *command, pid_t pid) {
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
         continue;
     if (WIFSIGNALED(status))
-        cli_error("watch: %s: ended by signal %d", command, WTERMSIG(status));
+        cli_error("watch: %s: killed by signal %d", command, WTERMSIG(status));
     else if (WEXITSTATUS(status) != 0)
         cli_error("watch: %s: exit status %d", command, WEXITSTATUS(status));
 }

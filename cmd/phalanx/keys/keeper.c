@@ -64,7 +64,7 @@ static void take_signal(struct cli_keeper *keeper, const siginfo_t *info) {
 }
 
 static void lose(struct cli_keeper *keeper) {
-    cli_error("%s: the lease has ended: others may go on", keeper->command);
+    cli_error("%s: the lease has expired: another client may hold the lock", keeper->command);
     pthread_mutex_lock(&keeper->lock);
     keeper->is_lost = true;
     if (keeper->child == 0 && !keeper->is_over)

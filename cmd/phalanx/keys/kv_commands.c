@@ -78,7 +78,7 @@ static bool has_useless_id(const struct cli_invocation *invocation, const char *
     const struct cli_flags *flags = invocation->flags;
     bool is_useless = id_is_given(flags) && flags->client_id != 0;
     if (is_useless)
-        cli_error("%s: no -request-id with %s", invocation->command->name, with);
+        cli_error("%s: -request-id cannot be combined with %s", invocation->command->name, with);
     return is_useless;
 }
 
@@ -157,7 +157,7 @@ static enum cli_exit put_key(const struct cli_invocation *invocation, struct byt
         return ask(invocation, &request, print_put);
     }
     if (flags->ttl_s != 0 && flags->lease != 0) {
-        cli_error("put: either -ttl or -lease");
+        cli_error("put: give either -ttl or -lease, not both");
         return CLI_EXIT_USAGE;
     }
     struct leased_put leased = {invocation, {.key = key, .value = value}};
@@ -381,7 +381,7 @@ static enum cli_exit delete_prefix(void *context, struct cli_caller *caller) {
 }
 
 static enum cli_exit refuse_precondition(void) {
-    cli_error("delete: no -prev-revision with -prefix");
+    cli_error("delete: -prev-revision cannot be combined with -prefix");
     return CLI_EXIT_USAGE;
 }
 

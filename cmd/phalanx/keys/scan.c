@@ -121,7 +121,7 @@ struct range {
 
 static bool read_prefix(const struct cli_invocation *invocation, struct range *range) {
     if (invocation->argument_count > 0) {
-        cli_error("scan: either START and END, or -prefix");
+        cli_error("scan: give either START and END, or -prefix");
         return false;
     }
     if (!cli_argument_read(invocation, "-prefix", invocation->flags->prefix, &range->start))

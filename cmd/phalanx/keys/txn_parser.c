@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TOO_MANY_WORDS "there is more on the line than belongs there; quote words with spaces"
+#define TOO_MANY_WORDS "unexpected text at the end of the line; quote words with spaces"
 
 enum part { PART_COMPARES, PART_SUCCESS, PART_FAILURE, PART_END };
 
@@ -59,7 +59,7 @@ static problem take_relation(struct cli_words *words, enum kv_relation *ret_rela
         *ret_relation = signs[i].relation;
         return NULL;
     }
-    return "after (KEY) comes one of = != < >";
+    return "expected one of = != < > after (KEY)";
 }
 
 static problem parse_compare(struct parser *p) {
@@ -148,7 +148,7 @@ static problem take_operands(struct parser *p, const struct option *options,
             wrong = cli_words_take(words, "", p->encoding, &operands->words[operands->count++]);
         }
     }
-    return wrong == NULL && operands->count == 0 ? "a word is missing" : wrong;
+    return wrong == NULL && operands->count == 0 ? "an argument is missing" : wrong;
 }
 
 static problem parse_put(struct parser *p, struct kv_put *put) {
@@ -163,7 +163,8 @@ static problem parse_put(struct parser *p, struct kv_put *put) {
     problem wrong = take_operands(p, options, &operands);
     put->key = operands.words[0];
     put->value = operands.words[1];
-    return wrong == NULL && operands.count < 2 && !put->keeps_value ? "a word is missing" : wrong;
+    return wrong == NULL && operands.count < 2 && !put->keeps_value ? "an argument is missing"
+                                                                    : wrong;
 }
 
 /* Of a get or a delete, besides those for the span. */
@@ -228,7 +229,7 @@ static problem parse_content(struct parser *p) {
     case PART_COMPARES: wrong = parse_compare(p); break;
     case PART_SUCCESS: wrong = parse_op(p, &txn->success[txn->txn.success_count++]); break;
     case PART_FAILURE: wrong = parse_op(p, &txn->failure[txn->txn.failure_count++]); break;
-    case PART_END: return "there are three parts, and this stands behind them";
+    case PART_END: return "unexpected text after the third part of the transaction";
     }
     return wrong == NULL && cli_words_peek(&p->words) >= 0 ? TOO_MANY_WORDS : wrong;
 }

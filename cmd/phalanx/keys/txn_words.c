@@ -106,7 +106,7 @@ const char *cli_words_take(struct cli_words *words, const char *stops, enum cli_
     size_t len = 0;
     int first = cli_words_peek(words);
     if (first < 0)
-        return "a word is missing";
+        return "an argument is missing";
     if (cli_words_skip(words, "“") || cli_words_skip(words, "‘"))
         return "a word begins with a typographic quote: use \" or '";
     if (first == '"' || first == '\'') {
@@ -123,7 +123,7 @@ const char *cli_words_take(struct cli_words *words, const char *stops, enum cli_
     data[len] = '\0';
     words->free_memory += len + 1;
     if (encoding != CLI_RAW && !cli_decode(encoding, (const char *)data, data, &len))
-        return encoding == CLI_HEX ? "not written in hexadecimal digits" : "not written in base64";
+        return encoding == CLI_HEX ? "not valid hexadecimal" : "not valid base64";
     *ret_word = bytes_of(data, len);
     return NULL;
 }
@@ -137,5 +137,6 @@ const char *cli_words_take_number(struct cli_words *words, int base, int64_t *re
     errno = 0;
     *ret_number = strtoll((const char *)word.data, &end, base); /* it ends with a zero */
     bool is_number = word.len > 0 && errno == 0 && end == (const char *)word.data + word.len;
-    return is_number ? NULL : "only a value is compared to a text, all else to a number";
+    return is_number ? NULL
+                     : "only a value is compared with a string; all other targets need a number";
 }

@@ -199,7 +199,7 @@ static enum cli_exit tell_history(void *context, struct cli_caller *caller) {
     end = follow(watch, caller);
     if (end != CLI_EXIT_OK || watch->changes > 0)
         return end;
-    cli_error("history: nothing is known of this key");
+    cli_error("history: this key has no history");
     return CLI_EXIT_NOT_FOUND;
 }
 

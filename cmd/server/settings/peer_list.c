@@ -96,7 +96,7 @@ const char *settings__expect_problem(const struct settings *settings) {
     if (settings->peer_count == 0 && expect == 0 && has_seeds(settings))
         return "given with SEEDS or DISCOVERY_DNS: how many nodes form the cluster";
     if (settings->peer_count == 0 && expect > 1 && !has_seeds(settings))
-        return "together with PEERS, SEEDS or DISCOVERY_DNS, to find the others by";
+        return "given with PEERS, SEEDS or DISCOVERY_DNS, to find the other nodes";
     return NULL;
 }
 

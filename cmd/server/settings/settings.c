@@ -273,9 +273,9 @@ static enum status check_times(const struct given *given, const struct settings 
 static bool put_peers_problem(const struct settings *settings, struct text_writer *w) {
     const char *repeated = settings__peers_repeated(settings);
     if (!settings->has_node_id) {
-        text_put(w, "together with NODE_ID: the host's name is no name to agree on");
+        text_put(w, "given with NODE_ID: the host name cannot serve as a default here");
     } else if (repeated) {
-        text_put(w, "a list that names every node once, and twice there is ");
+        text_put(w, "a list that names every node once; this one is repeated: ");
         text_put(w, repeated);
     } else if (settings->peer_count == MEMBERS_MAX &&
                !settings__peer_find(settings, settings->node_id)) {
@@ -334,11 +334,11 @@ static enum status check_listeners(const struct given *given, struct settings *s
 static enum status check_orders(const struct given *given, const struct settings *settings,
                                 char *error) {
     if (given->is_adopting && given->is_rejoining)
-        return refuse_argument("--adopt", ": must not come with --rejoin", error);
+        return refuse_argument("--adopt", ": cannot be combined with --rejoin", error);
     if (given->is_forcing_new_cluster && given->is_rejoining)
-        return refuse_argument("--force-new-cluster", ": must not come with --rejoin", error);
+        return refuse_argument("--force-new-cluster", ": cannot be combined with --rejoin", error);
     if (given->is_adopting && !settings->has_node_id)
-        return refuse_argument("--adopt", ": must come with NODE_ID, the name to adopt", error);
+        return refuse_argument("--adopt", ": requires NODE_ID, the name to adopt", error);
     return STATUS_OK;
 }
 

@@ -148,7 +148,7 @@ const struct setting settings__table[SETTING_COUNT] = {
         TEXT(jwt_key), PEM_RULE},
     [SETTING_AUTOPILOT_JOIN] = {"AUTOPILOT_JOIN", NULL, "(derived)", "add and promote new nodes; on with gossip",
         SWITCH(autopilot_joins)},
-    [SETTING_AUTOPILOT_REPLACE] = {"AUTOPILOT_REPLACE", "off", NULL, "replace a dead voter by a learner",
+    [SETTING_AUTOPILOT_REPLACE] = {"AUTOPILOT_REPLACE", "off", NULL, "replace a dead voter with a learner",
         SWITCH(autopilot_replaces)},
     [SETTING_AUTOPILOT_DEAD_S] = {"AUTOPILOT_DEAD_S", "300", NULL, "seconds until an unreachable voter is dead",
         SECONDS(autopilot_dead_ms, 1, 31536000)},

@@ -64,12 +64,12 @@ enum status bolt_open(struct bytes bytes, struct bolt_file *ret_file, const char
     struct meta meta = {0};
     enum status status = find_meta(bytes, &meta);
     if (status != STATUS_OK) {
-        *ret_problem = status == STATUS_CORRUPT ? "is damaged: neither of its two heads is sound"
-                                                : "is not a file of etcd (bbolt)";
+        *ret_problem = status == STATUS_CORRUPT ? "is corrupt: both meta pages are invalid"
+                                                : "is not an etcd (bbolt) file";
         return status;
     }
     if (meta.page_count > bytes.len / meta.page_bytes) {
-        *ret_problem = "is cut short: it has fewer pages than it says";
+        *ret_problem = "is truncated: it has fewer pages than its header states";
         return STATUS_CORRUPT;
     }
     *ret_file = (struct bolt_file){.bytes = bytes,

@@ -304,7 +304,8 @@ static void complete(struct rpc__attempt *attempt, struct rpc_completion *ret_co
     if (attempt->end.code != GRPC_STATUS_OK)
         return;
     if (attempt->answer == NULL)
-        rpc__outcome_set(&ret_completion->outcome, RPC_INTERNAL, false, "OK without an answer");
+        rpc__outcome_set(&ret_completion->outcome, RPC_INTERNAL, false,
+                         "status OK without a response");
     else
         ret_completion->body = rpc__buffer_bytes(attempt->answer, &attempt->joined);
 }

@@ -72,9 +72,9 @@ bool rpc__client_connect(struct rpc_client *client, gpr_timespec deadline,
     CHECK(client->owns_queue);
     grpc_connectivity_state state = connect_until(client, deadline, false);
     if (state == GRPC_CHANNEL_CONNECTING)
-        rpc__outcome_set(ret_outcome, RPC_UNAVAILABLE, true, "no connection in time");
+        rpc__outcome_set(ret_outcome, RPC_UNAVAILABLE, true, "the connection timed out");
     else if (state == GRPC_CHANNEL_IDLE)
-        rpc__outcome_set(ret_outcome, RPC_UNAVAILABLE, true, "the server hung up");
+        rpc__outcome_set(ret_outcome, RPC_UNAVAILABLE, true, "the server closed the connection");
     else if (state != GRPC_CHANNEL_READY)
         explain(client, ret_outcome);
     return state == GRPC_CHANNEL_READY;
@@ -107,7 +107,7 @@ static void outcome_unsent(struct rpc_outcome *ret_outcome, enum status status) 
 }
 
 static void outcome_unreadable(struct rpc_outcome *ret_outcome) {
-    rpc__outcome_set(ret_outcome, RPC_INTERNAL, false, "the answer is not the expected message");
+    rpc__outcome_set(ret_outcome, RPC_INTERNAL, false, "the response is not the expected message");
 }
 
 void rpc_client_kv(struct rpc_client *client, const struct kv_request *request, uint64_t timeout_ms,

@@ -88,7 +88,7 @@ static void wait_for_message(struct transfer *t, uint64_t timeout_ms) {
         if (is_idle)
             cancel(t, GRPC_STATUS_CANCELLED, status_text(status));
         else
-            cancel(t, GRPC_STATUS_DEADLINE_EXCEEDED, "nothing came within the timeout");
+            cancel(t, GRPC_STATUS_DEADLINE_EXCEEDED, "timed out waiting for a message");
         deadline = never; /* a cancelled call ends at once */
     }
 }

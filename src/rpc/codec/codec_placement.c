@@ -75,7 +75,7 @@ static const char *take_wish(const phalanx_v1_SetPlacementRequest *request,
     if ((ret_wish->mode == PLACEMENT_PINNED) != (count > 0))
         return "places: needed if the leader is pinned, and only then";
     if (!join_places(places, count, ret_wish->places))
-        return "places: regions or names of nodes, 255 bytes together";
+        return "places: regions or node names, at most 255 bytes in total";
     return NULL;
 }
 

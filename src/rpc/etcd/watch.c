@@ -98,7 +98,7 @@ static bool on_message(struct rpc_watch *watch, struct bytes message) {
     enum rpc__etcd_watch_kind kind = RPC__ETCD_WATCH_NOTHING;
     struct watch_wish wish = {0};
     if (!rpc__etcd_watch_decode(message, &kind, &wish)) {
-        rpc__stream_end(watch->stream, GRPC_STATUS_INTERNAL, "the message is no WatchRequest");
+        rpc__stream_end(watch->stream, GRPC_STATUS_INTERNAL, "the message is not a WatchRequest");
         return false;
     }
     switch (kind) {

@@ -95,7 +95,7 @@ void rpc__exchange_on_call(struct rpc_call *call) {
     rpc__link_metadata_read(link, &call->metadata);
     if (!enter(rpc__links_of(server), link)) {
         rpc__link_forget(link);
-        rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many streams of peers");
+        rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many peer streams");
         return;
     }
     (void)rpc__call_detach(call); /* link->grpc */

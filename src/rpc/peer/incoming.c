@@ -22,7 +22,8 @@ static void begin(struct rpc__stream *stream, grpc_slice message) {
     struct rpc_install_head head;
     rpc__timer_clear(&incoming->timer);
     if (rpc__install_head_decode(rpc__slice_bytes(&message), &head) != STATUS_OK) {
-        rpc__stream_end(stream, GRPC_STATUS_INVALID_ARGUMENT, "a snapshot begins with its head");
+        rpc__stream_end(stream, GRPC_STATUS_INVALID_ARGUMENT,
+                        "a snapshot must begin with its header");
         return;
     }
     incoming->has_begun = true;
@@ -78,7 +79,8 @@ static const struct rpc__stream_kind installing = {
 
 static void on_silent(struct rpc__timer *timer) {
     struct rpc_incoming *incoming = CONTAINER_OF(timer, struct rpc_incoming, timer);
-    rpc__stream_cancel(incoming->blocking.stream, GRPC_STATUS_CANCELLED, "no snapshot came");
+    rpc__stream_cancel(incoming->blocking.stream, GRPC_STATUS_CANCELLED,
+                       "no snapshot was received");
 }
 
 void rpc__install_on_call(struct rpc_call *call) {

@@ -178,7 +178,7 @@ static void end_late(struct rpc_link *link, uint64_t now_ms, enum rpc_code code,
 
 static void on_expiry(struct rpc__timer *timer) {
     struct rpc_link *link = CONTAINER_OF(timer, struct rpc_link, expiry);
-    end_late(link, clock_ms(), RPC_DEADLINE_EXCEEDED, "the leader did not answer in time");
+    end_late(link, clock_ms(), RPC_DEADLINE_EXCEEDED, "the leader did not respond in time");
     rpc__link_watch_asked(link);
 }
 
@@ -193,7 +193,8 @@ void rpc__link_watch_asked(struct rpc_link *link) {
 
 void rpc__link_end_asked(struct rpc_link *link) {
     rpc__timer_clear(&link->expiry);
-    end_late(link, UINT64_MAX, RPC_UNAVAILABLE, "the connection was lost before the answer came");
+    end_late(link, UINT64_MAX, RPC_UNAVAILABLE,
+             "the connection was lost before the response arrived");
 }
 
 /* ---- Another node asks ----------------------------------------------------------------------- */
@@ -307,5 +308,6 @@ void rpc__link_take_request(struct rpc_link *link, const struct rpc__pipelined_r
     if (!may_forward(link, call))
         rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, "the sender is not known as a member");
     else if (!rpc__receive_forwarded(call, begin))
-        rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, "the leader has no memory for it now");
+        rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE,
+                         "the leader is overloaded: no memory for this request");
 }

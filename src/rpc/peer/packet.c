@@ -109,8 +109,8 @@ const struct raft_message *rpc_peer_message_raft(const struct rpc_peer_message *
 static void refuse_version(struct rpc_link *link, uint32_t version) {
     struct rpc_hello hello = {.software_version = PHALANX_VERSION, .refusal = RPC_REFUSAL_PROTOCOL};
     snprintf(hello.refusal_text, sizeof hello.refusal_text,
-             "this node speaks protocol version %u, not %u", RPC_PROTOCOL_VERSION, version);
-    log_warn("a peer speaks another protocol version", log_text("remote", link->remote),
+             "this node uses protocol version %u, not %u", RPC_PROTOCOL_VERSION, version);
+    log_warn("a peer uses another protocol version", log_text("remote", link->remote),
              log_u64("version", version), log_u64("ours", RPC_PROTOCOL_VERSION));
     if (rpc_link_send_hello(link, &hello) == STATUS_OK)
         rpc_link_close(link);
@@ -138,7 +138,7 @@ static bool take_frame(struct packet *packet, const struct rpc__frame *frame) {
     const struct rpc_handlers *handlers = &link->server->handlers;
     bool is_content = frame->kind != RPC__FRAME_HELLO && frame->kind != RPC__FRAME_UNKNOWN;
     if (is_content && !atomic_load(&link->is_known)) {
-        rpc__link_fail(link, GRPC_STATUS_FAILED_PRECONDITION, "a stream begins with a hello");
+        rpc__link_fail(link, GRPC_STATUS_FAILED_PRECONDITION, "a stream must begin with a hello");
         return false;
     }
     switch (frame->kind) {
@@ -183,9 +183,9 @@ void rpc__link_take_message(struct rpc_link *link, grpc_byte_buffer *body) {
     atomic_fetch_add_explicit(&link->received_bytes, GRPC_SLICE_LENGTH(packet->body),
                               memory_order_relaxed);
     if (GRPC_SLICE_LENGTH(packet->body) > LARGE_MESSAGE_BYTES_MAX || !take_frames(packet)) {
-        log_every(1000, LOG_LEVEL_WARN, "a peer sends what cannot be understood",
+        log_every(1000, LOG_LEVEL_WARN, "a peer sent a malformed message",
                   log_text("remote", link->remote));
-        rpc__link_fail(link, GRPC_STATUS_INVALID_ARGUMENT, "a frame cannot be understood");
+        rpc__link_fail(link, GRPC_STATUS_INVALID_ARGUMENT, "malformed frame");
     }
     packet_unref(packet);
 }

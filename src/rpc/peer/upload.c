@@ -74,7 +74,7 @@ static void wait_until_sent(struct rpc_upload *upload) {
         if (take_event(upload, deadline))
             continue;
         (void)grpc_call_cancel_with_status(upload->call, GRPC_STATUS_DEADLINE_EXCEEDED,
-                                           "the receiver stalls", NULL);
+                                           "the receiver has stalled", NULL);
         deadline = gpr_inf_future(GPR_CLOCK_MONOTONIC); /* a cancelled call ends at once */
     }
 }
@@ -85,7 +85,7 @@ static void wait_until_ended(struct rpc_upload *upload) {
         if (take_event(upload, deadline))
             continue;
         (void)grpc_call_cancel_with_status(upload->call, GRPC_STATUS_DEADLINE_EXCEEDED,
-                                           "no answer in time", NULL);
+                                           "timed out waiting for a response", NULL);
         deadline = gpr_inf_future(GPR_CLOCK_MONOTONIC);
     }
 }
@@ -199,7 +199,7 @@ static void conclude(struct rpc_upload *upload, struct rpc_outcome *ret_outcome,
     grpc_slice_unref(joined);
     if (status != STATUS_OK)
         rpc__outcome_set(ret_outcome, RPC_INTERNAL, false,
-                         "the answer is not the expected message");
+                         "the response is not the expected message");
 }
 
 void rpc_upload_finish(struct rpc_upload *upload, bool is_whole, struct rpc_outcome *ret_outcome,

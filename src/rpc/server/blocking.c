@@ -112,7 +112,8 @@ enum status rpc__blocking_write(struct rpc__blocking *blocking, grpc_slice messa
         blocking->has_room = false;
         pthread_mutex_unlock(&blocking->lock);
         if (is_to_give_up(blocking, waited_ms))
-            rpc__stream_cancel(blocking->stream, GRPC_STATUS_CANCELLED, "the answer was not taken");
+            rpc__stream_cancel(blocking->stream, GRPC_STATUS_CANCELLED,
+                               "the client did not read the response");
     }
     return status == STATUS_OK ? STATUS_OK : STATUS_ABORTED;
 }

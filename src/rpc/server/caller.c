@@ -162,12 +162,10 @@ static bool find_caller(struct rpc_call *call, const struct claims *claims) {
     if (has_ended)
         login.caller = (struct kv_caller){0};
     if (status != STATUS_OK && !has_ended) {
-        struct rpc__error error =
-            rpc__api(call)->error_of(call->method, status,
-                                     status == STATUS_INVALID ? KV_PROBLEM_LOGIN_ENDED
-                                                              : KV_PROBLEM_NONE,
-                                     "the members do not know the same users yet, or their clocks "
-                                     "differ by minutes");
+        struct rpc__error error = rpc__api(call)->error_of(
+            call->method, status,
+            status == STATUS_INVALID ? KV_PROBLEM_LOGIN_ENDED : KV_PROBLEM_NONE,
+            "users have not been replicated to all members yet, or their clocks differ by minutes");
         rpc__call_refuse(call, error.code, error.detail);
         return false;
     }

@@ -83,7 +83,8 @@ void rpc__kv_hand_over(struct rpc_call *call) {
         call->request.operation == KV_PERMIT && !rpc__has_auth(call->queue->server);
     uint64_t wait_ms = is_first_permit ? FIRST_PERMIT_MS : rpc__call_wait_ms(call);
     if (wait_ms == 0) {
-        rpc__call_refuse_status(call, STATUS_TIMEOUT, "the deadline passed on the way");
+        rpc__call_refuse_status(call, STATUS_TIMEOUT,
+                                "deadline exceeded before the request was executed");
         return;
     }
     call->is_for_leader = (kv_request_is_write(&call->request) || !call->request.is_stale) &&
@@ -133,7 +134,7 @@ void rpc__call_return_bounded(struct rpc_call *call, const struct rpc__answer *a
     grpc_slice_unref(answer->body);
     struct rpc__error error =
         rpc__api(call)->error_of(call->method, STATUS_OVERLOAD, KV_PROBLEM_NONE,
-                                 "too many answers wait for their callers");
+                                 "too many responses are waiting for slow clients");
     rpc__call_return(call, &(struct rpc__answer){.code = error.code,
                                                  .detail = error.detail,
                                                  .is_not_applied = true});

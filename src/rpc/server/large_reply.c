@@ -221,7 +221,7 @@ static void send_error(struct building *b, const struct kv_response *response) {
     struct rpc__error error = b->error;
     if (response->status == STATUS_CORRUPT) /* another node has a valid copy */
         error = api->error_of(call->method, STATUS_UNAVAILABLE, KV_PROBLEM_NONE,
-                              "this node's state is damaged");
+                              "this node's state is corrupt");
     else if (error.code == GRPC_STATUS_OK)
         error = api->error_of(call->method, response->status, response->problem, response->detail);
     rpc__call_return(call, &(struct rpc__answer){.code = error.code,

@@ -11,7 +11,8 @@ static bool is_welcome(struct rpc_call *call, bool has_handler) {
     if (rpc__refuse_if_crowded(call) || rpc__refuse_if_draining(call))
         return false;
     if (rpc__call_wait_ms(call) == 0) {
-        rpc__call_refuse_status(call, STATUS_TIMEOUT, "the deadline passed on the way");
+        rpc__call_refuse_status(call, STATUS_TIMEOUT,
+                                "deadline exceeded before the request was executed");
         return false;
     }
     return true;

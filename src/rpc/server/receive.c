@@ -141,7 +141,7 @@ static void give_up(struct rpc_call *call) {
     call->is_given_up = true;
     rpc__use_begin(call);
     rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED,
-                     "the message came too slowly while others waited");
+                     "the message arrived too slowly while other requests were waiting");
 }
 
 void rpc__receive_part(struct rpc_call *call, size_t bytes) {

@@ -57,7 +57,7 @@ static void on_room(struct rpc__stream *stream) {
 /* Clients open another stream, and are checked from the beginning. */
 static void end_for_rights(struct rpc_watch *watch) {
     rpc__stream_end(watch->stream, GRPC_STATUS_UNAVAILABLE,
-                    "the user's rights have changed: open the watch again");
+                    "the user's permissions have changed: open the watch again");
 }
 
 static void on_rights(void *asker, const struct rpc__answer *answer) {

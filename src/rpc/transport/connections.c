@@ -284,7 +284,7 @@ void rpc__connection_shed(size_t index) {
     int fd = connection_open(index);
     if (fd < 0)
         return;
-    log_every(1000, LOG_LEVEL_WARN, "a connection that eats memory is closed");
+    log_every(1000, LOG_LEVEL_WARN, "closed a connection that used too much memory");
     shutdown(fd, SHUT_RDWR);
     while (recv(fd, rest, sizeof rest, MSG_DONTWAIT) > 0)
         ;
@@ -366,7 +366,7 @@ static bool make_room(void) {
         close_silent(silent.longest[i].index);
     if (silent.count > 0)
         log_every(LOGGED_EVERY_MS, LOG_LEVEL_WARN,
-                  "too many connections: those that were silent the longest are closed",
+                  "too many connections: closing those that were idle the longest",
                   log_u64("connections_max", connections_max()));
     return silent.count > 0;
 }

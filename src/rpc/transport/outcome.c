@@ -132,7 +132,7 @@ void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_
     ret_outcome->is_cut_off = was_cut_off(ret_outcome);
     if (ret_outcome->is_cut_off)
         snprintf(ret_outcome->detail, sizeof ret_outcome->detail,
-                 "the connection was lost before the answer came");
+                 "the connection was lost before the response arrived");
 }
 
 #define COMPARE ". Compare CLUSTER_KEY and the TLS settings, and see the log there"

@@ -92,7 +92,7 @@ static enum status take_record(struct walk *w, const struct store_node *node, ui
     status = w->visit ? w->visit(w->context, node->key, node->value) : STATUS_OK;
     if (status == STATUS_UNSUPPORTED)
         return problem(p, status, "a newer version wrote a record", page);
-    return status == STATUS_OK ? status : problem(p, status, "a record is damaged", page);
+    return status == STATUS_OK ? status : problem(p, status, "a record is corrupt", page);
 }
 
 /* ---- Pages --------------------------------------------------------------------------------- */

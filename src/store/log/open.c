@@ -34,10 +34,9 @@ static bool exists(const struct store_directory *directory, const char *name) {
 static enum status check_absence(struct store_directory *directory) {
     bool has_state;
     if (exists(directory, STORE_RESTORE_FOLDER))
-        return store__directory_problem(
-            directory, STATUS_BUSY,
-            "a restore was cut short: run phalanx snapshot restore again, "
-            "or remove the folder " STORE_RESTORE_FOLDER);
+        return store__directory_problem(directory, STATUS_BUSY,
+                                        "a restore was interrupted: run phalanx snapshot restore "
+                                        "again, or remove the folder " STORE_RESTORE_FOLDER);
     enum status status = store__state_exists(directory, &has_state);
     if (status != STATUS_OK)
         return store__directory_problem(directory, status, "state: %s", status_text(status));

@@ -117,7 +117,7 @@ static enum status finish_newest(struct recovery *r, struct store_segment *segme
     uint64_t garbage_end;
     enum status status = store__segment_check_tail(&segment->head, file, &r->place, &garbage_end);
     if (status != STATUS_OK)
-        return problem(r, status, "what was acknowledged is damaged or missing");
+        return problem(r, status, "acknowledged entries are corrupt or missing");
     if (!r->log->is_read_only)
         status = settle(r, segment, file, last, garbage_end);
     return status == STATUS_OK ? STATUS_OK : problem(r, status, status_text(status));

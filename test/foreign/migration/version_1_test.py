@@ -45,7 +45,7 @@ def a_killed_cluster_migrates_in_place(story):
     revision = leader.put("last", "").revision
     wanted = items(leader)
     first, second, _ = cluster
-    expect("has it open" in story.cli("snapshot", "inspect", first.data_dir).err)
+    expect("in use by a running server" in story.cli("snapshot", "inspect", first.data_dir).err)
     for node in cluster:
         node.kill()
         node.program = SERVER

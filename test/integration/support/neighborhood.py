@@ -61,7 +61,7 @@ class Neighborhood:
         self.nodes.expect_sound()
         expect(IS_INSTRUMENTED or self.peak_mb < self.memory_mb, "a node used", self.peak_mb, "MB")
         expect(all(node.status().term == term for node in self.nodes), "there was an election")
-        expect(not any("eats memory" in node.log() for node in self.nodes), "a connection was closed")
+        expect(not any("used too much memory" in node.log() for node in self.nodes), "a connection was closed")
 
     def expect_undisturbed(self, noise, roles, clients=None):
         """`noise`: a way and a load. `roles`: of the neighbors' node and the bystander's."""

@@ -319,7 +319,7 @@ static void spare_nodes_join(void **state) {
     assert_true(nodes[6].joining == nodes[0].cluster_id);
     char text[BOOTSTRAP_TEXT_BYTES_MAX], expected[BOOTSTRAP_TEXT_BYTES_MAX];
     (void)bootstrap_waiting(nodes[5].f, text);
-    (void)snprintf(expected, sizeof expected, "waiting for cluster %016llx to take this node in",
+    (void)snprintf(expected, sizeof expected, "waiting for cluster %016llx to add this node",
                    (unsigned long long)nodes[0].cluster_id);
     assert_string_equal(text, expected);
 }
@@ -331,8 +331,8 @@ static void twice_the_expected_number_founds_nothing_and_says_so(void **state) {
     elapse(100 * RETRY_MS);
     for (size_t i = 0; i < 10; i++)
         assert_int_equal(nodes[i].found_count, 0);
-    assert_waits(&nodes[3], "waiting for an operator: 10 blank nodes are in sight and 5 are "
-                            "expected; twice as many could found two clusters");
+    assert_waits(&nodes[3], "waiting for an operator: 10 blank nodes are visible and 5 are "
+                            "expected; twice as many could form two clusters");
 }
 
 static void a_waiting_node_names_who_is_missing(void **state) {
@@ -780,7 +780,7 @@ static void a_silent_member_is_waited_for(void **state) {
     elapse(100 * RETRY_MS);
     assert_int_equal(nodes[0].found_count, 0);
     assert_waits(&nodes[0],
-                 "waiting for d, which belongs to cluster 000000000000004d and is silent");
+                 "waiting for d, which belongs to cluster 000000000000004d and is unreachable");
 }
 
 static void other_members_than_expected_are_refused(void **state) {

@@ -147,8 +147,8 @@ static void fill_report(struct node_report *report) {
                                                         .figure = "age_ms",
                                                         .section = "peers",
                                                         .is_effect = true,
-                                                        .text = "node-2 is away",
-                                                        .past = "node-2 was away"}}};
+                                                        .text = "node-2 is unreachable",
+                                                        .past = "node-2 was unreachable"}}};
     report->members[0] = (struct node_member){.identity = 0xa0,
                                               .name = "node-0",
                                               .address = "10.0.0.1:9000",
@@ -484,7 +484,7 @@ static void is_unsound_once_the_loop_stands_still(void **state) {
 static void gives_each_metric_help_and_type(void **state) {
     (void)state;
     print(debug__print_metrics);
-    contains("# HELP phalanx_raft_term The current term.\n"
+    contains("# HELP phalanx_raft_term Current Raft term.\n"
              "# TYPE phalanx_raft_term gauge\n"
              "phalanx_raft_term 7\n");
     contains("# TYPE phalanx_raft_elections_total counter\nphalanx_raft_elections_total 2\n");

@@ -142,12 +142,13 @@ static void says_that_nothing_is_written_without_a_leader(void **state) {
     pass(4);
     finds_nothing(); /* an election may be that short */
     pass(2);
-    finds("PhalanxNoLeader", "", "nothing is written: a new leader is being elected");
+    finds("PhalanxNoLeader", "", "writes are unavailable: a leader election is in progress");
     lose(1);
     lose(2);
     pass(1);
     finds("PhalanxNoLeader", "",
-          "nothing is written: node-0 hears 1 of 3 voters, itself included, and 2 are needed");
+          "no quorum, so writes are unavailable: node-0 reaches 1 of 3 voters, itself included, "
+          "and 2 are needed");
     assert_int_equal(found.list[0].severity, NODE_CRITICAL);
     status.leader = 0xa1;
     pass(1);
@@ -160,8 +161,8 @@ static void says_who_is_away_and_what_that_costs(void **state) {
     pass(10);
     finds_nothing();
     pass(1);
-    finds("PhalanxNoFailureLeft", "", "one more failure stops all writes: node-2 is away");
-    finds("PhalanxVoterAway", "node-2", "node-2 is away: node-0 does not hear it");
+    finds("PhalanxNoFailureLeft", "", "one more failure loses the quorum: node-2 is unreachable");
+    finds("PhalanxVoterAway", "node-2", "node-2 is unreachable from the leader, node-0");
     assert_string_equal(found.list[0].name, "PhalanxNoFailureLeft"); /* the worst first */
     report.failures_left = 1;                                        /* as of five */
     pass(1);
@@ -183,7 +184,7 @@ static void says_who_does_not_reach_whom(void **state) {
     pass(30);
     finds_nothing();
     pass(1);
-    finds("PhalanxLinkBroken", "node-1", "node-1 and node-2 do not reach each other");
+    finds("PhalanxLinkBroken", "node-1", "node-1 and node-2 are partitioned from each other");
     lose(2); /* then that says it all */
     pass(1);
     assert_null(finding_of("PhalanxLinkBroken"));
@@ -195,10 +196,8 @@ static void says_who_is_cut_off_in_one_direction(void **state) {
     pass(20);
     finds_nothing();
     pass(1);
-    finds(
-        "PhalanxOneWay", "node-2",
-        "node-2 hears nothing from node-0, which hears it: the network between them is cut in one "
-        "direction");
+    finds("PhalanxOneWay", "node-2",
+          "node-2 receives nothing from node-0, but reaches it: a one-way network partition");
     report.members[2].is_one_way = false;
     pass(MINUTE + 1);
     finds_nothing();
@@ -206,8 +205,8 @@ static void says_who_is_cut_off_in_one_direction(void **state) {
     report.members[2].is_one_way = true;
     pass(21);
     finds("PhalanxOneWay", "node-0",
-          "the others hear nothing from node-0, though it hears them: its network is cut in one "
-          "direction");
+          "the other members receive nothing from node-0, which receives from them: a one-way "
+          "network partition");
 }
 
 /* ---- Who follows ----------------------------------------------------------------------------- */
@@ -227,7 +226,8 @@ static void says_who_cannot_keep_up(void **state) {
     write_for(5 * MINUTE, 2, 100 * LIMIT_BEHIND_S - 100);
     finds_nothing();
     write_for(5 * MINUTE, 2, 100 * 2 * LIMIT_BEHIND_S + 100);
-    finds("PhalanxFollowerBehind", "node-2", "node-2 cannot keep up: it lacks 6100 entries");
+    finds("PhalanxFollowerBehind", "node-2",
+          "node-2 cannot keep up: its replication lag is 6100 entries");
     report.members[2].is_voter = false; /* a learner catches up */
     write_for(15, 2, 100 * 2 * LIMIT_BEHIND_S + 100);
     finds_nothing();
@@ -243,7 +243,7 @@ static void says_which_reader_writes_wait_for(void **state) {
     report.members[1].late_ms += 10 * MINUTE * 10;
     pass(1);
     finds("PhalanxLateReader", "node-1",
-          "writes wait for node-1, which answers reads and is late: 2 % of the time");
+          "writes wait for node-1, a slow read lease holder, 2 % of the time");
     pass(12 * MINUTE);
     finds_nothing();
 }
@@ -259,7 +259,7 @@ static void says_that_leaders_come_and_go(void **state) {
     finds_nothing();
     report.leader_changes_total++;
     pass(1);
-    finds("PhalanxElections", "", "leaders come and go: 4 new ones in half an hour");
+    finds("PhalanxElections", "", "leadership is flapping: 4 failovers in half an hour");
     pass(32 * MINUTE);
     finds_nothing();
 }
@@ -275,7 +275,7 @@ static void says_that_writes_take_longer_than_distances_explain(void **state) {
     finds_nothing();
     pass(1);
     finds("PhalanxSlowCommits", "node-0",
-          "a write takes 421 ms, of which the distances explain 160 ms");
+          "commit latency is 421 ms, of which network RTT explains 160 ms");
 }
 
 static void says_where_the_leader_should_be(void **state) {
@@ -287,7 +287,8 @@ static void says_where_the_leader_should_be(void **state) {
     pass(10 * MINUTE);
     finds_nothing();
     pass(1);
-    finds("PhalanxLeaderMisplaced", "", "node-1 should lead, and something is in the way");
+    finds("PhalanxLeaderMisplaced", "",
+          "node-1 is the best leader, but the leadership transfer is blocked");
 }
 
 static void says_that_an_upgrade_was_not_finished(void **state) {
@@ -299,7 +300,7 @@ static void says_that_an_upgrade_was_not_finished(void **state) {
     report.members[0].digest.uptime_ms++;
     pass(1);
     finds("PhalanxVersions", "node-2",
-          "node-2 has version 2.0.0, and node-0 has 2.1.0, for more than a day");
+          "node-2 runs version 2.0.0 and node-0 runs 2.1.0, for more than a day");
 }
 
 static void says_whose_clock_is_wrong(void **state) {
@@ -340,7 +341,8 @@ static void says_that_the_disk_is_damaged(void **state) {
     finds_nothing();
     status.damaged_records++;
     pass(1);
-    finds("PhalanxDamage", "node-0", "node-0 found damage on its disk: 1 record within an hour");
+    finds("PhalanxDamage", "node-0",
+          "node-0 detected corruption on its disk: 1 record within an hour");
     pass(62 * MINUTE);
     finds_nothing();
 }
@@ -355,14 +357,14 @@ static void says_that_the_disk_is_slow(void **state) {
     finds_nothing();
     pass(1);
     finds("PhalanxSlowDisk", "node-0",
-          "node-0's disk takes 212 ms for a synced write, and all writes wait for it");
+          "node-0's disk has an fsync latency of 212 ms, and all writes wait for it");
     status.role = NODE_FOLLOWER;
     pass(1);
-    finds("PhalanxSlowDisk", "node-0", "node-0's disk takes 212 ms for a synced write");
+    finds("PhalanxSlowDisk", "node-0", "node-0's disk has an fsync latency of 212 ms");
     report.step_downs_total++;
     pass(1);
     finds("PhalanxSlowDisk", "node-0",
-          "node-0's disk takes 212 ms for a synced write, and the leader moved away");
+          "node-0's disk has an fsync latency of 212 ms, and leadership moved to another node");
 }
 
 static void says_that_the_disk_fills_up(void **state) {
@@ -419,11 +421,11 @@ static void tells_later_what_it_was_like_at_its_worst(void **state) {
     pass(30);
     report.sync_mean_us = 4000;
     pass(5);
-    finds("PhalanxSlowDisk", "node-0", "node-0's disk takes 900 ms for a synced write");
+    finds("PhalanxSlowDisk", "node-0", "node-0's disk has an fsync latency of 900 ms");
     assert_int_equal(finding_of("PhalanxSlowDisk")->over_ms, 0);
     pass(10);
     finds("PhalanxSlowDisk", "node-0",
-          "node-0's disk took 300 ms for a synced write, and all writes waited for it");
+          "node-0's disk had an fsync latency of 300 ms, and all writes waited for it");
     assert_int_equal(finding_of("PhalanxSlowDisk")->for_ms, 89000);
     assert_int_equal(finding_of("PhalanxSlowDisk")->over_ms, 15000);
 }
@@ -457,7 +459,7 @@ static void says_that_a_node_is_not_ready(void **state) {
     pass(30);
     finds_nothing();
     pass(1);
-    finds("PhalanxNotReady", "node-0", "node-0 is not ready: it has to catch up");
+    finds("PhalanxNotReady", "node-0", "node-0 is not ready: it is catching up");
     strcpy(status.waiting, "waiting for 2 more nodes");
     pass(1);
     finds("PhalanxNotReady", "node-0", "node-0 is not ready: waiting for 2 more nodes");
@@ -491,7 +493,7 @@ static void says_that_there_are_too_many_sessions(void **state) {
     finds_nothing();
     status.session_count++;
     pass(MINUTE + 1);
-    finds("PhalanxManySessions", "", "196609 clients have a session, of 262144 at most");
+    finds("PhalanxManySessions", "", "196609 client sessions are open; the limit is 262144");
 }
 
 /* ---- What a node refuses --------------------------------------------------------------------- */
@@ -506,7 +508,7 @@ static void says_that_requests_are_refused(void **state) {
     finds_nothing();
     *refused += 1;
     pass(1);
-    finds("PhalanxRefusedRequests", "node-0", "node-0 fails 2 requests a second");
+    finds("PhalanxRefusedRequests", "node-0", "node-0 fails 2 requests per second");
     report.load = (struct node_load){
         .failure_count = 2,
         .failures = {{.code = 14, .reason = "no leader", .recent = 9},
@@ -516,12 +518,12 @@ static void says_that_requests_are_refused(void **state) {
     };
     pass(1);
     finds("PhalanxRefusedRequests", "node-0",
-          "node-0 fails 2 requests a second: too many requests are in flight");
+          "node-0 fails 2 requests per second: too many requests are in flight");
     report.load.clients[0].per_1000s = 100000;
     pass(1);
     finds("PhalanxRefusedRequests", "node-0",
-          "the client 10.0.0.9 floods node-0 with 100 requests and 0 B a second, and 2 a second "
-          "fail: too many requests are in flight");
+          "the client 10.0.0.9 overloads node-0 with 100 requests and 0 B per second, and 2 per "
+          "second fail: too many requests are in flight");
     pass(4 * MINUTE);
     finds_nothing();
 }
@@ -539,13 +541,13 @@ static void says_which_client_floods_a_node(void **state) {
     report.methods[0].codes[4] = 3 * MINUTE;
     pass(1);
     finds("PhalanxRefusedRequests", "node-0",
-          "the client 10.0.0.7 floods node-0 with 5 requests and 2.7 MB a second, and 3 a second "
-          "fail: the deadline passed");
+          "the client 10.0.0.7 overloads node-0 with 5 requests and 2.7 MB per second, and 3 per "
+          "second fail: the deadline passed");
     assert_false(finding_of("PhalanxRefusedRequests")->is_effect);
     report.load.clients[0].bytes_per_s = 2000000; /* there is no single one */
     pass(1);
     finds("PhalanxRefusedRequests", "node-0",
-          "node-0 fails 3 requests a second: the deadline passed");
+          "node-0 fails 3 requests per second: the deadline passed");
 }
 
 static void says_that_connections_are_refused(void **state) {
@@ -556,7 +558,7 @@ static void says_that_connections_are_refused(void **state) {
     report.connections.refused_total++;
     pass(1);
     finds("PhalanxConnectionsRefused", "node-0",
-          "node-0 has no place for more connections: it refused 1 within ten minutes");
+          "node-0 is at its connection limit: it refused 1 within ten minutes");
     pass(12 * MINUTE);
     finds_nothing();
 }
@@ -577,8 +579,7 @@ static void says_that_nodes_are_refused(void **state) {
     finds_nothing();
     status.refused_nodes_total++;
     pass(1);
-    finds("PhalanxRefusedNodes", "node-0",
-          "node-0 has no room for another node: too many are around");
+    finds("PhalanxRefusedNodes", "node-0", "node-0 rejects new nodes: its peer table is full");
 }
 
 static void says_that_messages_are_refused(void **state) {
@@ -590,7 +591,7 @@ static void says_that_messages_are_refused(void **state) {
     status.refused_messages_total++;
     pass(1);
     finds("PhalanxRefusedMessages", "node-0",
-          "node-0 hears from nodes that it refuses, and its log names them");
+          "node-0 rejects messages from other nodes; its log names them");
 }
 
 /* ---- Together -------------------------------------------------------------------------------- */

@@ -364,7 +364,7 @@ static void only_what_changes_something_takes_a_revision(void **state) {
     int64_t revision = now(r);
     assert_string_equal(of_user(r, KV_USER_GRANT, "ann", "reader"), OK);
     assert_string_equal(turn(r, KV_AUTH_ENABLE), OK);
-    assert_string_equal(add_user(r, "ann"), "the user exists already");
+    assert_string_equal(add_user(r, "ann"), "the user already exists");
     assert_int_equal(now(r), revision);
     assert_string_equal(add_user(r, "eve"), OK);
     assert_int_equal(now(r), revision + 1);

@@ -68,7 +68,7 @@ static void a_lease_is_granted_once(void **state) {
     struct applier *r = *state;
     applier_grant(r, LEASE, 60);
     struct kv_response again = applier_grant(r, LEASE, 90);
-    assert_string_equal(text_of(again), "the lease exists already");
+    assert_string_equal(text_of(again), "the lease already exists");
     assert_true(again.is_not_applied);
     assert_int_equal(read_lease(r, LEASE).granted_ttl_s, 60);
     assert_int_equal(applier_meta(r)->lease_count, 1);

@@ -278,7 +278,7 @@ static void assert_precondition(struct applier *r, struct kv_response response,
     assert_int_equal(response.status, STATUS_PRECONDITION);
     assert_true(response.is_not_applied);
     assert_string_equal(response.detail,
-                        "prev_revision: the key's modification revision is another");
+                        "prev_revision: the key's modification revision does not match");
     struct kv_meta expected = *before;
     expected.applied_index++;
     assert_memory_equal(applier_meta(r), &expected, sizeof expected);

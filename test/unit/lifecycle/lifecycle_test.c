@@ -316,7 +316,7 @@ static void check_given_up(unsigned flags) {
         return;
     }
     assert_int_equal(status()->phase, LIFECYCLE_BLANK);
-    assert_waits_for(flags & JOINS_EXISTING ? "existing cluster" : "take it in");
+    assert_waits_for(flags & JOINS_EXISTING ? "existing cluster" : "add it");
 }
 
 static void check_start(size_t configuration, enum status log, size_t state, unsigned flags) {

@@ -140,7 +140,7 @@ static void operators_change_one_rule_at_a_time(void **state) {
     assert_non_null(read_rules_change(&rules, bytes_of_text("\x02")));
     for (char name[] = "a"; rules.count < READ_RULES_MAX; name[0]++)
         assert_null(change(&rules, name, "near"));
-    assert_non_null(strstr(change(&rules, "more", "near"), "15 prefixes"));
+    assert_non_null(strstr(change(&rules, "more", "near"), "15 prefix rules"));
     assert_int_equal(rules.count, READ_RULES_MAX);
 }
 

@@ -174,7 +174,8 @@ static void promotes_nobody_beside_a_namesake_that_is_heard(void **state) {
     (void)state;
     struct world *w = given_a_learner_named_as_9();
     struct replica_change change = refused(w, REPLICA_CHANGE_PROMOTE, 10);
-    assert_says(&change, STATUS_PRECONDITION, "0000000000000009, of the same name, was heard");
+    assert_says(&change, STATUS_PRECONDITION,
+                "0000000000000009, which has the same name, is still reachable");
     assert_true(votes(w, 9));
     assert_int_equal(member(w, 10)->rights, RAFT_LEARNER);
     world_free(w);
@@ -294,11 +295,11 @@ static void refuses_who_is_no_member(void **state) {
     (void)state;
     struct world *w = given_a_leader_of(3);
     struct replica_change change = refused(w, REPLICA_CHANGE_PROMOTE, 0x42);
-    assert_says(&change, STATUS_NOT_FOUND, "0000000000000042 is no member");
+    assert_says(&change, STATUS_NOT_FOUND, "0000000000000042 is not a member");
     change = refused(w, REPLICA_CHANGE_REMOVE, 0x42);
-    assert_says(&change, STATUS_NOT_FOUND, "no member");
+    assert_says(&change, STATUS_NOT_FOUND, "not a member");
     change = refused(w, REPLICA_CHANGE_REPLACE, 9);
-    assert_says(&change, STATUS_NOT_FOUND, "no member"); /* by nobody */
+    assert_says(&change, STATUS_NOT_FOUND, "not a member"); /* by nobody */
     world_free(w);
 }
 
@@ -310,7 +311,7 @@ static void refuses_to_replace_who_is_no_member_or_itself(void **state) {
     replace.other = 10;
     world_change(w, &replace);
     world_run(w);
-    assert_says(&replace, STATUS_NOT_FOUND, "0000000000000042 is no member");
+    assert_says(&replace, STATUS_NOT_FOUND, "0000000000000042 is not a member");
     replace = world_change_of(REPLICA_CHANGE_REPLACE, 10);
     replace.other = 10;
     world_change(w, &replace);
@@ -324,9 +325,9 @@ static void refuses_who_is_there_already(void **state) {
     (void)state;
     struct world *w = given_a_leader_of(3);
     struct replica_change change = refused(w, REPLICA_CHANGE_ADD, 9);
-    assert_says(&change, STATUS_EXISTS, "member already");
+    assert_says(&change, STATUS_EXISTS, "already a member");
     change = refused(w, REPLICA_CHANGE_PROMOTE, 9);
-    assert_says(&change, STATUS_EXISTS, "votes already");
+    assert_says(&change, STATUS_EXISTS, "already a voter");
     world_free(w);
 }
 
@@ -336,7 +337,7 @@ static void refuses_more_members_than_there_can_be(void **state) {
     for (raft_id id = 10; id < 7 + MEMBERS_MAX; id++)
         carried_out(w, REPLICA_CHANGE_ADD, id);
     struct replica_change change = refused(w, REPLICA_CHANGE_ADD, 100);
-    assert_says(&change, STATUS_PRECONDITION, "16 members are the most");
+    assert_says(&change, STATUS_PRECONDITION, "the limit of 16 members");
     world_free(w);
 }
 
@@ -348,7 +349,7 @@ static void refuses_to_promote_who_was_never_heard(void **state) {
     world_agree(w, 10);
     assert_int_equal(add.status, STATUS_OK);
     struct replica_change change = refused(w, REPLICA_CHANGE_PROMOTE, 10);
-    assert_says(&change, STATUS_PRECONDITION, "is not heard");
+    assert_says(&change, STATUS_PRECONDITION, "is unreachable");
     world_free(w);
 }
 
@@ -423,7 +424,7 @@ static void refuses_to_remove_the_last_voter(void **state) {
     (void)state;
     struct world *w = given_a_leader_of(1);
     struct replica_change change = refused(w, REPLICA_CHANGE_REMOVE, 7);
-    assert_says(&change, STATUS_PRECONDITION, "no voter would be left");
+    assert_says(&change, STATUS_PRECONDITION, "no voter would remain");
     world_free(w);
 }
 
@@ -433,9 +434,9 @@ static void refuses_a_second_change_at_a_time(void **state) {
     struct replica_change first = world_change_of(REPLICA_CHANGE_ADD, 10);
     change_begins(w, &first);
     struct replica_change second = refused(w, REPLICA_CHANGE_ADD, 11);
-    assert_says(&second, STATUS_BUSY, "another change is under way");
+    assert_says(&second, STATUS_BUSY, "another membership change is in progress");
     second = refused(w, REPLICA_CHANGE_TRANSFER, 8);
-    assert_says(&second, STATUS_BUSY, "another change is under way");
+    assert_says(&second, STATUS_BUSY, "another membership change is in progress");
     world_agree(w, 0);
     assert_int_equal(first.status, STATUS_OK);
     world_free(w);
@@ -446,7 +447,7 @@ static void refuses_transfers_that_make_no_sense(void **state) {
     struct world *w = given_a_leader_of(3);
     carried_out(w, REPLICA_CHANGE_ADD, 10);
     struct replica_change change = refused(w, REPLICA_CHANGE_TRANSFER, 10);
-    assert_says(&change, STATUS_PRECONDITION, "makes no sense"); /* a learner */
+    assert_says(&change, STATUS_PRECONDITION, "is not valid"); /* a learner */
     world_free(w);
 }
 
@@ -454,7 +455,7 @@ static void refuses_a_transfer_to_anybody_when_nobody_is_heard(void **state) {
     (void)state;
     struct world *w = given_a_leader_of(1);
     struct replica_change change = refused(w, REPLICA_CHANGE_TRANSFER, 0);
-    assert_says(&change, STATUS_PRECONDITION, "no other voter is heard");
+    assert_says(&change, STATUS_PRECONDITION, "no other voter is reachable");
     world_free(w);
 }
 
@@ -467,7 +468,7 @@ static void a_lost_leadership_leaves_the_fate_open(void **state) {
     change_begins(w, &add);
     world_depose(w);
     assert_int_equal(w->changes_done, 1);
-    assert_says(&add, STATUS_ABORTED, "may still happen");
+    assert_says(&add, STATUS_ABORTED, "may still be applied");
     world_free(w);
 }
 
@@ -505,7 +506,7 @@ static void a_deadline_leaves_the_fate_open(void **state) {
     assert_int_equal(w->changes_done, 0);
     world_elapse(w, 1);
     assert_int_equal(w->changes_done, 1);
-    assert_says(&add, STATUS_TIMEOUT, "may still happen");
+    assert_says(&add, STATUS_TIMEOUT, "may still be applied");
     world_agree(w, 0);
     assert_non_null(member(w, 10)); /* it did */
     world_free(w);

@@ -29,7 +29,7 @@ static void a_broken_connection_leaves_it_open(void **state) {
     assert_false(outcome_of(GRPC_STATUS_UNAVAILABLE, "recvmsg: reset by peer").is_not_applied);
     assert_true(outcome_of(GRPC_STATUS_UNAVAILABLE, "recvmsg: reset by peer").is_cut_off);
     assert_string_equal(outcome_of(GRPC_STATUS_UNAVAILABLE, "Socket closed").detail,
-                        "the connection was lost before the answer came");
+                        "the connection was lost before the response arrived");
     assert_false(outcome_of(GRPC_STATUS_UNAVAILABLE, "the server is stopping").is_cut_off);
     assert_false(outcome_of(GRPC_STATUS_UNAVAILABLE, "").is_not_applied);
     assert_false(

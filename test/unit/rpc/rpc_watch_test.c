@@ -192,9 +192,11 @@ static void a_permission_that_was_withdrawn_on_its_way_ends_the_watch(void **unu
     wait_until(&state.comparisons, 2);
 
     raw_stream_finish(first, &outcome);
-    assert_string_equal(outcome.detail, "the user's rights have changed: open the watch again");
+    assert_string_equal(outcome.detail,
+                        "the user's permissions have changed: open the watch again");
     raw_stream_finish(second, &outcome);
-    assert_string_equal(outcome.detail, "the user's rights have changed: open the watch again");
+    assert_string_equal(outcome.detail,
+                        "the user's permissions have changed: open the watch again");
     raw_client_free(client);
     rpc_server_free(server);
     auth_free(auth);

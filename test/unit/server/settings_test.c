@@ -547,8 +547,8 @@ static void refuses_peers(const char *peers, const char *why) {
 
 static void refuses_peers_that_cannot_be_called_or_told_apart(void **state) {
     (void)state;
-    refuses_peers("b=h:1,c=h:2,b=h:3", "names every node once, and twice there is b");
-    refuses_peers("a,a", "twice there is a");
+    refuses_peers("b=h:1,c=h:2,b=h:3", "names every node once; this one is repeated: b");
+    refuses_peers("a,a", "this one is repeated: a");
     refuses_peers("b=h:0", "must be up to 16 names");
     refuses_peers("b=[::1]:000", "must be up to 16 names");
 }
@@ -556,8 +556,8 @@ static void refuses_peers_that_cannot_be_called_or_told_apart(void **state) {
 static void refuses_peers_without_a_name_of_its_own(void **state) {
     (void)state;
     refuses("PEERS", "host-7,b=h:1",
-            "PEERS=\"host-7,b=h:1\": must be together with NODE_ID: the host's name is no name to "
-            "agree on");
+            "PEERS=\"host-7,b=h:1\": must be given with NODE_ID: the host name cannot serve as a "
+            "default here");
 }
 
 static void counts_this_node_among_16(void **state) {
@@ -629,8 +629,8 @@ static void needs_to_know_how_many_found_a_cluster(void **state) {
             "BOOTSTRAP_EXPECT=\"\": must be given with SEEDS or DISCOVERY_DNS: how many nodes form "
             "the cluster");
     refuses("BOOTSTRAP_EXPECT", "3",
-            "BOOTSTRAP_EXPECT=\"3\": must be together with PEERS, SEEDS or DISCOVERY_DNS, to find "
-            "the others by");
+            "BOOTSTRAP_EXPECT=\"3\": must be given with PEERS, SEEDS or DISCOVERY_DNS, to find the "
+            "other nodes");
     assert_int_equal(parse_with("BOOTSTRAP_EXPECT", "17"), STATUS_INVALID);
     blank_world(NULL);
     given("NODE_ID", "a");
@@ -690,9 +690,9 @@ static void takes_orders_as_flags_only(void **state) {
 static void refuses_orders_that_make_no_sense(void **state) {
     (void)state;
     assert_int_equal(PARSE("--rejoin", "--adopt", "--node-id=a"), STATUS_INVALID);
-    assert_string_equal(error, "argument \"--adopt\": must not come with --rejoin");
+    assert_string_equal(error, "argument \"--adopt\": cannot be combined with --rejoin");
     assert_int_equal(PARSE("--adopt"), STATUS_INVALID);
-    assert_string_equal(error, "argument \"--adopt\": must come with NODE_ID, the name to adopt");
+    assert_string_equal(error, "argument \"--adopt\": requires NODE_ID, the name to adopt");
     assert_int_equal(PARSE("--adopt=a"), STATUS_INVALID);
 }
 

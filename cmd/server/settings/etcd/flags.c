@@ -176,7 +176,7 @@ const struct etcd__flag *etcd__flag_find(const char *name) {
 
 void settings_help_etcd(FILE *out) {
     static const char *const headings[] = {
-        [ETCD__HONOURED] = "Honoured, with the setting that each becomes",
+        [ETCD__HONOURED] = "Supported, with the setting that each becomes",
         [ETCD__BUILT_IN] = "Always on",
         [ETCD__IGNORED] = "Ignored with a warning",
         [ETCD__REFUSED] = "Refused",

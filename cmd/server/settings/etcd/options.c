@@ -120,8 +120,7 @@ static const char *read_argument(struct etcd__options *o, const struct settings_
     const char *argument = source->argv[(*at)++];
     if (!is_flag(argument) && o->error[0] == '\0')
         snprintf(o->error, sizeof o->error,
-                 "%.200s: must be a flag of etcd; those of phalanx-server follow behind --",
-                 argument);
+                 "%.200s: must be a flag of etcd; those of phalanx-server go after --", argument);
     argument += least(strspn(argument, "-"), 2);
     size_t len = strcspn(argument, "=");
     snprintf(ret_name, ETCD__NAME_BYTES_MAX, "%.*s", (int)len, argument);
@@ -135,7 +134,7 @@ static void take_argument(struct etcd__options *o, const char *name, const char 
     if (!value && flag && flag->treatment == ETCD__HONOURED && flag->type != ETCD__BOOLEAN)
         etcd__refuse(o, name, ": must have a value after it");
     else if (strcmp(name, "check-config") == 0) /* ignoring it would start a server */
-        etcd__refuse(o, name, ": is a flag of phalanx-server, and must follow behind --");
+        etcd__refuse(o, name, ": is a flag of phalanx-server, and must go after --");
     else
         etcd__take(o, name, value ? value : "true", 0);
 }
