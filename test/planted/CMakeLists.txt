@@ -28,6 +28,7 @@ foreach(test IN LISTS tests)
   phalanx_include(planted_${name} PRIVATE src cmd test test/unit)
   target_link_libraries(planted_${name} PRIVATE
     phalanx_unit_support phalanx_test_support phalanx_flags phalanx_version cmocka)
+  target_link_libraries(planted_${name} PRIVATE phalanx_peers)
 endforeach()
 target_link_libraries(planted_store PRIVATE phalanx_sim)
 
