@@ -97,6 +97,8 @@ def a_denied_request_names_its_user(story):
     pipeline.end()
     expect(ask(node.client(), 'KV/Put key:"k"', token=ann) == "PERMISSION_DENIED etcdserver: permission denied")
     expect(post(node, "127.0.0.1", "/v3/kv/put", {"key": "aw=="}, ann)[1]["message"] == "etcdserver: permission denied")
+    shown = wait_until(lambda: "permits this" in (text := node.http("/metrics")[1]) and text, 20, "the denials")
+    expect("(user" not in shown + node.http("/debug/status")[1], "a user is named without a login")
 
 
 if __name__ == "__main__":

@@ -52,6 +52,10 @@ void rpc__load_failed(struct rpc_server *server, struct rpc__route *route, grpc_
     uint8_t key[REASON_AT + NODE_REASON_BYTES_MAX] = {(uint8_t)(route - server->routes),
                                                       (uint8_t)code};
     size_t len = strnlen(detail ? detail : "", NODE_REASON_BYTES_MAX - 1);
+    /* A denial names its user, but the reasons are shown without a login. */
+    const char *user = len > 0 ? strstr(detail, " (user \"") : NULL;
+    if (user)
+        len = least(len, (size_t)(user - detail));
     if (len > 0)
         memcpy(key + REASON_AT, detail, len);
     uint64_t now_ms = clock_ms();
