@@ -221,7 +221,7 @@ void rpc__etcd_range_stream_on_call(struct rpc_call *call) {
     if (rpc__refuse_stream(call))
         return;
     bool is_paged = kv_range_is_in_key_order(range);
-    struct listing first = {.origin = {.page_bytes = is_paged ? PAGE_BYTES : 0},
+    struct listing first = {.origin = {.page_bytes = is_paged ? PAGE_BYTES : SIZE_MAX},
                             .caller = rpc__caller_ref(call->caller),
                             .request = call->request,
                             .items_left = range->limit > 0 ? range->limit : INT64_MAX,
