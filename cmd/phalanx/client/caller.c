@@ -195,6 +195,8 @@ static size_t find_leader(struct cli_caller *caller, const char *address) {
     for (size_t i = 0; i < caller->count; i++)
         if (strcmp(caller->servers[i].address, address) == 0)
             return caller->servers[i].was_in_vain ? SERVERS_MAX + 1 : i;
+    if (address_socket_path(address)) /* a path on the leader's host, which may not be this one */
+        return SERVERS_MAX + 1;
     struct server *guest = &caller->servers[SERVERS_MAX];
     if (guest->routes != NULL && strcmp(guest->address, address) == 0)
         return guest->was_in_vain ? SERVERS_MAX + 1 : SERVERS_MAX;

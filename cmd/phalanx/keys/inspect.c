@@ -38,10 +38,13 @@ static enum cli_exit run(void *context, struct cli_caller *caller) {
         cli_error("%s: the server or its leader is older than 2.3; upgrade it, or ask a newer "
                   "member with -consistency stale",
                   command);
-    if (end == CLI_EXIT_OK)
-        order->print(order->invocation->flags, order->request.inspection->prefix,
-                     &order->inspected);
-    return end;
+    if (end != CLI_EXIT_OK)
+        return end;
+    const struct cli_flags *flags = order->invocation->flags;
+    order->print(flags, order->request.inspection->prefix, &order->inspected);
+    bool is_cut_unasked = order->request.inspection->kind == KV_INSPECT_LOCKS &&
+                          order->inspected.has_more && flags->limit == 0;
+    return is_cut_unasked ? CLI_EXIT_ERROR : CLI_EXIT_OK;
 }
 
 static bool read_prefix(const struct cli_invocation *invocation, struct cli_argument *ret_prefix) {
