@@ -3,8 +3,12 @@
 #include "base/check.h"
 
 #include <ctype.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
+
+#define FATAL_WAIT_MS 2000
 
 /* The stream's lock guards it. */
 static struct {
@@ -29,6 +33,9 @@ static ssize_t take(void *cookie, const char *data, size_t len) {
             continue;
         captured.line[captured.len] = '\0';
         captured.len = 0;
+        /* The logger drops a line if its pipe is full, but this one says why the process aborts. */
+        if (strstr(captured.line, "CHECK failed") || strstr(captured.line, "assertion failed"))
+            (void)poll(&(struct pollfd){.fd = STDERR_FILENO, .events = POLLOUT}, 1, FATAL_WAIT_MS);
         log_write_private(level_of(captured.line), captured.line,
                           (const struct log_field[]){LOG_END});
     }
