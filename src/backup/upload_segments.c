@@ -83,7 +83,8 @@ static enum status upload_segment(struct backup_uploader *u, const struct backup
                                    .id = backup__new_id(seen->writer)}};
     a->content.len = 0;
     enum status status = backup__read_log(u, s.object.first, seen->applied_index, add_entry, &s);
-    if (status == STATUS_NOT_FOUND && seen->leads && seen->flushed_index > seen->shipped_index) {
+    bool is_lost = status == STATUS_NOT_FOUND || status == STATUS_CORRUPT;
+    if (is_lost && seen->leads && seen->flushed_index > seen->shipped_index) {
         log_error("backup has a gap: the log no longer has these entries, so a new base follows",
                   log_u64("first_index", s.object.first),
                   log_u64("last_index", seen->flushed_index));
@@ -151,7 +152,8 @@ static void work(struct backup_uploader *u) {
 static void await_leader(struct backup_uploader *u) {
     struct backup_archive *a = u->segments.archive;
     const struct backup_shared seen = backup__look(u);
-    if (seen.leads || backup__may_upload(&seen) || seen.shipped_index >= seen.applied_index)
+    if (seen.leads || seen.is_leader_barred || backup__may_upload(&seen) ||
+        seen.shipped_index >= seen.applied_index)
         return;
     while (!a->storage->is_cancelled && backup_list(a, seen.cluster_id) == STATUS_OK) {
         const struct backup_object *base = backup__newest_base(a, seen.cluster_id);
