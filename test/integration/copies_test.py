@@ -1,5 +1,6 @@
 """A copy of a member's data directory never takes the original's place."""
 
+import json
 import re
 import socket
 import time
@@ -81,6 +82,12 @@ def a_move_waits_for_the_leader_until_that_is_lost(story):
     expect_serving([moved.wait_until_ready(), follower], b"after the move")
 
 
+def has_acknowledged(leader, node):
+    """All that the leader has logged."""
+    members = json.loads(leader.story.cli("members", "-o", "json", "-addr", leader.address).out or "{}")
+    return any(member["name"] == node.name and member.get("lag") == 0 for member in members.get("members", []))
+
+
 @test
 def the_leader_passes_on_what_a_stopped_member_held(story):
     cluster = story.cluster(3).start()
@@ -89,6 +96,7 @@ def the_leader_passes_on_what_a_stopped_member_held(story):
     copy = copy_of(story, node)
     for _ in range(5):
         expect_serving([node], b"after the copy")
+        wait_until(lambda: has_acknowledged(leader, node), 20, "that the node has the write")
     node.kill()
     leader.wait_for_log(f"peer lost.* peer={node.name}")
     expect_serving([witness], b"after the original")
