@@ -138,7 +138,9 @@ static enum cli_exit wait_in_queue(struct place *place) {
         uint8_t key[KEY_BYTES_MAX];
         size_t len = queue->items[1].key.len < sizeof key ? queue->items[1].key.len : sizeof key;
         memcpy(key, queue->items[1].key.data, len);
-        if (!report_holder(place, is_late ? "giving up" : "waiting"))
+        /* A job whose stderr is mailed or checked stays silent, unless it has -wait. */
+        bool reports = place->give_up_at_ms != UINT64_MAX || isatty(STDERR_FILENO);
+        if (reports && !report_holder(place, is_late ? "giving up" : "waiting"))
             continue;
         if (is_late)
             return CLI_EXIT_LOCK_HELD;
