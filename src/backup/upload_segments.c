@@ -152,8 +152,7 @@ static void work(struct backup_uploader *u) {
 static void await_leader(struct backup_uploader *u) {
     struct backup_archive *a = u->segments.archive;
     const struct backup_shared seen = backup__look(u);
-    if (seen.leads || seen.is_leader_barred || backup__may_upload(&seen) ||
-        seen.shipped_index >= seen.applied_index)
+    if (seen.leads || backup__may_upload(&seen) || seen.shipped_index >= seen.applied_index)
         return;
     while (!a->storage->is_cancelled && backup_list(a, seen.cluster_id) == STATUS_OK) {
         const struct backup_object *base = backup__newest_base(a, seen.cluster_id);
