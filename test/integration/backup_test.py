@@ -122,7 +122,7 @@ def a_time_is_exact_or_gives_a_warning(story):
     export(before_upload, "second", "the archive ends at")
     server.settings.update(archive.settings)
     put(server.start(), "fourth")
-    export(before_upload, "second", "writes after revision 3 are left out")
+    export(before_upload, "third")  # a command has its time, also if no backup was configured
     export(while_stopped, "first")
     export(while_idle, "first")
 
