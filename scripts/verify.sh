@@ -10,7 +10,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 sources_id() {
     git ls-files -z --cached --others --exclude-standard -- . ':!docs' ':!*.md' |
-        xargs -0 sh -c 'for file; do [ ! -f "$file" ] || sha256sum "$file"; done' sh |
+        { xargs -0 sha256sum 2>/dev/null || true; } | # a deleted file is still listed
         sort | sha256sum | cut -c1-12
 }
 
@@ -27,7 +27,7 @@ check() { # name command...
 
 check sim make sim "SEEDS=$first_seed..$((first_seed + 1999))"
 check plants make plants PLANT_SEEDS=100
-check tsan make tsan
+check tsan make tsan-threads
 check upgrade make upgrade
 check arm64 make arm64
 check installers make installers

@@ -45,7 +45,7 @@ def measure(programs, results, keys):
     """The sizes alternate, so that other load on the machine affects both alike."""
     with filled(programs, keys // 10) as small, filled(programs, keys) as large:
         rounds = [(scan_ms(programs, small, 10), scan_ms(programs, large, 1)) for _ in range(ROUNDS)]
-    small_ms, large_ms = map(statistics.median, zip(*rounds))
+    small_ms, large_ms = map(statistics.median, zip(*rounds, strict=True))
     results.add("du", keys=keys, cpu_ms=large_ms, tenth_cpu_ms=small_ms)
     print(f"bench: du: {small_ms:.0f} ms of CPU for {keys // 10} keys, {large_ms:.0f} ms for {keys}: "
           f"{large_ms / small_ms:.1f} times as long (goal: at most {RATIO_MAX})", flush=True)

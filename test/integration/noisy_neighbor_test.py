@@ -82,8 +82,9 @@ def watchers_that_stop_reading_cost_nobody_a_connection(story):
 
 @test
 def senders_that_stall_keep_nobody_waiting(story):
-    """Waiting for them would take three seconds, after which they are refused."""
-    server = story.server(MEMORY_MB=128, **STEADY).start()
+    """Waiting for them would take three seconds, after which they are refused. One connection can
+    fill only its own thread's part of a class."""
+    server = story.server(MEMORY_MB=128, GRPC_THREADS=1, **STEADY).start()
     client = server.client()
     client.put("small", "v")
     connect(story, server).sendall(b"".join(map(begin_call, range(1, 400, 2))))

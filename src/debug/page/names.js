@@ -6,7 +6,7 @@ const pairsOf = (hex) => hex.match(/../g) ?? [];
 const utf8Hex = (text) => [...new TextEncoder().encode(text)].map(hexByte).join('');
 
 // Control characters, and those that hide or reorder text, are shown like bytes that are not text: \xNN.
-const HIDDEN = /[\0-\x1f\x7f-\x9f\u200b\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/g;
+const HIDDEN = /[\p{Cc}\u200b\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/gu;
 const escaped = (hex) => hex.replace(/../g, '\\x$&');
 
 // `kept` are characters that stay as they are.
