@@ -302,8 +302,7 @@ const struct cli_command cli_commands[] = {
      cli_run_role_add},
     {"role delete", "ROLE", NULL, "delete a role, and revoke it from all users", NULL, 1, 1, ASKING,
      cli_run_role_delete},
-    {"role grant", "ROLE read|write|readwrite KEY [END]", NULL,
-     "grant a role permission to read or write keys",
+    {"role grant", "ROLE read|write|readwrite KEY [END]", NULL, "grant a permission to a role",
      "One key, the range from KEY to END (exclusive), or with -prefix all that begin with KEY:\n"
      "  phalanx role grant reader read config/ -prefix\n"
      "  phalanx role grant operator readwrite '' -prefix",

@@ -112,7 +112,7 @@ static void put_unanswered(struct text_writer *w, const struct bootstrap *f) {
             text_put(w, reason_text(f->reasons[i]));
         }
     text_put(w, count == 1 ? " has not " : " have not ");
-    text_put(w, f->role == BOOTSTRAP_COLLECTING ? "accepted" : "answered");
+    text_put(w, f->role == BOOTSTRAP_COLLECTING ? "accepted" : "responded");
 }
 
 static void tell_held(struct text_writer *w, const struct bootstrap *f) {

@@ -123,7 +123,7 @@ def takes_in_promotes_replaces_and_removes(story):
     expect(sh.ok("member", "remove", "e", *PATIENCE) == b"e is no longer a member\n")
     expect(e.exit_status(60) == 10, "who was removed stops by itself")
     sh.fails(NOT_FOUND, "member", "remove", "e", *PATIENCE)
-    sh.fails(NOT_FOUND, "member", "remove", "id:7", *PATIENCE, says=["no member"])
+    sh.fails(NOT_FOUND, "member", "remove", "id:7", *PATIENCE, says=["not a member"])
     wait_for_members(sh, "bcd")  # a, b and c are asked; a is gone
     sh.ok("put", "after", "all", *PATIENCE)
 

@@ -380,7 +380,7 @@ def a_terminal_does_not_show_passwords(story):
     address = story.server().start().address
     add = ("user", "add", "ann", "-addr", address)
     status, shown = type_into(add, b"secret", b"sacred")
-    expect(status == USAGE and b"different" in shown, status, shown)
+    expect(status == USAGE and b"do not match" in shown, status, shown)
     status, shown = type_into(add, b"secret", b"secret")
     expect(status == 0 and b"secret" not in shown, status, shown)
     expect(Shell(address).ok("user", "list") == b"ann\n")

@@ -131,7 +131,7 @@ def begins_again_when_the_revision_that_it_reads_is_compacted(story):
         expect(process.poll() is None, "it ended before", said.read_text())
         source.ok("put", "again", "and again")
         source.ok("compact", str(source.json("get", "again")["mod_revision"]))
-        return "forgot" in said.read_text()
+        return "has compacted" in said.read_text()
 
     wait_until(is_compacted, 60, "a page that is compacted")
     links.heal(["reader"], ["source"])

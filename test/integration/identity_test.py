@@ -129,7 +129,7 @@ def what_is_left(server):
 
 def check_left(server, left):
     if left == "part":
-        expect_refused(server, "--rejoin", "cut short", status=14)
+        expect_refused(server, "--rejoin", "interrupted", status=14)
         return
     server.start()
     expect(key_of(server) == (b"value" if left == "whole" else None), left)

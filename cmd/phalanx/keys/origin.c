@@ -118,7 +118,7 @@ static void explain_missing(const char *command, const char *time, const struct 
         (void)snprintf(advice, sizeof advice, "; the next known time is %s, of revision %" PRId64,
                        backup_print_time(next, moment->at_ms), moment->revision);
     if (moment->kind == KV_MOMENT_COMPACTED)
-        cli_error("%s: the history at %s was compacted%s: use a later time, or restore a backup",
+        cli_error("%s: the history at %s was compacted%s: use a later time or -rev, or a backup",
                   command, time, advice);
     else
         cli_error("%s: the revision at %s is unknown: the store did not exist yet, or a member ran "

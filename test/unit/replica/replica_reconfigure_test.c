@@ -415,7 +415,7 @@ static void refuses_what_would_leave_no_quorum(void **state) {
     struct world *w = given_a_leader_of(3);
     world_elapse_with(w, 1500, 9);
     struct replica_change change = refused(w, REPLICA_CHANGE_REMOVE, 8);
-    assert_says(&change, STATUS_PRECONDITION, "only 1 of the 2 voters");
+    assert_says(&change, STATUS_PRECONDITION, "only 1 of the 2 remaining voters");
     carried_out(w, REPLICA_CHANGE_ADD, 10);
     world_free(w);
 }

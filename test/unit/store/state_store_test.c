@@ -251,7 +251,7 @@ static void damaged_meta_is_refused(void **state) {
     assert_int_equal(write_raw(&f, store__state_meta_key(), record), STATUS_OK);
     state_close(&f);
     assert_int_equal(state_try_open(&f, *state), STATUS_CORRUPT);
-    assert_non_null(strstr(store_directory_problem(f.directory), "a record is damaged"));
+    assert_non_null(strstr(store_directory_problem(f.directory), "a record is corrupt"));
     state_close(&f);
 }
 
