@@ -53,6 +53,7 @@ def the_archived_index_does_not_fall_when_leadership_moves(story):
     bucket.delay_s = lambda request: 0 if f"Credential={old.name}/" in request.headers["Authorization"] else 600
     revision = old.put("key", "1").revision
     name, *_ = wait_until(lambda: [name for name in list(bucket.objects) if f"-{revision}-" in name], 60, "the upload")
+    bucket.delay_s = lambda request: 600  # or the old leader uploads in its place, and has no lag
     lead(cluster, new)
     wait_until(lambda: progress(old)["lag_ms"] > 2000, 60, "reports of the new leader")
     expect(progress(old)["archived_index"] >= int(name.split("-")[2]), name, progress(old))
