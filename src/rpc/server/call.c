@@ -3,6 +3,7 @@
 #include "rpc/server/caller.h"
 #include "rpc/server/denial.h"
 #include "rpc/server/in_process.h"
+#include "rpc/transport/grpc_release.h"
 
 #include <grpc/byte_buffer_reader.h>
 #include <grpc/support/alloc.h>
@@ -56,6 +57,8 @@ static void on_arrival(struct rpc__event *event, bool is_ok) {
     call->route = rpc__route_find(call->queue->server, rpc__slice_bytes(&call->details.method));
     call->method = call->route->method;
     call->deadline = call->details.deadline;
+    if (!call->endpoint->is_in_process) /* see endpoint.c */
+        rpc__grpc_stop_deadline_timer(call->grpc);
     call->client = client_of(call);
     if (rpc__method_has_body(call->method)) {
         rpc__receive(call);

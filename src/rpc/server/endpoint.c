@@ -85,7 +85,7 @@ static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__s
         /* At the deadline gRPC would send its trailers in the middle of a large response, which
          * clients report as truncated. They cancel by themselves, unlike the gateway, and stream.c
          * ends streams at their deadline. */
-        rpc__integer_arg("grpc.enable_deadline_checking", endpoint == server->endpoints),
+        rpc__integer_arg(RPC__GRPC_DEADLINE_CHECK, endpoint == server->endpoints),
     };
     grpc_arg all[sizeof list / sizeof list[0] + RPC__GRPC_SERVER_ARGS_MAX];
     grpc_channel_args args = {.num_args = sizeof list / sizeof list[0], .args = all};

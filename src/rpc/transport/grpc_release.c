@@ -68,6 +68,13 @@ void rpc__grpc_use_certificates(grpc_tls_credentials_options *options, const cha
     grpc_tls_certificate_provider_release(provider);
 }
 
+/* grpc_core::Call::ResetDeadline(), which has no C name. A grpc_call is that object. */
+void rpc__grpc_reset_deadline(grpc_call *call) __asm__("_ZN9grpc_core4Call13ResetDeadlineEv");
+
+void rpc__grpc_stop_deadline_timer(grpc_call *call) {
+    rpc__grpc_reset_deadline(call);
+}
+
 size_t rpc__grpc_server_args(grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]) {
     /* Filters are costly here. The server accepts no compression, and checks sizes itself. */
     ret_args[0] = rpc__integer_arg(GRPC_ARG_MINIMAL_STACK, 1);
@@ -80,6 +87,10 @@ size_t rpc__grpc_server_args(grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]
 }
 
 #else
+
+void rpc__grpc_stop_deadline_timer(grpc_call *call) {
+    (void)call;
+}
 
 size_t rpc__grpc_server_args(grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]) {
     (void)ret_args;

@@ -40,6 +40,11 @@ static inline grpc_arg rpc__integer_arg(const char *key, int value) {
     return (grpc_arg){.type = GRPC_ARG_INTEGER, .key = (char *)key, .value.integer = value};
 }
 
+/* Keeps gRPC from cancelling an accepted call at its deadline. 1.51 has the server setting
+ * RPC__GRPC_DEADLINE_CHECK for this, which 1.83 ignores. */
+#define RPC__GRPC_DEADLINE_CHECK "grpc.enable_deadline_checking"
+void rpc__grpc_stop_deadline_timer(grpc_call *call);
+
 /* Server settings that only this release needs. Returns their count. */
 #define RPC__GRPC_SERVER_ARGS_MAX 4
 size_t rpc__grpc_server_args(grpc_arg ret_args[static RPC__GRPC_SERVER_ARGS_MAX]);
