@@ -54,7 +54,7 @@ archive: setup ## build the release archive on pinned, current libraries; needs 
 dist: archive ## the release archive, and a Debian package of it, in build/
 	PACKAGE_TREE=build/dist/root PACKAGE_DIR=build scripts/package.sh
 
-dist-test: build dist ## test both in empty and bare Debian roots, then run the integration tests on them
+dist-test: build dist ## test both in empty and bare Debian roots, then run the integration tests on them; TESTS= selects
 	scripts/setup.sh test
 	scripts/setup.sh debootstrap
 	test/dist/run.sh
@@ -119,7 +119,7 @@ upgrade: build ## test a rolling upgrade from the previous versions under load
 	scripts/setup.sh test
 	test/upgrade/run.sh
 
-arm64: programs ## cross-compile for arm64, and run the unit tests and a cluster under qemu
+arm64: programs ## cross-compile for arm64, and run the unit tests and a cluster under qemu; TESTS= selects
 	scripts/setup.sh test
 	scripts/setup.sh arm64
 	test/arm64/run.sh
@@ -220,11 +220,9 @@ threads: build ## run the integration and stress tests with four gRPC threads
 	scripts/setup.sh test
 	GRPC_THREADS=4 scripts/test.sh -L 'integration|stress'
 
-tsan-threads: setup ## the same under ThreadSanitizer, with its unit tests
+tsan-threads: build ## the same under ThreadSanitizer; TESTS= selects
 	scripts/setup.sh test
-	GRPC_THREADS=4 cmake --workflow --preset tsan
-	GRPC_THREADS=4 TSAN_OPTIONS=ignore_noninstrumented_modules=1 \
-	  PHALANX_SERVER=$(CURDIR)/build/tsan/bin/phalanx-server test/stress/api_stress.py --seconds 60 --seed 1
+	test/stress/tsan.sh
 
 fuzz: setup ## build and run each fuzz target for ten seconds
 	scripts/setup.sh fuzz

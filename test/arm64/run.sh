@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Cross-compiles for arm64 against Debian's packages, and runs the unit tests and arm64_test.py under
 # qemu. The arm64 libraries are unpacked into build/arm64/root, not installed. Needs the ordinary build.
+# TESTS is a regular expression that selects unit tests.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
@@ -40,5 +41,5 @@ done
 status=0
 ARM64_PROGRAMS=$folder/emulated PYTHONPATH=test/integration PYTHONDONTWRITEBYTECODE=1 \
     /usr/bin/python3 test/arm64/arm64_test.py || status=$?
-ctest --test-dir "$folder" -L unit --output-on-failure -j"$(nproc)" || status=$?
+ctest --test-dir "$folder" -L unit -R "${TESTS:-.}" --output-on-failure -j"$(nproc)" || status=$?
 exit $status
