@@ -1,0 +1,41 @@
+/* Writes as log entries, and the formats of those. Part of kv.h. */
+#ifndef PHALANX_KV_COMMAND_FORMAT_H
+#define PHALANX_KV_COMMAND_FORMAT_H
+
+#include "kv/request_rules.h"
+
+/* Command formats, named after the release that introduced them. Format 1 was that of version 1.0,
+ * whose directories are not read. */
+#define KV_FORMAT_2_0 2U
+#define KV_FORMAT_2_1 3U
+#define KV_FORMAT_2_2 4U
+#define KV_FORMAT_2_3 5U
+
+/* A command is what a log entry carries: versioned, at most ENTRY_BYTES_MAX, with the leader's
+ * logged time inside. Ask for the size first, then encode into memory of that size. */
+size_t kv_command_size(const struct kv_request *request);
+/* The format that a reader of the command has to know. Members of the version before know one that
+ * is lower: what needs more has to wait until all are upgraded. */
+unsigned kv_command_format(const struct kv_request *request);
+/* The newest format that a member of this version knows, "2.0.0" for example. Empty: of this
+ * one. */
+unsigned kv_format_of_version(const char *version);
+/* kv_request_is_freeing() of an entry's command. */
+bool kv_command_is_freeing(struct bytes payload);
+/* Its request's `wall_at_ms`. */
+uint64_t kv_command_wall_at_ms(struct bytes payload);
+/* The origin of its revision, borrowed from the payload. An older command may lack any part. */
+struct kv_origin kv_command_origin(struct bytes payload);
+/* Whether it sets a setting of the cluster. */
+bool kv_command_is_setting(struct bytes payload);
+/* Whether it changes users or roles, or switches authentication. */
+bool kv_command_is_auth_change(struct bytes payload);
+void kv_command_encode(const struct kv_request *request, uint64_t logged_ms, uint8_t *data,
+                       size_t size);
+
+/* kv_request_spans() of an entry's command. */
+MUST_USE bool kv_command_spans(struct bytes payload, kv_span_visit *visit, void *context);
+/* The lease that an entry's command revokes; 0: none. */
+int64_t kv_command_revoked_lease(struct bytes payload);
+
+#endif
