@@ -3,7 +3,7 @@
 import time
 
 from support.proto import cluster, kv
-from support.story import patient, wait_until
+from support.story import patient, pause_after, wait_until
 
 import grpc
 
@@ -49,14 +49,15 @@ def _may_pass(failed):
 
 def insist(call, seconds=60):
     """Repeats what is safe to repeat, until it is answered."""
-    end = time.monotonic() + patient(seconds)
+    began = time.monotonic()
+    end = began + patient(seconds)
     while True:
         try:
             return call()
         except CallFailed as failed:
             if not _may_pass(failed) or time.monotonic() > end:
                 raise
-            time.sleep(0.01)
+            pause_after(time.monotonic() - began)
 
 
 def _bytes(text):

@@ -74,6 +74,11 @@ def is_soon(took, seconds):
     return took < patient(seconds)
 
 
+def pause_after(waited):
+    """Between two attempts. Frequent polling in a long wait would take the CPU from other tests."""
+    time.sleep(min(max(0.01, waited / 10), 0.1))
+
+
 def wait_until(condition, seconds, what):
     """Returns the condition's first true value. On a busy machine it may take longer."""
     began = time.monotonic()
@@ -84,7 +89,7 @@ def wait_until(condition, seconds, what):
         took = time.monotonic() - began
         if took > seconds and took > patient(seconds):
             raise AssertionError(f"not within {took:.0f} s: {what}")
-        time.sleep(0.01)
+        pause_after(took)
 
 
 class Story:
