@@ -1,6 +1,7 @@
 """A disk that lies or fails: damage is reported and never served, an error ends the process, and no
 answer leaves before its sync."""
 
+import os
 import re
 import time
 
@@ -9,7 +10,7 @@ import grpc
 from support import expect, main, test
 from support.client import CallFailed, Client
 from support.proto import etcd_kv
-from support.story import wait_until
+from support.story import Skip, wait_until
 from support.watch import Watch
 
 # Everything waits in the log until the end.
@@ -140,6 +141,20 @@ def a_start_with_a_large_state_finds_damage_where_it_is_read(story):
     code = code_of(server.client().get, "damaged", stale=True)
     expect(code == grpc.StatusCode.UNAVAILABLE, code)
     expect_repaired(server, value)
+
+
+@test
+def a_start_does_not_read_space_that_is_only_reserved(story):
+    server = story.server().start()
+    server.kill()
+    state = server.data_dir / "state/data.mdb"
+    with open(state, "rb") as file:
+        if os.lseek(file.fileno(), 0, os.SEEK_HOLE) > state.stat().st_size / 4:
+            raise Skip("this filesystem reports reserved space as data")
+    server.start()
+    with open(f"/proc/{server.process.pid}/io", encoding="ascii") as counters:
+        read_bytes = int(counters.readline().removeprefix("rchar:"))
+    expect(read_bytes < state.stat().st_size / 2, read_bytes)
 
 
 def put_for_previous(client, key, value):

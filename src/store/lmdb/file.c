@@ -11,18 +11,32 @@
 /* Bytes that are read at once. The kernel reads ahead; a larger buffer only adds page faults. */
 #define PIECE_BYTES (32 * KIB)
 
+/* Where the space begins that was reserved but never written. Reading it would only fill the page
+ * cache with zeros. */
+static size_t written_bytes(int fd, size_t file_bytes) {
+    off_t end = 0;
+    for (off_t data; end >= 0 && (data = lseek(fd, end, SEEK_DATA)) >= 0;)
+        end = lseek(fd, data, SEEK_HOLE);
+    return end >= 0 && errno == ENXIO ? (size_t)end : file_bytes;
+}
+
 /* Read the file from its beginning to its end first. That is faster than in the order of the trees,
  * and a read error is returned here, not raised as a signal. */
-static enum status read_through(int fd) {
+static enum status read_through(int fd, size_t file_bytes) {
+    size_t left = written_bytes(fd, file_bytes);
+    if (lseek(fd, 0, SEEK_SET) != 0)
+        return STATUS_IO;
     uint8_t *memory = malloc(PIECE_BYTES);
     ssize_t len = 1;
     if (!memory)
         return STATUS_NO_MEMORY;
-    while (len > 0 || (len < 0 && errno == EINTR))
-        len = read(fd, memory, PIECE_BYTES);
+    while (left > 0 && (len > 0 || (len < 0 && errno == EINTR))) {
+        len = read(fd, memory, least(left, PIECE_BYTES));
+        left -= len > 0 ? (size_t)len : 0;
+    }
     bool is_lost = len < 0 && (errno == EIO || errno == EBADMSG || errno == EUCLEAN);
     free(memory);
-    if (len == 0)
+    if (len >= 0)
         return STATUS_OK;
     return is_lost ? STATUS_CORRUPT : STATUS_IO;
 }
@@ -44,7 +58,7 @@ static enum status prove_open(struct store_directory *directory, const char *nam
                               size_t len, const struct store_env_options *options,
                               bool *ret_is_unwritten) {
     struct store_proof proof;
-    enum status status = options->is_known ? STATUS_OK : read_through(fd);
+    enum status status = options->is_known ? STATUS_OK : read_through(fd, len);
     if (status != STATUS_OK)
         return store__directory_problem(directory, status, "%s/data.mdb: it cannot be read", name);
     void *file = mmap(NULL, len, PROT_READ, MAP_SHARED, fd, 0);
