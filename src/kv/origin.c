@@ -142,7 +142,7 @@ static enum status remove_between(struct kv_machine *m, enum part part, int64_t 
     struct key first = key_of(part, from);
     struct key end = key_of(part, to);
     struct kv_cursor cursor;
-    enum status status = kv__cursor_seek(&cursor, &m->view, bytes_of_key(&first));
+    enum status status = kv__cursor_seek_in_table(&cursor, &m->view, bytes_of_key(&first));
     for (size_t i = 0; status == STATUS_OK && i < SWEEP_RECORDS_MAX; i++) {
         if (bytes_compare(cursor.key, bytes_of_key(&end)) >= 0)
             break;
@@ -215,8 +215,8 @@ static enum status walk_page(struct walk *walk, struct bytes page) {
 static enum status walk_full_pages(struct kv_machine *m, struct walk *walk) {
     struct key first = key_of(PART_PAGE, walk->first);
     struct kv_cursor cursor;
-    enum status status = kv__cursor_seek(&cursor, &m->view, bytes_of_key(&first));
-    while (status == STATUS_OK && !walk->is_done && cursor.key.data[0] == KV_TABLE_CONFIGURATION) {
+    enum status status = kv__cursor_seek_in_table(&cursor, &m->view, bytes_of_key(&first));
+    while (status == STATUS_OK && !walk->is_done) {
         status = walk_page(walk, body_of(cursor.record));
         if (status == STATUS_OK && !walk->is_done)
             status = kv__cursor_next(&cursor);

@@ -119,7 +119,7 @@ static enum status step_past(struct kv_cursor *cursor, struct bytes key) {
 static enum status settle(struct kv_cursor *cursor) {
     for (;;) {
         struct bytes key = least_key(cursor);
-        if (!key.data)
+        if (!key.data || (key.len > 0 && key.data[0] > cursor->last_table))
             return STATUS_NOT_FOUND;
         bool is_deleted;
         cursor->view->work += KV_RECORD_WORK;
@@ -135,14 +135,25 @@ static enum status settle(struct kv_cursor *cursor) {
     }
 }
 
-enum status kv__cursor_seek(struct kv_cursor *cursor, struct kv_view *view, struct bytes key) {
+static enum status seek(struct kv_cursor *cursor, struct kv_view *view, struct bytes key,
+                        uint8_t last_table) {
     cursor->view = view;
+    cursor->last_table = last_table;
     cursor->key = (struct bytes){0};
     cursor->active = kv__memtable_seek(view->active, key);
     cursor->frozen =
         view->frozen ? kv__memtable_seek(view->frozen, key) : (struct kv_memtable_place){0};
     enum status status = base_seek(cursor, key);
     return status == STATUS_OK ? settle(cursor) : status;
+}
+
+enum status kv__cursor_seek(struct kv_cursor *cursor, struct kv_view *view, struct bytes key) {
+    return seek(cursor, view, key, UINT8_MAX);
+}
+
+enum status kv__cursor_seek_in_table(struct kv_cursor *cursor, struct kv_view *view,
+                                     struct bytes key) {
+    return seek(cursor, view, key, key.data[0]);
 }
 
 enum status kv__cursor_next(struct kv_cursor *cursor) {

@@ -36,6 +36,7 @@ struct kv_cursor {
     uint8_t base_next[KEY_BYTES_MAX + 2]; /* the smallest key after base_key */
     struct bytes key;                     /* of the current record */
     struct bytes record;
+    uint8_t last_table;
 };
 
 /* Move to the first record at or after `key`, or to the next one.
@@ -47,5 +48,10 @@ struct kv_cursor {
 MUST_USE enum status kv__cursor_seek(struct kv_cursor *cursor, struct kv_view *view,
                                      struct bytes key);
 MUST_USE enum status kv__cursor_next(struct kv_cursor *cursor);
+
+/* Like kv__cursor_seek(), but the iteration ends with the table of `key`. So it does not step over
+ * the tombstones of later tables. */
+MUST_USE enum status kv__cursor_seek_in_table(struct kv_cursor *cursor, struct kv_view *view,
+                                              struct bytes key);
 
 #endif

@@ -125,6 +125,30 @@ static void long_names_and_ipv6_take_less_than_32_bytes(void **state) {
     assert_in_range(bytes / 10000, 16, 30);
 }
 
+static uint64_t work_of_finding(struct applier *r, int64_t revision) {
+    uint64_t before = kv_machine_work(r->machine);
+    assert_int_not_equal(origin_of(r, revision).at_ms, 0);
+    return kv_machine_work(r->machine) - before;
+}
+
+static void finding_an_origin_skips_no_tombstones_of_keys(void **state) {
+    struct applier *r = *state;
+    char key[16];
+    for (int i = 0; i < 1000; i++) {
+        (void)snprintf(key, sizeof key, "%d", i);
+        struct kv_request request = put_of(key, "ann", "10.0.0.1");
+        write_dated(r, request);
+        request.operation = KV_DELETE;
+        write_dated(r, request);
+    }
+    put_after(r, 1);
+    applier_flush(r);
+    int64_t revision = applier_meta(r)->revision;
+    uint64_t work = work_of_finding(r, revision);
+    compact(r, revision);
+    assert_in_range(work_of_finding(r, revision), 0, 2 * work);
+}
+
 static void compaction_removes_origins_and_names(void **state) {
     struct applier *r = *state;
     for (int i = 0; i < 70000; i++)
@@ -278,6 +302,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(origins_survive_a_flush_and_a_restart),
         TEST(long_names_and_ipv6_take_less_than_32_bytes),
+        TEST(finding_an_origin_skips_no_tombstones_of_keys),
         TEST(compaction_removes_origins_and_names),
         TEST(older_commands_neither_add_nor_remove_origins),
         TEST(a_write_that_changes_nothing_has_no_origin),
