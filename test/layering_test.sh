@@ -127,7 +127,7 @@ only   | openssl/**           | src/backup/sigv4.c src/pki/*.c src/rpc/transport
 only   | json-c/**            | src/backup/credentials.c src/auth/claims.c cmd/phalanx/import/json_items.c cmd/phalanx/doctor/*.c | claims, imports and status pages are read in one place each
 only   | yaml.h               | cmd/server/settings/etcd/file.c cmd/server/settings/etcd/stored_members.c | only etcd's settings are YAML or JSON
 only   | crypt.h              | src/auth/password.c                   | passwords are hashed in one file
-only   | sodium.h             | src/backup/sigv4.c src/pki/cluster_key.c src/backup/format.c src/backup/s3.c src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/*_key.c src/base/sha256.c | sealing, signing and hashing are done in one file each
+only   | sodium.h             | src/backup/sigv4.c src/pki/cluster_key.c src/backup/format.c src/backup/s3.c src/etcd_data/codec_request.c src/gossip/seal.c src/auth/token.c src/auth/basic.c src/auth/jwt.c test/unit/auth/jwt_test.c src/node/*_key.c src/base/sha256.c cmd/phalanx/output/encoding.c | sealing, signing, hashing and encoding are done in one file each
 only   | ares.h               | src/gossip/dns.c                      | name servers are asked in one file
 only   | llhttp.h             | src/gateway/http1.c                   | HTTP/1.1 is parsed in one file
 only   | nghttp2/**           | src/gateway/session.h                 | nghttp2 stays in the gateway

@@ -1,8 +1,6 @@
 #include "phalanx/output/encoding.h"
 
-static const char hex_digits[] = "0123456789abcdef";
-static const char base64_digits[] =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+#include <sodium.h>
 
 /* ---- To text ------------------------------------------------------------------------------- */
 
@@ -16,110 +14,46 @@ size_t cli_encoded_size(enum cli_encoding encoding, size_t len) {
     return 0;
 }
 
-static void encode_hex(struct bytes bytes, char *text) {
-    for (size_t i = 0; i < bytes.len; i++) {
-        *text++ = hex_digits[bytes.data[i] >> 4];
-        *text++ = hex_digits[bytes.data[i] & 15];
-    }
-}
-
-/* Four digits for up to three bytes. */
-static void encode_base64_group(const uint8_t *data, size_t len, char *text) {
-    uint32_t group = (uint32_t)data[0] << 16;
-    if (len > 1)
-        group |= (uint32_t)data[1] << 8;
-    if (len > 2)
-        group |= data[2];
-    text[0] = base64_digits[group >> 18];
-    text[1] = base64_digits[group >> 12 & 63];
-    text[2] = len > 1 ? base64_digits[group >> 6 & 63] : '=';
-    text[3] = len > 2 ? base64_digits[group & 63] : '=';
-}
-
 void cli_encode(enum cli_encoding encoding, struct bytes bytes, char *ret_text) {
+    size_t size = cli_encoded_size(encoding, bytes.len) + 1;
     switch (encoding) {
     case CLI_RAW:
         if (bytes.len > 0)
             memcpy(ret_text, bytes.data, bytes.len);
+        ret_text[bytes.len] = '\0';
         return;
-    case CLI_HEX: encode_hex(bytes, ret_text); return;
+    case CLI_HEX: sodium_bin2hex(ret_text, size, bytes.data, bytes.len); return;
     case CLI_BASE64:
-        for (size_t at = 0; at < bytes.len; at += 3, ret_text += 4)
-            encode_base64_group(bytes.data + at, bytes.len - at, ret_text);
+        sodium_bin2base64(ret_text, size, bytes.data, bytes.len, sodium_base64_VARIANT_ORIGINAL);
         return;
     }
 }
 
 /* ---- From text ----------------------------------------------------------------------------- */
 
-/* 16 or more: not a digit. */
-static unsigned hex_value(char digit) {
-    if (digit >= '0' && digit <= '9')
-        return (unsigned)(digit - '0');
-    if (digit >= 'a' && digit <= 'f')
-        return (unsigned)(digit - 'a') + 10;
-    if (digit >= 'A' && digit <= 'F')
-        return (unsigned)(digit - 'A') + 10;
-    return 16;
-}
-
-static bool decode_hex(const char *text, uint8_t *data, size_t *ret_len) {
-    size_t len = strlen(text);
-    if (len % 2 != 0)
-        return false;
-    for (size_t i = 0; i < len; i += 2) {
-        unsigned high = hex_value(text[i]);
-        unsigned low = hex_value(text[i + 1]);
-        if (high > 15 || low > 15)
-            return false;
-        data[i / 2] = (uint8_t)(high << 4 | low);
-    }
-    *ret_len = len / 2;
-    return true;
-}
-
-/* 64 or more: not a digit. */
-static unsigned base64_value(char digit) {
-    const char *found = digit == '\0' ? NULL : strchr(base64_digits, digit);
-    return found == NULL ? 64 : (unsigned)(found - base64_digits);
+static bool decode_hex(const char *text, size_t len, uint8_t *data, size_t *ret_len) {
+    return sodium_hex2bin(data, len / 2, text, len, NULL, ret_len, NULL) == 0;
 }
 
 /* Padding may be left out; unused bits must be zero, so that each byte string has one spelling. */
-static bool decode_base64(const char *text, uint8_t *data, size_t *ret_len) {
-    size_t padded = strlen(text);
-    size_t len = padded;
-    while (padded % 4 == 0 && padded - len < 2 && len > 0 && text[len - 1] == '=')
-        len--;
-    uint32_t group = 0;
-    unsigned bits = 0;
-    size_t count = 0;
-    for (size_t i = 0; i < len; i++) {
-        unsigned value = base64_value(text[i]);
-        if (value > 63)
+static bool decode_base64(const char *text, size_t len, uint8_t *data, size_t *ret_len) {
+    for (size_t i = 0; i < len; i++)
+        if ((unsigned char)text[i] > 127) /* libsodium 1.0.18 takes these for digits */
             return false;
-        group = group << 6 | value;
-        bits += 6;
-        if (bits >= 8) {
-            bits -= 8;
-            data[count++] = (uint8_t)(group >> bits);
-        }
-    }
-    if (bits >= 6 || (group & ((1U << bits) - 1)) != 0)
-        return false;
-    *ret_len = count;
-    return true;
+    int variant =
+        len % 4 == 0 ? sodium_base64_VARIANT_ORIGINAL : sodium_base64_VARIANT_ORIGINAL_NO_PADDING;
+    return sodium_base642bin(data, len, text, len, NULL, ret_len, NULL, variant) == 0;
 }
 
 /* What follows a backslash. Returns how many characters it has; 0: nothing that we write. */
 static size_t decode_escape(struct bytes text, uint8_t *ret_byte) {
-    unsigned high = text.len >= 3 ? hex_value((char)text.data[1]) : 16;
-    unsigned low = text.len >= 3 ? hex_value((char)text.data[2]) : 16;
     switch (text.len == 0 ? '\0' : text.data[0]) {
     case 'n': *ret_byte = '\n'; return 1;
     case 't': *ret_byte = '\t'; return 1;
     case '\\':
     case '"': *ret_byte = text.data[0]; return 1;
-    case 'x': *ret_byte = (uint8_t)(high << 4 | low); return high < 16 && low < 16 ? 3 : 0;
+    case 'x':
+        return text.len >= 3 && decode_hex((const char *)text.data + 1, 2, ret_byte, NULL) ? 3 : 0;
     default: return 0;
     }
 }
@@ -145,8 +79,8 @@ bool cli_decode(enum cli_encoding encoding, const char *text, uint8_t *ret_data,
         *ret_len = strlen(text);
         memcpy(ret_data, text, *ret_len);
         return true;
-    case CLI_HEX: return decode_hex(text, ret_data, ret_len);
-    case CLI_BASE64: return decode_base64(text, ret_data, ret_len);
+    case CLI_HEX: return decode_hex(text, strlen(text), ret_data, ret_len);
+    case CLI_BASE64: return decode_base64(text, strlen(text), ret_data, ret_len);
     }
     CHECK(!"an encoding");
     return false;

@@ -12,7 +12,7 @@ enum cli_encoding { CLI_RAW, CLI_HEX, CLI_BASE64 };
 
 /* Bytes of text that `len` bytes become, without a final zero. */
 size_t cli_encoded_size(enum cli_encoding encoding, size_t len);
-/* Writes exactly that many. */
+/* Writes that many, and a final zero. */
 void cli_encode(enum cli_encoding encoding, struct bytes bytes, char *ret_text);
 
 /* The bytes that a text stands for; at most as many as the text has. False: it is not written in

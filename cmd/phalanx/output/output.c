@@ -48,7 +48,7 @@ void cli_json_item(struct json *json, const struct kv_item *item, enum cli_encod
 #define PIECE_BYTES ((size_t)3072)
 
 void cli_print_bytes(FILE *out, struct bytes bytes, enum cli_encoding encoding) {
-    char text[2 * PIECE_BYTES];
+    char text[2 * PIECE_BYTES + 1];
     while (bytes.len > 0) {
         size_t len = bytes.len < PIECE_BYTES ? bytes.len : PIECE_BYTES;
         cli_encode(encoding, bytes_of(bytes.data, len), text);

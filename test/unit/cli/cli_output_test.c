@@ -171,8 +171,8 @@ static void text_in_the_wrong_encoding_is_refused(void **state) {
     for (size_t i = 0; i < sizeof wrong_hex / sizeof wrong_hex[0]; i++)
         assert_false(cli_decode(CLI_HEX, wrong_hex[i], data, &len));
     /* A single digit, too much padding, padding inside, another alphabet, bits left over. */
-    const char *const wrong_base64[] = {"Z",    "Zg=",      "Zg===", "====",
-                                        "Z===", "Zg==Zg==", "Zm9_",  "Zh=="};
+    const char *const wrong_base64[] = {"Z",        "Zg=",  "Zg===", "====", "Z===",
+                                        "Zg==Zg==", "Zm9_", "Zh==",  "Zmü"};
     for (size_t i = 0; i < sizeof wrong_base64 / sizeof wrong_base64[0]; i++)
         assert_false(cli_decode(CLI_BASE64, wrong_base64[i], data, &len));
     assert_true(cli_decode(CLI_BASE64, "Zg", data, &len)); /* padding may be left out */
