@@ -59,8 +59,7 @@ def measure_size(programs, keys, value_bytes):
     print(f"bench: {SIZE} nodes with {keys} keys of {value_bytes} bytes", flush=True)
     options = {"connections": 4, "keys": keys, "value-bytes": value_bytes}
     with clusters.phalanx(programs, SIZE, TIMINGS) as cluster:
-        fill = programs.load(door_of(cluster), "fill", in_flight(1024, value_bytes), pipeline=True,
-                             **options)
+        fill = programs.load(door_of(cluster), "fill", in_flight(1024, value_bytes), **options)
         settle(cluster)
         memory_mb = total(cluster, "memory_mb") / SIZE
         puts = programs.load(door_of(cluster), "put", in_flight(256, value_bytes),

@@ -353,8 +353,6 @@ static void open_clients(struct load *load) {
         address_of(options->addresses, i, address, sizeof address);
         if (rpc_client_new_on(load->queue, address, &load->clients[i]) != STATUS_OK)
             options_usage("-addr: host:port[,host:port...]");
-        if (options->is_pipelined)
-            rpc_client_pipeline(load->clients[i]);
     }
     load->lanes = calloc(options->inflight, sizeof *load->lanes);
     load->agenda.free = calloc(options->inflight, sizeof *load->agenda.free);

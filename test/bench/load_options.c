@@ -31,11 +31,9 @@ void options_usage(const char *wrong) {
     fputs("usage: phalanx-load [-addr HOST:PORT[,...]] [-target phalanx|etcd|echo]\n"
           "  [-op put|get|mixed|fill] [-inflight N] [-rate N] [-connections N] [-keys N]\n"
           "  [-value-bytes N] [-seconds S | -requests N] [-warmup S] [-timeout MS] [-seed N]\n"
-          "  [-pipeline]\n"
           "fill puts every key once. -inflight counts over all connections; these take turns at\n"
           "the addresses. With -rate, calls begin at so many random moments a second whatever the\n"
-          "answers do, and are timed from these moments, also when -inflight leaves no room yet.\n"
-          "-pipeline: the calls of a connection share a stream.\n",
+          "answers do, and are timed from these moments, also when -inflight leaves no room yet.\n",
           wrong != NULL ? stderr : stdout);
     exit(wrong != NULL ? 2 : 0);
 }
@@ -86,7 +84,6 @@ static void set_option(struct options *options, int option, const char *text) {
     case 'w': options->warmup_s = seconds(text); break;
     case 'd': options->timeout_ms = number(text, 1, 3600000); break;
     case 'e': options->seed = number(text, 1, UINT64_MAX); break;
-    case 'l': options->is_pipelined = true; break;
     case 'h': options_usage(NULL);
     default: options_usage("no such option");
     }
@@ -103,14 +100,21 @@ static void check_together(struct options *options) {
 
 struct options options_parse(int argc, char **argv) {
     static const struct option names[] = {
-        {"addr", required_argument, NULL, 'a'},     {"target", required_argument, NULL, 't'},
-        {"op", required_argument, NULL, 'o'},       {"inflight", required_argument, NULL, 'i'},
-        {"keys", required_argument, NULL, 'k'},     {"connections", required_argument, NULL, 'c'},
-        {"seconds", required_argument, NULL, 's'},  {"value-bytes", required_argument, NULL, 'v'},
-        {"requests", required_argument, NULL, 'r'}, {"warmup", required_argument, NULL, 'w'},
-        {"timeout", required_argument, NULL, 'd'},  {"seed", required_argument, NULL, 'e'},
-        {"rate", required_argument, NULL, 'p'},     {"pipeline", no_argument, NULL, 'l'},
-        {"help", no_argument, NULL, 'h'},           {NULL, 0, NULL, 0},
+        {"addr", required_argument, NULL, 'a'},
+        {"target", required_argument, NULL, 't'},
+        {"op", required_argument, NULL, 'o'},
+        {"inflight", required_argument, NULL, 'i'},
+        {"keys", required_argument, NULL, 'k'},
+        {"connections", required_argument, NULL, 'c'},
+        {"seconds", required_argument, NULL, 's'},
+        {"value-bytes", required_argument, NULL, 'v'},
+        {"requests", required_argument, NULL, 'r'},
+        {"warmup", required_argument, NULL, 'w'},
+        {"timeout", required_argument, NULL, 'd'},
+        {"seed", required_argument, NULL, 'e'},
+        {"rate", required_argument, NULL, 'p'},
+        {"help", no_argument, NULL, 'h'},
+        {NULL, 0, NULL, 0},
     };
     struct options options = {
         .addresses = "127.0.0.1:9000",

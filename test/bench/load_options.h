@@ -29,7 +29,6 @@ struct options {
     double warmup_s;
     uint64_t timeout_ms;
     uint64_t seed;
-    bool is_pipelined; /* all calls of a connection share a stream */
 };
 
 /* Ends the program when asked for help, or with `wrong`. */

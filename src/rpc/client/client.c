@@ -1,5 +1,4 @@
 /* Channels and queues: calls that start, and completions that come back. */
-#include "base/container.h"
 #include "rpc/client/client_internal.h"
 #include "rpc/transport/channel.h"
 #include "rpc/transport/credentials.h"
@@ -66,8 +65,6 @@ void rpc_client_free(struct rpc_client *client) {
     if (client == NULL)
         return;
     struct rpc_queue *queue = client->queue;
-    if (client->pipeline != NULL)
-        rpc__client_pipeline_leave(client->pipeline);
     pthread_mutex_lock(&queue->lock);
     CHECK(LIST_EMPTY(&client->underway));
     queue->client_count--;
@@ -113,30 +110,12 @@ size_t rpc__client_metadata(const struct rpc_client *client, grpc_metadata *ret_
     return 1;
 }
 
-/* ---- Events -------------------------------------------------------------------------------- */
-
-void rpc__client_batch_start(grpc_call *call, const grpc_op *ops, size_t count,
-                             struct rpc__client_event *event) {
-    atomic_store_explicit(&event->is_handed_over, true, memory_order_release);
-    CHECK(grpc_call_start_batch(call, ops, count, event, NULL) == GRPC_CALL_OK);
-}
-
-bool rpc__client_event_take(const grpc_event *event, struct rpc_completion *ret_completion) {
-    struct rpc__client_event *taken = event->tag;
-    CHECK(atomic_exchange_explicit(&taken->is_handed_over, false, memory_order_acquire));
-    return taken->take(taken, event->success != 0, ret_completion);
-}
-
 /* ---- Attempts ------------------------------------------------------------------------------ */
-
-static bool take_attempt(struct rpc__client_event *event, bool is_ok,
-                         struct rpc_completion *ret_completion);
 
 static struct rpc__attempt *attempt_new(void) {
     struct rpc__attempt *attempt = calloc(1, sizeof *attempt);
     if (attempt == NULL)
         return NULL;
-    attempt->event.take = take_attempt;
     rpc__call_end_init(&attempt->end);
     attempt->joined = grpc_empty_slice();
     return attempt;
@@ -192,7 +171,8 @@ static void attempt_start(struct rpc__attempt *attempt, grpc_slice body,
     ops[4].data.recv_message.recv_message = &attempt->answer;
     ops[5] = rpc__await_end(&attempt->end);
     grpc_call *call = attempt->call;
-    rpc__client_batch_start(call, ops, 6, &attempt->event);
+    atomic_store_explicit(&attempt->is_handed_over, true, memory_order_release);
+    CHECK(grpc_call_start_batch(call, ops, 6, attempt, NULL) == GRPC_CALL_OK);
     grpc_byte_buffer_destroy(message);
     grpc_slice_unref(body);
 }
@@ -200,10 +180,6 @@ static void attempt_start(struct rpc__attempt *attempt, grpc_slice body,
 enum status rpc__client_start(struct rpc_client *client, const char *method, grpc_slice body,
                               uint64_t timeout_ms, const grpc_metadata *metadata, size_t count,
                               void *tag) {
-    if (client->pipeline != NULL) {
-        rpc__client_pipeline_add(client->pipeline, method, body, timeout_ms, tag);
-        return STATUS_OK;
-    }
     struct rpc__attempt *attempt = attempt_take(client);
     if (attempt == NULL) {
         grpc_slice_unref(body);
@@ -256,8 +232,6 @@ void rpc_client_cancel(struct rpc_client *client) {
     LIST_FOREACH (attempt, &client->underway, link)
         (void)grpc_call_cancel(attempt->call, NULL); /* one that has ended is left as it is */
     pthread_mutex_unlock(&queue->lock);
-    if (client->pipeline != NULL)
-        rpc__client_pipeline_cancel(client->pipeline);
 }
 
 /* ---- Queues -------------------------------------------------------------------------------- */
@@ -274,7 +248,6 @@ enum status rpc_queue_new(struct rpc_queue **ret_queue) {
     queue->completions = grpc_completion_queue_create_for_next(NULL);
     CHECK(pthread_mutex_init(&queue->lock, NULL) == 0);
     LIST_INIT(&queue->idle);
-    LIST_INIT(&queue->pipelines);
     *ret_queue = queue;
     return STATUS_OK;
 }
@@ -283,7 +256,6 @@ void rpc_queue_free(struct rpc_queue *queue) {
     if (queue == NULL)
         return;
     CHECK(queue->client_count == 0);
-    rpc__client_pipelines_free(queue);
     if (queue->finished != NULL)
         attempt_release(queue, queue->finished);
     struct rpc__attempt *attempt;
@@ -310,19 +282,6 @@ static void complete(struct rpc__attempt *attempt, struct rpc_completion *ret_co
         ret_completion->body = rpc__buffer_bytes(attempt->answer, &attempt->joined);
 }
 
-static bool take_attempt(struct rpc__client_event *event, bool is_ok,
-                         struct rpc_completion *ret_completion) {
-    (void)is_ok; /* a batch with a call's end always is */
-    struct rpc__attempt *attempt = CONTAINER_OF(event, struct rpc__attempt, event);
-    struct rpc_queue *queue = attempt->client->queue;
-    pthread_mutex_lock(&queue->lock);
-    LIST_REMOVE(attempt, link);
-    pthread_mutex_unlock(&queue->lock);
-    queue->finished = attempt;
-    complete(attempt, ret_completion);
-    return true;
-}
-
 enum status rpc_queue_next(struct rpc_queue *queue, uint64_t timeout_ms,
                            struct rpc_completion *ret_completion) {
     if (queue->finished != NULL)
@@ -331,14 +290,17 @@ enum status rpc_queue_next(struct rpc_queue *queue, uint64_t timeout_ms,
     /* gRPC rounds up to whole milliseconds: "now" would wait for the next one. */
     gpr_timespec until =
         timeout_ms > 0 ? rpc__deadline_after(timeout_ms) : gpr_inf_past(GPR_CLOCK_MONOTONIC);
-    while (!rpc__client_pipelines_next(queue, ret_completion)) {
-        grpc_event event = grpc_completion_queue_next(queue->completions, until, NULL);
-        if (event.type == GRPC_QUEUE_TIMEOUT)
-            return STATUS_TIMEOUT;
-        CHECK(event.type == GRPC_OP_COMPLETE);
-        if (rpc__client_event_take(&event, ret_completion))
-            return STATUS_OK;
-    }
+    grpc_event event = grpc_completion_queue_next(queue->completions, until, NULL);
+    if (event.type == GRPC_QUEUE_TIMEOUT)
+        return STATUS_TIMEOUT;
+    CHECK(event.type == GRPC_OP_COMPLETE);
+    struct rpc__attempt *attempt = event.tag;
+    CHECK(atomic_exchange_explicit(&attempt->is_handed_over, false, memory_order_acquire));
+    pthread_mutex_lock(&queue->lock);
+    LIST_REMOVE(attempt, link);
+    pthread_mutex_unlock(&queue->lock);
+    queue->finished = attempt;
+    complete(attempt, ret_completion);
     return STATUS_OK;
 }
 

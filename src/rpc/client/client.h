@@ -191,13 +191,6 @@ MUST_USE enum status rpc_client_start(struct rpc_client *client, const struct kv
 MUST_USE enum status rpc_client_start_method(struct rpc_client *client, const char *method,
                                              struct bytes body, uint64_t timeout_ms, void *tag);
 
-/* From now on this asynchronous client sends its requests over one stream (KVService.Pipeline),
- * which takes several times as many a second. Only what that stream takes may be started, and only
- * on the thread that calls rpc_queue_next(): they leave with it, many in one message. They have no
- * order. When the connection breaks, all that are under way end so; the next one opens
- * another stream. Servers before 2.1 answer RPC_UNIMPLEMENTED. */
-void rpc_client_pipeline(struct rpc_client *client);
-
 /* Hand a request on, KV or about members, as it came, marked so that it is not handed on again. Its
  * completion is for rpc_reply_forwarded(), but for failures that the holder knows better: when a
  * connection breaks the outcome is RPC_UNAVAILABLE, and a write may have happened. `call` stays the

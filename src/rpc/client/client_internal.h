@@ -14,18 +14,10 @@
 #include <stdatomic.h>
 #include <sys/queue.h>
 
-/* What a client's completion queue returns: every tag is one of these, inside of its owner. False:
- * it is no completion for the queue's user. */
-struct rpc__client_event {
-    atomic_bool is_handed_over; /* to the core, until it comes out; for the race detector to see */
-    bool (*take)(struct rpc__client_event *event, bool is_ok,
-                 struct rpc_completion *ret_completion);
-};
-
 /* One call. The core writes what is received in here until its completion comes out of the queue;
  * afterwards it is kept for the next call. */
 struct rpc__attempt {
-    struct rpc__client_event event;
+    atomic_bool is_handed_over; /* to the core, until it comes out; for the race detector to see */
     LIST_ENTRY(rpc__attempt) link; /* of the client while under way, else of the idle ones */
     struct rpc_client *client;
     void *tag;
@@ -44,7 +36,6 @@ struct rpc_queue {
     pthread_mutex_t lock;          /* over `idle`, and the clients' `underway` */
     struct rpc__attempts idle;
     size_t client_count;
-    LIST_HEAD(, rpc__client_pipeline) pipelines; /* of the thread that takes the completions */
 };
 
 struct rpc_client {
@@ -57,14 +48,7 @@ struct rpc_client {
     grpc_channel *channel;
     grpc_slice token; /* of a login; empty: none */
     struct rpc__attempts underway;
-    struct rpc__client_pipeline *pipeline; /* rpc_client_pipeline(); else NULL */
 };
-
-/* Start a batch whose end is `event`. */
-void rpc__client_batch_start(grpc_call *call, const grpc_op *ops, size_t count,
-                             struct rpc__client_event *event);
-/* It has come out of the queue. */
-bool rpc__client_event_take(const grpc_event *event, struct rpc_completion *ret_completion);
 
 /* Metadata that goes with every call of this client: writes it, and returns how much it is, 0 or 1.
  * It borrows from the client. */
@@ -78,19 +62,6 @@ size_t rpc__client_metadata(const struct rpc_client *client, grpc_metadata *ret_
 MUST_USE enum status rpc__client_start(struct rpc_client *client, const char *method,
                                        grpc_slice body, uint64_t timeout_ms,
                                        const grpc_metadata *metadata, size_t count, void *tag);
-
-/* ---- client_pipeline.c, on the thread that takes the completions ----------------------------- */
-
-/* Queue a request. Takes `body`. */
-void rpc__client_pipeline_add(struct rpc__client_pipeline *pipeline, const char *method,
-                              grpc_slice body, uint64_t timeout_ms, void *tag);
-/* The next completion that is here already; false: none is. Then what was queued is sent. */
-bool rpc__client_pipelines_next(struct rpc_queue *queue, struct rpc_completion *ret_completion);
-void rpc__client_pipeline_cancel(struct rpc__client_pipeline *pipeline);
-/* Its client goes, and nothing waits for an answer. */
-void rpc__client_pipeline_leave(struct rpc__client_pipeline *pipeline);
-/* All of this queue, whose clients are gone. */
-void rpc__client_pipelines_free(struct rpc_queue *queue);
 
 /* Wait until there is a connection; for clients with their own queue, between calls. False: there
  * is none, nothing was sent, and the outcome says why. */

@@ -85,27 +85,8 @@ void rpc__pipelined_response_take(const phalanx_v1_PipelinedResponse *from,
 
 /* ---- Messages -------------------------------------------------------------------------------- */
 
-static char *serialize_request(const void *message, upb_Arena *arena, size_t *ret_size) {
-    return phalanx_v1_PipelineRequest_serialize(message, arena, ret_size);
-}
-
 static char *serialize_response(const void *message, upb_Arena *arena, size_t *ret_size) {
     return phalanx_v1_PipelineResponse_serialize(message, arena, ret_size);
-}
-
-grpc_slice rpc__pipeline_request_encode(const struct rpc__pipelined_request *request) {
-    _Alignas(max_align_t) char block[BLOCK_BYTES];
-    upb_Arena *arena = upb_Arena_Init(block, sizeof block, &upb_alloc_global);
-    phalanx_v1_PipelineRequest *message = phalanx_v1_PipelineRequest_new(arena);
-    CHECK(message != NULL);
-    phalanx_v1_PipelinedRequest **parts =
-        phalanx_v1_PipelineRequest_resize_requests(message, 1, arena);
-    CHECK(parts != NULL);
-    parts[0] = rpc__pipelined_request_make(request, arena);
-    grpc_slice slice =
-        rpc__encode(message, serialize_request, rpc__pipelined_request_bytes_max(request));
-    upb_Arena_Free(arena);
-    return slice;
 }
 
 grpc_slice rpc__pipeline_response_encode(const struct rpc__pipelined_response *response) {
@@ -125,10 +106,7 @@ grpc_slice rpc__pipeline_response_encode(const struct rpc__pipelined_response *r
 
 struct rpc__pipelined {
     upb_Arena *arena;
-    union {
-        const phalanx_v1_PipelinedRequest *const *requests;
-        const phalanx_v1_PipelinedResponse *const *responses;
-    };
+    const phalanx_v1_PipelinedRequest *const *requests;
     size_t count;
     size_t next;
     struct bytes portion;    /* of the message, which `requests` were parsed from */
@@ -197,18 +175,6 @@ struct rpc__pipelined *rpc__pipeline_request_parse(struct bytes body) {
     return pipelined;
 }
 
-struct rpc__pipelined *rpc__pipeline_response_parse(struct bytes body) {
-    struct rpc__pipelined *pipelined = pipelined_new();
-    const phalanx_v1_PipelineResponse *message =
-        RPC__PARSE(phalanx_v1_PipelineResponse, body, pipelined->arena);
-    if (message == NULL) {
-        rpc__pipelined_free(pipelined);
-        return NULL;
-    }
-    pipelined->responses = phalanx_v1_PipelineResponse_responses(message, &pipelined->count);
-    return pipelined;
-}
-
 bool rpc__pipelined_next_request(struct rpc__pipelined *pipelined,
                                  struct rpc__pipelined_request *ret_request) {
     while (pipelined->next == pipelined->count)
@@ -218,13 +184,5 @@ bool rpc__pipelined_next_request(struct rpc__pipelined *pipelined,
     ret_request->message =
         rpc__bytes_in_body(pipelined->portion, (const char *)ret_request->message.data,
                            ret_request->message.len);
-    return true;
-}
-
-bool rpc__pipelined_next_response(struct rpc__pipelined *pipelined,
-                                  struct rpc__pipelined_response *ret_response) {
-    if (pipelined->next == pipelined->count)
-        return false;
-    rpc__pipelined_response_take(pipelined->responses[pipelined->next++], ret_response);
     return true;
 }

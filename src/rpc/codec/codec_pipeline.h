@@ -53,8 +53,7 @@ void rpc__pipelined_response_take(const struct phalanx_v1_PipelinedResponse *fro
 
 /* ---- KVService.Pipeline ---------------------------------------------------------------------- */
 
-/* Each is a whole message with one part; laid end to end they are one message with all parts. */
-grpc_slice rpc__pipeline_request_encode(const struct rpc__pipelined_request *request);
+/* A whole message with one part. Several, laid end to end, are one message with all parts. */
 grpc_slice rpc__pipeline_response_encode(const struct rpc__pipelined_response *response);
 
 /* A parsed message: its parts one after the other. What they point to lies in `body`, which is
@@ -62,12 +61,9 @@ grpc_slice rpc__pipeline_response_encode(const struct rpc__pipelined_response *r
 struct rpc__pipelined;
 /* NULL: it is not that message. */
 struct rpc__pipelined *rpc__pipeline_request_parse(struct bytes body);
-struct rpc__pipelined *rpc__pipeline_response_parse(struct bytes body);
 void rpc__pipelined_free(struct rpc__pipelined *pipelined);
 /* False: there are no more. */
 bool rpc__pipelined_next_request(struct rpc__pipelined *pipelined,
                                  struct rpc__pipelined_request *ret_request);
-bool rpc__pipelined_next_response(struct rpc__pipelined *pipelined,
-                                  struct rpc__pipelined_response *ret_response);
 
 #endif
