@@ -102,9 +102,13 @@ static int ignore_server_name(SSL *ssl, int *alert, void *argument) {
     return SSL_TLSEXT_ERR_NOACK;
 }
 
-static int observe_hello(SSL *ssl, int *ret_alert, void *argument) {
-    (void)ret_alert, (void)argument;
-    rpc__tls_observe(ssl);
+static const char *rejection_of(const struct rpc_tls *tls) {
+    return tls->serves_clients ? RPC__REJECTED_CLIENT : RPC__REJECTED_PEER;
+}
+
+static int observe_hello(SSL *ssl, int *ret_alert, void *rejection) {
+    (void)ret_alert;
+    rpc__tls_observe(ssl, rejection);
     return SSL_CLIENT_HELLO_SUCCESS;
 }
 
@@ -122,7 +126,7 @@ static bool make_contexts(const struct rpc_tls *tls, struct loaded *loaded,
         return false;
     SSL_CTX_set_alpn_select_cb(loaded->grpc, select_h2, NULL);
     SSL_CTX_set_tlsext_servername_callback(loaded->grpc, ignore_server_name);
-    SSL_CTX_set_client_hello_cb(loaded->http, observe_hello, NULL);
+    SSL_CTX_set_client_hello_cb(loaded->http, observe_hello, (void *)rejection_of(tls));
     loaded->expires_at_s = rpc__tls_expires_at_s(&loaded->files);
     rpc__tls_describe(loaded->files.data[RPC__TLS_CERTIFICATE], loaded->certificate);
     return true;
@@ -249,7 +253,7 @@ SSL_CTX *rpc_credentials_ssl_context(struct rpc_credentials *c) {
 
 static int on_client_hello(SSL *ssl, int *ret_alert, void *argument) {
     struct rpc_credentials *c = argument;
-    rpc__tls_observe(ssl);
+    rpc__tls_observe(ssl, rejection_of(&c->tls));
     worker_lock(&c->worker);
     SSL_CTX *context = SSL_set_SSL_CTX(ssl, c->loaded.grpc);
     worker_unlock(&c->worker);
@@ -355,7 +359,8 @@ static bool has_name(grpc_auth_context *context, const char *name) {
 
 static void report_pretender(grpc_call *call) {
     char *peer = grpc_call_get_peer(call);
-    rpc__tls_report(peer, "the client calls as a peer, but its certificate does not name a node");
+    rpc__tls_report(peer, "the client calls as a peer, but its certificate does not name a node",
+                    "rejected call");
     gpr_free(peer);
 }
 

@@ -31,7 +31,7 @@ static _Atomic uint64_t failures_total;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* of what follows */
 
 static struct logged {
-    char host_and_reason[ADDRESS_TEXT_BYTES + REASON_TEXT_BYTES];
+    char host_and_reason[ADDRESS_TEXT_BYTES + sizeof RPC__REJECTED_CLIENT + REASON_TEXT_BYTES];
     uint64_t quiet_until_at_ms;
 } logged[LOGGED_MAX];
 static uint64_t suppressed;
@@ -64,12 +64,12 @@ static struct logged *find_unused(const char *host_and_reason, uint64_t now_ms) 
     return unused;
 }
 
-void rpc__tls_report(const char *address, const char *reason) {
+void rpc__tls_report(const char *address, const char *reason, const char *outcome) {
     uint64_t now_ms = clock_ms();
     struct logged line = {.quiet_until_at_ms = now_ms + QUIET_MS};
     const char *port = strrchr(address, ':');
-    snprintf(line.host_and_reason, sizeof line.host_and_reason, "%.*s %s",
-             port != NULL ? (int)(port - address) : 0, address, reason);
+    snprintf(line.host_and_reason, sizeof line.host_and_reason, "%.*s %s %s",
+             port != NULL ? (int)(port - address) : 0, address, outcome, reason);
     atomic_fetch_add(&failures_total, 1);
     pthread_mutex_lock(&lock);
     struct logged *unused = find_unused(line.host_and_reason, now_ms);
@@ -80,7 +80,7 @@ void rpc__tls_report(const char *address, const char *reason) {
     pthread_mutex_unlock(&lock);
     if (unused != NULL)
         log_warn("TLS handshake failed", log_text("remote", address), log_text("reason", reason),
-                 log_u64("suppressed", left_out));
+                 log_text("outcome", outcome), log_u64("suppressed", left_out));
 }
 
 /* ---- Addresses ------------------------------------------------------------------------------- */
@@ -104,8 +104,10 @@ static void print_remote(int fd, char ret_address[static ADDRESS_TEXT_BYTES]) {
 void rpc__tls_report_scheme(int fd, bool has_tls) {
     char address[ADDRESS_TEXT_BYTES];
     print_remote(fd, address);
-    rpc__tls_report(address, has_tls ? "the client uses TLS, and this port does not"
-                                     : "the client does not use TLS, and this port requires it");
+    rpc__tls_report(address,
+                    has_tls ? "the client uses TLS, and this port does not"
+                            : "the client does not use TLS, and this port requires it",
+                    RPC__REJECTED);
 }
 
 void rpc__tls_announce(int fd, struct bytes first) {
@@ -140,6 +142,7 @@ static void find_address(SSL *ssl, char ret_address[static ADDRESS_TEXT_BYTES]) 
 struct handshake {
     char address[ADDRESS_TEXT_BYTES];
     char reason[REASON_TEXT_BYTES]; /* empty: none is known yet */
+    const char *outcome;            /* if it fails */
 };
 
 static int handshake_index;
@@ -166,7 +169,7 @@ static void on_progress(const SSL *ssl, int where, int value) {
     if (has_failed && handshake->reason[0] == '\0')
         explain_alert(handshake, where & SSL_CB_WRITE, value);
     if (has_failed)
-        rpc__tls_report(handshake->address, handshake->reason);
+        rpc__tls_report(handshake->address, handshake->reason, handshake->outcome);
     if (has_failed || (where & SSL_CB_HANDSHAKE_DONE))
         end_handshake((SSL *)ssl, handshake);
 }
@@ -178,7 +181,8 @@ static void on_freed(void *ssl, void *value, CRYPTO_EX_DATA *data, int index, lo
     (void)ssl, (void)data, (void)index, (void)number, (void)pointer;
     if (handshake != NULL)
         rpc__tls_report(handshake->address,
-                        "the client gave up: it may not trust this node's certificate");
+                        "the client gave up: it may not trust this node's certificate",
+                        handshake->outcome);
     free(handshake);
 }
 
@@ -187,7 +191,7 @@ static void make_index(void) {
     CHECK(handshake_index > 0);
 }
 
-void rpc__tls_observe(SSL *ssl) {
+void rpc__tls_observe(SSL *ssl, const char *outcome) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     CHECK(pthread_once(&once, make_index) == 0);
     if (SSL_get_ex_data(ssl, handshake_index) != NULL) /* after a HelloRetryRequest */
@@ -195,6 +199,7 @@ void rpc__tls_observe(SSL *ssl) {
     struct handshake *handshake = calloc(1, sizeof *handshake);
     CHECK(handshake != NULL && SSL_set_ex_data(ssl, handshake_index, handshake));
     find_address(ssl, handshake->address);
+    handshake->outcome = outcome;
     SSL_set_info_callback(ssl, on_progress);
 }
 

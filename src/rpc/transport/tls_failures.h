@@ -10,20 +10,25 @@
 
 struct ssl_st;
 
+/* The outcome of a failure, in etcd's words, which operators search for and alert on. */
+#define RPC__REJECTED "rejected connection"
+#define RPC__REJECTED_CLIENT RPC__REJECTED " on client endpoint"
+#define RPC__REJECTED_PEER RPC__REJECTED " on peer endpoint"
+
 /* gRPC runs TLS over memory, so OpenSSL does not know the socket. The listener therefore announces
  * each connection with its `first` bytes, and the ClientHello's random value identifies it
  * later. */
 void rpc__tls_announce(int fd, struct bytes first);
 
-/* In the ClientHello callback: reports this handshake unless it completes. */
-void rpc__tls_observe(struct ssl_st *ssl);
+/* In the ClientHello callback: reports this handshake unless it completes. `outcome` is static. */
+void rpc__tls_observe(struct ssl_st *ssl, const char *outcome);
 /* Explains why an observed handshake is about to fail: "the certificate" and `reason`. */
 void rpc__tls_refuse_certificate(struct ssl_st *ssl, const char *reason);
 
 /* A connection uses TLS on a plaintext port, or the reverse. */
 void rpc__tls_report_scheme(int fd, bool has_tls);
 /* Any other refusal of an incoming connection from `address`, host:port. */
-void rpc__tls_report(const char *address, const char *reason);
+void rpc__tls_report(const char *address, const char *reason, const char *outcome);
 
 void rpc__tls_count_outgoing(void);
 
