@@ -4,9 +4,11 @@
 #include "rpc/server/server.h"
 
 #include <arpa/inet.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <sys/resource.h>
 
 /* The page for Prometheus, about. */
 #define METRICS_BYTES (256 * KIB)
@@ -79,6 +81,28 @@ static void serve_version(struct gateway__request *request) {
     gateway__respond(request, 200, GATEWAY__JSON);
 }
 
+/* etcd's own variables, without those of Go's runtime. */
+static void serve_variables(struct gateway__request *request) {
+    static const char *const states[] = {[NODE_FOLLOWER] = "Follower",
+                                         [NODE_CANDIDATE] = "Candidate",
+                                         [NODE_LEADER] = "Leader",
+                                         [NODE_LEARNER] = "Follower"};
+    const struct gateway_config *config = &request->gateway->config;
+    struct node_status s;
+    struct rlimit files;
+    char text[320];
+    config->read_status(config->context, &s);
+    CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);
+    snprintf(text, sizeof text,
+             "{\"file_descriptor_limit\":%" PRIu64 ",\"raft.status\":{\"id\":\"%" PRIx64
+             "\",\"term\":%" PRIu64 ",\"commit\":%" PRIu64 ",\"lead\":\"%" PRIx64
+             "\",\"raftState\":\"State%s\",\"applied\":%" PRIu64 "}}\n",
+             (uint64_t)files.rlim_cur, s.member_id, s.term, s.commit_index, s.leader_member_id,
+             states[s.role], s.applied_index);
+    gateway__buffer_put_text(&request->response.body, text);
+    gateway__respond(request, 200, GATEWAY__JSON);
+}
+
 static void serve_metrics(struct gateway__request *request) {
     struct gateway *gateway = request->gateway;
     size_t len = 0;
@@ -100,6 +124,8 @@ static void choose_page(struct gateway__request *request) {
         request->handler = serve_version;
     else if (strcmp(request->path, "/metrics") == 0)
         request->handler = serve_metrics;
+    else if (strcmp(request->path, "/debug/vars") == 0)
+        request->handler = serve_variables;
     else if (strcmp(request->path, "/health") == 0)
         request->handler = gateway__serve_health;
     else if (gateway__has_check(request->path))

@@ -38,7 +38,7 @@ struct gateway_config {
     char *(*print_metrics)(void *context, size_t *ret_len);
 };
 
-/* Every listener serves the probes, /metrics and /version. */
+/* Every listener serves the probes, /metrics, /version and /debug/vars. */
 struct gateway_listener_config {
     struct rpc_credentials *credentials; /* NULL: it has no TLS */
     bool has_json;
