@@ -49,6 +49,7 @@ static enum status bind_rpc(struct server *s) {
         .message_user_bytes = peers_message_bytes(),
         .request_bytes_max = (size_t)s->settings->request_bytes_max,
         .txn_ops_max = (size_t)s->settings->txn_ops_max,
+        .slow_request_us = s->settings->slow_request_us,
         .auth = s->auth,
         .leaderless_ms = LEADERLESS_ELECTIONS * settings_election_ms(s->settings),
     };

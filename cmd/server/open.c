@@ -6,6 +6,7 @@
 #include "recovery/recovery.h"
 #include "server/internal.h"
 #include "server/settings/etcd/stored_members.h"
+#include "store/defragment.h"
 #include "store/restart.h"
 
 #include <errno.h>
@@ -106,6 +107,34 @@ struct store_state_options server__state_options(const struct settings *settings
     };
 }
 
+/* Returns the state to go on with. After a failure that is the old one. */
+static struct store_state *defragment(struct server *s, struct store_state *state) {
+    uint64_t bytes, used_bytes;
+    store_state_size(state, &bytes, &used_bytes);
+    if (bytes - used_bytes < s->settings->state_defrag_bytes) {
+        log_info("Skipping defragmentation", /* etcd's words */
+                 log_u64("free_bytes", bytes - used_bytes),
+                 log_u64("threshold_bytes", s->settings->state_defrag_bytes));
+        return state;
+    }
+    struct store_defragment *job = NULL;
+    struct store_state *copy = NULL;
+    uint64_t old_bytes = store_state_file_bytes(state);
+    enum status status =
+        store_defragment_new(s->directory, state, s->summary.state_generation, &job);
+    while (status == STATUS_OK && !copy)
+        status = store_defragment_step(job, &copy);
+    store_defragment_free(job);
+    if (!copy) {
+        log_warn("defragmentation failed", log_status("status", status));
+        return state;
+    }
+    store_state_close(state);
+    log_info("state defragmented", log_u64("old_file_bytes", old_bytes),
+             log_u64("file_bytes", store_state_file_bytes(copy)));
+    return copy;
+}
+
 static enum status open_state(struct server *s) {
     struct store_state_options options = server__state_options(s->settings);
     struct store_state *state = NULL;
@@ -115,6 +144,8 @@ static enum status open_state(struct server *s) {
         return status;
     if (*store_directory_problem(s->directory) != '\0')
         log_info("removed unused files", log_text("what", store_directory_problem(s->directory)));
+    if (s->settings->state_defrag_bytes > 0)
+        state = defragment(s, state);
     s->states = state_refs_new(state, s->summary.state_generation);
     if (s->states)
         return STATUS_OK;

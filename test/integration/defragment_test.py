@@ -70,6 +70,21 @@ def shrinks_the_file_while_a_snapshot_is_read(story):
 
 
 @test
+def a_start_defragments_above_the_threshold(story):
+    server = filled(story.server(**SMALL, STATE_DEFRAG_MB=3), 6)
+    server.wait_for_log("Skipping defragmentation")
+    keep_only(server, 1)
+    wait_until(lambda: maintain(server, "Status").dbSizeInUse < 2 * bulk.MIB, 60, "the compaction")
+    server.kill()
+    server.start().wait_for_log("state defragmented")
+    expect(maintain(server, "Status").dbSize < 2 * bulk.MIB)
+    bulk.fill(server.client(), 2 * KEYS_PER_MIB, VALUE)
+    wait_until(lambda: maintain(server, "Status").dbSizeInUse >= 2 * bulk.MIB, 60, "a flush to the copy")
+    server.kill()
+    expect_intact(server.start(), 2)
+
+
+@test
 def keeps_concurrent_writes_through_a_power_cut(story):
     disk = story.disk(megabytes=256)
     server = filled(story.server(disk.path / "data", **SMALL), 16)

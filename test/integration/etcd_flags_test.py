@@ -146,6 +146,28 @@ def limits_are_those_of_etcd(story):
 
 
 @test
+def thresholds_apply_unless_they_are_malformed(story):
+    defrag, slow = "--bootstrap-defrag-threshold-megabytes", "--warning-unary-request-duration"
+    agree(check(story, f"{defrag}=100", f"{slow}=1.5ms")[0], STATE_DEFRAG_MB=100, SLOW_REQUEST_US=1500)
+    settings, unequal = check(story, f"{defrag}=much", f"{slow}=soon")
+    agree(settings, STATE_DEFRAG_MB=0, SLOW_REQUEST_US=300000)
+    expect(sorted(unequal) == [defrag, slow], unequal)
+
+
+@test
+def a_small_quota_leaves_given_settings_alone(story):
+    agree(check(story, "--quota-backend-bytes=65536", "--auto-compaction-retention=5m", STATE_FLUSH_MS="70")[0],
+          STATE_MAX_MB=1, HISTORY_MINUTES=5, STATE_FLUSH_MS=70)
+
+
+@test
+def notices_and_errors_have_the_words_of_etcd(story):
+    done = call(story, "--max-snapshots=1", "--v2-deprecation=gone", "--", "--check-config")
+    expect(done.returncode == 0 and len(re.findall(r"--\S+ is deprecated", done.stderr)) == 2, done)
+    refused(story, "--listen-metrics-urls=https://localhost:1", says="must be provided for metrics secure url")
+
+
+@test
 def web_tokens_keep_their_key(story):
     key = story.directory / "jwt.pem"
     subprocess.run(["openssl", "genpkey", "-algorithm", "ed25519", "-out", key], check=True)

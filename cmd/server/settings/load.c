@@ -202,13 +202,18 @@ static bool is_named_etcd(const char *program) {
     return strcmp(name, "etcd") == 0 || strcmp(name, "phalanx-etcd") == 0;
 }
 
+int settings_etcd_arguments_at(int argc, char *const *argv) {
+    return argc > 1 && strcmp(argv[1], "--etcd") == 0 ? 2 : is_named_etcd(argv[0]);
+}
+
 bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
                    int *ret_exit_status) {
     char host_name[HOST_NAME_CAPACITY] = "";
     /* On failure the name stays empty, and the line below asks for NODE_ID. */
     (void)gethostname(host_name, sizeof host_name - 1);
-    int skipped = argc > 1 && strcmp(argv[1], "--etcd") == 0;
-    bool is_etcd = skipped > 0 || is_named_etcd(argv[0]);
+    int etcd_at = settings_etcd_arguments_at(argc, argv);
+    bool is_etcd = etcd_at > 0;
+    int skipped = is_etcd ? etcd_at - 1 : 0;
     const struct settings_source source = {
         .argc = argc - skipped,
         .argv = argv + skipped,

@@ -92,7 +92,8 @@ struct settings {
     uint64_t learners_max;        /* 0: no limit */
     /* What is wrong with the bootstrap flags, or empty. It stops only a blank node. */
     char bootstrap_problem[SETTINGS_ERROR_BYTES_MAX];
-    bool is_etcd; /* started as phalanx-etcd */
+    bool is_etcd;            /* started as phalanx-etcd */
+    bool stores_space_alarm; /* a refused write raises NOSPACE until a client disarms it */
 
     /* Gossip, which runs where addresses have to be found: settings_has_gossip(). */
     char seeds[SETTINGS_LIST_BYTES_MAX];       /* host, host:port, v6 or [v6]:port, with commas */
@@ -151,6 +152,7 @@ struct settings {
     uint64_t grpc_threads;      /* completion-queue threads */
     uint64_t grpc_streams_max;  /* concurrent calls on one client connection; 0: the default */
     uint64_t watch_progress_ms; /* between progress notifications to an idle watcher */
+    uint64_t slow_request_us;   /* a request that takes so long is logged; 0: none is */
     uint64_t history_revisions; /* compaction keeps this many; 0: history_ms decides */
     bool is_history_fixed;      /* the retention was given, so a full disk does not shorten it */
 
@@ -162,6 +164,7 @@ struct settings {
     uint64_t state_overlay_bytes; /* flush when the memtable reaches this */
     uint64_t state_dirty_bytes;   /* pages that one transaction of a flush changes, about */
     uint64_t state_flush_ms;      /* or after this time */
+    uint64_t state_defrag_bytes;  /* a start defragments if so much is free; 0: never */
     uint64_t state_reserve_bytes; /* preallocated, for when the disk is full */
     uint64_t log_reserve_bytes;
     uint64_t log_keep_bytes; /* of the log's tail that stays behind the flush, both */
@@ -259,6 +262,9 @@ static inline bool settings_has_calm_elections(const struct settings *s) {
  * one line on standard error about what is wrong); exit with `ret_exit_status`, 0 or 2. */
 MUST_USE bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
                             int *ret_exit_status);
+
+/* Where etcd's arguments begin in `argv`. 0: the program was not started as etcd. */
+int settings_etcd_arguments_at(int argc, char *const *argv);
 
 /* One line about the node and its times, and a warning when elections are not calm. */
 void settings_log(const struct settings *s);

@@ -196,6 +196,8 @@ const struct setting settings__table[SETTING_COUNT] = {
         NUMBER(state_flush_ms, 1, 3600000)},
     [SETTING_STATE_RESERVE_MB] = {"STATE_RESERVE_MB", NULL, "(derived)", "state reserve for a full disk; two flushes",
         MEBIBYTES(state_reserve_bytes, 1, 8192)},
+    [SETTING_STATE_DEFRAG_MB] = {"STATE_DEFRAG_MB", "0", NULL, "defragment at startup to free this much; 0: off",
+        MEBIBYTES(state_defrag_bytes, 0, STORE_FILE_BYTES_MAX / MIB)},
     [SETTING_LOG_RESERVE_MB] = {"LOG_RESERVE_MB", "16", NULL, "space kept for the log on a full disk",
         MEBIBYTES(log_reserve_bytes, 1, 8192)},
     [SETTING_LOG_KEEP_MB] = {"LOG_KEEP_MB", "32", NULL, "log kept behind the flush, at most",
@@ -222,6 +224,8 @@ const struct setting settings__table[SETTING_COUNT] = {
         TEXT(backup_s3_sse), RULE(settings__is_path, "aws:kms, aws:kms:dsse or AES256")},
     [SETTING_BACKUP_S3_KMS_KEY_ID] = {"BACKUP_S3_KMS_KEY_ID", "", NULL, "backup: KMS key for SSE-KMS; implies aws:kms",
         TEXT(backup_s3_kms_key_id), RULE(settings__is_path, "a key ID, ARN or alias")},
+    [SETTING_SLOW_REQUEST_US] = {"SLOW_REQUEST_US", "0", NULL, "log requests that take this long; 0: off",
+        NUMBER(slow_request_us, 0, INT64_MAX)},
     [SETTING_LOG_LEVEL] = {"LOG_LEVEL", "info", NULL, "debug, info, warn or error",
         CHOICE(log_level, log_levels)},
     [SETTING_LOG_FORMAT] = {"LOG_FORMAT", "logfmt", NULL, "logfmt or json, on stderr",
@@ -330,7 +334,9 @@ void settings__print_value(const struct setting *setting, const struct settings 
                     : setting->is_pem                          ? pem_shown(field)
                                                                : field);
         break;
-    case SETTING_NUMBER: text_put_u64(w, *(const uint64_t *)field / setting->unit); break;
+    case SETTING_NUMBER: /* rounded up, as etcd's quota can be less than the unit */
+        text_put_u64(w, (*(const uint64_t *)field + setting->unit - 1) / setting->unit);
+        break;
     case SETTING_SWITCH: text_put(w, *(const bool *)field ? "on" : "off"); break;
     case SETTING_CHOICE: text_put(w, chosen_name(setting, field)); break;
     }

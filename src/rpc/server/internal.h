@@ -267,6 +267,7 @@ struct rpc_server {
     size_t message_user_bytes;
     size_t memory_bytes; /* of the process, for all that it does */
     size_t streams_max;
+    uint64_t slow_request_us;
     grpc_resource_quota *quota;
     struct rpc__port ports[RPC_LISTENERS_MAX];
     size_t port_count;

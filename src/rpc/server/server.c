@@ -43,6 +43,7 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     server->user_bytes = config->user_bytes;
     server->message_user_bytes = config->message_user_bytes;
     server->leaderless_ms = config->leaderless_ms;
+    server->slow_request_us = config->slow_request_us > 0 ? config->slow_request_us : UINT64_MAX;
     rpc__leader_changed(server, false);
     server->queue_count = config->threads;
     server->memory_bytes = config->memory_bytes > 0 ? config->memory_bytes : MEMORY_BYTES_UNKNOWN;

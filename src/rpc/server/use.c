@@ -1,10 +1,13 @@
 /* How often each method is called, how it ends, and how many bytes it takes both ways. And how long
  * it takes from its arrival to its answer: not of streams, which last as long as their caller
  * likes, but of each request on one that is answered like a call. */
+#include "os/logger.h"
 #include "rpc/server/audit.h"
 #include "rpc/server/load.h"
 
 #include <grpc/support/time.h>
+
+#define SLOW_LOG_MS 1000
 
 static void add(_Atomic uint64_t *count, uint64_t more) {
     atomic_fetch_add_explicit(count, more, memory_order_relaxed);
@@ -43,6 +46,19 @@ static void count_demand(const struct rpc_call *call, uint64_t us) {
     add(&demand->taken_us[is_write], us);
 }
 
+/* The message is etcd's. Only the node that has the client logs the request. */
+static void log_slow(const struct rpc_call *call, const struct rpc__answer *answer, uint64_t us,
+                     size_t sent_bytes) {
+    if (call->is_forwarded || rpc_call_is_forwarded(call))
+        return;
+    log_every(SLOW_LOG_MS, LOG_LEVEL_WARN, "request stats",
+              log_text("method", rpc__method_name(call->method)),
+              log_text("remote", rpc__identity_of(call).address), log_u64("took_us", us),
+              log_u64("slow_request_us", call->queue->server->slow_request_us),
+              log_u64("request_bytes", call->message_bytes), log_u64("response_bytes", sent_bytes),
+              log_u64("code", answer->code));
+}
+
 void rpc__use_end(struct rpc_call *call, const struct rpc__answer *answer) {
     rpc__audit(call, answer);
     struct rpc__use *use = &call->route->use;
@@ -55,6 +71,8 @@ void rpc__use_end(struct rpc_call *call, const struct rpc__answer *answer) {
     rpc__load_call(call, call->message_bytes + sent_bytes, us + 1000 * call->receipt.waited_ms);
     if (is_inside(call))
         return;
+    if (us >= call->queue->server->slow_request_us && call->has_request)
+        log_slow(call, answer, us, sent_bytes);
     rpc__use_ended(call->queue->server, call->route, answer->code, answer->detail);
     add(&use->sent_bytes, sent_bytes);
 }

@@ -49,6 +49,7 @@ const struct etcd__flag etcd__flags[] = {
     DERIVED("auto-compaction-mode", TEXT, "HISTORY_MINUTES or HISTORY_REVISIONS"),
     DERIVED("auto-compaction-retention", TEXT, "HISTORY_MINUTES or HISTORY_REVISIONS"),
     DERIVED("quota-backend-bytes", NUMBER, "STATE_MAX_MB"),
+    DERIVED("bootstrap-defrag-threshold-megabytes", NUMBER, "STATE_DEFRAG_MB"),
     DERIVED("max-txn-ops", NUMBER, "TXN_OPS_MAX"),
     DERIVED("max-request-bytes", NUMBER, "REQUEST_BYTES_MAX"),
     DERIVED("watch-progress-notify-interval", DURATION, "WATCH_PROGRESS_MS"),
@@ -78,6 +79,7 @@ const struct etcd__flag etcd__flags[] = {
     DERIVED("auth-token", LIST, "JWT_KEY and AUTH_TOKEN_S"),
     DERIVED("auth-token-ttl", NUMBER, "AUTH_TOKEN_S"),
     DERIVED("bcrypt-cost", NUMBER, "BCRYPT_COST"),
+    DERIVED("warning-unary-request-duration", DURATION, "SLOW_REQUEST_US"),
     DERIVED("log-level", TEXT, "LOG_LEVEL"),
     DERIVED("log-format", TEXT, "LOG_FORMAT"),
 
@@ -99,7 +101,6 @@ const struct etcd__flag etcd__flags[] = {
     IGNORED("backend-batch-interval", BBOLT),
     IGNORED("backend-batch-limit", BBOLT),
     IGNORED("backend-bbolt-freelist-type", BBOLT),
-    IGNORED("bootstrap-defrag-threshold-megabytes", BBOLT),
     IGNORED("compaction-batch-limit", BBOLT),
     IGNORED("compaction-sleep-interval", BBOLT),
     IGNORED("memory-mlock", BBOLT),
@@ -131,8 +132,7 @@ const struct etcd__flag etcd__flags[] = {
     IGNORED("log-rotation-config-json", STDERR),
     IGNORED("debug", "use --log-level"),
     IGNORED("log-package-levels", "use --log-level"),
-    IGNORED("warning-apply-duration", "latency is reported by metrics"),
-    IGNORED("warning-unary-request-duration", "latency is reported by metrics"),
+    IGNORED("warning-apply-duration", "use --warning-unary-request-duration"),
     IGNORED("enable-distributed-tracing", TRACING),
     IGNORED("distributed-tracing-address", TRACING),
     IGNORED("distributed-tracing-instance-id", TRACING),
@@ -182,7 +182,8 @@ void settings_help_etcd(FILE *out) {
         [ETCD__REFUSED] = "Refused",
     };
     fputs("Starts phalanx-server with etcd's flags, ETCD_* variables or configuration file.\n\n"
-          "  phalanx-etcd --name a [FLAG OF ETCD...] [-- FLAG OF PHALANX-SERVER...]\n\n"
+          "  phalanx-etcd --name a [FLAG OF ETCD...] [-- FLAG OF PHALANX-SERVER...]\n"
+          "  phalanx-etcd gateway start [--endpoints HOST:PORT,...] [--listen-addr HOST:PORT]\n\n"
           "Settings of Phalanx may be in the environment too; those of etcd take precedence.\n"
           "Each flag is also accepted with the prefix --experimental-.\n"
           "PHALANX_SERVER names the server, if it is not beside this command or on the path.\n",

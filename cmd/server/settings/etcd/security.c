@@ -107,6 +107,15 @@ static void set_version(struct etcd__options *o, enum setting_id id, const char 
         etcd__refuse(o, flag, "=%s: must be TLS1.2 or TLS1.3", version);
 }
 
+/* In etcd's words. */
+static void check_metrics_tls(struct etcd__options *o) {
+    if (has_https(o, SETTING_LISTEN_METRICS) && !etcd__setting(o, SETTING_TLS_CERT) &&
+        !etcd__setting(o, SETTING_CLUSTER_KEY) && !etcd__setting(o, SETTING_CLUSTER_KEY_FILE))
+        etcd__refuse(o, "listen-metrics-urls",
+                     ": client TLS key/cert (--cert-file, --key-file) must be provided for metrics "
+                     "secure url");
+}
+
 static void set_tls(struct etcd__options *o) {
     etcd__translate_auto_tls(o, clients_have_https(o), has_https(o, SETTING_LISTEN_PEER));
     bool is_forced = etcd__setting(o, SETTING_TLS_CERT) && !clients_have_https(o);
@@ -116,6 +125,7 @@ static void set_tls(struct etcd__options *o) {
     }
     set_peer_tls(o, is_forced);
     set_client_auth(o);
+    check_metrics_tls(o);
     set_version(o, SETTING_TLS_MIN_VERSION, "tls-min-version");
     set_version(o, SETTING_TLS_MAX_VERSION, "tls-max-version");
 }

@@ -10,6 +10,10 @@
 #define MILLISECOND_NS INT64_C(1000000)
 #define MINUTE_NS (60000 * MILLISECOND_NS)
 
+#define SLOW_REQUEST_NS (300 * MILLISECOND_NS) /* etcd's default */
+#define SMALL_QUOTA_FLUSH_MS 10
+#define QUOTA_BYTES_MIN (48 * KIB) /* an empty state and a few flushes fit */
+
 void etcd__set(struct etcd__options *o, enum setting_id id, const char *flag, const char *value) {
     o->derived[id] = etcd__copy(o, value);
     o->origins[id] = flag;
@@ -42,6 +46,16 @@ static void copy_value(struct etcd__options *o, const struct etcd__flag *flag, c
         etcd__set(o, flag->setting, flag->name, value);
 }
 
+/* etcd's own notice: this configuration will not start its later releases. */
+static const char *deprecation_of(const struct etcd__flag *flag) {
+    if (strcmp(flag->name, "max-snapshots") == 0)
+        return ". In etcd, --max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8";
+    if (strcmp(flag->name, "v2-deprecation") == 0)
+        return ". In etcd, --v2-deprecation is deprecated and scheduled for removal in v3.8. The "
+               "default value is enforced, ignoring user input";
+    return "";
+}
+
 static void treat(struct etcd__options *o, const struct etcd__flag *flag, const char *value) {
     bool is_on = true;
     (void)settings__read_switch(value, &is_on); /* any other text turns it on */
@@ -50,7 +64,7 @@ static void treat(struct etcd__options *o, const struct etcd__flag *flag, const 
     case ETCD__BUILT_IN:
     case ETCD__IGNORED:
         if (is_on == (flag->treatment == ETCD__IGNORED))
-            etcd__warn(o, flag->name, " is ignored: %s", flag->note);
+            etcd__warn(o, flag->name, " is ignored: %s%s", flag->note, deprecation_of(flag));
         break;
     case ETCD__REFUSED:
         if (is_on)
@@ -135,6 +149,52 @@ static void set_limits(struct etcd__options *o) {
               MILLISECOND_NS);
 }
 
+/* A quota below 1 MiB. Applications set one to test how they handle etcd's NOSPACE alarm, so it
+ * behaves as etcd's does. 0: there is none. */
+static uint64_t small_quota_bytes(struct etcd__options *o) {
+    int64_t bytes = etcd__number(o, "quota-backend-bytes", 0);
+    bool is_overridden = settings__flag_value(&o->native, SETTING_STATE_MAX_MB) != NULL;
+    if (bytes <= 0 || bytes >= (int64_t)MIB || is_overridden)
+        return 0;
+    return (uint64_t)bytes < QUOTA_BYTES_MIN ? QUOTA_BYTES_MIN : (uint64_t)bytes;
+}
+
+/* The quota is checked by flushes. With a retention, reaching it compacts nothing. */
+static void set_small_quota(struct etcd__options *o) {
+    if (small_quota_bytes(o) == 0)
+        return;
+    etcd__warn(o, "quota-backend-bytes",
+               " is below 1 MiB: above %" PRIu64 " bytes, puts fail until NOSPACE is disarmed",
+               small_quota_bytes(o));
+    if (!etcd__setting(o, SETTING_STATE_FLUSH_MS))
+        etcd__set_number(o, SETTING_STATE_FLUSH_MS, NULL, SMALL_QUOTA_FLUSH_MS);
+    if (!etcd__setting(o, SETTING_HISTORY_MINUTES) && !etcd__setting(o, SETTING_HISTORY_REVISIONS))
+        etcd__set(o, SETTING_HISTORY_MINUTES, NULL,
+                  settings__table[SETTING_HISTORY_MINUTES].fallback);
+}
+
+/* Version 2.2 ignored these flags, so a malformed value does not stop the start. A plain number has
+ * the flag's base unit, as in etcd's file. */
+static int64_t lenient_value(struct etcd__options *o, const char *flag) {
+    const char *text = etcd__text(o, flag, "0");
+    bool is_duration = etcd__flag_find(flag)->type == ETCD__DURATION;
+    int64_t value = 0;
+    if (!etcd__parse_number(text, &value) && !(is_duration && etcd__parse_duration(text, &value)))
+        etcd__warn(o, flag, " is ignored: %s is not a %s", text,
+                   is_duration ? "duration" : "number");
+    return value;
+}
+
+static void set_thresholds(struct etcd__options *o) {
+    static const char defrag[] = "bootstrap-defrag-threshold-megabytes";
+    static const char slow[] = "warning-unary-request-duration";
+    int64_t slow_ns = lenient_value(o, slow);
+    if (slow_ns <= 0 && !etcd__setting(o, SETTING_SLOW_REQUEST_US))
+        slow_ns = SLOW_REQUEST_NS;
+    set_limit(o, SETTING_SLOW_REQUEST_US, slow, slow_ns, 1000);
+    set_limit(o, SETTING_STATE_DEFRAG_MB, defrag, lenient_value(o, defrag), 1);
+}
+
 static void set_logging(struct etcd__options *o) {
     const char *level = etcd__text(o, "log-level", "info");
     const char *format = etcd__text(o, "log-format", NULL);
@@ -154,6 +214,8 @@ static void translate(struct etcd__options *o) {
     set_timing(o);
     set_compaction(o);
     set_limits(o);
+    set_small_quota(o);
+    set_thresholds(o);
     set_logging(o);
     etcd__translate_cluster(o);
     etcd__translate_security(o);
@@ -208,6 +270,9 @@ static void parse_native(struct etcd__options *o, struct settings *ret_settings,
         return;
     }
     ret_settings->is_etcd = true;
+    ret_settings->stores_space_alarm = small_quota_bytes(o) > 0;
+    if (ret_settings->stores_space_alarm)
+        ret_settings->state_bytes_max = small_quota_bytes(o);
     ret_settings->has_unverified_peers = o->has_unverified_peers;
     memcpy(ret_settings->bootstrap_problem, o->bootstrap_problem, sizeof o->bootstrap_problem);
 }
