@@ -2,12 +2,16 @@
 #include "os/process.h"
 #include "server/server.h"
 #include "server/settings/settings.h"
+#include "server/tcp_proxy.h"
 
 int main(int argc, char **argv) {
     static const char *const once[] = {
         "adopt", "rejoin", "reset-bootstrap", "reset-founding", "force-new-cluster", NULL};
     struct settings settings;
     int exit_status;
+    int at = settings_etcd_arguments_at(argc, argv);
+    if (at > 0 && at < argc && strcmp(argv[at], "gateway") == 0)
+        return tcp_proxy_run(argc - at, argv + at);
     process_remember(argv, once);
     if (!settings_load(argc, argv, &settings, &exit_status))
         return exit_status;
