@@ -2,6 +2,7 @@
 """What deployments of etcd rely on when phalanx-etcd replaces the binary: generated certificates, Unix
 sockets, discovery, JSON logs and metrics. With ETCD_CONTROL, the tests that apply run on etcd."""
 
+import contextlib
 import http.client
 import json
 import os
@@ -27,6 +28,11 @@ def post(connection, path, body):
     response = connection.getresponse()
     expect(response.status == 200, response.status)
     return json.load(response)
+
+
+def get(connection, path):
+    connection.request("GET", path)
+    return connection.getresponse().read().decode()
 
 
 def unverified(address):
@@ -185,6 +191,72 @@ def operations_are_counted_as_in_etcd(story):
         expect(ask(client, request).startswith("header"), request)
     wait_until(lambda: counts()["delete"] == 4, 60, "the last delete")
     expect(counts() == {"put": 5, "delete": 4, "range": 1, "txn": 2}, counts())
+
+
+@test
+def rejected_connections_name_their_endpoint(story):
+    authority = Authority(story.directory, "ca")
+    member = Member(story, "a").use_tls(authority, authority).run()
+    member.wait_for_log(READY, 60)
+    for url, endpoint in ((member.client_url, "client"), (member.peer_url, "peer")):
+        with contextlib.suppress(OSError):
+            get(unverified(url.removeprefix("https://")), "/version")
+        member.wait_for_log(f"rejected connection on {endpoint} endpoint", 60)
+
+
+@test
+def a_slow_request_is_logged_without_its_key(story):
+    member = Member(story, "a", warning_unary_request_duration="1us").run()
+    member.wait_for_log(READY, 60)
+    ask(member.client(), 'KV/Put key:"private"')
+    member.wait_for_log("request stats.*etcdserverpb.KV/Put", 60)
+    expect(CONTROL or "private" not in member.log(), member.log())
+
+
+@test
+def a_small_quota_raises_the_alarm_until_it_is_disarmed(story):
+    member = Member(story, "a", quota_backend_bytes=65536).run()
+    member.wait_for_log(READY, 60)
+    client = member.client()
+    put = f'KV/Put key:"k" value:"{"v" * 4096}"'
+    wait_until(lambda: "database space exceeded" in ask(client, put), 20, "a refusal")
+    status = member.etcd_status()
+    alarm = f"memberID:{status.leader} alarm:NOSPACE"
+    wait_until(lambda: "NOSPACE" in ask(client, "Maintenance/Alarm"), 60, "the alarm")
+    expect(status.dbSizeQuota == 65536, status)
+    expect(ask(client, f"KV/Compact revision:{status.header.revision}").startswith("header"))
+    ask(client, "Maintenance/Defragment")
+    expect("database space exceeded" in ask(client, put))
+    expect("NOSPACE" in ask(client, f"Maintenance/Alarm action:DEACTIVATE {alarm}"))
+    expect("NOSPACE" not in ask(client, "Maintenance/Alarm"))
+    wait_until(lambda: "true" in get(http.client.HTTPConnection(member.address, timeout=60), "/health"), 60, "space")
+    expect(ask(client, put).startswith("header"))
+
+
+@test
+def debug_vars_shows_the_raft_status(story):
+    member = Member(story, "a").run().wait_for_writes()
+    status = member.etcd_status()
+    found = json.loads(get(http.client.HTTPConnection(member.address, timeout=60), "/debug/vars"))
+    raft = found["raft.status"]
+    expect(raft["id"] == raft["lead"] == f"{status.leader:x}" and raft["raftState"] == "StateLeader", found)
+    expect(raft["term"] == status.raftTerm and found["file_descriptor_limit"] > 0, found)
+
+
+@test
+def the_gateway_passes_over_a_member_that_is_down(story):
+    member, gateway = Member(story, "a").run().wait_for_writes(), Member(story, "gateway")
+    gateway.launch("gateway", "start", "--listen-addr", gateway.address,
+                   f"--endpoints={gateway.new_url()},{member.address}")
+    gateway.wait_for_log("ready to proxy client requests", 60)
+    value = "dnZ2" * 100000
+    post(http.client.HTTPConnection(gateway.address, timeout=60), "/v3/kv/put", {"key": "aw==", "value": value})
+    found = post(http.client.HTTPConnection(gateway.address, timeout=60), "/v3/kv/range", {"key": "aw=="})
+    expect(found["kvs"][0]["value"] == value)
+    if not CONTROL:
+        gateway.send_signal(signal.SIGTERM)
+        expect(gateway.exit_status(60) == 0)
+        expect("usage" in refusal(story, PROGRAM, "gateway", "start", "--discovery-srv=example.invalid"))
 
 
 if __name__ == "__main__":
