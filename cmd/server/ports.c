@@ -140,13 +140,7 @@ static void port_fail(void *context, enum status status, raft_index index) {
     server__fail(context, server_exit_of(status));
 }
 
-static uint64_t port_alarmed_member(void *context) {
-    struct server *s = context;
-    return members_etcd_id(s->members, s->summary.identity.id);
-}
-
 struct replica_ports server__ports(struct server *s) {
-    bool is_stored = s->settings->stores_space_alarm;
     return (struct replica_ports){.log = {.context = s->log_writer,
                                           .submit = log_writer_submit,
                                           .cut = log_writer_cut,
@@ -174,7 +168,6 @@ struct replica_ports server__ports(struct server *s) {
                                   .install_done = port_install_done,
                                   .publish = port_publish,
                                   .stopwatch_us = port_stopwatch_us,
-                                  .alarmed_member = is_stored ? port_alarmed_member : NULL,
                                   .fail = port_fail};
 }
 

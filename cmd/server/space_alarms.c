@@ -21,8 +21,7 @@ void space_alarms_add(const struct server *s, const struct kv_request *request,
                       struct kv_response *response,
                       struct kv_alarm memory[static SPACE_ALARMS_MAX]) {
     const struct node_report *report = &s->reporter.report;
-    if (response->status != STATUS_OK || request->alarm.kind == KV_ALARM_CORRUPT ||
-        s->settings->stores_space_alarm)
+    if (response->status != STATUS_OK || request->alarm.kind == KV_ALARM_CORRUPT)
         return;
     for (size_t i = 0; i < response->alarm_count; i++)
         memory[i] = response->alarms[i];

@@ -1,6 +1,5 @@
 /* etcd's NOSPACE alarm for a full disk or quota. It is derived from what the members report and is
- * never stored, so it ends by itself once there is space. With `stores_space_alarm` there is only
- * the stored one, as in etcd. */
+ * never stored, so it ends by itself once there is space. */
 #ifndef PHALANX_SERVER_SPACE_ALARMS_H
 #define PHALANX_SERVER_SPACE_ALARMS_H
 

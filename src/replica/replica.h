@@ -342,9 +342,6 @@ struct replica_ports {
     /* A monotonic clock in microseconds, for `applies` and `commits`. No decision depends
      * on it. NULL: not measured. */
     uint64_t (*stopwatch_us)(void *context);
-    /* The member for which a write that is refused for lack of space raises the stored NOSPACE
-     * alarm. NULL: it raises none. */
-    uint64_t (*alarmed_member)(void *context);
     /* The state cannot follow the log any further; `status` says why. Does not return. */
     void (*fail)(void *context, enum status status, raft_index index);
 };

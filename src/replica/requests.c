@@ -173,18 +173,6 @@ static bool waits_for_versions(const struct replica *r, const struct kv_request 
            request->txn.len > REQUEST_BYTES_MAX;
 }
 
-static void refuse_for_space(struct replica *r, struct replica_request *request) {
-    refuse(r, request, STATUS_DISK_FULL, "the disk is nearly full");
-    if (!r->ports->alarmed_member ||
-        (kv_machine_meta(r->machine)->alarms & KV_ALARM_BIT(KV_ALARM_NOSPACE)))
-        return;
-    struct kv_request raise = replica__own_command(r, KV_ALARM);
-    raise.alarm = (struct kv_alarm){.member = r->ports->alarmed_member(r->ports->context),
-                                    .kind = KV_ALARM_NOSPACE};
-    raise.raises_alarm = true;
-    replica__try_propose(r, &raise);
-}
-
 /* False: the leader has no objection. */
 static bool leader_refuses(struct replica *r, struct replica_request *request) {
     if (!replica__is_known_to_all(r, request->request))
@@ -192,7 +180,7 @@ static bool leader_refuses(struct replica *r, struct replica_request *request) {
             r, request, STATUS_UNSUPPORTED,
             "a member runs an older version that does not support this: upgrade all members first");
     else if (!replica__disk_takes(r, request->request))
-        refuse_for_space(r, request);
+        refuse(r, request, STATUS_DISK_FULL, "the disk is nearly full");
     else if (is_over_budget(r, request->request))
         reply(r, request,
               (struct kv_response){.status = STATUS_PRECONDITION,

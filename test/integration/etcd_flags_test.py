@@ -155,12 +155,6 @@ def thresholds_apply_unless_they_are_malformed(story):
 
 
 @test
-def a_small_quota_leaves_given_settings_alone(story):
-    agree(check(story, "--quota-backend-bytes=65536", "--auto-compaction-retention=5m", STATE_FLUSH_MS="70")[0],
-          STATE_MAX_MB=1, HISTORY_MINUTES=5, STATE_FLUSH_MS=70)
-
-
-@test
 def notices_and_errors_have_the_words_of_etcd(story):
     done = call(story, "--max-snapshots=1", "--v2-deprecation=gone", "--", "--check-config")
     expect(done.returncode == 0 and len(re.findall(r"--\S+ is deprecated", done.stderr)) == 2, done)

@@ -214,26 +214,6 @@ def a_slow_request_is_logged_without_its_key(story):
 
 
 @test
-def a_small_quota_raises_the_alarm_until_it_is_disarmed(story):
-    member = Member(story, "a", quota_backend_bytes=65536).run()
-    member.wait_for_log(READY, 60)
-    client = member.client()
-    put = f'KV/Put key:"k" value:"{"v" * 4096}"'
-    wait_until(lambda: "database space exceeded" in ask(client, put), 20, "a refusal")
-    status = member.etcd_status()
-    alarm = f"memberID:{status.leader} alarm:NOSPACE"
-    wait_until(lambda: "NOSPACE" in ask(client, "Maintenance/Alarm"), 60, "the alarm")
-    expect(status.dbSizeQuota == 65536, status)
-    expect(ask(client, f"KV/Compact revision:{status.header.revision}").startswith("header"))
-    ask(client, "Maintenance/Defragment")
-    expect("database space exceeded" in ask(client, put))
-    expect("NOSPACE" in ask(client, f"Maintenance/Alarm action:DEACTIVATE {alarm}"))
-    expect("NOSPACE" not in ask(client, "Maintenance/Alarm"))
-    wait_until(lambda: "true" in get(http.client.HTTPConnection(member.address, timeout=60), "/health"), 60, "space")
-    expect(ask(client, put).startswith("header"))
-
-
-@test
 def debug_vars_shows_the_raft_status(story):
     member = Member(story, "a").run().wait_for_writes()
     status = member.etcd_status()

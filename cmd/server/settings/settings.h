@@ -92,8 +92,7 @@ struct settings {
     uint64_t learners_max;        /* 0: no limit */
     /* What is wrong with the bootstrap flags, or empty. It stops only a blank node. */
     char bootstrap_problem[SETTINGS_ERROR_BYTES_MAX];
-    bool is_etcd;            /* started as phalanx-etcd */
-    bool stores_space_alarm; /* a refused write raises NOSPACE until a client disarms it */
+    bool is_etcd; /* started as phalanx-etcd */
 
     /* Gossip, which runs where addresses have to be found: settings_has_gossip(). */
     char seeds[SETTINGS_LIST_BYTES_MAX];       /* host, host:port, v6 or [v6]:port, with commas */

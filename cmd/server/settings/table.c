@@ -334,9 +334,7 @@ void settings__print_value(const struct setting *setting, const struct settings 
                     : setting->is_pem                          ? pem_shown(field)
                                                                : field);
         break;
-    case SETTING_NUMBER: /* rounded up, as etcd's quota can be less than the unit */
-        text_put_u64(w, (*(const uint64_t *)field + setting->unit - 1) / setting->unit);
-        break;
+    case SETTING_NUMBER: text_put_u64(w, *(const uint64_t *)field / setting->unit); break;
     case SETTING_SWITCH: text_put(w, *(const bool *)field ? "on" : "off"); break;
     case SETTING_CHOICE: text_put(w, chosen_name(setting, field)); break;
     }

@@ -11,8 +11,6 @@
 #define MINUTE_NS (60000 * MILLISECOND_NS)
 
 #define SLOW_REQUEST_NS (300 * MILLISECOND_NS) /* etcd's default */
-#define SMALL_QUOTA_FLUSH_MS 10
-#define QUOTA_BYTES_MIN (48 * KIB) /* an empty state and a few flushes fit */
 
 void etcd__set(struct etcd__options *o, enum setting_id id, const char *flag, const char *value) {
     o->derived[id] = etcd__copy(o, value);
@@ -149,30 +147,6 @@ static void set_limits(struct etcd__options *o) {
               MILLISECOND_NS);
 }
 
-/* A quota below 1 MiB. Applications set one to test how they handle etcd's NOSPACE alarm, so it
- * behaves as etcd's does. 0: there is none. */
-static uint64_t small_quota_bytes(struct etcd__options *o) {
-    int64_t bytes = etcd__number(o, "quota-backend-bytes", 0);
-    bool is_overridden = settings__flag_value(&o->native, SETTING_STATE_MAX_MB) != NULL;
-    if (bytes <= 0 || bytes >= (int64_t)MIB || is_overridden)
-        return 0;
-    return (uint64_t)bytes < QUOTA_BYTES_MIN ? QUOTA_BYTES_MIN : (uint64_t)bytes;
-}
-
-/* The quota is checked by flushes. With a retention, reaching it compacts nothing. */
-static void set_small_quota(struct etcd__options *o) {
-    if (small_quota_bytes(o) == 0)
-        return;
-    etcd__warn(o, "quota-backend-bytes",
-               " is below 1 MiB: above %" PRIu64 " bytes, puts fail until NOSPACE is disarmed",
-               small_quota_bytes(o));
-    if (!etcd__setting(o, SETTING_STATE_FLUSH_MS))
-        etcd__set_number(o, SETTING_STATE_FLUSH_MS, NULL, SMALL_QUOTA_FLUSH_MS);
-    if (!etcd__setting(o, SETTING_HISTORY_MINUTES) && !etcd__setting(o, SETTING_HISTORY_REVISIONS))
-        etcd__set(o, SETTING_HISTORY_MINUTES, NULL,
-                  settings__table[SETTING_HISTORY_MINUTES].fallback);
-}
-
 /* Version 2.2 ignored these flags, so a malformed value does not stop the start. A plain number has
  * the flag's base unit, as in etcd's file. */
 static int64_t lenient_value(struct etcd__options *o, const char *flag) {
@@ -214,7 +188,6 @@ static void translate(struct etcd__options *o) {
     set_timing(o);
     set_compaction(o);
     set_limits(o);
-    set_small_quota(o);
     set_thresholds(o);
     set_logging(o);
     etcd__translate_cluster(o);
@@ -270,9 +243,6 @@ static void parse_native(struct etcd__options *o, struct settings *ret_settings,
         return;
     }
     ret_settings->is_etcd = true;
-    ret_settings->stores_space_alarm = small_quota_bytes(o) > 0;
-    if (ret_settings->stores_space_alarm)
-        ret_settings->state_bytes_max = small_quota_bytes(o);
     ret_settings->has_unverified_peers = o->has_unverified_peers;
     memcpy(ret_settings->bootstrap_problem, o->bootstrap_problem, sizeof o->bootstrap_problem);
 }
