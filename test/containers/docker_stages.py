@@ -105,13 +105,13 @@ def docker_run(story):
 
 
 def compose(story):
+    has_plugin = engine.has_own_engine() and engine.attempt("docker", "compose", "version").returncode == 0
+    tools = None if has_plugin else engine.conda("docker-compose")  # a private engine takes the network away
     docker = start_runner(story)
     nodes = [f"node-{i}" for i in range(5)]
     override = story.directory / "image.yaml"
     override.write_text("services:\n" + "".join(f"  {node}: {{image: {IMAGE}}}\n" for node in nodes))
-    program = ["docker", "compose"]
-    if not engine.has_own_engine() or docker.attempt("compose", "version").returncode != 0:
-        program = [engine.conda("docker-compose") / "docker-compose", *docker.client[1:]]
+    program = [tools / "docker-compose", *docker.client[1:]] if tools else ["docker", "compose"]
     command = [*program, "--project-name=phalanx-test", "-f", ROOT / "deploy/compose.yaml", "-f", override]
     story.at_end(lambda: run(*command, "down", "--volumes"))
     run(*command, "up", "--no-build", "--wait")
