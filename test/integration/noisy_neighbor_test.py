@@ -69,7 +69,8 @@ def connect(story, node):
 @test
 def bulk_writers_cost_nobody_a_forwarded_lease(story):
     place = Neighborhood(story, 2, 128)
-    place.expect_undisturbed(("unary", "put"), ("leader", "follower"), clients=48)
+    outcomes = place.expect_undisturbed(("unary", "put"), ("leader", "follower"), clients=48)
+    expect(not any("RST_STREAM" in outcome or "Socket closed" in outcome for outcome in outcomes), outcomes)
     expect(admission(place.leader, "wait_seconds_total", "bulk_requests") > 0)
     wait_until(lambda: admission(place.leader, "used_bytes", "bulk_requests") == 0, 20, "free memory")
 
