@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Clients that others wrote: grpcurl by reflection, grpc-js and grpcio by the proto files, and etcd's
-client for Node. grpcurl is built by Go and the others fetched by npm, into the test's own directory,
-where these are at hand."""
+client for Node. grpcurl comes from conda-forge and the others from npm, where micromamba and npm are
+installed."""
 import base64
 import json
 import os
@@ -42,11 +42,10 @@ def grpcurl(story):
     """Its path."""
     if shutil.which("grpcurl"):
         return shutil.which("grpcurl")
-    go = has("go")
-    folder = story.directory / "go"
-    fetched(story, "grpcurl", [go, "install", "github.com/fullstorydev/grpcurl/cmd/grpcurl@latest"],
-            cwd=story.directory, env={**os.environ, "GOBIN": str(folder), "GOFLAGS": "-modcacherw"})
-    return str(folder / "grpcurl")
+    has("micromamba")
+    install = [ROOT / "test/foreign/tools.sh", "conda", "grpcurl"]
+    fetched(story, "grpcurl", install)
+    return subprocess.check_output(install, text=True).strip() + "/grpcurl"
 
 
 def from_npm(story, *packages):
