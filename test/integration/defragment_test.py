@@ -111,6 +111,8 @@ def keeps_concurrent_writes_through_a_power_cut(story):
 def works_on_a_full_disk_once_enough_is_deleted(story):
     disk = story.disk(megabytes=192)
     server = filled(story.server(disk.path / "data", **SMALL), 48)
+    # A flush that finds the disk full truncates the log, which makes space for a copy.
+    server.wait_for_status(lambda status: status.flushed_index == status.last_index, 60)
     disk.fill()
     answer = ask(server.client(), "Maintenance/Defragment")
     expect(answer.startswith("RESOURCE_EXHAUSTED cannot defragment: no space"), answer)
