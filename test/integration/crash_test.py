@@ -110,8 +110,8 @@ def a_lone_survivor_shows_what_it_showed_before_the_crash(story):
 
     node.launch()
     wait_until(node.is_serving, 20, "that it serves")
-    expect(node.client().status().revision == revision, node.client().status())
     expect(insist(lambda: node.client().get("key/99", stale=True)).found)
+    node.wait_for_status(lambda status: status.revision == revision)
 
 
 if __name__ == "__main__":

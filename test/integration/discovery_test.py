@@ -13,7 +13,7 @@ from support.client import CallFailed
 from support.cluster import TIMINGS
 from support.network import Network
 from support.proto import cluster as messages
-from support.story import is_soon, patient, slowness
+from support.story import IS_INSTRUMENTED, is_soon, patient, slowness
 
 NAME = "phalanx.internal"
 LIMIT_S = 60
@@ -414,7 +414,7 @@ def outlive_flood(story, kinds, **settings):
     expect_works(nodes)
     grown = [after - was for was, after in zip(before, map(resident_kb, nodes))]
     story.say(count, "datagrams; memory has grown by", grown, "KB")
-    expect(max(grown) < 8192, "memory grows:", grown)
+    expect(IS_INSTRUMENTED or max(grown) < 8192, "memory grows:", grown)
     for node in nodes:
         expect(node.is_running())
         expect("declares a node dead" not in node.log(), node.log()[-3000:])

@@ -3,7 +3,6 @@
 within two seconds, and gives the memory back."""
 import contextlib
 import http.client
-import re
 import selectors
 import socket
 import time
@@ -11,16 +10,11 @@ import time
 from support import expect, main, test
 from support.client import Client, insist
 from support.proto import kv
-from support.story import SERVER, allow_files, is_soon, patient, wait_until
+from support.story import IS_INSTRUMENTED, allow_files, is_soon, patient, wait_until
 
 ANSWER_SECONDS = 2
 BACK_SECONDS = 15
 SLACK_MB = 48  # what malloc keeps for later
-
-
-# A sanitizer's memory tells nothing of ours.
-with open(SERVER, "rb") as binary:
-    IS_INSTRUMENTED = re.search(rb"__[at]san_init", binary.read()) is not None
 
 
 # ---- The victim ---------------------------------------------------------------------------------

@@ -10,10 +10,10 @@ import time
 import websocket
 from support import bulk, expect, main, noise, test
 from support.cluster import STEADY
-from support.neighborhood import IS_INSTRUMENTED, Neighborhood
+from support.neighborhood import Neighborhood
 from support.pipeline import Pipeline, put
 from support.proto import etcd_kv, etcd_lock, etcd_watch
-from support.story import allow_files, patient, wait_until
+from support.story import IS_INSTRUMENTED, allow_files, patient, wait_until
 
 DATA, HEADERS, WINDOW_UPDATE = 0, 1, 8
 END_STREAM, END_HEADERS = 1, 4

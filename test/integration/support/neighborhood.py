@@ -10,10 +10,7 @@ from support import bulk
 from support.bystander import Bystander
 from support.cluster import STEADY
 from support.noise import Noise
-from support.story import SERVER, expect, slowness, tick_ms, wait_until
-
-# A sanitizer's memory tells nothing of ours.
-IS_INSTRUMENTED = re.search(rb"__[at]san_init", Path(SERVER).read_bytes()) is not None
+from support.story import IS_INSTRUMENTED, expect, slowness, tick_ms, wait_until
 
 # How long after its TTL an abandoned lease may still exist.
 EXPIRY_DELAY_S = 5

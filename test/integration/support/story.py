@@ -21,6 +21,9 @@ CLI = os.environ.get("PHALANX_CLI", str(ROOT / "build/bin/phalanx"))
 SANITIZERS = {key: os.environ[key] for key in ("ASAN_OPTIONS", "TSAN_OPTIONS", "UBSAN_OPTIONS")
               if key in os.environ}
 
+# A sanitizer's memory tells nothing of ours.
+IS_INSTRUMENTED = os.path.isfile(SERVER) and b"san_init\0" in pathlib.Path(SERVER).read_bytes()
+
 SKIPPED = 77
 
 # Before ctest's own limit of 900 s, which would not let us clean up.
