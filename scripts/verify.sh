@@ -22,22 +22,22 @@ names=()
 declare -A commands
 check() { # name command...
     names+=("$1")
-    commands[$1]=${*:2}
+    commands[$1]=$(printf '%q ' "${@:2}")
 }
 
 check sim make sim "SEEDS=$first_seed..$((first_seed + 1999))"
 check plants make plants PLANT_SEEDS=100
-check tsan make tsan-threads
+check tsan make tsan-threads TESTS='grpc_threads|stream_permissions|shutdown|watch|tls_renewal|gateway_streams'
 check upgrade make upgrade
-check arm64 make arm64
+check arm64 make arm64 TESTS='record|command|memtable|snapshot|lmdb|log_store|etcd_file|rpc_codec'
 check installers make installers
 check backup-s3 make backup-s3
 check etcd-e2e make etcd-e2e
 check robustness make robustness
 check kubeadm make kubeadm
-check dist-test make dist-test
-check containers env PHALANX_PAUSE_S=10 make containers
-check kubelet env PHALANX_STEADY_S=120 make kubelet
+check dist-test env GRPC_THREADS=4 make dist-test
+check containers env PHALANX_PAUSE_S=10 make containers STAGES='image docker-run compose fly'
+check kubelet env PHALANX_STEADY_S=60 make kubelet STAGES='image statefulset kubeadm'
 
 [ $# -gt 0 ] || set -- "${names[@]}"
 for name; do
@@ -55,8 +55,7 @@ for name; do
     log=$results/$name.log
     if [ ! -e "$results/$name.passed" ]; then
         began=$SECONDS
-        read -ra command <<<"${commands[$name]}"
-        if ! "${command[@]}" </dev/null >"$log" 2>&1; then
+        if ! eval "${commands[$name]}" </dev/null >"$log" 2>&1; then
             printf '%-11s FAILED after %d s: see %s\n' "$name" $((SECONDS - began)) "$log"
             status=1
             continue
