@@ -98,7 +98,7 @@ def keeps_concurrent_writes_through_a_power_cut(story):
             expect([item.value for item in listed.kvs] == [VALUE] * 200)
         expect([call.exception() for call in calls] == [None] * 3, server.log())
     load.wait_for(acknowledged=200)
-    disk.cut_power()
+    disk.cut_power(server)
     server.kill()
     load.stop()
     disk.restore_power()

@@ -18,7 +18,7 @@ def write_for_a_while(story, server, ledger):
 
 
 def lose_power(disk, server, load):
-    disk.cut_power()
+    disk.cut_power(server)
     server.kill()
     load.stop()
     disk.restore_power()

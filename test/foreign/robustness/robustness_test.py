@@ -93,7 +93,7 @@ class Cluster:
     def crash(self, victims, loses_power):
         disks = [self.disks[member.name] for member in victims if loses_power]
         for disk in disks:
-            disk.cut_power()
+            disk.cut_power(*victims)
         for member in victims:
             member.kill()
         for disk in disks:

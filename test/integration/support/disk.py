@@ -6,6 +6,7 @@ Mounts live in a mount namespace of the test, so that they end with it whatever 
 import ctypes
 import fcntl
 import os
+import signal
 import struct
 import subprocess
 
@@ -58,10 +59,15 @@ class Disk:
                    20, f"that {self.path} is unmounted")
         self.is_mounted = False
 
-    def cut_power(self):
-        """Nothing more reaches the image, not even the filesystem's journal."""
+    def cut_power(self, *servers):
+        """Nothing more reaches the image, not even the filesystem's journal. `servers` get SIGKILL
+        at the same moment: ext4 may report success for a sync that this interrupts, and a server
+        that lived on would acknowledge lost data."""
         descriptor = os.open(self.path, os.O_RDONLY)
         try:
+            for server in servers:
+                if server.is_running():
+                    server.send_signal(signal.SIGKILL)
             fcntl.ioctl(descriptor, EXT4_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
         finally:
             os.close(descriptor)
