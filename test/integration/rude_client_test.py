@@ -12,7 +12,7 @@ import time
 from support import expect, main, test
 from support.client import CallFailed, Client
 from support.proto import kv
-from support.story import allow_files, patient, slowness, wait_until
+from support.story import IS_INSTRUMENTED, allow_files, patient, slowness, wait_until
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"  # and empty settings
 
@@ -130,7 +130,7 @@ def check_memory(story, memory_mb, count, channels):
             expect(ends["OK", None] > 0, ends)
             expect(set(ends) <= {("OK", None), ("RESOURCE_EXHAUSTED", "not-applied")}, ends)
     expect(server.is_running(), server.log())
-    expect(memory.peak_mb < memory_mb * 0.8, memory.peak_mb, "MB")
+    expect(IS_INSTRUMENTED or memory.peak_mb < memory_mb * 0.8, memory.peak_mb, "MB")
     server.client().put("and", "on")
 
 
@@ -346,7 +346,7 @@ def survives_all_of_them_at_once_and_can_be_emptied(story):
         time.sleep(0.5)
     crowd.stop()
     story.say(f"{memory.peak_mb:.0f} MB at most; an honest client had two answers within {slowest_s:.1f} s")
-    expect(memory.peak_mb < 512, memory.peak_mb, "MB")
+    expect(IS_INSTRUMENTED or memory.peak_mb < 512, memory.peak_mb, "MB")
     client = server.client()
     patiently(lambda: client.get("honest", timeout=5 * slowness()))
     for prefix in ("fill", "large"):
