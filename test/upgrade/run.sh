@@ -29,6 +29,7 @@ use_version_before() { # version
         (
             cd "$folder"
             export PHALANX_THIRD_PARTY_CACHE=${PHALANX_THIRD_PARTY_CACHE:-$OLDPWD/third_party/.cache}
+            scripts/setup.sh build # it may need libraries that this version has dropped
             cmake --preset release >configure.log 2>&1 || { cat configure.log; exit 1; }
             cmake --build --preset release --target phalanx-server phalanx
         )
