@@ -8,5 +8,5 @@ target_link_options(phalanx-server-planted PRIVATE
 foreach(name print_log phalanx-server-planted)
   phalanx_include(${name} PRIVATE src cmd)
   target_link_libraries(${name} PRIVATE phalanx_version phalanx_flags)
-  phalanx_link_rooms(${name} ${rooms})
+  phalanx_link_rooms(${name} server)
 endforeach()
