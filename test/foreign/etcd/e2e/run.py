@@ -23,6 +23,7 @@ WORK = ROOT / "build/etcd-e2e"
 MODULE = "go.etcd.io/etcd/tests/v3"
 SUITES = ["common", "e2e"]
 NEVER = {"e2e/TestEtcdPeerLocalAddr"}  # it dials a public address
+ALONE = "e2e/TestWatchDelayFor"  # these allow a latency of 150 ms under their own load
 # The PID namespace ends every process that a test leaves behind.
 ISOLATED = ["unshare", *([] if os.geteuid() == 0 else ["--map-root-user"]), "--net", "--pid", "--kill-child",
             "--mount-proc", "sh", "-c", 'ip link set lo up && "$@"', "sh"]
@@ -110,8 +111,10 @@ def main():
     if not chosen:
         sys.exit(f"etcd-e2e: no test to run matches {options.pattern}")
     started = time.monotonic()
+    together = [test for test in chosen if not test.startswith(ALONE)]
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        counts = collections.Counter(pool.map(lambda test: run(work, test, options.timeout), chosen))
+        counts = collections.Counter(pool.map(lambda test: run(work, test, options.timeout), together))
+    counts.update(run(work, test, options.timeout) for test in chosen if test.startswith(ALONE))
     print(f"etcd-e2e: {counts['PASS']} passed, {counts['FAIL']} failed, {counts['SKIP']} skipped themselves, "
           f"{len(matching) - len(chosen)} left out, in {time.monotonic() - started:.0f} s; logs are in {work}/logs")
     sys.exit(1 if counts["FAIL"] else 0)
