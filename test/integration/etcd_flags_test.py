@@ -152,6 +152,7 @@ def thresholds_apply_unless_they_are_malformed(story):
     settings, unequal = check(story, f"{defrag}=much", f"{slow}=soon")
     agree(settings, STATE_DEFRAG_MB=0, SLOW_REQUEST_US=300000)
     expect(sorted(unequal) == [defrag, slow], unequal)
+    agree(check(story, f"{slow}=500")[0], SLOW_REQUEST_US=300000)
 
 
 @test

@@ -153,10 +153,11 @@ static int64_t lenient_value(struct etcd__options *o, const char *flag) {
     const char *text = etcd__text(o, flag, "0");
     bool is_duration = etcd__flag_find(flag)->type == ETCD__DURATION;
     int64_t value = 0;
-    if (!etcd__parse_number(text, &value) && !(is_duration && etcd__parse_duration(text, &value)))
-        etcd__warn(o, flag, " is ignored: %s is not a %s", text,
-                   is_duration ? "duration" : "number");
-    return value;
+    bool is_plain = etcd__parse_number(text, &value) && (!is_duration || value == 0 || o->path);
+    if (is_plain || (is_duration && etcd__parse_duration(text, &value)))
+        return value;
+    etcd__warn(o, flag, " is ignored: %s is not a %s", text, is_duration ? "duration" : "number");
+    return 0;
 }
 
 static void set_thresholds(struct etcd__options *o) {
