@@ -107,32 +107,33 @@ struct store_state_options server__state_options(const struct settings *settings
     };
 }
 
-/* Returns the state to go on with. After a failure that is the old one. */
-static struct store_state *defragment(struct server *s, struct store_state *state) {
+/* Replaces `*state` with its copy. If that fails the old state stays, unless it proved corrupt. */
+static enum status defragment(struct server *s, struct store_state **state) {
     uint64_t bytes, used_bytes;
-    store_state_size(state, &bytes, &used_bytes);
+    store_state_size(*state, &bytes, &used_bytes);
     if (bytes - used_bytes < s->settings->state_defrag_bytes) {
         log_info("Skipping defragmentation", /* etcd's words */
                  log_u64("free_bytes", bytes - used_bytes),
                  log_u64("threshold_bytes", s->settings->state_defrag_bytes));
-        return state;
+        return STATUS_OK;
     }
     struct store_defragment *job = NULL;
     struct store_state *copy = NULL;
-    uint64_t old_bytes = store_state_file_bytes(state);
+    uint64_t old_bytes = store_state_file_bytes(*state);
     enum status status =
-        store_defragment_new(s->directory, state, s->summary.state_generation, &job);
+        store_defragment_new(s->directory, *state, s->summary.state_generation, &job);
     while (status == STATUS_OK && !copy)
         status = store_defragment_step(job, &copy);
     store_defragment_free(job);
     if (!copy) {
         log_warn("defragmentation failed", log_status("status", status));
-        return state;
+        return status == STATUS_CORRUPT ? status : STATUS_OK;
     }
-    store_state_close(state);
+    store_state_close(*state);
+    *state = copy;
     log_info("state defragmented", log_u64("old_file_bytes", old_bytes),
              log_u64("file_bytes", store_state_file_bytes(copy)));
-    return copy;
+    return STATUS_OK;
 }
 
 static enum status open_state(struct server *s) {
@@ -144,13 +145,14 @@ static enum status open_state(struct server *s) {
         return status;
     if (*store_directory_problem(s->directory) != '\0')
         log_info("removed unused files", log_text("what", store_directory_problem(s->directory)));
-    if (s->settings->state_defrag_bytes > 0)
-        state = defragment(s, state);
-    s->states = state_refs_new(state, s->summary.state_generation);
+    if (s->settings->state_defrag_bytes > 0 && !s->meta.is_partial)
+        status = defragment(s, &state);
+    if (status == STATUS_OK)
+        s->states = state_refs_new(state, s->summary.state_generation);
     if (s->states)
         return STATUS_OK;
     store_state_close(state);
-    return STATUS_NO_MEMORY;
+    return status == STATUS_OK ? STATUS_NO_MEMORY : status;
 }
 
 void server__open_state(struct server *s) {
