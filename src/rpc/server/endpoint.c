@@ -40,6 +40,12 @@ _Static_assert(ADMISSION_SMALL_BYTES_MAX <= WINDOW_BYTES_MIN, "a small message n
 
 /* ---- Settings ------------------------------------------------------------------------------ */
 
+static grpc_arg quota_arg(grpc_resource_quota *quota) {
+    return (grpc_arg){.type = GRPC_ARG_POINTER,
+                      .key = (char *)GRPC_ARG_RESOURCE_QUOTA,
+                      .value.pointer = {.p = quota, .vtable = grpc_resource_quota_arg_vtable()}};
+}
+
 static size_t within(size_t value, size_t min, size_t max) {
     if (value < min)
         return min;
@@ -54,6 +60,7 @@ static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__s
     if (server->streams_max > 0 && server->streams_max < streams && endpoint != server->endpoints)
         streams = server->streams_max; /* not for the gateway, whose connections serve many */
     grpc_arg list[] = {
+        quota_arg(server->quota),
         rpc__adoption_arg(shard),
         rpc__integer_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, LARGE_MESSAGE_BYTES_MAX),
         rpc__integer_arg(GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, -1),

@@ -268,6 +268,7 @@ struct rpc_server {
     size_t memory_bytes; /* of the process, for all that it does */
     size_t streams_max;
     uint64_t slow_request_us;
+    grpc_resource_quota *quota;
     struct rpc__port ports[RPC_LISTENERS_MAX];
     size_t port_count;
     struct rpc__endpoint endpoints[1 + 3 * RPC_LISTENERS_MAX]; /* the in-process one first */

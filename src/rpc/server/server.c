@@ -6,6 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* gRPC's quota for its own buffers, which hold what the ledger counts as requests and connections.
+ * Past it gRPC ends calls that it picks itself: the last resort. */
+#define GRPC_QUOTA_PARTS (ADMISSION_PARTS / 2)
+
 /* What a server counts with that was not told. */
 #define MEMORY_BYTES_UNKNOWN ((size_t)8 << 30)
 
@@ -48,6 +52,9 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     server->dial_credentials = config->dial_credentials;
     server->upgrade_credentials = config->upgrade_credentials;
     server->is_upgrading = config->is_upgrading;
+    server->quota = grpc_resource_quota_create("phalanx");
+    grpc_resource_quota_resize(server->quota,
+                               admission_parts(server->memory_bytes, GRPC_QUOTA_PARTS));
     pthread_mutex_init(&server->leader_lock, NULL);
     rpc__linked_nodes_init(&server->linked_nodes);
     pthread_mutex_init(&server->stop_lock, NULL);
@@ -224,6 +231,7 @@ void rpc_server_free(struct rpc_server *server) {
         rpc__guard_stop(&server->guard);
     }
     for_each_shard(server, free_shard);
+    grpc_resource_quota_unref(server->quota);
     for (unsigned i = 0; i < server->queue_count; i++)
         rpc__queue_close(&server->queues[i], server->is_started);
     CHECK(atomic_load(&server->in_flight) == 0);

@@ -41,6 +41,19 @@ bool rpc__abseil_seed(uint32_t *words, size_t count) {
     return true;
 }
 
+/* Above a memory pressure of 0.8 the core stops enlarging each connection's read buffer, which is
+ * what the server's quota is for. Above 0.99 it also refuses every new call and connection, whoever
+ * caused the pressure. This replaces PressureTracker::AddSampleAndGetControlValue(double), which
+ * goes from 0 to 1 when 95 % of the quota are used. */
+#define PRESSURE_MAX 0.9
+double rpc__grpc_pressure(void *tracker, double used_part) __asm__(
+    "_ZN9grpc_core19memory_quota_detail15PressureTracker27AddSampleAndGetControlValueEd");
+
+double rpc__grpc_pressure(void *tracker, double used_part) {
+    (void)tracker;
+    return used_part < PRESSURE_MAX ? used_part : PRESSURE_MAX;
+}
+
 /* The core reads its settings only from the environment, once. Child processes must not inherit
  * ours. */
 void rpc__grpc_init(void) {
