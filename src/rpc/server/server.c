@@ -1,5 +1,6 @@
 #include "rpc/server/internal.h"
 #include "rpc/server/reply_budget.h"
+#include "rpc/transport/grpc_release.h"
 
 #include <grpc/support/log.h>
 #include <grpc/support/time.h>
@@ -54,7 +55,8 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     server->is_upgrading = config->is_upgrading;
     server->quota = grpc_resource_quota_create("phalanx");
     grpc_resource_quota_resize(server->quota,
-                               admission_parts(server->memory_bytes, GRPC_QUOTA_PARTS));
+                               RPC__GRPC_QUOTA_FACTOR *
+                                   admission_parts(server->memory_bytes, GRPC_QUOTA_PARTS));
     pthread_mutex_init(&server->leader_lock, NULL);
     rpc__linked_nodes_init(&server->linked_nodes);
     pthread_mutex_init(&server->stop_lock, NULL);

@@ -41,17 +41,20 @@ bool rpc__abseil_seed(uint32_t *words, size_t count) {
     return true;
 }
 
-/* Above a memory pressure of 0.8 the core stops enlarging each connection's read buffer, which is
- * what the server's quota is for. Above 0.99 it also refuses every new call and connection, whoever
- * caused the pressure. This replaces PressureTracker::AddSampleAndGetControlValue(double), which
- * goes from 0 to 1 when 95 % of the quota are used. */
+/* From a memory pressure of 0.8 on, the core stops enlarging read buffers, which is what the server's
+ * quota is for. But near the quota it also refuses every new call and connection, and beyond it
+ * resets calls, and it counts much that is only reserved. So the quota is out of reach, and the
+ * pressure rises early but stays below that of refusals. This replaces
+ * PressureTracker::AddSampleAndGetControlValue(double). */
+#define PRESSURE_FACTOR (2 * RPC__GRPC_QUOTA_FACTOR)
 #define PRESSURE_MAX 0.9
 double rpc__grpc_pressure(void *tracker, double used_part) __asm__(
     "_ZN9grpc_core19memory_quota_detail15PressureTracker27AddSampleAndGetControlValueEd");
 
 double rpc__grpc_pressure(void *tracker, double used_part) {
     (void)tracker;
-    return used_part < PRESSURE_MAX ? used_part : PRESSURE_MAX;
+    double pressure = PRESSURE_FACTOR * used_part;
+    return pressure < PRESSURE_MAX ? pressure : PRESSURE_MAX;
 }
 
 /* The core reads its settings only from the environment, once. Child processes must not inherit

@@ -27,6 +27,13 @@
 #define RPC__GRPC_CURVES "P-256:X25519:P-384:P-521"
 #endif
 
+/* The server multiplies its memory quota by this; see rpc__grpc_pressure(). */
+#if PHALANX_GRPC_MINOR >= 83
+#define RPC__GRPC_QUOTA_FACTOR 16
+#else
+#define RPC__GRPC_QUOTA_FACTOR 1
+#endif
+
 /* grpc_init(), with quiet logging and the fastest settings of this release. Call it before any
  * thread starts. GRPC_VERBOSITY, GRPC_TRACE and GRPC_EXPERIMENTS take precedence. */
 void rpc__grpc_init(void);
