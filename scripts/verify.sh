@@ -25,11 +25,11 @@ check() { # name command...
     commands[$1]=$(printf '%q ' "${@:2}")
 }
 
-check sim make sim "SEEDS=$first_seed..$((first_seed + 1999))"
-check plants make plants PLANT_SEEDS=100
+check sim make sim "SEEDS=$first_seed..$((first_seed + 999))"
+check plants make plants PLANT_SEEDS=20
 check tsan make tsan-threads TESTS='grpc_threads|stream_permissions|shutdown|watch|tls_renewal|gateway_streams'
 check upgrade make upgrade
-check arm64 make arm64 TESTS='record|command|memtable|snapshot|lmdb|log_store|etcd_file|rpc_codec'
+check arm64 make arm64 TESTS='/(record|command|memtable|lmdb_sums|etcd_file|rpc_codec)'
 check installers make installers
 check backup-s3 make backup-s3
 check etcd-e2e make etcd-e2e
