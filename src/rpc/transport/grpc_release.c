@@ -41,10 +41,10 @@ bool rpc__abseil_seed(uint32_t *words, size_t count) {
     return true;
 }
 
-/* From a memory pressure of 0.8 on, the core stops enlarging read buffers, which is what the server's
- * quota is for. But near the quota it also refuses every new call and connection, and beyond it
- * resets calls, and it counts much that is only reserved. So the quota is out of reach, and the
- * pressure rises early but stays below that of refusals. This replaces
+/* From a memory pressure of 0.8 on, the core stops enlarging read buffers, which is what the
+ * server's quota is for. But near the quota it also refuses every new call and connection, and
+ * beyond it resets calls, and it counts much that is only reserved. So the quota is out of reach,
+ * and the pressure rises early but stays below that of refusals. This replaces
  * PressureTracker::AddSampleAndGetControlValue(double). */
 #define PRESSURE_FACTOR (2 * RPC__GRPC_QUOTA_FACTOR)
 #define PRESSURE_MAX 0.9
