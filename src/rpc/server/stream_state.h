@@ -1,4 +1,4 @@
-/* What stream.c, a stream's life cycle and input, shares with stream_output.c. */
+/* What stream.c, a stream's life cycle, shares with stream_input.c and stream_output.c. */
 #ifndef PHALANX_RPC_STREAM_STATE_H
 #define PHALANX_RPC_STREAM_STATE_H
 
@@ -72,8 +72,16 @@ MUST_USE bool rpc__turn_take_again(struct rpc__turn *turn);
 
 /* stream.c */
 void rpc__stream_unlock_and_post(struct rpc__stream *stream);
+bool rpc__stream_is_ending(struct rpc__stream *stream);
 void rpc__stream_count_message(struct rpc__stream *stream, _Atomic uint64_t *count,
                                grpc_byte_buffer *body);
+
+/* stream_input.c, on the stream's thread. */
+void rpc__stream_receive_next(struct rpc__stream *stream);
+void rpc__stream_received(struct rpc__stream *stream, bool is_ok);
+/* A message that had arrived and waited at the gate has its turn. */
+void rpc__stream_admitted(struct rpc__stream *stream);
+void rpc__stream_stop_receiving(struct rpc__stream *stream);
 
 /* stream_output.c. The first two with the lock, the others on the stream's thread. */
 void rpc__stream_drop_messages(struct rpc__stream *stream);

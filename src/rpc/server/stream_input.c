@@ -1,0 +1,109 @@
+/* A stream's incoming messages: one at a time, each admitted before its owner gets it. */
+#include "rpc/server/stream_state.h"
+
+#include <grpc/byte_buffer.h>
+
+void rpc__stream_receive(struct rpc__stream *stream) {
+    pthread_mutex_lock(&stream->lock);
+    stream->wants_message = true;
+    rpc__stream_unlock_and_post(stream);
+}
+
+bool rpc__stream_is_over_limit(const struct rpc__stream *stream) {
+    return stream->is_over_limit;
+}
+
+void rpc__stream_receive_next(struct rpc__stream *stream) {
+    if (stream->is_receiving || stream->has_heard_all)
+        return;
+    pthread_mutex_lock(&stream->lock);
+    bool is_due = stream->wants_message && !stream->is_ending && rpc__stream_has_room(stream);
+    stream->wants_message = stream->wants_message && !is_due;
+    pthread_mutex_unlock(&stream->lock);
+    if (!is_due)
+        return;
+    stream->is_receiving = true;
+    rpc__turn_take(&stream->turn, stream->route, stream->client);
+}
+
+static void deliver(struct rpc__stream *stream) {
+    grpc_byte_buffer *body = stream->body;
+    stream->body = NULL;
+    pthread_mutex_lock(&stream->lock);
+    stream->wants_message = false; /* whoever has asked again has asked for this one */
+    pthread_mutex_unlock(&stream->lock);
+    rpc__stream_count_message(stream, &stream->route->use.received_bytes, body);
+    grpc_slice message = rpc__message_take(body);
+    stream->kind->on_message(stream, message);
+    grpc_slice_unref(message);
+}
+
+static void drop_body(struct rpc__stream *stream) {
+    grpc_byte_buffer_destroy(stream->body);
+    stream->body = NULL;
+}
+
+static void stop_waiting(struct rpc__stream *stream) {
+    stream->is_receiving = false;
+    admission_give_back(stream->admission, ADMISSION_ARRIVED, stream->client,
+                        stream->body != NULL ? grpc_byte_buffer_length(stream->body) : 0);
+}
+
+/* A stream that was silent has lost its place at the gate, so a bulk message waits for another. */
+static void handle_message(struct rpc__stream *stream) {
+    struct rpc__receipt *receipt = &stream->turn.receipt;
+    size_t bytes = grpc_byte_buffer_length(stream->body);
+    if (bytes > stream->route->bytes_max) {
+        drop_body(stream);
+        rpc__stream_cancel(stream, GRPC_STATUS_RESOURCE_EXHAUSTED, "the message is too large");
+        return;
+    }
+    rpc__receipt_arrive(stream->queue, receipt, bytes);
+    bool has_place = bytes <= ADMISSION_SMALL_BYTES_MAX ||
+                     receipt->ticket.place == ADMISSION_ADMITTED ||
+                     stream->route->method->access == RPC__FOR_NODES;
+    stream->is_over_limit =
+        !has_place && !admission_has_room(stream->admission, ADMISSION_ARRIVED, bytes);
+    if (stream->is_over_limit)
+        admission_count_refusal(stream->admission, ADMISSION_ARRIVED);
+    if (has_place || stream->is_over_limit || rpc__turn_take_again(&stream->turn)) {
+        deliver(stream);
+        return;
+    }
+    stream->is_receiving = true;
+    admission_take(stream->admission, ADMISSION_ARRIVED, stream->client, bytes);
+}
+
+static void handle_half_close(struct rpc__stream *stream) {
+    stream->has_heard_all = true;
+    if (stream->kind->on_half_close != NULL)
+        stream->kind->on_half_close(stream);
+    else
+        rpc__stream_end(stream, GRPC_STATUS_OK, NULL);
+}
+
+void rpc__stream_received(struct rpc__stream *stream, bool is_ok) {
+    stream->is_receiving = false;
+    if (stream->is_closed || !is_ok || rpc__stream_is_ending(stream))
+        drop_body(stream);
+    else if (stream->body != NULL)
+        handle_message(stream);
+    else
+        handle_half_close(stream);
+}
+
+void rpc__stream_admitted(struct rpc__stream *stream) {
+    stop_waiting(stream);
+    if (rpc__stream_is_ending(stream))
+        drop_body(stream);
+    else
+        deliver(stream);
+}
+
+void rpc__stream_stop_receiving(struct rpc__stream *stream) {
+    if (stream->turn.receipt.ticket.place == ADMISSION_WAITING) {
+        stop_waiting(stream);
+        drop_body(stream);
+    }
+    rpc__receipt_leave(stream->queue, &stream->turn.receipt);
+}
