@@ -55,7 +55,7 @@
 #define POSSIBLE_FACTOR 1024
 
 /* Free memory that is worth a trim, and how often it is looked for. */
-#define TRIM_BYTES (32 * MIB)
+#define TRIM_BYTES (16 * MIB)
 #define TRIM_MS 1000
 
 /* A block of more than this part of the memory goes back to the system as soon as it is freed. */
@@ -93,6 +93,15 @@ static void suspect(struct rpc__guard *guard, size_t grown_bytes) {
     guard->is_suspicious = true;
 }
 
+/* Allocated memory that was never touched is not resident. So only a rise of the difference tells
+ * how much has been freed, and not the difference itself. */
+size_t rpc__guard_freed_bytes(struct rpc__guard *guard, size_t bytes, size_t allocated_bytes) {
+    int64_t excess_bytes = (int64_t)bytes - (int64_t)allocated_bytes;
+    if (excess_bytes < guard->excess_bytes_min)
+        guard->excess_bytes_min = excess_bytes;
+    return (size_t)(excess_bytes - guard->excess_bytes_min);
+}
+
 /* What malloc holds without using it, and gives back when told to. mallinfo2() walks through what
  * is free; so not at every tick. */
 static void trim(struct rpc__guard *guard, size_t bytes) {
@@ -100,10 +109,13 @@ static void trim(struct rpc__guard *guard, size_t bytes) {
         return;
     guard->trim_at_ms = clock_ms() + TRIM_MS;
     const struct rpc_server *server = CONTAINER_OF(guard, struct rpc_server, guard);
-    size_t part = server->memory_bytes / 32;
     struct mallinfo2 info = mallinfo2();
-    if (bytes > info.uordblks + info.hblkhd + (part < TRIM_BYTES ? part : TRIM_BYTES))
-        (void)malloc_trim(0);
+    size_t allocated_bytes = info.uordblks + info.hblkhd;
+    if (rpc__guard_freed_bytes(guard, bytes, allocated_bytes) <=
+        least(server->memory_bytes / 32, TRIM_BYTES))
+        return;
+    (void)malloc_trim(0);
+    guard->excess_bytes_min = (int64_t)memory_bytes(guard) - (int64_t)allocated_bytes;
 }
 
 /* Of all messages since the start. Streams that are reset bring none. */

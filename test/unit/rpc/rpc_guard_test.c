@@ -50,12 +50,21 @@ static void a_client_that_only_watches_is_not_blamed(void **state) {
     assert_false(rpc__guard_is_guilty(MIB, 60 * MIB, 70 * MIB));
 }
 
+static void untouched_allocations_do_not_hide_freed_memory(void **state) {
+    (void)state;
+    struct rpc__guard guard = {0};
+    assert_int_equal(rpc__guard_freed_bytes(&guard, 5 * MIB, 32 * MIB), 0);
+    assert_int_equal(rpc__guard_freed_bytes(&guard, 50 * MIB, 77 * MIB), 0);
+    assert_int_equal(rpc__guard_freed_bytes(&guard, 50 * MIB, 32 * MIB), 45 * MIB);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(streams_that_are_reset_explain_no_growth),
         cmocka_unit_test(messages_explain_growth_that_comes_after_them),
         cmocka_unit_test(old_messages_explain_nothing),
         cmocka_unit_test(a_client_that_only_watches_is_not_blamed),
+        cmocka_unit_test(untouched_allocations_do_not_hide_freed_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
