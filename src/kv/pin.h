@@ -5,6 +5,7 @@
 #ifndef PHALANX_KV_PIN_H
 #define PHALANX_KV_PIN_H
 
+#include "base/arena.h"
 #include "kv/kv.h"
 
 struct kv_pin;
@@ -52,6 +53,22 @@ struct kv_output {
     enum status (*begin)(void *context, const struct kv_response *response, size_t bytes);
     void (*add)(void *context, const struct kv_item *item);
 };
+
+/* Gathers an output's items in one block. Keys are copied; values stay in the pin. */
+struct kv_collector {
+    struct kv_item *items; /* fill the block from its start, */
+    uint8_t *keys;         /* and their keys from its end */
+    size_t count;
+    size_t left_bytes; /* of what was measured; SIZE_MAX: more than that was added */
+};
+
+MUST_USE enum status kv_collector_init(struct kv_collector *collector, struct arena *memory,
+                                       size_t bytes);
+/* `bytes` is the item's measure, and covers at least the struct and its key. */
+void kv_collector_add(struct kv_collector *collector, const struct kv_item *item, size_t bytes);
+/* STATUS_CORRUPT: the items differ from those that were measured in the key index. */
+MUST_USE enum status kv_collector_finish(const struct kv_collector *collector,
+                                         struct kv_result *result);
 
 /* Gives the response that kv_machine_read() would have given when the pin was taken, permission
  * check included. It borrows from the pin. Call it once. */

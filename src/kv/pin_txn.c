@@ -6,9 +6,7 @@
 struct collector {
     struct kv_pin *pin;
     const struct kv_output *outer;
-    struct kv_item *items; /* fill one block from its start, */
-    uint8_t *keys;         /* and their keys from its end */
-    size_t count;
+    struct kv_collector items;
 };
 
 static enum status on_check(void *context) {
@@ -32,23 +30,12 @@ static enum status on_begin(void *context, const struct kv_response *response, s
     enum status status = on_reserve(c, bytes);
     if (status != STATUS_OK)
         return status;
-    c->items = arena_take(&c->pin->machine.results, bytes);
-    if (!c->items)
-        return STATUS_NO_MEMORY;
-    c->keys = (uint8_t *)c->items + bytes;
-    return STATUS_OK;
+    return kv_collector_init(&c->items, &c->pin->machine.results, bytes);
 }
 
-/* Items fill the block exactly, unless the key index disagrees with the versions. */
 static void on_add(void *context, const struct kv_item *item) {
     struct collector *c = context;
-    struct kv_item *copy = &c->items[c->count];
-    if ((size_t)(c->keys - (uint8_t *)copy) < on_measure(item))
-        return;
-    c->keys -= item->key.len;
-    c->count++;
-    *copy = *item;
-    copy->key.data = memcpy(c->keys, item->key.data, item->key.len);
+    kv_collector_add(&c->items, item, on_measure(item));
 }
 
 enum status kv__pin_range(struct kv_machine *m, const struct kv_range *range,
@@ -66,12 +53,10 @@ enum status kv__pin_range(struct kv_machine *m, const struct kv_range *range,
     pin->output = c.outer;
     pin->from_start.revision = pin->from_last.revision =
         0; /* the next range overwrites the spans */
-    if (pin->failure == STATUS_OK && c.keys != (uint8_t *)&c.items[c.count])
-        pin->failure = STATUS_CORRUPT;
+    if (pin->failure == STATUS_OK)
+        pin->failure = kv_collector_finish(&c.items, &response.result);
     if (pin->failure != STATUS_OK)
         return STATUS_ABORTED;
     *ret_result = response.result;
-    ret_result->items = c.items;
-    ret_result->item_count = c.count;
     return STATUS_OK;
 }

@@ -32,9 +32,7 @@ struct building {
     struct rpc__reply_buffer buffer;
     struct rpc__error error;
     struct arena memory;
-    struct kv_item *items;
-    size_t item_count;
-    size_t item_capacity;
+    struct kv_collector items;
 };
 
 /* ---- Before it runs -------------------------------------------------------------------------- */
@@ -156,7 +154,10 @@ static enum status on_reserve(void *context, size_t bytes) {
 
 static enum status on_begin(void *context, const struct kv_response *response, size_t bytes) {
     struct building *b = context;
-    return b->appender != NULL ? open_buffer(b, response, bytes) : reserve(b, bytes);
+    if (b->appender != NULL)
+        return open_buffer(b, response, bytes);
+    enum status status = reserve(b, bytes);
+    return status == STATUS_OK ? kv_collector_init(&b->items, &b->memory, bytes) : status;
 }
 
 static void append_item(void *context, const struct kv_item *item) {
@@ -170,12 +171,7 @@ static size_t collected_bytes(const struct kv_item *item) {
 
 static void collect_item(void *context, const struct kv_item *item) {
     struct building *b = context;
-    if (b->item_count == b->item_capacity)
-        b->items = arena_grow(&b->memory, b->items, sizeof *item, &b->item_capacity);
-    struct bytes key = arena_copy(&b->memory, item->key);
-    CHECK(b->items != NULL && key.data != NULL);
-    b->items[b->item_count] = *item;
-    b->items[b->item_count++].key = key;
+    kv_collector_add(&b->items, item, collected_bytes(item));
 }
 
 /* ---- Running --------------------------------------------------------------------------------- */
@@ -200,9 +196,8 @@ static enum status complete(struct building *b, struct kv_response *response) {
                    : STATUS_OK;
     if (b->appender != NULL)
         return encode_txn(b, *response);
-    response->result.items = b->items;
-    response->result.item_count = b->item_count;
-    return open_buffer(b, response, 0);
+    enum status status = kv_collector_finish(&b->items, &response->result);
+    return status == STATUS_OK ? open_buffer(b, response, 0) : status;
 }
 
 static void send_buffer(struct building *b) {
