@@ -86,6 +86,9 @@ void etcd__read_file(struct etcd__options *o);
 MUST_USE bool etcd__parse_number(const char *text, int64_t *ret_number);
 /* Such as 1h30m or 1.5s. */
 MUST_USE bool etcd__parse_duration(const char *text, int64_t *ret_ns);
+/* Also 0, and in etcd's file a plain number of nanoseconds. */
+MUST_USE bool etcd__parse_flag_duration(const struct etcd__options *o, const char *text,
+                                        int64_t *ret_ns);
 
 /* The value of a flag. A malformed one is refused. Unset is `fallback`, 0 and false. */
 int64_t etcd__number(struct etcd__options *o, const char *flag, int64_t fallback);

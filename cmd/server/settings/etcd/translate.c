@@ -147,14 +147,12 @@ static void set_limits(struct etcd__options *o) {
               MILLISECOND_NS);
 }
 
-/* Version 2.2 ignored these flags, so a malformed value does not stop the start. A plain number has
- * the flag's base unit, as in etcd's file. */
+/* Version 2.2 ignored these flags, so a malformed value does not stop the start. */
 static int64_t lenient_value(struct etcd__options *o, const char *flag) {
     const char *text = etcd__text(o, flag, "0");
     bool is_duration = etcd__flag_find(flag)->type == ETCD__DURATION;
     int64_t value = 0;
-    bool is_plain = etcd__parse_number(text, &value) && (!is_duration || value == 0 || o->path);
-    if (is_plain || (is_duration && etcd__parse_duration(text, &value)))
+    if (is_duration ? etcd__parse_flag_duration(o, text, &value) : etcd__parse_number(text, &value))
         return value;
     etcd__warn(o, flag, " is ignored: %s is not a %s", text, is_duration ? "duration" : "number");
     return 0;

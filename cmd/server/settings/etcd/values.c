@@ -74,12 +74,18 @@ int64_t etcd__number(struct etcd__options *o, const char *flag, int64_t fallback
     return number;
 }
 
-/* etcd's file has durations in nanoseconds. */
+bool etcd__parse_flag_duration(const struct etcd__options *o, const char *text, int64_t *ret_ns) {
+    int64_t ns = 0;
+    if (!etcd__parse_number(text, &ns) || ns < 0 || (ns > 0 && !o->path))
+        return etcd__parse_duration(text, ret_ns);
+    *ret_ns = ns;
+    return true;
+}
+
 int64_t etcd__duration_ns(struct etcd__options *o, const char *flag) {
     const char *text = etcd__text(o, flag, "0");
     int64_t ns = 0;
-    bool is_plain = etcd__parse_number(text, &ns) && (ns == 0 || (o->path && ns > 0));
-    if (!is_plain && !etcd__parse_duration(text, &ns))
+    if (!etcd__parse_flag_duration(o, text, &ns))
         etcd__refuse(o, flag, "=%s: must be a duration such as 5s or 10m", text);
     return ns;
 }
