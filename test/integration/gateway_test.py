@@ -11,7 +11,7 @@ import ssl
 import threading
 
 from support import expect, main, test
-from support.story import SANITIZERS, patient, wait_until
+from support.story import IS_INSTRUMENTED, patient, wait_until
 from support.tls import Authority
 
 
@@ -436,7 +436,7 @@ def who_does_not_read_is_sent_no_more(story):
     with open(f"/proc/{server.process.pid}/status", encoding="ascii") as status:
         used_mb = next(int(line.split()[1]) for line in status if line.startswith("RssAnon:")) // 1024
     story.say(used_mb, "MB in use")
-    expect(used_mb < 512 or SANITIZERS, used_mb, "MB are in use")
+    expect(used_mb < 512 or IS_INSTRUMENTED, used_mb, "MB are in use")
     for connection in lazy:
         connection.close()
 

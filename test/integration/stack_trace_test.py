@@ -2,12 +2,11 @@
 """A fatal signal logs a stack trace that addr2line resolves."""
 
 import json
-import re
 import signal
 import subprocess
 
 from support import expect, main, test
-from support.story import SERVER, Skip
+from support.story import IS_INSTRUMENTED, SERVER, Skip
 
 
 def output_of(*command):
@@ -16,7 +15,7 @@ def output_of(*command):
 
 @test
 def each_fatal_signal_logs_the_stack_and_ends_the_process(story):
-    if re.search("libasan|libtsan", output_of("ldd", SERVER)):
+    if IS_INSTRUMENTED:
         raise Skip("the sanitizer reports fatal signals")
     for number in (signal.SIGSEGV, signal.SIGABRT, signal.SIGILL, signal.SIGFPE):
         server = story.server(LOG_FORMAT="json").launch(under=["prlimit", "--core=0"])
