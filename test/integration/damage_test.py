@@ -9,6 +9,7 @@ import grpc
 
 from support import expect, main, test
 from support.client import CallFailed, Client
+from support.corruption import flip
 from support.proto import etcd_kv
 from support.story import Skip, wait_until
 from support.watch import Watch
@@ -17,21 +18,6 @@ from support.watch import Watch
 NO_FLUSH = {"STATE_FLUSH_MS": 3600000}
 
 DAMAGED = 12  # the exit status
-
-
-def flip(path, pattern, offset=None):
-    """One bit of every copy of these bytes, in the middle, or `offset` bytes from their start; returns
-    how many there were."""
-    data = bytearray(path.read_bytes())
-    count = 0
-    at = data.find(pattern)
-    while at >= 0:
-        data[at + (len(pattern) // 2 if offset is None else offset)] ^= 0x10
-        count += 1
-        at = data.find(pattern, at + 1)
-    with open(path, "r+b") as file:  # in place: it may be in use
-        file.write(data)
-    return count
 
 
 def newest_segment(server):

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import grpc
 from support import bulk, expect, main, test
 from support.cluster import STEADY
+from support.corruption import flip
 from support.proto import etcd_maintenance
 from support.scene import ask
 from support.server import require_strace
@@ -82,6 +83,25 @@ def a_start_defragments_above_the_threshold(story):
     wait_until(lambda: maintain(server, "Status").dbSizeInUse >= 2 * bulk.MIB, 60, "a flush to the copy")
     server.kill()
     expect_intact(server.start(), 2)
+
+
+@test
+def a_start_that_defragments_a_corrupt_state_rebuilds_it(story):
+    """The state is too large to be verified when it is opened, so the copy finds the corruption."""
+    server = story.server(STATE_FLUSH_MS=5, STATE_DEFRAG_MB=1, SCRUB_PER_SECOND=0, LOG_KEEP_MB=200)
+    client = filled(server, 84).client()
+    value = story.random.randbytes(20000)
+    client.put("corrupt", value)
+    keep_only(server, 80)
+    wait_until(lambda: (status := maintain(server, "Status")).dbSize - status.dbSizeInUse > 3 * bulk.MIB,
+               60, "the compaction")
+    server.kill()
+    expect(flip(server.data_dir / "state/data.mdb", value[:100]) > 0)
+    server.start()
+    expect("defragmentation failed" in server.log(), server.log())
+    expect(server.get("corrupt").value == value)
+    expect(bulk.call(server.client(), "Range", **bulk.PREFIX, count_only=True).count == 80 * KEYS_PER_MIB)
+    expect(not (server.data_dir / "defragment").exists(), "a copy is left")
 
 
 @test
