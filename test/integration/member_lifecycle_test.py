@@ -43,7 +43,9 @@ def a_member_keeps_the_id_that_member_add_returned(story):
     a.run().wait_for_writes()
     a.member("Remove", ID=c_id)
     expect(c.exit_status(60) == EXIT_REMOVED)
-    expect(c.run().exit_status(60) == EXIT_REMOVED, "it stays out")
+    # etcd exits with 1 if it learns of its removal before its listeners serve.
+    status = c.run().exit_status(60)
+    expect(status == EXIT_REMOVED or (CONTROL and status == 1), "it stays out")
     expect(a.wait_for_writes().refusal("Remove", ID=c_id) == "member not found")
     c.flags["data_dir"] = story.directory / "replacement"
     expect(grow([a, b], c) != c_id, "an ID is used once")
