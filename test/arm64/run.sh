@@ -22,13 +22,14 @@ if [ ! -d "$root" ]; then
 fi
 
 # The cross-compiler has its own copy of libc's headers, which must not mix with these.
-# qemu keeps memory for every address that was ever mapped, so -R limits LMDB's maps of 64 GiB.
+# qemu keeps memory for every address that was ever mapped, so -R limits LMDB's maps of 64 GiB. Each
+# map then takes half of what is left, and a test with two nodes needs space for threads after five.
 headers="-isystem $root/usr/include/aarch64-linux-gnu -isystem $root/usr/include"
 cmake -S . -B "$folder" -GNinja -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR=aarch64 \
     -DCMAKE_C_COMPILER=aarch64-linux-gnu-gcc -DCMAKE_CXX_COMPILER=aarch64-linux-gnu-g++ \
     -DCMAKE_SYSROOT="$root" -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER \
     -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -g1 $headers" -DPHALANX_WERROR=ON \
-    -DCMAKE_CROSSCOMPILING_EMULATOR="qemu-aarch64;-R;4G;-L;$root" \
+    -DCMAKE_CROSSCOMPILING_EMULATOR="qemu-aarch64;-R;16G;-L;$root" \
     -DPHALANX_UPB_GENERATOR="${PHALANX_UPB_GENERATOR:-$PWD/build/third_party/protoc-gen-upb}" >/dev/null
 cmake --build "$folder" --target phalanx-server phalanx unit-tests -- --quiet
 
