@@ -212,8 +212,11 @@ struct kv_request replica__own_command(const struct replica *r, enum kv_operatio
 /* Of a leader: its own command. If it fails, nothing happens. */
 void replica__try_propose(struct replica *r, const struct kv_request *request);
 void replica__housekeep(struct replica *r);
-void replica__choose_token_key(struct replica *r); /* token_key.c */
 uint64_t replica__housekeeping_deadline_ms(const struct replica *r);
+
+/* token_key.c */
+void replica__choose_token_key(struct replica *r);
+bool replica__login_waits(const struct replica *r, const struct kv_request *request);
 
 /* lease_keeper.c */
 void replica__leases_begin(struct replica *r); /* this leader is ready */

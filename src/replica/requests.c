@@ -393,7 +393,8 @@ static bool can_answer(struct replica *r, const struct replica_request *request,
     bool is_readable =
         request->index <= applied && kv_machine_can_read(r->machine, request->request);
     return (is_readable || replica__renewal_overtakes(r, request)) &&
-           !replica__renewal_waits(r, request->request);
+           !replica__renewal_waits(r, request->request) &&
+           !replica__login_waits(r, request->request);
 }
 
 void replica__reads_answer(struct replica *r) {

@@ -1,15 +1,23 @@
 /* A state that was built offline has no token key (kv/load.h): members that restore the same file
  * must get equal states, and a key that follows from the file might be guessed. So the first leader
- * chooses one. Until then no token is valid. */
+ * chooses one. Until then no token is valid, and logins wait. */
 #include "base/sha256.h"
 #include "replica/internal.h"
 
-void replica__choose_token_key(struct replica *r) {
+static bool lacks_key(const struct replica *r) {
     static const uint8_t none[KV_TOKEN_KEY_BYTES];
+    return r->told_auth.is_enabled && memcmp(r->told_auth.token_key, none, sizeof none) == 0;
+}
+
+bool replica__login_waits(const struct replica *r, const struct kv_request *request) {
+    return request->operation == KV_AUTH_READ && request->auth.read == KV_AUTH_LOGIN &&
+           lacks_key(r);
+}
+
+void replica__choose_token_key(struct replica *r) {
     const struct kv_identity *identity = &r->config.identity;
     raft_term term = raft_status(r->raft)->term;
-    if (!r->told_auth.is_enabled || memcmp(r->told_auth.token_key, none, sizeof none) != 0 ||
-        r->token_key_term == term)
+    if (!lacks_key(r) || r->token_key_term == term)
         return;
     uint8_t key[KV_TOKEN_KEY_BYTES];
     struct sha256 hash;

@@ -9,6 +9,7 @@ import subprocess
 from support import expect, main, test
 from support.contents import contents, expect_equal, files_of
 from support.scene import ask, login
+from support.server import require_strace
 from support.shell import ERROR, Shell
 from support.story import ROOT, wait_until
 
@@ -20,8 +21,8 @@ def unpack(name, directory):
     return directory
 
 
-def connect(server):
-    wait_until(server.launch().is_serving, 20, "the start")
+def connect(server, under=()):
+    wait_until(server.launch(under=under).is_serving, 20, "the start")
     return server.client()
 
 
@@ -40,6 +41,20 @@ def a_server_converts_the_directory_of_a_single_etcd_once(story):
     expect(files_of(member) == before)
     os.utime(member / "snap/db", (0, 0))  # etcd ran again, or another backup was moved there
     expect(server.launch().exit_status() == 2 and "other data of etcd" in server.log())
+
+
+@test
+def the_first_login_after_a_conversion_gets_a_valid_token(story):
+    """The first leader chooses the signing key. A slow disk lets the login arrive before it is committed."""
+    require_strace()
+    server = story.server()
+    unpack("etcd-3.7", server.data_dir)
+    client = connect(server, ["strace", "-D", "-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync",
+                              "-e", "inject=fdatasync:delay_exit=300000"])
+    token = login(client, "root", "r")
+    for step in ('KV/Range key:"a"', 'KV/Put key:"a"'):
+        response = ask(client, step, token=token)
+        expect(response.startswith("header"), response)
 
 
 @test
