@@ -93,13 +93,18 @@ static void suspect(struct rpc__guard *guard, size_t grown_bytes) {
     guard->is_suspicious = true;
 }
 
-/* Allocated memory that was never touched is not resident. So only a rise of the difference tells
- * how much has been freed, and not the difference itself. */
-size_t rpc__guard_freed_bytes(struct rpc__guard *guard, size_t bytes, size_t allocated_bytes) {
-    int64_t excess_bytes = (int64_t)bytes - (int64_t)allocated_bytes;
-    if (excess_bytes < guard->excess_bytes_min)
-        guard->excess_bytes_min = excess_bytes;
-    return (size_t)(excess_bytes - guard->excess_bytes_min);
+static size_t distance(size_t a, size_t b) {
+    return a > b ? a - b : b - a;
+}
+
+/* Nothing tells how much free memory is resident: malloc also counts pages that were trimmed or
+ * never touched, and the kernel also counts memtables and mapped responses. So any large change
+ * since the last trim is a reason for another. */
+bool rpc__guard_is_worth_a_trim(const struct rpc__heap *trimmed, const struct rpc__heap *now,
+                                size_t worth_bytes) {
+    size_t changed_bytes = distance(now->resident_bytes, trimmed->resident_bytes) +
+                           distance(now->allocated_bytes, trimmed->allocated_bytes);
+    return now->free_bytes > worth_bytes && changed_bytes > worth_bytes;
 }
 
 /* What malloc holds without using it, and gives back when told to. mallinfo2() walks through what
@@ -110,12 +115,13 @@ static void trim(struct rpc__guard *guard, size_t bytes) {
     guard->trim_at_ms = clock_ms() + TRIM_MS;
     const struct rpc_server *server = CONTAINER_OF(guard, struct rpc_server, guard);
     struct mallinfo2 info = mallinfo2();
-    size_t allocated_bytes = info.uordblks + info.hblkhd;
-    if (rpc__guard_freed_bytes(guard, bytes, allocated_bytes) <=
-        least(server->memory_bytes / 32, TRIM_BYTES))
+    const struct rpc__heap now = {bytes, info.uordblks + info.hblkhd, info.fordblks};
+    if (!rpc__guard_is_worth_a_trim(&guard->trimmed, &now,
+                                    least(server->memory_bytes / 32, TRIM_BYTES)))
         return;
     (void)malloc_trim(0);
-    guard->excess_bytes_min = (int64_t)memory_bytes(guard) - (int64_t)allocated_bytes;
+    guard->trimmed = now;
+    guard->trimmed.resident_bytes = memory_bytes(guard);
 }
 
 /* Of all messages since the start. Streams that are reset bring none. */

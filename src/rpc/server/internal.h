@@ -159,6 +159,12 @@ struct rpc__queue {
     struct rpc__receipts receipts;
 };
 
+struct rpc__heap {
+    size_t resident_bytes;  /* of the process */
+    size_t allocated_bytes; /* these two as malloc counts them */
+    size_t free_bytes;
+};
+
 /* Zeroed at first. The memory's fields are its thread's. */
 struct rpc__guard {
     struct worker worker;
@@ -166,7 +172,7 @@ struct rpc__guard {
     size_t last_bytes;           /* at the last tick */
     size_t calm_bytes;           /* what was usual lately; 0: unknown */
     uint64_t calm_message_bytes; /* messages that had arrived by then */
-    int64_t excess_bytes_min;    /* of resident over allocated memory, since the last trim */
+    struct rpc__heap trimmed;    /* after the last trim */
     uint64_t trim_at_ms;
     uint64_t sweep_at_ms;
     uint64_t seen_shortages;
@@ -367,8 +373,8 @@ void rpc__guard_stop(struct rpc__guard *guard);
  * tells how much is neither usual nor explained by these messages. */
 size_t rpc__guard_note(struct rpc__guard *guard, size_t bytes, uint64_t message_bytes);
 size_t rpc__guard_unexplained(const struct rpc__guard *guard, uint64_t message_bytes);
-/* How much resident memory has become free since the last trim. */
-size_t rpc__guard_freed_bytes(struct rpc__guard *guard, size_t bytes, size_t allocated_bytes);
+bool rpc__guard_is_worth_a_trim(const struct rpc__heap *trimmed, const struct rpc__heap *now,
+                                size_t worth_bytes);
 /* Whether a connection's undelivered traffic is to blame for a lack of memory. */
 bool rpc__guard_is_guilty(uint64_t debt_bytes, size_t unexplained_bytes, size_t ledger_bytes);
 

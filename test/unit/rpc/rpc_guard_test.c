@@ -50,12 +50,25 @@ static void a_client_that_only_watches_is_not_blamed(void **state) {
     assert_false(rpc__guard_is_guilty(MIB, 60 * MIB, 70 * MIB));
 }
 
+/* In MiB: resident, allocated and free. */
+static bool trims(struct rpc__heap trimmed, struct rpc__heap now) {
+    return rpc__guard_is_worth_a_trim(&trimmed, &now, 16);
+}
+
 static void untouched_allocations_do_not_hide_freed_memory(void **state) {
     (void)state;
-    struct rpc__guard guard = {0};
-    assert_int_equal(rpc__guard_freed_bytes(&guard, 5 * MIB, 32 * MIB), 0);
-    assert_int_equal(rpc__guard_freed_bytes(&guard, 50 * MIB, 77 * MIB), 0);
-    assert_int_equal(rpc__guard_freed_bytes(&guard, 50 * MIB, 32 * MIB), 45 * MIB);
+    assert_true(trims((struct rpc__heap){5, 32, 45}, (struct rpc__heap){50, 32, 45}));
+}
+
+static void unmapped_responses_do_not_hide_freed_memory(void **state) {
+    (void)state;
+    assert_true(trims((struct rpc__heap){405, 132, 20}, (struct rpc__heap){105, 32, 120}));
+}
+
+static void a_trim_that_would_return_nothing_is_left_out(void **state) {
+    (void)state;
+    assert_false(trims((struct rpc__heap){50, 32, 120}, (struct rpc__heap){51, 33, 119}));
+    assert_false(trims((struct rpc__heap){5, 32, 2}, (struct rpc__heap){37, 32, 2}));
 }
 
 int main(void) {
@@ -65,6 +78,8 @@ int main(void) {
         cmocka_unit_test(old_messages_explain_nothing),
         cmocka_unit_test(a_client_that_only_watches_is_not_blamed),
         cmocka_unit_test(untouched_allocations_do_not_hide_freed_memory),
+        cmocka_unit_test(unmapped_responses_do_not_hide_freed_memory),
+        cmocka_unit_test(a_trim_that_would_return_nothing_is_left_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
