@@ -74,14 +74,15 @@ void auth_key_stamp(struct auth *auth, uint8_t key[static KV_TOKEN_KEY_BYTES]);
 
 /* A token for a user whose password was right at `revision` of users and roles. It is valid at
  * every member: within AUTH_TOKEN_S after the login, and then within AUTH_TOKEN_S after each use at
- * the same member. It ends with the user's password. */
+ * the same member. It ends with the user's password. False: there is no signing key yet. */
 #define AUTH_TOKEN_S ((uint64_t)300)
-void auth_token_make(struct auth *auth, struct bytes user, int64_t revision,
-                     char ret_token[static AUTH_TOKEN_BYTES_MAX]);
+MUST_USE bool auth_token_make(struct auth *auth, struct bytes user, int64_t revision,
+                              char ret_token[static AUTH_TOKEN_BYTES_MAX]);
 
 /* Who sends this token. While authentication is not enabled, tokens say nothing, and it is nobody.
  *
- * STATUS_INVALID  it is no token of this cluster, or its time is over: the user has to log in. */
+ * STATUS_INVALID      it is no token of this cluster, or has expired: the user has to log in.
+ * STATUS_UNAVAILABLE  this member has no signing key yet; another one may have it already. */
 MUST_USE enum status auth_token_read(struct auth *auth, struct bytes token,
                                      struct auth_login *ret_login);
 

@@ -60,15 +60,20 @@ static void copy_key(struct auth *auth, uint8_t key[static KV_TOKEN_KEY_BYTES]) 
     memcpy(key, known, KV_TOKEN_KEY_BYTES);
 }
 
+/* A restored or converted cluster has none until its first leader has chosen one. */
+static bool has_key(struct auth *auth) {
+    uint8_t key[KV_TOKEN_KEY_BYTES];
+    copy_key(auth, key);
+    return !sodium_is_zero(key, sizeof key);
+}
+
 /* ---- Rotation -------------------------------------------------------------------------------- */
 
 /* A stamped key begins with this mark and the time, in 8 bytes each. 128 bits stay random. */
 #define STAMP_MARK UINT64_C(0x726f746174656421)
 
 void auth_key_stamp(struct auth *auth, uint8_t key[static KV_TOKEN_KEY_BYTES]) {
-    uint8_t old[KV_TOKEN_KEY_BYTES]; /* it stays while authentication is disabled */
-    copy_key(auth, old);
-    if (!auth_is_enabled(auth) && sodium_is_zero(old, sizeof old))
+    if (!auth_is_enabled(auth) && !has_key(auth)) /* a key stays after authentication is disabled */
         return;
     struct wire_writer w = wire_writer_of(key, KV_TOKEN_KEY_BYTES);
     wire_put_u64(&w, STAMP_MARK);
@@ -120,14 +125,16 @@ static void finish(struct auth *auth, struct content *content, const struct wire
                       BASE64);
 }
 
-void auth_token_make(struct auth *auth, struct bytes user, int64_t revision,
+bool auth_token_make(struct auth *auth, struct bytes user, int64_t revision,
                      char ret_token[static AUTH_TOKEN_BYTES_MAX]) {
     struct content content;
     uint64_t random;
     const struct auth__rotation rotation = rotation_of(auth);
     if (auth->jwt != NULL && auth__jwt_make(auth->jwt, &rotation, user, revision,
                                             now_s() + auth->uses.token_s, ret_token))
-        return;
+        return true;
+    if (!has_key(auth))
+        return false;
     randombytes_buf(&random, sizeof random); /* no two logins have the same token */
     struct wire_writer w = begin(&content, KIND_LOGIN, revision, now_s());
     wire_put_u64(&w, random);
@@ -136,6 +143,7 @@ void auth_token_make(struct auth *auth, struct bytes user, int64_t revision,
     uint64_t name;
     memcpy(&name, content.data, sizeof name);
     CHECK(auth__use(&auth->uses, name, true, clock_ms())); /* here its lifetime is exact */
+    return true;
 }
 
 void auth__caller_sign_at(struct auth *auth, const struct kv_caller *caller, uint64_t signed_s,
@@ -226,6 +234,8 @@ enum status auth_token_read(struct auth *auth, struct bytes token, struct auth_l
     }
     if (auth->jwt != NULL && auth__jwt_is(token))
         return auth__jwt_read(auth->jwt, &rotation, token, now_s(), ret_login);
+    if (auth_is_enabled(auth) && !has_key(auth) && parse(token, KIND_LOGIN, &content, &r))
+        return STATUS_UNAVAILABLE;
     if (!open(auth, token, KIND_LOGIN, &content, &r))
         return STATUS_INVALID;
     int64_t revision = (int64_t)wire_get_u64(&r);

@@ -1,6 +1,6 @@
 /* A state that was built offline has no token key (kv/load.h): members that restore the same file
  * must get equal states, and a key that follows from the file might be guessed. So the first leader
- * chooses one. Until then no token is valid, and logins wait. */
+ * chooses one. Until then no token is valid, and logins wait for it. */
 #include "base/sha256.h"
 #include "replica/internal.h"
 
@@ -9,9 +9,10 @@ static bool lacks_key(const struct replica *r) {
     return r->told_auth.is_enabled && memcmp(r->told_auth.token_key, none, sizeof none) == 0;
 }
 
+/* Without a leader no key is coming, and a JSON Web Token or the dashboard's login needs none. */
 bool replica__login_waits(const struct replica *r, const struct kv_request *request) {
     return request->operation == KV_AUTH_READ && request->auth.read == KV_AUTH_LOGIN &&
-           lacks_key(r);
+           lacks_key(r) && raft_status(r->raft)->leader != 0;
 }
 
 void replica__choose_token_key(struct replica *r) {

@@ -119,6 +119,8 @@ static const struct rpc__error wrong = {
     GRPC_STATUS_INVALID_ARGUMENT, "etcdserver: authentication failed, invalid user ID or password"};
 static const struct rpc__error no_password = {
     GRPC_STATUS_UNKNOWN, "auth: authentication failed, password was given for no password user"};
+/* The first leader of a restored cluster chooses the signing key. */
+static const struct rpc__error no_key = {GRPC_STATUS_UNAVAILABLE, "etcdserver: no leader"};
 
 static void answer_error(struct rpc_call *call, const struct rpc__error *error) {
     rpc__call_return(call, &(struct rpc__answer){.code = error->code, .detail = error->detail});
@@ -129,7 +131,11 @@ static void answer_token(const struct work *work) {
     const struct rpc__etcd_member member = {.cluster_id = atomic_load(&server->cluster_id),
                                             .id = atomic_load(&server->member_id)};
     char token[AUTH_TOKEN_BYTES_MAX];
-    auth_token_make(server->auth, bytes_of(work->user, work->user_len), work->revision, token);
+    if (!auth_token_make(server->auth, bytes_of(work->user, work->user_len), work->revision,
+                         token)) {
+        answer_error(work->call, &no_key);
+        return;
+    }
     rpc__call_return(work->call,
                      &(struct rpc__answer){.code = GRPC_STATUS_OK,
                                            .has_body = true,

@@ -37,7 +37,7 @@ static void every_member_knows_who_has_logged_in_at_one(void **state) {
     struct auth *a = given_member(1), *b = given_member(1);
     struct auth_login login;
     char token[AUTH_TOKEN_BYTES_MAX];
-    auth_token_make(a, bytes_of_text("ann"), 7, token);
+    assert_true(auth_token_make(a, bytes_of_text("ann"), 7, token));
     assert_int_equal(auth_token_read(a, bytes_of_text(token), &login), STATUS_OK);
     expect_user(&login, "ann", 7);
     assert_int_equal(auth_token_read(b, bytes_of_text(token), &login), STATUS_OK);
@@ -51,7 +51,7 @@ static void a_token_of_another_cluster_is_refused(void **state) {
     struct auth *a = given_member(1), *b = given_member(2);
     struct auth_login login;
     char token[AUTH_TOKEN_BYTES_MAX];
-    auth_token_make(a, bytes_of_text("ann"), 7, token);
+    assert_true(auth_token_make(a, bytes_of_text("ann"), 7, token));
     assert_int_equal(auth_token_read(b, bytes_of_text(token), &login), STATUS_INVALID);
     auth_free(a);
     auth_free(b);
@@ -62,7 +62,7 @@ static void a_token_with_one_other_letter_is_refused(void **state) {
     struct auth *auth = given_member(1);
     struct auth_login login;
     char token[AUTH_TOKEN_BYTES_MAX];
-    auth_token_make(auth, bytes_of_text("anna"), 7, token);
+    assert_true(auth_token_make(auth, bytes_of_text("anna"), 7, token));
     for (size_t i = 0; i < strlen(token); i++) {
         char letter = token[i];
         token[i] = letter == 'A' ? 'B' : 'A';
@@ -91,7 +91,7 @@ static void the_longest_name_fits_a_token(void **state) {
     struct auth_login login;
     char token[AUTH_TOKEN_BYTES_MAX], name[KEY_BYTES_MAX + 1] = {0};
     memset(name, 'n', KEY_BYTES_MAX);
-    auth_token_make(auth, bytes_of_text(name), 7, token);
+    assert_true(auth_token_make(auth, bytes_of_text(name), 7, token));
     assert_int_equal(auth_token_read(auth, bytes_of_text(token), &login), STATUS_OK);
     expect_user(&login, name, 7);
     auth_free(auth);
@@ -137,7 +137,7 @@ static void a_user_cannot_pass_a_token_as_a_members_word(void **state) {
     const struct kv_caller caller = {.user = bytes_of_text("ann")};
     struct auth_login login;
     char token[AUTH_TOKEN_BYTES_MAX], text[AUTH_TOKEN_BYTES_MAX];
-    auth_token_make(auth, bytes_of_text("ann"), 7, token);
+    assert_true(auth_token_make(auth, bytes_of_text("ann"), 7, token));
     auth_caller_sign(auth, &caller, text);
     assert_int_equal(auth_caller_read(auth, bytes_of_text(token), &login), STATUS_INVALID);
     assert_int_equal(auth_token_read(auth, bytes_of_text(text), &login), STATUS_INVALID);
@@ -162,7 +162,7 @@ static void tokens_say_nothing_until_authentication_is_enabled(void **state) {
     struct kv_auth_status disabled = {.revision = 7};
     struct auth_login login;
     char token[AUTH_TOKEN_BYTES_MAX];
-    auth_token_make(auth, bytes_of_text("ann"), 7, token);
+    assert_true(auth_token_make(auth, bytes_of_text("ann"), 7, token));
     auth_set(late, &disabled);
     assert_int_equal(auth_token_read(late, bytes_of_text(token), &login), STATUS_OK);
     assert_int_equal(login.caller.user.len, 0);
@@ -177,7 +177,7 @@ static void a_member_that_is_behind_asks_for_a_new_login(void **state) {
     struct kv_auth_status disabled = {.revision = 6};
     struct auth_login login;
     char token[AUTH_TOKEN_BYTES_MAX];
-    auth_token_make(auth, bytes_of_text("ann"), 7, token);
+    assert_true(auth_token_make(auth, bytes_of_text("ann"), 7, token));
     auth_set(late, &disabled);
     assert_int_equal(auth_token_read(late, bytes_of_text(token), &login), STATUS_INVALID);
     auth_free(auth);
@@ -239,6 +239,20 @@ static void many_logins_push_out_those_that_are_not_used(void **state) {
     free_uses(uses);
 }
 
+static void a_member_without_a_key_neither_issues_nor_rejects_tokens(void **state) {
+    (void)state;
+    struct auth *leader = given_member(1), *restored = given_member(0);
+    struct auth_login login;
+    char token[AUTH_TOKEN_BYTES_MAX];
+    assert_false(auth_token_make(restored, bytes_of_text("ann"), 7, token));
+    assert_true(auth_token_make(leader, bytes_of_text("ann"), 7, token));
+    assert_int_equal(auth_token_read(restored, bytes_of_text(token), &login), STATUS_UNAVAILABLE);
+    assert_int_equal(auth_token_read(restored, bytes_of_text("of-etcd.12"), &login),
+                     STATUS_INVALID);
+    auth_free(leader);
+    auth_free(restored);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_member_knows_who_has_logged_in_at_one),
@@ -252,6 +266,7 @@ int main(void) {
         cmocka_unit_test(a_token_is_found_behind_its_scheme),
         cmocka_unit_test(tokens_say_nothing_until_authentication_is_enabled),
         cmocka_unit_test(a_member_that_is_behind_asks_for_a_new_login),
+        cmocka_unit_test(a_member_without_a_key_neither_issues_nor_rejects_tokens),
         cmocka_unit_test(a_token_stays_valid_as_long_as_it_is_used),
         cmocka_unit_test(a_thread_that_read_the_clock_earlier_finds_the_token_valid),
         cmocka_unit_test(an_old_token_is_not_valid_where_it_was_never_used),
