@@ -12,8 +12,8 @@ from statistics import median
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration"))
 
 from support import expect, main, test
-from support.mesh import Mesh, machine, quorum_trip, region_of, round_trip
-from support.story import ROOT, wait_until
+from support.mesh import Mesh, machine, quorum_trip, round_trip
+from support.story import ROOT
 from table import Table, amount
 
 CITIES = {"lhr": "London", "fra": "Frankfurt", "ord": "Chicago", "jnb": "Johannesburg",
@@ -55,10 +55,9 @@ def cities(story):
 
     mesh = Mesh(story, LEADER_MOVE_S=3)
     mesh.wait_until_all_follow()
-    configure("leader", "pin", LEADER)
+    mesh.pin(LEADER)
     configure("reads", "set", "leader/", "leader")
     configure("reads", "set", "everywhere/", "everywhere")
-    wait_until(lambda: region_of(mesh.leader()) == LEADER, 60, "that the leader has moved")
     time.sleep(5)  # several heartbeats, which bring the read leases
     to_leader = [0 if region == LEADER else round_trip(region, LEADER) for region in CITIES]
     table = Table("median latency (ms)", *CITIES.values())

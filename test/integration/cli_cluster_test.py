@@ -209,6 +209,25 @@ def leads(node):
 
 
 @test
+def tells_an_unknown_region_from_one_that_is_not_reported_yet(story):
+    cluster = story.cluster(3, NODE_REGION="eu", **STEADY).start()
+    *others, absent = cluster
+    for node in cluster:
+        node.kill()
+    for node in others:
+        node.launch()
+    cluster.wait_until_all_follow(others)
+
+    def refusal():
+        done = story.cli("leader", "pin", "lhr", "-addr", others[0].address, *PATIENCE)
+        expect(done.status == 3, done)
+        return done.err
+    wait_until(lambda: f"{absent.name} has not reported a region" in refusal(), 10, "the absent member")
+    absent.launch()
+    wait_until(lambda: refusal().endswith("name or region lhr\n"), 60, "that all regions are known")
+
+
+@test
 def keeps_the_leader_where_it_is_pinned(story):
     cluster = story.cluster(3, NODE_REGION="eu", LEADER_MOVE_S=1, **STEADY).start()
     sh = shell_of(cluster)

@@ -64,8 +64,7 @@ def stale_headers(writer, reader, count):
 def reads(story):
     mesh = Mesh(story, LEADER_MOVE_S=3)
     mesh.wait_until_all_follow()
-    configure(story, mesh, "leader", "pin", "lhr")
-    wait_until(lambda: region_of(mesh.leader()) == "lhr", 60, "that London leads")
+    mesh.pin("lhr")
     far, london = mesh[machine("jnb")], mesh.leader().client()
     story.say(f"without a read lease, RTT {round_trip('jnb', 'lhr')} ms:", describe_reads(far, "a"))
     configure(story, mesh, "reads", "set", "config/", "everywhere")

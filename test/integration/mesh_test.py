@@ -180,9 +180,7 @@ def a_leader_that_follows_beats_one_that_stays(story):
     staying = {}  # wherever chance puts it
     for node in mesh:
         place = region_of(node)
-        done = story.cli("leader", "pin", place, "-addr", node.address, "-timeout", "60s")
-        expect(done.status == 0, done)
-        wait_until(lambda: mesh.leader() is node, 60, f"that {place} leads")
+        mesh.pin(place)
         taken_ms = work(mesh, None, 5)
         staying[place] = statistics.mean(mean_of_all(taken_ms, busy) for busy in SHIFTS)
     follows, stays = statistics.mean(following.values()), statistics.mean(staying.values())
@@ -253,8 +251,7 @@ def what_is_read_everywhere_is_read_at_home(story):
         expect(done.status == 0, done)
         return done.out
 
-    run("leader", "pin", "lhr")
-    wait_until(lambda: region_of(mesh.leader()) == "lhr", 60, "that London leads")
+    mesh.pin("lhr")
     leader = mesh.leader()
     before_s = writes_s(mesh, leader)[0]  # the quickest, as above
     run("reads", "set", "config/", "everywhere")

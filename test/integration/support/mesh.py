@@ -9,7 +9,7 @@ import subprocess
 
 from support.group import Group
 from support.remote import RemoteNode
-from support.story import ROOT, SERVER, Skip, expect
+from support.story import ROOT, SERVER, Skip, expect, wait_until
 
 CLONE_NEWNET = 0x40000000
 SCRIPT = str(ROOT / "scripts/mesh.sh")
@@ -73,6 +73,7 @@ class Mesh(Group):
         _require()
         super().__init__({machine(region): RemoteNode(machine(region), f"[{address}]:9000")
                           for region, address in ADDRESSES.items()})
+        self.story = story
         self.name = f"m{os.getpid()}"
         self.directory = story.directory / "mesh"
         self.environment = {**os.environ, "MESH": self.name, "MESH_DIR": str(self.directory),
@@ -106,6 +107,16 @@ class Mesh(Group):
             node.close()
         self.keeper.stdin.close()
         expect(self.keeper.wait(timeout=300) == 0, "the mesh was not taken down")
+
+    def pin(self, region):
+        """Returns when it leads. Members report their regions shortly after they connect."""
+        def is_pinned():
+            done = self.story.cli("leader", "pin", region, "-addr", self.others()[0].address,
+                                  "-timeout", "60s")
+            expect(done.status == 0 or "has not reported a region" in done.err, done)
+            return done.status == 0
+        wait_until(is_pinned, 60, f"that the region {region} is known")
+        wait_until(lambda: region_of(self.leader()) == region, 60, f"that {region} leads")
 
     def kill(self, *nodes):
         self._end("kill", nodes)
