@@ -50,13 +50,17 @@ def who_cancels_leaves_the_queue(story):
     server = story.server().start()
     client, other = server.client(), server.client()
     held = start_lock(client, "L", grant(client)).result()
-    calls = [start_lock(client, "L", grant(client)), start_lock(client, "L", grant(client), timeout=1),
-             start_lock(other, "L", grant(client))]
-    last = start_campaign(client, "L", grant(client), "last")
-    wait_for_length(client, "L", 4)
+    cancelled, timed_out, disconnected, staying = (grant(client) for _ in range(4))
+    calls = [start_lock(client, "L", cancelled), start_lock(client, "L", timed_out, timeout=1),
+             start_lock(other, "L", disconnected)]
+    last = start_campaign(client, "L", staying, "last")
+
+    def waiting():
+        return {item.lease for item in queue(client, "L")[1:]}
+    wait_until(lambda: waiting() >= {cancelled, disconnected, staying}, 60, "that they wait")
     calls[0].cancel()
     other.close()
-    wait_for_length(client, "L", 2)
+    wait_until(lambda: waiting() == {staying}, 60, "that the others have left")
     expect(last.is_waiting())
     unlock(client, held.key)
     expect(last.result().leader.rev == queue(client, "L")[0].create_revision)
