@@ -6,6 +6,7 @@ from support import expect, main, test
 from support.client import CallFailed, insist
 from support.cluster import STEADY
 from support.history import Clients, History
+from support.server import with_fault
 from support.story import wait_until
 
 SMALL = {"LOG_RESERVE_MB": 2, "STATE_RESERVE_MB": 8, "STATE_OVERLAY_MB": 1, "STATE_DIRTY_MB": 1,
@@ -149,8 +150,7 @@ def writes_are_refused_while_most_disks_are_full(story):
 
 # Each sync takes so many microseconds more, as on a dying disk or one that others wear out.
 # Clearly more than a sixteenth of an election timeout: less is fast enough for a leader.
-SLOW_DISK = ["strace", "-D", "-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync",
-             "-e", "inject=fdatasync:delay_enter=1500000"]
+SLOW_DISK = with_fault("fdatasync", "delay_enter=1500000")
 
 
 @test

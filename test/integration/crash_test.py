@@ -2,6 +2,7 @@
 
 from support import expect, main, test
 from support.client import insist
+from support.server import with_fault
 from support.story import wait_until
 
 # Flushes and cuts every few writes, so that kills fall into them too.
@@ -43,9 +44,7 @@ def keeps_what_it_acknowledged_when_killed_under_load(story):
 
 def kill_at(story, server, ledger, system_call, number, **load_options):
     """One run that strace ends at the number-th such call of any one thread."""
-    under = ["strace", "-D", "-f", "-qq", "-o", "/dev/null", "-e", f"trace={system_call}",
-             "-e", f"inject={system_call}:signal=KILL:when={number}"]
-    server.launch(under=under)
+    server.launch(under=with_fault(system_call, f"signal=KILL:when={number}"))
     wait_until(lambda: server.is_serving() or not server.is_running(), 20, "a start or an end")
     if server.is_running():
         options = {"writers": 3, "keys": 20, **load_options}

@@ -5,6 +5,7 @@ import pathlib
 
 from support import expect, main, test
 from support.kills import killed_at
+from support.server import with_fault
 from support.story import CLI, wait_until
 
 CUT_SHORT = 14  # exit.h
@@ -79,9 +80,7 @@ def a_setting_aside_that_was_killed_is_refused_until_it_is_repeated(story):
             server = story.server().start()
             server.client().put("key", "value")
             server.kill()
-            under = ["strace", "-D", "-f", "-qq", "-o", "/dev/null", "-e", f"trace={system_call}",
-                     "-e", f"inject={system_call}:signal=KILL:when={number}"]
-            server.launch("--rejoin", under=under)
+            server.launch("--rejoin", under=with_fault(system_call, f"signal=KILL:when={number}"))
             wait_until(lambda: server.is_serving() or not server.is_running(), 20, "start or end")
             if server.is_running():
                 server.kill()

@@ -11,6 +11,7 @@ from support import expect, main, test
 from support.client import CallFailed, Client
 from support.corruption import flip
 from support.proto import etcd_kv
+from support.server import with_fault
 from support.story import Skip, wait_until
 from support.watch import Watch
 
@@ -201,9 +202,7 @@ def scrub_stops_at_a_damaged_entry(story):
 def fail_at(story, system_call, number):
     server = story.server(STATE_FLUSH_MS=50)
     ledger = story.ledger()
-    server.launch(under=["strace", "-D", "-f", "-qq", "-o", "/dev/null", "-e",
-                         f"trace={system_call}", "-e",
-                         f"inject={system_call}:error=EIO:when={number}"])
+    server.launch(under=with_fault(system_call, f"error=EIO:when={number}"))
     wait_until(lambda: server.is_serving() or not server.is_running(), 20, "a start or an end")
     if server.is_running():
         load = story.load(server, ledger, writers=3).start()
@@ -237,9 +236,7 @@ def answers_no_put_before_its_sync_returned(story):
     """A sync that takes long holds up the answer by as much."""
     for system_call in ("fdatasync", "pwrite64"):
         server = story.server(**NO_FLUSH)
-        server.start(under=["strace", "-D", "-f", "-qq", "-o", "/dev/null", "-e",
-                            f"trace={system_call}", "-e",
-                            f"inject={system_call}:delay_exit=200000"])
+        server.start(under=with_fault(system_call, "delay_exit=200000"))
         client = server.client()
         for number in range(5):
             began = time.monotonic()

@@ -2,6 +2,7 @@
 
 from support import expect, main, test
 from support.history import OK, Clients, History
+from support.server import with_fault
 from support.story import wait_until
 
 
@@ -41,8 +42,7 @@ def nothing_acknowledged_is_lost_when_all_are_killed_at_once(story):
 
 
 # The 40th sync of any one thread fails, as a dying disk would make it.
-FAILING_DISK = ["strace", "-D", "-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync",
-                "-e", "inject=fdatasync:error=EIO:when=40"]
+FAILING_DISK = with_fault("fdatasync", "error=EIO:when=40")
 
 
 @test

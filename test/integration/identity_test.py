@@ -5,6 +5,7 @@ import os
 import re
 
 from support import expect, main, test
+from support.server import with_fault
 from support.story import wait_until
 
 
@@ -109,9 +110,7 @@ def founds_nothing_when_it_is_told_of_others(story):
 
 def kill_at(server, system_call, number):
     """Sets aside, and ends at the number-th such call; false: it made fewer."""
-    server.launch("--rejoin", under=["strace", "-D", "-f", "-qq", "-o", "/dev/null",
-                                     "-e", f"trace=/^{system_call}",
-                                     "-e", f"inject=/^{system_call}:signal=KILL:when={number}"])
+    server.launch("--rejoin", under=with_fault(f"/^{system_call}", f"signal=KILL:when={number}"))
     wait_until(lambda: server.is_serving() or not server.is_running(), 20, "a start or an end")
     if server.is_running():
         server.kill()

@@ -9,6 +9,7 @@ from support import expect, main, test
 from support.as_etcd import request
 from support.client import CallFailed
 from support.cluster import STEADY
+from support.server import with_fault
 from support.story import wait_until
 
 STALL_S = 10  # a status older than this fails /health
@@ -40,8 +41,7 @@ def a_member_without_a_quorum_is_never_new(story):
     port = node.debug_port
     node.settings["DEBUG_ADDR"] = f"127.0.0.1:{port}"
     # Slow syncs stretch the time between the opening of the port and the first status.
-    node.launch(under=["strace", "-D", "-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync,fsync",
-                       "-e", "inject=fdatasync,fsync:delay_exit=100000"])
+    node.launch(under=with_fault("fdatasync,fsync", "delay_exit=100000"))
     codes = []
 
     def has_served():

@@ -9,7 +9,7 @@ import subprocess
 from support import expect, main, test
 from support.contents import contents, expect_equal, files_of
 from support.scene import ask, login
-from support.server import require_strace
+from support.server import require_strace, with_fault
 from support.shell import ERROR, Shell
 from support.story import ROOT, wait_until
 
@@ -49,8 +49,7 @@ def the_first_login_after_a_conversion_gets_a_valid_token(story):
     require_strace()
     server = story.server()
     unpack("etcd-3.7", server.data_dir)
-    client = connect(server, ["strace", "-D", "-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync",
-                              "-e", "inject=fdatasync:delay_exit=300000"])
+    client = connect(server, with_fault("fdatasync", "delay_exit=300000"))
     token = login(client, "root", "r")
     for step in ('KV/Range key:"a"', 'KV/Put key:"a"'):
         response = ask(client, step, token=token)

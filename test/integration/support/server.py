@@ -38,6 +38,12 @@ def require_strace():
         raise Skip("processes cannot be traced here: " + tried.stderr.strip())
 
 
+def with_fault(system_calls, fault):
+    """What to launch a server `under`. The fault is in strace's syntax: "error=EIO:when=4"."""
+    return ["strace", "-D", "-f", "-qq", "-o", "/dev/null", "-e", f"trace={system_calls}",
+            "-e", f"inject={system_calls}:{fault}"]
+
+
 def group_is_gone(leader):
     """Whether all processes of a group that we started have ended; takes in those that have."""
     try:
