@@ -210,9 +210,22 @@ static enum status set_value(struct replica *r, struct replica_change *change) {
     return status;
 }
 
+/* A learner reports that it is ready before it has synced and acknowledged the log. */
+static bool is_learner_behind(const struct replica *r, const struct replica_change *change) {
+    struct raft_peer_status peer;
+    raft_id id = change->kind == REPLICA_CHANGE_PROMOTE   ? change->member
+                 : change->kind == REPLICA_CHANGE_REPLACE ? change->other
+                                                          : 0;
+    return raft_peer_status(r->raft, id, &peer) && replica__is_heard(r, id) && !peer.is_voter &&
+           !peer.is_caught_up;
+}
+
 static enum status configure(struct replica *r, struct replica_change *change) {
     if (raft_configuration(r->raft)->is_joint)
         return explain(change, STATUS_BUSY, "another membership change is in progress");
+    change->is_waiting = is_learner_behind(r, change) && r->now_ms < change->waits_until_ms;
+    if (change->is_waiting)
+        return STATUS_OK;
     enum status status = make_target(r, change);
     if (status == STATUS_OK && change->kind != REPLICA_CHANGE_CONFIGURE)
         status = check_quorum(r, change);
@@ -273,18 +286,12 @@ static enum status transfer(struct replica *r, struct replica_change *change) {
     return status;
 }
 
-void replica__change(struct replica *r, struct replica_change *change) {
+/* Repeated while the change is waiting. */
+static void begin(struct replica *r, struct replica_change *change) {
     enum status status = STATUS_NOT_LEADER;
-    bool is_transfer = change->kind == REPLICA_CHANGE_TRANSFER;
-    change->is_waiting = false;
-    change->waits_until_ms =
-        least(change->deadline_ms, r->now_ms + r->config.raft.election_timeout_ms);
-    if (r->is_stopping)
-        status = explain(change, STATUS_UNAVAILABLE, "the server is stopping");
-    else if (r->change)
-        status = explain(change, STATUS_BUSY, "another membership change is in progress");
-    else if (raft_status(r->raft)->role == RAFT_LEADER)
-        status = is_transfer ? transfer(r, change) : configure(r, change);
+    if (raft_status(r->raft)->role == RAFT_LEADER)
+        status =
+            change->kind == REPLICA_CHANGE_TRANSFER ? transfer(r, change) : configure(r, change);
     if (status != STATUS_OK) {
         finish(r, change, status);
         return;
@@ -292,6 +299,17 @@ void replica__change(struct replica *r, struct replica_change *change) {
     change->index = raft_configuration(r->raft)->index;
     change->term = raft_status(r->raft)->term;
     r->change = change;
+}
+
+void replica__change(struct replica *r, struct replica_change *change) {
+    change->waits_until_ms =
+        least(change->deadline_ms, r->now_ms + r->config.raft.election_timeout_ms);
+    if (r->is_stopping)
+        finish(r, change, explain(change, STATUS_UNAVAILABLE, "the server is stopping"));
+    else if (r->change)
+        finish(r, change, explain(change, STATUS_BUSY, "another membership change is in progress"));
+    else
+        begin(r, change);
 }
 
 /* ---- Complete it ----------------------------------------------------------------------------- */
@@ -309,17 +327,10 @@ static bool is_configured(const struct replica *r) {
            r->change->value_index <= kv_machine_meta(r->machine)->applied_index;
 }
 
-static void retry_transfer(struct replica *r) {
-    bool leads = raft_status(r->raft)->role == RAFT_LEADER;
-    enum status status = leads ? transfer(r, r->change) : STATUS_NOT_LEADER;
-    if (status != STATUS_OK)
-        finish(r, r->change, status);
-}
-
 void replica__change_watch(struct replica *r) {
     if (r->change && r->change->is_waiting)
-        retry_transfer(r);
-    if (!r->change)
+        begin(r, r->change);
+    if (!r->change || r->change->is_waiting)
         return;
     bool is_transfer = r->change->kind == REPLICA_CHANGE_TRANSFER;
     bool is_lost = raft_status(r->raft)->role != RAFT_LEADER && !is_transfer;
