@@ -11,11 +11,13 @@ import signal
 import socket
 import ssl
 import subprocess
+import time
 
-from support import expect, main, test
-from support.client import Client
-from support.etcd_member import CONTROL, PROGRAM, Member, initial_cluster, skip_on_etcd
+from support import expect, main, proto, test
+from support.client import CallFailed, Client
+from support.etcd_member import CONTROL, PROGRAM, Member, bootstrap, initial_cluster, skip_on_etcd
 from support.scene import ask
+from support.server import with_fault
 from support.shell import Shell
 from support.story import SANITIZERS, SERVER, wait_until
 from support.tls import Authority
@@ -237,6 +239,37 @@ def the_gateway_passes_over_a_member_that_is_down(story):
         gateway.send_signal(signal.SIGTERM)
         expect(gateway.exit_status(60) == 0)
         expect("usage" in refusal(story, PROGRAM, "gateway", "start", "--discovery-srv=example.invalid"))
+
+
+@test
+def a_learner_that_logs_ready_can_be_promoted(story):
+    """It is ready before its slow disk lets it acknowledge the log."""
+    skip_on_etcd("etcd may refuse the first attempt")
+    first, = bootstrap(Member(story, "a", election_timeout=10000))
+    new = Member(story, "b", election_timeout=10000)
+    added = first.member("Add", peerURLs=new.peer_urls(), isLearner=True)
+    new.join(first, under=with_fault("fdatasync", "delay_exit=300000")).wait_for_log(READY)
+    refusal = first.refusal("Promote", ID=added.member.ID)
+    expect(refusal is None, refusal)
+
+
+@test
+def a_slow_write_does_not_time_out_before_its_deadline(story):
+    """Go programs test for context.DeadlineExceeded, which only their own clock produces."""
+    members = bootstrap(*(Member(story, name, election_timeout=5000) for name in "abcde"))
+    leader = next(one for one in members if (status := one.etcd_status()).leader == status.header.member_id)
+    follower, *paused = (one for one in members if one is not leader)
+    for one in paused:
+        one.send_signal(signal.SIGSTOP)
+    for asked in (leader, follower):
+        began = time.monotonic()
+        try:
+            outcome = asked.call("KV/Put", proto.etcd_kv.PutRequest(key=b"k"), proto.etcd_kv.PutResponse, timeout=0.8)
+        except CallFailed as failed:
+            outcome = failed
+        expect(isinstance(outcome, CallFailed) and time.monotonic() - began >= 0.8, asked.name, outcome)
+    for one in paused:
+        one.send_signal(signal.SIGCONT)
 
 
 if __name__ == "__main__":

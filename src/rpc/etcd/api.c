@@ -103,6 +103,7 @@ const struct rpc__api rpc__etcd_api = {
     .relay = relay,
     .error_of = rpc__etcd_error_of,
     .stopping = "etcdserver: server stopped",
+    .delayed_timeout = RPC__ETCD_TIMED_OUT,
     .learner_refusal = &not_at_learner,
     .has_bolt_snapshots = true,
 };

@@ -29,8 +29,7 @@ static bool is_wanted(struct auth_password *password) {
 }
 
 /* For a password that was skipped. */
-static const struct rpc__error too_late = {GRPC_STATUS_UNAVAILABLE,
-                                           "etcdserver: request timed out"};
+static const struct rpc__error too_late = {GRPC_STATUS_UNAVAILABLE, RPC__ETCD_TIMED_OUT};
 
 static struct work *work_new(struct rpc_call *call) {
     struct work *work = calloc(1, sizeof *work);

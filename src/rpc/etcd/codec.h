@@ -38,6 +38,10 @@ int64_t rpc__etcd_revision(struct rpc_server *server);
 /* An answer of another node, with `member_id` and at least `least_revision` in its header. */
 grpc_slice rpc__etcd_readdress(struct bytes answer, raft_id member_id, int64_t least_revision);
 
+/* Sent as UNAVAILABLE: etcd's Go client repeats even a write after a DEADLINE_EXCEEDED that its own
+ * clock did not cause. */
+#define RPC__ETCD_TIMED_OUT "etcdserver: request timed out"
+
 /* What etcd's clients are told: they know these texts, and act on some. `method` may be
  * NULL. */
 struct rpc__error rpc__etcd_error_of(const struct rpc__method *method, enum status status,

@@ -66,7 +66,7 @@ static const struct rpc__error statuses[STATUS_COUNT] = {
     [STATUS_NOT_LEADER] = {GRPC_STATUS_UNAVAILABLE, "etcdserver: leader changed"},
     [STATUS_ABORTED] = {GRPC_STATUS_UNAVAILABLE,
                         "etcdserver: request timed out, possibly due to previous leader failure"},
-    [STATUS_TIMEOUT] = {GRPC_STATUS_UNAVAILABLE, "etcdserver: request timed out"},
+    [STATUS_TIMEOUT] = {GRPC_STATUS_UNAVAILABLE, RPC__ETCD_TIMED_OUT},
     [STATUS_UNAVAILABLE] = {GRPC_STATUS_UNAVAILABLE, "etcdserver: no leader"},
     [STATUS_BUSY] = {GRPC_STATUS_UNAVAILABLE, "etcdserver: leader changed"},
 };

@@ -116,28 +116,6 @@ grpc_slice rpc__call_message_ref(struct rpc_call *call) {
     return grpc_slice_ref(call->payload->data.raw.slice_buffer.slices[0]);
 }
 
-/* Of the caller's time, kept for the answer to get there: whether nothing was applied is told by it
- * only, not by the caller's own clock. */
-#define RETURN_MS_MAX 100
-
-/* Deleting millions of keys takes longer than other requests may wait. */
-static uint64_t wait_ms_max(const struct rpc_call *call) {
-    const struct kv_request *request = &call->request;
-    bool may_be_large =
-        call->has_request && (request->operation == KV_LEASE_REVOKE ||
-                              (request->operation == KV_TXN && request->may_be_large));
-    return may_be_large ? LARGE_WRITE_WAIT_MS_MAX : REQUEST_WAIT_MS_MAX;
-}
-
-uint64_t rpc__call_wait_ms(const struct rpc_call *call) {
-    gpr_timespec now = gpr_convert_clock_type(call->begun, call->deadline.clock_type);
-    int32_t left_ms = gpr_time_to_millis(gpr_time_sub(call->deadline, now));
-    if (left_ms <= 0)
-        return 0;
-    left_ms -= left_ms / 8 < RETURN_MS_MAX ? left_ms / 8 : RETURN_MS_MAX;
-    return least((uint64_t)left_ms, wait_ms_max(call));
-}
-
 void *rpc_call_context(const struct rpc_call *call) {
     return call->queue->server->handlers.context;
 }
@@ -279,7 +257,7 @@ static void release_request(struct rpc_call *call) {
 }
 
 /* All in one batch. */
-static void send(struct rpc_call *call, const struct rpc__answer *answer) {
+void rpc__call_send(struct rpc_call *call, const struct rpc__answer *answer) {
     rpc__use_end(call, answer);
     if (call->on_answer != NULL) {
         call->on_answer(call->asker, answer);
@@ -303,7 +281,8 @@ static void send(struct rpc_call *call, const struct rpc__answer *answer) {
 
 void rpc__call_answer(struct rpc_call *call, const struct rpc__answer *answer) {
     to_phase(call, RPC__PHASE_OPEN, RPC__PHASE_ANSWERED);
-    send(call, answer);
+    if (!rpc__timeout_delay(call, answer))
+        rpc__call_send(call, answer);
 }
 
 void rpc__call_return(struct rpc_call *call, const struct rpc__answer *answer) {
@@ -318,7 +297,8 @@ void rpc__call_return(struct rpc_call *call, const struct rpc__answer *answer) {
 
 void rpc__call_answer_returned(struct rpc_call *call) {
     to_phase(call, RPC__PHASE_RETURNED, RPC__PHASE_ANSWERED);
-    send(call, &call->answer);
+    if (!rpc__timeout_delay(call, &call->answer))
+        rpc__call_send(call, &call->answer);
 }
 
 const char *rpc__call_keep_detail(struct rpc_call *call, const char *detail) {

@@ -6,6 +6,7 @@
  *   adopt.c    connections that speak HTTP/2, given to gRPC
  *   guard.c    memory watched: who eats it is closed, what is free is given back
  *   call.c     calls: armed, arrived, answered
+ *   deadline.c how long they may take
  *   receive.c  their messages, through the admission gate
  *   caller.h   who sends them, and whether it may
  *   service.h  what a service consists of; method.c registers and finds its methods
@@ -140,6 +141,7 @@ struct rpc__queue {
     atomic_uint visitors;             /* threads that are handing something over */
     struct rpc__job *later;           /* to be run after the present event; the thread's own */
     LIST_HEAD(, rpc__stream) streams; /* those open; the thread's own */
+    LIST_HEAD(, rpc_call) delayed;    /* by rpc__timeout_delay(); likewise */
     struct rpc__job drain;
     struct rpc__job adopt;
     atomic_bool is_to_adopt;   /* `adopt` is posted */
@@ -489,10 +491,12 @@ struct rpc_call {
     grpc_byte_buffer *payload; /* NULL: no message came */
     size_t message_bytes;
 
-    struct rpc__answer answer; /* while it is on its way to the queue */
-    char *detail;              /* what answer.detail may point to; or NULL */
-    grpc_byte_buffer reply;    /* swapped into gRPC when the answer starts */
-    struct rpc__grant *grant;  /* of a large response; else NULL */
+    struct rpc__answer answer; /* while it is on its way to the queue, or delayed */
+    struct rpc__timer delay;   /* of rpc__timeout_delay() */
+    LIST_ENTRY(rpc_call) delay_link;
+    char *detail;             /* what answer.detail may point to; or NULL */
+    grpc_byte_buffer reply;   /* swapped into gRPC when the answer starts */
+    struct rpc__grant *grant; /* of a large response; else NULL */
     int cancelled;
     atomic_bool awaits_close; /* after rpc__call_await_close(); `received` is then its event */
     atomic_bool is_closed;    /* that event has come */
@@ -533,6 +537,11 @@ grpc_slice rpc__call_message_ref(struct rpc_call *call);
 /* Milliseconds after which an answer still reaches the caller in time, at most REQUEST_WAIT_MS_MAX;
  * 0: its deadline has passed. */
 uint64_t rpc__call_wait_ms(const struct rpc_call *call);
+/* True: the answer is its API's `delayed_timeout`, and goes to rpc__call_send() just after the
+ * caller's deadline, or when the queue drains. Queue's thread. */
+MUST_USE bool rpc__timeout_delay(struct rpc_call *call, const struct rpc__answer *answer);
+void rpc__timeouts_drain(struct rpc__queue *queue);
+void rpc__call_send(struct rpc_call *call, const struct rpc__answer *answer);
 
 /* Queue's thread. */
 void rpc__call_answer(struct rpc_call *call, const struct rpc__answer *answer);

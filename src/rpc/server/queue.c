@@ -321,7 +321,9 @@ static void *run(void *argument) {
 }
 
 static void on_drain(struct rpc__job *job) {
-    rpc__streams_drain(CONTAINER_OF(job, struct rpc__queue, drain));
+    struct rpc__queue *queue = CONTAINER_OF(job, struct rpc__queue, drain);
+    rpc__timeouts_drain(queue);
+    rpc__streams_drain(queue);
 }
 
 static void on_shortage(struct rpc__job *job) {
@@ -339,6 +341,7 @@ void rpc__queue_init(struct rpc__queue *queue, struct rpc_server *server) {
     rpc__users_init(queue);
     RB_INIT(&queue->timers);
     LIST_INIT(&queue->streams);
+    LIST_INIT(&queue->delayed);
     queue->waker = waker_new(queue->cq);
     rpc__receipts_init(queue);
 }

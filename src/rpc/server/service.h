@@ -106,6 +106,8 @@ struct rpc__api {
     struct rpc__error (*error_of)(const struct rpc__method *method, enum status status,
                                   enum kv_problem problem, const char *detail);
     const char *stopping; /* the text of UNAVAILABLE during a graceful shutdown */
+    /* The text of a timeout that is not sent shortly before the client's deadline; NULL: none. */
+    const char *delayed_timeout;
     const struct rpc__error *learner_refusal; /* NULL: learners serve every method */
     bool names_leader;       /* in the trailers of every response, not only of errors */
     bool has_bolt_snapshots; /* a snapshot is a bbolt file, followed by its SHA-256 */

@@ -66,14 +66,14 @@ class Member(Server):
     def peer_urls(self):
         return self.flags["initial_advertise_peer_urls"].split(",")
 
-    def run(self, **flags):
+    def run(self, under=(), **flags):
         """Starts it without waiting. The flags stay for later starts; None removes one."""
         self.flags.update(flags)
         return self.launch(*(f"--{name.replace('_', '-')}={value}"
-                             for name, value in self.flags.items() if value is not None))
+                             for name, value in self.flags.items() if value is not None), under=under)
 
-    def join(self, *members):
-        return self.run(initial_cluster=initial_cluster(*members, self), initial_cluster_state="existing")
+    def join(self, *members, under=()):
+        return self.run(under, initial_cluster=initial_cluster(*members, self), initial_cluster_state="existing")
 
     def call(self, method, request, response, timeout=30):
         client = Client(self.address, self.credentials, "localhost")
