@@ -238,9 +238,15 @@ static void watch_leader(struct replica *r) {
         replica__requests_resume(r);
     else
         r->retry_ms = UINT64_MAX; /* a new leader gets them as soon as it is known */
+}
+
+static void update_readiness(struct replica *r) {
+    bool is_led = has_leader(r);
+    bool is_current = replica__gate_is_current(r, is_led);
     /* All members apply a large entry at the same time: none of them is better to turn to. */
     r->is_pacing = r->is_pacing && !is_caught_up(r);
-    r->status.is_ready = is_led && (is_caught_up(r) || (r->status.is_ready && r->is_pacing));
+    r->status.is_ready =
+        is_led && is_current && (is_caught_up(r) || (r->status.is_ready && r->is_pacing));
 }
 
 /* A stopping leader transfers its leadership, so that the next one begins at once and not after an
@@ -302,6 +308,7 @@ void replica_run(struct replica *r, uint64_t now_ms, struct replica_events *even
     replica__leases_keep(r);
     if (replica__gate_opens(r))
         step_all(r, &r->gate.events);
+    update_readiness(r);
     replica__waiting_answer(r);
     replica__flush(r);
     replica__cut(r);

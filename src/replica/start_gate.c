@@ -3,7 +3,10 @@
  * stale reads do, until the node has applied a read index or has given up looking for a leader.
  *
  * A read that the node forwards shows a newer state than its own too. Stale reads then count as
- * linearizable, until it has applied a read index from after that read's deadline. */
+ * linearizable, until it has applied a read index from after that read's deadline.
+ *
+ * A follower's commit index ends with its own log, however far the leader is ahead. So it is ready
+ * only once it has applied a read index, after its start and after a long time without a leader. */
 #include "replica/internal.h"
 
 static bool is_open(const struct replica *r) {
@@ -33,18 +36,32 @@ void replica__gate_confirmed(struct replica *r, const struct raft_read *read) {
         r->gate.index = read->index;
 }
 
+/* After a short gap, such as a leadership transfer, followers are ready again at once. */
+bool replica__gate_is_current(struct replica *r, bool is_led) {
+    struct replica_gate *gate = &r->gate;
+    if (gate->is_current && r->now_ms > gate->led_at_ms + r->config.raft.election_timeout_ms) {
+        gate->is_current = false;
+        gate->token = gate->index = 0;
+    }
+    if (is_led)
+        gate->led_at_ms = r->now_ms;
+    gate->is_current |= replica_leads(r);
+    return gate->is_current;
+}
+
 /* The node asks even if nothing waits: by the time that a backup is needed, the quorum may be
  * lost. */
 bool replica__gate_opens(struct replica *r) {
     struct replica_gate *gate = &r->gate;
     if (gate->index != 0 && kv_machine_meta(r->machine)->applied_index >= gate->index) {
-        r->has_past = true;
+        r->has_past = gate->is_current = true;
         gate->token = gate->index = 0;
         if (gate->covers_shown)
             gate->shown_until_ms = 0;
     }
     bool is_shown = gate->shown_until_ms != 0 && r->now_ms >= gate->shown_until_ms;
-    if ((!is_open(r) || is_shown) && gate->token == 0 && replica__ask_for_index(r)) {
+    bool is_unsure = !gate->is_current && !r->is_stopping;
+    if ((!is_open(r) || is_shown || is_unsure) && gate->token == 0 && replica__ask_for_index(r)) {
         gate->token = r->read_token;
         gate->covers_shown = is_shown;
     }

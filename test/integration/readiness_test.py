@@ -3,9 +3,11 @@
 
 import re
 import socket
+import time
 
 from support import expect, main, test
 from support.as_etcd import Node, request
+from support.client import insist
 from support.story import patient, wait_until
 
 
@@ -28,6 +30,42 @@ def a_restarted_node_is_ready_once_it_can_vote(story):
         restart()
         expect(b"READY=1" in manager.recv(4096).split())
     expect(node.status().uptime_ms >= 2000, "READY=1 within the election timeout")
+
+
+def expect_ready_only_with_the_data(story, leave, come_back):
+    """The log is short in entries and long in bytes. The link carries about 5 MB/s."""
+    cluster = story.cluster(3, TICK_MS=100, ELECTION=15).start()
+    node = cluster.others(cluster.leader())[0]
+    leave(cluster, node)
+    client = cluster.others(node)[0].client()
+    for _ in range(40):
+        insist(lambda: client.put("large", b"." * 500_000))
+    filled = client.current_status().applied_index
+    come_back(cluster, node)
+    wait_until(lambda: node.http("/ready")[0] == 200, 60, "/ready")
+    applied = node.status().applied_index
+    expect(applied >= filled, "ready at", applied, "of", filled)
+
+
+@test
+def a_restarted_node_is_ready_once_it_has_what_it_missed(story):
+    def come_back(cluster, node):
+        cluster.slow(200, [node])
+        node.launch().wait_for_log("msg=serving")
+    expect_ready_only_with_the_data(story, lambda _, node: expect(node.terminate() == 0), come_back)
+
+
+@test
+def a_node_that_was_cut_off_is_ready_once_it_has_what_it_missed(story):
+    def leave(cluster, node):
+        cluster.isolate(node)
+        wait_until(lambda: node.http("/ready")[0] == 503, 30, "that it misses the leader")
+        time.sleep(1.6)  # an election timeout: a shorter time without a leader counts as an election
+
+    def come_back(cluster, node):
+        cluster.heal()
+        cluster.slow(200, [node])
+    expect_ready_only_with_the_data(story, leave, come_back)
 
 
 @test

@@ -263,13 +263,8 @@ static void another_cluster_says_nothing_about_this_log(void **state) {
 }
 
 static void confirm_read(struct world *w, raft_index index) {
-    struct raft_message answer = {.kind = RAFT_READ_ANSWER,
-                                  .from = 8,
-                                  .term = 3,
-                                  .read.index = index};
     world_settle(w);
-    answer.read.token = world_sent(w, RAFT_READ, 8)->read.token;
-    world_receive(w, answer);
+    world_answer_read(w, index);
     world_settle(w);
 }
 

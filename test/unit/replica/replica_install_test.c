@@ -17,6 +17,7 @@ static struct world *given_a_follower(void) {
     w->config.flush_ms = 50;
     w->config.keep_entries = 2;
     world_follow(w);
+    world_answer_read(w, 0);
     world_receive_entries(w, 0, 10, 5);
     world_settle(w);
     assert_int_equal(world_raft(w)->last_index, 10);
@@ -439,13 +440,7 @@ static void a_read_that_waited_for_an_index_is_answered(void **state) {
     struct snapshot snapshot = given_a_snapshot(20);
     struct world_client *get = world_get(w, "k");
     world_run(w);
-    const struct raft_message *question = world_sent(w, RAFT_READ, 8);
-    assert_non_null(question);
-    struct raft_message answer = {.kind = RAFT_READ_ANSWER, .from = 8, .term = 3};
-    answer.read.token = question->read.token;
-    answer.read.index = 15;
-    world_receive(w, answer);
-    world_run(w);
+    world_answer_read(w, 15);
     assert_false(get->is_answered);
     offered(w, &snapshot);
     written(w, &snapshot, false);

@@ -13,6 +13,7 @@
 static struct world *given_a_follower(void) {
     struct world *w = world_with_peers(3);
     world_follow(w);
+    world_answer_read(w, 0);
     return w;
 }
 
@@ -226,13 +227,7 @@ static void passes_reads_on_while_it_has_much_to_apply(void **state) {
 static struct world_client *ask_at(struct world *w, raft_index index) {
     struct world_client *get = world_get(w, "k");
     world_run(w);
-    const struct raft_message *question = world_sent(w, RAFT_READ, 8);
-    assert_non_null(question);
-    world_receive(w, (struct raft_message){.kind = RAFT_READ_ANSWER,
-                                           .from = 8,
-                                           .term = question->term,
-                                           .read = {question->read.token, index}});
-    world_run(w);
+    world_answer_read(w, index);
     return get;
 }
 
@@ -479,14 +474,12 @@ static void a_pause_ends_no_lease(void **state) {
 static void reads_of_one_turn_share_a_question(void **state) {
     (void)state;
     struct world *w = given_a_follower();
+    size_t asked = world_sent_count(w, RAFT_READ, 8);
     struct world_client *a = world_get(w, "a");
     struct world_client *b = world_get(w, "b");
     world_run(w);
-    assert_int_equal(world_sent_count(w, RAFT_READ, 8), 1);
-    struct raft_message answer = {.kind = RAFT_READ_ANSWER, .from = 8, .term = 3};
-    answer.read.token = world_sent(w, RAFT_READ, 8)->read.token;
-    world_receive(w, answer);
-    world_run(w);
+    assert_int_equal(world_sent_count(w, RAFT_READ, 8), asked + 1);
+    world_answer_read(w, 0);
     assert_true(a->is_answered && b->is_answered);
     world_free(w);
 }
@@ -496,16 +489,35 @@ static void a_read_waits_until_the_leader_s_index_is_applied(void **state) {
     struct world *w = given_a_follower();
     struct world_client *get = world_get(w, "a");
     world_run(w);
-    struct raft_message answer = {.kind = RAFT_READ_ANSWER, .from = 8, .term = 3};
-    answer.read.token = world_sent(w, RAFT_READ, 8)->read.token;
-    answer.read.index = 2;
-    world_receive(w, answer);
     world_receive_entries(w, 0, 1, 1);
+    world_answer_read(w, 2);
     world_settle(w);
     assert_false(get->is_answered);
     world_receive_entries(w, 1, 1, 1); /* committed by then, as the answer has said */
     world_settle(w);
     assert_true(get->is_answered);
+    world_free(w);
+}
+
+static void a_follower_that_may_have_missed_much_is_ready_by_a_read_index(void **state) {
+    (void)state;
+    struct world *w = world_with_peers(3);
+    world_follow(w);
+    for (raft_index last = 0; last < 4; last += 2) { /* its start, then a long partition */
+        assert_false(w->status.is_ready);
+        world_answer_read(w, last + 2);
+        world_receive_entries(w, last, 1, last + 1);
+        world_settle(w);
+        assert_false(w->status.is_ready);
+        world_receive_entries(w, last + 1, 1, last + 2);
+        world_settle(w);
+        assert_true(w->status.is_ready);
+
+        world_elapse(w, last == 0 ? 4000 : 900);
+        world_receive_entries(w, last + 2, 0, last + 2);
+        world_settle(w);
+    }
+    assert_true(w->status.is_ready); /* after less than an election timeout */
     world_free(w);
 }
 
@@ -582,6 +594,7 @@ int main(void) {
         cmocka_unit_test(a_pause_ends_no_lease),
         cmocka_unit_test(reads_of_one_turn_share_a_question),
         cmocka_unit_test(a_read_waits_until_the_leader_s_index_is_applied),
+        cmocka_unit_test(a_follower_that_may_have_missed_much_is_ready_by_a_read_index),
         cmocka_unit_test(others_are_answered_while_a_large_read_goes_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -150,6 +150,17 @@ void world_follow(struct world *w) {
     assert_int_equal(world_raft(w)->leader, 8);
 }
 
+void world_answer_read(struct world *w, raft_index index) {
+    const struct raft_message *question = world_sent(w, RAFT_READ, 8);
+    assert_non_null(question);
+    world_receive(w,
+                  (struct raft_message){.kind = RAFT_READ_ANSWER,
+                                        .from = 8,
+                                        .term = question->term,
+                                        .read = {.token = question->read.token, .index = index}});
+    world_run(w);
+}
+
 static void grant(struct world *w, enum raft_message_kind asked, enum raft_message_kind answer) {
     const struct raft_message *question = world_sent(w, asked, 0);
     assert_non_null(question);

@@ -10,6 +10,8 @@
 struct world *world_with_peers(size_t voters);
 /* Boot it as a follower of 8, which leads in term 3 and has heard nothing of a log. */
 void world_follow(struct world *w);
+/* 8 responds to the newest request for a read index. */
+void world_answer_read(struct world *w, raft_index index);
 /* Boot it, and let 8 and those after it vote for it: it leads, and its no-op is committed. */
 void world_lead(struct world *w);
 /* It leads no more: 8 does, in the next term. Then the others vote for it again. */
