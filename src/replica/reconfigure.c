@@ -210,20 +210,25 @@ static enum status set_value(struct replica *r, struct replica_change *change) {
     return status;
 }
 
-/* A learner reports that it is ready before it has synced and acknowledged the log. */
 static bool is_learner_behind(const struct replica *r, const struct replica_change *change) {
     struct raft_peer_status peer;
     raft_id id = change->kind == REPLICA_CHANGE_PROMOTE   ? change->member
                  : change->kind == REPLICA_CHANGE_REPLACE ? change->other
                                                           : 0;
-    return raft_peer_status(r->raft, id, &peer) && replica__is_heard(r, id) && !peer.is_voter &&
-           !peer.is_caught_up;
+    return raft_peer_status(r->raft, id, &peer) && !peer.is_voter && !peer.is_caught_up;
+}
+
+/* A new learner may be ready before it has synced and acknowledged the log. One that takes longer
+ * than an election timeout is not waited for, since that blocks all other changes. */
+static bool awaits_new_learner(const struct replica *r, struct replica_change *change) {
+    change->waits_until_ms = least(change->waits_until_ms, r->learner_due_ms);
+    return r->now_ms < change->waits_until_ms && is_learner_behind(r, change);
 }
 
 static enum status configure(struct replica *r, struct replica_change *change) {
     if (raft_configuration(r->raft)->is_joint)
         return explain(change, STATUS_BUSY, "another membership change is in progress");
-    change->is_waiting = is_learner_behind(r, change) && r->now_ms < change->waits_until_ms;
+    change->is_waiting = awaits_new_learner(r, change);
     if (change->is_waiting)
         return STATUS_OK;
     enum status status = make_target(r, change);
@@ -233,6 +238,8 @@ static enum status configure(struct replica *r, struct replica_change *change) {
         status = set_value(r, change);
     if (status != STATUS_OK || change->kind == REPLICA_CHANGE_SET)
         return status;
+    if (change->kind == REPLICA_CHANGE_ADD)
+        r->learner_due_ms = r->now_ms + r->config.raft.election_timeout_ms;
     struct raft_event event = {.kind = RAFT_EVENT_CONFIGURE, .now_ms = r->now_ms};
     event.target = &change->target;
     return step(r, change, &event);

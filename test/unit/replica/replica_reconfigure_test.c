@@ -348,6 +348,7 @@ static void refuses_to_promote_who_was_never_heard(void **state) {
     change_begins(w, &add);
     world_agree(w, 10);
     assert_int_equal(add.status, STATUS_OK);
+    world_elapse_with(w, 1000, 10);
     struct replica_change change = refused(w, REPLICA_CHANGE_PROMOTE, 10);
     assert_says(&change, STATUS_PRECONDITION, "is unreachable");
     world_free(w);
@@ -370,12 +371,8 @@ static void refuses_to_promote_who_is_far_behind(void **state) {
     world_agree(w, 10);
     for (int i = 0; i < 1100; i++)
         world_put(w, "k", "v");
-    world_elapse_with(w, 300, 10);
-    world_answer_heartbeat(w, 10);
-    world_run(w);
-    struct replica_change change = world_change_of(REPLICA_CHANGE_PROMOTE, 10);
-    change_begins(w, &change);
-    elapse_with_slow(w, 1500, 10);
+    elapse_with_slow(w, 1000, 10);
+    struct replica_change change = refused(w, REPLICA_CHANGE_PROMOTE, 10);
     assert_says(&change, STATUS_PRECONDITION, "entries behind");
     world_free(w);
 }
@@ -388,7 +385,6 @@ static void a_promotion_waits_for_the_learner_to_acknowledge_a_short_log(void **
         struct replica_change add = world_change_of(REPLICA_CHANGE_ADD, 10);
         change_begins(w, &add);
         world_agree(w, 10);
-        elapse_with_slow(w, 300, 10);
         raft_index last = world_raft(w)->last_index;
         struct replica_change change = replaces ? world_change_of(REPLICA_CHANGE_REPLACE, 8)
                                                 : world_change_of(REPLICA_CHANGE_PROMOTE, 10);
