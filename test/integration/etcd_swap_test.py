@@ -260,7 +260,7 @@ def a_slow_write_does_not_time_out_before_its_deadline(story):
     leader = next(one for one in members if (status := one.etcd_status()).leader == status.header.member_id)
     follower, *paused = (one for one in members if one is not leader)
     for one in paused:
-        one.send_signal(signal.SIGSTOP)
+        one.pause()
     for asked in (leader, follower):
         began = time.monotonic()
         try:
@@ -269,7 +269,7 @@ def a_slow_write_does_not_time_out_before_its_deadline(story):
             outcome = failed
         expect(isinstance(outcome, CallFailed) and time.monotonic() - began >= 0.8, asked.name, outcome)
     for one in paused:
-        one.send_signal(signal.SIGCONT)
+        one.resume()
 
 
 if __name__ == "__main__":

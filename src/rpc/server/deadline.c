@@ -36,12 +36,18 @@ static void on_delay_over(struct rpc__timer *timer) {
     rpc__call_send(call, &call->answer);
 }
 
+static bool is_direct(const struct rpc_call *call) {
+    return call->endpoint != NULL && !call->endpoint->is_in_process && !rpc_call_is_forwarded(call);
+}
+
 /* Programs for etcd expect the error of their own clock at their deadline, such as Go's
  * context.DeadlineExceeded. This node and the leader have each kept RETURN_MS_MAX of that time. */
 bool rpc__timeout_delay(struct rpc_call *call, const struct rpc__answer *answer) {
     const char *text = answer->detail != NULL ? rpc__api(call)->delayed_timeout : NULL;
-    if (text == NULL || strcmp(answer->detail, text) != 0 || call->endpoint == NULL ||
-        call->endpoint->is_in_process || atomic_load(&call->queue->server->is_draining))
+    if (text == NULL || strcmp(answer->detail, text) != 0 || !is_direct(call))
+        return false;
+    bool tells_outcome = answer->is_not_applied && rpc__call_wait_ms(call) > 0;
+    if (tells_outcome || atomic_load(&call->queue->server->is_draining))
         return false;
     int64_t left_ms = ms_until_deadline(call, gpr_now(GPR_CLOCK_MONOTONIC));
     if (left_ms > 3 * RETURN_MS_MAX || left_ms <= -RETURN_MS_MAX)
