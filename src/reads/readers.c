@@ -211,7 +211,8 @@ static struct read *choose(struct readers *readers, size_t queue) {
     for (struct admission_entry *entry = admission_queue_first(&readers->queues[queue]);
          entry != NULL; entry = admission_queue_next(entry)) {
         struct read *read = CONTAINER_OF(entry, struct read, entry);
-        if (has_its_threads(readers, read->entry.client))
+        if (has_its_threads(readers, read->entry.client) ||
+            (queue == NEW_READS && rpc_large_reply_yields(&read->reply, clock_ms())))
             continue;
         enum status status = queue == NEW_READS ? STATUS_OK : rpc_large_reply_reserve(&read->reply);
         if (status != STATUS_OVERLOAD)

@@ -17,6 +17,9 @@
 /* The longest that a large read waits and runs, whatever its deadline says. */
 #define WAIT_MS_MAX 300000
 
+/* The longest that it waits for its client to receive earlier responses. */
+#define YIELD_MS_MAX 200
+
 /* Values that just fit the limit are served with their keys and encoding. */
 #define EXCESS_BYTES_MAX (2 * MIB)
 
@@ -59,6 +62,7 @@ void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, 
         .call = call,
         .client = call->client,
         .deadline_at_ms = clock_ms() + least(left_ms > 0 ? (uint64_t)left_ms : 0, WAIT_MS_MAX),
+        .yields_until_ms = clock_ms() + YIELD_MS_MAX,
         .grant = rpc__grant_new(call->queue->server->budget, call->client),
         .copies = is_relayed(call) ? RELAYED_COPIES : 1,
     };
@@ -66,6 +70,10 @@ void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, 
 
 bool rpc_large_reply_is_wanted(const struct rpc_large_reply *reply, uint64_t now_ms) {
     return now_ms < reply->deadline_at_ms && !atomic_load(&reply->call->is_closed);
+}
+
+bool rpc_large_reply_yields(const struct rpc_large_reply *reply, uint64_t now_ms) {
+    return now_ms < reply->yields_until_ms && rpc__grant_client_is_busy(reply->grant, now_ms);
 }
 
 void rpc_large_reply_close(struct rpc_large_reply *reply) {

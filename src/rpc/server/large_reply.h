@@ -19,6 +19,7 @@ struct rpc_large_reply {
     uint64_t deadline_at_ms; /* on clock_ms() */
     unsigned pool;           /* in which it waits for memory */
     /* Private. */
+    uint64_t yields_until_ms;
     struct rpc__grant *grant;
     size_t copies;       /* of the response that exist on its way to the client */
     size_t needed_bytes; /* 0: it has not had to wait */
@@ -34,6 +35,10 @@ void rpc_large_reply_close(struct rpc_large_reply *reply);
 
 /* False: its deadline has passed, or its client has cancelled it. */
 bool rpc_large_reply_is_wanted(const struct rpc_large_reply *reply, uint64_t now_ms);
+
+/* True: do not run it yet. gRPC sends a connection's responses largely in order, so a watch event
+ * would wait for all that are built. */
+bool rpc_large_reply_yields(const struct rpc_large_reply *reply, uint64_t now_ms);
 
 /* Reads the pin and responds, with an error if it is no longer wanted or `is_stopping` is set.
  * False: memory is short. Free the pin, reserve the memory, and run it again with a new one. */

@@ -10,6 +10,10 @@
 #define CLIENT_STALL_MS RPC__STALL_MS
 #define RESPONSE_STALL_MS 30000
 
+/* A client is busy if it has more to receive, and has received some within this time. */
+#define BUSY_BYTES (8 * MIB)
+#define BUSY_MS 50
+
 #define STALLED "the client receives this response too slowly, and others need its memory"
 
 struct account {
@@ -321,6 +325,16 @@ bool rpc__grant_force(struct rpc__grant *grant, size_t bytes) {
     resize(grant, bytes);
     pthread_mutex_unlock(&budget->lock);
     return true;
+}
+
+bool rpc__grant_client_is_busy(const struct rpc__grant *grant, uint64_t now_ms) {
+    const struct admission *admission = grant->budget->admission;
+    pthread_mutex_lock(&grant->budget->lock);
+    bool is_receiving = now_ms < account_of(grant)->received_at_ms + BUSY_MS;
+    pthread_mutex_unlock(&grant->budget->lock);
+    size_t unsent_bytes = admission_used_by(admission, ADMISSION_PAGES, grant->client) +
+                          admission_used_by(admission, ADMISSION_LISTS, grant->client);
+    return is_receiving && unsent_bytes > BUSY_BYTES;
 }
 
 void rpc__grant_shrink(struct rpc__grant *grant, size_t bytes) {
