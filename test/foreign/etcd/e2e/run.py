@@ -114,6 +114,7 @@ def main():
     together = [test for test in chosen if not test.startswith(ALONE)]
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         counts = collections.Counter(pool.map(lambda test: run(work, test, options.timeout), together))
+    os.sync()  # else the first synced write of the next test waits for all that was written before
     counts.update(run(work, test, options.timeout) for test in chosen if test.startswith(ALONE))
     print(f"etcd-e2e: {counts['PASS']} passed, {counts['FAIL']} failed, {counts['SKIP']} skipped themselves, "
           f"{len(matching) - len(chosen)} left out, in {time.monotonic() - started:.0f} s; logs are in {work}/logs")
