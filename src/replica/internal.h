@@ -108,7 +108,6 @@ struct replica {
     size_t gone_count;
     raft_id successor;             /* replica_set_successor() */
     struct replica_change *change; /* the membership change or transfer under way; NULL: none */
-    uint64_t learner_due_ms;       /* an election timeout after this node last added a learner */
     bool has_told_members;         /* the one that the state held at the start was reported */
 
     /* The state. */

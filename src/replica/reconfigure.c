@@ -210,27 +210,9 @@ static enum status set_value(struct replica *r, struct replica_change *change) {
     return status;
 }
 
-static bool is_learner_behind(const struct replica *r, const struct replica_change *change) {
-    struct raft_peer_status peer;
-    raft_id id = change->kind == REPLICA_CHANGE_PROMOTE   ? change->member
-                 : change->kind == REPLICA_CHANGE_REPLACE ? change->other
-                                                          : 0;
-    return raft_peer_status(r->raft, id, &peer) && !peer.is_voter && !peer.is_caught_up;
-}
-
-/* A new learner may be ready before it has synced and acknowledged the log. One that takes longer
- * than an election timeout is not waited for, since that blocks all other changes. */
-static bool awaits_new_learner(const struct replica *r, struct replica_change *change) {
-    change->waits_until_ms = least(change->waits_until_ms, r->learner_due_ms);
-    return r->now_ms < change->waits_until_ms && is_learner_behind(r, change);
-}
-
 static enum status configure(struct replica *r, struct replica_change *change) {
     if (raft_configuration(r->raft)->is_joint)
         return explain(change, STATUS_BUSY, "another membership change is in progress");
-    change->is_waiting = awaits_new_learner(r, change);
-    if (change->is_waiting)
-        return STATUS_OK;
     enum status status = make_target(r, change);
     if (status == STATUS_OK && change->kind != REPLICA_CHANGE_CONFIGURE)
         status = check_quorum(r, change);
@@ -238,8 +220,6 @@ static enum status configure(struct replica *r, struct replica_change *change) {
         status = set_value(r, change);
     if (status != STATUS_OK || change->kind == REPLICA_CHANGE_SET)
         return status;
-    if (change->kind == REPLICA_CHANGE_ADD)
-        r->learner_due_ms = r->now_ms + r->config.raft.election_timeout_ms;
     struct raft_event event = {.kind = RAFT_EVENT_CONFIGURE, .now_ms = r->now_ms};
     event.target = &change->target;
     return step(r, change, &event);
@@ -293,12 +273,18 @@ static enum status transfer(struct replica *r, struct replica_change *change) {
     return status;
 }
 
-/* Repeated while the change is waiting. */
-static void begin(struct replica *r, struct replica_change *change) {
+void replica__change(struct replica *r, struct replica_change *change) {
     enum status status = STATUS_NOT_LEADER;
-    if (raft_status(r->raft)->role == RAFT_LEADER)
-        status =
-            change->kind == REPLICA_CHANGE_TRANSFER ? transfer(r, change) : configure(r, change);
+    bool is_transfer = change->kind == REPLICA_CHANGE_TRANSFER;
+    change->is_waiting = false;
+    change->waits_until_ms =
+        least(change->deadline_ms, r->now_ms + r->config.raft.election_timeout_ms);
+    if (r->is_stopping)
+        status = explain(change, STATUS_UNAVAILABLE, "the server is stopping");
+    else if (r->change)
+        status = explain(change, STATUS_BUSY, "another membership change is in progress");
+    else if (raft_status(r->raft)->role == RAFT_LEADER)
+        status = is_transfer ? transfer(r, change) : configure(r, change);
     if (status != STATUS_OK) {
         finish(r, change, status);
         return;
@@ -306,17 +292,6 @@ static void begin(struct replica *r, struct replica_change *change) {
     change->index = raft_configuration(r->raft)->index;
     change->term = raft_status(r->raft)->term;
     r->change = change;
-}
-
-void replica__change(struct replica *r, struct replica_change *change) {
-    change->waits_until_ms =
-        least(change->deadline_ms, r->now_ms + r->config.raft.election_timeout_ms);
-    if (r->is_stopping)
-        finish(r, change, explain(change, STATUS_UNAVAILABLE, "the server is stopping"));
-    else if (r->change)
-        finish(r, change, explain(change, STATUS_BUSY, "another membership change is in progress"));
-    else
-        begin(r, change);
 }
 
 /* ---- Complete it ----------------------------------------------------------------------------- */
@@ -334,10 +309,17 @@ static bool is_configured(const struct replica *r) {
            r->change->value_index <= kv_machine_meta(r->machine)->applied_index;
 }
 
+static void retry_transfer(struct replica *r) {
+    bool leads = raft_status(r->raft)->role == RAFT_LEADER;
+    enum status status = leads ? transfer(r, r->change) : STATUS_NOT_LEADER;
+    if (status != STATUS_OK)
+        finish(r, r->change, status);
+}
+
 void replica__change_watch(struct replica *r) {
     if (r->change && r->change->is_waiting)
-        begin(r, r->change);
-    if (!r->change || r->change->is_waiting)
+        retry_transfer(r);
+    if (!r->change)
         return;
     bool is_transfer = r->change->kind == REPLICA_CHANGE_TRANSFER;
     bool is_lost = raft_status(r->raft)->role != RAFT_LEADER && !is_transfer;

@@ -123,7 +123,7 @@ struct replica_change {
     raft_index index;
     raft_term term;
     raft_index value_index;  /* the entry that carries `value`; 0: none */
-    bool is_waiting;         /* a transfer or promotion, for the member to catch up, */
+    bool is_waiting;         /* a transfer, for the member to catch up, */
     uint64_t waits_until_ms; /* and is refused then */
 };
 

@@ -243,7 +243,7 @@ def the_gateway_passes_over_a_member_that_is_down(story):
 
 @test
 def a_learner_that_logs_ready_can_be_promoted(story):
-    """It is ready before its slow disk lets it acknowledge the log."""
+    """Its slow disk lets it acknowledge the log long after it has found the leader."""
     skip_on_etcd("etcd may refuse the first attempt")
     first, = bootstrap(Member(story, "a", election_timeout=10000))
     new = Member(story, "b", election_timeout=10000)

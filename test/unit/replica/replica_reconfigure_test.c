@@ -348,9 +348,24 @@ static void refuses_to_promote_who_was_never_heard(void **state) {
     change_begins(w, &add);
     world_agree(w, 10);
     assert_int_equal(add.status, STATUS_OK);
-    world_elapse_with(w, 1000, 10);
     struct replica_change change = refused(w, REPLICA_CHANGE_PROMOTE, 10);
     assert_says(&change, STATUS_PRECONDITION, "is unreachable");
+    world_free(w);
+}
+
+static void refuses_to_promote_who_is_far_behind(void **state) {
+    (void)state;
+    struct world *w = given_a_leader_of(3);
+    struct replica_change add = world_change_of(REPLICA_CHANGE_ADD, 10);
+    change_begins(w, &add);
+    world_agree(w, 10);
+    for (int i = 0; i < 1100; i++)
+        world_put(w, "k", "v");
+    world_elapse_with(w, 300, 10);
+    world_answer_heartbeat(w, 10);
+    world_run(w);
+    struct replica_change change = refused(w, REPLICA_CHANGE_PROMOTE, 10);
+    assert_says(&change, STATUS_PRECONDITION, "entries behind");
     world_free(w);
 }
 
@@ -363,43 +378,16 @@ static void elapse_with_slow(struct world *w, uint64_t ms, raft_id slow) {
     }
 }
 
-static void refuses_to_promote_who_is_far_behind(void **state) {
+static void refuses_to_promote_who_has_nothing_of_a_short_log(void **state) {
     (void)state;
     struct world *w = given_a_leader_of(3);
     struct replica_change add = world_change_of(REPLICA_CHANGE_ADD, 10);
     change_begins(w, &add);
     world_agree(w, 10);
-    for (int i = 0; i < 1100; i++)
-        world_put(w, "k", "v");
-    elapse_with_slow(w, 1000, 10);
+    elapse_with_slow(w, 300, 10);
     struct replica_change change = refused(w, REPLICA_CHANGE_PROMOTE, 10);
-    assert_says(&change, STATUS_PRECONDITION, "entries behind");
+    assert_says(&change, STATUS_PRECONDITION, "has not caught up");
     world_free(w);
-}
-
-static void a_promotion_waits_for_the_learner_to_acknowledge_a_short_log(void **state) {
-    (void)state;
-    for (int variant = 0; variant < 4; variant++) {
-        bool catches_up = variant & 1, replaces = variant & 2;
-        struct world *w = given_a_leader_of(3);
-        struct replica_change add = world_change_of(REPLICA_CHANGE_ADD, 10);
-        change_begins(w, &add);
-        world_agree(w, 10);
-        raft_index last = world_raft(w)->last_index;
-        struct replica_change change = replaces ? world_change_of(REPLICA_CHANGE_REPLACE, 8)
-                                                : world_change_of(REPLICA_CHANGE_PROMOTE, 10);
-        change.other = replaces ? 10 : 0;
-        change_begins(w, &change);
-        elapse_with_slow(w, catches_up ? 300 : 1500, 10);
-        assert_int_equal(world_raft(w)->last_index, last);
-        world_elapse_with(w, 300, 0);
-        assert_int_equal(w->changes_done, 2);
-        assert_says(&change, catches_up ? STATUS_OK : STATUS_PRECONDITION,
-                    catches_up ? "" : "has not caught up");
-        assert_int_equal(raft_configuration_find(replica_configuration(w->replica), 10)->rights,
-                         catches_up ? RAFT_VOTER_NEW : RAFT_LEARNER);
-        world_free(w);
-    }
 }
 
 static void a_transfer_waits_for_a_slow_member_while_writes_go_on(void **state) {
@@ -586,7 +574,7 @@ int main(void) {
         cmocka_unit_test(refuses_more_members_than_there_can_be),
         cmocka_unit_test(refuses_to_promote_who_was_never_heard),
         cmocka_unit_test(refuses_to_promote_who_is_far_behind),
-        cmocka_unit_test(a_promotion_waits_for_the_learner_to_acknowledge_a_short_log),
+        cmocka_unit_test(refuses_to_promote_who_has_nothing_of_a_short_log),
         cmocka_unit_test(a_transfer_waits_for_a_slow_member_while_writes_go_on),
         cmocka_unit_test(refuses_what_would_leave_no_quorum),
         cmocka_unit_test(refuses_to_remove_the_last_voter),
