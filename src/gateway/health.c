@@ -56,6 +56,8 @@ static bool try_read(struct gateway__request *request, bool is_serializable,
         return false;
     if (!is_served(gateway__call_status(call, detail)))
         snprintf(problem, PROBLEM_BYTES_MAX, "etcdserver: %s", detail);
+    else if (!is_serializable && status_of(request).is_catching_up) /* the leader has served it */
+        snprintf(problem, PROBLEM_BYTES_MAX, "etcdserver: the member is catching up");
     gateway__call_clear(call);
     return true;
 }

@@ -64,6 +64,7 @@ struct node_status {
     char waiting[512];         /* what a node without a cluster waits for; empty: it has one */
     char peer_problem[512];    /* why peers cannot be connected; empty: no reason is known */
     bool is_ready;             /* a leader is known and the state has caught up */
+    bool is_catching_up;       /* after its start, or after a long time without a leader */
     bool is_new;               /* its data is open, and it belongs to no cluster */
     bool cannot_vote_yet;      /* it has just started, or is about to be promoted */
     bool disk_is_full;         /* this node refuses puts: its disk or its quota is full */

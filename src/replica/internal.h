@@ -38,6 +38,7 @@ struct replica_gate {
     bool covers_shown;       /* the request was made after that */
     bool is_current;         /* it has caught up, and has not been long without a leader since */
     uint64_t led_at_ms;      /* when it last had a leader */
+    bool covers_gap;         /* the request was made after the last such time */
 };
 
 struct replica {
@@ -244,7 +245,7 @@ void replica__gate_confirmed(struct replica *r, const struct raft_read *read);
 void replica__gate_forwarded(struct replica *r, const struct replica_request *read);
 bool replica__may_read_stale(const struct replica *r);
 bool replica__gate_gives_up(struct replica *r); /* without a leader; true: it serves what it has */
-bool replica__gate_is_current(struct replica *r, bool is_led);
+void replica__gate_watch_leader(struct replica *r, bool is_led);
 bool replica__gate_opens(struct replica *r); /* true: step the events that it kept */
 
 /* messages.c */

@@ -232,6 +232,7 @@ static bool has_leader(const struct replica *r) {
 static void watch_leader(struct replica *r) {
     become_ready(r);
     bool is_led = has_leader(r);
+    replica__gate_watch_leader(r, is_led);
     bool gives_up = !is_led && replica__gate_gives_up(r);
     r->has_past = r->has_past || gives_up;
     if (is_led || gives_up)
@@ -241,12 +242,11 @@ static void watch_leader(struct replica *r) {
 }
 
 static void update_readiness(struct replica *r) {
-    bool is_led = has_leader(r);
-    bool is_current = replica__gate_is_current(r, is_led);
+    r->status.is_catching_up = !r->gate.is_current;
     /* All members apply a large entry at the same time: none of them is better to turn to. */
     r->is_pacing = r->is_pacing && !is_caught_up(r);
-    r->status.is_ready =
-        is_led && is_current && (is_caught_up(r) || (r->status.is_ready && r->is_pacing));
+    r->status.is_ready = has_leader(r) && r->gate.is_current &&
+                         (is_caught_up(r) || (r->status.is_ready && r->is_pacing));
 }
 
 /* A stopping leader transfers its leadership, so that the next one begins at once and not after an

@@ -37,16 +37,13 @@ void replica__gate_confirmed(struct replica *r, const struct raft_read *read) {
 }
 
 /* After a short gap, such as a leadership transfer, followers are ready again at once. */
-bool replica__gate_is_current(struct replica *r, bool is_led) {
+void replica__gate_watch_leader(struct replica *r, bool is_led) {
     struct replica_gate *gate = &r->gate;
-    if (gate->is_current && r->now_ms > gate->led_at_ms + r->config.raft.election_timeout_ms) {
-        gate->is_current = false;
-        gate->token = gate->index = 0;
-    }
+    if (r->now_ms > gate->led_at_ms + r->config.raft.election_timeout_ms)
+        gate->is_current = gate->covers_gap = false;
     if (is_led)
         gate->led_at_ms = r->now_ms;
     gate->is_current |= replica_leads(r);
-    return gate->is_current;
 }
 
 /* The node asks even if nothing waits: by the time that a backup is needed, the quorum may be
@@ -54,7 +51,8 @@ bool replica__gate_is_current(struct replica *r, bool is_led) {
 bool replica__gate_opens(struct replica *r) {
     struct replica_gate *gate = &r->gate;
     if (gate->index != 0 && kv_machine_meta(r->machine)->applied_index >= gate->index) {
-        r->has_past = gate->is_current = true;
+        r->has_past = true;
+        gate->is_current |= gate->covers_gap;
         gate->token = gate->index = 0;
         if (gate->covers_shown)
             gate->shown_until_ms = 0;
@@ -64,6 +62,7 @@ bool replica__gate_opens(struct replica *r) {
     if ((!is_open(r) || is_shown || is_unsure) && gate->token == 0 && replica__ask_for_index(r)) {
         gate->token = r->read_token;
         gate->covers_shown = is_shown;
+        gate->covers_gap = true;
     }
     return is_open(r) && !STAILQ_EMPTY(&gate->events);
 }

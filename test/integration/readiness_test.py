@@ -4,6 +4,7 @@
 import re
 import socket
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from support import expect, main, test
 from support.as_etcd import Node, request
@@ -42,16 +43,20 @@ def expect_ready_only_with_the_data(story, leave, come_back):
         insist(lambda: client.put("large", b"." * 500_000))
     filled = client.current_status().applied_index
     come_back(cluster, node)
-    wait_until(lambda: node.http("/ready")[0] == 200, 60, "/ready")
-    applied = node.status().applied_index
-    expect(applied >= filled, "ready at", applied, "of", filled)
+
+    def applied_when_ready(port, path):
+        wait_until(lambda: request(port, path)[0] == 200, 60, path)
+        return node.status().applied_index
+    with ThreadPoolExecutor() as pool:
+        applied = list(pool.map(applied_when_ready, (node.debug_port, node.port.number), ("/ready", "/readyz")))
+    expect(min(applied) >= filled, "/ready and /readyz pass at", applied, "of", filled)
 
 
 @test
 def a_restarted_node_is_ready_once_it_has_what_it_missed(story):
     def come_back(cluster, node):
         cluster.slow(200, [node])
-        node.launch().wait_for_log("msg=serving")
+        wait_until(node.launch().is_serving, 30, "that it serves")
     expect_ready_only_with_the_data(story, lambda _, node: expect(node.terminate() == 0), come_back)
 
 

@@ -521,6 +521,22 @@ static void a_follower_that_may_have_missed_much_is_ready_by_a_read_index(void *
     world_free(w);
 }
 
+static void a_read_index_from_before_a_partition_makes_nobody_ready(void **state) {
+    (void)state;
+    struct world *w = world_with_peers(3);
+    world_follow(w);
+    world_answer_read(w, 1);
+    world_elapse(w, 4000);
+    world_receive_entries(w, 0, 1, 1);
+    world_settle(w);
+    assert_false(w->status.is_ready);
+    world_answer_read(w, 2);
+    world_receive_entries(w, 1, 1, 2);
+    world_settle(w);
+    assert_true(w->status.is_ready);
+    world_free(w);
+}
+
 /* ---- Large reads ----------------------------------------------------------------------------- */
 
 static size_t little_work(void *context, struct replica_request *request, bool is_busy) {
@@ -595,6 +611,7 @@ int main(void) {
         cmocka_unit_test(reads_of_one_turn_share_a_question),
         cmocka_unit_test(a_read_waits_until_the_leader_s_index_is_applied),
         cmocka_unit_test(a_follower_that_may_have_missed_much_is_ready_by_a_read_index),
+        cmocka_unit_test(a_read_index_from_before_a_partition_makes_nobody_ready),
         cmocka_unit_test(others_are_answered_while_a_large_read_goes_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
