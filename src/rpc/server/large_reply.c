@@ -56,13 +56,15 @@ bool rpc_call_is_congested(const struct rpc_call *call) {
 void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, bool is_local) {
     gpr_timespec left = gpr_time_sub(call->deadline, gpr_now(call->deadline.clock_type));
     int32_t left_ms = gpr_time_to_millis(left);
+    uint64_t wait_ms = least(left_ms > 0 ? (uint64_t)left_ms : 0, WAIT_MS_MAX);
     call->is_for_leader = call->is_for_leader && !is_local;
     rpc__call_await_close(call);
     *reply = (struct rpc_large_reply){
         .call = call,
         .client = call->client,
-        .deadline_at_ms = clock_ms() + least(left_ms > 0 ? (uint64_t)left_ms : 0, WAIT_MS_MAX),
-        .yields_until_ms = clock_ms() + YIELD_MS_MAX,
+        .deadline_at_ms = clock_ms() + wait_ms,
+        /* A stream has one page under way at a time. */
+        .yields_until_ms = call->grpc != NULL ? clock_ms() + least(wait_ms / 4, YIELD_MS_MAX) : 0,
         .grant = rpc__grant_new(call->queue->server->budget, call->client),
         .copies = is_relayed(call) ? RELAYED_COPIES : 1,
     };

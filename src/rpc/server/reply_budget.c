@@ -332,9 +332,8 @@ bool rpc__grant_client_is_busy(const struct rpc__grant *grant, uint64_t now_ms) 
     pthread_mutex_lock(&grant->budget->lock);
     bool is_receiving = now_ms < account_of(grant)->received_at_ms + BUSY_MS;
     pthread_mutex_unlock(&grant->budget->lock);
-    size_t unsent_bytes = admission_used_by(admission, ADMISSION_PAGES, grant->client) +
-                          admission_used_by(admission, ADMISSION_LISTS, grant->client);
-    return is_receiving && unsent_bytes > BUSY_BYTES;
+    return is_receiving &&
+           admission_used_by(admission, ADMISSION_PAGES, grant->client) > BUSY_BYTES;
 }
 
 void rpc__grant_shrink(struct rpc__grant *grant, size_t bytes) {

@@ -39,7 +39,7 @@ MUST_USE enum status rpc__grant_grow(struct rpc__grant *grant, size_t bytes, boo
  * most. */
 MUST_USE bool rpc__grant_force(struct rpc__grant *grant, size_t bytes);
 void rpc__grant_shrink(struct rpc__grant *grant, size_t bytes);
-/* Whether its client is receiving several MiB of other responses. */
+/* Whether its client is receiving several MiB of other pages. Lists take too long to wait for. */
 bool rpc__grant_client_is_busy(const struct rpc__grant *grant, uint64_t now_ms);
 
 /* Before it is watched: the response may queue in the gateway, which evicts stalled clients. */

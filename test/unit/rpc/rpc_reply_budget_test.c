@@ -31,21 +31,23 @@ static void a_client_is_busy_only_while_it_receives_a_backlog(void **state) {
     struct admission *admission = admission_new(512 * MIB);
     struct rpc__budget *budget = rpc__budget_new(admission, 512 * MIB);
     struct rpc__grant *page = given_a_response(budget, 5 * MIB);
-    struct rpc__grant *list = given_a_response(budget, 9 * MIB);
+    struct rpc__grant *sent = given_a_response(budget, 7 * MIB);
+    struct rpc__grant *list = given_a_response(budget, 50 * MIB);
     struct rpc__grant *next = rpc__grant_new(budget, CLIENT);
     struct rpc__grant *other = rpc__grant_new(budget, OTHER_CLIENT);
     uint64_t now_ms = clock_ms();
     assert_false(rpc__grant_client_is_busy(next, now_ms));
 
-    send_part(list, 2 * MIB);
+    send_part(sent, 2 * MIB);
     assert_true(rpc__grant_client_is_busy(next, now_ms));
     assert_false(rpc__grant_client_is_busy(other, now_ms));
     assert_false(rpc__grant_client_is_busy(next, clock_ms() + 100));
 
-    send_part(list, 4 * MIB);
+    send_part(sent, 2 * MIB);
     assert_false(rpc__grant_client_is_busy(next, now_ms));
 
     rpc__grant_unref(page, 0);
+    rpc__grant_unref(sent, 0);
     rpc__grant_unref(list, 0);
     rpc__grant_unref(next, 0);
     rpc__grant_unref(other, 0);
