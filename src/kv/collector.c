@@ -11,10 +11,9 @@ enum status kv_collector_init(struct kv_collector *collector, struct arena *memo
 }
 
 void kv_collector_add(struct kv_collector *collector, const struct kv_item *item, size_t bytes) {
-    if (collector->left_bytes == SIZE_MAX || bytes > collector->left_bytes) {
-        collector->left_bytes = SIZE_MAX;
+    collector->has_overflowed |= bytes > collector->left_bytes;
+    if (collector->has_overflowed)
         return;
-    }
     struct kv_item *copy = &collector->items[collector->count++];
     collector->left_bytes -= bytes;
     collector->keys -= item->key.len;
@@ -23,7 +22,7 @@ void kv_collector_add(struct kv_collector *collector, const struct kv_item *item
 }
 
 enum status kv_collector_finish(const struct kv_collector *collector, struct kv_result *result) {
-    if (collector->left_bytes != 0)
+    if (collector->has_overflowed || collector->left_bytes != 0)
         return STATUS_CORRUPT;
     result->items = collector->items;
     result->item_count = collector->count;

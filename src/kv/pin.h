@@ -59,7 +59,8 @@ struct kv_collector {
     struct kv_item *items; /* fill the block from its start, */
     uint8_t *keys;         /* and their keys from its end */
     size_t count;
-    size_t left_bytes; /* of what was measured; SIZE_MAX: more than that was added */
+    size_t left_bytes; /* of what was measured */
+    bool has_overflowed;
 };
 
 MUST_USE enum status kv_collector_init(struct kv_collector *collector, struct arena *memory,
