@@ -22,7 +22,10 @@ ROOT = HERE.parents[3]
 WORK = ROOT / "build/etcd-e2e"
 MODULE = "go.etcd.io/etcd/tests/v3"
 SUITES = ["common", "e2e"]
-NEVER = {"e2e/TestEtcdPeerLocalAddr"}  # it dials a public address
+NEVER = {
+    "e2e/TestEtcdPeerLocalAddr",  # it dials a public address
+    "e2e/TestEtcdExampleConfig",  # it reads a file that the module does not contain, and fails on etcd too
+}
 ALONE = "e2e/TestWatchDelayFor"  # these allow a latency of 150 ms under their own load
 # The PID namespace ends every process that a test leaves behind.
 ISOLATED = ["unshare", *([] if os.geteuid() == 0 else ["--map-root-user"]), "--net", "--pid", "--kill-child",
