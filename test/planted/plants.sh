@@ -44,8 +44,10 @@ by_test() { # plant
 }
 
 by_seeds() { # simulation plant: after how many
-    local out
-    out=$("$build/bin/$1-planted" --plant "$2" --seeds "1..$seeds" || true)
+    local out last=$seeds
+    # These must be caught, which about one seed in 30 does. The search ends at that seed.
+    [[ $for_seeds_alone != *" $2 "* ]] || last=$((seeds > 2000 ? seeds : 2000))
+    out=$("$build/bin/$1-planted" --plant "$2" --seeds "1..$last" || true)
     sed -n 's/.*first: seed [0-9]*, after \([0-9]*\)).*/\1/p' <<<"$out"
 }
 
