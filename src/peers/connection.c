@@ -530,6 +530,7 @@ bool peers_lets_in(struct peers *peers, struct replica_message *replica) {
         peers_trusts(peers, replica->message.from) &&
         handshake_lets_in(&link->handshake, &replica->message)) {
         peers__link_heard(link);
+        peers__adopt_vouchers(link);
         return true;
     }
     peers_message_done(peers, replica);

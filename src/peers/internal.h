@@ -63,6 +63,14 @@ struct peers_peer {
     struct peers_profile profile;
 };
 
+/* The newest of each of the last members that said who the members are, the oldest first. */
+struct vouchers {
+    struct voucher list[MEMBERS_MAX];
+    size_t count;
+    bool is_dirty; /* not yet written */
+    bool is_being_written;
+};
+
 struct peers_link {
     LIST_ENTRY(peers_link) link;
     struct peers *peers;
@@ -78,6 +86,7 @@ struct peers_link {
     bool is_seen;            /* on_connected() was called */
     uint64_t probed_at_us;   /* when the node's earlier start was pinged; 0: no probe is open */
     atomic_uint waiting;     /* queued events that the loop has not handled */
+    struct vouchers offered; /* received while this node knew no members */
     struct callback up;
     struct callback down;
 };
@@ -99,14 +108,6 @@ struct peers_finding {
 struct peers_listed {
     char address[ADDRESS_BYTES_MAX];
     struct rpc_dial *dial;
-};
-
-/* The newest of each of the last members that said who the members are, the oldest first. */
-struct vouchers {
-    struct voucher list[MEMBERS_MAX];
-    size_t count;
-    bool is_dirty; /* not yet written */
-    bool is_being_written;
 };
 
 struct peers {
@@ -133,9 +134,6 @@ struct peers {
     struct raft_configuration members;       /* count 0: none known */
     bool are_committed;                      /* `members` is known to be committed */
     const struct raft_configuration *newest; /* newest in the log; count 0: none */
-    raft_id vouched[MEMBERS_MAX];            /* members of a later configuration, from a member */
-    size_t vouched_count;
-    raft_index vouched_index; /* of that configuration */
     struct vouchers vouchers;
     uint64_t crowded_out_total;
     uint64_t dropped_total;      /* frames dropped because a connection was full */
@@ -212,7 +210,8 @@ void peers__vouch(struct peers_link *link); /* send the members' identities */
  * there is a leader. */
 void peers__vouchers_pass_on(struct peers_link *link);
 void peers__take_members(struct peers_link *link, struct bytes bytes);
-MUST_USE enum status peers__trust_load(struct peers *peers);
+/* Before each Raft message of that connection is handled. */
+void peers__adopt_vouchers(const struct peers_link *link);
 
 /* voucher.c */
 #define VOUCHER_BYTES_MAX \
@@ -220,8 +219,8 @@ MUST_USE enum status peers__trust_load(struct peers *peers);
 void peers__voucher_put(struct wire_writer *w, const struct voucher *voucher);
 bool peers__voucher_get(struct wire_reader *r, struct voucher *ret_voucher);
 /* Than what is kept of the same node. */
-bool peers__voucher_is_newer(const struct peers *peers, const struct voucher *voucher);
-void peers__voucher_keep(struct peers *peers, const struct voucher *voucher);
+bool peers__voucher_is_newer(const struct vouchers *kept, const struct voucher *voucher);
+void peers__voucher_keep(struct vouchers *kept, const struct voucher *voucher);
 MUST_USE enum status peers__vouchers_load(struct peers *peers);
 void peers__vouchers_write(struct peers *peers); /* if they have changed */
 

@@ -50,7 +50,7 @@ enum status peers_new(const struct peers_config *config, struct peers **ret_peer
     peers->started_ms = clock_ms();
     enum status status = peers__peers_load(peers);
     if (status == STATUS_OK)
-        status = peers__trust_load(peers);
+        status = peers__vouchers_load(peers);
     if (status != STATUS_OK) {
         free(peers);
         return status;

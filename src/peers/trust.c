@@ -13,15 +13,19 @@
 /* How often the log says that a non-member is ignored. */
 #define STRANGER_LOG_MS 10000
 
-/* Members of a configuration older than the committed one that this node knows do not count. */
-static size_t vouched_count(const struct peers *peers) {
-    bool is_old = peers->are_committed && peers->vouched_index <= peers->members.index;
-    return is_old ? 0 : peers->vouched_count;
+/* The newest voucher; an empty one unless it is ahead of the committed configuration that this node
+ * knows. */
+static const struct voucher *vouched(const struct peers *peers) {
+    static const struct voucher none;
+    const struct vouchers *kept = &peers->vouchers;
+    const struct voucher *newest = kept->count > 0 ? &kept->list[kept->count - 1] : &none;
+    return peers->are_committed && newest->index <= peers->members.index ? &none : newest;
 }
 
 static bool is_vouched(const struct peers *peers, raft_id id) {
-    for (size_t i = 0; i < vouched_count(peers); i++)
-        if (peers->vouched[i] == id)
+    const struct voucher *voucher = vouched(peers);
+    for (size_t i = 0; i < voucher->count; i++)
+        if (voucher->ids[i] == id)
             return true;
     return false;
 }
@@ -42,13 +46,14 @@ bool peers_trusts(struct peers *peers, raft_id id) {
 }
 
 size_t peers_trusted(const struct peers *peers, raft_id ids[static PEERS_TRUSTED_MAX]) {
+    const struct voucher *voucher = vouched(peers);
     size_t count = 0;
     if (peers->config.is_guarded || peers->newest->count == 0)
         return 0;
     for (size_t i = 0; i < peers->newest->count; i++)
         ids[count++] = peers->newest->members[i].id;
-    for (size_t i = 0; i < vouched_count(peers); i++)
-        ids[count++] = peers->vouched[i];
+    for (size_t i = 0; i < voucher->count; i++)
+        ids[count++] = voucher->ids[i];
     return count;
 }
 
@@ -82,40 +87,45 @@ void peers__vouchers_pass_on(struct peers_link *link) {
         pass_on(link, &kept->list[i]);
 }
 
-static void accept_voucher(struct peers *peers, const struct voucher *voucher) {
+static void vouchers_changed(struct peers *peers) {
     struct peers_link *link;
-    memcpy(peers->vouched, voucher->ids, voucher->count * sizeof voucher->ids[0]);
-    peers->vouched_count = voucher->count;
-    peers->vouched_index = voucher->index;
+    peers__vouchers_write(peers); /* what changes meanwhile is written by peers_tend() */
     LIST_FOREACH (link, &peers->links, link)
         if (!link->is_ended && link->is_seen)
             rpc_link_trust(link->rpc, peers__trusts(peers, link->handshake.peer));
 }
 
-/* A node that knows no members yet trusts everybody, so it must store nothing. */
+/* A node that knows no members cannot check the signer, so it only holds the voucher in memory. */
 void peers__take_members(struct peers_link *link, struct bytes bytes) {
     struct peers *peers = link->peers;
+    bool knows_members = peers->newest->count > 0;
+    struct vouchers *kept = knows_members ? &peers->vouchers : &link->offered;
     struct wire_reader r = wire_reader_of(bytes);
     struct voucher voucher;
-    if (link->handshake.state != HANDSHAKE_OPEN || peers->newest->count == 0 ||
-        !peers__voucher_get(&r, &voucher) || !wire_reader_is_done(&r))
+    if (link->handshake.state != HANDSHAKE_OPEN || !peers__voucher_get(&r, &voucher) ||
+        !wire_reader_is_done(&r))
         return;
-    bool is_news = voucher.index > peers->vouched_index || peers__voucher_is_newer(peers, &voucher);
-    if (!is_news || voucher.from == peers->self.id || !peers__trusts(peers, voucher.from) ||
+    if (!peers__voucher_is_newer(kept, &voucher) || voucher.from == peers->self.id ||
+        !peers__trusts(peers, voucher.from) ||
         !proof_check_voucher(peers->self.cluster_id, &voucher))
         return;
-    if (peers__voucher_is_newer(peers, &voucher))
-        peers__voucher_keep(peers, &voucher);
-    peers__vouchers_write(peers); /* what changes meanwhile is written by peers_tend() */
-    if (voucher.index > peers->vouched_index)
-        accept_voucher(peers, &voucher);
+    peers__voucher_keep(kept, &voucher);
+    if (knows_members)
+        vouchers_changed(peers);
 }
 
-/* Continues with the vouchers stored before the restart. */
-enum status peers__trust_load(struct peers *peers) {
-    const struct vouchers *kept = &peers->vouchers;
-    enum status status = peers__vouchers_load(peers);
-    if (status == STATUS_OK && kept->count > 0)
-        accept_voucher(peers, &kept->list[kept->count - 1]);
-    return status;
+/* The start of the log names the founders, who may all be gone. So a new node takes the vouchers of
+ * the peer that sends it the log, and they replace those of any earlier sender. */
+void peers__adopt_vouchers(const struct peers_link *link) {
+    struct peers *peers = link->peers;
+    struct vouchers *kept = &peers->vouchers;
+    const struct vouchers *offered = &link->offered;
+    size_t size = offered->count * sizeof offered->list[0];
+    if (peers->newest->count > 0 ||
+        (kept->count == offered->count && memcmp(kept->list, offered->list, size) == 0))
+        return;
+    memcpy(kept->list, offered->list, size);
+    kept->count = offered->count;
+    kept->is_dirty = true;
+    vouchers_changed(peers);
 }

@@ -56,8 +56,7 @@ bool peers__voucher_get(struct wire_reader *r, struct voucher *ret_voucher) {
 
 /* ---- Kept ------------------------------------------------------------------------------------ */
 
-bool peers__voucher_is_newer(const struct peers *peers, const struct voucher *voucher) {
-    const struct vouchers *kept = &peers->vouchers;
+bool peers__voucher_is_newer(const struct vouchers *kept, const struct voucher *voucher) {
     for (size_t i = 0; i < kept->count; i++)
         if (kept->list[i].from == voucher->from)
             return voucher->index > kept->list[i].index;
@@ -70,8 +69,7 @@ static void drop(struct vouchers *kept, size_t at) {
 }
 
 /* Sorted, since who takes them in believes one because of those before it. */
-void peers__voucher_keep(struct peers *peers, const struct voucher *voucher) {
-    struct vouchers *kept = &peers->vouchers;
+void peers__voucher_keep(struct vouchers *kept, const struct voucher *voucher) {
     size_t at = 0;
     while (at < kept->count && kept->list[at].from != voucher->from)
         at++;

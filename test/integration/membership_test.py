@@ -156,6 +156,43 @@ def a_member_that_was_away_follows_one_that_only_a_lost_member_could_introduce(s
     expect(away.client().get("key").value == b"newest")
 
 
+def replace(cluster, node):
+    """By a node of the same name with an empty data directory, and so with a new identity."""
+    membership.remove(node, cluster.leader)
+    node.kill()
+    node.wipe()
+    node.launch()
+    wait_until(node.is_serving, 20, "that it serves")
+    membership.admit(node, cluster.leader, seconds=20)
+
+
+@test
+def a_new_member_follows_a_leader_that_the_start_of_the_log_does_not_name(story):
+    """The log takes several messages, and the first of them names only the founders."""
+    cluster = story.cluster(3, **STEADY).start()
+    cluster.wait_until_all_follow()
+    for number in range(8):
+        cluster.leader().put(f"key-{number}", "v" * 500_000)
+    for node in [*cluster, cluster["a"]]:
+        replace(cluster, node)
+        expect(len(node.client().get("key-7").value) == 500_000)
+
+
+@test
+def a_member_that_was_away_returns_after_all_others_were_replaced_twice(story):
+    """Nobody who has met the members that it knows is left."""
+    cluster = story.cluster(5).start()
+    cluster.wait_until_all_follow()
+    away = cluster.others(cluster.leader())[0]
+    away.kill()
+    for node in cluster.others(away) * 2:
+        replace(cluster, node)
+    away.launch()
+    cluster.wait_until_all_follow()
+    cluster.wait_level()
+    expect(voters(away) == sorted(node.name for node in cluster))
+
+
 @test
 def what_would_leave_no_quorum_is_refused_with_the_reason(story):
     cluster = story.cluster(3, **STEADY).start()

@@ -554,8 +554,7 @@ static void a_new_member_shows_what_a_former_one_has_signed(void **state) {
     send_voucher(link, &nobody, 9, late.id);  /* nor a stranger's */
     send_voucher(link, &someone, 3, late.id); /* before a change that this node knows */
     send_voucher(link, &someone, 5, late.id);
-    RUN_UNTIL(&n, n.peers->vouched_index == 5);
-    assert_true(peers_trusts(n.peers, late.id));
+    RUN_UNTIL(&n, peers_trusts(n.peers, late.id));
     assert_false(peers_trusts(n.peers, nobody.id));
     leaves(&other);
     RUN_UNTIL(&n, !n.peers->vouchers.is_being_written);
@@ -565,7 +564,50 @@ static void a_new_member_shows_what_a_former_one_has_signed(void **state) {
     open_stores(&n, *state);
     assert_int_equal(make_mesh(&n), STATUS_OK);
     assert_int_equal(n.peers->vouchers.count, 1);
-    assert_int_equal(n.peers->vouched_index, 5);
+    assert_int_equal(n.peers->vouchers.list[0].index, 5);
+    close_stores(&n);
+}
+
+/* It vouches for itself, and then sends a Raft message. */
+static void leads(struct other *other, struct node *n, const struct kv_identity *identity,
+                  raft_index index) {
+    struct raft_message message = {.kind = RAFT_HEARTBEAT,
+                                   .from = identity->id,
+                                   .to = SELF,
+                                   .term = 1};
+    struct peer_link *link = connects_as(other, n, identity);
+    says(other, link, 3, "other:1", true);
+    RUN_UNTIL(n, peers_is_open(n->peers, identity->id));
+    send_voucher(link, identity, index, identity->id);
+    RUN_UNTIL(n, peers__link_open(n->peers, identity->id)->offered.count == 1);
+    assert_true(n->peers->vouchers.count == 0 || n->peers->vouchers.list[0].from != identity->id);
+    assert_int_equal(rpc_link_send_message(link->link, &message, NULL, 0), STATUS_OK);
+    RUN_UNTIL(n, n->peers->vouchers.count > 0 && n->peers->vouchers.list[0].from == identity->id);
+}
+
+static void a_new_node_keeps_only_the_vouchers_of_who_sends_its_log(void **state) {
+    struct node n;
+    struct raft_configuration founders = {.index = 1, .count = 1, .members = {{.id = 77}}};
+    struct kv_identity early = {0};
+    struct other stranger, leader;
+    assert_int_equal(node_key_make(&early.secret, &early.id), STATUS_OK);
+    start(&n, *state);
+    leads(&stranger, &n, &early, 1000);
+    leads(&leader, &n, &someone, 5);
+    peers_set_configuration(n.peers, &founders);
+    assert_true(peers_trusts(n.peers, OTHER));
+    assert_false(peers_trusts(n.peers, early.id));
+    leaves(&stranger);
+    leaves(&leader);
+    RUN_UNTIL(&n, !n.peers->vouchers.is_being_written);
+    peers_tend(n.peers);
+    RUN_UNTIL(&n, !n.peers->vouchers.is_being_written);
+    stop(&n);
+    open_stores(&n, *state);
+    assert_int_equal(make_mesh(&n), STATUS_OK);
+    peers_follow(n.peers, &founders);
+    assert_true(peers_trusts(n.peers, OTHER));
+    assert_false(peers_trusts(n.peers, early.id));
     close_stores(&n);
 }
 
@@ -949,6 +991,7 @@ int main(void) {
         MESH_TEST(a_member_alone_silences_this_node_and_a_stranger_does_not),
         MESH_TEST(a_stranger_is_no_member_for_having_a_key),
         MESH_TEST(a_new_member_shows_what_a_former_one_has_signed),
+        MESH_TEST(a_new_node_keeps_only_the_vouchers_of_who_sends_its_log),
         MESH_TEST(there_is_always_room_for_a_new_node),
         MESH_TEST(a_node_of_another_cluster_leaves_no_trace),
         MESH_TEST(a_node_of_another_label_leaves_no_trace),
