@@ -207,12 +207,12 @@ static bool has_its_threads(const struct readers *readers, admission_client clie
 
 /* A client that has its share is passed over. One that waits for a full pool is not, or smaller
  * responses could starve it. */
-static struct read *choose(struct readers *readers, size_t queue) {
+static struct read *choose(struct readers *readers, size_t queue, uint64_t now_ms) {
     for (struct admission_entry *entry = admission_queue_first(&readers->queues[queue]);
          entry != NULL; entry = admission_queue_next(entry)) {
         struct read *read = CONTAINER_OF(entry, struct read, entry);
         if (has_its_threads(readers, read->entry.client) ||
-            (queue == NEW_READS && rpc_large_reply_yields(&read->reply, clock_ms())))
+            (queue == NEW_READS && rpc_large_reply_yields(&read->reply, now_ms)))
             continue;
         enum status status = queue == NEW_READS ? STATUS_OK : rpc_large_reply_reserve(&read->reply);
         if (status != STATUS_OVERLOAD)
@@ -221,11 +221,11 @@ static struct read *choose(struct readers *readers, size_t queue) {
     return NULL;
 }
 
-static void start_all(struct readers *readers, struct state_ref *state) {
+static void start_all(struct readers *readers, struct state_ref *state, uint64_t now_ms) {
     size_t misses = 0;
     while (misses < QUEUES && can_start(readers)) {
         size_t queue = readers->next_queue++ % QUEUES;
-        struct read *read = choose(readers, queue);
+        struct read *read = choose(readers, queue, now_ms);
         misses = read == NULL ? misses + 1 : 0;
         if (read == NULL)
             continue;
@@ -249,7 +249,7 @@ void readers_run(struct readers *readers, struct replica *replica, struct state_
             admission_queue_filter(&readers->queues[queue], keep_if_wanted,
                                    &(struct expiry){readers, now_ms});
     }
-    start_all(readers, state);
+    start_all(readers, state, now_ms);
 }
 
 uint64_t readers_deadline_ms(const struct readers *readers) {

@@ -16,13 +16,17 @@ static uint64_t wait_ms_max(const struct rpc_call *call) {
     return may_be_large ? LARGE_WRITE_WAIT_MS_MAX : REQUEST_WAIT_MS_MAX;
 }
 
-static int32_t ms_until_deadline(const struct rpc_call *call, gpr_timespec from) {
-    from = gpr_convert_clock_type(from, call->deadline.clock_type);
-    return gpr_time_to_millis(gpr_time_sub(call->deadline, from));
+static int32_t ms_between(gpr_timespec from, gpr_timespec deadline) {
+    from = gpr_convert_clock_type(from, deadline.clock_type);
+    return gpr_time_to_millis(gpr_time_sub(deadline, from));
+}
+
+int32_t rpc__ms_until(gpr_timespec deadline) {
+    return ms_between(gpr_now(deadline.clock_type), deadline);
 }
 
 uint64_t rpc__call_wait_ms(const struct rpc_call *call) {
-    int32_t left_ms = ms_until_deadline(call, call->begun);
+    int32_t left_ms = ms_between(call->begun, call->deadline);
     if (left_ms <= 0)
         return 0;
     left_ms -= left_ms / 8 < RETURN_MS_MAX ? left_ms / 8 : RETURN_MS_MAX;
@@ -49,7 +53,7 @@ bool rpc__timeout_delay(struct rpc_call *call, const struct rpc__answer *answer)
     bool tells_outcome = answer->is_not_applied && rpc__call_wait_ms(call) > 0;
     if (tells_outcome || atomic_load(&call->queue->server->is_draining))
         return false;
-    int64_t left_ms = ms_until_deadline(call, gpr_now(GPR_CLOCK_MONOTONIC));
+    int64_t left_ms = rpc__ms_until(call->deadline);
     if (left_ms > 3 * RETURN_MS_MAX || left_ms <= -RETURN_MS_MAX)
         return false;
     call->answer = *answer;

@@ -534,6 +534,8 @@ bool rpc__call_agent_is(const struct rpc_call *call, const char *prefix);
 /* A reference to it, which may outlive the call; empty: there was none. */
 grpc_slice rpc__call_message_ref(struct rpc_call *call);
 
+/* Negative once the deadline has passed; INT32_MAX if there is none. */
+int32_t rpc__ms_until(gpr_timespec deadline);
 /* Milliseconds after which an answer still reaches the caller in time, at most REQUEST_WAIT_MS_MAX;
  * 0: its deadline has passed. */
 uint64_t rpc__call_wait_ms(const struct rpc_call *call);

@@ -54,8 +54,7 @@ bool rpc_call_is_congested(const struct rpc_call *call) {
 }
 
 void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, bool is_local) {
-    gpr_timespec left = gpr_time_sub(call->deadline, gpr_now(call->deadline.clock_type));
-    int32_t left_ms = gpr_time_to_millis(left);
+    int32_t left_ms = rpc__ms_until(call->deadline);
     uint64_t wait_ms = least(left_ms > 0 ? (uint64_t)left_ms : 0, WAIT_MS_MAX);
     call->is_for_leader = call->is_for_leader && !is_local;
     rpc__call_await_close(call);

@@ -259,7 +259,7 @@ static void end_late(struct rpc__timer *timer) {
 /* gRPC does not enforce deadlines here (endpoint.c). A unary call that waits, such as Lock, is
  * cancelled as if its client had left. */
 static void set_deadline(struct rpc__stream *stream, gpr_timespec deadline) {
-    int32_t left_ms = gpr_time_to_millis(gpr_time_sub(deadline, gpr_now(deadline.clock_type)));
+    int32_t left_ms = rpc__ms_until(deadline);
     stream->deadline.run = stream->route->method->shape == RPC__UNARY ? cancel_late : end_late;
     if (left_ms < INT32_MAX)
         rpc__timer_set(stream->queue, &stream->deadline, left_ms > 0 ? (uint64_t)left_ms + 1 : 0);
