@@ -69,6 +69,7 @@ struct vouchers {
     size_t count;
     bool is_dirty; /* not yet written */
     bool is_being_written;
+    bool is_to_relay; /* changed since the open connections got them */
 };
 
 struct peers_link {
@@ -205,10 +206,11 @@ const struct peers_told *peers__told(const struct peers_peer *peer); /* NULL: no
 /* trust.c */
 bool peers__trusts(const struct peers *peers, raft_id id);
 void peers__vouch(struct peers_link *link); /* send the members' identities */
-/* Once a connection, before this node's own: the receiver may know those who signed them, and not
+/* When a connection opens, before this node's own: the receiver may know those who signed them, and not
  * this node. After a restart they may be all that this node has, as it knows no commit index until
  * there is a leader. */
 void peers__vouchers_pass_on(struct peers_link *link);
+void peers__vouchers_relay(struct peers *peers); /* pass them on again, if they have changed */
 void peers__take_members(struct peers_link *link, struct bytes bytes);
 /* Before each Raft message of that connection is handled. */
 void peers__adopt_vouchers(const struct peers_link *link);

@@ -133,6 +133,7 @@ void peers_tend(struct peers *peers) {
     peers__notes_retry(peers);
     peers__notes_tend(peers);
     peers__vouchers_write(peers);
+    peers__vouchers_relay(peers);
 }
 
 /* ---- What this node is ----------------------------------------------------------------------- */

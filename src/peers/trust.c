@@ -87,8 +87,19 @@ void peers__vouchers_pass_on(struct peers_link *link) {
         pass_on(link, &kept->list[i]);
 }
 
+void peers__vouchers_relay(struct peers *peers) {
+    struct peers_link *link;
+    if (!peers->vouchers.is_to_relay)
+        return;
+    peers->vouchers.is_to_relay = false;
+    LIST_FOREACH (link, &peers->links, link)
+        if (!link->is_ended && link->handshake.state == HANDSHAKE_OPEN)
+            peers__vouchers_pass_on(link);
+}
+
 static void vouchers_changed(struct peers *peers) {
     struct peers_link *link;
+    peers->vouchers.is_to_relay = true;
     peers__vouchers_write(peers); /* what changes meanwhile is written by peers_tend() */
     LIST_FOREACH (link, &peers->links, link)
         if (!link->is_ended && link->is_seen)
@@ -115,13 +126,14 @@ void peers__take_members(struct peers_link *link, struct bytes bytes) {
 }
 
 /* The start of the log names the founders, who may all be gone. So a new node takes the vouchers of
- * the peer that sends it the log, and they replace those of any earlier sender. */
+ * its leader, which sends it the log. They replace those of any earlier sender. */
 void peers__adopt_vouchers(const struct peers_link *link) {
     struct peers *peers = link->peers;
     struct vouchers *kept = &peers->vouchers;
     const struct vouchers *offered = &link->offered;
     size_t size = offered->count * sizeof offered->list[0];
-    if (peers->newest->count > 0 ||
+    bool may_lead = peers->leader == 0 || peers->leader == link->handshake.peer;
+    if (peers->newest->count > 0 || !may_lead ||
         (kept->count == offered->count && memcmp(kept->list, offered->list, size) == 0))
         return;
     memcpy(kept->list, offered->list, size);

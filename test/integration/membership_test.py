@@ -156,6 +156,28 @@ def a_member_that_was_away_follows_one_that_only_a_lost_member_could_introduce(s
     expect(away.client().get("key").value == b"newest")
 
 
+@test
+def a_member_that_reaches_only_the_new_one_learns_of_it_without_reconnecting(story):
+    """Their connections opened before the new one was a member, and stay open."""
+    cluster = story.cluster(4, TICK_MS=100, ELECTION=20).start()
+    cluster.wait_until_all_follow()
+    cut_off, leaves, new = cluster.others(cluster.leader())
+    (stays,) = cluster.others(cut_off, leaves, new)
+    membership.remove(new, lambda: stays)
+    new.kill()
+    new.wipe()
+    cluster.links.cut([cut_off.name], [stays.name, leaves.name])
+    new.launch()
+    new.wait_for_log("joining a cluster", 20)
+    new.wait_for_log(f'msg="peer found" peer={cut_off.name} ', 20)
+    membership.admit(new, lambda: stays)
+    membership.remove(leaves, lambda: stays)
+    leaves.kill()
+    stays.kill()
+    cut_off.put("key", "value")
+    expect(voters(cut_off) == sorted([cut_off.name, new.name, stays.name]))
+
+
 def replace(cluster, node):
     """By a node of the same name with an empty data directory, and so with a new identity."""
     membership.remove(node, cluster.leader)

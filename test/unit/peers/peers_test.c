@@ -41,6 +41,7 @@ struct node {
     size_t disconnected_count;
     size_t found_count;
     size_t lost_count;
+    size_t message_count;
     bool is_rolled_back;
     bool is_certain;
 };
@@ -170,8 +171,10 @@ static bool run(struct node *n, uint64_t deadline_ms) {
         if (event->kind == CALLBACK)
             ((struct callback *)event)->run((struct callback *)event);
         else if (event->kind == REPLICA_MESSAGE &&
-                 peers_lets_in(n->peers, (struct replica_message *)event))
+                 peers_lets_in(n->peers, (struct replica_message *)event)) {
+            n->message_count++;
             peers_message_done(n->peers, (struct replica_message *)event);
+        }
     }
     return has_any;
 }
@@ -569,8 +572,8 @@ static void a_new_member_shows_what_a_former_one_has_signed(void **state) {
 }
 
 /* It vouches for itself, and then sends a Raft message. */
-static void leads(struct other *other, struct node *n, const struct kv_identity *identity,
-                  raft_index index) {
+static void claims_to_lead(struct other *other, struct node *n, const struct kv_identity *identity,
+                           raft_index index) {
     struct raft_message message = {.kind = RAFT_HEARTBEAT,
                                    .from = identity->id,
                                    .to = SELF,
@@ -580,25 +583,30 @@ static void leads(struct other *other, struct node *n, const struct kv_identity 
     RUN_UNTIL(n, peers_is_open(n->peers, identity->id));
     send_voucher(link, identity, index, identity->id);
     RUN_UNTIL(n, peers__link_open(n->peers, identity->id)->offered.count == 1);
-    assert_true(n->peers->vouchers.count == 0 || n->peers->vouchers.list[0].from != identity->id);
+    size_t before = n->message_count;
     assert_int_equal(rpc_link_send_message(link->link, &message, NULL, 0), STATUS_OK);
-    RUN_UNTIL(n, n->peers->vouchers.count > 0 && n->peers->vouchers.list[0].from == identity->id);
+    RUN_UNTIL(n, n->message_count > before);
 }
 
-static void a_new_node_keeps_only_the_vouchers_of_who_sends_its_log(void **state) {
+static void a_new_node_keeps_only_the_vouchers_of_its_leader(void **state) {
     struct node n;
     struct raft_configuration founders = {.index = 1, .count = 1, .members = {{.id = 77}}};
-    struct kv_identity early = {0};
-    struct other stranger, leader;
+    struct kv_identity early = {0}, late = {0};
+    struct other stranger, leader, latecomer;
     assert_int_equal(node_key_make(&early.secret, &early.id), STATUS_OK);
+    assert_int_equal(node_key_make(&late.secret, &late.id), STATUS_OK);
     start(&n, *state);
-    leads(&stranger, &n, &early, 1000);
-    leads(&leader, &n, &someone, 5);
+    claims_to_lead(&stranger, &n, &early, 1000);
+    peers_set_leader(n.peers, OTHER);
+    claims_to_lead(&leader, &n, &someone, 5);
+    claims_to_lead(&latecomer, &n, &late, 1000);
     peers_set_configuration(n.peers, &founders);
     assert_true(peers_trusts(n.peers, OTHER));
     assert_false(peers_trusts(n.peers, early.id));
+    assert_false(peers_trusts(n.peers, late.id));
     leaves(&stranger);
     leaves(&leader);
+    leaves(&latecomer);
     RUN_UNTIL(&n, !n.peers->vouchers.is_being_written);
     peers_tend(n.peers);
     RUN_UNTIL(&n, !n.peers->vouchers.is_being_written);
@@ -991,7 +999,7 @@ int main(void) {
         MESH_TEST(a_member_alone_silences_this_node_and_a_stranger_does_not),
         MESH_TEST(a_stranger_is_no_member_for_having_a_key),
         MESH_TEST(a_new_member_shows_what_a_former_one_has_signed),
-        MESH_TEST(a_new_node_keeps_only_the_vouchers_of_who_sends_its_log),
+        MESH_TEST(a_new_node_keeps_only_the_vouchers_of_its_leader),
         MESH_TEST(there_is_always_room_for_a_new_node),
         MESH_TEST(a_node_of_another_cluster_leaves_no_trace),
         MESH_TEST(a_node_of_another_label_leaves_no_trace),
