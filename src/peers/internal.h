@@ -206,9 +206,9 @@ const struct peers_told *peers__told(const struct peers_peer *peer); /* NULL: no
 /* trust.c */
 bool peers__trusts(const struct peers *peers, raft_id id);
 void peers__vouch(struct peers_link *link); /* send the members' identities */
-/* When a connection opens, before this node's own: the receiver may know those who signed them, and not
- * this node. After a restart they may be all that this node has, as it knows no commit index until
- * there is a leader. */
+/* When a connection opens, before this node's own: the receiver may know those who signed them, and
+ * not this node. After a restart they may be all that this node has, as it knows no commit index
+ * until there is a leader. */
 void peers__vouchers_pass_on(struct peers_link *link);
 void peers__vouchers_relay(struct peers *peers); /* pass them on again, if they have changed */
 void peers__take_members(struct peers_link *link, struct bytes bytes);
@@ -220,7 +220,8 @@ void peers__adopt_vouchers(const struct peers_link *link);
     (8 + 8 + NODE_KEY_BYTES + NODE_SIGNATURE_BYTES + 1 + MEMBERS_MAX * sizeof(raft_id))
 void peers__voucher_put(struct wire_writer *w, const struct voucher *voucher);
 bool peers__voucher_get(struct wire_reader *r, struct voucher *ret_voucher);
-/* Than what is kept of the same node. */
+/* Than the voucher that it would replace: that of the same node, or the oldest of a full list. Two
+ * nodes would otherwise relay evicted vouchers to each other forever. */
 bool peers__voucher_is_newer(const struct vouchers *kept, const struct voucher *voucher);
 void peers__voucher_keep(struct vouchers *kept, const struct voucher *voucher);
 MUST_USE enum status peers__vouchers_load(struct peers *peers);

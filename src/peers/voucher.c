@@ -60,7 +60,7 @@ bool peers__voucher_is_newer(const struct vouchers *kept, const struct voucher *
     for (size_t i = 0; i < kept->count; i++)
         if (kept->list[i].from == voucher->from)
             return voucher->index > kept->list[i].index;
-    return true;
+    return kept->count < MEMBERS_MAX || voucher->index > kept->list[0].index;
 }
 
 static void drop(struct vouchers *kept, size_t at) {

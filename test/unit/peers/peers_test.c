@@ -619,6 +619,18 @@ static void a_new_node_keeps_only_the_vouchers_of_its_leader(void **state) {
     close_stores(&n);
 }
 
+static void an_evicted_voucher_is_not_taken_again(void **state) {
+    struct vouchers kept = {0};
+    (void)state;
+    for (raft_id id = 1; id <= MEMBERS_MAX + 1; id++) {
+        const struct voucher voucher = {.from = id, .index = id};
+        assert_true(peers__voucher_is_newer(&kept, &voucher));
+        peers__voucher_keep(&kept, &voucher);
+    }
+    assert_false(peers__voucher_is_newer(&kept, &(struct voucher){.from = 1, .index = 1}));
+    assert_true(peers__voucher_is_newer(&kept, &(struct voucher){.from = 1, .index = 3}));
+}
+
 /* ---- Many ------------------------------------------------------------------------------------ */
 
 static void meets(struct node *n, const struct kv_identity *identity) {
@@ -1000,6 +1012,7 @@ int main(void) {
         MESH_TEST(a_stranger_is_no_member_for_having_a_key),
         MESH_TEST(a_new_member_shows_what_a_former_one_has_signed),
         MESH_TEST(a_new_node_keeps_only_the_vouchers_of_its_leader),
+        cmocka_unit_test(an_evicted_voucher_is_not_taken_again),
         MESH_TEST(there_is_always_room_for_a_new_node),
         MESH_TEST(a_node_of_another_cluster_leaves_no_trace),
         MESH_TEST(a_node_of_another_label_leaves_no_trace),
