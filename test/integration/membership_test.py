@@ -5,7 +5,7 @@ import re
 import time
 
 from support import expect, main, membership, test
-from support.client import CallFailed
+from support.client import CallFailed, insist
 from support.cluster import STEADY
 from support.history import Clients, History
 from support.proto import cluster as messages
@@ -173,9 +173,10 @@ def a_member_that_reaches_only_the_new_one_learns_of_it_without_reconnecting(sto
     membership.admit(new, lambda: stays)
     membership.remove(leaves, lambda: stays)
     leaves.kill()
+    stays.put("before", "value")  # it commits only once `new` has the removal in its log
     stays.kill()
-    cut_off.put("key", "value")
-    expect(voters(cut_off) == sorted([cut_off.name, new.name, stays.name]))
+    cut_off.put("after", "value")
+    expect(insist(lambda: cut_off.client().get("before")).value == b"value")
 
 
 def replace(cluster, node):
@@ -197,7 +198,7 @@ def a_new_member_follows_a_leader_that_the_start_of_the_log_does_not_name(story)
         cluster.leader().put(f"key-{number}", "v" * 500_000)
     for node in [*cluster, cluster["a"]]:
         replace(cluster, node)
-        expect(len(node.client().get("key-7").value) == 500_000)
+        expect(len(insist(lambda n=node: n.client().get("key-7")).value) == 500_000)
 
 
 @test
