@@ -75,6 +75,17 @@ def tells_other_exports_by_their_shape(story):
 
 
 @test
+def decodes_what_grpcurl_prints(story):
+    sh = Shell(story.server().start().address)
+    for modified in "modRevision", "mod_revision":
+        items = [{"key": "YQ==", "value": "MQ==", modified: "2"}, {"key": "Yg==", modified: "3"}]
+        for data in {"items": items, "revision": "3"}, {"kvs": items}, items:
+            sh.ok("import", stdin=json.dumps(data, indent=2).encode())
+            expect(drain(sh) == b"a\t1\nb\t\n", data)
+    expect(sh.ok("import", stdin=b'{"revision": "3"}') == b"0 keys\n")
+
+
+@test
 def tells_of_an_export_that_has_failed(story):
     sh = Shell(story.server().start().address)
     sh.fails(OK, "import", stdin=b"a\t1\nb\tcut", says=["line 2", "truncated"])

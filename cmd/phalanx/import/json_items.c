@@ -1,4 +1,4 @@
-/* Reads items from JSON: the output of `export`, `scan`, `etcdctl get` and `consul kv export`, an
+/* Reads items from JSON: the output of `export`, `scan`, `etcdctl get`, grpcurl and `consul kv export`, an
  * array of items, or one item after another. This file walks the outer brackets, so that an export
  * need not fit in memory; json-c parses all that is inside. */
 #include "phalanx/import/export.h"
@@ -151,8 +151,16 @@ static enum dialect find_dialect(struct reader *r, struct json_object *item) {
     return DIALECT_PLAIN;
 }
 
+/* Protobuf's JSON, which grpcurl prints, has names in camel case or 64-bit numbers as strings. */
+static bool is_protobuf(struct json_object *item) {
+    return json_object_object_get(item, "modRevision") ||
+           json_object_is_type(json_object_object_get(item, "mod_revision"), json_type_string);
+}
+
 static bool put_item(struct reader *r, struct json_object *item, enum dialect dialect) {
-    if (dialect == DIALECT_UNKNOWN)
+    if (is_protobuf(item))
+        dialect = DIALECT_ETCD;
+    else if (dialect == DIALECT_UNKNOWN)
         dialect = find_dialect(r, item);
     enum cli_encoding of_key = dialect == DIALECT_ETCD     ? CLI_BASE64
                                : dialect == DIALECT_CONSUL ? CLI_RAW
@@ -208,10 +216,11 @@ static bool read_member(struct reader *r, struct json_object *object, bool *has_
     return r->end == CLI_EXIT_OK;
 }
 
-/* etcd leaves out the list and the count when no key matches. */
+/* etcd and grpcurl leave out the list when no key matches. */
 static bool is_empty_response(struct json_object *object) {
+    struct json_object *header = json_object_object_get(object, "header");
     return json_object_object_length(object) == 1 &&
-           json_object_object_get(json_object_object_get(object, "header"), "revision");
+           json_object_object_get(header ? header : object, "revision");
 }
 
 /* After its opening brace: an object that has a list of items, or is an item. */
