@@ -88,6 +88,8 @@ def grpcurl_works_by_reflection(story):
     expect((got["found"], got["value"], got["modRevision"]) == (True, text64(BINARY), revision), got)
     (item,) = call("KVService/Scan", start=text64("g"), end=text64("h"))["items"]
     expect((item["key"], item["value"]) == (text64("go"), text64(BINARY)), item)
+    expect(call("KVService/Scan", start=text64("z"))["revision"] == revision)
+    expect(json.loads(story.cli("scan", "-o", "json", "-addr", server.address).out)["revision"] == int(revision))
     expect(call("KVService/Delete", key=text64("go"), prev_revision=int(revision))["deleted"])
     expect(not call("KVService/Get", key=text64("go"))["found"])
     expect(call("ClusterService/Status")["role"] == "ROLE_LEADER")

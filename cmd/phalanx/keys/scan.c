@@ -14,7 +14,8 @@ struct scan {
     struct cli_caller *caller;
     struct kv_request request; /* of the next page */
     uint8_t start[KEY_BYTES_MAX];
-    int64_t left; /* of the limit */
+    int64_t left;     /* of the limit */
+    int64_t revision; /* of the oldest page; 0: unknown, as servers before 2.4 send none */
     bool has_more;
     struct json json;
     struct cli_progress progress;
@@ -43,6 +44,8 @@ static void take_page(struct scan *scan, const struct kv_response *page) {
         print_item(scan, item);
         cli_progress_add(&scan->progress, 1, item->key.len + item->value.len);
     }
+    if (page->revision < scan->revision)
+        scan->revision = page->revision;
     scan->left -= (int64_t)page->item_count;
     scan->has_more =
         page->has_more && page->item_count > 0 && advance(scan, &page->items[page->item_count - 1]);
@@ -87,6 +90,7 @@ static enum cli_exit read_past(struct scan *scan) {
         end = ferror(stdout) ? CLI_EXIT_ERROR : CLI_EXIT_OK;
     }
     scan->has_more = end != CLI_EXIT_OK || item != NULL;
+    scan->revision = revision;
     cli_pager_close(&pager);
     return end;
 }
@@ -105,6 +109,8 @@ static enum cli_exit print_pages(struct scan *scan) {
     if (is_json) {
         json_close(&scan->json, ']');
         json_bool(&scan->json, "more", scan->has_more);
+        if (scan->revision > 0 && scan->revision < INT64_MAX)
+            json_i64(&scan->json, "revision", scan->revision);
         json_close(&scan->json, '}');
         putchar('\n');
     }
@@ -153,6 +159,7 @@ static enum cli_exit scan_range(const struct cli_invocation *invocation,
                     .end = range->end.bytes,
                     .is_stale = invocation->flags->is_stale},
         .left = invocation->flags->limit,
+        .revision = INT64_MAX,
         .json = {.w = cli_stdout()},
     };
     const char *wrong = kv_request_check(&scan.request);

@@ -190,6 +190,7 @@ static bool decode_scan(struct bytes body, upb_Arena *arena, struct kv_response 
         items[i] = item_of(messages[i]);
     *ret_response = (struct kv_response){
         .has_more = phalanx_v1_ScanResponse_more(scan),
+        .revision = phalanx_v1_ScanResponse_revision(scan),
         .items = items,
         .item_count = count,
     };

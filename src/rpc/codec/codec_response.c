@@ -69,6 +69,7 @@ static char *encode_scan(const struct kv_response *response, upb_Arena *arena, u
     for (size_t i = 0; i < response->item_count; i++)
         items[i] = rpc__item_make(&response->items[i], arena);
     phalanx_v1_ScanResponse_set_more(scan, response->has_more);
+    phalanx_v1_ScanResponse_set_revision(scan, response->revision);
     return phalanx_v1_ScanResponse_serialize(scan, bytes, ret_size);
 }
 
