@@ -66,6 +66,22 @@ static const char *current_name(char target[static PATH_MAX]) {
     return len > 0 ? basename(target) : "";
 }
 
+/* The context that commands use. Empty: none. */
+static const char *effective_name(const struct cli_flags *flags, char target[static PATH_MAX]) {
+    bool has_address = (flags->given & CLI_FLAG_BIT(CLI_FLAG_ADDR)) || *variable(variables[ADDR]);
+    const char *name = *flags->context || has_address ? flags->context : current_name(target);
+    return strcmp(name, "none") == 0 ? "" : name;
+}
+
+static void warn_if_overridden(const struct cli_flags *flags) {
+    char target[PATH_MAX], other[PATH_MAX];
+    const char *chosen = current_name(target);
+    const char *name = *flags->context ? "PHALANX_CONTEXT" : variables[ADDR];
+    if (strcmp(chosen, effective_name(flags, other)) != 0)
+        cli_error("warning: commands use %s=%s, which overrides `context use %s`; run `unset %s`",
+                  name, variable(name), *chosen ? chosen : "none", name);
+}
+
 /* Whoever uses the folders next reports a failure. */
 static void make_folders(char *path) {
     for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
@@ -114,9 +130,8 @@ static void forget_credentials(void) {
 
 bool cli_context_apply(struct cli_flags *flags) {
     char target[PATH_MAX], path[PATH_MAX];
-    bool has_address = (flags->given & CLI_FLAG_BIT(CLI_FLAG_ADDR)) || *variable(variables[ADDR]);
-    const char *name = *flags->context || has_address ? flags->context : current_name(target);
-    if (name[0] == '\0' || strcmp(name, "none") == 0)
+    const char *name = effective_name(flags, target);
+    if (name[0] == '\0')
         return true;
     if (!is_name(name))
         return false;
@@ -205,15 +220,15 @@ enum cli_exit cli_run_context_use(const struct cli_invocation *invocation) {
     if ((unlink(path_of("", CURRENT, path)) != 0 && errno != ENOENT) ||
         (!is_none && symlink(target, path) != 0))
         return fail(name, path);
+    warn_if_overridden(invocation->flags);
     return CLI_EXIT_OK;
 }
 
 enum cli_exit cli_run_context_list(const struct cli_invocation *invocation) {
     char path[PATH_MAX], target[PATH_MAX];
-    const char *current = current_name(target);
+    const char *current = effective_name(invocation->flags, target);
     struct dirent **entries = NULL;
     int count = scandir(path_of(FOLDER, "", path), &entries, NULL, alphasort);
-    (void)invocation;
     if (count < 0 && errno != ENOENT)
         return fail("list", path);
     for (int i = 0; i < count; i++) {
@@ -223,6 +238,8 @@ enum cli_exit cli_run_context_list(const struct cli_invocation *invocation) {
         free(entries[i]);
     }
     free((void *)entries);
+    if (*current_name(target))
+        warn_if_overridden(invocation->flags);
     return CLI_EXIT_OK;
 }
 
