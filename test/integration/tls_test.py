@@ -277,7 +277,7 @@ def a_file_that_is_of_no_use_is_named_at_the_start(story):
     server = story.server(**locked.settings())
     server.launch()
     expect(server.exit_status() == 1, "it started:", server.log())
-    expect(f"{locked.key} holds no" in server.log(), server.log())
+    expect(f"{locked.key} is encrypted with a passphrase" in server.log(), server.log())
     server = story.server(TLS_CERT=node.cert)
     server.launch()
     expect(server.exit_status() == 2, "it started:", server.log())
@@ -293,7 +293,7 @@ def nobody_is_asked_for_a_passphrase(story):
     words = ["setsid", "--ctty", "--wait", CLI, "get", "k", "-addr", "127.0.0.1:1", *locked.flags()]
     asked = subprocess.run(words, stdin=terminal, stdout=terminal, stderr=subprocess.PIPE,
                            timeout=120)
-    expect(asked.returncode == 2 and b"holds no private key" in asked.stderr, asked)
+    expect(asked.returncode == 2 and b"encrypted with a passphrase" in asked.stderr, asked)
 
 
 main()

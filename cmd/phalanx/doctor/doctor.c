@@ -4,6 +4,7 @@
 #include "os/clock.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
+#include "pki/pki.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -77,7 +78,9 @@ static void print_member(const struct doctor_member *m, int width) {
     uint64_t verified_at_ms = self->archive.verified_at_ms;
     uint64_t now_ms = clock_unix_ms();
     printf("%-9s  version %s", node_role_name(m->status.role), m->version);
-    if (end_s != NODE_UNKNOWN && end_s * 1000 > now_ms)
+    if (end_s == PKI_NEVER)
+        printf(", certificate never expires");
+    else if (end_s != NODE_UNKNOWN && end_s * 1000 > now_ms)
         printf(", certificate expires in %s", text_print_duration(span, end_s * 1000 - now_ms));
     else if (end_s != NODE_UNKNOWN)
         printf(", certificate has expired");

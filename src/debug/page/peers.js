@@ -42,7 +42,11 @@ function freeDisk(node) {
   return { text: bytes(node.disk_free_bytes), title };
 }
 
-const untilExpiry = (node, { atMs }) => duration(node.certificates_end_ms && node.certificates_end_ms - atMs);
+// The year 9999 stands for no expiration date (RFC 5280).
+function untilExpiry({ certificates_end_ms: endMs }, { atMs }) {
+  if (endMs >= Date.UTC(9999, 0)) return 'no expiry';
+  return endMs && endMs <= atMs ? 'expired' : duration(endMs && endMs - atMs);
+}
 
 // Of interest while they differ.
 function version(node, { nodes }) {

@@ -101,11 +101,16 @@ static const char *use_key(SSL_CTX *context, struct bytes file) {
     BIO *bio = BIO_new_mem_buf(file.data, -1);
     CHECK(bio != NULL);
     EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, NULL, no_passphrase);
-    bool is_its = key != NULL && SSL_CTX_use_PrivateKey(context, key) == 1 &&
-                  SSL_CTX_check_private_key(context) == 1;
+    const char *problem = NULL;
+    if (key == NULL && strstr((const char *)file.data, "ENCRYPTED"))
+        problem = "is encrypted with a passphrase: decrypt it with `openssl pkey`";
+    else if (key == NULL)
+        problem = "holds no private key in PEM";
+    else if (SSL_CTX_use_PrivateKey(context, key) != 1 || SSL_CTX_check_private_key(context) != 1)
+        problem = "holds no private key that belongs to the certificate";
     EVP_PKEY_free(key);
     BIO_free(bio);
-    return is_its ? NULL : "holds no private key in PEM that belongs to the certificate";
+    return problem;
 }
 
 static const char *use_ca(SSL_CTX *context, struct bytes file) {
