@@ -109,6 +109,14 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} accepts nodes and clients without the key."}
+      - alert: PhalanxProtectionDropped
+        expr: phalanx_protection_dropped == 1
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} runs without a protection that it had before a restart."}
+      - alert: PhalanxAuditLost
+        expr: increase(phalanx_audit_lines_lost_total[1h]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "The audit log of {{ $labels.instance }} is incomplete."}
       - alert: PhalanxCertificates
         expr: phalanx_certificates_end_timestamp_seconds > 0 and (phalanx_certificates_end_timestamp_seconds - time()) / 86400 < 14  # LIMIT_CERTIFICATE_DAYS
         labels: {severity: warning}

@@ -16,7 +16,7 @@ rpc_server="$rpc_client src/kv/pin.h src/watch/watch.h src/auth/auth.h src/rpc/n
 rpc='src/rpc/rpc.h src/rpc/services.h src/rpc/server/server.h src/rpc/client/client.h src/rpc/nodes.h'
 
 doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/replica.h
-    src/watch/watch.h src/store/store.h src/store/restart.h src/store/etcd_guard.h
+    src/watch/watch.h src/store/store.h src/store/restart.h src/store/etcd_guard.h src/store/protections.h
     src/kv/pin.h src/kv/inspect.h src/reads/readers.h src/rpc/server/large_reply.h
     src/kv/load.h src/store/defragment.h src/store/restore.h src/store/survivor.h src/recovery/recovery.h
     src/backup/archive.h src/backup/times.h src/backup/uploader.h

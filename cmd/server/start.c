@@ -1,6 +1,7 @@
 /* Creates the modules of a node, each after those that it depends on. */
 #include "os/logger.h"
 #include "server/internal.h"
+#include "server/protections.h"
 #include "server/settings/backup.h"
 #include "server/settings/seeds.h"
 #include "store/etcd_guard.h"
@@ -181,6 +182,7 @@ static enum status start_members(struct server *s) {
  * is taken, is not counted, however often it is repeated. */
 static enum status count_start(struct server *s) {
     store_keep_etcd_out(s->directory);
+    protections_remember(s->settings, &s->reporter.report);
     enum status status = store_log_start(s->log);
     if (status == STATUS_DISK_FULL)
         log_error("no disk space to record this start",

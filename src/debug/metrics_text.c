@@ -430,6 +430,12 @@ static void put_protection(struct text_writer *w, const struct node_report *repo
     debug__gauge(w, "phalanx_key_none_listed",
                  "1 while CLUSTER_KEY or GOSSIP_KEY lists none, and so is not required.",
                  report->is_open_by_none);
+    debug__gauge(w, "phalanx_protection_dropped",
+                 "1 while a protection that was on at an earlier start is off.",
+                 report->dropped_protections[0] != '\0');
+    debug__counter(w, "phalanx_audit_lines_lost_total",
+                   "Audit lines that were dropped: over a client's limit, or not writable.",
+                   report->audit_lost_total);
 }
 
 static void put_connections(struct text_writer *w, const struct node_connections *connections) {

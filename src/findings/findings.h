@@ -28,6 +28,7 @@ struct findings_totals {
     uint64_t refused_nodes;
     uint64_t refused_connections;
     uint64_t refused_requests;
+    uint64_t audit_lost;
     struct node_late {
         uint64_t identity;
         uint64_t ms;

@@ -193,6 +193,22 @@ void findings__key_optional(struct findings_look *look) {
                        look->view->status->name);
 }
 
+void findings__protection_dropped(struct findings_look *look) {
+    const char *dropped = look->view->report->dropped_protections;
+    if (dropped[0] != '\0')
+        findings__find(look, findings__self(look), 0,
+                       "%s {runs|ran} without protections that it had before a restart: %s",
+                       look->view->status->name, dropped);
+}
+
+void findings__audit_lost(struct findings_look *look) {
+    uint64_t count = look->view->report->audit_lost_total - findings__before(look, 60)->audit_lost;
+    if (count > 0)
+        findings__find(look, findings__self(look), count,
+                       "%s lost %" PRIu64 " lines of its audit log within an hour",
+                       look->view->status->name, count);
+}
+
 void findings__certificates_end(struct findings_look *look) {
     uint64_t left_s = certificates_left_s(look);
     if (left_s < (uint64_t)LIMIT_CERTIFICATE_HOURS * 3600)

@@ -34,6 +34,8 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxConnectionsRefused", WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__refused_connections},
     {"PhalanxCertificateFiles",   WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__certificate_files},
     {"PhalanxKeyOptional",        WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__key_optional},
+    {"PhalanxProtectionDropped",  WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__protection_dropped},
+    {"PhalanxAuditLost",          WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__audit_lost},
     {"PhalanxCertificates",       WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "certificates_end_ms", findings__certificates},
     {"PhalanxManySessions",       WARNING,  LEADER, CAUSE,   60,   0, "peers",    "",                    findings__sessions},
     {"PhalanxRefusedNodes",       WARNING,  ITSELF, CAUSE,    0,   0, "gossip",   "",                    findings__refused_nodes},

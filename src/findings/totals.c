@@ -24,6 +24,7 @@ struct findings_totals findings__now(const struct findings_view *view) {
         .refused_nodes = view->status->refused_nodes_total,
         .refused_connections = report->connections.refused_total,
         .refused_requests = refused_requests(report),
+        .audit_lost = report->audit_lost_total,
     };
     for (size_t i = 0; i < report->member_count; i++)
         totals.late[i] =

@@ -379,8 +379,10 @@ struct node_report {
     struct node_connections connections;
     struct node_backup backup;
     struct node_protections protections;
-    uint64_t tls_refusals_total; /* failed handshakes, incoming and outgoing */
-    bool is_open_by_none;        /* a key setting lists `none` */
+    char dropped_protections[160]; /* on at an earlier start, and off now; with commas */
+    uint64_t audit_lost_total;     /* audit lines that were dropped */
+    uint64_t tls_refusals_total;   /* failed handshakes, incoming and outgoing */
+    bool is_open_by_none;          /* a key setting lists `none` */
     struct node_admission_class admission[NODE_ADMISSION_CLASSES_MAX];
     bool
         has_invalid_certificates; /* TLS files cannot be reloaded; the last valid ones are in use */

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define LINE_BYTES_MAX 1024
@@ -41,4 +42,9 @@ bool key_file_read(const char *path, char *ret_keys, size_t capacity) {
     (void)close(fd);
     errno = error;
     return is_read;
+}
+
+bool key_file_is_exposed(const char *path) {
+    struct stat info;
+    return stat(path, &info) == 0 && S_ISREG(info.st_mode) && (info.st_mode & S_IROTH);
 }

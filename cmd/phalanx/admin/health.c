@@ -90,7 +90,8 @@ static void ask_for_findings(void *context, struct rpc_client *client, uint64_t 
             strcmp(finding->name, "PhalanxStartedEmpty") == 0)
             health->backup = *finding;
         if (strcmp(finding->name, "PhalanxCertificateFiles") == 0 ||
-            strcmp(finding->name, "PhalanxCertificatesEnd") == 0)
+            strcmp(finding->name, "PhalanxCertificatesEnd") == 0 ||
+            strcmp(finding->name, "PhalanxProtectionDropped") == 0)
             health->tls = *finding;
     }
     free(report);
@@ -108,7 +109,9 @@ static void examine_findings(struct cli_caller *caller, size_t index, bool is_st
     if (outcome.code == RPC_OK)
         snprintf(health->problem, sizeof health->problem, "%s",
                  *health->backup.text ? "the backup is failing or lagging"
-                                      : "a certificate is invalid or expires within a day");
+                 : strcmp(health->tls.name, "PhalanxProtectionDropped") == 0
+                     ? "a restart turned off a protection"
+                     : "a certificate is invalid or expires within a day");
     else
         snprintf(health->problem, sizeof health->problem, "cannot check the backup: %s",
                  outcome.detail);

@@ -25,6 +25,10 @@ static const char *const advice[][2] = {
     {"ConnectionsRefused", "find the client that holds the connections, or raise `ulimit -n`"},
     {"CertificateFiles", "fix the file that its log names, before the node restarts"},
     {"KeyOptional", "remove `none` from CLUSTER_KEY or GOSSIP_KEY on every member"},
+    {"ProtectionDropped", "restore the setting; if the change is intended, delete the file "
+                          "protection.NAME in its data directory and restart it"},
+    {"AuditLost", "fix the reader of its standard error, or the client whose audit lines have "
+                  "`suppressed`"},
     {"Certificates", "renew the certificate; no restart is needed"},
     {"ManySessions", "find the client that does not reuse its client_id"},
     {"RefusedNodes", "shut down the nodes that are no longer used"},

@@ -1,5 +1,6 @@
 /* Settings of this process: reads its environment, prints the help, writes the log line. */
 #include "os/exit_status.h"
+#include "server/protections.h"
 #include "server/settings/backup.h"
 #include "server/settings/etcd/etcd.h"
 #include "server/settings/files.h"
@@ -169,6 +170,7 @@ static void warn_of_mistakes(const struct settings_source *source, bool is_etcd,
     variables.argc = is_etcd ? 1 : source->argc;
     settings__warn_of_near_misses(&variables, s, environ, stderr);
     settings__warn_of_unused(&variables, s, stderr);
+    settings__warn_of_empty(&variables, s, stderr);
 }
 
 /* All that is printed from here on is a warning, until an error or the start. */
@@ -239,6 +241,8 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
     if (status == STATUS_OK && has_settings)
         status = settings__read_key_file(ret_settings, error);
     if (status == STATUS_OK && has_settings)
+        status = protections_check_key(ret_settings, error);
+    if (status == STATUS_OK && has_settings)
         status = settings__check_backup(ret_settings, request == SETTINGS_CHECK, error);
     if (status != STATUS_OK) {
         print_error(is_etcd ? "phalanx-etcd" : PROGRAM, error);
@@ -246,8 +250,10 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
         return false;
     }
     *ret_exit_status = SERVER_EXIT_STOPPED;
-    if (has_settings)
+    if (has_settings) {
         warn_of_odd_directory(ret_settings->data_dir);
+        settings__warn_of_exposed_keys(ret_settings, stderr);
+    }
     if (process_is_started_again()) /* a variable or a file may still ask for it */
         ret_settings->is_forcing_new_cluster = false;
     switch (request) {

@@ -1,5 +1,7 @@
 #include "server/settings/warnings.h"
 
+#include "os/key_file.h"
+#include "pki/pem.h"
 #include "server/settings/table.h"
 #include "server/settings/tidy.h"
 
@@ -15,12 +17,16 @@
 
 #define COUNT(array) (sizeof(array) / sizeof(array)[0])
 
+/* NULL: neither a flag nor a variable names the setting. */
+static const char *given_text(const struct settings_source *source, enum setting_id id) {
+    const char *text = settings__flag_value(source, id);
+    return text ? text : source->variable(source->context, settings__table[id].name);
+}
+
 /* Whether a flag or a variable sets it to anything but its default. */
 static bool is_given(const struct settings_source *source, enum setting_id id) {
     const struct setting *setting = &settings__table[id];
-    const char *text = settings__flag_value(source, id);
-    if (!text)
-        text = source->variable(source->context, setting->name);
+    const char *text = given_text(source, id);
     return text && text[strspn(text, " \t\r\n\"'")] != '\0' &&
            !(setting->fallback && strcmp(text, setting->fallback) == 0);
 }
@@ -199,5 +205,46 @@ void settings__warn_of_unused(const struct settings_source *source, const struct
             if (!dependency->is_met && is_given(source, *id))
                 (void)fprintf(out, WARNING "%s has no effect without %s\n",
                               settings__table[*id].name, dependency->needed);
+    }
+}
+
+/* ---- Secrets that are missing or exposed ----------------------------------------------------- */
+
+/* JWT_KEY may also be a public key. */
+static bool holds_secret(enum setting_id id, const char *path) {
+    size_t len = 0;
+    char *pem = id == SETTING_JWT_KEY ? pem_read(path, &len) : NULL;
+    bool is_secret = id != SETTING_JWT_KEY || (pem && strstr(pem, "PRIVATE KEY"));
+    pem_free(pem, len);
+    return is_secret;
+}
+
+/* The output of --check-config names every setting, so its empty values are no lost secrets. */
+static bool names_every_setting(const struct settings_source *source) {
+    for (enum setting_id id = 0; id < SETTING_COUNT; id++)
+        if (!given_text(source, id))
+            return false;
+    return true;
+}
+
+void settings__warn_of_empty(const struct settings_source *source, const struct settings *s,
+                             FILE *out) {
+    for (enum setting_id id = 0; id < SETTING_COUNT && !names_every_setting(source); id++) {
+        const struct setting *setting = &settings__table[id];
+        bool protects =
+            setting->is_pem || strstr(setting->name, "_KEY") || strstr(setting->name, "TLS_");
+        if (protects && setting->type == SETTING_TEXT && settings__text(s, id)[0] == '\0' &&
+            given_text(source, id) && !is_covered(source, id))
+            (void)fprintf(out, WARNING "%s is empty, so it is ignored and protects nothing\n",
+                          setting->name);
+    }
+}
+
+void settings__warn_of_exposed_keys(const struct settings *s, FILE *out) {
+    for (enum setting_id id = 0; id < SETTING_COUNT; id++) {
+        const struct setting *setting = &settings__table[id];
+        if (setting->is_path && strstr(setting->name, "_KEY") &&
+            key_file_is_exposed(settings__text(s, id)) && holds_secret(id, settings__text(s, id)))
+            (void)fprintf(out, WARNING "%s " KEY_FILE_EXPOSED "\n", setting->name);
     }
 }

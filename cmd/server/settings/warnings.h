@@ -17,4 +17,11 @@ void settings__warn_of_near_misses(const struct settings_source *source,
 void settings__warn_of_unused(const struct settings_source *source, const struct settings *settings,
                               FILE *out);
 
+/* Prints a line for each key or TLS setting that is given but empty. */
+void settings__warn_of_empty(const struct settings_source *source, const struct settings *settings,
+                             FILE *out);
+
+/* Prints a line for each file with a secret that every user can read. */
+void settings__warn_of_exposed_keys(const struct settings *settings, FILE *out);
+
 #endif

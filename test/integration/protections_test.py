@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+"""A restart does not drop a protection in silence."""
+
+import subprocess
+
+from support import expect, keyed, main, test
+from support.keyed import NEW, OLD, ask
+from support.story import SERVER, patient, wait_until
+from support.tls import Authority
+
+DROPPED = "a protection of an earlier start is now off"
+
+
+def restart(node, **settings):
+    """With these settings, and none of the earlier protective ones."""
+    if node.is_running():
+        expect(node.terminate() == 0)
+    node.settings = {name: node.settings[name] for name in ("NODE_ID", "GRPC_ADDR", "DEBUG_ADDR")}
+    keyed.wait_until_ready(keyed.launch(node, TICK_MS=10, **settings))
+    return node
+
+
+def run_server(node, *flags, **settings):
+    environment = {name: value for name, value in node.environment().items() if "KEY" not in name}
+    return subprocess.run([SERVER, *flags], env=environment | {name: str(value) for name, value in settings.items()},
+                          capture_output=True, text=True, timeout=patient(5), check=False)
+
+
+def expect_refusal(node, *flags, **settings):
+    done = run_server(node, *flags, **settings)
+    expect(done.returncode == 2 and "had a cluster key" in done.stderr and "none,KEY" in done.stderr, flags, done)
+
+
+def dropped(node):
+    return {line.split(" protection=")[1].split()[0] for line in node.log().splitlines()
+            if "level=error" in line and DROPPED in line}
+
+
+@test
+def a_node_that_had_a_cluster_key_starts_without_one_only_through_none(story):
+    node = restart(story.server(), CLUSTER_KEY=OLD)
+    expect(ask(story, node, OLD, "put", "k", "v").status == 0)
+    node.kill()
+    for flags in ([], ["--check-config"], ["--rejoin"], ["--force-new-cluster"]):
+        expect_refusal(node, *flags)
+    for empty in ("", " ", '""'):
+        expect_refusal(node, CLUSTER_KEY=empty, CLUSTER_KEY_FILE=empty)
+    expect_refusal(node, "--cluster-key=", CLUSTER_KEY=OLD)
+    expect_refusal(node, GOSSIP_KEY=OLD)
+    certificate = Authority(story.directory, "ca").issue("node", "IP:127.0.0.1")
+    expect_refusal(node, **certificate.settings(TLS_CLIENT_AUTH="off"))
+    expect(run_server(node, "--check-config", **certificate.settings()).returncode == 0, "mutual TLS replaces the key")
+    for keys in (f"{NEW},none", f"none,{NEW}", ""):  # the old key is lost
+        expect(not dropped(restart(node, CLUSTER_KEY=keys)), keys)
+    expect(node.get("k").value == b"v")
+
+
+@test
+def the_key_is_remembered_after_a_recovery_and_after_the_data_is_set_aside(story):
+    node = restart(story.server(), CLUSTER_KEY=OLD)
+    node.terminate()
+    recovered = story.server()
+    for target in (recovered, node):
+        done = story.cli("recover", node.data_dir, "-data-dir", target.data_dir)
+        expect(done.status == 0, done)
+        expect_refusal(target)
+    node.launch("--rejoin").wait_for_log("set aside the contents")
+    node.kill()
+    expect_refusal(node)
+
+
+@test
+def another_dropped_protection_is_an_error_and_a_finding_until_it_is_confirmed(story):
+    certificate = Authority(story.directory, "ca").issue("node", "IP:127.0.0.1", "DNS:nodes.test")
+    backup = {"BACKUP_URL": (story.directory / "backup").as_uri()}
+    full = {**backup, "BACKUP_KEY": OLD, "DEBUG_PAGES": "off",
+            **certificate.settings(TLS_NAME="nodes.test", TLS_CLIENT_HOSTS="nodes.test", TLS_MIN_VERSION="1.3")}
+    node = restart(story.server(), **full)
+    expect(not dropped(node))
+    expect(dropped(restart(node, **backup, **certificate.settings(TLS_CLIENT_AUTH="off"))) == {
+        "backup_encryption", "dashboard", "node_admission", "client_names", "client_certificates",
+        "tls_1_3_only"}, node.log())
+    expect(not dropped(restart(node, **full)))
+    for _ in range(2):
+        expect({"client_tls", "peer_tls"} <= dropped(restart(node)), node.log())
+        wait_until(lambda: node.metric("phalanx_protection_dropped") == 1, 20, "the alert's metric")
+    done = story.cli("doctor", "-addr", node.address)
+    expect(done.status == 1 and "without protections that it had before a restart: client_tls" in done.out, done)
+    expect(story.cli("health", "-strict", "-addr", node.address).status == 1)
+    for file in node.data_dir.glob("protection.*"):
+        file.unlink()
+    expect(not dropped(restart(node)) and node.metric("phalanx_protection_dropped") == 0)
+
+
+@test
+def warns_of_an_empty_secret_and_of_a_key_file_that_everybody_can_read(story):
+    node = story.server()
+    for name in ("CLUSTER_KEY", "CLUSTER_KEY_FILE", "GOSSIP_KEY", "BACKUP_KEY", "JWT_KEY", "TLS_CERT", "TLS_CRL"):
+        done = run_server(node, "--check-config", **{name: ""})
+        expect(done.returncode == 0 and f"warning: {name} is empty" in done.stderr, done)
+    file = story.directory / "key"
+    file.write_text(OLD)
+    certificate = Authority(story.directory, "ca").issue("node", "IP:127.0.0.1")
+    backup = {"BACKUP_URL": story.directory.as_uri()}
+    for name, path, others in (("CLUSTER_KEY_FILE", file, {"CLUSTER_KEY": ""}), ("GOSSIP_KEY_FILE", file, {}),
+                               ("BACKUP_KEY_FILE", file, backup), ("JWT_KEY", certificate.key, {}),
+                               ("TLS_KEY", certificate.key, certificate.settings())):
+        for mode in (0o644, 0o640):
+            path.chmod(mode)
+            said = run_server(node, "--check-config", **{**others, name: path}).stderr
+            expect(f"{name} names a file that every user can read" in said if mode == 0o644 else not said, name, said)
+    expect(not run_server(node, "--check-config", JWT_KEY=certificate.cert).stderr, "a public key is no secret")
+
+
+if __name__ == "__main__":
+    main()
