@@ -43,6 +43,8 @@ void common_format_update(struct common_format *common, const struct node_report
         common->job.done = callback_of(&common->done, note_written);
         log_writer_do(writer, &common->job);
     }
+    if (!has_heard_all && common->agreed >= KV_FORMAT_2_3) /* an upgrade with a member down */
+        format = (unsigned)least(format, common->agreed);
     replica_set_format(replica, format, has_heard_all || format <= common->agreed);
 }
 
@@ -55,9 +57,9 @@ void common_format_settle(const struct common_format *common, const struct peers
     for (size_t i = 0; i < members->count; i++) {
         raft_id id = members->members[i].id;
         const char *version = id == self ? PHALANX_VERSION : peers_version(peers, id);
-        if (version[0] != '\0' ? kv_format_of_version(version) < format : common->agreed < format)
-            return;
+        format =
+            (unsigned)least(format, version[0] ? kv_format_of_version(version) : common->agreed);
     }
-    if (members->count > 0)
+    if (members->count > 0 && format >= KV_FORMAT_2_3)
         replica_set_format(replica, format, true);
 }

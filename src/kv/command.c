@@ -2,6 +2,7 @@
 
 #include "base/wire.h"
 #include "node/revision_floor.h"
+#include "node/revocations.h"
 
 #define FLAG_REQUEST_ID 1
 #define FLAG_PREV_REVISION 2
@@ -167,15 +168,20 @@ static void put_sender(struct wire_writer *w, const struct kv_sender *sender) {
     wire_put_bytes(w, sender->name);
 }
 
+static bool sets(const struct kv_request *request, const char *setting) {
+    return request->operation == KV_SETTING && bytes_equal(request->key, bytes_of_text(setting));
+}
+
 unsigned kv_command_format(const struct kv_request *request) {
+    if (sets(request, REVOCATIONS_SETTING))
+        return KV_FORMAT_2_4;
     if (request->has_origin)
         return KV_FORMAT_2_3;
     if (request->txn.len > REQUEST_BYTES_MAX || request->wall_at_ms > 0)
         return KV_FORMAT_2_2;
     if (request->has_budget || request->operation == KV_LEASE_CHECKPOINT)
         return KV_FORMAT_2_2;
-    if (request->operation == KV_SETTING &&
-        bytes_equal(request->key, bytes_of_text(REVISION_FLOOR_SETTING)))
+    if (sets(request, REVISION_FLOOR_SETTING))
         return KV_FORMAT_2_2;
     bool is_new = request->operation == KV_AUTH_CHANGE || request->operation == KV_SETTING ||
                   has_caller(request) || request->sweeps_little;
@@ -187,7 +193,9 @@ unsigned kv_format_of_version(const char *version) {
         return KV_FORMAT_2_0;
     if (strncmp(version, "2.1.", 4) == 0)
         return KV_FORMAT_2_1;
-    return strncmp(version, "2.2.", 4) == 0 ? KV_FORMAT_2_2 : KV_FORMAT_2_3;
+    if (strncmp(version, "2.2.", 4) == 0)
+        return KV_FORMAT_2_2;
+    return strncmp(version, "2.3.", 4) == 0 ? KV_FORMAT_2_3 : KV_FORMAT_2_4;
 }
 
 static void put_command(struct wire_writer *w, const struct kv_request *request,
@@ -338,7 +346,7 @@ enum status kv__command_decode(struct bytes payload, struct kv_command *ret_comm
     struct kv_request *request = &command.request;
     struct wire_reader r = wire_reader_of(payload);
     uint8_t version = wire_get_u8(&r);
-    if (version < KV_FORMAT_2_0 || version > KV_FORMAT_2_3)
+    if (version < KV_FORMAT_2_0 || version > KV_FORMAT_2_4)
         return version < KV_FORMAT_2_0 ? STATUS_CORRUPT : STATUS_UNSUPPORTED;
     bool is_known = find_operation(wire_get_u8(&r), &request->operation);
     uint8_t flags = wire_get_u8(&r);

@@ -10,6 +10,7 @@
 #define KV_FORMAT_2_1 3U
 #define KV_FORMAT_2_2 4U
 #define KV_FORMAT_2_3 5U
+#define KV_FORMAT_2_4 6U
 
 /* A command is what a log entry carries: versioned, at most ENTRY_BYTES_MAX, with the leader's
  * logged time inside. Ask for the size first, then encode into memory of that size. */

@@ -2,6 +2,7 @@
 
 #include "kv/load.h"
 #include "node/revision_floor.h"
+#include "node/revocations.h"
 
 static struct kv_internal_key key_of(struct bytes name) {
     struct kv_internal_key key = {.data = {KV_TABLE_SETTING}, .len = 1 + name.len};
@@ -74,12 +75,37 @@ static enum status raise_revision(struct kv_machine *m, struct revision_floor fl
     return STATUS_OK;
 }
 
+static enum status add_revocation(struct kv_machine *m, struct bytes change, raft_index index,
+                                  struct kv_response *response) {
+    const struct bytes name = bytes_of_text(REVOCATIONS_SETTING);
+    struct kv_setting old = {0};
+    enum status status = kv_machine_setting(m, name, &old);
+    if (status != STATUS_OK && status != STATUS_NOT_FOUND)
+        return status;
+    size_t capacity = least(old.value.len + change.len, REVOCATIONS_BYTES_MAX);
+    uint8_t *list = arena_take(&m->scratch, capacity);
+    if (list == NULL)
+        return STATUS_NO_MEMORY;
+    struct wire_reader r = wire_reader_of(change);
+    struct wire_writer w = wire_writer_of(list, capacity);
+    revocations_add(old.value, revocation_get(&r), &w);
+    if (!w.has_failed)
+        return put(m, name, bytes_of(list, w.len), index);
+    *response = (struct kv_response){
+        .status = STATUS_PRECONDITION,
+        .is_not_applied = true,
+        .detail = "the list of revoked certificates is full: rotate the cluster key or the CA"};
+    return STATUS_OK;
+}
+
 enum status kv__setting_put(struct kv_machine *m, const struct kv_request *request,
                             raft_index index, struct kv_response *response) {
     if (bytes_equal(request->key, bytes_of_text(READ_RULE_SETTING)))
         return change_read_rules(m, request->value, index, response);
     if (bytes_equal(request->key, bytes_of_text(REVISION_FLOOR_SETTING)))
         return raise_revision(m, revision_floor_read(request->value), response);
+    if (bytes_equal(request->key, bytes_of_text(REVOCATIONS_SETTING)))
+        return add_revocation(m, request->value, index, response);
     return put(m, request->key, request->value, index);
 }
 

@@ -1,6 +1,6 @@
 /* Settings of the whole cluster, which operators change. What a value means is up to the rooms that
- * read it. Only the rules for reads are known here, as they are changed one at a time
- * (read_rules.h).
+ * read it. Only the rules for reads and the revoked certificates are known here, as they are
+ * changed one at a time (read_rules.h, revocations.h).
  *
  *     KV_TABLE_SETTING  key    name
  *                       body   u64 logged time when it was set, u64 index of the entry; value */

@@ -321,6 +321,9 @@ static void only_users_need_a_newer_format(void **state) {
     assert_true(kv_command_format(&request) > old);
     assert_int_equal(kv_command_format(&request), kv_format_of_version("2.1.0"));
     assert_int_equal(kv_format_of_version("2.2.0"), KV_FORMAT_2_2);
+    assert_int_equal(kv_format_of_version("2.3.0"), KV_FORMAT_2_3);
+    request = (struct kv_request){.operation = KV_SETTING, .key = bytes_of_text("revocations")};
+    assert_int_equal(kv_command_format(&request), KV_FORMAT_2_4);
 }
 
 static void a_later_version_is_unsupported(void **state) {
@@ -328,7 +331,7 @@ static void a_later_version_is_unsupported(void **state) {
     assert_int_equal(decode_with(AT_VERSION, 2), STATUS_OK);
     assert_int_equal(decode_with(AT_VERSION, 1), STATUS_CORRUPT);
     assert_int_equal(decode_with(AT_VERSION, 0), STATUS_CORRUPT);
-    for (unsigned version = KV_FORMAT_2_3 + 1; version <= UINT8_MAX; version++)
+    for (unsigned version = KV_FORMAT_2_4 + 1; version <= UINT8_MAX; version++)
         assert_int_equal(decode_with(AT_VERSION, (uint8_t)version), STATUS_UNSUPPORTED);
 }
 

@@ -1,6 +1,7 @@
 /* The state machine: revisions, compare-and-set, reads, the hash, flushes. */
 #include "kv/machine.h"
 #include "node/read_rules.h"
+#include "node/revocations.h"
 #include "support/death.h"
 #include "support/operations.h"
 
@@ -130,6 +131,54 @@ static void a_setting_is_kept_with_its_time_and_is_no_key(void **state) {
     assert_int_equal(applier_meta(r)->revision, 1);
     assert_int_equal(applier_meta(r)->key_count, 0);
     assert_int_equal(applier_scan(r, "", "", 0).item_count, 0);
+}
+
+static enum status revoke_certificate(struct applier *r, const char *user, const char *serial,
+                                      uint64_t until_ms) {
+    uint8_t value[2 * KEY_BYTES_MAX];
+    struct wire_writer w = wire_writer_of(value, sizeof value);
+    revocation_put(&w, &(struct revocation){bytes_of_text(user), bytes_of_text(serial), until_ms});
+    const struct kv_request request = {.operation = KV_SETTING,
+                                       .key = bytes_of_text(REVOCATIONS_SETTING),
+                                       .value = bytes_of(value, w.len)};
+    return applier_write(r, &request).status;
+}
+
+static bool is_revoked(struct applier *r, struct node_certificate certificate) {
+    struct kv_setting list;
+    assert_int_equal(kv_machine_setting(r->machine, bytes_of_text(REVOCATIONS_SETTING), &list),
+                     STATUS_OK);
+    return revocations_cover(list.value, &certificate);
+}
+
+static void revocations_add_up_and_none_is_taken_back(void **state) {
+    struct applier *r = *state;
+    assert_int_equal(revoke_certificate(r, "ann", "0A", 0), STATUS_OK);
+    assert_int_equal(revoke_certificate(r, "bob", "", 2000), STATUS_OK);
+    assert_int_equal(revoke_certificate(r, "bob", "", 1000), STATUS_OK);
+    applier_flush(r);
+    applier_restart(r);
+    assert_true(is_revoked(r, (struct node_certificate){"ann", .serial = "0A"}));
+    assert_false(is_revoked(r, (struct node_certificate){"ann", .serial = "0B"}));
+    assert_true(is_revoked(r, (struct node_certificate){"bob", .issued_at_ms = 2000}));
+    assert_false(is_revoked(r, (struct node_certificate){"bob", .issued_at_ms = 2001}));
+    assert_false(is_revoked(r, (struct node_certificate){"cy", .serial = "0A"}));
+}
+
+static void a_full_list_of_revocations_refuses_more_and_loses_none(void **state) {
+    struct applier *r = *state;
+    struct node_certificate next = {0};
+    memset(next.user, 'u', KEY_BYTES_MAX);
+    unsigned count = 0;
+    do {
+        snprintf(next.serial, sizeof next.serial, "%X", ++count);
+        applier_flush(r);
+    } while (revoke_certificate(r, next.user, next.serial, 0) == STATUS_OK);
+    assert_in_range(count, 1000, 1100);
+    assert_false(is_revoked(r, next));
+    strcpy(next.serial, "1");
+    assert_true(is_revoked(r, next));
+    assert_int_equal(revoke_certificate(r, next.user, next.serial, 0), STATUS_OK);
 }
 
 static struct kv_response set_read_rule(struct applier *r, const char *prefix, const char *mode) {
@@ -848,6 +897,8 @@ int main(void) {
         TEST(deleting_a_missing_key_changes_nothing),
         TEST(a_delete_tells_whether_there_was_a_key),
         TEST(a_setting_is_kept_with_its_time_and_is_no_key),
+        TEST(revocations_add_up_and_none_is_taken_back),
+        TEST(a_full_list_of_revocations_refuses_more_and_loses_none),
         TEST(rules_for_reads_are_changed_one_at_a_time),
         TEST(of_unknown_rules_the_leader_answers_alone),
         TEST(an_empty_value_is_a_value),

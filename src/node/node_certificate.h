@@ -1,0 +1,25 @@
+/* What a node and the CLI need to know of an X.509 certificate. */
+#ifndef PHALANX_NODE_CERTIFICATE_H
+#define PHALANX_NODE_CERTIFICATE_H
+
+#include "base/bounds.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define NODE_SERIAL_LEN_MAX ((size_t)64)
+
+/* As `issued_at_ms`: a node or the CLI has signed it in memory with the cluster key. Only a
+ * rotation ends that access. */
+#define NODE_ISSUED_BY_KEY_HOLDER UINT64_MAX
+
+/* Longer texts are cut. */
+struct node_certificate {
+    char user[KEY_BYTES_MAX + 1];         /* its common name; may be empty */
+    char issuer[64 + 1];                  /* the common name of its CA */
+    char serial[NODE_SERIAL_LEN_MAX + 1]; /* in upper-case hexadecimal, as OpenSSL prints it */
+    uint64_t issued_at_ms;                /* since 1970; 0: by `phalanx cert` before 2.4 */
+    uint64_t expires_at_s;
+};
+
+#endif

@@ -1,0 +1,31 @@
+/* Certificates that operators have revoked. A list is its revocations one after the other. It is a
+ * setting of the whole cluster (KV_SETTING), and a command for it adds one revocation. */
+#ifndef PHALANX_NODE_REVOCATIONS_H
+#define PHALANX_NODE_REVOCATIONS_H
+
+#include "base/wire.h"
+#include "node/node_certificate.h"
+
+#define REVOCATIONS_SETTING "revocations"
+#define REVOCATIONS_BYTES_MAX (512 * KIB) /* about 10,000 */
+
+/* The certificate with this common name and serial number. Without a serial number: all with this
+ * common name that were issued up to a time. */
+struct revocation {
+    struct bytes user;
+    struct bytes serial;
+    uint64_t issued_until_ms; /* since 1970 */
+};
+
+void revocation_put(struct wire_writer *w, const struct revocation *revocation);
+/* Borrows from the reader's bytes. */
+struct revocation revocation_get(struct wire_reader *r);
+
+/* Writes `list` with one more revocation, which replaces an earlier one of the same kind. */
+void revocations_add(struct bytes list, struct revocation added, struct wire_writer *w);
+
+bool revocation_covers(const struct revocation *revocation,
+                       const struct node_certificate *certificate);
+bool revocations_cover(struct bytes list, const struct node_certificate *certificate);
+
+#endif
