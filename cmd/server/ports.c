@@ -176,9 +176,18 @@ struct replica_ports server__ports(struct server *s) {
 static void on_connected(void *context, raft_id id, const char *name, uint64_t cluster_id) {
     struct server *s = context;
     server__report_peer(s, id, name, cluster_id);
+    auth_uses_repeat(s->auth); /* it may have restarted, or missed some */
     members_peer_found(s->members);
     if (s->replica)
         replica_peer_found(s->replica);
+}
+
+static size_t take_tokens(void *context, uint8_t *data, size_t capacity) {
+    return auth_uses_take(((struct server *)context)->auth, clock_ms(), data, capacity);
+}
+
+static void on_tokens(void *context, struct bytes bytes) {
+    auth_uses_merge(((struct server *)context)->auth, clock_ms(), bytes);
 }
 
 static void on_peer_found(void *context, const char *name) {
@@ -269,6 +278,8 @@ struct peers_handlers server__peers_handlers(struct server *s) {
                                    .on_peer_lost = on_peer_lost,
                                    .on_disconnected = on_disconnected,
                                    .on_bootstrap = on_bootstrap,
+                                   .take_tokens = take_tokens,
+                                   .on_tokens = on_tokens,
                                    .on_invited = on_invited,
                                    .on_outside = on_outside,
                                    .on_removed = on_removed,

@@ -3,7 +3,7 @@
  * machine: src/kv/kv.h, "Users and roles".
  *
  *   token.c      tokens, which every member can read, and the callers of forwarded requests
- *   uses.c       when each token was last used at this node
+ *   uses.c       when each token was last used
  *   jwt.c        JSON Web Tokens, which others may make, too; claims.c reads what they say
  *   password.c   passwords, on a thread of their own
  *   audit.c      the audit log
@@ -74,7 +74,7 @@ void auth_key_stamp(struct auth *auth, uint8_t key[static KV_TOKEN_KEY_BYTES]);
 
 /* A token for a user whose password was right at `revision` of users and roles. It is valid at
  * every member: within AUTH_TOKEN_S after the login, and then within AUTH_TOKEN_S after each use at
- * the same member. It ends with the user's password. False: there is no signing key yet. */
+ * any member. It ends with the user's password. False: there is no signing key yet. */
 #define AUTH_TOKEN_S ((uint64_t)300)
 MUST_USE bool auth_token_make(struct auth *auth, struct bytes user, int64_t revision,
                               char ret_token[static AUTH_TOKEN_BYTES_MAX]);
@@ -85,6 +85,14 @@ MUST_USE bool auth_token_make(struct auth *auth, struct bytes user, int64_t revi
  * STATUS_UNAVAILABLE  this member has no signing key yet; another one may have it already. */
 MUST_USE enum status auth_token_read(struct auth *auth, struct bytes token,
                                      struct auth_login *ret_login);
+
+/* Members tell each other which tokens are in use. auth_uses_take() writes uses that it has not
+ * written before, and returns their length. auth_uses_merge() reads that at
+ * another member. After auth_uses_repeat() all valid tokens are written again. `now_ms` is of
+ * clock_ms(). */
+size_t auth_uses_take(struct auth *auth, uint64_t now_ms, uint8_t *data, size_t capacity);
+void auth_uses_merge(struct auth *auth, uint64_t now_ms, struct bytes told);
+void auth_uses_repeat(struct auth *auth);
 
 /* The token in HTTP's header "Authorization", or in the metadata of a call. False: `text` does not
  * begin with "Bearer ", and `ret_token` stays as it is. */

@@ -19,7 +19,9 @@
 
 struct auth__use {
     uint64_t token; /* 0: this place is free */
-    uint64_t last_ms;
+    uint64_t ends_at_ms;
+    bool is_remote; /* the last use was at another member */
+    bool is_news;   /* the other members have yet to hear of it */
 };
 
 struct auth__uses {

@@ -155,6 +155,7 @@ enum peers_note {
     PEERS_WANT = 9,     /* the sender's state is damaged: it wants one that holds this entry */
     PEERS_PROFILE = 16, /* what the sender advertises (profile.c) */
     PEERS_HELD = 17,    /* the identity and the held index of a disconnected member (copies.c) */
+    PEERS_TOKENS = 24,  /* login tokens that are in use (auth.h) */
 };
 
 /* peers.c */

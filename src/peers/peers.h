@@ -54,6 +54,10 @@ struct peers_handlers {
     void (*on_peer_found)(void *context, const char *name);
     void (*on_peer_lost)(void *context, const char *name);
     void (*on_bootstrap)(void *context, raft_id from, struct bytes bytes);
+    /* Which login tokens are in use: what to tell the members, and what a
+     * member tells. */
+    size_t (*take_tokens)(void *context, uint8_t *data, size_t capacity);
+    void (*on_tokens)(void *context, struct bytes bytes);
     /* A member of a cluster with committed entries invites this blank node to join. */
     void (*on_invited)(void *context, uint64_t cluster_id);
     /* By the configuration at `index` this node is not a member. */

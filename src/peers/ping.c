@@ -7,6 +7,10 @@
 #include "os/clock.h"
 #include "peers/digest.h"
 
+/* Together they hold all tokens that a node remembers. */
+#define TOKENS_BYTES_MAX (16 * KIB)
+#define TOKENS_NOTES_MAX 16
+
 void peers__link_heard(struct peers_link *link) {
     if (link->peer)
         link->peer->heard_ms = clock_ms();
@@ -21,10 +25,30 @@ static void count_traffic(struct peers *peers) {
             rpc_link_take_traffic(link->rpc, &link->peer->traffic);
 }
 
+static bool shares_tokens(const struct peers_link *link) {
+    return link && link->handshake.state == HANDSHAKE_OPEN &&
+           peers__trusts(link->peers, link->handshake.peer);
+}
+
+static void tell_tokens(struct peers *peers) {
+    const struct peers_handlers *handlers = &peers->config.handlers;
+    uint8_t bytes[1 + TOKENS_BYTES_MAX] = {PEERS_TOKENS};
+    for (size_t len = TOKENS_BYTES_MAX, notes = 0;
+         len == TOKENS_BYTES_MAX && notes < TOKENS_NOTES_MAX; notes++) {
+        len = handlers->take_tokens(handlers->context, bytes + 1, TOKENS_BYTES_MAX);
+        for (size_t i = 0; i < peers->peer_count && len > 0; i++) {
+            struct peers_link *link = peers__link_seen(peers, peers->peers[i].id);
+            if (shares_tokens(link))
+                peers__link_note(link, bytes_of(bytes, 1 + len));
+        }
+    }
+}
+
 void peers_tell(struct peers *peers, const struct node_digest *digest) {
     uint8_t bytes[1 + DIGEST_BYTES_MAX] = {PEERS_DIGEST};
     size_t len = 1 + digest_encode(digest, bytes + 1, DIGEST_BYTES_MAX);
     count_traffic(peers);
+    tell_tokens(peers);
     for (size_t i = 0; i < peers->peer_count; i++) {
         struct peers_link *link = peers__link_seen(peers, peers->peers[i].id);
         peers->peers[i].traffic.sent_failures_total += link == NULL;
@@ -64,6 +88,8 @@ void peers__take_talk(struct peers_link *link, enum peers_note note, struct byte
         peers__profile_take(link->peer, bytes);
     else if (note == PEERS_FINDINGS)
         peers__take_findings(link->peer, bytes);
+    else if (note == PEERS_TOKENS && shares_tokens(link))
+        link->peers->config.handlers.on_tokens(link->peers->config.handlers.context, bytes);
     else if (note == PEERS_PING && !r.has_failed)
         peers__link_note_u64(link, PEERS_PONG, token);
     else if (note == PEERS_PONG && !r.has_failed)

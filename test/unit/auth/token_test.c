@@ -239,6 +239,33 @@ static void many_logins_push_out_those_that_are_not_used(void **state) {
     free_uses(uses);
 }
 
+static size_t tell_uses(struct auth *from, struct auth *to, uint64_t now_ms) {
+    uint8_t told[64];
+    size_t len = auth_uses_take(from, now_ms, told, sizeof told);
+    auth_uses_merge(to, now_ms, bytes_of(told, len));
+    return len;
+}
+
+static void a_use_at_one_member_keeps_the_token_valid_at_the_others(void **state) {
+    (void)state;
+    struct auth *busy = given_member(1), *idle = given_member(1), *restarted = given_member(1);
+    uint64_t now_ms = MINUTE_MS;
+    assert_true(auth__use(&busy->uses, 77, true, now_ms));
+    assert_true(auth__use(&idle->uses, 77, true, now_ms));
+    for (int i = 0; i < 10; i++) {
+        assert_true(auth__use(&busy->uses, 77, false, now_ms += 4 * MINUTE_MS));
+        assert_int_not_equal(tell_uses(busy, idle, now_ms), 0);
+    }
+    assert_int_equal(tell_uses(busy, idle, now_ms), 0);
+    auth_uses_repeat(idle);
+    assert_int_not_equal(tell_uses(idle, restarted, now_ms + 4 * MINUTE_MS), 0);
+    assert_false(auth__use(&restarted->uses, 77, true, now_ms + 6 * MINUTE_MS));
+    assert_true(auth__use(&idle->uses, 77, false, now_ms + 4 * MINUTE_MS));
+    auth_free(busy);
+    auth_free(idle);
+    auth_free(restarted);
+}
+
 static void a_member_without_a_key_neither_issues_nor_rejects_tokens(void **state) {
     (void)state;
     struct auth *leader = given_member(1), *restored = given_member(0);
@@ -271,6 +298,7 @@ int main(void) {
         cmocka_unit_test(a_thread_that_read_the_clock_earlier_finds_the_token_valid),
         cmocka_unit_test(an_old_token_is_not_valid_where_it_was_never_used),
         cmocka_unit_test(many_logins_push_out_those_that_are_not_used),
+        cmocka_unit_test(a_use_at_one_member_keeps_the_token_valid_at_the_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
