@@ -39,6 +39,7 @@ install_files() {
     rmdir --ignore-fail-on-non-empty "$root/usr/lib"
     move usr/share/zsh/site-functions usr/share/zsh/vendor-completions
     move usr/share/doc/phalanx/phalanx.env etc/phalanx/phalanx.env
+    chmod 600 "$root/etc/phalanx/phalanx.env" # it gets keys; systemd reads it as root
     gzip -9n "$root"/usr/share/man/man*/*
 }
 
@@ -83,13 +84,14 @@ END
     (cd "$root" && find usr lib -type f -print0 | sort -z | xargs -0 md5sum) >"$root/DEBIAN/md5sums"
 }
 
-write_script() { # name; the text on stdin
-    { printf '#!/bin/sh\nset -e\n[ -d /run/systemd/system ] || exit 0\n'; cat; } >"$root/DEBIAN/$1"
+write_script() { # name [line that also runs without systemd]; the text on stdin
+    { printf '%s\n' '#!/bin/sh' 'set -e' "${@:2}" '[ -d /run/systemd/system ] || exit 0'; cat; } >"$root/DEBIAN/$1"
     chmod 755 "$root/DEBIAN/$1"
 }
 
 write_scripts() {
-    write_script postinst <<'END'
+    # An edited conffile keeps its mode in an upgrade, and packages before 2.4 had 644.
+    write_script postinst '[ ! -f /etc/phalanx/phalanx.env ] || chmod o-rwx /etc/phalanx/phalanx.env' <<'END'
 systemctl daemon-reload
 [ -z "$2" ] || systemctl try-restart phalanx.service
 END

@@ -2,6 +2,7 @@
 
 #include "base/secret.h"
 #include "os/text_file.h"
+#include "phalanx/client/tls.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
 #include "pki/pem.h"
@@ -26,6 +27,8 @@ static const char *const variables[COUNT] = {
     "PHALANX_ADDR",     "PHALANX_USER",    "PHALANX_TLS_NAME", "PHALANX_CLUSTER_KEY",
     "PHALANX_TLS_CERT", "PHALANX_TLS_KEY", "PHALANX_TLS_CA",   "PHALANX_CLUSTER_KEY_FILE",
 };
+
+static bool is_applied;
 
 /* ---- Files ----------------------------------------------------------------------------------- */
 
@@ -146,7 +149,20 @@ bool cli_context_apply(struct cli_flags *flags) {
     (void)fclose(file); /* both were only read */
     (void)close(fd);
     cli_flags_read_variables(flags);
+    is_applied = setenv("PHALANX_CONTEXT", name, true) == 0;
+    if (*variable(variables[TLS_CERT]) && *variable(variables[CLUSTER_KEY]))
+        cli_error("warning: context %s holds the cluster key beside a certificate: save it again",
+                  name);
     return is_read;
+}
+
+bool cli_context_owns_secret(const char *entry) {
+    static const char *const secrets[] = {"PHALANX_USER=", "PHALANX_CLUSTER_KEY=",
+                                          "PHALANX_TLS_KEY="};
+    for (size_t i = 0; i < sizeof secrets / sizeof secrets[0] && is_applied; i++)
+        if (strncmp(entry, secrets[i], strlen(secrets[i])) == 0)
+            return true;
+    return false;
 }
 
 /* ---- Commands -------------------------------------------------------------------------------- */
@@ -174,11 +190,24 @@ static bool write_variable(FILE *file, size_t index, const char *value) {
     return true;
 }
 
+/* The cluster key is root access, so it stays out of a context with another identity. */
+static bool is_of_application(const struct cli_flags *flags) {
+    bool is_root =
+        strcmp(flags->user, "root") == 0 || strncmp(flags->user, "root:", strlen("root:")) == 0;
+    return cli_tls_has_flags(flags) || (flags->user[0] != '\0' && !is_root);
+}
+
 static bool write_variables(FILE *file, const struct cli_flags *flags) {
     /* As in a connection, the server's names count if the CLI's own are unset. */
     bool has_own_key = *variable(variables[CLUSTER_KEY]) || *variable(variables[CLUSTER_KEY_FILE]);
     const char *key = variable(has_own_key ? variables[CLUSTER_KEY] : "CLUSTER_KEY");
     const char *key_file = variable(has_own_key ? variables[CLUSTER_KEY_FILE] : "CLUSTER_KEY_FILE");
+    if (is_of_application(flags)) {
+        if ((*key || *key_file) && !cli_tls_has_flags(flags))
+            cli_error("context save: the cluster key is not saved for another user than root; use "
+                      "a certificate from `phalanx cert`");
+        key = key_file = "";
+    }
     const char *const values[COUNT] = {
         flags->addresses, flags->user,    flags->tls_name, key,
         flags->tls_cert,  flags->tls_key, flags->tls_ca,   key_file,

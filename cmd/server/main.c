@@ -12,6 +12,7 @@ int main(int argc, char **argv) {
     int at = settings_etcd_arguments_at(argc, argv);
     if (at > 0 && at < argc && strcmp(argv[at], "gateway") == 0)
         return tcp_proxy_run(argc - at, argv + at);
+    process_forbid_core_dumps();
     process_remember(argv, once);
     if (!settings_load(argc, argv, &settings, &exit_status))
         return exit_status;

@@ -107,6 +107,16 @@ uint64_t process_raise_files(uint64_t count) {
     return raised.rlim_cur;
 }
 
+/* A core_pattern that names a program ignores the limit, but not the filter. */
+void process_forbid_core_dumps(void) {
+    (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0}); /* lowering it cannot fail */
+    FILE *filter = fopen("/proc/self/coredump_filter", "we");
+    if (filter) {
+        (void)fputs("0", filter); /* on failure the limit remains */
+        (void)fclose(filter);
+    }
+}
+
 /* ---- Starting again ------------------------------------------------------------------------ */
 
 /* A longer command line is remembered as one that cannot be started again. */

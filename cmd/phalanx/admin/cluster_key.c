@@ -16,9 +16,19 @@
 
 #define TTL_S_DEFAULT ((uint64_t)365 * 86400)
 
+/* The shell creates the file of `keygen > FILE` with the umask. One with contents may be in use. */
+static void protect_output(void) {
+    struct stat info;
+    if (fstat(STDOUT_FILENO, &info) != 0 || !S_ISREG(info.st_mode) || !(info.st_mode & S_IROTH))
+        return;
+    if (info.st_size > 0 || fchmod(STDOUT_FILENO, 0600) != 0)
+        cli_error("warning: every user can read the output file: restrict it with chmod 600");
+}
+
 enum cli_exit cli_run_keygen(const struct cli_invocation *invocation) {
     char key[CLUSTER_KEY_TEXT_BYTES];
     (void)invocation;
+    protect_output();
     cluster_key_generate(key);
     puts(key);
     return CLI_EXIT_OK;

@@ -18,6 +18,9 @@ static const char *variable(const char *name) {
 }
 
 static bool read_file(const char *name, char ret_keys[static CLI_KEYS_BYTES_MAX]) {
+    static bool has_warned;
+    if (!has_warned && (has_warned = key_file_is_exposed(variable(name))))
+        cli_error("warning: %s " KEY_FILE_EXPOSED, name);
     if (key_file_read(variable(name), ret_keys, CLI_KEYS_BYTES_MAX))
         return true;
     cli_error_hiding_secrets("%s=\"%s\": %s", name, secret_path_shown(variable(name)),

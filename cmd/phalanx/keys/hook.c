@@ -1,5 +1,6 @@
 #include "phalanx/keys/hook.h"
 
+#include "phalanx/context.h"
 #include "phalanx/keys/origin.h"
 #include "phalanx/output/output.h"
 
@@ -43,7 +44,9 @@ char **cli_environment_new(char *const *variables, size_t variable_count) {
     char **all = calloc(variable_count + count + 1, sizeof *all);
     CHECK(all != NULL);
     memcpy(all, variables, variable_count * sizeof *all);
-    memcpy(all + variable_count, environ, count * sizeof *all);
+    for (size_t i = 0; i < count; i++)
+        if (!cli_context_owns_secret(environ[i]))
+            all[variable_count++] = environ[i];
     return all;
 }
 

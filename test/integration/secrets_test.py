@@ -1,0 +1,83 @@
+#!/usr/bin/env python3
+"""A secret reaches only those to whom the operator gave it."""
+
+import pathlib
+import re
+import subprocess
+
+from support import expect, keyed, main, test
+from support.keyed import OLD, ask
+from support.story import CLI
+
+
+def secure_node(story, *steps):
+    """With a cluster key, authentication, and the user ann, who may use the keys below a/."""
+    node = keyed.launch(story.server(CLUSTER_KEY=OLD, BCRYPT_COST=4, TICK_MS=10))
+    keyed.wait_until_ready(node)
+    for step in ("user add root -no-password", "user grant root root", "user add ann:hunter2", "role add a",
+                 "role grant a readwrite a/ -prefix", "user grant ann a", "auth enable", *steps):
+        expect(ask(story, node, OLD, *step.split()).status == 0, step)
+    return node
+
+
+def certificate_flags(story, user):
+    expect(story.cli("cert", user, "-dir", story.directory, PHALANX_CLUSTER_KEY=OLD).status == 0)
+    return ("-tls-ca", story.directory / "ca.pem", "-tls-cert", story.directory / f"{user}.pem",
+            "-tls-key", story.directory / f"{user}.key")
+
+
+@test
+def keygen_makes_a_private_file_and_the_cli_warns_of_a_public_one(story):
+    file = story.directory / "cluster.key"
+
+    def shell(command):
+        return subprocess.run(["sh", "-c", f"umask 022; {command}", CLI, file], capture_output=True, text=True,
+                              check=True).stderr
+
+    expect(not shell('"$0" keygen > "$1"') and file.stat().st_mode & 0o777 == 0o600)
+    file.chmod(0o640)
+    expect(not shell('"$0" keygen >> "$1"') and file.stat().st_mode & 0o777 == 0o640, "its group may be the server's")
+    file.chmod(0o644)
+    expect("every user can read" in shell('"$0" keygen >> "$1"'))
+    done = story.cli("cert", "ann", "-dir", story.directory, PHALANX_CLUSTER_KEY_FILE=file)
+    expect(done.status == 0 and done.err.count("every user can read") == 1, done)
+
+
+@test
+def the_context_of_an_application_has_no_cluster_key(story):
+    file = story.directory / "cluster.key"
+    file.write_text(OLD)
+    saved = story.directory / "phalanx/contexts/app"
+    for name, value in (("CLUSTER_KEY", OLD), ("PHALANX_CLUSTER_KEY", OLD), ("PHALANX_CLUSTER_KEY_FILE", file)):
+        for flags, has_key in ((certificate_flags(story, "ann"), False), (("-user", "ann:a"), False), ((), True)):
+            done = story.cli("context", "save", "app", "-addr", "127.0.0.1:1", *flags,
+                             XDG_CONFIG_HOME=story.directory, **{name: value})
+            expect(done.status == 0 and ("CLUSTER_KEY" in saved.read_text()) == has_key, name, flags, done)
+
+
+@test
+def a_child_process_gets_the_name_of_the_context_and_none_of_its_secrets(story):
+    node = secure_node(story)
+    home = {"XDG_CONFIG_HOME": story.directory}
+    folder = story.directory / "phalanx/contexts"
+    folder.mkdir(parents=True)
+    (folder / "admin").write_text(f"PHALANX_ADDR={node.address}\nPHALANX_USER=ann:hunter2\nPHALANX_CLUSTER_KEY={OLD}\n")
+    expect(story.cli("context", "use", "admin", **home).status == 0)
+    script = f"env; {CLI} put a/child yes"
+    for words in (["lock", "a/lock", "--", "sh", "-c", script], ["elect", "a/vote", "me", "--", "sh", "-c", script]):
+        done = story.cli(*words, **home)
+        expect(done.status == 0 and "revision" in done.out and not re.search(f"hunter2|{OLD}", done.out), done)
+    done = story.cli("watch", "a/child", "-rev", 1, "-exec", "env; kill $PPID", **home)
+    expect("PHALANX_WATCH_KEY" in done.out and not re.search(f"hunter2|{OLD}", done.out), done)
+
+
+@test
+def the_server_leaves_no_memory_in_a_core_dump(story):
+    node = story.server(TICK_MS=10).start()
+    process = pathlib.Path(f"/proc/{node.process.pid}")
+    expect(re.search(r"Max core file size +0 +0 ", (process / "limits").read_text()))
+    expect(int((process / "coredump_filter").read_text(), 16) == 0)
+
+
+if __name__ == "__main__":
+    main()
