@@ -142,6 +142,10 @@ const struct cli_command cli_commands[] = {
      "Makes a linearizable read at every address given. Exits with 0 when all are healthy, with 4\n"
      "when one is unreachable or has no quorum, and with 1 for a full disk or an alarm.",
      0, 0, ASKING | BIT(STRICT), cli_run_health},
+    {"ok-to-stop", "[NODE]", NULL, "check that the cluster keeps its quorum if a member stops now",
+     "Without NODE, it is about the server at -addr. Exits with 0 for yes, 75 for not now, 6 if\n"
+     "the cluster has fewer than three voters, and 3 if NODE is not a member.",
+     0, 1, ASKING | BIT(WAIT), cli_run_ok_to_stop},
     {"doctor", "", NULL, "compare all members, and say what is wrong and what to do",
      "Checks versions, settings, clocks, certificates, the backup and the alerts. Needs no\n"
      "quorum.\n"

@@ -66,6 +66,7 @@ enum cli_exit cli_run_compact(const struct cli_invocation *invocation);
 enum cli_exit cli_run_export(const struct cli_invocation *invocation);
 enum cli_exit cli_run_import(const struct cli_invocation *invocation);
 enum cli_exit cli_run_health(const struct cli_invocation *invocation);
+enum cli_exit cli_run_ok_to_stop(const struct cli_invocation *invocation);
 enum cli_exit cli_run_doctor(const struct cli_invocation *invocation);
 enum cli_exit cli_run_status(const struct cli_invocation *invocation);
 enum cli_exit cli_run_status_all(const struct cli_invocation *invocation);

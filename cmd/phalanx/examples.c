@@ -25,6 +25,7 @@ static const struct {
     {"export", "-o json > keys.json"},
     {"import", "keys.json"},
     {"health", "-strict"},
+    {"ok-to-stop", "node-2 -wait 5m"},
     {"doctor", "-bundle report.tar.gz"},
     {"status", "-all"},
     {"member add", "node-4"},

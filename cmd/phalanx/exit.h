@@ -13,8 +13,8 @@ enum cli_exit {
                                   nothing was applied */
 };
 
-/* `lock` and `elect` gave up after -wait. They pass on the status of their command, so this one is
- * apart from the usual ones: it is EX_TEMPFAIL of sysexits.h. */
-#define CLI_EXIT_LOCK_HELD ((enum cli_exit)75)
+/* A command gave up after -wait. `lock` and `elect` pass on the status of their command, so this
+ * one is apart from the usual ones: it is EX_TEMPFAIL of sysexits.h. */
+#define CLI_EXIT_GAVE_UP ((enum cli_exit)75)
 
 #endif

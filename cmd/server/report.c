@@ -144,7 +144,7 @@ static void fill_self(struct server *s, const struct node_status *status,
     snprintf(self->region, sizeof self->region, "%s", s->settings->node_region);
     snprintf(self->http_address, sizeof self->http_address, "%s", s->http_address);
     self->role = status->role;
-    self->is_ready = status->is_ready;
+    self->is_ready = status->is_ready && !status->cannot_vote_yet;
     self->disk_is_full = status->disk_is_full;
     self->term = status->term;
     self->leader = status->leader;

@@ -6,6 +6,7 @@
  *                    /debug/status does, and what it waits for
  *     /ready         200 only while the node is ready to serve, else 503
  *     /ready-or-new  the same, but also 200 while it belongs to no cluster yet
+ *     /ok-to-stop    200 if the cluster keeps its quorum without this node (ok_to_stop.h)
  *     /debug/status  the status as JSON
  *     /debug/events  the status once a second and the timeline, as server-sent events
  *     /debug/history what the figures of the last hour were, or of another time

@@ -6,6 +6,7 @@
 #include "debug/http_log.h"
 #include "debug/http_server.h"
 #include "debug/hub.h"
+#include "debug/ok_to_stop.h"
 #include "debug/pages.h"
 #include "os/clock.h"
 
@@ -64,7 +65,8 @@ void debug__print_index(const struct debug_view *view, struct text_writer *w) {
         text_put(w, pages[i].path);
         text_put(w, "\n");
     }
-    text_put(w, STREAM_PATH "\n" HTTP_HISTORY_PATH "\n" HTTP_LOG_PATH "\n");
+    text_put(w,
+             HTTP_OK_TO_STOP_PATH "\n" STREAM_PATH "\n" HTTP_HISTORY_PATH "\n" HTTP_LOG_PATH "\n");
 }
 
 static const struct page *find_page(const char *path) {
@@ -220,7 +222,7 @@ void debug_tell(struct debug_server *server, enum debug_level level, const char 
 static bool may_wait(const struct http_exchange *exchange) {
     const char *path = http_path(exchange);
     return strcmp(path, HTTP_HISTORY_PATH) == 0 || strcmp(path, HTTP_KEYS_PATH) == 0 ||
-           strcmp(path, HTTP_DATA_PATH) == 0;
+           strcmp(path, HTTP_DATA_PATH) == 0 || strcmp(path, HTTP_OK_TO_STOP_PATH) == 0;
 }
 
 /* The caller of a submitted request was checked where it arrived. */
@@ -241,9 +243,11 @@ static void on_request(void *context, struct http_exchange *exchange) {
     const struct page *page = find_page(path);
     const struct debug_asset *asset = debug__find_asset(path);
     bool has_keys = shows_keys(server, http_is_submitted(exchange));
-    if (!(page && page->is_for_probes) && refuse(server, exchange))
+    if (strcmp(path, HTTP_OK_TO_STOP_PATH) == 0)
+        debug__http_send_ok_to_stop(exchange, &server->config);
+    else if (!(page && page->is_for_probes) && refuse(server, exchange))
         return;
-    if (strcmp(path, STREAM_PATH) == 0)
+    else if (strcmp(path, STREAM_PATH) == 0)
         (http_is_submitted(exchange) ? send_events : send_stream)(server, exchange);
     else if (strcmp(path, HTTP_HISTORY_PATH) == 0)
         debug__http_send_history(exchange, server->recorder);

@@ -78,14 +78,6 @@ void findings__one_region(struct findings_look *look) {
                        region, count, look->view->status->voter_count);
 }
 
-/* Whether messages get from a member to another one and back, as it says itself. */
-static bool reaches(const struct node_member *from, const struct node_member *to) {
-    for (size_t i = 0; i < from->digest.trip_count; i++)
-        if (from->digest.trips[i].identity == to->identity)
-            return true;
-    return false;
-}
-
 /* Of two other members that this node hears, the one hears the other no longer. */
 void findings__link_broken(struct findings_look *look) {
     const struct node_report *report = look->view->report;
@@ -95,7 +87,7 @@ void findings__link_broken(struct findings_look *look) {
             const struct node_member *b = &report->members[k];
             bool are_heard = a->is_connected && b->is_connected &&
                              a->digest_age_ms != NODE_UNKNOWN && b->digest_age_ms != NODE_UNKNOWN;
-            if (are_heard && !(reaches(a, b) && reaches(b, a)))
+            if (are_heard && !node_members_are_linked(a, b))
                 findings__find(look, a, 0, "%s and %s {are|were} partitioned from each other",
                                a->name, b->name);
         }

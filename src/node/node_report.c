@@ -41,6 +41,18 @@ bool node_findings_have(const struct node_findings *findings, const struct node_
     return false;
 }
 
+/* Whether messages get from a member to another one and back, as it says itself. */
+static bool reaches(const struct node_member *from, const struct node_member *to) {
+    for (size_t i = 0; i < from->digest.trip_count; i++)
+        if (from->digest.trips[i].identity == to->identity)
+            return true;
+    return false;
+}
+
+bool node_members_are_linked(const struct node_member *a, const struct node_member *b) {
+    return reaches(a, b) && reaches(b, a);
+}
+
 static uint32_t count_voters(const struct node_report *report, const char *region) {
     uint32_t count = 0;
     for (size_t i = 0; i < report->member_count; i++)

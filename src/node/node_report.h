@@ -144,6 +144,9 @@ struct node_member {
     struct node_digest digest;
 };
 
+/* Whether each reports a connection to the other. */
+bool node_members_are_linked(const struct node_member *a, const struct node_member *b);
+
 /* A member as the leader's place. */
 struct node_place {
     uint64_t identity;

@@ -68,7 +68,8 @@ def http_paths_are_those_of_the_server(story):
     listed = [line for line in server.http("/")[1].splitlines() if line.startswith("/")]
     written = [row[0] for row in rows("docs/http.md", "Paths")]
     expect(written == ["/", *listed], listed)
-    for path in written:
+    expect(server.http("/ok-to-stop")[0] in (409, 503), "a single node was spared")
+    for path in set(written) - {"/ok-to-stop"}:
         with urllib.request.urlopen(f"http://127.0.0.1:{server.debug_port}{path}", timeout=60) as answer:
             expect(answer.status == 200, path)  # not read: one of them has no end
 

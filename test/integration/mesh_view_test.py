@@ -66,7 +66,7 @@ def every_node_shows_the_whole_mesh(story):
     level = cluster.wait_level()
     for node in cluster:
         status = wait_status(node, lambda status: all_are_heard(status) and all(
-            row["log"]["commit"] >= level.commit_index and row["keys"] == 25
+            row["log"]["commit"] >= level.commit_index and row["keys"] == 25 and row["ready"]
             and row["log"]["applied"] == row["log"]["commit"] and row["leader_id"] == leader.name
             for row in status["mesh"]), "that it hears all")
         mesh = by_id(status["mesh"])

@@ -143,7 +143,7 @@ static enum cli_exit wait_in_queue(struct place *place) {
         if (reports && !report_holder(place, is_late ? "giving up" : "waiting"))
             continue;
         if (is_late)
-            return CLI_EXIT_LOCK_HELD;
+            return CLI_EXIT_GAVE_UP;
         end = wait_for_change(place, bytes_of(key, len), false, response.revision);
         if (end != CLI_EXIT_OK && end != CLI_EXIT_UNAVAILABLE)
             return end;

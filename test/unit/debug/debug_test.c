@@ -639,10 +639,11 @@ static void shows_what_the_figures_were(void **state) {
 
 static void lists_the_other_paths(void **state) {
     (void)state;
-    assert_string_equal(print(debug__print_index),
-                        "phalanx 1.2.3, node node-0\n\n"
-                        "/health\n/ready\n/ready-or-new\n/debug/status\n/metrics\n/debug/events\n"
-                        "/debug/history\n/debug/log\n");
+    assert_string_equal(
+        print(debug__print_index),
+        "phalanx 1.2.3, node node-0\n\n"
+        "/health\n/ready\n/ready-or-new\n/debug/status\n/metrics\n/ok-to-stop\n/debug/events\n"
+        "/debug/history\n/debug/log\n");
 }
 
 static void puts_commas_between_values_only(void **state) {
