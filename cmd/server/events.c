@@ -125,6 +125,8 @@ static void tell_leader(struct server *s, const struct node_status *was,
 
 /* ---- The disk -------------------------------------------------------------------------------- */
 
+#define EARLY_COMPACTION_LOG_MS 10000
+
 static bool is_over_quota(const struct server *s, struct node_status status) {
     status.state_bytes_max = s->settings->state_bytes_max;
     return node_status_is_over_quota(&status);
@@ -150,6 +152,12 @@ static void tell_disk(struct server *s, const struct node_status *was,
     }
     if (is->disk_is_full != was->disk_is_full)
         s->reporter.due_ms = 0; /* the leader has to know */
+    if (is->early_compactions_total > was->early_compactions_total)
+        log_every(EARLY_COMPACTION_LOG_MS, LOG_LEVEL_WARN,
+                  "space is short, so the oldest history is compacted before HISTORY_MINUTES have "
+                  "passed: add disk space or raise STATE_MAX_MB",
+                  log_u64("early_compactions", is->early_compactions_total),
+                  log_u64("revision", (uint64_t)is->revision));
     if (is->damaged_records > was->damaged_records) {
         log_error("a corrupt record was detected on disk", log_u64("damaged", is->damaged_records),
                   log_u64("applied_index", is->applied_index));

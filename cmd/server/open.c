@@ -339,6 +339,7 @@ static struct replica_config replica_config(struct server *s, const struct raft_
         .history_ms = settings->history_ms,
         .history_revisions = settings->history_revisions,
         .is_history_fixed = settings->is_history_fixed,
+        .state_bytes_max = settings->state_bytes_max,
         .keep_entries = settings->log_keep_entries,
         .keep_bytes = settings->log_keep_bytes,
         .hold_bytes = settings->log_hold_bytes,

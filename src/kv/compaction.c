@@ -27,6 +27,37 @@ enum status kv__compact(struct kv_machine *m, const struct kv_request *request,
     return kv__times_compact(m);
 }
 
+#define PLANNED_VERSIONS_MAX 16384
+#define VERSION_OVERHEAD_BYTES 48
+
+enum status kv_machine_plan_compaction(struct kv_machine *m, int64_t last, uint64_t *bytes,
+                                       int64_t *ret_revision) {
+    struct kv_version version, replaced;
+    struct kv_place next = {m->meta.compact_revision + 1, 0};
+    int64_t freeing = 0, earlier = 0; /* the last two revisions that free something */
+    for (size_t i = 0; i<PLANNED_VERSIONS_MAX && * bytes> 0; i++) {
+        enum status status = kv__version_seek(m, next, &version);
+        if (status == STATUS_NOT_FOUND || (status == STATUS_OK && version.place.revision > last)) {
+            *bytes = 0;
+            *ret_revision = last;
+            return STATUS_OK;
+        }
+        if (status == STATUS_OK)
+            status = kv__version_get(m, version.previous, &replaced);
+        if (status != STATUS_OK && status != STATUS_NOT_FOUND)
+            return status;
+        next = (struct kv_place){version.place.revision, version.place.sub + 1};
+        if (status == STATUS_NOT_FOUND)
+            continue;
+        *bytes -= least(*bytes, VERSION_OVERHEAD_BYTES + replaced.key.len + replaced.value.len);
+        earlier = next.revision > freeing ? freeing : earlier;
+        freeing = next.revision;
+    }
+    /* The last revision may be one huge delete, and those before it may be enough. */
+    *ret_revision = earlier > 0 ? earlier : next.revision;
+    return STATUS_OK;
+}
+
 /* The key is gone for good, unless it was set again after this tombstone. */
 static enum status forget_key(struct kv_machine *m, const struct kv_version *tombstone) {
     struct kv_slot slot;

@@ -88,6 +88,7 @@ struct node_status {
     uint64_t key_reads_total;   /* of them of keys */
     uint64_t reads_local_total; /* of them linearizable and answered under a read lease */
     uint64_t elections_total;
+    uint64_t early_compactions_total; /* proposed for lack of space, within the retention */
     uint64_t messages_sent_total;
     uint64_t snapshots_sent_total;      /* started, to peers */
     uint64_t snapshots_installed_total; /* from peers */

@@ -4,7 +4,15 @@
 
 /* Between two looks at the age of the history. */
 #define COMPACT_LOOK_MS 10000
-#define COMPACT_LOOK_TIGHT_MS 1000 /* while disk space is short */
+#define COMPACT_LOOK_TIGHT_MS 250 /* while disk space is short */
+
+/* One step against a lack of space frees this part of the state. With less, a store under load
+ * would be full again at once. */
+#define STEP_DIVISOR 20
+#define STEP_BYTES_MIN (256 * KIB)
+
+/* Until the other members have flushed a step and reported their space. */
+#define QUORUM_REPORT_MS 2000
 
 /* Between two commands of the leader that remove old versions, and as much again for each write of
  * a client. Without a pause, followers fall behind: they have fewer values in their page cache. */
@@ -34,36 +42,76 @@ bool replica__space_is_short(const struct replica *r) {
     return replica__disk_is_tight(r) || r->is_quorum_full;
 }
 
-/* Deletes free disk space only once they are compacted. So the default retention gives way while
- * space is short. One that an operator chose never does. */
 static enum status oldest_wanted(struct replica *r, int64_t *ret_revision) {
     const struct replica_config *config = &r->config;
     int64_t revision = kv_machine_meta(r->machine)->revision;
     *ret_revision = 0;
     if (config->history_revisions > 0)
         *ret_revision = revision - (int64_t)least(config->history_revisions, (uint64_t)revision);
-    else if (config->history_ms > 0 && !config->is_history_fixed && replica__space_is_short(r))
-        *ret_revision = revision;
     else if (config->history_ms > 0 && r->logged_ms > config->history_ms)
         return kv_machine_revision_at(r->machine, r->logged_ms - config->history_ms, ret_revision);
     return STATUS_OK;
 }
 
+/* A flush alone may end a shortage, and the pages that it frees count only after the next one. */
+static bool is_shortage_confirmed(const struct replica *r) {
+    if (replica__disk_is_tight(r))
+        return r->flushed_index >= r->shortage.index + r->has_freed_pages;
+    return r->now_ms >= r->shortage.noticed_at_ms + QUORUM_REPORT_MS;
+}
+
+/* Deletes free disk space only once they are compacted. So the default retention gives way while
+ * space is short: one step of the oldest history, and another only if that was not enough. A
+ * retention that an operator chose never does. */
+static enum status oldest_affordable(struct replica *r, int64_t *ret_revision) {
+    const struct replica_config *config = &r->config;
+    const struct kv_meta *meta = kv_machine_meta(r->machine);
+    struct replica_shortage *shortage = &r->shortage;
+    *ret_revision = 0;
+    if (config->history_ms == 0 || config->history_revisions > 0 || config->is_history_fixed)
+        return STATUS_OK;
+    if (shortage->owed_bytes == 0) {
+        if (!replica__space_is_short(r) || meta->sweep_revision != 0 ||
+            meta->version_count == meta->key_count)
+            shortage->index = 0;
+        else if (shortage->index == 0)
+            *shortage = (struct replica_shortage){.index = raft_status(r->raft)->last_index,
+                                                  .revision = meta->revision,
+                                                  .noticed_at_ms = r->now_ms};
+        if (shortage->index == 0 || !is_shortage_confirmed(r))
+            return STATUS_OK;
+        uint64_t quota = config->state_bytes_max > 0 ? config->state_bytes_max : UINT64_MAX;
+        shortage->owed_bytes =
+            STEP_BYTES_MIN + least(r->status.state_file_bytes, quota) / STEP_DIVISOR;
+        shortage->index = 0;
+    }
+    return kv_machine_plan_compaction(r->machine, shortage->revision, &shortage->owed_bytes,
+                                      ret_revision);
+}
+
 static uint64_t compact_look_ms(const struct replica *r) {
-    return r->compact_looked_ms +
-           (replica__space_is_short(r) ? COMPACT_LOOK_TIGHT_MS : COMPACT_LOOK_MS);
+    bool is_urgent =
+        replica__space_is_short(r) || r->shortage.index != 0 || r->shortage.owed_bytes > 0;
+    return r->compact_looked_ms + (is_urgent ? COMPACT_LOOK_TIGHT_MS : COMPACT_LOOK_MS);
 }
 
 static void compact(struct replica *r) {
+    const struct kv_meta *meta = kv_machine_meta(r->machine);
     struct kv_request request = replica__own_command(r, KV_COMPACT);
+    int64_t wanted = 0, affordable = 0;
     if (r->now_ms < compact_look_ms(r))
         return;
     r->compact_looked_ms = r->now_ms;
-    enum status status = oldest_wanted(r, &request.revision);
+    enum status status = oldest_wanted(r, &wanted);
+    if (status == STATUS_OK)
+        status = oldest_affordable(r, &affordable);
     if (status != STATUS_OK)
-        r->ports->fail(r->ports->context, status, kv_machine_meta(r->machine)->applied_index);
-    if (request.revision > kv_machine_meta(r->machine)->compact_revision && request.revision > 1)
-        replica__try_propose(r, &request);
+        r->ports->fail(r->ports->context, status, meta->applied_index);
+    request.revision = affordable > wanted ? affordable : wanted;
+    if (request.revision <= meta->compact_revision || request.revision <= 1)
+        return;
+    r->status.early_compactions_total += affordable > wanted;
+    replica__try_propose(r, &request);
 }
 
 /* Commands of clients carry the sweep along. The leader's own go much farther, which takes all
@@ -99,8 +147,10 @@ static void sweep(struct replica *r) {
 /* ---- Both ---------------------------------------------------------------------------------- */
 
 void replica__housekeep(struct replica *r) {
-    if (!replica_leads(r) || r->is_stopping)
+    if (!replica_leads(r) || r->is_stopping) {
+        r->shortage = (struct replica_shortage){0};
         return;
+    }
     replica__choose_token_key(r);
     compact(r);
     sweep(r);

@@ -41,6 +41,14 @@ struct replica_gate {
     bool covers_gap;         /* the request was made after the last such time */
 };
 
+/* A lack of space, for which the leader may shorten the history. */
+struct replica_shortage {
+    raft_index index; /* the last one when it was noticed; 0: there is none */
+    int64_t revision; /* at that time; later history is kept for now */
+    uint64_t noticed_at_ms;
+    uint64_t owed_bytes; /* that the current step still has to free */
+};
+
 struct replica {
     struct replica_config config;
     const struct replica_ports *ports; /* config.ports */
@@ -79,6 +87,7 @@ struct replica {
     uint64_t swept_proposals;   /* clients' proposals up to then */
     raft_index swept_index;     /* of that command */
     uint64_t swept_apply_us;    /* spent on applying it, and the entries that it waited for */
+    struct replica_shortage shortage;
     struct replica_histories histories; /* waiting for the next change */
     struct replica_catch_ups catch_ups; /* waiting until their write is applied here */
 

@@ -362,6 +362,7 @@ struct replica_config {
                                 * compacts them */
     uint64_t history_revisions; /* or so many revisions are kept; 0: history_ms decides */
     bool is_history_fixed;      /* an operator chose history_ms: it holds on a full disk too */
+    uint64_t state_bytes_max;   /* the quota; 0: none */
     /* A node that starts again first catches up with a leader, so that a stale read shows nothing
      * older than what this node has shown before. If there is no leader for so long, it answers
      * from what it has. */

@@ -385,6 +385,50 @@ static void a_full_disk_shortens_only_the_default_retention(void **state) {
     assert_int_equal(compacted(0, 5, true, false), 16);
 }
 
+/* Each of the 40 revisions replaces a value of 100 kB. */
+static void a_lack_of_space_takes_only_the_oldest_history_until_it_ends(void **state) {
+    (void)state;
+    static char value[100001];
+    memset(value, 'v', sizeof value - 1);
+    struct world *w = world_new();
+    w->config.history_ms = 3600000;
+    world_lead(w);
+    for (int i = 0; i < 40; i++) {
+        (void)world_put(w, "k", value);
+        world_settle(w);
+    }
+    const struct kv_meta *meta = kv_machine_meta(w->replica->machine);
+    replica_set_quorum_room(w->replica, false);
+    for (int i = 0; i < 100 && meta->compact_revision == 0; i++)
+        world_elapse_with(w, 100, 0);
+    int64_t first_step = meta->compact_revision;
+    assert_in_range(first_step, 3, 8);
+    assert_int_equal(w->replica->status.early_compactions_total, 1);
+
+    replica_set_quorum_room(w->replica, true);
+    world_elapse_with(w, 30000, 0);
+    assert_int_equal(meta->compact_revision, first_step);
+
+    replica_set_quorum_room(w->replica, false);
+    world_elapse_with(w, 120000, 0);
+    assert_int_equal(meta->version_count, 1);
+    world_free(w);
+}
+
+static void a_lack_of_space_keeps_history_that_takes_none(void **state) {
+    (void)state;
+    struct world *w = world_new();
+    w->config.history_ms = 3600000;
+    world_lead(w);
+    (void)world_put(w, "a", "v");
+    (void)world_put(w, "b", "v");
+    world_settle(w);
+    replica_set_quorum_room(w->replica, false);
+    world_elapse_with(w, 30000, 0);
+    assert_int_equal(kv_machine_meta(w->replica->machine)->compact_revision, 0);
+    world_free(w);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_ends_when_its_time_is_over),
@@ -395,6 +439,8 @@ int main(void) {
         cmocka_unit_test(a_leader_renews_only_while_it_knows_that_it_leads),
         cmocka_unit_test(a_follower_passes_renewals_on),
         cmocka_unit_test(history_goes_when_it_is_old_enough),
+        cmocka_unit_test(a_lack_of_space_takes_only_the_oldest_history_until_it_ends),
+        cmocka_unit_test(a_lack_of_space_keeps_history_that_takes_none),
         cmocka_unit_test(it_is_reported_as_gone_only_once_it_is_revoked),
         cmocka_unit_test(a_refused_renewal_does_not_count),
         cmocka_unit_test(transfers_pass_the_remaining_time_on),
