@@ -3,6 +3,7 @@
 #include "rpc/codec/codec_clients.h"
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/native/service.h"
+#include "rpc/native/viewer.h"
 #include "rpc/server/load.h"
 
 #include <stdlib.h>
@@ -44,8 +45,7 @@ void rpc__clients_on_call(struct rpc_call *call) {
                                                          .body = body});
 }
 
-/* GetReport, and others that ask for a part of the same. */
-void rpc__report_on_call(struct rpc_call *call) {
+static void send_report(struct rpc_call *call, const struct node_viewer *viewer) {
     const struct rpc__native_codec *codec = call->method->codec;
     const struct rpc_handlers *handlers = &call->queue->server->handlers;
     if (!has_empty_message(call)) {
@@ -59,7 +59,18 @@ void rpc__report_on_call(struct rpc_call *call) {
     }
     struct node_report report;
     handlers->on_report(handlers->context, &report);
+    if (viewer != NULL && viewer->is_limited)
+        report.reads = viewer->reads;
     rpc__call_answer(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
                                                  .has_body = true,
                                                  .body = codec->encode_report(&report)});
+}
+
+/* GetReport, and others that ask for a part of the same. Only the read rules name keys. */
+void rpc__report_on_call(struct rpc_call *call) {
+    const struct rpc__native_codec *codec = call->method->codec;
+    if (codec->encode_report == rpc__read_rules_encode)
+        rpc__viewer_find(call, send_report);
+    else
+        send_report(call, NULL);
 }
