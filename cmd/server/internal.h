@@ -119,7 +119,9 @@ struct server {
     struct gateway *gateway;
     struct debug_server *debug;
     struct replica *replica; /* NULL: this node belongs to no cluster yet */
-    struct replica_event stop;
+    struct callback stop_request;
+    bool is_asked_to_stop;
+    struct replica_event stop; /* follows once the clients have left */
 
     struct lifecycle *lifecycle;
     struct actions actions;

@@ -17,15 +17,23 @@
 /* How long a stop waits for gossip to tell the others. */
 #define LEAVE_MS 1000
 
+/* How long a stop serves clients that were told to leave. Accepted writes then have STOP_MS more. */
+#define DISMISS_MS_MAX 3000
+
 /* How often a stop checks whether the last calls and transfers have ended. */
 #define DRAIN_MS 10
 
 /* ---- Start ----------------------------------------------------------------------------------- */
 
+static void begin_stop(struct callback *request) {
+    struct server *s = CONTAINER_OF(request, struct server, stop_request);
+    s->is_asked_to_stop = true;
+    server__stop(s, LIFECYCLE_REASON_REQUESTED);
+}
+
 static void on_stop(void *context) {
     struct server *s = context;
-    rpc_server_drain(s->rpc);
-    event_queue_post(&s->event_queue, &s->stop);
+    event_queue_post(&s->event_queue, callback_of(&s->stop_request, begin_stop));
 }
 
 static void on_reload(void *context) {
@@ -128,7 +136,6 @@ static void say_goodbye(struct server *s) {
     if (s->leave_ms != 0)
         return;
     s->leave_ms = clock_ms() + LEAVE_MS;
-    server__stop(s, LIFECYCLE_REASON_REQUESTED);
     discovery_leave(s->discovery);
 }
 
@@ -265,10 +272,31 @@ static bool is_leaving(const struct server *s) {
     return !discovery_has_left(s->discovery) && clock_ms() < s->leave_ms;
 }
 
+static bool has_clients(struct server *s) {
+    bool has_calls = rpc_server_dismiss(s->rpc);
+    return gateway_dismiss(s->gateway) || has_calls;
+}
+
+/* Every request is served until the clients have left. Leadership goes first, so that other nodes
+ * forward nothing here by then. */
+static void dismiss_clients(struct server *s) {
+    while (s->replica && replica_hand_over(s->replica))
+        run_one(s, earliest(next_deadline_ms(s), clock_ms() + DRAIN_MS));
+    uint64_t until_ms = clock_ms() + DISMISS_MS_MAX;
+    while (has_clients(s) && clock_ms() < until_ms)
+        run_one(s, earliest(next_deadline_ms(s), clock_ms() + DRAIN_MS));
+    rpc_server_drain(s->rpc);
+    event_queue_post(&s->event_queue, &s->stop);
+}
+
 static void loop(struct server *s) {
-    while (!s->replica && !is_over(s))
+    while (!s->replica && !s->is_asked_to_stop)
         run_one(s, next_deadline_ms(s));
-    event_queue_lend(&s->event_queue, step_for_loop, s);
+    if (s->replica)
+        event_queue_lend(&s->event_queue, step_for_loop, s);
+    while (!s->is_asked_to_stop)
+        run_one(s, next_deadline_ms(s));
+    dismiss_clients(s);
     while (!is_over(s))
         run_one(s, next_deadline_ms(s));
     event_queue_lend(&s->event_queue, NULL, NULL);

@@ -58,6 +58,10 @@ struct gateway_listener *gateway_add_listener(struct gateway *gateway,
  * thread, until gateway_free(). */
 void gateway_take(void *listener, int fd, bool has_tls);
 
+/* Sends the clients to other nodes, by `Connection: close` or GOAWAY, and serves their requests
+ * meanwhile. May be repeated. False: all their connections are closed. */
+bool gateway_dismiss(struct gateway *gateway);
+
 /* Gives requests a moment to end, and closes all connections, also those that come later. Call it
  * before the server is freed. NULL is fine. */
 void gateway_stop(struct gateway *gateway);

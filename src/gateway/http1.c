@@ -210,7 +210,8 @@ static bool is_chunked(const struct http1 *http) {
 
 static void send_head(struct http1 *http) {
     struct gateway__response *response = &http->request->response;
-    http->is_last |= http->connection->is_draining || (response->is_stream && !is_chunked(http));
+    http->is_last |= http->connection->is_draining || http->connection->gateway->is_dismissing ||
+                     (response->is_stream && !is_chunked(http));
     if (is_chunked(http))
         gateway__fields_add(&response->headers, "Transfer-Encoding", "chunked");
     if (http->is_last || http->parser.http_minor == 0)

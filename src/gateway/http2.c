@@ -13,6 +13,7 @@
 
 struct http2 {
     nghttp2_session *session;
+    bool has_sent_notice; /* the first GOAWAY, which refuses no stream */
     bool has_sent_goaway;
 };
 
@@ -160,6 +161,8 @@ static void update(struct gateway__request *request) {
 
 static bool step(struct gateway__connection *connection) {
     struct http2 *http = connection->state;
+    if (connection->gateway->is_dismissing && !http->has_sent_notice)
+        http->has_sent_notice = nghttp2_submit_shutdown_notice(http->session) == 0;
     if (connection->is_draining && !http->has_sent_goaway) {
         int32_t last_id = nghttp2_session_get_last_proc_stream_id(http->session);
         http->has_sent_goaway =

@@ -17,6 +17,7 @@
 #include "gateway/gateway.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <sys/queue.h>
 
 /* The work of a connection or a request. It does what is possible now, and may free its owner. */
@@ -49,14 +50,16 @@ struct gateway {
     uint64_t sweep_at_ms; /* when timeouts are checked next */
     TAILQ_HEAD(, gateway__task) tasks;
     LIST_HEAD(, gateway__connection) connections;
-    size_t client_count; /* the connections that have a listener */
+    atomic_size_t client_count; /* the connections that have a listener; any thread reads it */
     LIST_HEAD(, gateway__backend) backends;
     bool has_waiting_claims;
+    bool is_dismissing; /* clients are told to send no further request on their connections */
     struct gateway__budget budget;
 
     pthread_mutex_t lock; /* over these: */
     struct gateway__arrivals arrivals;
     bool is_stopping;
+    _Atomic uint64_t close_at_ms; /* when the remaining connections are closed; 0: not yet known */
 };
 
 /* Both may be repeated. */

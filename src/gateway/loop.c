@@ -19,7 +19,11 @@
 /* How long a stop waits for responses to leave. */
 #define STOP_MS_MAX 1000
 
-/* How often responses that wait for memory try again. */
+/* At a stop, a connection stays open so long after its last response. Its client may have sent the
+ * next request already. */
+#define GRACE_MS 250
+
+/* How often responses that wait for memory try again, and a stop looks at the connections. */
 #define RETRY_MS 10
 
 /* ---- Tasks ----------------------------------------------------------------------------------- */
@@ -108,7 +112,7 @@ static void sweep(struct gateway *gateway) {
 static int wait_ms(const struct gateway *gateway) {
     if (!TAILQ_EMPTY(&gateway->tasks))
         return 0;
-    if (gateway->has_waiting_claims)
+    if (gateway->has_waiting_claims || gateway->is_dismissing)
         return RETRY_MS;
     return gateway->client_count > 0 ? SWEEP_MS : -1;
 }
@@ -130,15 +134,24 @@ static void run_once(struct gateway *gateway) {
     gateway->has_waiting_claims = gateway__budget_run(&gateway->budget, gateway->now_ms);
 }
 
+static void drain_if_silent(struct gateway__connection *connection) {
+    if (connection->listener != NULL && !connection->is_draining &&
+        connection->gateway->now_ms >= connection->active_at_ms + GRACE_MS)
+        gateway__connection_drain(connection);
+}
+
 static void *run(void *argument) {
     struct gateway *gateway = argument;
     gateway->now_ms = clock_ms();
     while (!accept_arrivals(gateway))
         run_once(gateway);
-    uint64_t until_ms = clock_ms() + STOP_MS_MAX;
-    for_each_connection(gateway, gateway__connection_drain);
-    while (gateway->client_count > 0 && gateway->now_ms < until_ms)
+    gateway->is_dismissing = true;
+    for_each_connection(gateway, gateway__connection_schedule);
+    while (gateway->client_count > 0 &&
+           (gateway->close_at_ms == 0 || gateway->now_ms < gateway->close_at_ms)) {
         run_once(gateway);
+        for_each_connection(gateway, drain_if_silent);
+    }
     while (!LIST_EMPTY(&gateway->connections)) {
         for_each_connection(gateway, gateway__connection_break);
         run_tasks(gateway);
@@ -179,13 +192,19 @@ struct gateway_listener *gateway_add_listener(struct gateway *gateway,
     return listener;
 }
 
-void gateway_stop(struct gateway *gateway) {
-    if (gateway == NULL || gateway->has_stopped)
-        return;
+bool gateway_dismiss(struct gateway *gateway) {
     pthread_mutex_lock(&gateway->lock);
     gateway->is_stopping = true;
     pthread_mutex_unlock(&gateway->lock);
     wake(gateway);
+    return gateway->client_count > 0;
+}
+
+void gateway_stop(struct gateway *gateway) {
+    if (gateway == NULL || gateway->has_stopped)
+        return;
+    gateway->close_at_ms = clock_ms() + STOP_MS_MAX;
+    (void)gateway_dismiss(gateway); /* its thread ends when the connections are closed */
     CHECK(pthread_join(gateway->thread, NULL) == 0);
     gateway->has_stopped = true;
 }

@@ -98,15 +98,22 @@ void replica_free(struct replica *r) {
     free(r);
 }
 
+static bool is_leaving(const struct replica *r) {
+    return r->stop_deadline_ms != 0;
+}
+
+static void leave(struct replica *r) {
+    r->stop_deadline_ms = r->now_ms + r->config.stop_ms;
+    struct raft_event event = {.kind = RAFT_EVENT_STOP, .now_ms = r->now_ms};
+    CHECK(replica__step(r, &event) == STATUS_OK);
+}
+
 static void stop(struct replica *r) {
     if (r->is_stopping)
         return;
     r->is_stopping = true;
-    r->stop_deadline_ms = r->now_ms + r->config.stop_ms;
-    r->handover_deadline_ms = r->now_ms + 2 * r->config.raft.election_timeout_ms;
     replica__snapshots_serve(r);
-    struct raft_event event = {.kind = RAFT_EVENT_STOP, .now_ms = r->now_ms};
-    CHECK(replica__step(r, &event) == STATUS_OK);
+    leave(r);
 }
 
 /* The event is the first field of its struct, so it can be cast to that. */
@@ -245,7 +252,7 @@ static void update_readiness(struct replica *r) {
     r->status.is_catching_up = !r->gate.is_current;
     /* All members apply a large entry at the same time: none of them is better to turn to. */
     r->is_pacing = r->is_pacing && !is_caught_up(r);
-    r->status.is_ready = has_leader(r) && r->gate.is_current &&
+    r->status.is_ready = has_leader(r) && r->gate.is_current && !is_leaving(r) &&
                          (is_caught_up(r) || (r->status.is_ready && r->is_pacing));
 }
 
@@ -253,6 +260,8 @@ static void update_readiness(struct replica *r) {
  * election timeout (thesis 3.10). */
 static bool transfers_leadership(struct replica *r) {
     struct raft_event event = {.kind = RAFT_EVENT_TRANSFER, .now_ms = r->now_ms};
+    if (r->handover_deadline_ms == 0)
+        r->handover_deadline_ms = r->now_ms + 2 * r->config.raft.election_timeout_ms;
     /* If the best successor does not take over, another one may. */
     bool is_late = r->now_ms + r->config.raft.election_timeout_ms >= r->handover_deadline_ms;
     event.transferee = is_late ? raft_successor(r->raft) : replica__successor(r);
@@ -262,6 +271,17 @@ static bool transfers_leadership(struct replica *r) {
     /* Busy: a transfer or a change is under way. */
     CHECK(status == STATUS_OK || status == STATUS_BUSY);
     return true;
+}
+
+/* A new leader renews no lease until it has applied a large entry. This one does. */
+bool replica_hand_over(struct replica *r) {
+    if (!is_leaving(r))
+        leave(r);
+    bool is_busy =
+        kv_machine_is_applying(r->machine) || pending_holds(&r->pending_log, r->large_index);
+    if (is_busy && r->now_ms < r->stop_deadline_ms && raft_successor(r->raft) != 0)
+        return true;
+    return transfers_leadership(r);
 }
 
 /* Answers what was accepted, transfers leadership, then flushes a last time, so that the next start

@@ -471,6 +471,11 @@ raft_index replica_last_index(const struct replica *replica);
 bool replica_peer_status(const struct replica *replica, raft_id id,
                          struct raft_peer_status *ret_status);
 
+/* Prepares REPLICA_STOP, while all requests are still served: the node is no longer ready, returns
+ * its read lease, and transfers its leadership. Call it after each run, until it returns false:
+ * this node does not lead, or nobody has taken over in time. Same thread. */
+bool replica_hand_over(struct replica *replica);
+
 /* After REPLICA_STOP: everything accepted is answered, flushed and synced. */
 bool replica_is_stopped(const struct replica *replica);
 

@@ -14,6 +14,7 @@
 struct keep_alive {
     unsigned renewals; /* not answered yet */
     bool has_heard_all;
+    bool is_draining;
     bool is_forwarded;
     struct rpc__caller *caller;
 };
@@ -21,7 +22,10 @@ struct keep_alive {
 static void go_on(struct rpc__stream *stream, struct keep_alive *keep_alive) {
     if (keep_alive->has_heard_all && keep_alive->renewals == 0)
         rpc__stream_end(stream, GRPC_STATUS_OK, NULL);
-    else if (!keep_alive->has_heard_all && keep_alive->renewals < RENEWALS_MAX)
+    else if (keep_alive->is_draining && keep_alive->renewals == 0)
+        rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, rpc__etcd_api.stopping);
+    else if (!keep_alive->has_heard_all && !keep_alive->is_draining &&
+             keep_alive->renewals < RENEWALS_MAX)
         rpc__stream_receive(stream);
 }
 
@@ -56,6 +60,12 @@ static void on_half_close(struct rpc__stream *stream) {
     go_on(stream, keep_alive);
 }
 
+static void on_drain(struct rpc__stream *stream) {
+    struct keep_alive *keep_alive = rpc__stream_user(stream);
+    keep_alive->is_draining = true;
+    go_on(stream, keep_alive);
+}
+
 static void on_over(struct rpc__stream *stream) {
     rpc__stream_unref(stream);
 }
@@ -69,6 +79,7 @@ static const struct rpc__stream_kind kind = {
     .queue_bytes_max = QUEUE_BYTES_MAX,
     .on_message = on_message,
     .on_half_close = on_half_close,
+    .on_drain = on_drain,
     .on_over = on_over,
     .on_free = on_free,
 };

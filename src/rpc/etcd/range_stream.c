@@ -183,6 +183,10 @@ static void on_over(struct rpc__stream *stream) {
     rpc__stream_unref(stream);
 }
 
+static void on_drain(struct rpc__stream *stream) {
+    (void)stream; /* it ends with its last page, or with the first that is refused */
+}
+
 static void on_free(struct rpc__stream *stream) {
     struct listing *l = rpc__stream_user(stream);
     free(l->span_memory);
@@ -192,6 +196,7 @@ static void on_free(struct rpc__stream *stream) {
 static const struct rpc__stream_kind kind = {
     .user_bytes = sizeof(struct listing),
     .on_room = send_message,
+    .on_drain = on_drain,
     .on_over = on_over,
     .on_free = on_free,
 };

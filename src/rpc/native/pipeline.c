@@ -30,6 +30,7 @@ struct pipeline {
     size_t unanswered;
     size_t largest_bytes; /* queued at once so far; one response may have any size */
     bool has_heard_all;
+    bool is_draining;
     bool is_over;                /* its call is gone, and no further request begins */
     grpc_slice_buffer responses; /* since the last message of them */
     struct rpc__job go_on;       /* after each event that has changed something */
@@ -156,10 +157,13 @@ static void go_on(struct rpc__job *job) {
     pipeline->is_going_on = false;
     send_responses(pipeline);
     begin_requests(pipeline);
-    if (pipeline->parts == NULL && !pipeline->has_heard_all)
+    bool is_idle = pipeline->parts == NULL && pipeline->unanswered == 0 && !pipeline->is_going_on;
+    if (pipeline->parts == NULL && !pipeline->has_heard_all && !pipeline->is_draining)
         rpc__stream_receive(stream);
-    else if (pipeline->parts == NULL && pipeline->unanswered == 0 && !pipeline->is_going_on)
+    else if (is_idle && pipeline->has_heard_all)
         rpc__stream_end(stream, GRPC_STATUS_OK, NULL);
+    else if (is_idle)
+        rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, "the server is stopping");
     rpc__stream_unref(stream);
 }
 
@@ -189,6 +193,11 @@ static void on_room(struct rpc__stream *stream) {
     go_on_later(rpc__stream_user(stream));
 }
 
+static void on_drain(struct rpc__stream *stream) {
+    ((struct pipeline *)rpc__stream_user(stream))->is_draining = true;
+    go_on_later(rpc__stream_user(stream));
+}
+
 static void on_over(struct rpc__stream *stream) {
     ((struct pipeline *)rpc__stream_user(stream))->is_over = true;
     rpc__stream_unref(stream);
@@ -209,6 +218,7 @@ static const struct rpc__stream_kind kind = {
     .on_message = on_message,
     .on_half_close = on_half_close,
     .on_room = on_room,
+    .on_drain = on_drain,
     .on_over = on_over,
     .on_free = on_free,
 };

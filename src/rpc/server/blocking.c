@@ -66,7 +66,7 @@ static uint64_t wait_a_little(struct rpc__blocking *blocking, uint64_t ms) {
 }
 
 static bool is_draining(const struct rpc__blocking *blocking) {
-    return atomic_load(&rpc__stream_server(blocking->stream)->is_draining);
+    return atomic_load(&rpc__stream_server(blocking->stream)->is_dismissed);
 }
 
 /* With the lock. */

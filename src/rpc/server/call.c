@@ -1,5 +1,6 @@
 #include "rpc/server/internal.h"
 
+#include "os/clock.h"
 #include "rpc/server/caller.h"
 #include "rpc/server/denial.h"
 #include "rpc/server/in_process.h"
@@ -54,6 +55,9 @@ static void on_arrival(struct rpc__event *event, bool is_ok) {
         return;
     }
     rpc__call_arm(call->queue, call->endpoint);
+    call->has_arrived = true;
+    atomic_fetch_add_explicit(&call->queue->server->open_calls, 1, memory_order_relaxed);
+    atomic_store_explicit(&call->queue->server->called_at_ms, clock_ms(), memory_order_relaxed);
     call->route = rpc__route_find(call->queue->server, rpc__slice_bytes(&call->details.method));
     call->method = call->route->method;
     call->deadline = call->details.deadline;
@@ -281,7 +285,7 @@ void rpc__call_send(struct rpc_call *call, const struct rpc__answer *answer) {
 
 void rpc__call_answer(struct rpc_call *call, const struct rpc__answer *answer) {
     to_phase(call, RPC__PHASE_OPEN, RPC__PHASE_ANSWERED);
-    if (!rpc__timeout_delay(call, answer))
+    if (!rpc__timeout_delay(call, answer) && !rpc__response_hold(call, answer))
         rpc__call_send(call, answer);
 }
 
@@ -297,7 +301,7 @@ void rpc__call_return(struct rpc_call *call, const struct rpc__answer *answer) {
 
 void rpc__call_answer_returned(struct rpc_call *call) {
     to_phase(call, RPC__PHASE_RETURNED, RPC__PHASE_ANSWERED);
-    if (!rpc__timeout_delay(call, &call->answer))
+    if (!rpc__timeout_delay(call, &call->answer) && !rpc__response_hold(call, &call->answer))
         rpc__call_send(call, &call->answer);
 }
 

@@ -257,8 +257,10 @@ void rpc__ports_start(struct rpc_server *server) {
 }
 
 void rpc__ports_close(struct rpc_server *server) {
-    for (size_t i = 0; i < server->port_count; i++)
+    for (size_t i = 0; i < server->port_count; i++) {
         rpc__listener_free(server->ports[i].listener);
+        server->ports[i].listener = NULL;
+    }
 }
 
 void rpc_server_handle_http(struct rpc_server *server, size_t listener,

@@ -1,6 +1,7 @@
 /* What the server's files share. Private to the room.
  *
  *   server.c   lifecycle: bind, start, drain, free
+ *   dismiss.c  clients sent to other nodes before a stop
  *   queue.c    completion queues: their threads, answers handed back, call objects to use again
  *   endpoint.c listeners, and which services and credentials a connection gets
  *   adopt.c    connections that speak HTTP/2, given to gRPC
@@ -62,6 +63,9 @@
 
 /* A client that has received nothing for this long has stalled. */
 #define RPC__STALL_MS 3000
+
+/* At a stop, a client that has sent nothing for this long has finished its requests. */
+#define RPC__QUIET_MS 100
 
 /* What a completion queue returns: every tag is one of these, inside of its owner. */
 struct rpc__event {
@@ -141,7 +145,7 @@ struct rpc__queue {
     atomic_uint visitors;             /* threads that are handing something over */
     struct rpc__job *later;           /* to be run after the present event; the thread's own */
     LIST_HEAD(, rpc__stream) streams; /* those open; the thread's own */
-    LIST_HEAD(, rpc_call) delayed;    /* by rpc__timeout_delay(); likewise */
+    LIST_HEAD(, rpc_call) delayed;    /* delayed or held responses; likewise */
     struct rpc__job drain;
     struct rpc__job adopt;
     atomic_bool is_to_adopt;   /* `adopt` is posted */
@@ -237,8 +241,9 @@ struct rpc__endpoint {
     struct rpc_server *server;
     struct rpc_credentials *credentials;
     const struct rpc_service *const *services;
-    bool is_in_process;           /* the gateway's; it serves every method that is not for nodes */
-    atomic_uint connection_count; /* since the start */
+    bool is_in_process; /* the gateway's; it serves every method that is not for nodes */
+    bool is_shut_down;
+    atomic_uint connection_count;               /* since the start */
     struct rpc__shard shards[RPC__THREADS_MAX]; /* by the index of their queue */
 };
 
@@ -288,7 +293,12 @@ struct rpc_server {
     struct rpc__adoption adoption;
     struct rpc__linked_nodes linked_nodes;
     bool is_started;
+    uint64_t held_at_ms; /* when rpc_server_dismiss() began; 0: it has not */
+    atomic_bool is_holding;
+    atomic_bool is_dismissed;
     atomic_bool is_draining;
+    _Atomic uint64_t called_at_ms; /* when the newest call arrived */
+    atomic_size_t open_calls;      /* arrived, and neither ended nor turned into a stream */
     unsigned queue_count;
     struct rpc__queue queues[RPC__THREADS_MAX];
     struct rpc__registration services[RPC__REGISTRATIONS_MAX];
@@ -324,6 +334,14 @@ struct rpc_server {
  * has released the server, as its last touch of it. */
 void rpc__server_hold(struct rpc_server *server);
 void rpc__server_release(struct rpc_server *server);
+
+/* Sends GOAWAY on its connections; gRPC takes no new call on them. May be repeated. */
+void rpc__endpoint_shut_down(struct rpc__endpoint *endpoint);
+
+/* dismiss.c. Releases the held responses, and tells streams to end. May be repeated. */
+void rpc__dismiss_streams(struct rpc_server *server);
+/* True: the response is sent after the GOAWAY, by rpc__timeouts_drain(). Queue's thread. */
+MUST_USE bool rpc__response_hold(struct rpc_call *call, const struct rpc__answer *answer);
 
 /* A reference of the caller's own. */
 grpc_slice rpc__leader_ref(struct rpc_server *server);
@@ -474,6 +492,7 @@ struct rpc_call {
     const struct rpc__method *method; /* the route's */
     _Atomic enum rpc__phase phase;
     bool is_counted;         /* in server->in_flight */
+    bool has_arrived;        /* it counts in server->open_calls */
     admission_client client; /* in whose name it takes memory */
     size_t reply_bytes;      /* that it holds of ADMISSION_RESPONSES */
 

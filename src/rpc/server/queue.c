@@ -90,6 +90,9 @@ struct rpc_call *rpc__queue_take(struct rpc__queue *queue) {
 }
 
 void rpc__queue_give_back(struct rpc__queue *queue, struct rpc_call *call) {
+    if (call->has_arrived)
+        atomic_fetch_sub_explicit(&queue->server->open_calls, 1, memory_order_relaxed);
+    call->has_arrived = false;
     call_clear(call);
     rpc__receipt_leave(queue, &call->receipt);
     atomic_store_explicit(&call->phase, RPC__PHASE_FREE, memory_order_relaxed);

@@ -148,14 +148,9 @@ void rpc__server_release(struct rpc_server *server) {
 
 /* ---- Stop ---------------------------------------------------------------------------------- */
 
-/* gRPC's own shutdown would answer CANCELLED, which says nothing, to calls that cross its goodbye
- * on the way, and etcd's clients would end their watches for good. Until rpc_server_free() the
- * server therefore stays, and says UNAVAILABLE; then it cuts the connections before gRPC shuts
- * down. */
 void rpc_server_drain(struct rpc_server *server) {
-    bool was_draining = atomic_exchange(&server->is_draining, true);
-    for (unsigned i = 0; i < server->queue_count && !was_draining; i++)
-        rpc__queue_post(&server->queues[i], &server->queues[i].drain);
+    atomic_store(&server->is_draining, true);
+    rpc__dismiss_streams(server);
 }
 
 /* Answers already given are on their way for an instant; a caller that does not take its own is not
@@ -203,10 +198,17 @@ static void wait_until_stopped(struct rpc_server *server) {
     pthread_mutex_unlock(&server->stop_lock);
 }
 
-static void stop_shard(struct rpc__shard *shard) {
-    shard->stopped.run = on_stopped;
-    rpc__hand_over(&shard->stopped);
-    grpc_server_shutdown_and_notify(shard->grpc, shard->queue->cq, &shard->stopped);
+void rpc__endpoint_shut_down(struct rpc__endpoint *endpoint) {
+    for (unsigned i = 0; i < endpoint->server->queue_count && !endpoint->is_shut_down; i++) {
+        struct rpc__shard *shard = &endpoint->shards[i];
+        shard->stopped.run = on_stopped;
+        rpc__hand_over(&shard->stopped);
+        grpc_server_shutdown_and_notify(shard->grpc, shard->queue->cq, &shard->stopped);
+    }
+    endpoint->is_shut_down = true;
+}
+
+static void cancel_calls(struct rpc__shard *shard) {
     grpc_server_cancel_all_calls(shard->grpc);
 }
 
@@ -214,10 +216,14 @@ static void free_shard(struct rpc__shard *shard) {
     grpc_server_destroy(shard->grpc);
 }
 
+/* The connections are cut first. Their clients then see UNAVAILABLE and not CANCELLED, for which
+ * etcd's clients would end their watches for good. */
 static void stop_endpoints(struct rpc_server *server) {
     for (size_t i = 0; i < server->port_count; i++)
         rpc__connections_cut(&server->ports[i]);
-    for_each_shard(server, stop_shard);
+    for (size_t i = 0; i < server->endpoint_count; i++)
+        rpc__endpoint_shut_down(&server->endpoints[i]);
+    for_each_shard(server, cancel_calls);
 }
 
 void rpc_server_free(struct rpc_server *server) {

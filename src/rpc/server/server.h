@@ -253,6 +253,11 @@ struct rpc_demand {
 };
 void rpc_server_read_demand(const struct rpc_server *server, struct rpc_demand *ret_demand);
 
+/* Sends the clients to other nodes without failing their calls: closes the ports, sends GOAWAY,
+ * and ends streams once they have responded to what they received. Links of other nodes stay. Call
+ * it every few milliseconds, always from the same thread. False: no call or stream is left. */
+bool rpc_server_dismiss(struct rpc_server *server);
+
 /* Refuses new requests with UNAVAILABLE, and the health service says NOT_SERVING. Requests in
  * flight go on; snapshot streams are told to end. Returns at once. */
 void rpc_server_drain(struct rpc_server *server);

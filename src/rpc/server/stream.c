@@ -243,6 +243,10 @@ static void drain(struct rpc__stream *stream) {
         rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, stream->route->service->api->stopping);
 }
 
+static void drain_late(struct rpc__timer *timer) {
+    drain(CONTAINER_OF(timer, struct rpc__stream, deadline));
+}
+
 static void cancel_late(struct rpc__timer *timer) {
     struct rpc__stream *stream = CONTAINER_OF(timer, struct rpc__stream, deadline);
     (void)grpc_call_cancel_with_status(stream->grpc, GRPC_STATUS_DEADLINE_EXCEEDED, LATE, NULL);
@@ -257,10 +261,15 @@ static void end_late(struct rpc__timer *timer) {
 }
 
 /* gRPC does not enforce deadlines here (endpoint.c). A unary call that waits, such as Lock, is
- * cancelled as if its client had left. */
+ * cancelled as if its client had left. A stream that opens during a stop gets the time for one
+ * request. */
 static void set_deadline(struct rpc__stream *stream, gpr_timespec deadline) {
     int32_t left_ms = rpc__ms_until(deadline);
     stream->deadline.run = stream->route->method->shape == RPC__UNARY ? cancel_late : end_late;
+    if (atomic_load(&stream->server->is_dismissed)) {
+        stream->deadline.run = drain_late;
+        left_ms = RPC__QUIET_MS;
+    }
     if (left_ms < INT32_MAX)
         rpc__timer_set(stream->queue, &stream->deadline, left_ms > 0 ? (uint64_t)left_ms + 1 : 0);
 }

@@ -42,7 +42,7 @@ static grpc_slice encode(enum rpc__health_status status) {
 
 /* A server that is stopping does not serve, whatever it was last told. With the lock. */
 static enum rpc__health_status status_now(const struct rpc_server *server) {
-    return rpc__standard_of(server)->health.is_serving && !atomic_load(&server->is_draining)
+    return rpc__standard_of(server)->health.is_serving && !atomic_load(&server->is_dismissed)
                ? RPC__HEALTH_SERVING
                : RPC__HEALTH_NOT_SERVING;
 }

@@ -159,6 +159,20 @@ static void a_leader_that_nobody_hears_flushes_at_once(void **state) {
     world_free(w);
 }
 
+static void serves_requests_while_it_hands_over_ahead_of_the_stop(void **state) {
+    (void)state;
+    struct world *w = given_a_leader_of(3);
+    assert_true(replica_hand_over(w->replica));
+    const struct world_client *put = world_put(w, "k", "w");
+    world_run(w);
+    assert_non_null(world_sent(w, RAFT_TIMEOUT_NOW, 0));
+    world_depose(w);
+    assert_false(replica_hand_over(w->replica));
+    assert_int_equal(put->forwarded_to, 8);
+    assert_false(w->status.is_ready);
+    world_free(w);
+}
+
 /* ---- Followers ------------------------------------------------------------------------------- */
 
 static struct world *given_a_follower(void) {
@@ -254,6 +268,7 @@ int main(void) {
         cmocka_unit_test(answers_what_it_accepted_before_it_hands_over),
         cmocka_unit_test(gives_the_handover_up_in_time),
         cmocka_unit_test(a_leader_that_nobody_hears_flushes_at_once),
+        cmocka_unit_test(serves_requests_while_it_hands_over_ahead_of_the_stop),
         cmocka_unit_test(a_follower_flushes_at_once),
         cmocka_unit_test(a_follower_stops_though_entries_keep_coming),
         cmocka_unit_test(passes_nothing_on_any_more),

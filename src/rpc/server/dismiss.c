@@ -1,0 +1,58 @@
+/* Sends the clients to other nodes while their calls are still served.
+ *
+ *   serving --> holding: the ports are closed, and responses are held back
+ *           --> dismissed: GOAWAY is sent, the responses follow, and streams end
+ *
+ * gRPC sends GOAWAY only when its server shuts down, and from then on cancels every new call, also
+ * one that was sent before the GOAWAY reached its client. A client that waits for a response sends
+ * no such call. So the server shuts down once all clients wait, or have nothing to ask. */
+#include "os/clock.h"
+#include "rpc/server/internal.h"
+
+/* Clients that have not called for so long are not expected to call during the stop. */
+#define IDLE_MS 2000
+
+/* Clients that do not wait for their responses never become quiet. */
+#define HOLD_MS_MAX 500
+
+bool rpc__response_hold(struct rpc_call *call, const struct rpc__answer *answer) {
+    if (!atomic_load_explicit(&call->queue->server->is_holding, memory_order_relaxed) ||
+        call->endpoint == NULL || call->endpoint->is_in_process || answer->detail != NULL ||
+        rpc__ms_until(call->deadline) < 2 * HOLD_MS_MAX)
+        return false;
+    call->answer = *answer;
+    LIST_INSERT_HEAD(&call->queue->delayed, call, delay_link);
+    return true;
+}
+
+void rpc__dismiss_streams(struct rpc_server *server) {
+    atomic_store(&server->is_holding, false);
+    bool was_dismissed = atomic_exchange(&server->is_dismissed, true);
+    for (unsigned i = 0; i < server->queue_count && !was_dismissed; i++)
+        rpc__queue_post(&server->queues[i], &server->queues[i].drain);
+}
+
+static bool is_quiet(const struct rpc_server *server) {
+    uint64_t now_ms = clock_ms();
+    uint64_t called_at_ms = atomic_load(&server->called_at_ms);
+    uint64_t held_ms = now_ms - server->held_at_ms;
+    return held_ms >= HOLD_MS_MAX || now_ms >= called_at_ms + IDLE_MS ||
+           (held_ms >= RPC__QUIET_MS && now_ms >= called_at_ms + RPC__QUIET_MS);
+}
+
+bool rpc_server_dismiss(struct rpc_server *server) {
+    if (server->held_at_ms == 0) {
+        server->held_at_ms = clock_ms();
+        atomic_store(&server->is_holding, true);
+        rpc__ports_close(server);
+    }
+    if (atomic_load(&server->is_holding) && is_quiet(server)) {
+        rpc__adoption_end(&server->adoption);
+        for (size_t i = 0; i < server->endpoint_count; i++)
+            if (!server->endpoints[i].is_in_process)
+                rpc__endpoint_shut_down(&server->endpoints[i]);
+        rpc__dismiss_streams(server);
+    }
+    return atomic_load(&server->is_holding) || atomic_load(&server->open_calls) > 0 ||
+           atomic_load(&server->streams) > 0;
+}
