@@ -29,6 +29,10 @@ static struct rpc_listener_config listener_config(const struct server *s,
         .has_plaintext = listener->has_plaintext,
     };
     CHECK(config.credentials != NULL || !listener->has_tls); /* by the settings' rules */
+    if (use == CREDENTIALS_CLIENTS) {
+        config.keepalive_ms = s->settings->grpc_keepalive_ms;
+        config.keepalive_timeout_ms = s->settings->grpc_keepalive_timeout_ms;
+    }
     bool has_peers = listener->services & SETTINGS_SERVES_PEERS;
     if (listener->services & SETTINGS_SERVES_GRPC)
         config.services = has_peers ? rpc_all_services : rpc_client_services;
@@ -149,6 +153,8 @@ static void make_gateway(struct server *s) {
         .server = s->rpc,
         .request_bytes_max = (size_t)s->settings->request_bytes_max,
         .streams_max = (uint32_t)s->settings->grpc_streams_max,
+        .keepalive_ms = s->settings->grpc_keepalive_ms,
+        .keepalive_timeout_ms = s->settings->grpc_keepalive_timeout_ms,
         .debug_port = (uint16_t)debug_server_port(s->debug),
         .context = s,
         .read_status = server__read_status,

@@ -23,9 +23,6 @@
 /* Unsent bytes in the kernel. With megabytes there, a slow reader would look stalled. */
 #define UNSENT_BYTES_MAX (128 * 1024)
 
-/* Finds clients that vanished during a watch. */
-#define KEEPALIVE_S 30
-
 /* ---- Reading and writing --------------------------------------------------------------------- */
 
 static void fill(struct gateway__connection *connection) {
@@ -35,10 +32,12 @@ static void fill(struct gateway__connection *connection) {
         ssize_t len = connection->tls != NULL ? gateway__tls_read(connection->tls, data, room)
                                               : recv(connection->fd, data, room, 0);
         connection->is_readable = len > 0;
-        if (len > 0)
+        if (len > 0) {
             gateway__buffer_put(&connection->in, bytes_of(data, (size_t)len));
-        else if (len == 0 || errno != EAGAIN)
+            connection->heard_at_ms = connection->gateway->now_ms;
+        } else if (len == 0 || errno != EAGAIN) {
             connection->has_hung_up = connection->has_read_all = true;
+        }
     }
 }
 
@@ -106,6 +105,9 @@ void gateway__connection_check_timeouts(struct gateway__connection *connection) 
     struct gateway__request *request;
     LIST_FOREACH (request, &connection->requests, link)
         gateway__request_check_timeout(request);
+    if (!LIST_EMPTY(&connection->requests) &&
+        now_ms >= connection->heard_at_ms + connection->gateway->config.keepalive_ms)
+        gateway__connection_schedule(connection); /* its protocol may ping */
     bool is_in_use = connection->listener == NULL || !LIST_EMPTY(&connection->requests);
     if (is_in_use && connection->out.len == 0)
         connection->active_at_ms = now_ms;
@@ -219,8 +221,9 @@ void gateway__connection_accept(struct gateway_listener *listener, int fd, bool 
     find_host(connection);
     set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, UNSENT_BYTES_MAX);
     set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
-    set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_S);
-    set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_S);
+    int keepalive_s = (int)(listener->gateway->config.keepalive_ms / 1000);
+    set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, keepalive_s);
+    set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, keepalive_s);
     if (!has_tls)
         return;
     connection->tls = gateway__tls_accept(&listener->config, fd);

@@ -39,6 +39,7 @@ struct gateway__connection {
     struct gateway__buffer out;
 
     uint64_t active_at_ms; /* when it last sent something, or had nothing to send for a request */
+    uint64_t heard_at_ms;  /* when it last received something */
     bool is_readable;
     bool has_hung_up;  /* the other side sends no more */
     bool has_read_all; /* and `in` has received all that it sent */

@@ -30,7 +30,9 @@ struct gateway_config {
     struct rpc_server *server; /* started before the first connection comes */
     size_t request_bytes_max;  /* of one request in protobuf */
     uint32_t streams_max;      /* on one HTTP/2 connection; 0: the default */
-    uint16_t debug_port;       /* of the debug server on 127.0.0.1, for `has_debug_pages` */
+    uint64_t keepalive_ms;     /* these two as in rpc_listener_config, but 0: no pings */
+    uint64_t keepalive_timeout_ms;
+    uint16_t debug_port; /* of the debug server on 127.0.0.1, for `has_debug_pages` */
     void *context;
     /* Copy what is published. Must not wait, like the next. */
     void (*read_status)(void *context, struct node_status *ret_status);

@@ -13,6 +13,7 @@
 
 struct http2 {
     nghttp2_session *session;
+    uint64_t pinged_at_ms;
     bool has_sent_notice; /* the first GOAWAY, which refuses no stream */
     bool has_sent_goaway;
 };
@@ -159,6 +160,18 @@ static void update(struct gateway__request *request) {
         send_head(session, request);
 }
 
+/* Balancers close a quiet watch unless it is pinged. False: the client has not answered in time. */
+static bool keep_alive(struct gateway__connection *connection, struct http2 *http) {
+    const struct gateway_config *config = &connection->gateway->config;
+    uint64_t now_ms = connection->gateway->now_ms;
+    if (http->pinged_at_ms > connection->heard_at_ms)
+        return now_ms < http->pinged_at_ms + config->keepalive_timeout_ms;
+    if (config->keepalive_ms > 0 && now_ms >= connection->heard_at_ms + config->keepalive_ms &&
+        nghttp2_submit_ping(http->session, 0, NULL) == 0)
+        http->pinged_at_ms = now_ms;
+    return true;
+}
+
 static bool step(struct gateway__connection *connection) {
     struct http2 *http = connection->state;
     if (connection->gateway->is_dismissing && !http->has_sent_notice)
@@ -168,7 +181,7 @@ static bool step(struct gateway__connection *connection) {
         http->has_sent_goaway =
             nghttp2_submit_goaway(http->session, 0, last_id, NGHTTP2_NO_ERROR, NULL, 0) == 0;
     }
-    return gateway__session_step(http->session, connection);
+    return keep_alive(connection, http) && gateway__session_step(http->session, connection);
 }
 
 static void close_protocol(struct gateway__connection *connection) {

@@ -148,8 +148,10 @@ struct settings {
     char debug_hosts[SETTINGS_LIST_BYTES_MAX]; /* names by which browsers call, with commas */
     bool has_debug_pages; /* false: DEBUG_ADDR serves only probes and metrics */
     bool uses_lease_reads;
-    uint64_t grpc_threads;      /* completion-queue threads */
-    uint64_t grpc_streams_max;  /* concurrent calls on one client connection; 0: the default */
+    uint64_t grpc_threads;     /* completion-queue threads */
+    uint64_t grpc_streams_max; /* concurrent calls on one client connection; 0: the default */
+    uint64_t grpc_keepalive_ms;
+    uint64_t grpc_keepalive_timeout_ms;
     uint64_t watch_progress_ms; /* between progress notifications to an idle watcher */
     uint64_t slow_request_us;   /* a request that takes so long is logged; 0: none is */
     uint64_t history_revisions; /* compaction keeps this many; 0: history_ms decides */

@@ -52,7 +52,12 @@ static size_t within(size_t value, size_t min, size_t max) {
     return value < max ? value : max;
 }
 
-static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__shard *shard) {
+static grpc_arg duration_arg(const char *key, uint64_t ms, int default_ms) {
+    return rpc__integer_arg(key, ms > 0 ? (int)ms : default_ms);
+}
+
+static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__shard *shard,
+                             const struct rpc_listener_config *config) {
     const struct rpc_server *server = endpoint->server;
     size_t memory_bytes = server->memory_bytes;
     size_t window_bytes = within(memory_bytes / WINDOW_PART, WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
@@ -72,8 +77,9 @@ static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__s
         rpc__integer_arg(GRPC_ARG_TCP_MAX_READ_CHUNK_SIZE, (int)window_bytes),
         rpc__integer_arg(GRPC_ARG_HTTP2_WRITE_BUFFER_SIZE, TOGETHER_BYTES_MAX),
         rpc__integer_arg(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, HANDSHAKE_MS_MAX),
-        rpc__integer_arg(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),
-        rpc__integer_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),
+        duration_arg(GRPC_ARG_KEEPALIVE_TIME_MS, config->keepalive_ms, KEEPALIVE_MS),
+        duration_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, config->keepalive_timeout_ms,
+                     KEEPALIVE_TIMEOUT_MS),
         rpc__integer_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
         rpc__integer_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
         rpc__integer_arg(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, CLIENT_PING_MS_MIN),
@@ -97,14 +103,16 @@ static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__s
 /* ---- Endpoints ----------------------------------------------------------------------------- */
 
 static const struct rpc_service *const no_services[] = {NULL};
+static const struct rpc_listener_config no_listener = {.services = no_services};
 
-static struct rpc__endpoint *add_endpoint(struct rpc_server *server) {
+static struct rpc__endpoint *add_endpoint(struct rpc_server *server,
+                                          const struct rpc_listener_config *config) {
     struct rpc__endpoint *endpoint = &server->endpoints[server->endpoint_count++];
     endpoint->server = server;
     for (unsigned i = 0; i < server->queue_count; i++) {
         struct rpc__shard *shard = &endpoint->shards[i];
         shard->queue = &server->queues[i];
-        shard->grpc = grpc_new(endpoint, shard);
+        shard->grpc = grpc_new(endpoint, shard, config);
         grpc_server_register_completion_queue(shard->grpc, shard->queue->cq, NULL);
     }
     return endpoint;
@@ -117,10 +125,10 @@ static struct rpc__shard *next_shard(struct rpc__endpoint *endpoint) {
 }
 
 static struct rpc__endpoint *add_acceptor(struct rpc_server *server,
-                                          const struct rpc_service *const *services,
+                                          const struct rpc_listener_config *config,
                                           struct rpc_credentials *credentials) {
-    struct rpc__endpoint *endpoint = add_endpoint(server);
-    endpoint->services = services;
+    struct rpc__endpoint *endpoint = add_endpoint(server, config);
+    endpoint->services = config->services;
     endpoint->credentials = credentials;
     rpc__adoption_open(endpoint);
     return endpoint;
@@ -129,16 +137,16 @@ static struct rpc__endpoint *add_acceptor(struct rpc_server *server,
 static void open_port(struct rpc__port *port, const struct rpc_listener_config *config) {
     struct rpc_server *server = port->server;
     if (port->has_scheme[false])
-        port->endpoints[false] = add_acceptor(server, config->services, NULL);
+        port->endpoints[false] = add_acceptor(server, config, NULL);
     if (port->has_scheme[true])
-        port->endpoints[true] = add_acceptor(server, config->services, config->credentials);
+        port->endpoints[true] = add_acceptor(server, config, config->credentials);
     if (server->is_upgrading && server->upgrade_credentials != NULL &&
         server->upgrade_credentials != config->credentials)
-        port->upgrade = add_acceptor(server, no_services, server->upgrade_credentials);
+        port->upgrade = add_acceptor(server, &no_listener, server->upgrade_credentials);
 }
 
 void rpc__endpoints_open(struct rpc_server *server, const struct rpc_server_config *config) {
-    add_endpoint(server)->is_in_process = true;
+    add_endpoint(server, &no_listener)->is_in_process = true;
     for (size_t i = 0; i < server->port_count; i++)
         if (config->listeners[i].services != NULL)
             open_port(&server->ports[i], &config->listeners[i]);

@@ -153,6 +153,9 @@ struct rpc_listener_config {
     const struct rpc_service *const *services;
     struct rpc_credentials *credentials; /* borrowed; NULL: plaintext only */
     bool has_plaintext;                  /* beside TLS, on the same port */
+    /* A connection that was silent so long is pinged, and has so long to answer. 0: built-in. */
+    uint64_t keepalive_ms;
+    uint64_t keepalive_timeout_ms;
 };
 
 struct rpc_server_config {

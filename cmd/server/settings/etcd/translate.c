@@ -147,7 +147,7 @@ static void set_limits(struct etcd__options *o) {
               MILLISECOND_NS);
 }
 
-/* Version 2.2 ignored these flags, so a malformed value does not stop the start. */
+/* Earlier versions ignored these flags, so a malformed value does not stop the start. */
 static int64_t lenient_value(struct etcd__options *o, const char *flag) {
     const char *text = etcd__text(o, flag, "0");
     bool is_duration = etcd__flag_find(flag)->type == ETCD__DURATION;
@@ -158,6 +158,14 @@ static int64_t lenient_value(struct etcd__options *o, const char *flag) {
     return 0;
 }
 
+/* 0 disables it, which gRPC calls INT32_MAX. */
+static void set_keepalive(struct etcd__options *o, enum setting_id id, const char *flag) {
+    int64_t ns = 0;
+    bool is_off = etcd__parse_flag_duration(o, etcd__text(o, flag, "1s"), &ns) && ns <= 0;
+    set_limit(o, id, flag, is_off ? INT32_MAX * MILLISECOND_NS : lenient_value(o, flag),
+              MILLISECOND_NS);
+}
+
 static void set_thresholds(struct etcd__options *o) {
     static const char defrag[] = "bootstrap-defrag-threshold-megabytes";
     static const char slow[] = "warning-unary-request-duration";
@@ -166,6 +174,8 @@ static void set_thresholds(struct etcd__options *o) {
         slow_ns = SLOW_REQUEST_NS;
     set_limit(o, SETTING_SLOW_REQUEST_US, slow, slow_ns, 1000);
     set_limit(o, SETTING_STATE_DEFRAG_MB, defrag, lenient_value(o, defrag), 1);
+    set_keepalive(o, SETTING_GRPC_KEEPALIVE_MS, "grpc-keepalive-interval");
+    set_keepalive(o, SETTING_GRPC_KEEPALIVE_TIMEOUT_MS, "grpc-keepalive-timeout");
 }
 
 static void set_logging(struct etcd__options *o) {
