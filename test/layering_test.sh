@@ -8,7 +8,7 @@ set -euo pipefail
 common='src/base/*.h src/node/*.h src/os/*.h'
 
 # The layers of src/rpc. Each may include itself and those before it.
-rpc_transport="$common src/admission/*.h src/pki/pem.h src/raft/raft.h src/rpc/rpc.h src/rpc/transport/*.h"
+rpc_transport="$common src/admission/*.h src/pki/pem.h src/pki/describe.h src/raft/raft.h src/rpc/rpc.h src/rpc/transport/*.h"
 rpc_codec="$rpc_transport src/kv/kv.h src/kv/inspect.h src/rpc/codec/*.h"
 rpc_client="$rpc_codec src/rpc/client/*.h"
 rpc_server="$rpc_client src/kv/pin.h src/watch/watch.h src/auth/auth.h src/rpc/nodes.h src/rpc/server/*.h"
@@ -23,9 +23,9 @@ doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.
     src/bootstrap/bootstrap.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
     src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/codec_json.h src/rpc/server/in_process.h
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
-    src/peers/forwarder.h src/peers/proof.h src/members/members.h
+    src/peers/forwarder.h src/peers/live_keys.h src/peers/proof.h src/members/members.h
     src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
-    src/pki/pki.h src/pki/pem.h src/admission/*.h src/lifecycle/lifecycle.h
+    src/pki/*.h src/admission/*.h src/lifecycle/lifecycle.h
     src/debug/debug.h src/debug/http_server.h src/etcd_data/bolt/bolt.h src/etcd_data/database.h src/etcd_data/wal.h"
 
 pure='assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h stdlib.h

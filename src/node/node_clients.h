@@ -2,6 +2,7 @@
 #ifndef PHALANX_NODE_CLIENTS_H
 #define PHALANX_NODE_CLIENTS_H
 
+#include "node/node_certificate.h"
 #include "node/node_report.h"
 
 /* A node tells this many apart, and adds up the lightest of the rest in one row. */
@@ -27,10 +28,19 @@ struct node_client_row {
     uint64_t measures[NODE_MEASURES];
 };
 
+/* A certificate that a client uses now, or was its last within NODE_LOAD_WINDOW_MS. */
+struct node_client_certificate {
+    struct node_certificate certificate;
+    char address[NODE_CLIENT_BYTES_MAX];
+    uint64_t connections; /* open now */
+};
+
 struct node_clients {
     uint64_t member; /* the node's identity */
     size_t count;
     struct node_client_row rows[NODE_CLIENT_ROWS_MAX];
+    size_t certificate_count;
+    struct node_client_certificate certificates[NODE_CLIENT_ROWS_MAX];
 };
 
 #endif

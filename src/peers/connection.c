@@ -272,7 +272,7 @@ static bool is_seen_as(const struct peers_link *link, raft_id id) {
     return link->is_seen && link->peer->id == id;
 }
 
-/* Of several connections, one that this node has dialled. */
+/* Of several connections, the newest that this node has dialled, or else the newest. */
 static struct peers_link *find_link(const struct peers *peers, raft_id id,
                                     bool (*fits)(const struct peers_link *link, raft_id id)) {
     struct peers_link *found = NULL;
@@ -280,7 +280,7 @@ static struct peers_link *find_link(const struct peers *peers, raft_id id,
     LIST_FOREACH (link, &peers->links, link) {
         if (link->is_ended || !fits(link, id))
             continue;
-        if (!found || !rpc_link_is_incoming(link->rpc))
+        if (!found || (rpc_link_is_incoming(found->rpc) && !rpc_link_is_incoming(link->rpc)))
             found = link;
     }
     return found;

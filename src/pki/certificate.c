@@ -1,6 +1,10 @@
 /* OpenSSL fails here only for lack of memory, so its results are checked with CHECK. */
 #include "pki/pki.h"
 
+#include "os/clock.h"
+#include "pki/describe.h"
+
+#include <endian.h>
 #include <openssl/core_names.h>
 #include <openssl/err.h>
 #include <openssl/param_build.h>
@@ -12,7 +16,6 @@
 
 #define CURVE "P-256"
 #define POINT_BYTES 65
-#define SERIAL_BITS 127
 #define HOST_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.*"
 
 /* A certificate with its private key. */
@@ -90,11 +93,11 @@ static void add_extension(X509 *certificate, X509 *issuer, int nid, const char *
 
 static X509 *certificate_new(EVP_PKEY *key, uint64_t expires_at_s) {
     X509 *certificate = X509_new();
-    BIGNUM *serial = BN_new();
-    CHECK(certificate != NULL && serial != NULL);
-    CHECK(BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY));
-    CHECK(BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(certificate)) != NULL);
-    BN_free(serial);
+    uint8_t serial[PKI_SERIAL_BYTES];
+    CHECK(certificate != NULL && RAND_bytes(serial, sizeof serial) == 1);
+    serial[0] = 1;
+    memcpy(serial + 1, &(uint64_t){htobe64(clock_unix_ms())}, sizeof(uint64_t));
+    CHECK(ASN1_STRING_set(X509_get_serialNumber(certificate), serial, sizeof serial));
     CHECK(X509_set_version(certificate, X509_VERSION_3) && X509_set_pubkey(certificate, key));
     CHECK(ASN1_TIME_set(X509_getm_notBefore(certificate), 0) != NULL);
     CHECK(ASN1_TIME_set(X509_getm_notAfter(certificate),
@@ -109,19 +112,30 @@ static void sign(X509 *certificate, const struct signer *issuer) {
     CHECK(X509_sign(certificate, issuer->key, EVP_sha256()) > 0);
 }
 
-static struct signer ca_of(const struct pki_ca *config) {
+static void print_fingerprint(const X509 *ca, char ret_text[static PKI_FINGERPRINT_BYTES]) {
     uint8_t digest[EVP_MAX_MD_SIZE];
-    char name[PKI_COMMON_NAME_LEN_MAX + 1];
+    CHECK(X509_pubkey_digest(ca, EVP_sha256(), digest, NULL));
+    for (size_t i = 0; i < PKI_FINGERPRINT_BYTES / 2; i++)
+        snprintf(ret_text + 2 * i, sizeof "ff", "%02x", digest[i]);
+}
+
+static struct signer ca_of(const struct pki_ca *config) {
+    char name[PKI_COMMON_NAME_LEN_MAX + 1], fingerprint[PKI_FINGERPRINT_BYTES];
     struct signer ca = {.key = key_of_seed(config->seed)};
     ca.certificate = certificate_new(ca.key, PKI_NEVER);
-    CHECK(X509_pubkey_digest(ca.certificate, EVP_sha256(), digest, NULL));
-    snprintf(name, sizeof name, "%s %02x%02x%02x%02x%02x%02x", config->name, digest[0], digest[1],
-             digest[2], digest[3], digest[4], digest[5]);
+    print_fingerprint(ca.certificate, fingerprint);
+    snprintf(name, sizeof name, "%s %s", config->name, fingerprint);
     CHECK(add_to_subject(ca.certificate, NID_commonName, name));
     add_extension(ca.certificate, NULL, NID_basic_constraints, "critical,CA:TRUE,pathlen:0");
     add_extension(ca.certificate, NULL, NID_key_usage, "critical,keyCertSign,cRLSign");
     sign(ca.certificate, &ca);
     return ca;
+}
+
+void pki_ca_fingerprint(const struct pki_ca *config, char ret_text[static PKI_FINGERPRINT_BYTES]) {
+    struct signer ca = ca_of(config);
+    print_fingerprint(ca.certificate, ret_text);
+    signer_close(&ca);
 }
 
 /* NULL: it is neither an IP address nor a DNS name. */
@@ -222,15 +236,8 @@ void pki_issue_untrusted(const char *hosts, struct pki_identity *ret_identity) {
 }
 
 bool pki_names_issuer(const char *pem, const char *ca_name) {
-    char name[PKI_COMMON_NAME_LEN_MAX + 1] = "";
-    BIO *bio = BIO_new_mem_buf(pem, -1);
-    CHECK(bio != NULL);
-    X509 *certificate = PEM_read_bio_X509(bio, NULL, NULL, (char[]){""}); /* asks no passphrase */
-    if (certificate != NULL) /* without a common name it stays empty */
-        (void)X509_NAME_get_text_by_NID(X509_get_issuer_name(certificate), NID_commonName, name,
-                                        sizeof name);
-    X509_free(certificate);
-    BIO_free(bio);
-    ERR_clear_error();
-    return strncmp(name, ca_name, strlen(ca_name)) == 0 && name[strlen(ca_name)] == ' ';
+    struct node_certificate first = {0};
+    (void)pki_describe_pem(pem, &first); /* a CA's certificate has an issuer too */
+    return strncmp(first.issuer, ca_name, strlen(ca_name)) == 0 &&
+           first.issuer[strlen(ca_name)] == ' ';
 }

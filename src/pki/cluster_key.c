@@ -25,6 +25,17 @@ enum status cluster_key_parse(const char *text, struct cluster_key *ret_key) {
     return text[0] != '\0' ? gossip_keys_parse_with_none(text, &ret_key->ring) : STATUS_INVALID;
 }
 
+void cluster_key_fingerprints(const struct cluster_key *key,
+                              char ret_text[static CLUSTER_KEY_FINGERPRINTS_BYTES]) {
+    struct pki_ca ca = {.name = CLUSTER_KEY_CA_NAME};
+    for (size_t i = 0; i < key->ring.count; i++, ret_text += PKI_FINGERPRINT_BYTES) {
+        derive(key->ring.keys[i], SUBKEY_CA, PKI_SEED_BYTES, ca.seed);
+        pki_ca_fingerprint(&ca, ret_text);
+        ret_text[PKI_FINGERPRINT_BYTES - 1] = i + 1 < key->ring.count ? ',' : '\0';
+    }
+    sodium_memzero(&ca, sizeof ca);
+}
+
 struct gossip_keys cluster_key_gossip_keys(const struct cluster_key *key) {
     struct gossip_keys keys = key->ring;
     for (size_t i = 0; i < keys.count; i++)

@@ -12,12 +12,19 @@
 #define PKI_COMMON_NAME_LEN_MAX ((size_t)64) /* RFC 5280: ub-common-name */
 #define PKI_NEVER ((uint64_t)253402300799)   /* RFC 5280, 4.1.2.5: no expiration date */
 
+/* A serial number: the byte 1, the time of issue in milliseconds since 1970 as 8 bytes, and random
+ * bytes. Those before 2.4 are shorter, and all random. */
+#define PKI_SERIAL_BYTES ((size_t)19)
+
 /* A CA with a P-256 key. The same seed gives the same key and subject everywhere. Its certificates
  * differ in their serial numbers and signatures, and are interchangeable. */
 struct pki_ca {
     const char *name; /* its common name is this, followed by its key's fingerprint */
     uint8_t seed[PKI_SEED_BYTES];
 };
+
+#define PKI_FINGERPRINT_BYTES (sizeof "0123456789ab")
+void pki_ca_fingerprint(const struct pki_ca *ca, char ret_text[static PKI_FINGERPRINT_BYTES]);
 
 struct pki_request {
     const char *common_name; /* UTF-8; NULL: none */
@@ -68,6 +75,11 @@ void cluster_key_generate(char ret_text[static CLUSTER_KEY_TEXT_BYTES]);
 
 /* STATUS_INVALID: `text` is malformed or has no key. */
 MUST_USE enum status cluster_key_parse(const char *text, struct cluster_key *ret_key);
+
+/* The fingerprints of the keys' CAs, with commas. `none` is left out. */
+#define CLUSTER_KEY_FINGERPRINTS_BYTES (GOSSIP_KEYS_MAX * PKI_FINGERPRINT_BYTES)
+void cluster_key_fingerprints(const struct cluster_key *key,
+                              char ret_text[static CLUSTER_KEY_FINGERPRINTS_BYTES]);
 
 struct gossip_keys cluster_key_gossip_keys(const struct cluster_key *key);
 

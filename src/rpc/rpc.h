@@ -11,6 +11,7 @@
 #define PHALANX_RPC_H
 
 #include "base/bounds.h"
+#include "base/bytes.h"
 #include "base/check.h"
 #include "base/status.h"
 #include "base/url.h"
@@ -74,8 +75,8 @@ struct rpc_tls {
     bool serves_clients;   /* they verify it as a server's, with CAs and names of their own */
 };
 
-/* The last valid content of the files. A thread reloads them every second, for new connections. A
- * certificate that peers would refuse never replaces one that they accept.
+/* The last valid content of the files. A thread reloads them every second, and then closes the
+ * accepted connections whose certificates are no longer valid. A certificate that peers would refuse never replaces one that they accept.
  * All functions may be called on any thread. */
 struct rpc_credentials;
 
@@ -87,6 +88,22 @@ MUST_USE enum status rpc_credentials_new(const struct rpc_tls *tls,
                                          struct rpc_credentials **ret_credentials);
 /* After the servers and clients that use them. */
 void rpc_credentials_free(struct rpc_credentials *credentials);
+
+/* Loads these PEM texts from now on, and borrows them in place of the former ones. */
+void rpc_credentials_replace(struct rpc_credentials *credentials, const char *certificate,
+                             const char *key, const char *ca);
+
+/* Copies the list of node/revocations.h that all credentials of this process go by. */
+void rpc_set_revocations(struct bytes list);
+
+/* Whether a revocation could apply to the certificate of a call's client, and whether one does. */
+struct rpc_call;
+bool rpc_call_is_revocable(const struct rpc_call *call);
+bool rpc_call_is_revoked(const struct rpc_call *call);
+#define RPC_REVOKED_TEXT "the client certificate is revoked"
+
+/* The first expiry among the certificates of node_clients.h, since 1970; 0: there is none. */
+uint64_t rpc_client_certificates_end_s(void);
 
 /* Checks the files in the same way, and also fails if peers would refuse the certificate. */
 MUST_USE enum status rpc_check_tls(const struct rpc_tls *tls,

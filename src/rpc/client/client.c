@@ -78,9 +78,7 @@ void rpc_client_free(struct rpc_client *client) {
 
 void rpc_client_set_credentials(struct rpc_client *client, struct rpc_credentials *credentials) {
     uint64_t generation = rpc__credentials_generation(credentials);
-    if (credentials == client->credentials &&
-        (generation == client->generation ||
-         grpc_channel_check_connectivity_state(client->channel, 0) == GRPC_CHANNEL_READY))
+    if (credentials == client->credentials && generation == client->generation)
         return;
     client->credentials = credentials;
     client->generation = generation;

@@ -1,4 +1,5 @@
 /* Links that we dial: one at a time, opened again and again. */
+#include "os/clock.h"
 #include "os/logger.h"
 #include "rpc/peer/link.h"
 #include "rpc/transport/channel.h"
@@ -14,8 +15,12 @@
 #define PAUSE_MS_MIN 20
 #define PAUSE_MS_MAX 400
 
-/* How often a link that cannot connect checks for other credentials, and asks for the reason. */
+/* How often a link checks for other credentials, and asks why it cannot connect. */
 #define CREDENTIALS_MS 500
+
+/* A link with outdated credentials stays open for this long beside its successor, so that the peer
+ * is never lost and the requests in flight get their responses. */
+#define RETIRED_MS 5000
 
 /* gRPC tells why it cannot connect only to a call that does not wait for a connection. So a link
  * that waits in vain is replaced by one such call from time to time. */
@@ -38,7 +43,9 @@ struct rpc_dial {
     uint64_t generation;                 /* of those, when it was made */
     grpc_channel *channel;
     char channel_address[ADDRESS_BYTES_MAX];
-    struct rpc_link *link; /* NULL: pausing */
+    struct rpc_link *link;    /* NULL: pausing */
+    struct rpc_link *retired; /* may be NULL */
+    uint64_t retired_at_ms;
     unsigned pause_ms;
     enum asking asking;
 
@@ -141,6 +148,11 @@ static void pause_a_little(struct rpc_dial *dial, bool was_good) {
 
 void rpc__dial_over(struct rpc_link *link) {
     struct rpc_dial *dial = link->dial;
+    if (link == dial->retired) {
+        dial->retired = NULL;
+        go_on(dial);
+        return;
+    }
     CHECK(dial->link == link);
     dial->link = NULL;
     if (!link->is_up)
@@ -183,11 +195,29 @@ static struct rpc_credentials *next_credentials(const struct rpc_dial *dial) {
     return dial->credentials == preferred ? dial->server->dial_credentials : preferred;
 }
 
-/* A link that is up keeps the credentials that it was opened with. */
+/* The peer closes a connection once its certificate has expired, or its CA is no longer trusted.
+ * False: the link is still in use. */
+static bool retire_if_outdated(struct rpc_dial *dial) {
+    if (rpc__credentials_generation(dial->credentials) == dial->generation)
+        return false;
+    if (dial->retired != NULL) {
+        rpc_link_cancel(dial->retired);
+        return false;
+    }
+    dial->retired = dial->link;
+    dial->retired_at_ms = clock_ms();
+    dial->link = NULL;
+    return true;
+}
+
 static void on_timer(struct rpc__timer *timer) {
     struct rpc_dial *dial = CONTAINER_OF(timer, struct rpc_dial, timer);
-    if (dial->link != NULL && !dial->link->is_opening)
+    if (dial->retired != NULL && clock_ms() - dial->retired_at_ms >= RETIRED_MS)
+        rpc_link_cancel(dial->retired);
+    if (dial->link != NULL && !dial->link->is_opening && !retire_if_outdated(dial)) {
+        rpc__timer_set(dial->queue, timer, CREDENTIALS_MS);
         return;
+    }
     struct rpc_credentials *next = next_credentials(dial);
     if (next != dial->credentials || rpc__credentials_generation(next) != dial->generation) {
         char address[ADDRESS_BYTES_MAX];
@@ -207,8 +237,8 @@ static void on_timer(struct rpc__timer *timer) {
 
 /* The end of everything, unless a link or a wake is still on its way. */
 static void try_to_end(struct rpc_dial *dial) {
-    if (dial->link != NULL) {
-        rpc_link_cancel(dial->link);
+    if (dial->link != NULL || dial->retired != NULL) {
+        rpc_link_cancel(dial->link != NULL ? dial->link : dial->retired);
         return;
     }
     rpc__timer_clear(&dial->timer);

@@ -52,6 +52,7 @@ static struct {
     _Atomic(const void *) owner;      /* whom it was accepted for */
     _Atomic uint64_t explained_bytes; /* by messages, since the last mark */
     _Atomic uint64_t remote;          /* a hash of the other end's address and port */
+    _Atomic uint64_t hello;           /* a hash of its ClientHello's random value; 0: none */
     atomic_bool is_aliased; /* a newer one has the same other end, and its messages count there */
     /* The guard's: which socket the last mark saw, its traffic, and how much was unexplained. */
     uint64_t marked_cookie;
@@ -199,6 +200,38 @@ int rpc__connection_of(grpc_call *call) {
     int fd = peer != NULL ? rpc__connection_of_peer(peer) : -1;
     gpr_free(peer);
     return fd;
+}
+
+/* ---- From a TLS handshake to its connection -------------------------------------------------- */
+
+void rpc__connection_note_hello(int fd, struct bytes random) {
+    atomic_store(&connections[fd].hello, mix_fnv(MIX_FNV_BASIS, random) | 1);
+}
+
+bool rpc__connection_is_open(struct rpc__socket socket) {
+    return socket.cookie != 0 && cookie_of(socket.fd) == socket.cookie;
+}
+
+bool rpc__connection_of_hello(struct bytes random, struct rpc__socket *ret_socket) {
+    uint64_t hello = mix_fnv(MIX_FNV_BASIS, random) | 1;
+    size_t end = atomic_load(&connections_end), count = 0;
+    for (size_t i = 0; i < end; i++) {
+        const struct rpc__socket socket = {(int)i, atomic_load(&connections[i].cookie)};
+        if (atomic_load(&connections[i].hello) == hello && rpc__connection_is_open(socket) &&
+            count++ == 0)
+            *ret_socket = socket;
+    }
+    return count == 1;
+}
+
+/* Without a free descriptor it risks the race that a duplicate avoids, as it must not stay open. */
+bool rpc__connection_end(struct rpc__socket socket) {
+    int copy = fcntl(socket.fd, F_DUPFD_CLOEXEC, 0);
+    socket.fd = copy >= 0 ? copy : socket.fd;
+    bool is_ended = rpc__connection_is_open(socket) && shutdown(socket.fd, SHUT_RDWR) == 0;
+    if (copy >= 0)
+        close(copy);
+    return is_ended;
 }
 
 /* ---- Memory ---------------------------------------------------------------------------------- */
@@ -430,6 +463,7 @@ bool rpc__connection_enter(const void *owner, int fd) {
         return false;
     }
     atomic_store(&connections[index].explained_bytes, 0);
+    atomic_store(&connections[index].hello, 0);
     atomic_store(&connections[index].owner, owner);
     atomic_store(&connections[index].cookie, cookie_of(fd));
     remember(fd);

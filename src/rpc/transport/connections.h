@@ -32,6 +32,19 @@ void rpc__connections_closed(void);  /* one that was silent, to make place for o
 /* A link of another node goes to this port of its own: its connection is not closed for others. */
 void rpc__connection_keep(uint16_t port, bool is_kept);
 
+/* A connection, also once another one has its descriptor. */
+struct rpc__socket {
+    int fd;
+    uint64_t cookie;
+};
+/* gRPC runs TLS over memory, so OpenSSL does not know the socket. The listener therefore notes the
+ * random value of each ClientHello. False: not exactly one open connection has sent this value. */
+void rpc__connection_note_hello(int fd, struct bytes random);
+MUST_USE bool rpc__connection_of_hello(struct bytes random, struct rpc__socket *ret_socket);
+bool rpc__connection_is_open(struct rpc__socket socket);
+/* Whoever reads from it closes it. False: it is closed already. */
+bool rpc__connection_end(struct rpc__socket socket);
+
 struct rpc__debtor {
     size_t index;
     uint64_t debt_bytes;     /* sent beyond its delivered messages; 0: there is no debtor */

@@ -1,8 +1,10 @@
 #include "rpc/transport/credentials.h"
 
 #include "os/worker.h"
+#include "pki/describe.h"
 #include "pki/pem.h"
 #include "rpc/transport/tls_client.h"
+#include "rpc/transport/tls_clients.h"
 #include "rpc/transport/tls_context.h"
 #include "rpc/transport/tls_failures.h"
 
@@ -37,6 +39,7 @@ struct rpc_credentials {
 };
 
 static atomic_bool has_peers;
+static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER; /* of reloads */
 
 /* ---- A node's own certificate -------------------------------------------------------------- */
 
@@ -107,9 +110,8 @@ static const char *rejection_of(const struct rpc_tls *tls) {
 }
 
 static int observe_hello(SSL *ssl, int *ret_alert, void *rejection) {
-    (void)ret_alert;
-    rpc__tls_observe(ssl, rejection);
-    return SSL_CLIENT_HELLO_SUCCESS;
+    *ret_alert = SSL_AD_INTERNAL_ERROR;
+    return rpc__tls_observe(ssl, rejection) ? SSL_CLIENT_HELLO_SUCCESS : SSL_CLIENT_HELLO_ERROR;
 }
 
 static void unload(struct loaded *loaded) {
@@ -148,7 +150,6 @@ static bool may_replace(const struct rpc_credentials *c, const struct loaded *ne
 static void reload(struct rpc_credentials *c) {
     char problem[RPC_PROBLEM_BYTES_MAX] = "", refusal[RPC_PROBLEM_BYTES_MAX] = "";
     struct loaded other = {0};
-    static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER;
     pthread_mutex_lock(&one_at_a_time);
     bool is_renewed = rpc__tls_files_read(&c->tls, problem, &other.files) &&
                       !rpc__tls_files_equal(&other.files, &c->loaded.files) &&
@@ -171,11 +172,33 @@ static void reload(struct rpc_credentials *c) {
     unload(&other);
 }
 
+static void check_connections(struct rpc_credentials *c) {
+    worker_lock(&c->worker);
+    SSL_CTX *context = c->loaded.grpc;
+    uint64_t generation = atomic_load(&c->generation);
+    CHECK(SSL_CTX_up_ref(context) == 1);
+    worker_unlock(&c->worker);
+    rpc__tls_clients_check(context, generation);
+    SSL_CTX_free(context);
+}
+
 static void *run(void *context) {
     struct rpc_credentials *c = context;
-    while (worker_sleep(&c->worker, RELOAD_MS))
+    while (worker_sleep(&c->worker, RELOAD_MS)) {
         reload(c);
+        check_connections(c);
+    }
     return NULL;
+}
+
+void rpc_credentials_replace(struct rpc_credentials *c, const char *certificate, const char *key,
+                             const char *ca) {
+    pthread_mutex_lock(&one_at_a_time);
+    c->tls.certificate_path = certificate;
+    c->tls.key_path = key;
+    c->tls.ca_path = ca;
+    pthread_mutex_unlock(&one_at_a_time);
+    reload(c);
 }
 
 static const char *system_bundle(void) {
@@ -232,6 +255,14 @@ void rpc_credentials_read(struct rpc_credentials *c, struct rpc_credentials_stat
     worker_unlock(&c->worker);
 }
 
+struct node_certificate rpc__credentials_certificate(struct rpc_credentials *c) {
+    struct node_certificate own = {0};
+    worker_lock(&c->worker);
+    (void)pki_describe_pem(c->loaded.files.data[RPC__TLS_CERTIFICATE], &own); /* it was loaded */
+    worker_unlock(&c->worker);
+    return own;
+}
+
 uint64_t rpc__credentials_generation(const struct rpc_credentials *c) {
     return c != NULL ? atomic_load(&c->generation) : 0;
 }
@@ -253,14 +284,13 @@ SSL_CTX *rpc_credentials_ssl_context(struct rpc_credentials *c) {
 
 static int on_client_hello(SSL *ssl, int *ret_alert, void *argument) {
     struct rpc_credentials *c = argument;
-    rpc__tls_observe(ssl, rejection_of(&c->tls));
+    if (observe_hello(ssl, ret_alert, (void *)rejection_of(&c->tls)) != SSL_CLIENT_HELLO_SUCCESS)
+        return SSL_CLIENT_HELLO_ERROR;
     worker_lock(&c->worker);
     SSL_CTX *context = SSL_set_SSL_CTX(ssl, c->loaded.grpc);
     worker_unlock(&c->worker);
-    if (context == NULL || !rpc__tls_copy_protocol(context, ssl)) {
-        *ret_alert = SSL_AD_INTERNAL_ERROR;
+    if (context == NULL || !rpc__tls_copy_protocol(context, ssl))
         return SSL_CLIENT_HELLO_ERROR;
-    }
     SSL_set_verify(ssl, SSL_CTX_get_verify_mode(context), NULL);
     return SSL_CLIENT_HELLO_SUCCESS;
 }
@@ -271,8 +301,10 @@ static _Thread_local struct rpc_credentials *awaiting_context;
 static void note_context(void *context, void *value, CRYPTO_EX_DATA *data, int index, long number,
                          void *pointer) {
     (void)value, (void)data, (void)index, (void)number, (void)pointer;
-    if (awaiting_context != NULL)
-        SSL_CTX_set_client_hello_cb(context, on_client_hello, awaiting_context);
+    if (awaiting_context == NULL)
+        return;
+    SSL_CTX_set_client_hello_cb(context, on_client_hello, awaiting_context);
+    rpc__tls_check_resumptions(context);
     awaiting_context = NULL;
 }
 

@@ -2,6 +2,7 @@
 #ifndef PHALANX_RPC_CREDENTIALS_H
 #define PHALANX_RPC_CREDENTIALS_H
 
+#include "node/node_certificate.h"
 #include "rpc/rpc.h"
 #include "rpc/transport/grpc_release.h"
 
@@ -17,6 +18,9 @@ void rpc__credentials_add_port(struct rpc_credentials *credentials, grpc_server 
 grpc_channel_credentials *rpc__channel_credentials_new(struct rpc_credentials *credentials,
                                                        const char *host);
 uint64_t rpc__credentials_generation(const struct rpc_credentials *credentials);
+
+/* The one in use. They must have one. */
+struct node_certificate rpc__credentials_certificate(struct rpc_credentials *credentials);
 
 /* The name that every server's certificate carries; NULL: that of the host dialled. */
 const char *rpc__credentials_server_name(const struct rpc_credentials *credentials);

@@ -6,7 +6,6 @@
 #include "os/thread.h"
 #include "rpc/transport/connections.h"
 #include "rpc/transport/socket_file.h"
-#include "rpc/transport/tls_failures.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -179,9 +178,20 @@ static enum status listen_at_each(struct rpc__listener *listener, const char *ad
 
 /* ---- First bytes ----------------------------------------------------------------------------- */
 
-/* Whether the connection that was last looked at begins with a TLS handshake record. */
+/* Whether the connection that was last looked at begins with a TLS record. */
 static bool is_tls(const struct rpc__listener *listener) {
-    return listener->first[0] == 22;
+    return listener->first[0] >= 20 && listener->first[0] <= 23;
+}
+
+/* False: the first record does not hold the random value of a ClientHello (RFC 8446, 4.1.2). Its
+ * handshake could then be taken for that of another connection. */
+static bool note_hello(int fd, struct bytes first) {
+    enum { HANDSHAKE = 22, HEADER_BYTES = 5, RANDOM_AT = HEADER_BYTES + 4 + 2, RANDOM_BYTES = 32 };
+    if (first.len < RANDOM_AT + RANDOM_BYTES || first.data[0] != HANDSHAKE ||
+        HEADER_BYTES + (first.data[3] << 8 | first.data[4]) < RANDOM_AT + RANDOM_BYTES)
+        return false;
+    rpc__connection_note_hello(fd, bytes_of(first.data + RANDOM_AT, RANDOM_BYTES));
+    return true;
 }
 
 /* What the connection speaks; RPC__PROTOCOL_OPEN: it has not said it yet. False: it has ended. */
@@ -192,9 +202,7 @@ static bool look(struct rpc__listener *listener, int fd, enum rpc__protocol *ret
         return len < 0 && (errno == EAGAIN || errno == EINTR);
     struct bytes first = bytes_of(listener->first, (size_t)len);
     *ret_protocol = is_tls(listener) ? rpc__protocol_of_tls(first) : rpc__protocol_of(first);
-    if (is_tls(listener) && *ret_protocol != RPC__PROTOCOL_OPEN)
-        rpc__tls_announce(fd, first);
-    return true;
+    return !is_tls(listener) || *ret_protocol == RPC__PROTOCOL_OPEN || note_hello(fd, first);
 }
 
 static void forget(struct rpc__listener *listener, struct newcomer *newcomer) {

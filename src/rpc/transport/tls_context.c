@@ -1,9 +1,9 @@
 #include "rpc/transport/tls_context.h"
 
+#include "pki/describe.h"
 #include "pki/pem.h"
 #include "rpc/transport/grpc_release.h"
 #include "rpc/transport/tls_failures.h"
-#include "rpc/transport/tls_verify.h"
 
 #include <errno.h>
 #include <openssl/err.h>
@@ -15,7 +15,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 
 #define CIPHERS_BYTES_MAX 4096
 
@@ -145,19 +144,11 @@ static const char *use_crl(SSL_CTX *context, struct bytes file) {
                                        : "holds no certificate revocation list in PEM or DER";
 }
 
-static uint64_t end_of(const X509 *certificate) {
-    struct tm end = {0};
-    if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1)
-        return 0;
-    time_t unix_s = timegm(&end);
-    return unix_s > 0 ? (uint64_t)unix_s : 0;
-}
-
 static uint64_t expiry_of(const char *pem, bool wants_last) {
     STACK_OF(X509) *all = rpc__tls_parse_certificates(pem);
     uint64_t found = UINT64_MAX;
     for (int i = 0; i < sk_X509_num(all); i++) {
-        uint64_t end = end_of(sk_X509_value(all, i));
+        uint64_t end = pki_expires_at_s(sk_X509_value(all, i));
         if (i == 0 || (end > found) == wants_last)
             found = end;
     }
@@ -173,9 +164,42 @@ uint64_t rpc__tls_expires_at_s(const struct rpc__tls_files *files) {
 
 /* ---- Who is accepted ----------------------------------------------------------------------- */
 
-static int verify_client(X509_STORE_CTX *store, void *argument) {
-    const struct rpc_tls *tls = argument;
-    const struct rpc__tls_rules rules = {.common_names = tls->common_names, .hosts = tls->hosts};
+const struct rpc_tls *rpc__tls_of(const SSL_CTX *context) {
+    return SSL_CTX_get_app_data(context);
+}
+
+static struct rpc__tls_rules client_rules(const struct rpc_tls *tls) {
+    return (struct rpc__tls_rules){.common_names = tls->common_names, .hosts = tls->hosts};
+}
+
+bool rpc__tls_accepts(SSL_CTX *context, X509 *leaf, STACK_OF(X509) * chain,
+                      char ret_reason[static RPC__REASON_BYTES_MAX], uint64_t *ret_valid_until_s) {
+    const struct rpc__tls_rules rules = client_rules(rpc__tls_of(context));
+    return rpc__tls_verify_chain(context, leaf, chain, &rules, ret_reason, ret_valid_until_s) ==
+           X509_V_OK;
+}
+
+/* A full handshake follows a ticket that is ignored. A ticket holds no intermediate certificates,
+ * so a client that needs them always gets one. */
+static SSL_TICKET_RETURN check_ticket(SSL *ssl, SSL_SESSION *session, const uint8_t *key_name,
+                                      size_t len, SSL_TICKET_STATUS status, void *argument) {
+    char reason[RPC__REASON_BYTES_MAX];
+    (void)key_name, (void)len, (void)argument;
+    if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW)
+        return SSL_TICKET_RETURN_IGNORE_RENEW;
+    X509 *leaf = SSL_SESSION_get0_peer(session);
+    if (leaf != NULL && !rpc__tls_accepts(SSL_get_SSL_CTX(ssl), leaf, NULL, reason, &(uint64_t){0}))
+        return SSL_TICKET_RETURN_IGNORE_RENEW;
+    return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
+}
+
+void rpc__tls_check_resumptions(SSL_CTX *context) {
+    SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+    CHECK(SSL_CTX_set_session_ticket_cb(context, NULL, check_ticket, NULL) == 1);
+}
+
+static int verify_client(X509_STORE_CTX *store, void *tls) {
+    const struct rpc__tls_rules rules = client_rules(tls);
     char reason[RPC__REASON_BYTES_MAX];
     if (rpc__tls_verify(store, &rules, reason) == X509_V_OK)
         return 1;
@@ -238,7 +262,9 @@ static void set_policy(SSL_CTX *context, const struct rpc_tls *tls) {
     if (tls->admits_uncertified && tls->ignores_certificates)
         SSL_CTX_set_verify(context, SSL_VERIFY_NONE, NULL);
     SSL_CTX_set_cert_verify_callback(context, verify_client, (void *)tls);
-    /* A resumed session skips verification, so none may outlive the files that verified it. */
+    CHECK(SSL_CTX_set_app_data(context, (void *)tls) == 1);
+    rpc__tls_check_resumptions(context);
+    /* No session outlives the files that it was made with. */
     uint8_t id[SSL_MAX_SID_CTX_LENGTH];
     CHECK(RAND_bytes(id, sizeof id) == 1);
     CHECK(SSL_CTX_set_session_id_context(context, id, sizeof id) == 1);

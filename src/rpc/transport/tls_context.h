@@ -3,6 +3,7 @@
 #define PHALANX_RPC_TRANSPORT_TLS_CONTEXT_H
 
 #include "rpc/rpc.h"
+#include "rpc/transport/tls_verify.h"
 
 enum rpc__tls_file {
     RPC__TLS_CERTIFICATE,
@@ -34,8 +35,18 @@ struct ssl_ctx_st *rpc__tls_context_new(const struct rpc_tls *tls,
                                         const struct rpc__tls_files *files,
                                         char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
 
+/* What `context` borrows. */
+const struct rpc_tls *rpc__tls_of(const SSL_CTX *context);
+
+/* Whether `context` accepts a client's certificate now. The rest is as in tls_verify.h. */
+bool rpc__tls_accepts(SSL_CTX *context, X509 *leaf, STACK_OF(X509) * chain,
+                      char ret_reason[static RPC__REASON_BYTES_MAX], uint64_t *ret_valid_until_s);
+
+/* For the context that makes the connections: it keeps no sessions, and resumes that of a ticket
+ * only if its certificate is still valid. */
+void rpc__tls_check_resumptions(SSL_CTX *context);
+
 /* Gives one of gRPC's connections the versions and cipher suites of `context`, and all curves. */
-struct ssl_st;
 MUST_USE bool rpc__tls_copy_protocol(struct ssl_ctx_st *context, struct ssl_st *ssl);
 
 /* As in rpc_credentials_status. */

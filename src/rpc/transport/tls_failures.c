@@ -3,6 +3,7 @@
 #include "os/clock.h"
 #include "os/logger.h"
 #include "rpc/rpc.h"
+#include "rpc/transport/tls_clients.h"
 #include "rpc/transport/tls_verify.h"
 
 #include <netdb.h>
@@ -20,12 +21,6 @@
 #define QUIET_MS 10000
 #define LOGGED_MAX 32
 
-/* Connections between the listener and their ClientHello callback. A burst of more loses the
- * addresses of some. */
-#define ANNOUNCED_MAX 256
-/* After the headers of the record and the message, and the version (RFC 8446, 4.1.2). */
-#define RANDOM_AT (5 + 4 + 2)
-
 static _Atomic uint64_t failures_total;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* of what follows */
@@ -35,12 +30,6 @@ static struct logged {
     uint64_t quiet_until_at_ms;
 } logged[LOGGED_MAX];
 static uint64_t suppressed;
-
-static struct announced {
-    uint8_t random[SSL3_RANDOM_SIZE];
-    char address[ADDRESS_TEXT_BYTES];
-} announced[ANNOUNCED_MAX];
-static size_t announced_total;
 
 /* ---- The log --------------------------------------------------------------------------------- */
 
@@ -110,36 +99,11 @@ void rpc__tls_report_scheme(int fd, bool has_tls) {
                     RPC__REJECTED);
 }
 
-void rpc__tls_announce(int fd, struct bytes first) {
-    struct announced connection;
-    if (first.len < RANDOM_AT + sizeof connection.random)
-        return;
-    memcpy(connection.random, first.data + RANDOM_AT, sizeof connection.random);
-    print_remote(fd, connection.address);
-    pthread_mutex_lock(&lock);
-    announced[announced_total++ % ANNOUNCED_MAX] = connection;
-    pthread_mutex_unlock(&lock);
-}
-
-static void find_address(SSL *ssl, char ret_address[static ADDRESS_TEXT_BYTES]) {
-    const uint8_t *random = NULL;
-    CHECK(SSL_client_hello_get0_random(ssl, &random) == SSL3_RANDOM_SIZE);
-    snprintf(ret_address, ADDRESS_TEXT_BYTES, "unknown");
-    pthread_mutex_lock(&lock);
-    for (size_t age = 1; age <= ANNOUNCED_MAX && age <= announced_total; age++) {
-        const struct announced *connection = &announced[(announced_total - age) % ANNOUNCED_MAX];
-        if (memcmp(connection->random, random, SSL3_RANDOM_SIZE) == 0) {
-            memcpy(ret_address, connection->address, ADDRESS_TEXT_BYTES);
-            break;
-        }
-    }
-    pthread_mutex_unlock(&lock);
-}
-
 /* ---- Handshakes ------------------------------------------------------------------------------ */
 
 /* Kept with a connection from its ClientHello until the handshake ends. */
 struct handshake {
+    struct rpc__socket socket;
     char address[ADDRESS_TEXT_BYTES];
     char reason[REASON_TEXT_BYTES]; /* empty: none is known yet */
     const char *outcome;            /* if it fails */
@@ -161,6 +125,13 @@ static void explain_alert(struct handshake *handshake, bool is_sent, int alert) 
              error != NULL ? error : SSL_alert_desc_string_long(alert));
 }
 
+static void add_client(SSL *ssl, struct handshake *handshake) {
+    char *host = handshake->address + (handshake->address[0] == '['), *port = strrchr(host, ':');
+    if (port != NULL)
+        port[host == handshake->address ? 0 : -1] = '\0';
+    rpc__tls_clients_add(ssl, handshake->socket, host);
+}
+
 static void on_progress(const SSL *ssl, int where, int value) {
     struct handshake *handshake = SSL_get_ex_data(ssl, handshake_index);
     bool has_failed = (where & SSL_CB_ALERT) && value >> 8 == SSL3_AL_FATAL;
@@ -170,6 +141,8 @@ static void on_progress(const SSL *ssl, int where, int value) {
         explain_alert(handshake, where & SSL_CB_WRITE, value);
     if (has_failed)
         rpc__tls_report(handshake->address, handshake->reason, handshake->outcome);
+    else if (where & SSL_CB_HANDSHAKE_DONE)
+        add_client((SSL *)ssl, handshake);
     if (has_failed || (where & SSL_CB_HANDSHAKE_DONE))
         end_handshake((SSL *)ssl, handshake);
 }
@@ -191,16 +164,23 @@ static void make_index(void) {
     CHECK(handshake_index > 0);
 }
 
-void rpc__tls_observe(SSL *ssl, const char *outcome) {
+bool rpc__tls_observe(SSL *ssl, const char *outcome) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     CHECK(pthread_once(&once, make_index) == 0);
     if (SSL_get_ex_data(ssl, handshake_index) != NULL) /* after a HelloRetryRequest */
-        return;
+        return true;
+    const uint8_t *random = NULL;
+    size_t random_len = SSL_client_hello_get0_random(ssl, &random);
+    struct rpc__socket socket;
+    if (!rpc__connection_of_hello(bytes_of(random, random_len), &socket))
+        return false;
     struct handshake *handshake = calloc(1, sizeof *handshake);
     CHECK(handshake != NULL && SSL_set_ex_data(ssl, handshake_index, handshake));
-    find_address(ssl, handshake->address);
+    handshake->socket = socket;
+    print_remote(socket.fd, handshake->address);
     handshake->outcome = outcome;
     SSL_set_info_callback(ssl, on_progress);
+    return true;
 }
 
 void rpc__tls_refuse_certificate(SSL *ssl, const char *reason) {

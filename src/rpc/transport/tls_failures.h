@@ -4,7 +4,7 @@
 #ifndef PHALANX_RPC_TRANSPORT_TLS_FAILURES_H
 #define PHALANX_RPC_TRANSPORT_TLS_FAILURES_H
 
-#include "base/bytes.h"
+#include "base/check.h"
 
 #include <stdbool.h>
 
@@ -15,13 +15,9 @@ struct ssl_st;
 #define RPC__REJECTED_CLIENT RPC__REJECTED " on client endpoint"
 #define RPC__REJECTED_PEER RPC__REJECTED " on peer endpoint"
 
-/* gRPC runs TLS over memory, so OpenSSL does not know the socket. The listener therefore announces
- * each connection with its `first` bytes, and the ClientHello's random value identifies it
- * later. */
-void rpc__tls_announce(int fd, struct bytes first);
-
-/* In the ClientHello callback: reports this handshake unless it completes. `outcome` is static. */
-void rpc__tls_observe(struct ssl_st *ssl, const char *outcome);
+/* In the ClientHello callback: reports this handshake unless it completes, and else lists it in
+ * tls_clients.h. `outcome` is static. False: refuse it, as its socket is not known. */
+MUST_USE bool rpc__tls_observe(struct ssl_st *ssl, const char *outcome);
 /* Explains why an observed handshake is about to fail: "the certificate" and `reason`. */
 void rpc__tls_refuse_certificate(struct ssl_st *ssl, const char *reason);
 

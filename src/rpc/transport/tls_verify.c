@@ -1,9 +1,13 @@
 #include "rpc/transport/tls_verify.h"
 
+#include "node/revocations.h"
+#include "pki/describe.h"
 #include "rpc/transport/tls_context.h"
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -180,6 +184,35 @@ static int check_names(X509 *leaf, const struct rpc__tls_rules *rules, char *ret
     return X509_V_OK;
 }
 
+/* ---- The cluster's revocations --------------------------------------------------------------- */
+
+static pthread_mutex_t revocations_lock = PTHREAD_MUTEX_INITIALIZER;
+static uint8_t revocations[REVOCATIONS_BYTES_MAX];
+static size_t revocations_len;
+static _Atomic uint64_t revocations_version = 1;
+
+void rpc_set_revocations(struct bytes list) {
+    CHECK(list.len <= sizeof revocations);
+    pthread_mutex_lock(&revocations_lock);
+    if (list.len > 0)
+        memcpy(revocations, list.data, list.len);
+    revocations_len = list.len;
+    atomic_fetch_add(&revocations_version, 1);
+    pthread_mutex_unlock(&revocations_lock);
+}
+
+uint64_t rpc__tls_revocations_version(void) {
+    return atomic_load(&revocations_version);
+}
+
+bool rpc__tls_is_revoked_by_cluster(const X509 *certificate) {
+    const struct node_certificate facts = pki_describe(certificate);
+    pthread_mutex_lock(&revocations_lock);
+    bool is_so = revocations_cover(bytes_of(revocations, revocations_len), &facts);
+    pthread_mutex_unlock(&revocations_lock);
+    return is_so;
+}
+
 /* ---- Chains ---------------------------------------------------------------------------------- */
 
 /* OpenSSL's own check would refuse everybody once the list is outdated, and everybody of a CA that
@@ -212,7 +245,8 @@ static int check_chain(X509_STORE_CTX *store) {
     STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
     for (int i = 0; i < sk_X509_num(chain); i++) {
         X509_STORE_CTX_set_current_cert(store, sk_X509_value(chain, i));
-        if (is_revoked(store, sk_X509_value(chain, i)))
+        if (is_revoked(store, sk_X509_value(chain, i)) ||
+            (i == 0 && rpc__tls_is_revoked_by_cluster(sk_X509_value(chain, 0))))
             return X509_V_ERR_CERT_REVOKED;
     }
     return X509_V_OK;
@@ -260,6 +294,29 @@ int rpc__tls_verify(X509_STORE_CTX *store, const struct rpc__tls_rules *rules,
     return error;
 }
 
+int rpc__tls_verify_chain(SSL_CTX *context, X509 *leaf, STACK_OF(X509) * chain,
+                          const struct rpc__tls_rules *rules,
+                          char ret_reason[static RPC__REASON_BYTES_MAX],
+                          uint64_t *ret_valid_until_s) {
+    X509_STORE_CTX *store = X509_STORE_CTX_new();
+    CHECK(store != NULL);
+    CHECK(X509_STORE_CTX_init(store, SSL_CTX_get_cert_store(context), leaf, chain));
+    CHECK(X509_STORE_CTX_set_default(store, rules->is_server ? "ssl_server" : "ssl_client"));
+    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(store),
+                                     SSL_CTX_get_security_level(context));
+    if (rules->trusts_any_ca)
+        X509_STORE_CTX_set0_trusted_stack(store, chain);
+    int error = rpc__tls_verify(store, rules, ret_reason);
+    STACK_OF(X509) *verified = X509_STORE_CTX_get0_chain(store);
+    *ret_valid_until_s = UINT64_MAX;
+    for (int i = 0; i < sk_X509_num(verified); i++)
+        *ret_valid_until_s =
+            least(*ret_valid_until_s, pki_expires_at_s(sk_X509_value(verified, i)));
+    X509_STORE_CTX_free(store);
+    ERR_clear_error();
+    return error;
+}
+
 int rpc__tls_verify_pem(SSL_CTX *context, const char *chain, const struct rpc__tls_rules *rules,
                         char ret_reason[static RPC__REASON_BYTES_MAX]) {
     STACK_OF(X509) *all = rpc__tls_parse_certificates(chain);
@@ -267,20 +324,10 @@ int rpc__tls_verify_pem(SSL_CTX *context, const char *chain, const struct rpc__t
         snprintf(ret_reason, RPC__REASON_BYTES_MAX, "is missing or malformed");
         return X509_V_ERR_UNSPECIFIED;
     }
-    X509_STORE_CTX *store = X509_STORE_CTX_new();
-    CHECK(store != NULL);
-    CHECK(X509_STORE_CTX_init(store, SSL_CTX_get_cert_store(context), sk_X509_value(all, 0), all));
-    CHECK(X509_STORE_CTX_set_default(store, rules->is_server ? "ssl_server" : "ssl_client"));
-    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(store),
-                                     SSL_CTX_get_security_level(context));
-    if (rules->trusts_any_ca) {
-        while (sk_X509_num(all) > 1)
-            X509_free(sk_X509_pop(all));
-        X509_STORE_CTX_set0_trusted_stack(store, all);
-    }
-    int error = rpc__tls_verify(store, rules, ret_reason);
-    X509_STORE_CTX_free(store);
+    while (rules->trusts_any_ca && sk_X509_num(all) > 1)
+        X509_free(sk_X509_pop(all));
+    int error = rpc__tls_verify_chain(context, sk_X509_value(all, 0), all, rules, ret_reason,
+                                      &(uint64_t){0});
     sk_X509_pop_free(all, X509_free);
-    ERR_clear_error();
     return error;
 }

@@ -24,9 +24,20 @@ struct rpc__tls_rules {
 int rpc__tls_verify(X509_STORE_CTX *store, const struct rpc__tls_rules *rules,
                     char ret_reason[static RPC__REASON_BYTES_MAX]);
 
-/* Likewise for a chain in PEM, as `context` would in a handshake. */
+/* Likewise as `context` would in a handshake. `chain` may be NULL. If it is valid, then up to
+ * `ret_valid_until_s`. */
+int rpc__tls_verify_chain(SSL_CTX *context, X509 *leaf, STACK_OF(X509) * chain,
+                          const struct rpc__tls_rules *rules,
+                          char ret_reason[static RPC__REASON_BYTES_MAX],
+                          uint64_t *ret_valid_until_s);
+
+/* Likewise for a chain in PEM. */
 int rpc__tls_verify_pem(SSL_CTX *context, const char *chain, const struct rpc__tls_rules *rules,
                         char ret_reason[static RPC__REASON_BYTES_MAX]);
+
+/* By rpc_set_revocations(). The version changes with the list, and is never 0. */
+bool rpc__tls_is_revoked_by_cluster(const X509 *certificate);
+uint64_t rpc__tls_revocations_version(void);
 
 /* NULL: there is none, or one is invalid. Stops at a zero, as gRPC does. */
 STACK_OF(X509) * rpc__tls_parse_certificates(const char *pem);

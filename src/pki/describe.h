@@ -1,0 +1,16 @@
+/* Reads the facts of a certificate that revocations and operators go by. Verifies nothing. */
+#ifndef PHALANX_PKI_DESCRIBE_H
+#define PHALANX_PKI_DESCRIBE_H
+
+#include "node/node_certificate.h"
+
+struct x509_st; /* OpenSSL's X509 */
+
+uint64_t pki_expires_at_s(const struct x509_st *certificate);
+struct node_certificate pki_describe(const struct x509_st *certificate);
+
+/* Describes the first certificate in `pem`. Returns NULL if that is the only one besides those of
+ * CAs, and otherwise what is wrong with the text. */
+const char *pki_describe_pem(const char *pem, struct node_certificate *ret_certificate);
+
+#endif

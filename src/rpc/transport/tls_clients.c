@@ -1,0 +1,209 @@
+#include "rpc/transport/tls_clients.h"
+
+#include "os/clock.h"
+#include "os/logger.h"
+#include "pki/describe.h"
+#include "rpc/transport/tls_context.h"
+
+#include <openssl/x509v3.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <sys/queue.h>
+
+/* A certificate that a client uses, or has used within NODE_LOAD_WINDOW_MS. */
+struct use {
+    LIST_ENTRY(use) link;
+    struct node_client_certificate shown;
+    uint64_t closed_at_ms;
+    bool is_replaced; /* the same user has connected from there with another certificate */
+};
+
+struct connection {
+    struct rpc__socket socket;
+    const struct rpc_tls *listener;
+    X509 *leaf;
+    STACK_OF(X509) * chain; /* as the client has sent it; a resumed session needs none */
+    struct use *use;        /* NULL: it is a node */
+    /* What the last check went by. */
+    uint64_t generation;
+    uint64_t valid_until_s; /* 0: it was not checked here yet */
+};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct connection *connections[OPEN_FILES_MAX]; /* by descriptor */
+/* Likewise, and read without the lock: the last version of the revocations that is known to spare
+ * the connection's certificate. 0: no revocation can apply. */
+static _Atomic uint64_t spared_by[OPEN_FILES_MAX];
+static atomic_size_t connections_end;
+static LIST_HEAD(, use) uses;
+static int connection_index;
+
+/* ---- Who uses which certificate; with the lock ----------------------------------------------- */
+
+static struct use *use_begin(const struct node_certificate *certificate, const char *host) {
+    struct use *use, *found = NULL;
+    LIST_FOREACH (use, &uses, link) {
+        const struct node_certificate *known = &use->shown.certificate;
+        if (strcmp(known->user, certificate->user) != 0 || strcmp(use->shown.address, host) != 0)
+            continue;
+        use->is_replaced = known->expires_at_s != certificate->expires_at_s ||
+                           strcmp(known->issuer, certificate->issuer) != 0;
+        found = use->is_replaced ? found : use;
+    }
+    if (found == NULL) {
+        found = calloc(1, sizeof *found);
+        CHECK(found != NULL);
+        snprintf(found->shown.address, sizeof found->shown.address, "%s", host);
+        LIST_INSERT_HEAD(&uses, found, link);
+    }
+    found->shown.certificate = *certificate;
+    found->shown.connections++;
+    return found;
+}
+
+static void forget_unused(void) {
+    uint64_t now_ms = clock_ms();
+    for (struct use *use = LIST_FIRST(&uses), *next; use != NULL; use = next) {
+        next = LIST_NEXT(use, link);
+        if (use->shown.connections > 0 ||
+            (!use->is_replaced && now_ms - use->closed_at_ms < NODE_LOAD_WINDOW_MS))
+            continue;
+        LIST_REMOVE(use, link);
+        free(use);
+    }
+}
+
+void rpc__tls_clients_read(struct node_clients *clients) {
+    const struct use *use;
+    clients->certificate_count = 0;
+    pthread_mutex_lock(&lock);
+    forget_unused();
+    LIST_FOREACH (use, &uses, link)
+        if (clients->certificate_count < NODE_CLIENT_ROWS_MAX)
+            clients->certificates[clients->certificate_count++] = use->shown;
+    pthread_mutex_unlock(&lock);
+}
+
+uint64_t rpc_client_certificates_end_s(void) {
+    const struct use *use;
+    uint64_t end_s = UINT64_MAX;
+    pthread_mutex_lock(&lock);
+    forget_unused();
+    LIST_FOREACH (use, &uses, link)
+        if (use->shown.certificate.issued_at_ms != NODE_ISSUED_BY_KEY_HOLDER)
+            end_s = least(end_s, use->shown.certificate.expires_at_s);
+    pthread_mutex_unlock(&lock);
+    return end_s != UINT64_MAX ? end_s : 0;
+}
+
+/* ---- Connections ----------------------------------------------------------------------------- */
+
+/* With the lock. */
+static void set_connection(int fd, struct connection *connection, bool may_be_revoked) {
+    connections[fd] = connection;
+    atomic_store(&spared_by[fd], may_be_revoked ? UINT64_MAX : 0);
+    if (atomic_load(&connections_end) <= (size_t)fd)
+        atomic_store(&connections_end, (size_t)fd + 1);
+}
+
+static void on_freed(void *ssl, void *value, CRYPTO_EX_DATA *data, int index, long number,
+                     void *pointer) {
+    struct connection *connection = value;
+    (void)ssl, (void)data, (void)index, (void)number, (void)pointer;
+    if (connection == NULL)
+        return;
+    pthread_mutex_lock(&lock);
+    if (connections[connection->socket.fd] == connection)
+        set_connection(connection->socket.fd, NULL, false);
+    if (connection->use != NULL && --connection->use->shown.connections == 0)
+        connection->use->closed_at_ms = clock_ms();
+    pthread_mutex_unlock(&lock);
+    X509_free(connection->leaf);
+    sk_X509_pop_free(connection->chain, X509_free);
+    free(connection);
+}
+
+static void make_index(void) {
+    connection_index = SSL_get_ex_new_index(0, NULL, NULL, NULL, on_freed);
+    CHECK(connection_index > 0);
+}
+
+static bool is_client(const struct rpc_tls *listener, X509 *leaf) {
+    unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_WILDCARDS;
+    return listener->serves_clients &&
+           (!rpc__tls_is_set(listener->server_name) ||
+            X509_check_host(leaf, listener->server_name, 0, flags, NULL) != 1);
+}
+
+void rpc__tls_clients_add(SSL *ssl, struct rpc__socket socket, const char *host) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    X509 *leaf = SSL_get1_peer_certificate(ssl);
+    if (leaf == NULL)
+        return;
+    CHECK(pthread_once(&once, make_index) == 0);
+    const struct node_certificate certificate = pki_describe(leaf);
+    struct connection *connection = malloc(sizeof *connection);
+    CHECK(connection != NULL && SSL_set_ex_data(ssl, connection_index, connection));
+    *connection = (struct connection){
+        .socket = socket,
+        .listener = rpc__tls_of(SSL_get_SSL_CTX(ssl)),
+        .leaf = leaf,
+        .chain = X509_chain_up_ref(SSL_get_peer_cert_chain(ssl)),
+    };
+    bool is_listed = is_client(connection->listener, leaf);
+    pthread_mutex_lock(&lock);
+    connection->use = is_listed ? use_begin(&certificate, host) : NULL;
+    if (rpc__connection_is_open(socket)) /* else the descriptor may be another one's */
+        set_connection(socket.fd, connection,
+                       certificate.issued_at_ms != NODE_ISSUED_BY_KEY_HOLDER);
+    pthread_mutex_unlock(&lock);
+}
+
+/* With the lock, like the next. */
+static bool is_revoked(size_t fd) {
+    uint64_t version = rpc__tls_revocations_version(), spared = atomic_load(&spared_by[fd]);
+    if (spared == 0 || spared == version)
+        return false;
+    if (rpc__tls_is_revoked_by_cluster(connections[fd]->leaf))
+        return true;
+    atomic_store(&spared_by[fd], version);
+    return false;
+}
+
+static void check(struct connection *connection, SSL_CTX *context, uint64_t generation) {
+    char reason[RPC__REASON_BYTES_MAX];
+    bool is_due = connection->generation != generation ||
+                  connection->valid_until_s <= clock_unix_ms() / 1000 ||
+                  is_revoked((size_t)connection->socket.fd);
+    connection->generation = generation;
+    if (!is_due || rpc__tls_accepts(context, connection->leaf, connection->chain, reason,
+                                    &connection->valid_until_s))
+        return;
+    connection->valid_until_s = UINT64_MAX;
+    if (rpc__connection_end(connection->socket))
+        log_every(1000, LOG_LEVEL_WARN, "closed a connection whose certificate is no longer valid",
+                  log_text("certificate", reason));
+}
+
+void rpc__tls_clients_check(SSL_CTX *context, uint64_t generation) {
+    for (size_t fd = 0; fd < atomic_load(&connections_end); fd++) {
+        pthread_mutex_lock(&lock);
+        if (connections[fd] != NULL && connections[fd]->listener == rpc__tls_of(context))
+            check(connections[fd], context, generation);
+        pthread_mutex_unlock(&lock);
+    }
+}
+
+bool rpc__tls_client_is_revocable(admission_client client) {
+    return atomic_load(&spared_by[admission_account(client)]) != 0;
+}
+
+bool rpc__tls_client_is_revoked(admission_client client) {
+    uint64_t spared = atomic_load(&spared_by[admission_account(client)]);
+    if (spared == 0 || spared == rpc__tls_revocations_version())
+        return false;
+    pthread_mutex_lock(&lock);
+    bool is_so = is_revoked(admission_account(client));
+    pthread_mutex_unlock(&lock);
+    return is_so;
+}

@@ -1,0 +1,26 @@
+/* The accepted connections that have shown a certificate. A handshake verifies it only once, so it
+ * is verified again here when it expires, is revoked, or the listener's files change. All functions
+ * may be called on any thread. */
+#ifndef PHALANX_RPC_TRANSPORT_TLS_CLIENTS_H
+#define PHALANX_RPC_TRANSPORT_TLS_CLIENTS_H
+
+#include "node/node_clients.h"
+#include "rpc/transport/connections.h"
+
+struct ssl_st;
+
+/* The handshake is complete. The connection is listed until `ssl` is freed. */
+void rpc__tls_clients_add(struct ssl_st *ssl, struct rpc__socket socket, const char *host);
+
+/* Closes the connections of a listener that `context`, its newest, would refuse. `generation`
+ * changes with the context. */
+void rpc__tls_clients_check(struct ssl_ctx_st *context, uint64_t generation);
+
+/* Whether a revocation could apply to the client's certificate, and whether one does. */
+bool rpc__tls_client_is_revocable(admission_client client);
+bool rpc__tls_client_is_revoked(admission_client client);
+
+/* Fills the certificates of `clients`. */
+void rpc__tls_clients_read(struct node_clients *clients);
+
+#endif
