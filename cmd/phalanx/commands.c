@@ -268,6 +268,11 @@ const struct cli_command cli_commands[] = {
      cli_run_backup_history},
     {"keygen", "", NULL, "print a new random key",
      "For CLUSTER_KEY, GOSSIP_KEY or BACKUP_KEY. Needs no server.", 0, 0, 0, cli_run_keygen},
+    {"cert revoke", "FILE|USER", NULL, "revoke a client certificate, or all of a user's",
+     "FILE is the certificate in PEM. With -all, the argument is a user, and all certificates\n"
+     "that were issued to that user so far are revoked. Their connections end within 3 seconds.\n"
+     "It cannot be undone: issue a new certificate instead.",
+     1, 1, ASKING | BIT(ALL), cli_run_cert_revoke},
     {"cert", "NAME", NULL, "issue a client certificate from the cluster key",
      "Writes ca.pem, NAME.pem and NAME.key, for etcdctl or any gRPC client. Needs no server, only\n"
      "PHALANX_CLUSTER_KEY or PHALANX_CLUSTER_KEY_FILE. NAME is the user once authentication is\n"

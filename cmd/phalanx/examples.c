@@ -46,6 +46,7 @@ static const struct {
     {"backup export", "s3://bucket/prefix -prefix config/ -o json"},
     {"backup history", "s3://bucket/prefix config/color"},
     {"cert", "ann -ttl 90d"},
+    {"cert revoke", "ann.pem"},
     {"login", "ann"},
     {"user add", "ann"},
     {"user password", "ann"},

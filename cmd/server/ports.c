@@ -11,12 +11,33 @@
 
 /* ---- Ports: what the replica asks for -------------------------------------------------------- */
 
+/* The node has learned of the revocation while the request waited. */
+static bool refuse_if_revoked(struct replica_request *request) {
+    const struct rpc_call *call = server__call_of(request);
+    if (call == NULL || !rpc_call_is_revoked(call))
+        return false;
+    server__reply(request, &(struct kv_response){.status = STATUS_UNAVAILABLE,
+                                                 .is_not_applied = !request->is_in_doubt,
+                                                 .detail = RPC_REVOKED_TEXT});
+    return true;
+}
+
+/* A node that was down does not know all revocations until it has caught up, and the leader does
+ * not see the certificate. Without a link, the request is tried again. */
+static struct rpc_link *link_for(struct server *s, struct replica_request *request,
+                                 raft_id leader) {
+    bool is_behind = !s->reporter.was_ready && !s->status.is_ready && !s->status.disk_is_full;
+    return is_behind && rpc_call_is_revocable(server__call_of(request))
+               ? NULL
+               : peers_link(s->peers, leader);
+}
+
 static void port_forward(void *context, struct replica_request *request, raft_id leader) {
     struct server *s = context;
     if (server__call_of(request) == NULL) /* the dashboard's reads stay on this node */
         server__reply(request, &(struct kv_response){.status = STATUS_UNAVAILABLE});
-    else
-        forwarder_send(s->forwarder, request, peers_link(s->peers, leader),
+    else if (!refuse_if_revoked(request))
+        forwarder_send(s->forwarder, request, link_for(s, request, leader),
                        peers_address(s->peers, leader));
 }
 
@@ -70,7 +91,8 @@ static void port_install_done(void *context, struct replica_install *install, en
 static void port_reply(void *context, struct replica_request *request,
                        const struct kv_response *response) {
     (void)context; /* the call knows its server */
-    server__reply(request, response);
+    if (kv_request_is_write(request->request) || !refuse_if_revoked(request))
+        server__reply(request, response);
 }
 
 static void port_history(void *context, struct replica_history *history) {

@@ -2,9 +2,11 @@
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"
+#include "pki/pki.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <time.h>
 
 /* Unless -timeout is given, an unreachable member holds up the others for this long. */
 #define ASK_MS 2000
@@ -26,6 +28,8 @@ struct survey {
     struct node_clients response;
     struct client *clients;
     size_t count;
+    struct node_client_certificate *certificates;
+    size_t certificate_count;
 };
 
 /* ---- Asking ---------------------------------------------------------------------------------- */
@@ -62,6 +66,26 @@ static void add_row(struct survey *s, const struct node_client_row *row, size_t 
     client->members |= 1U << member;
 }
 
+/* The first to expire comes first. */
+static int by_expiry(const void *left, const void *right) {
+    const struct node_client_certificate *a = left, *b = right;
+    uint64_t a_s = a->certificate.expires_at_s, b_s = b->certificate.expires_at_s;
+    int order =
+        a_s != b_s ? (a_s > b_s) - (a_s < b_s) : strcmp(a->certificate.user, b->certificate.user);
+    order = order != 0 ? order : strcmp(a->address, b->address);
+    return order != 0 ? order : strcmp(a->certificate.issuer, b->certificate.issuer);
+}
+
+static void add_certificate(struct survey *s, const struct node_client_certificate *added) {
+    struct node_client_certificate *known = s->certificates;
+    while (known < s->certificates + s->certificate_count && by_expiry(known, added) != 0)
+        known++;
+    if (known == s->certificates + s->certificate_count)
+        s->certificates[s->certificate_count++] = *added;
+    else
+        known->connections += added->connections;
+}
+
 /* Each member counts once, at whichever address it responds. */
 static void ask(struct survey *s, struct cli_caller *caller, size_t index,
                 struct rpc_outcome *ret_outcome) {
@@ -72,6 +96,8 @@ static void ask(struct survey *s, struct cli_caller *caller, size_t index,
         s->is_counted[member] = true;
         for (size_t i = 0; i < s->response.count; i++)
             add_row(s, &s->response.rows[i], member);
+        for (size_t i = 0; i < s->response.certificate_count; i++)
+            add_certificate(s, &s->response.certificates[i]);
     }
 }
 
@@ -134,6 +160,7 @@ static void sort(struct survey *s) {
                 (double)s->clients[i].sum.measures[measure] / (double)totals[measure];
     }
     qsort(s->clients, s->count, sizeof *s->clients, by_share);
+    qsort(s->certificates, s->certificate_count, sizeof *s->certificates, by_expiry);
 }
 
 /* ---- Output ---------------------------------------------------------------------------------- */
@@ -156,6 +183,32 @@ static void print_json_client(struct json *json, const struct survey *s,
     json_close(json, '}');
 }
 
+#define EXPIRY_BYTES 32
+
+static const char *print_expiry(char text[static EXPIRY_BYTES], uint64_t at_s) {
+    struct tm parts;
+    bool has_date = at_s < PKI_NEVER && gmtime_r(&(time_t){(time_t)at_s}, &parts) != NULL &&
+                    strftime(text, EXPIRY_BYTES, "%FT%TZ", &parts) > 0;
+    return has_date ? text : "never";
+}
+
+static void print_json_certificates(struct json *json, const struct survey *s) {
+    char expiry[EXPIRY_BYTES];
+    json_open(json, "certificates", '[');
+    for (size_t i = 0; i < s->certificate_count; i++) {
+        const struct node_certificate *certificate = &s->certificates[i].certificate;
+        json_open(json, NULL, '{');
+        json_bytes(json, "user", bytes_of_text(certificate->user));
+        json_text(json, "address", s->certificates[i].address);
+        json_bytes(json, "issuer", bytes_of_text(certificate->issuer));
+        json_text(json, "serial", certificate->serial);
+        json_text(json, "expires_at", print_expiry(expiry, certificate->expires_at_s));
+        json_u64(json, "connections", s->certificates[i].connections);
+        json_close(json, '}');
+    }
+    json_close(json, ']');
+}
+
 static void print_json(const struct survey *s) {
     struct json json = {.w = cli_stdout()};
     json_open(&json, NULL, '{');
@@ -164,6 +217,7 @@ static void print_json(const struct survey *s) {
     for (size_t i = 0; i < s->count; i++)
         print_json_client(&json, s, &s->clients[i]);
     json_close(&json, ']');
+    print_json_certificates(&json, s);
     json_open(&json, "missing", '[');
     for (size_t i = 0; i < s->members.count; i++) {
         if (s->is_counted[i])
@@ -219,6 +273,25 @@ static void print_text(const struct survey *s) {
         print_row(s, &s->clients[i], (int)user_width, (int)address_width);
 }
 
+static void print_certificates(const struct survey *s) {
+    static const char format[] = "%-20s  %-15s  %11s  ";
+    char expiry[EXPIRY_BYTES], connections[24];
+    printf("\nCertificates that are in use, or were in the last %d minutes:\n",
+           NODE_LOAD_WINDOW_MS / 60000);
+    printf(format, "EXPIRES", "ADDRESS", "CONNECTIONS");
+    printf("%-24s  USER\n", "ISSUER");
+    for (size_t i = 0; i < s->certificate_count; i++) {
+        const struct node_certificate *certificate = &s->certificates[i].certificate;
+        snprintf(connections, sizeof connections, "%" PRIu64, s->certificates[i].connections);
+        printf(format, print_expiry(expiry, certificate->expires_at_s), s->certificates[i].address,
+               connections);
+        cli_print_escaped(stdout, bytes_of_text(certificate->issuer));
+        printf("%*s  ", 24 - (int)least(strlen(certificate->issuer), 24), "");
+        cli_print_escaped(stdout, bytes_of_text(certificate->user));
+        putchar('\n');
+    }
+}
+
 /* Returns whether all members are counted. */
 static bool warn_of_missing(const struct survey *s) {
     bool is_complete = true;
@@ -243,11 +316,14 @@ static enum cli_exit show(void *context, struct cli_caller *caller) {
     if (end != CLI_EXIT_OK)
         return end;
     s->clients = calloc(s->members.count * NODE_CLIENT_ROWS_MAX + 1, sizeof *s->clients);
-    CHECK(s->clients != NULL);
+    s->certificates = calloc(s->members.count * NODE_CLIENT_ROWS_MAX + 1, sizeof *s->certificates);
+    CHECK(s->clients != NULL && s->certificates != NULL);
     if (!ask_all(s, caller))
         return CLI_EXIT_ERROR;
     sort(s);
     (s->flags.is_json ? print_json : print_text)(s);
+    if (!s->flags.is_json && s->certificate_count > 0)
+        print_certificates(s);
     return warn_of_missing(s) ? CLI_EXIT_OK : CLI_EXIT_UNAVAILABLE;
 }
 
@@ -259,6 +335,7 @@ enum cli_exit cli_run_clients(const struct cli_invocation *invocation) {
         s->flags.timeout_ms = ASK_MS;
     enum cli_exit end = cli_caller_run(invocation->flags, show, s);
     free(s->clients);
+    free(s->certificates);
     free(s);
     return end;
 }

@@ -10,6 +10,7 @@
 #include "node/node_clients.h"
 #include "node/node_report.h"
 #include "node/revision_floor.h"
+#include "node/revocations.h"
 #include "rpc/rpc.h"
 
 #include <stdbool.h>
@@ -115,6 +116,10 @@ void rpc_client_read_rules(struct rpc_client *client, uint64_t timeout_ms,
                            struct node_report *ret_report, struct rpc_outcome *ret_outcome);
 void rpc_client_set_read_rule(struct rpc_client *client, struct bytes prefix, struct bytes mode,
                               uint64_t timeout_ms, struct rpc_outcome *ret_outcome);
+
+/* ClusterService.RevokeCertificate. */
+void rpc_client_revoke(struct rpc_client *client, const struct revocation *revocation,
+                       uint64_t timeout_ms, struct rpc_outcome *ret_outcome);
 
 /* ClusterService.RaiseRevision. */
 void rpc_client_raise_revision(struct rpc_client *client, const struct revision_floor *floor,

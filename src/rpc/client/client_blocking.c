@@ -6,6 +6,7 @@
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/codec/codec_inspect.h"
 #include "rpc/codec/codec_revision.h"
+#include "rpc/codec/codec_revocation.h"
 
 #include <stdio.h>
 
@@ -298,6 +299,13 @@ void rpc_client_raise_revision(struct rpc_client *client, const struct revision_
     struct bytes ignored; /* a response without fields */
     (void)ask(client, "/phalanx.v1.ClusterService/RaiseRevision", rpc__floor_encode(floor),
               timeout_ms, ret_outcome, &ignored);
+}
+
+void rpc_client_revoke(struct rpc_client *client, const struct revocation *revocation,
+                       uint64_t timeout_ms, struct rpc_outcome *ret_outcome) {
+    struct bytes ignored; /* a response without fields */
+    (void)ask(client, "/phalanx.v1.ClusterService/RevokeCertificate",
+              rpc__revocation_encode(revocation), timeout_ms, ret_outcome, &ignored);
 }
 
 void rpc_client_take_backup(struct rpc_client *client, struct node_backup_taking *taking,

@@ -1,12 +1,17 @@
 /* How phalanx.v1 encodes requests and responses. */
+#include "os/clock.h"
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/codec/codec_revision.h"
+#include "rpc/codec/codec_revocation.h"
 #include "rpc/native/service.h"
 #include "rpc/server/internal.h"
+#include "rpc/transport/credentials.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+#define CLOCK_SKEW_MS_MAX 300000
 
 /* What operators want of the whole cluster. */
 static void take_setting(struct rpc_call *call, const char *name, const void *value, size_t len) {
@@ -46,6 +51,33 @@ const char *rpc__native_decode_floor(struct rpc_call *call, struct bytes body) {
     revision_floor_write(&floor, value);
     take_setting(call, REVISION_FLOOR_SETTING, value, sizeof value);
     return NULL;
+}
+
+static const char *check_revocation(struct rpc_server *server,
+                                    const struct revocation *revocation) {
+    uint64_t now_ms = clock_unix_ms(), until_ms = revocation->issued_until_ms;
+    if (revocation->serial.len == 0 &&
+        (until_ms > now_ms + CLOCK_SKEW_MS_MAX || until_ms + CLOCK_SKEW_MS_MAX < now_ms))
+        return "issued_until_ms: differs from the node's clock by more than five minutes";
+    if (server->dial_credentials == NULL)
+        return NULL;
+    const struct node_certificate own = rpc__credentials_certificate(server->dial_credentials);
+    return revocation_covers(revocation, &own)
+               ? "this would revoke the certificate of a node: replace that certificate first"
+               : NULL;
+}
+
+const char *rpc__native_decode_revocation(struct rpc_call *call, struct bytes body) {
+    uint8_t value[RPC__REVOCATION_BYTES_MAX];
+    struct wire_writer w = wire_writer_of(value, sizeof value);
+    const char *problem = rpc__revocation_decode(body, &w);
+    if (problem)
+        return problem;
+    take_setting(call, REVOCATIONS_SETTING, value, w.len);
+    call->request.is_freeing = true; /* a full disk must not keep a leaked certificate valid */
+    struct wire_reader r = wire_reader_of(call->request.value);
+    const struct revocation revocation = revocation_get(&r);
+    return check_revocation(call->queue->server, &revocation);
 }
 
 static struct rpc__error error_of_problem(const char *problem) {

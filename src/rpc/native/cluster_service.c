@@ -5,6 +5,7 @@
 #include "rpc/native/service.h"
 #include "rpc/native/viewer.h"
 #include "rpc/server/load.h"
+#include "rpc/transport/tls_clients.h"
 
 #include <stdlib.h>
 
@@ -38,6 +39,7 @@ void rpc__clients_on_call(struct rpc_call *call) {
     server->handlers.on_status(server->handlers.context, &status);
     struct node_clients *clients = rpc__clients_read(server->load.clients, clock_ms());
     clients->member = status.identity;
+    rpc__tls_clients_read(clients);
     grpc_slice body = rpc__clients_encode(clients);
     free(clients);
     rpc__call_return_bounded(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,

@@ -3,6 +3,7 @@
 #include "rpc/server/in_process.h"
 #include "rpc/server/stream.h"
 #include "rpc/transport/credentials.h"
+#include "rpc/transport/tls_clients.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -328,9 +329,19 @@ static bool refuse_if_large(struct rpc_call *call) {
     return true;
 }
 
+bool rpc_call_is_revocable(const struct rpc_call *call) {
+    return rpc__tls_client_is_revocable(call->client);
+}
+
+bool rpc_call_is_revoked(const struct rpc_call *call) {
+    return rpc__tls_client_is_revoked(call->client);
+}
+
 static struct rpc__error check_row(const struct rpc_call *call) {
     const struct rpc__method *method = call->method;
     const struct rpc__error *learner_refusal = rpc__api(call)->learner_refusal;
+    if (rpc_call_is_revoked(call))
+        return (struct rpc__error){GRPC_STATUS_UNAUTHENTICATED, RPC_REVOKED_TEXT};
     if (call->on_answer != NULL && !(method->flags & RPC__PIPELINED))
         return (struct rpc__error){GRPC_STATUS_UNIMPLEMENTED,
                                    "no such method can be called over a stream"};
