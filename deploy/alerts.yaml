@@ -117,6 +117,15 @@ groups:
         expr: increase(phalanx_audit_lines_lost_total[1h]) > 0
         labels: {severity: warning}
         annotations: {summary: "The audit log of {{ $labels.instance }} is incomplete."}
+      - alert: PhalanxKeyRotation
+        expr: phalanx_keys_listed > 1
+        for: 30m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} still accepts an old key."}
+      - alert: PhalanxClientCertificates
+        expr: phalanx_client_certificates_end_timestamp_seconds > 0 and (phalanx_client_certificates_end_timestamp_seconds - time()) / 86400 < 14  # LIMIT_CERTIFICATE_DAYS
+        labels: {severity: warning}
+        annotations: {summary: "The certificate of a client of {{ $labels.instance }} expires within two weeks."}
       - alert: PhalanxCertificates
         expr: phalanx_certificates_end_timestamp_seconds > 0 and (phalanx_certificates_end_timestamp_seconds - time()) / 86400 < 14  # LIMIT_CERTIFICATE_DAYS
         labels: {severity: warning}

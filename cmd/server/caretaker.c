@@ -87,6 +87,7 @@ static void report_load(struct caretaker *c, enum credentials_use use,
 
 static void look_at_certificates(struct caretaker *c) {
     struct rpc_credentials_status status, first = {0}, invalid = {0};
+    keyring_reload(c->credentials->keyring, c->credentials->of, CREDENTIALS_USES, invalid.problem);
     for (enum credentials_use i = 0; i < CREDENTIALS_USES; i++) {
         if (c->credentials->of[i] == NULL)
             continue;
@@ -97,9 +98,9 @@ static void look_at_certificates(struct caretaker *c) {
         if (status.problem[0] != '\0' || status.refusal[0] != '\0')
             invalid = status;
     }
+    report_problem(c, &invalid, atomic_exchange(&c->is_hurried, false));
     if (first.tls == NULL)
         return;
-    report_problem(c, &invalid, atomic_exchange(&c->is_hurried, false));
     bool is_renewed =
         first.expires_at_s != atomic_exchange(&c->certificates_end_s, first.expires_at_s);
     if (is_renewed || c->warned_ms + DAY_S * 1000 <= clock_ms())

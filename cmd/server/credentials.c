@@ -144,9 +144,9 @@ static struct rpc_tls describe(const struct credentials *credentials,
         tls.serves_peers = tls.dials_peers = false;
     }
     if (settings_has_cluster_key(settings)) {
-        tls.certificate_path = credentials->issued.certificate;
-        tls.key_path = credentials->issued.key;
-        tls.ca_path = credentials->issued.ca;
+        tls.certificate_path = credentials->keyring->issued->certificate;
+        tls.key_path = credentials->keyring->issued->key;
+        tls.ca_path = credentials->keyring->issued->ca;
         tls.server_name = CLUSTER_KEY_NODE_NAME;
     }
     return tls;
@@ -159,17 +159,10 @@ static void prepare(struct credentials *credentials, const struct settings *sett
         text_writer_of(credentials->own_hosts, sizeof credentials->own_hosts - 1);
     put_peer_hosts(&w, settings);
     credentials->own_hosts[w.len > 0 && !w.is_cut ? w.len - 1 : 0] = '\0';
-    CHECK(gossip_keys_parse_with_none(settings->gossip_keys, &credentials->gossip_keys) ==
-          STATUS_OK);
-    if (!settings_has_cluster_key(settings))
-        return;
-    struct cluster_key key;
-    char hosts[PKI_HOSTS_BYTES_MAX];
-    CHECK(cluster_key_parse(settings->cluster_keys, &key) == STATUS_OK);
-    find_hosts(settings, hosts);
-    cluster_key_issue_node(&key, hosts, &credentials->issued);
-    if (credentials->gossip_keys.count == 0)
-        credentials->gossip_keys = cluster_key_gossip_keys(&key);
+    char hosts[PKI_HOSTS_BYTES_MAX] = "";
+    if (settings_has_cluster_key(settings))
+        find_hosts(settings, hosts);
+    credentials->keyring = keyring_new(settings, hosts);
 }
 
 enum status credentials_check(const struct settings *settings,
@@ -178,12 +171,13 @@ enum status credentials_check(const struct settings *settings,
     prepare(&credentials, settings);
     if (settings->is_etcd) /* the URLs in etcd's --initial flags may be outdated */
         credentials.own_hosts[0] = '\0';
-    for (enum credentials_use use = 0; use < CREDENTIALS_USES; use++) {
+    enum status status = STATUS_OK;
+    for (enum credentials_use use = 0; use < CREDENTIALS_USES && status == STATUS_OK; use++) {
         const struct rpc_tls tls = describe(&credentials, settings, use);
-        if (has_tls(settings, use) && rpc_check_tls(&tls, ret_problem) != STATUS_OK)
-            return STATUS_INVALID;
+        status = has_tls(settings, use) ? rpc_check_tls(&tls, ret_problem) : STATUS_OK;
     }
-    return STATUS_OK;
+    credentials_close(&credentials);
+    return status;
 }
 
 enum status credentials_init(struct credentials *credentials, const struct settings *settings) {
@@ -206,4 +200,5 @@ enum status credentials_init(struct credentials *credentials, const struct setti
 void credentials_close(struct credentials *credentials) {
     for (size_t i = 0; i < CREDENTIALS_USES; i++)
         rpc_credentials_free(credentials->of[i]);
+    keyring_free(credentials->keyring);
 }

@@ -2,9 +2,7 @@
 #ifndef PHALANX_SERVER_CREDENTIALS_H
 #define PHALANX_SERVER_CREDENTIALS_H
 
-#include "pki/pki.h"
-#include "rpc/rpc.h"
-#include "server/settings/settings.h"
+#include "server/keyring.h"
 
 enum credentials_use {
     CREDENTIALS_CLIENTS, /* client and metrics listeners, and those that peers share with clients */
@@ -15,9 +13,8 @@ enum credentials_use {
 
 struct credentials {
     struct rpc_credentials *of[CREDENTIALS_USES]; /* NULL: that use has no TLS */
-    struct gossip_keys gossip_keys;               /* GOSSIP_KEY, or else derived from CLUSTER_KEY */
-    /* Texts that `of` borrows. */
-    struct pki_identity issued; /* from CLUSTER_KEY, once in a process */
+    /* `of` borrows texts from these. */
+    struct keyring *keyring;
     char own_hosts[4 * ADDRESS_BYTES_MAX];
 };
 

@@ -396,6 +396,8 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     fill_gossip(s, now_ms);
     rpc_connections_read(&report->connections);
     report->has_invalid_certificates = caretaker_has_invalid_certificates(s->caretaker);
+    report->keys = keyring_read(s->credentials->keyring);
+    report->client_certificates_end_s = rpc_client_certificates_end_s();
     report->tls_refusals_total = rpc_tls_failures_total();
     report->is_open_by_none = settings_lists_none(s->settings);
     if (s->replica)

@@ -55,7 +55,7 @@ static void on_defragmented(void *context) {
 static enum status start_snapshots(struct server *s) {
     struct snapshots_config config = {
         .identity = &s->summary.identity,
-        .keys = s->keys,
+        .keys = &s->credentials->keyring->gossip,
         .directory = s->directory,
         .states = s->states,
         .generation = s->summary.state_generation,
@@ -113,7 +113,7 @@ static enum status start_peers(struct server *s) {
         .target_count = find_targets(s, targets),
         .members = s->summary.configuration,
         .last_index = s->summary.last_index,
-        .keys = s->keys,
+        .keys = &s->credentials->keyring->gossip,
         .is_guarded = settings_is_guarded(s->settings),
         .election_ms = settings_election_ms(s->settings),
         .log = s->log,
@@ -134,7 +134,7 @@ static enum status start_discovery(struct server *s) {
         .port_count = settings_gossips_here(settings) ? SEED_PORTS : 1,
         .tick_ms = settings->tick_ms,
         .region = settings->node_region,
-        .keys = s->keys,
+        .keys = &s->credentials->keyring->gossip,
         .name_servers = settings->discovery_servers,
         .names = names,
         .name_count = seed_names_read(settings, names),
@@ -207,7 +207,6 @@ enum status server__start(struct server *s) {
         status = server__listen(s);
     if (status != STATUS_OK)
         return status;
-    s->keys = s->credentials->gossip_keys;
     status = start_writers(s);
     if (status == STATUS_OK)
         status = start_snapshots(s);

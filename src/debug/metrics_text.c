@@ -430,6 +430,12 @@ static void put_protection(struct text_writer *w, const struct node_report *repo
     debug__gauge(w, "phalanx_key_none_listed",
                  "1 while CLUSTER_KEY or GOSSIP_KEY lists none, and so is not required.",
                  report->is_open_by_none);
+    debug__gauge(w, "phalanx_keys_listed",
+                 "Keys in CLUSTER_KEY or GOSSIP_KEY; more than 1 during a rotation.",
+                 report->keys.count);
+    debug__gauge(w, "phalanx_client_certificates_end_timestamp_seconds",
+                 "Earliest expiry of a certificate that clients use; 0 without any.",
+                 report->client_certificates_end_s);
     debug__gauge(w, "phalanx_protection_dropped",
                  "1 while a protection that was on at an earlier start is off.",
                  report->dropped_protections[0] != '\0');

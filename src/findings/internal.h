@@ -91,6 +91,8 @@ void findings__slow_disk(struct findings_look *look);
 void findings__certificates_end(struct findings_look *look);
 void findings__certificate_files(struct findings_look *look);
 void findings__key_optional(struct findings_look *look);
+void findings__key_rotation(struct findings_look *look);
+void findings__client_certificates(struct findings_look *look);
 void findings__protection_dropped(struct findings_look *look);
 void findings__audit_lost(struct findings_look *look);
 void findings__certificates(struct findings_look *look);

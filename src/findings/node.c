@@ -209,6 +209,28 @@ void findings__audit_lost(struct findings_look *look) {
                        look->view->status->name, count);
 }
 
+void findings__key_rotation(struct findings_look *look) {
+    size_t count = look->view->report->keys.count;
+    if (count > 1)
+        findings__find(look, findings__self(look), 0,
+                       "%s {lists|listed} %zu keys in CLUSTER_KEY or GOSSIP_KEY, and each of them "
+                       "{gives|gave} access: `phalanx doctor` tells how to finish the rotation",
+                       look->view->status->name, count);
+}
+
+/* Every user can read findings, so this one names no client. */
+void findings__client_certificates(struct findings_look *look) {
+    uint64_t end_s = look->view->report->client_certificates_end_s;
+    uint64_t left_s = end_s - least(end_s, look->view->report->unix_ms / 1000);
+    char in[TEXT_DURATION_BYTES];
+    if (end_s > 0 && left_s < (uint64_t)LIMIT_CERTIFICATE_DAYS * 86400)
+        findings__find(look, findings__self(look), UINT64_MAX - left_s,
+                       "the certificate of a client of %s %s%s: `phalanx clients` names it",
+                       look->view->status->name,
+                       left_s > 0 ? "{expires|would have expired} in " : "{has|had} expired",
+                       left_s > 0 ? text_print_duration(in, left_s * 1000) : "");
+}
+
 void findings__certificates_end(struct findings_look *look) {
     uint64_t left_s = certificates_left_s(look);
     if (left_s < (uint64_t)LIMIT_CERTIFICATE_HOURS * 3600)

@@ -36,6 +36,8 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxKeyOptional",        WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__key_optional},
     {"PhalanxProtectionDropped",  WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__protection_dropped},
     {"PhalanxAuditLost",          WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__audit_lost},
+    {"PhalanxKeyRotation",        WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__key_rotation},
+    {"PhalanxClientCertificates", WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__client_certificates},
     {"PhalanxCertificates",       WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "certificates_end_ms", findings__certificates},
     {"PhalanxManySessions",       WARNING,  LEADER, CAUSE,   60,   0, "peers",    "",                    findings__sessions},
     {"PhalanxRefusedNodes",       WARNING,  ITSELF, CAUSE,    0,   0, "gossip",   "",                    findings__refused_nodes},

@@ -351,6 +351,13 @@ struct node_protections {
     uint32_t off;
 };
 
+/* A node's CLUSTER_KEY and GOSSIP_KEY. A fingerprint has 12 hexadecimal digits. */
+struct node_keys {
+    size_t count;              /* in the longer of the two lists */
+    char fingerprints[8 * 13]; /* of the cluster keys, with commas; the first signs */
+    char settled[13];          /* the last cluster key that it listed alone; empty: not known */
+};
+
 struct node_report {
     uint64_t unix_ms;         /* when this report was made; 0: never */
     const char *etcd_version; /* constant: of etcd's API */
@@ -382,10 +389,12 @@ struct node_report {
     struct node_connections connections;
     struct node_backup backup;
     struct node_protections protections;
-    char dropped_protections[160]; /* on at an earlier start, and off now; with commas */
-    uint64_t audit_lost_total;     /* audit lines that were dropped */
-    uint64_t tls_refusals_total;   /* failed handshakes, incoming and outgoing */
-    bool is_open_by_none;          /* a key setting lists `none` */
+    struct node_keys keys;
+    uint64_t client_certificates_end_s; /* the first expiry, since 1970; 0: no client has one */
+    char dropped_protections[160];      /* on at an earlier start, and off now; with commas */
+    uint64_t audit_lost_total;          /* audit lines that were dropped */
+    uint64_t tls_refusals_total;        /* failed handshakes, incoming and outgoing */
+    bool is_open_by_none;               /* a key setting lists `none` */
     struct node_admission_class admission[NODE_ADMISSION_CLASSES_MAX];
     bool
         has_invalid_certificates; /* TLS files cannot be reloaded; the last valid ones are in use */

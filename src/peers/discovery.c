@@ -5,6 +5,7 @@
 #include "gossip/udp.h"
 #include "os/clock.h"
 #include "os/logger.h"
+#include "peers/live_keys.h"
 #include "peers/packet_queue.h"
 #include "peers/problem.h"
 #include "runtime/callback.h"
@@ -65,7 +66,8 @@ static void take_seeds(struct callback *event);
 static void refuse_datagram(struct discovery *g, const struct gossip_address *from,
                             struct bytes bytes) {
     char address[GOSSIP_ADDRESS_TEXT_BYTES_MAX];
-    const char *reason = gossip_open_problem(&g->config.keys, bytes);
+    const struct gossip_keys keys = live_keys_read(g->config.keys);
+    const char *reason = gossip_open_problem(&keys, bytes);
     packet_queue_drop(&g->packet_queue);
     if (reason == NULL)
         return;
@@ -81,7 +83,8 @@ static void refuse_datagram(struct discovery *g, const struct gossip_address *fr
 static void on_datagram(void *context, const struct gossip_address *from, struct bytes bytes) {
     struct discovery *g = context;
     struct packet packet = {.from = *from};
-    if (gossip_open(&g->config.keys, bytes, packet.bytes, &packet.len) != STATUS_OK)
+    const struct gossip_keys keys = live_keys_read(g->config.keys);
+    if (gossip_open(&keys, bytes, packet.bytes, &packet.len) != STATUS_OK)
         refuse_datagram(g, from, bytes);
     else if (packet_queue_put(&g->packet_queue, &packet))
         event_queue_post(g->config.event_queue, callback_of(&g->arrived, take_packets));
@@ -116,7 +119,8 @@ static void note_known(struct discovery *g) {
 
 static void send_datagram(struct discovery *g, const struct gossip_datagram *datagram) {
     uint8_t packet[GOSSIP_PACKET_BYTES_MAX];
-    size_t len = gossip_seal(&g->config.keys, datagram->bytes, packet);
+    const struct gossip_keys keys = live_keys_read(g->config.keys);
+    size_t len = gossip_seal(&keys, datagram->bytes, packet);
     udp_send(g->udp, &datagram->to, bytes_of(packet, len));
 }
 

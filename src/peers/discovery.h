@@ -43,7 +43,7 @@ struct discovery_config {
     uint16_t port_count; /* tries so many ports from bind_port on, takes the first free one */
     uint64_t tick_ms;
     const char *region;
-    struct gossip_keys keys;
+    struct live_keys *keys;       /* borrowed; may be NULL */
     const char *name_servers;     /* DISCOVERY_SERVER */
     const struct dns_name *names; /* looked up repeatedly; copied */
     size_t name_count;

@@ -86,7 +86,7 @@ struct peers_config {
     size_t target_count;                 /* up to MEMBERS_MAX */
     struct raft_configuration members;   /* the newest in the log; count 0: none */
     raft_index last_index;               /* of the log at this start */
-    struct gossip_keys keys;             /* GOSSIP_KEY: nodes without it are refused */
+    struct live_keys *keys;              /* GOSSIP_KEY: nodes without it are refused */
     bool is_guarded;                     /* a key or TLS_NAME keeps strangers away */
     bool may_adopt_label;            /* CLUSTER is not set: may take a bootstrapped node's label */
     bool has_stored_label;           /* else it takes the label of the other members */

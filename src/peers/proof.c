@@ -92,15 +92,17 @@ static struct bytes voucher_message(const struct voucher *voucher, uint64_t clus
 static void sign(const struct proof_self *self, struct bytes message, struct rpc_proof *ret_proof) {
     node_key_public(&self->identity->secret, ret_proof->key);
     node_key_sign(&self->identity->secret, message, ret_proof->signature);
-    gossip_tag(&self->keys, message, ret_proof->tag);
+    const struct gossip_keys keys = live_keys_read(self->keys);
+    gossip_tag(&keys, message, ret_proof->tag);
 }
 
 static enum handshake_seal check(const struct proof_self *self, raft_id from, struct bytes message,
                                  const struct rpc_proof *proof) {
     if (!node_key_verify(from, proof->key, message, proof->signature))
         return HANDSHAKE_SEAL_WRONG;
-    return gossip_tag_fits(&self->keys, message, proof->tag) ? HANDSHAKE_SEAL_RIGHT
-                                                             : HANDSHAKE_SEAL_FOREIGN;
+    const struct gossip_keys keys = live_keys_read(self->keys);
+    return gossip_tag_fits(&keys, message, proof->tag) ? HANDSHAKE_SEAL_RIGHT
+                                                       : HANDSHAKE_SEAL_FOREIGN;
 }
 
 /* Once the kernel has booted, getrandom() returns so few bytes in one piece. */

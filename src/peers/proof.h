@@ -8,15 +8,15 @@
 #ifndef PHALANX_PEERS_PROOF_H
 #define PHALANX_PEERS_PROOF_H
 
-#include "gossip/gossip.h"
 #include "kv/kv.h"
+#include "peers/live_keys.h"
 #include "replica/handshake.h"
 #include "rpc/nodes.h"
 
 /* The node that signs or checks. */
 struct proof_self {
     const struct kv_identity *identity; /* borrowed */
-    struct gossip_keys keys;            /* GOSSIP_KEY; none: every node is accepted */
+    struct live_keys *keys;             /* borrowed; without any: every node is accepted */
 };
 
 /* What a member says of its cluster's members, for whoever was away while they were replaced. It is

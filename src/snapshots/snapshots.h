@@ -21,7 +21,7 @@ struct snapshots;
 
 struct snapshots_config {
     const struct kv_identity *identity; /* borrowed, like all pointers here */
-    struct gossip_keys keys;            /* GOSSIP_KEY */
+    struct live_keys *keys;             /* GOSSIP_KEY */
     struct store_directory *directory;
     struct state_refs *states; /* NULL: this node's state is damaged, and a snapshot replaces it */
     uint64_t generation;       /* of the damaged state */

@@ -12,6 +12,7 @@ struct answer {
     char version[64];
     struct node_findings findings;
     struct node_protections protections;
+    struct node_keys keys;
 };
 
 static bool has(uint32_t protections, enum node_protection protection) {
@@ -79,6 +80,7 @@ static void print_json(const char *address, const struct answer *answer) {
     json_u64(&json, "uptime_ms", s->uptime_ms);
     json_text(&json, "peer_problem", s->peer_problem);
     put_protections(&json, &answer->protections);
+    json_text(&json, "cluster_keys", answer->keys.fingerprints);
     cli_findings_put(&json, &answer->findings);
     json_close(&json, '}');
     putchar('\n');
@@ -90,6 +92,8 @@ static void print_node(const struct answer *answer) {
            uptime_ms % 1000 / 100);
     print_protections("on", answer->protections.on);
     print_protections("off", answer->protections.off);
+    if (answer->keys.fingerprints[0] != '\0')
+        printf("  cluster key %s\n", answer->keys.fingerprints);
     if (answer->status.peer_problem[0] != '\0')
         printf("  peers     %s\n", answer->status.peer_problem);
 }
@@ -186,6 +190,7 @@ static void ask_report(struct rpc_client *client, uint64_t timeout_ms, struct an
         return;
     answer->findings = report.findings;
     answer->protections = report.protections;
+    answer->keys = report.keys;
 }
 
 static void attempt_status(void *context, struct rpc_client *client, uint64_t timeout_ms,

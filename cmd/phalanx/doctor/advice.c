@@ -29,6 +29,8 @@ static const char *const advice[][2] = {
                           "protection.NAME in its data directory and restart it"},
     {"AuditLost", "fix the reader of its standard error, or the client whose audit lines have "
                   "`suppressed`"},
+    {"KeyRotation", "finish the rotation, so that every member lists only the new key"},
+    {"ClientCertificates", "renew the certificate that `phalanx clients` lists first"},
     {"Certificates", "renew the certificate; no restart is needed"},
     {"ManySessions", "find the client that does not reuse its client_id"},
     {"RefusedNodes", "shut down the nodes that are no longer used"},

@@ -137,7 +137,8 @@ static bool is_known(const struct doctor *d, const struct node_finding *finding)
         {"PhalanxNoLeader", "quorum"},       {"PhalanxNoLeader", "waiting"},
         {"PhalanxVoterAway", "unreachable"}, {"PhalanxVoterAway", "partition"},
         {"PhalanxLinkBroken", "partition"},  {"PhalanxNotReady", "quorum"},
-        {"PhalanxClocks", "clock"},          {"PhalanxVersions", "version"}};
+        {"PhalanxClocks", "clock"},          {"PhalanxVersions", "version"},
+        {"PhalanxKeyRotation", "rotation"}};
     for (size_t i = 0; i < sizeof checks / sizeof *checks; i++)
         if (strcmp(finding->name, checks[i][0]) == 0 && has_problem(d, checks[i][1], NULL))
             return true;
@@ -162,6 +163,7 @@ static void check_alerts(struct doctor *d, const struct node_findings *findings)
 void doctor_check(struct doctor *d) {
     const struct doctor_member *end = d->members + d->member_count;
     check_quorum(d);
+    doctor_check_rotation(d);
     doctor_compare(d);
     for (const struct doctor_member *m = d->members; m < end; m++) {
         if (!m->report) {

@@ -165,6 +165,10 @@ static void compare_members(struct doctor *d) {
                                   .subject = "version ",
                                   .severity = DOCTOR_WARNING,
                                   .action = "finish the upgrade, one member at a time"};
+    struct comparison keys = {.check = "keys",
+                              .subject = "the cluster key ",
+                              .severity = DOCTOR_WARNING,
+                              .action = "list the same keys in the same order on every member"};
     for (size_t i = 0; i < d->member_count; i++) {
         const struct doctor_member *m = &d->members[i];
         (void)snprintf(ids[i], sizeof ids[i], "%016" PRIx64, m->status.cluster_id);
@@ -172,9 +176,12 @@ static void compare_members(struct doctor *d) {
             clusters.values[i] = bytes_of_text(ids[i]);
         if (m->report)
             versions.values[i] = bytes_of_text(m->version);
+        if (m->report && m->report->keys.fingerprints[0] != '\0')
+            keys.values[i] = bytes_of_text(m->report->keys.fingerprints);
     }
     compare(d, &clusters);
     compare(d, &versions);
+    compare(d, &keys);
     compare_settings(d);
     for (enum node_protection protection = 0; protection < NODE_PROTECTION_COUNT; protection++)
         compare_protection(d, protection);

@@ -28,6 +28,7 @@ static void put_member(struct json *json, const struct doctor_member *m) {
     if (m->report) {
         const struct node_digest *self = &m->report->members[0].digest;
         json_text(json, "version", m->version);
+        json_text(json, "cluster_keys", m->report->keys.fingerprints);
         json_text(json, "role", node_role_name(m->status.role));
         if (m->has_clock)
             json_i64(json, "clock_ahead_ms", m->clock_ahead_ms);
@@ -78,6 +79,8 @@ static void print_member(const struct doctor_member *m, int width) {
     uint64_t verified_at_ms = self->archive.verified_at_ms;
     uint64_t now_ms = clock_unix_ms();
     printf("%-9s  version %s", node_role_name(m->status.role), m->version);
+    if (m->report->keys.fingerprints[0] != '\0')
+        printf(", cluster key %s", m->report->keys.fingerprints);
     if (end_s == PKI_NEVER)
         printf(", certificate never expires");
     else if (end_s != NODE_UNKNOWN && end_s * 1000 > now_ms)
@@ -151,6 +154,7 @@ enum cli_exit cli_run_doctor(const struct cli_invocation *invocation) {
     enum cli_exit end = cli_caller_run(d->flags, examine, d);
     for (struct doctor_member *m = d->members; m < d->members + d->member_count; m++) {
         free(m->report);
+        free(m->clients);
         for (enum doctor_page page = 0; page < DOCTOR_PAGE_COUNT; page++)
             free(m->pages[page]);
     }

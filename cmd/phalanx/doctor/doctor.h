@@ -24,7 +24,8 @@ struct doctor_member {
     bool was_asked;
     struct rpc_outcome failure; /* of the first request that failed */
 
-    struct node_report *report; /* NULL: it has not responded, and the rest is unset */
+    struct node_report *report;   /* NULL: it has not responded, and the rest is unset */
+    struct node_clients *clients; /* NULL unless it has a cluster key, and has listed them */
     struct node_status status;
     char version[VERSION_BYTES_MAX];
     char *pages[DOCTOR_PAGE_COUNT]; /* NULL: not read. Nodes before 2.3 serve none */
@@ -60,9 +61,10 @@ struct doctor {
 /* Fill `members`, in the order of their names. */
 void doctor_survey(struct doctor *d, struct cli_caller *caller);
 
-/* Fill `problems`. The second does the part that compares members. */
+/* Fill `problems`. The others do the parts that compare members. */
 void doctor_check(struct doctor *d);
 void doctor_compare(struct doctor *d);
+void doctor_check_rotation(struct doctor *d);
 
 /* Add a problem, for the caller to describe. The pointer is valid until the next call. */
 struct doctor_problem *doctor_add(struct doctor *d, enum doctor_severity severity,

@@ -102,6 +102,17 @@ static void read_status_page(struct doctor *d, struct doctor_member *m, struct r
     json_object_put(page);
 }
 
+static void read_clients(struct doctor_member *m, struct rpc_client *client, uint64_t timeout_ms) {
+    struct rpc_outcome outcome;
+    m->clients = malloc(sizeof *m->clients);
+    CHECK(m->clients != NULL);
+    rpc_client_clients(client, timeout_ms, m->clients, &outcome);
+    if (outcome.code == RPC_OK)
+        return;
+    free(m->clients);
+    m->clients = NULL;
+}
+
 struct visit {
     struct doctor *doctor;
     const char *address;
@@ -135,6 +146,8 @@ static void attempt(void *context, struct rpc_client *client, uint64_t timeout_m
     enum doctor_page last = d->flags->bundle ? DOCTOR_HISTORY : DOCTOR_SETTINGS;
     for (enum doctor_page page = DOCTOR_SETTINGS; page <= last && m->failure.code == RPC_OK; page++)
         read_page(m, page, client, timeout_ms);
+    if (report->keys.fingerprints[0] != '\0')
+        read_clients(m, client, timeout_ms);
     if (!m->pages[DOCTOR_STATUS])
         list_members(d, client, timeout_ms);
     for (size_t i = 1; i < report->member_count; i++)

@@ -109,6 +109,10 @@ grpc_slice rpc__report_encode(const struct node_report *report) {
     }
     fill_findings(response, arena, &report->findings);
     fill_protections(response, arena, report->protections);
+    phalanx_v1_GetReportResponse_set_cluster_keys(response, upb_StringView_FromString(
+                                                                report->keys.fingerprints));
+    phalanx_v1_GetReportResponse_set_settled_key(response,
+                                                 upb_StringView_FromString(report->keys.settled));
     size_t size = 0;
     const char *data = phalanx_v1_GetReportResponse_serialize(response, arena, &size);
     return rpc__slice_copied(arena, data, size);
@@ -241,7 +245,10 @@ static bool take_report(const phalanx_v1_GetReportResponse *from, struct node_re
     to->member_count = count;
     take_findings(from, &to->findings);
     take_protections(from, &to->protections);
-    return true;
+    return rpc__take_text(phalanx_v1_GetReportResponse_cluster_keys(from), to->keys.fingerprints,
+                          sizeof to->keys.fingerprints) &&
+           rpc__take_text(phalanx_v1_GetReportResponse_settled_key(from), to->keys.settled,
+                          sizeof to->keys.settled);
 }
 
 enum status rpc__report_decode(struct bytes body, struct node_report *ret_report) {

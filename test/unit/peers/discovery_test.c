@@ -1,5 +1,6 @@
 /* Gossipers over this host's loopback: what they tell their nodes. The test is the nodes' loop. */
 #include "peers/discovery.h"
+#include "peers/live_keys.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,6 +25,7 @@ struct node {
     uint16_t port;
     struct kv_identity identity;
     struct event_queue event_queue;
+    struct live_keys keys;
     struct discovery *discovery;
     raft_id found; /* the newest, and where */
     char address[ADDRESS_BYTES_MAX];
@@ -105,7 +107,8 @@ static struct node *given_node(const char *its_label, const char *keys, const ch
                      .on_seeds = on_seeds,
                      .on_observed = on_observed},
     };
-    assert_int_equal(gossip_keys_parse_with_none(keys, &config.keys), STATUS_OK);
+    config.keys = &n->keys;
+    assert_int_equal(gossip_keys_parse_with_none(keys, &n->keys.keys), STATUS_OK);
     enum status status = STATUS_BUSY;
     while (status == STATUS_BUSY) {
         config.bind_port = n->port = (uint16_t)next_port++;
