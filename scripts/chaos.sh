@@ -17,13 +17,14 @@
 # ADDR is one node, such as [fdaa::1]:9000; the others are asked of it. For
 # Fly.io this runs inside the private network, as over its WireGuard, with `fly`
 # logged in, and PHALANX_CLUSTER_KEY set if the cluster has a key. The seed decides
-# who is restarted when, not how long things take.
+# who is restarted when, not how long things take. However it ends, it starts the
+# machines that it stopped.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
 case ${1:-} in
-    "" | -h | --help) sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//p}' "${BASH_SOURCE[0]}"; exit 2 ;;
+    "" | -h | --help) sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//p;}' "${BASH_SOURCE[0]}"; exit 2 ;;
 esac
 bin=$root/build/bin
 [ -z "${PHALANX_SERVER:-}" ] || bin=$(dirname "$PHALANX_SERVER")

@@ -10,7 +10,7 @@ import time
 
 sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / "integration")]
 
-from drivers import DRIVERS
+from drivers import DRIVERS, ENDING_SIGNALS
 from support import expect
 from support.client import CallFailed, insist
 from support.history import NOT_APPLIED, OK, PRECONDITION, UNKNOWN, Clients, History
@@ -168,12 +168,20 @@ def arguments():
     return given
 
 
+def end(*_):
+    """Only once, so that the story's end can start the stopped machines."""
+    for number in ENDING_SIGNALS:
+        signal.signal(number, signal.SIG_IGN)
+    sys.exit(1)
+
+
 def main():
     given = arguments()
     problem = given.driver == "fly" and DRIVERS["fly"].problem(given.app, given.address)
     if problem:
         sys.exit(f"chaos: {problem}")
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the story is ended
+    for number in ENDING_SIGNALS:
+        signal.signal(number, end)
     print(f"seed {given.seed}, {given.rounds} rounds, driver {given.driver}", flush=True)
 
     def chaos(story):

@@ -7,6 +7,7 @@ matter how long."""
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
 import tempfile
 import time
@@ -22,6 +23,9 @@ from support.story import CLI, expect, wait_until
 import grpc
 
 COMMAND_LIMIT_S = 120
+STOP_LIMIT_S = 45  # kill_timeout of fly.toml, and some more
+START_LIMIT_S = 300
+ENDING_SIGNALS = (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM)
 
 
 def change_readers(chance, group):
@@ -138,6 +142,8 @@ class Fly:
         nodes = wait_until(lambda: self._voters(entrance), 30, "an address of every voter")
         self.group = Group({node.name: node for node in nodes})
         story.at_end(lambda: [node.close() for node in nodes])
+        self.stopped_at = {}  # by node: when it was told to stop, until it runs again
+        story.at_end(self._restore_all)
 
     def _voters(self, entrance):
         """None while an address is not known, as soon after a start."""
@@ -147,20 +153,56 @@ class Fly:
             return [RemoteNode(member.name, member.address) for member in voters]
         return None
 
-    def _command(self, *words):
-        done = subprocess.run(["fly", "machine", *words, "--app", self.app], capture_output=True,
-                              text=True, timeout=COMMAND_LIMIT_S)
-        expect(done.returncode == 0, "fly machine", *words, ":", done.stderr)
+    def _command(self, action, node):
+        """Returns its failure, if any. flyctl returns before the machine has changed its state."""
+        try:
+            done = subprocess.run(["fly", "machine", action, node.name, "--app", self.app], capture_output=True,
+                                  text=True, timeout=COMMAND_LIMIT_S, start_new_session=True)
+        except subprocess.TimeoutExpired as timeout:
+            return str(timeout)
+        return f"fly machine {action} {node.name}: {done.stderr}" if done.returncode != 0 else None
+
+    def _process(self, node):
+        """Which one responds: "old", "new" or None."""
+        client = Client(node.address, *RemoteNode.tls)
+        try:
+            uptime_s = client.status(timeout=2).uptime_ms / 1000
+        except CallFailed:
+            return None
+        finally:
+            client.close()
+        return "new" if uptime_s < time.monotonic() - self.stopped_at[node] else "old"
 
     def take_down(self, nodes):
         for node in nodes:
             node.is_down = True
-            self._command(self.chance.choice(["stop", "kill"]), node.name)
+            self.stopped_at[node] = time.monotonic()
+            failure = self._command(self.chance.choice(["stop", "kill"]), node)
+            expect(not failure, failure)
+        wait_until(lambda: all(self._process(node) != "old" for node in nodes), STOP_LIMIT_S, "that they stop")
+
+    def _runs_again(self, node):
+        """An old process that outlasts the limit was never told to stop."""
+        process = self._process(node)
+        return process == "new" or (process == "old" and time.monotonic() > self.stopped_at[node] + STOP_LIMIT_S)
 
     def bring_back(self, nodes):
-        for node in nodes:
-            self._command("start", node.name)
-            node.is_down = False
+        """A start fails, or does nothing, while the machine is still stopping. So it is repeated."""
+        deadline = time.monotonic() + START_LIMIT_S
+        while nodes:
+            failures = [self._command("start", node) for node in nodes]
+            time.sleep(1)
+            for node in filter(self._runs_again, nodes):
+                del self.stopped_at[node]
+                node.is_down = False
+            nodes = [node for node in nodes if node in self.stopped_at]
+            expect(not nodes or time.monotonic() < deadline, *filter(None, failures), "Machines are still down; run:",
+                   *(f"fly machine start {node.name} --app {self.app};" for node in nodes))
+
+    def _restore_all(self):
+        for number in ENDING_SIGNALS:
+            signal.signal(number, signal.SIG_IGN)
+        self.bring_back(list(self.stopped_at))
 
     def place(self, node):
         return node.name

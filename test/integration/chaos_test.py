@@ -6,6 +6,7 @@ import re
 import signal
 import socket
 import subprocess
+import time
 
 from support import expect, main, test
 from support.story import ROOT
@@ -64,47 +65,70 @@ def an_app_that_cannot_be_reached_is_said_in_one_line(story):
     expect("no node answers at 127.0.0.1:1" in out.splitlines()[-1], out)
 
 
-def obey(cluster, words, app):
-    """What fly would do; says what it did."""
-    if words.split() == f"machine list --app {app}".split():
-        return "list"
-    group, action, name, flag, given = words.split()
-    expect((group, flag, given) == ("machine", "--app", app), words)
-    node = cluster[name]
-    if action == "stop":
-        node.terminate()
-    elif action == "kill":
-        node.kill()
-    else:
-        expect(action == "start", words)
-        node.launch()
-    return action
+class Platform:
+    """Does what the stand-in is told. As with flyctl, a stop returns at once, and takes effect later."""
+
+    def __init__(self, story):
+        self.story = story
+        self.cluster = story.cluster(5).start()
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.listener.settimeout(0.1)
+        story.at_end(self.listener.close)
+        self.stopping = {}  # by node: when it ends, and how
+        self.actions = []
+        fly = story.directory / "fly"
+        fly.write_text(FLY.format(port=self.listener.getsockname()[1]))
+        fly.chmod(0o755)
+
+    def obey(self, words):
+        """Whether the command succeeds."""
+        if words.split() == "machine list --app phalanx".split():
+            return True
+        group, action, name, *app = words.split()
+        expect((group, app) == ("machine", ["--app", "phalanx"]), words)
+        node = self.cluster[name]
+        if action != "start":
+            self.stopping[node] = time.monotonic() + 2, {"stop": node.terminate, "kill": node.kill}[action]
+        elif node in self.stopping or node.is_running():
+            return node not in self.stopping
+        else:
+            node.launch()
+        self.actions.append(action)
+        return True
+
+    def run_chaos(self, after_command=lambda chaos: None):
+        """Returns its status and output, and expects that all machines run."""
+        with open(self.story.directory / "chaos.log", "w+") as log:
+            chaos = subprocess.Popen([CHAOS, "phalanx", self.cluster["a"].address, "--rounds", "1"], stdout=log,
+                                     stderr=log, env={**os.environ, "PATH": f"{self.story.directory}:{os.environ['PATH']}"})
+            self.story.at_end(chaos.kill)
+            while chaos.poll() is None:
+                for node, (due, end) in list(self.stopping.items()):
+                    if time.monotonic() > due:
+                        end()
+                        del self.stopping[node]
+                try:
+                    caller, _ = self.listener.accept()
+                except TimeoutError:
+                    continue
+                with caller:
+                    caller.sendall(b"done" if self.obey(caller.recv(200).decode()) else b"failed")
+                    after_command(chaos)
+            log.seek(0)
+            out = log.read()
+        expect(not self.stopping and all(node.is_running() for node in self.cluster), "a machine stays down:", out)
+        return chaos.returncode, out
 
 
 @test
-def machines_of_fly_are_stopped_and_started(story):
-    cluster = story.cluster(5).start()
-    listener = socket.create_server(("127.0.0.1", 0))
-    listener.settimeout(0.2)
-    fly = story.directory / "fly"
-    fly.write_text(FLY.format(port=listener.getsockname()[1]))
-    fly.chmod(0o755)
-    chaos = subprocess.Popen([CHAOS, "phalanx", cluster["a"].address, "--rounds", "1"],
-                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                             env={**os.environ, "PATH": f"{story.directory}:{os.environ['PATH']}"})
-    story.at_end(lambda: chaos.send_signal(signal.SIGTERM))
-    actions = []
-    while chaos.poll() is None:
-        try:
-            caller, _ = listener.accept()
-        except TimeoutError:
-            continue
-        with caller:
-            actions.append(obey(cluster, caller.recv(200).decode(), "phalanx"))
-            caller.sendall(b"done")
-    listener.close()
-    expect_well(chaos.returncode, chaos.stdout.read())
-    expect(len(actions) == 7 and actions.count("start") == 3, actions)
+def machines_of_fly_are_stopped_and_started_however_the_script_ends(story):
+    platform = Platform(story)
+    expect_well(*platform.run_chaos())
+    expect(len(platform.actions) == 6 and platform.actions.count("start") == 3, platform.actions)
+
+    platform.actions.clear()
+    status, out = platform.run_chaos(lambda chaos: platform.actions and chaos.send_signal(signal.SIGHUP))
+    expect(status == 1 and platform.actions[1:] == ["start"], status, platform.actions, out)
 
 
 if __name__ == "__main__":
