@@ -1,24 +1,27 @@
 #!/usr/bin/env bash
 # Creates a five-region cluster on Fly.io, or updates it, and verifies it with a put and a get.
 #
-#   deploy/fly.sh APP [--backup BUCKET] [--org ORG] [--regions LIST] [--image REF]
+#   deploy/fly.sh APP [--backup BUCKET | --restore FILE] [--org ORG] [--regions LIST] [--image REF]
 #
 #   --backup BUCKET  create this Tigris bucket, back up to it, and restore if all volumes are lost
+#   --restore FILE   start a new app from the backup of a lost one, whose saved file this is
 #   --org ORG        the organization of a new app
 #   --regions LIST   five regions, the primary first; default ord,jnb,lhr,sin,fra
 #   --image REF      deploy this image instead of building the Dockerfile
 #
-# A new cluster gets a CLUSTER_KEY, and so mutual TLS. Its keys are saved in
-# ~/.config/phalanx/APP.env. Run the script again after any failure: it creates only what is
-# missing, and never replaces a secret or destroys anything. It needs flyctl, logged in.
+# A new cluster gets a CLUSTER_KEY, and so mutual TLS. The keys and all that a restore needs are
+# saved in ~/.config/phalanx/APP.env. An update restarts a machine only while the cluster can spare
+# it. Run the script again after any failure: it creates only what is missing, and never replaces
+# a secret or destroys anything. It needs flyctl, logged in.
 # PHALANX_WAIT_S limits each wait for the cluster; default 300.
 set -euo pipefail
+# This runs on laptops: keep to bash 3.2, and to what the tools of macOS and BusyBox share.
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 size=5 # BOOTSTRAP_EXPECT in fly.toml
 volume_name=phalanx_data
 wait_s=${PHALANX_WAIT_S:-300}
-app='' bucket='' org='' image='' regions=ord,jnb,lhr,sin,fra
+app='' bucket='' restore_file='' org='' image='' regions=ord,jnb,lhr,sin,fra
 
 say() {
     echo "fly.sh: $*" >&2
@@ -43,12 +46,25 @@ has() { # word list
     [[ " ${2//$'\n'/ } " == *" $1 "* ]]
 }
 
+count() { # list
+    wc -w <<<"$1" | tr -d ' '
+}
+
+wait_for() { # advice command...
+    local output deadline=$((SECONDS + wait_s))
+    until output=$("${@:2}" 2>&1); do
+        [ $SECONDS -lt $deadline ] || fail "gave up after $wait_s s: $output"$'\n'"$1"
+        sleep 3
+    done
+}
+
 parse_arguments() {
     while [ $# -gt 0 ]; do
         case $1 in
             -h | --help) usage 0 ;;
             --*=*) set -- "${1%%=*}" "${1#*=}" "${@:2}" && continue ;;
             --backup) bucket=${2:-} ;;
+            --restore) restore_file=${2:-} ;;
             --org) org=${2:-} ;;
             --regions) regions=${2:-} ;;
             --image) image=${2:-} ;;
@@ -64,6 +80,8 @@ parse_arguments() {
     [ -n "$app" ] || usage 2 >&2
     [[ $app =~ ^[a-z0-9][a-z0-9-]*$ ]] || reject "$app: an app name has lowercase letters, digits and dashes"
     [[ $bucket =~ ^[a-z0-9.-]*$ ]] || reject "--backup $bucket: give the name of a bucket, not a URL"
+    [ -z "$bucket" ] || [ -z "$restore_file" ] || reject "give --backup or --restore; a restored app keeps the bucket"
+    [[ -z $restore_file || -f $restore_file && -r $restore_file ]] || reject "--restore $restore_file: cannot read this file"
     [[ $regions =~ ^[a-z]{3}(,[a-z]{3}){4}$ && $(tr , '\n' <<<"$regions" | sort -u | wc -l) -eq $size ]] ||
         reject "--regions $regions: give $size different region codes, separated by commas"
 }
@@ -75,12 +93,96 @@ list() { # kind field...
     fly "$1" list --app "$app" --json | awk -F'"' -v wanted="${*:2}" '
         BEGIN { n = split(wanted, names, " ") }
         /^        "/ { value[tolower($2)] = $4 }
-        /^    }/ { for (i = 1; i <= n; i++) printf "%s%s", value[names[i]], i < n ? " " : "\n"; split("", value) }'
+        /^    }/ { for (i = 1; i <= n; i++) printf "%s%s", value[names[i]], (i < n ? " " : "\n"); split("", value) }'
 }
 
 # Runs a command line on a machine, where the CLI finds the cluster key in the environment.
 on_machine() { # machine command
     fly ssh console --app "$app" --machine "$1" --quiet --command "sh -c '$2'" </dev/null
+}
+
+# Prints the output of the first machine on which the command succeeds.
+on_any_machine() { # command
+    local machine output='the app has no machine'
+    for machine in $(list machine id); do
+        output=$(on_machine "$machine" "$1" 2>&1) && echo "$output" && return
+    done
+    echo "$output" >&2
+    return 1
+}
+
+voters() {
+    on_any_machine "phalanx members" | awk '$3 == "voter" || $3 == "leader" { print $1 }'
+}
+
+# Prints a command for each voter whose machine is gone, which gives its vote to a new machine.
+replacements() {
+    local names machines name spare
+    names=$(voters) && machines=$(list machine id) || return
+    spare=$(for name in $machines; do has "$name" "$names" || echo "$name"; done)
+    for name in $names; do
+        has "$name" "$machines" && continue
+        echo "  fly ssh console --app $app -C 'phalanx member replace $name $(sed -n '1s/^$/NEW/;1p' <<<"$spare")'"
+        spare=$(sed 1d <<<"$spare")
+    done
+}
+
+# ---- The saved file
+
+# Fly.io never shows a secret again, so the file has all that clients and a restore need.
+saved_names="PHALANX_CLUSTER_KEY CLUSTER BACKUP_URL BACKUP_KEY BACKUP_S3_SSE BACKUP_S3_KMS_KEY_ID AWS_REGION
+    AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3 AWS_S3_FORCE_PATH_STYLE"
+
+# Matches the start of a line that sets this name, also after a byte order mark.
+assignment() { # name
+    echo "^[^#A-Za-z_]*(export[[:space:]]+)?$1[[:space:]]*="
+}
+
+# Prints nothing if the file lacks the name.
+saved() { # file name
+    local line pattern="^[^=]*$2=('([^']*)'|\"([^\"\$]*)\"|([^[:space:]'\"\$]*))([[:space:]]+#[^"$'\n'"]*)?[[:space:]]*\$"
+    [ -e "$1" ] || return 0
+    line=$(LC_ALL=C grep -aE "$(assignment "$2")" "$1") || return $(($? - 1))
+    [[ $line =~ $pattern ]] || fail "$1: $2 must appear once, as $2=VALUE"
+    echo "${BASH_REMATCH[2]}${BASH_REMATCH[3]}${BASH_REMATCH[4]}"
+}
+
+# An earlier value stays as a comment, because an old backup may need it.
+save() { # name value
+    local old value=$2 prefix='export '
+    old=$(saved "$key_file" "$1") || return
+    [ "$old" != "$value" ] || return 0
+    [[ $value != *[!A-Za-z0-9+/=,.:_-]* ]] || value="'$value'"
+    # A server that is started in a shell with this file must not pass for the cluster.
+    [ "$1" != CLUSTER ] || prefix=''
+    (
+        umask 077 && mkdir -p "${key_file%/*}" && touch "$key_file" &&
+            LC_ALL=C awk -v old="$(assignment "$1")" '{ print ($0 ~ old ? "# " : "") $0 }' "$key_file" >"$key_file.new" &&
+            echo "$prefix$1=$value" >>"$key_file.new" && mv "$key_file.new" "$key_file"
+    )
+}
+
+# Prints a key of the file, which gets it first if needed.
+saved_key() { # name
+    local key one='([0-9a-fA-F]{64}|[A-Za-z0-9+/]{43}=|none)'
+    key=$(saved "$key_file" "$1") || return
+    [ -n "$key" ] || { key=$(od -An -N32 -tx1 /dev/urandom | tr -d ' \n') && save "$1" "$key"; } || return
+    [[ $key =~ ^$one(,$one)*$ ]] || fail "$key_file: $1 must have 64 hexadecimal digits"
+    echo "$key"
+}
+
+# Copies what a running machine uses, which includes the bucket's credentials and rotated keys.
+save_backup_settings() {
+    local settings label name value
+    # The output of a failure could have secrets too.
+    settings=$(on_any_machine 'phalanx status -all -o json && env' 2>/dev/null) || return
+    grep -q '^BACKUP_URL=.' <<<"$settings" || return 0
+    label=$(sed -n 's/^{"cluster":"\([^"]*\)".*/\1/p' <<<"$settings")
+    for name in $saved_names; do
+        value=$(sed -n "s/^${name#PHALANX_}=//p" <<<"$settings" | tr -d '\r')
+        [ "$name" != CLUSTER ] || value=$label
+        [ -z "$value" ] || save "$name" "$value" || return
+    done
 }
 
 # ---- Steps
@@ -89,17 +191,6 @@ create_app() {
     local apps
     apps=$(fly apps list --quiet | tr -s '[:space:]' ' ')
     has "$app" "$apps" || fly apps create "$app" ${org:+--org "$org"}
-}
-
-# Prints a key of the key file, which gets it first if needed: Fly.io never shows a secret again.
-saved_key() { # name
-    local key
-    (umask 077 && mkdir -p "${key_file%/*}" && touch "$key_file") || return
-    grep -q "^export $1=" "$key_file" ||
-        printf '\nexport %s=%s\n' "$1" "$(od -An -N32 -tx1 /dev/urandom | tr -d ' \n')" >>"$key_file" || return
-    key=$(sed -n "s/^export $1=//p" "$key_file")
-    [[ $key =~ ^[0-9a-fA-F]{64}$ ]] || fail "$key_file: $1 must appear once, with 64 hexadecimal digits"
-    echo "$key"
 }
 
 # Secrets go through stdin, where other processes cannot read them. The next deploy applies them.
@@ -122,13 +213,27 @@ set_cluster_key() {
     stage_secrets "CLUSTER_KEY=$key"
 }
 
+# flyctl asks for agreement to Tigris's terms, on a terminal only.
+create_bucket() {
+    local errors status=0 command="fly storage create --app $app --name $bucket"
+    { errors=$($command 2>&1 >&3); } 3>&1 || status=$?
+    [ -z "$errors" ] || echo "$errors" >&2
+    [[ $status -eq 0 || $errors != *agree* ]] ||
+        fail "the bucket needs your agreement to Tigris's terms, shown above. Run this script in a terminal," \
+            "or accept them with: $command --yes"
+    return $status
+}
+
 set_up_backup() {
     local key settings=("BACKUP_URL=s3://$bucket/$app" BACKUP_RESTORE=auto)
     if has BACKUP_URL "$secrets"; then
         say "$app already has a BACKUP_URL, which stays as it is"
         return
     fi
-    has AWS_ACCESS_KEY_ID "$secrets" || fly storage create --app "$app" --name "$bucket"
+    if ! has AWS_ACCESS_KEY_ID "$secrets"; then
+        wait_for "Creating the bucket restarts every machine, so all must be up" can_restart_all
+        create_bucket
+    fi
     if ! has BACKUP_KEY "$secrets"; then
         key=$(saved_key BACKUP_KEY)
         settings+=("BACKUP_KEY=$key")
@@ -136,8 +241,48 @@ set_up_backup() {
     stage_secrets "${settings[@]}"
 }
 
+# flyctl can neither set a bucket's location nor show it.
+advise_on_bucket() {
+    say "warning: a bucket from 'fly storage create' keeps one copy of the backup, and is only eventually consistent" \
+        "between regions. If you have not yet, set the location of $bucket to Multi-region in" \
+        "'fly storage dashboard $bucket'"
+}
+
+# An app that was deleted and created again must not start empty beside its backup.
+refuse_to_forget_backup() {
+    local url
+    url=$(saved "$key_file" BACKUP_URL)
+    [ -z "$url" ] || has BACKUP_URL "$secrets" || [ -n "$(list volumes id)" ] ||
+        fail "an earlier app named $app has a backup at $url. Pass --restore $key_file, or move that file to start empty"
+}
+
+set_up_restore() {
+    local name value settings=(BACKUP_RESTORE=auto)
+    for name in $saved_names; do
+        value=$(saved "$restore_file" "$name")
+        if [ -n "$value" ]; then
+            settings+=("${name#PHALANX_}=$value")
+        elif has "$name" "CLUSTER BACKUP_URL AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY"; then
+            fail "$restore_file lacks $name; see 'Restore into a new app' in docs/deployment.md"
+        fi
+    done
+    if has BACKUP_URL "$secrets"; then
+        [ "$(saved "$key_file" BACKUP_URL)" = "$(saved "$restore_file" BACKUP_URL)" ] ||
+            fail "$app already has another backup; restore into a new app"
+        return
+    fi
+    [ -z "$(list volumes id)" ] || fail "$app already has volumes; restore into a new app"
+    for name in $saved_names; do
+        value=$(saved "$restore_file" "$name")
+        [ -z "$value" ] || save "$name" "$value"
+    done
+    stage_secrets "${settings[@]}"
+    secrets=$(list secrets name)
+}
+
 create_volumes() {
-    local region volumes
+    local region volumes machine_regions
+    machine_regions=$(list machine region) || return
     for region in $machine_regions; do
         has "$region" "${regions//,/ }" ||
             fail "$app has a machine in $region, which is not among $regions; pass --regions"
@@ -145,73 +290,159 @@ create_volumes() {
     # Scaling would destroy the second one.
     [ -z "$(sort <<<"$machine_regions" | uniq -d)" ] ||
         fail "$app has two machines in one region; see 'Move a machine' in docs/deployment.md"
-    volumes=$(list volumes name region | tr ' ' :)
+    volumes=$(list volumes name region | tr ' ' :) || return
     for region in ${regions//,/ }; do
         has "$volume_name:$region" "$volumes" ||
-            fly volumes create $volume_name --app "$app" --region "$region" --size 1 --yes
+            fly volumes create $volume_name --app "$app" --region "$region" --size 1 --yes || return
     done
 }
 
-# A deploy leaves stopped machines stopped, and waits for a quorum after each of the others.
+# New machines run the last complete release. Without --region, all would go to one region.
+scale_up() {
+    local machines
+    machines=$(list machine id) || return
+    [ "$(count "$machines")" -lt $size ] || return 0
+    create_volumes && fly scale count $size --app "$app" --region "$regions" --max-per-region 1 --yes
+}
+
+# A deploy leaves stopped machines stopped.
 start_machines() {
     local machine stopped
     stopped=$(list machine id state | awk '$2 == "stopped" { print $1 }')
     for machine in $stopped; do
-        fly machine start "$machine" --app "$app"
+        fly machine start "$machine" --app "$app" || say "warning: going on without machine $machine"
     done
 }
 
-deploy() {
-    (cd "$root" && fly deploy --app "$app" --ha=false --primary-region "${regions%%,*}" ${image:+--image "$image"})
+deploy() { # flag...
+    (cd "$root" && fly deploy --app "$app" --ha=false --primary-region "${regions%%,*}" "$@")
+}
+
+# ---- Updates
+
+# Prints up, down, or unreachable if Fly.io cannot run a command there.
+condition() { # machine
+    case $(on_machine "$1" 'health.sh; echo health=$?' 2>/dev/null) in
+        *health=1 | *health=1$'\r') echo down ;;
+        *health=*) echo up ;;
+        *) echo unreachable ;;
+    esac
+}
+
+# For machines before 2.4, which lack ok-to-stop.
+others_are_healthy() { # machine
+    local names name healthy=0
+    names=$(voters) || return
+    for name in $names; do
+        [ "$name" = "$1" ] || ! on_machine "$name" "phalanx health" >/dev/null || healthy=$((healthy + 1))
+    done
+    echo "without machine $1, $healthy of $(count "$names") voters are healthy"
+    [ $((2 * healthy)) -gt "$(count "$names")" ]
+}
+
+can_spare() { # machine condition
+    local answer
+    case $2 in
+        down) return ;;
+        up) answer=$(on_machine "$1" "phalanx ok-to-stop" 2>&1) && return ;;
+        *) answer=$(on_any_machine "phalanx ok-to-stop $1" 2>&1) && return ;;
+    esac
+    [[ $answer != *"no such command"* ]] || { others_are_healthy "$1" && return; }
+    echo "$answer" >&2
+    return 1
+}
+
+can_restart_all() {
+    local machines machine
+    machines=$(list machine id) || return
+    [ "$(count "$machines")" -ge 3 ] || return 0
+    for machine in $machines; do
+        [ "$(condition "$machine")" = up ] && can_spare "$machine" up || return
+    done
+}
+
+# Updates the first of $pending that the cluster can spare, and removes it there. A machine that
+# is down goes first, since the update may repair it, and its checks may never pass.
+update_next() {
+    local machine state states='' flags
+    for machine in $pending; do
+        states="$states$(condition "$machine") $machine"$'\n'
+    done
+    for machine in $(printf %s "$states" | sort -s -k1,1 | tr ' ' :); do
+        state=${machine%:*} machine=${machine#*:}
+        refusal=$(can_spare "$machine" "$state" 2>&1) || continue
+        say "updating machine $machine, which is $state"
+        flags=(--image "$image" --update-only --only-machines "$machine")
+        [ "$state" != down ] || flags+=(--strategy immediate)
+        if ! deploy "${flags[@]}"; then
+            [ "$state" != up ] || fail "the update of machine $machine failed; see 'fly logs --app $app --machine $machine'"
+            not_updated="$not_updated $machine"
+        fi
+        pending=$(grep -vxF "$machine" <<<"$pending")
+        return 0
+    done
+    return 1
+}
+
+# A plain `fly deploy` restarts every machine, however many others are down.
+roll_out() {
+    local pending=$1 commands refusal deadline label
+    commands=$(replacements 2>/dev/null) || true
+    [ "$(grep -c . <<<"$commands")" -lt 2 ] ||
+        fail "no machine was restarted, because that would cost the quorum. Give the votes of the lost machines to" \
+            "the new ones first:"$'\n'"$commands"
+    if [ -z "$image" ]; then
+        label=deployment-$(date -u +%Y%m%d%H%M%S)-$RANDOM
+        deploy --build-only --push --image-label "$label"
+        image=registry.fly.io/$app:$label
+    fi
+    while [ -n "$pending" ]; do
+        deadline=$((SECONDS + wait_s))
+        until update_next; do
+            [ $SECONDS -lt $deadline ] ||
+                fail "gave up after $wait_s s: $refusal"$'\n'"These machines were not updated: ${pending//$'\n'/ }." \
+                    "Repair the others first, or accept an outage with 'fly deploy --app $app --strategy immediate'"
+            sleep 3
+        done
+    done
 }
 
 # ---- Verification
 
-wait_for() { # advice command...
-    local output deadline=$((SECONDS + wait_s))
-    until output=$("${@:2}" 2>&1); do
-        [ $SECONDS -lt $deadline ] || fail "gave up after $wait_s s: $output"$'\n'"$1"
-        sleep 3
-    done
+has_all_voters() {
+    [ "$(count "$(voters)")" -ge $size ]
 }
 
-voters() { # machine
-    on_machine "$1" "phalanx members" | awk '$3 == "voter" || $3 == "leader" { print $1 }'
-}
-
-has_all_voters() { # machine
-    [ "$(voters "$1" | wc -l)" -ge $size ]
-}
-
-check_members() { # machine...
-    local names name crowded
-    wait_for "$app has fewer than $size voters; see 'phalanx members'" has_all_voters "$1"
-    names=$(voters "$1")
-    for name in $names; do
-        has "$name" "$*" || fail "the voter $name has no machine; run 'phalanx member replace $name NEW'." \
-            "See 'Replace a machine' in docs/deployment.md"
-    done
+check_members() {
+    local commands crowded
+    wait_for "$app has fewer than $size voters; see 'phalanx members'" has_all_voters
+    commands=$(replacements)
+    [ -z "$commands" ] ||
+        fail "a voter has no machine; see 'Replace a machine' in docs/deployment.md, and run:"$'\n'"$commands"
     crowded=$(list machine region | sort | uniq -c | awk '$1 > 2 { print $2 }')
     [ -z "$crowded" ] ||
         fail "losing the region $crowded would cost the quorum; see 'Move a machine' in docs/deployment.md"
 }
 
 verify() { # machine...
-    local machine value=$RANDOM$RANDOM key=phalanx/fly.sh found
+    local machine value=$RANDOM$RANDOM key=phalanx/fly.sh found revision
     for machine in "$@"; do
         say "waiting for machine $machine"
         wait_for "See 'fly logs --app $app --machine $machine'. A new machine does not start on the volume of a \
 destroyed one: see 'Replace a machine' in docs/deployment.md" on_machine "$machine" "phalanx health"
     done
-    check_members "$@"
-    on_machine "$1" "phalanx put $key $value -timeout 30s" >/dev/null
+    check_members
+    revision=$(on_machine "$1" "phalanx put $key $value -timeout 30s" | tr -cd 0-9)
     for machine in "${@:2}"; do
         found=$(on_machine "$machine" "phalanx get $key -timeout 30s")
         [ "${found%$'\r'}" = "$value" ] || fail "machine $machine returned '$found' for $key, not '$value'"
     done
     on_machine "$1" "phalanx delete $key -timeout 30s" >/dev/null
+    # A restore raises the revision by at least a billion.
+    [ -z "$restore_file" ] || [ "$revision" -ge 1000000000 ] ||
+        fail "$app started empty: correct CLUSTER or BACKUP_URL in $restore_file, and restore into another new app"
     # shellcheck disable=SC2016 # the machine expands it
-    [ -z "$bucket" ] ||
+    [ -z "$bucket$restore_file" ] ||
         wait_for "The backup does not work; see docs/backup.md" on_machine "$1" 'phalanx backup list "$BACKUP_URL"'
 }
 
@@ -222,21 +453,35 @@ trap '[ $? -eq 0 ] || say "failed; fix the cause and run the same command again"
 
 create_app
 secrets=$(list secrets name)
+if [ -n "$restore_file" ]; then set_up_restore; else refuse_to_forget_backup; fi
 set_cluster_key
-[ -z "$bucket" ] || set_up_backup
-machine_regions=$(list machine region)
-machine_count=$(wc -w <<<"$machine_regions")
-[ "$machine_count" -ge $size ] || create_volumes
+
+# Repairs come before anything that restarts a machine.
 start_machines
-deploy
-# Without --region, all new machines would go to the region of the first.
-[ "$machine_count" -ge $size ] || fly scale count $size --app "$app" --region "$regions" --max-per-region 1 --yes
+machines=$(list machine id)
+if [ -n "$machines" ]; then
+    scale_up || say "warning: going on with fewer than $size machines"
+    ! has BACKUP_URL "$secrets" || save_backup_settings || say "warning: cannot update $key_file yet"
+    machines=$(list machine id)
+fi
+[ -z "$bucket" ] || set_up_backup
+not_updated=''
+if [ "$(count "$machines")" -ge 3 ]; then
+    roll_out "$machines"
+else # too few for a quorum
+    create_volumes
+    deploy ${image:+--image "$image"}
+fi
+scale_up
+if [ -n "$bucket" ] || has BACKUP_URL "$secrets"; then
+    wait_for "No machine responds, so $key_file lacks settings that a restore needs" save_backup_settings
+fi
+[ -z "$bucket" ] || advise_on_bucket
+[ -z "$not_updated" ] || fail "these machines are down and could not be updated:$not_updated"
 machines=$(list machine id)
 # shellcheck disable=SC2086 # a list of IDs
 verify $machines
 
 say "$app is running: a put on one machine was read on all the others"
-if [ -e "$key_file" ]; then
-    say "keep a copy of its keys, which clients and restores need. Load them with: . $key_file"
-fi
-say "connect with: fly proxy 9000 --app $app & phalanx status -all"
+[ ! -e "$key_file" ] || say "keep a copy of $key_file, which clients and restores need"
+say "see the cluster with: fly ssh console --app $app -C 'phalanx status -all'"

@@ -51,10 +51,12 @@ build_packages=(
 
 # prometheus brings promtool; its own server need not run.
 test_packages=(
+    busybox
     dnsmasq-base
     e2fsprogs
     iproute2
     openssl
+    original-awk
     procps
     prometheus
     python3

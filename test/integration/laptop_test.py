@@ -1,0 +1,153 @@
+#!/usr/bin/env python3
+"""deploy/fly.sh with the awk of macOS and with BusyBox, against a flyctl that only keeps notes.
+
+`make containers` runs it against real servers. PHALANX_BASH names another bash, such as 3.2."""
+
+import os
+import shutil
+import subprocess
+
+from support import Skip, expect, main, test
+from support.story import ROOT
+
+KEY = "5a" * 32
+
+# Its state is in files in $HOME. Those named `refusal` and `unhealthy` change its answers.
+FLY = r"""#!/bin/sh
+cd "$HOME"; touch secrets machines volumes; echo "$*" >>calls
+json() {
+    echo [
+    while read -r id region; do
+        printf '    {\n        "%s": "%s",\n        "region": "%s",\n' "$1" "${id%%=*}" "$region"
+        printf '        "state": "started"\n    },\n'
+    done
+    echo ]
+}
+case $* in
+    "secrets list"*) json name <secrets ;;
+    "secrets import"*) cat >>secrets ;;
+    "storage create"*) printf 'AWS_ACCESS_KEY_ID=tid\nAWS_SECRET_ACCESS_KEY=a+b$c\n' >>secrets ;;
+    "volumes list"*) json id <volumes ;;
+    "volumes create"*) echo "vol $7" >>volumes ;;
+    "machine list"*) json id <machines ;;
+    "scale count"*) printf 'm1 ord\nm2 jnb\nm3 lhr\nm4 sin\nm5 fra\n' >machines ;;
+    *"phalanx status -all -o json"*) echo "{\"cluster\":\"$4.internal\",\"quorum\":3}"; cat secrets ;;
+    *"phalanx members"*) sed 's/ .*/ 00ff voter/' machines ;;
+    *"phalanx put"*) echo "$*" | cut -d' ' -f14 >value; echo "revision $(cat revision)" ;;
+    *"phalanx get"*) cat value ;;
+    *"phalanx health"*) ! grep -qsx "$6" unhealthy ;;
+    *health.sh*) echo health=0 ;;
+    *ok-to-stop*) cat refusal 2>/dev/null && exit 1 || exit 0 ;;
+esac
+"""
+
+
+class Laptop:
+    def __init__(self, story, tools=None):
+        self.home = story.directory / f"home-{story.random.getrandbits(32)}"
+        (self.home / "bin").mkdir(parents=True)
+        for name, program in (tools or {}).items():
+            (self.home / "bin" / name).symlink_to(program)
+        (self.home / "bin/fly").write_text(FLY)
+        (self.home / "bin/fly").chmod(0o755)
+        self.write(revision="2")
+
+    def write(self, **files):
+        for name, text in files.items():
+            (self.home / name).write_text(text)
+
+    def read(self, name):
+        return (self.home / name).read_text()
+
+    def run(self, *words):
+        self.write(calls="")
+        return subprocess.run([os.environ.get("PHALANX_BASH", "bash"), ROOT / "deploy/fly.sh", *words],
+                              capture_output=True, text=True, timeout=300, check=False,
+                              env={"PATH": f"{self.home}/bin:{os.environ['PATH']}", "HOME": str(self.home),
+                                   "PHALANX_WAIT_S": "0"})
+
+    def succeed(self, *words):
+        done = self.run(*words)
+        expect(done.returncode == 0, done.stderr)
+        return done.stderr
+
+    def secrets(self):
+        return dict(line.split("=", 1) for line in self.read("secrets").splitlines())
+
+    def lose_app(self):
+        self.write(secrets="", machines="", volumes="")
+
+
+def deploy_update_and_restore(laptop):
+    expect("Multi-region" in laptop.succeed("app", "--backup", "bucket"))
+    saved = laptop.home / ".config/phalanx/app.env"
+    expect(saved.stat().st_mode & 0o077 == 0)
+
+    laptop.write(secrets=laptop.read("secrets").replace("BACKUP_KEY=", f"BACKUP_KEY={KEY},"))  # a rotation
+    laptop.succeed("app")
+    expect(laptop.read("calls").count("--only-machines") == 5 and laptop.read("calls").count("--build-only") == 1)
+
+    secrets = laptop.secrets()
+    laptop.lose_app()
+    expect("--restore" in laptop.run("app", "--backup", "bucket").stderr and not laptop.secrets())
+    expect("started empty" in laptop.run("new", "--restore", saved).stderr)
+    expect(laptop.secrets() == {**secrets, "CLUSTER": "app.internal"}, laptop.secrets())
+    laptop.write(revision="1000000002")
+    laptop.succeed("new", "--restore", saved)
+
+
+def require(program):
+    if not (path := shutil.which(program)):
+        raise Skip(f"there is no {program}; scripts/setup.sh test installs it")
+    return path
+
+
+@test
+def runs_with_the_awk_of_macos(story):
+    deploy_update_and_restore(Laptop(story, {"awk": require("original-awk")}))
+
+
+@test
+def runs_with_busybox(story):
+    busybox = require("busybox")
+    applets = subprocess.run([busybox, "--list"], capture_output=True, text=True, check=True).stdout.split()
+    deploy_update_and_restore(Laptop(story, dict.fromkeys(set(applets) - {"bash"}, busybox)))
+
+
+@test
+def restarts_nothing_that_the_cluster_cannot_spare(story):
+    laptop = Laptop(story)
+    laptop.succeed("app")
+    laptop.write(refusal="m1 cannot stop")
+    for words in ((), ("--backup", "bucket")):
+        done = laptop.run("app", *words)
+        expect(done.returncode == 1 and "m1 cannot stop" in done.stderr, done.stderr)
+        expect("--only-machines" not in laptop.read("calls") and "storage create" not in laptop.read("calls"))
+
+    laptop.write(refusal="phalanx: ok-to-stop: no such command", unhealthy="m4\nm5\n")  # version 2.3
+    expect("2 of 5 voters are healthy" in laptop.run("app").stderr)
+    expect([line[-2:] for line in laptop.read("calls").splitlines() if "--only-machines" in line] == ["m4", "m5"])
+    laptop.write(unhealthy="")
+    laptop.succeed("app")
+
+
+@test
+def reads_a_saved_file_that_was_edited_and_refuses_one_that_is_unclear(story):
+    laptop = Laptop(story)
+    good = ("\ufeffexport BACKUP_URL=s3://b/app\r\n# export CLUSTER=old\r\n\r\n  CLUSTER=\"a.internal\" # label\r\n"
+            "alias p=phalanx\r\nAWS_ACCESS_KEY_ID=tid\r\nexport AWS_SECRET_ACCESS_KEY='a$b'")
+    for text, cause in ((f"export BACKUP_KEY={KEY}\n", "lacks CLUSTER"),
+                        (good + "\nCLUSTER=b", "CLUSTER must appear once"),
+                        (good + "\nBACKUP_KEY=$OTHER", "BACKUP_KEY must"),
+                        (good + "\nBACKUP_KEY = 00", "BACKUP_KEY must")):
+        laptop.write(file=text)
+        done = laptop.run("new", "--restore", laptop.home / "file")
+        expect(done.returncode == 1 and cause in done.stderr and not laptop.secrets(), text, done.stderr)
+    laptop.write(file=good, revision="1000000002")
+    laptop.succeed("new", "--restore", laptop.home / "file")
+    wanted = {"BACKUP_URL": "s3://b/app", "CLUSTER": "a.internal", "AWS_SECRET_ACCESS_KEY": "a$b"}
+    expect(wanted.items() <= laptop.secrets().items(), laptop.secrets())
+
+
+if __name__ == "__main__":
+    main()
