@@ -5,6 +5,7 @@ so it keeps its address when it restarts."""
 
 import http.client
 import itertools
+import json
 import secrets
 import socket
 import threading
@@ -15,6 +16,7 @@ from image import IMAGE
 from support.network import BRIDGE, NAME_SERVER, Network
 
 _numbers = itertools.count(0x10)
+COMMAND_DELAY_S = 2  # from the response of the API to the effect
 
 
 def seconds(text):
@@ -62,15 +64,32 @@ class Machine(Host):
         self.volume, self.region, volume.machine = volume, volume.region, self
         self.node = self.data_dir = f"phalanx-test-{self.id}"
         self.state = "stopped"
+        self.is_host_down = False
+        self._change = None  # the thread that is changing its state
         self.checks = {}  # by name: whether it passed last
         self.health_failures = []  # of /health, after it had passed
         self._stopped = threading.Event()
         app.story.servers.append(self)
         app.story.at_end(self.remove)
+        app.story.at_end(self.settle)
 
     def log(self, everything=True):
         del everything
         return self.docker.logs(self.node)
+
+    def begin(self, state, change):
+        """Fly.io's API responds before a machine has started or stopped."""
+        def run_later():
+            time.sleep(COMMAND_DELAY_S)
+            change()
+
+        self.state = state
+        self._change = threading.Thread(target=run_later, daemon=True)
+        self._change.start()
+
+    def settle(self):
+        if self._change:
+            self._change.join()
 
     def start(self):
         """With the app's current configuration and secrets."""
@@ -79,14 +98,14 @@ class Machine(Host):
                      "FLY_REGION": self.region, "FLY_PRIVATE_IP": self.ip}
         self.remove()
         self.plug(True)
-        self.state = "started"
-        self.app.update_dns()
         self.docker("run", "--detach", f"--name={self.node}", f"--network=container:{self.container}",
                     "--no-healthcheck", f"--restart={config['restart'][0]['policy']}",
                     f"--memory={config['vm'][0]['memory']}", f"--stop-signal={config['kill_signal']}",
                     f"--volume={self.volume.path}:{config['mounts'][0]['destination']}",
                     f"--volume={self.app.resolver}:/etc/resolv.conf:ro",
                     *(f"--env={name}={value}" for name, value in variables.items()), IMAGE)
+        self.state = "started"
+        self.app.update_dns()
         self.checks, self._stopped = dict.fromkeys(config["checks"], False), threading.Event()
         for name, check in config["checks"].items():
             threading.Thread(target=self._probe, args=(name, check, self.checks, self._stopped), daemon=True).start()
@@ -117,6 +136,13 @@ class Machine(Host):
         finally:
             connection.close()
 
+    def is_ready_voter(self):
+        try:
+            return (self.state == "started" and self.get("/ready")[0] == 200 and
+                    json.loads(self.get("/health")[1])["state"] != "LEARNER")
+        except (OSError, http.client.HTTPException):
+            return False
+
     def _try(self, check):
         """Returns the failure, if any."""
         try:
@@ -137,6 +163,7 @@ class Machine(Host):
             stopped.wait(seconds(check["interval"]))
 
     def wait_for_checks(self):
+        self.settle()
         deadline = time.monotonic() + seconds(self.app.config["deploy"]["wait_timeout"])
         while not all(self.checks.values()) and time.monotonic() < deadline:
             time.sleep(0.5)
@@ -145,19 +172,32 @@ class Machine(Host):
 
 class App:
     def __init__(self, story, docker, name):
-        self.story, self.docker, self.name = story, docker, name
-        self.exists = False
-        self.config = None  # fly.toml of the last deploy
-        self.has_complete_release = False
-        self.secrets, self.volumes, self.machines = {}, [], []
+        self.story, self.docker = story, docker
+        self.reset(name)
+        self.outages = []  # restarts that left fewer than three ready voters
+        self._dns_lock = threading.Lock()
         self.resolver = story.directory / "resolv.conf"
         self.resolver.write_text(f"nameserver {NAME_SERVER}\n")
         self._network = Network(story)
         run("ip", "link", "set", BRIDGE, "address", "02:00:00:00:00:01")  # or it changes with its ports
         self._network.start_name_server()
 
+    def reset(self, name):
+        """It stands for an app of this name that has yet to be created."""
+        self.name, self.exists = name, False
+        self.config = None  # fly.toml of the last deploy
+        self.has_complete_release = False
+        self.secrets, self.volumes, self.machines = {}, [], []
+
     def update_dns(self):
-        self._network.tell(f"{self.name}.internal", [one for one in self.machines if one.state == "started"])
+        with self._dns_lock:
+            self._network.tell(f"{self.name}.internal",
+                               [one for one in self.machines if one.state in ("started", "stopping")])
+
+    def check_quorum_without(self, machine):
+        others = [one.id for one in self.machines if one is not machine and one.is_ready_voter()]
+        if len(others) < 3 and machine.is_ready_voter():
+            self.outages.append(f"{machine.id} was restarted while only {others} could vote")
 
     def machine_in(self, region):
         return next(machine for machine in self.machines if machine.region == region)

@@ -24,7 +24,10 @@ class Operator:
         self.story = story
         self.app = App(story, start_runner(story), name)
         self.flyctl = Flyctl(self.app)
-        self.key_file = story.directory / f"phalanx/{name}.env"
+
+    @property
+    def key_file(self):
+        return self.story.directory / f"phalanx/{self.app.name}.env"
 
     def attempt(self, line, **variables):
         environment = {**self.flyctl.environment, "FLY_APP": self.app.name, **variables}
@@ -44,6 +47,10 @@ class Operator:
     def key(self):
         return re.search(r"PHALANX_CLUSTER_KEY=(\w+)", self.key_file.read_text())[1]
 
+    def destroy(self, *machines):
+        for machine in machines:
+            self.run(f"fly machine destroy {machine.id} --force; fly volumes destroy {machine.volume.id} --yes")
+
     def pause_between_steps(self):
         """The five volumes are one step."""
         last = None
@@ -60,6 +67,7 @@ class Operator:
     def expect_healthy(self, regions=REGIONS):
         """Five voters that passed every liveness check, with a put in one region and a get in each other."""
         machines = self.app.machines
+        expect(not self.app.outages, self.app.outages)
         expect(sorted(one.region for one in machines) == sorted(regions) and len(self.app.volumes) == len(regions))
         for machine in machines:
             expect(machine.wait_for_checks() and not machine.health_failures, machine.checks, machine.health_failures)
@@ -74,8 +82,8 @@ class Operator:
 
 
 class Writer(threading.Thread):
-    """Another machine of the organization puts through the app's DNS name, with the CLI's default timeout
-    on a quiet machine."""
+    """Another machine of the organization puts through the app's DNS name. On a busy machine its timeout outlasts
+    a restart, so it also checks that every restart left a quorum."""
 
     def __init__(self, app, key=None):
         super().__init__(daemon=True)
@@ -103,6 +111,7 @@ class Writer(threading.Thread):
         self._stopped.set()
         self.join()
         if not error:
+            expect(not self.host.app.outages, self.host.app.outages)
             expect(self.count > 10 and not self.failures, f"of {self.count} puts, these failed:", self.failures)
             stored = self.cli("export", "-prefix=written/", "-timeout=60s").stdout
             expect(len(stored.splitlines()) == self.count, stored)
@@ -130,6 +139,10 @@ def move_machine(operator):
 def fly(story):
     operator = Operator(story, "planet")
     app = operator.app
+    operator.flyctl.has_agreed_to_terms = False
+    done = operator.attempt("deploy/fly.sh planet --backup bucket")
+    expect(done.returncode == 1 and "Tigris's terms" in done.stderr and "BUCKET_NAME" not in app.secrets, done)
+    operator.flyctl.has_agreed_to_terms = True
     operator.pause_between_steps()
     operator.run("deploy/fly.sh planet --backup bucket")
     operator.flyctl.before = lambda command: None
@@ -166,7 +179,7 @@ def fail_each_step_twice(operator):
 
 
 def fly_again(story):
-    """deploy/fly.sh after failures: of its own steps, of a careless replacement, and of every machine."""
+    """deploy/fly.sh after failures: of its own steps, and of a careless replacement."""
     operator = Operator(story, "planet")
     app = operator.app
     fail_each_step_twice(operator)
@@ -179,14 +192,6 @@ def fly_again(story):
     operator.run(f"fly machine destroy {app.machine_in('sin').id} --force")
     done = operator.attempt("deploy/fly.sh planet", PHALANX_WAIT_S="20")
     expect(done.returncode == 1 and "Replace a machine" in done.stderr, done)
-
-    story.say("all machines and volumes are lost")
-    value = operator.cli(app.machines[0], "get hello")
-    for machine in list(app.machines):
-        operator.run(f"fly machine destroy {machine.id} --force; fly volumes destroy {machine.volume.id} --yes")
-    operator.run("deploy/fly.sh planet --backup bucket")
-    expect(app.secrets == secrets and operator.cli(app.machines[0], "get hello") == value)
-    operator.expect_healthy()
 
 
 def fly_by_hand(story):

@@ -1,6 +1,7 @@
 """The flyctl commands that deploy/fly.sh, scripts/chaos.sh and the manual use, for one app.
 
-Each behaves as flyctl's source of August 2026 does without a terminal. Unknown commands and flags fail."""
+Each behaves as flyctl's source of August 2026 does without a terminal. Unknown commands and flags fail.
+Like flyctl, `machine start`, `stop` and `kill` and `scale count` return before they take effect."""
 
 import argparse
 import collections
@@ -22,13 +23,13 @@ from support.story import ROOT
 # Command: the flags with a value, and those without.
 FLAGS = {
     "launch": ("name region", "copy-config no-deploy ha=false"),
-    "deploy": ("app primary-region image", "ha=false"),
+    "deploy": ("app primary-region image image-label only-machines strategy", "ha=false build-only push update-only"),
     "apps list": ("", "quiet"),
     "apps create": ("org", ""),
     "secrets list": ("app", "json"),
     "secrets set": ("app", "stage"),
     "secrets import": ("app", "stage"),
-    "storage create": ("app name", ""),
+    "storage create": ("app name", "yes"),
     "volumes list": ("app", "json"),
     "volumes create": ("app region size", "yes"),
     "volumes destroy": ("app", "yes"),
@@ -86,6 +87,9 @@ class Flyctl:
         self.app = app
         self.before = self.after = lambda command: None
         self.configured_app = tomllib.loads((ROOT / "fly.toml").read_text())["app"]
+        self.has_agreed_to_terms = True
+        self.images = set()  # that were pushed
+        self.restarts = []  # of running machines, by deploys and secrets
         flyctl = self
 
         class Handler(socketserver.StreamRequestHandler):
@@ -127,11 +131,13 @@ class Flyctl:
         self.app.exists = True
 
     def launch(self, given):
-        given.arguments, given.primary_region = [given.name], given.region
+        given.arguments = [given.name]
         self.apps_create(given)
         self.configured_app = given.name
         if not given.no_deploy:
-            self.deploy(given)
+            _, flags = parse(["deploy", "--primary-region", given.region])
+            flags.directory = given.directory
+            self.deploy(flags)
 
     def secrets_list(self, _):
         return as_json([{"name": name, "digest": "0" * 16, "status": "Staged"} for name in self.app.secrets] or None)
@@ -140,19 +146,21 @@ class Flyctl:
         require(given.arguments, "requires at least one SECRET=VALUE pair")
         self.app.secrets.update(pair.split("=", 1) for pair in given.arguments)
         if not given.stage:
-            self._restart_one_by_one()
+            self._restart_one_by_one(self.app.machines)
 
     def secrets_import(self, given):
         given.arguments = given.stdin.splitlines()
         self.secrets_set(given)
 
     def storage_create(self, given):
+        require(given.yes or self.has_agreed_to_terms,
+                "To agree, the --yes flag must be specified when not running interactively")
         require("BUCKET_NAME" not in self.app.secrets, "A Tigris bucket already exists for this app")
         require(given.name == "bucket", "the mock serves only a bucket named bucket")
         port = PrivateBucket(self.app.story).server_port
         self.app.secrets.update(BUCKET_NAME=given.name, AWS_REGION="auto", AWS_ACCESS_KEY_ID="tid_mock",
                                 AWS_SECRET_ACCESS_KEY=SECRET, AWS_ENDPOINT_URL_S3=f"http://[{TEST_ADDRESS}]:{port}")
-        self._restart_one_by_one()
+        self._restart_one_by_one(self.app.machines)
 
     # ---- Volumes
 
@@ -182,25 +190,36 @@ class Flyctl:
             self.app.volumes.append(free[0])
         machine = Machine(self.app, free[0])
         self.app.machines.append(machine)
-        machine.start()
+        machine.begin("created", machine.start)
         return machine
 
     def _wait_for_checks(self, machine):
         require(machine.wait_for_checks(), f"timeout waiting for health checks of {machine.id}: {machine.checks}")
 
-    def _restart_one_by_one(self):
-        for machine in self.app.machines:
+    def _restart_one_by_one(self, machines, waits=True):
+        for machine in machines:
+            require(not machine.is_host_down, f"failed to acquire a lease on {machine.id}")
+            machine.settle()
             if machine.state == "started":
                 require(self.app.config["deploy"]["max_unavailable"] == 1, "the stand-in updates one at a time")
+                self.restarts.append(machine)
+                self.app.check_quorum_without(machine)
                 machine.stop()
-                machine.start()
-                self._wait_for_checks(machine)
+                machine.begin("replacing", machine.start)
+                if waits:
+                    self._wait_for_checks(machine)
 
     def deploy(self, given):
-        """The image is the one that the stage `image` built."""
+        """Every image is the one that the stage `image` built."""
+        if given.push:
+            self.images.add(f"registry.fly.io/{self.app.name}:{given.image_label}")
+        if given.build_only:
+            return
+        require(not given.image or given.image in self.images, f"Could not find image {given.image}")
         self.app.config = tomllib.loads((given.directory / "fly.toml").read_text())
-        if self.app.machines:
-            self._restart_one_by_one()
+        chosen = [one for one in self.app.machines if not given.only_machines or one.id in given.only_machines]
+        if chosen or given.update_only:
+            self._restart_one_by_one(chosen, waits=given.strategy != "immediate")
         else:  # with a mount, exactly one machine
             region = given.primary_region or self.app.config["primary_region"]
             is_first = not self.app.has_complete_release
@@ -227,6 +246,7 @@ class Flyctl:
     def _machine(self, name):
         machine = next((one for one in self.app.machines if one.id == name), None)
         require(machine, f"machine {name} was not found")
+        require(not machine.is_host_down, f"the host of machine {name} is unreachable")
         return machine
 
     def machine_list(self, _):
@@ -236,14 +256,19 @@ class Flyctl:
 
     def machine_start(self, given):
         machine = self._machine(given.arguments[0])
-        if machine.state != "started":
-            machine.start()
+        require(machine.state in ("started", "stopped"), f"unable to start machine from state '{machine.state}'")
+        if machine.state == "stopped":
+            machine.begin("starting", machine.start)
 
     def machine_stop(self, given):
-        self._machine(given.arguments[0]).stop()
+        machine = self._machine(given.arguments[0])
+        machine.settle()
+        machine.begin("stopping", machine.stop)
 
     def machine_kill(self, given):
-        self._machine(given.arguments[0]).kill()
+        machine = self._machine(given.arguments[0])
+        machine.settle()
+        machine.begin(machine.state, machine.kill)
 
     def machine_clone(self, given):
         """The clone gets a new, empty volume."""
@@ -255,13 +280,15 @@ class Flyctl:
         """The volume stays."""
         machine = self._machine(given.arguments[0])
         require(given.force or machine.state == "stopped", f"machine {machine.id} currently started")
+        machine.settle()
         machine.kill()
         self.app.machines.remove(machine)
         machine.volume.machine = None
 
     def ssh_console(self, given):
         """As root, with the machine's environment and without a shell."""
-        machine = self._machine(given.machine) if given.machine else self.app.machines[0]
+        machine = self._machine(given.machine) if given.machine else next(
+            (one for one in self.app.machines if one.state == "started"), self.app.machines[0])
         require(machine.state == "started", f"machine {machine.id} is not started")
         done = self.app.docker.attempt("exec", machine.node, *shlex.split(given.command))
         require(done.returncode == 0, f"{done.stdout}{done.stderr}ssh shell: exited with status {done.returncode}")

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Tests the real image under Docker or under a kubelet. Needs root.
 #
-#   run.sh containers [STAGE...]   image classic docker-run compose fly-one-region fly-by-hand fly-again fly
+#   run.sh containers [STAGE...]   image classic docker-run compose fly-one-region fly-by-hand fly-again
+#                                  fly-member-down fly-restore fly
 #   run.sh kubelet [STAGE...]      image statefulset kubeadm kubeadm-etcd
 #
 # Without stages, all run. The others use what `image` last left in build/containers.

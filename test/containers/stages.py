@@ -12,7 +12,7 @@ from support.story import run
 SUITES = {
     "containers": {"image": "image", "classic": "image", "docker-run": "docker_stages", "compose": "docker_stages",
                    "fly-one-region": "fly_stages", "fly-by-hand": "fly_stages", "fly-again": "fly_stages",
-                   "fly": "fly_stages"},
+                   "fly-member-down": "fly_losses", "fly-restore": "fly_losses", "fly": "fly_stages"},
     "kubelet": {"image": "image", "statefulset": "kubelet_stages", "kubeadm": "kubelet_stages",
                 "kubeadm-etcd": "kubelet_stages"},
 }
