@@ -38,7 +38,8 @@ metadata:
 spec:
   serviceName: phalanx-peers
   replicas: 3
-  # One pod alone never becomes ready, so they must start together. Updates still go one by one.
+  # One pod alone never becomes ready, so they must start together. An update then waits only for
+  # pods with higher numbers, so the preStop hook has to protect the quorum.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: phalanx}
@@ -48,7 +49,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 35
+      # The longest that the preStop hook holds a pod. `kubectl delete pod --now` ends it.
+      terminationGracePeriodSeconds: 3600
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -81,24 +83,35 @@ spec:
             - {name: ELECTION, value: "10"}
             - {name: HEARTBEAT, value: "2"}
           envFrom:
-            # CLUSTER_KEY and other secret settings.
+            # CLUSTER_KEY and other secret settings. A pod whose volume has had a key refuses to start
+            # without it. With `optional: false`, so does a new one.
             - secretRef: {name: phalanx, optional: true}
           ports:
             - {name: grpc, containerPort: 9000}
             - {name: debug, containerPort: 8080}
             - {name: gossip, containerPort: 7946, protocol: UDP}
           lifecycle:
-            # The service still sends new connections here until every kube-proxy has dropped the pod.
+            # The node keeps serving until the cluster can spare it. The probe needs no credentials.
+            # Then it waits until every kube-proxy has dropped the pod from the service.
             preStop:
-              exec: {command: [sleep, "5"]}
+              exec:
+                command:
+                  - bash
+                  - -c
+                  - |
+                    while exec 3<>/dev/tcp/127.0.0.1/8080 && printf 'GET /ok-to-stop HTTP/1.0\r\n\r\n' >&3 &&
+                      read -r _ status _ <&3 && [ "$status" = 503 ]; do sleep 1; done
+                    sleep 5
           startupProbe:
             httpGet: {path: /health, port: debug}
             periodSeconds: 2
             failureThreshold: 150
+            terminationGracePeriodSeconds: 35
           livenessProbe:
             httpGet: {path: /health, port: debug}
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 35
           readinessProbe:
             httpGet: {path: /ready, port: debug}
             periodSeconds: 2

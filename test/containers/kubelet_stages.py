@@ -1,5 +1,6 @@
 """The StatefulSet of deploy/kubernetes, and Phalanx as kubeadm's store, under a real kubelet."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -69,6 +70,55 @@ def install(story, node):
     story.say("three pods serve")
 
 
+@contextlib.contextmanager
+def expecting_quorum(node):
+    """Two of the three pods are ready after every change of a pod. A writer's timeout could outlast an outage."""
+    log = node.folder / "var/log/readiness.log"
+    node.run("kubectl get pods -l app.kubernetes.io/name=phalanx --watch >/var/log/readiness.log 2>&1 "
+             "--no-headers -o custom-columns=NAME:.metadata.name,READY:.status.containerStatuses[0].ready &")
+    eventually(lambda: log.read_text().count("true") >= 3, "the watch")
+    yield
+    changes, ready = [line.split() for line in log.read_text().splitlines()], {}
+    for name, state in changes:
+        ready[name] = state == "true"
+        expect(len(ready) < 3 or sum(ready.values()) >= 2, "the quorum was lost:", changes)
+    expect({name for name, state in changes if state != "true"} == set(ready), "the watch missed restarts:", changes)
+
+
+def take_down_first_pod(node):
+    """Its successor cannot be scheduled."""
+    node.kubectl("cordon node")
+    node.kubectl("delete pod phalanx-0")
+
+
+def expect_held(node, name):
+    """For longer than a shutdown takes."""
+    eventually(lambda: "Terminating" in node.kubectl(f"get pod {name}"), f"the deletion of {name}")
+    time.sleep(45)
+    refusal = node.attempt(f"kubectl exec {name} -- phalanx ok-to-stop -timeout 60s")
+    expect(refusal.returncode == 75 and "phalanx-0 is unreachable" in refusal.stderr, refusal)
+
+
+def restart_with_a_member_down(story, node):
+    restart, status = manual.commands("Update")
+    take_down_first_pod(node)
+    node.run(restart)
+    expect_held(node, "phalanx-2")
+    node.kubectl("uncordon node")
+    node.run(f"{status} --timeout 10m")
+    story.say("a rollout waited for the member that was down")
+
+
+def force_a_stop(story, node):
+    take_down_first_pod(node)
+    node.kubectl("delete pod phalanx-2 --wait=false")
+    expect_held(node, "phalanx-2")
+    node.kubectl("delete pod phalanx-2 --now --timeout 3m")
+    node.kubectl("uncordon node")
+    expect_serving(node, 3)
+    story.say("an operator stopped a pod that the cluster could not spare")
+
+
 def update_under_writes(story, node):
     node.kubectl("create -f -", json.dumps({
         "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "writer"},
@@ -79,8 +129,10 @@ def update_under_writes(story, node):
                      "valueFrom": {"secretKeyRef": {"name": "phalanx", "key": "CLUSTER_KEY"}}}]}]}}))
     eventually(lambda: "ok" in node.attempt("kubectl logs writer").stdout, "the first put")
     node.tag_phalanx(f"docker.io/library/{IMAGE}-next")
-    node.kubectl(f"set image statefulset phalanx phalanx={IMAGE}-next")
-    node.kubectl("rollout status statefulset phalanx --timeout 10m")
+    with expecting_quorum(node):
+        node.kubectl(f"set image statefulset phalanx phalanx={IMAGE}-next")
+        node.kubectl("rollout status statefulset phalanx --timeout 10m")
+        restart_with_a_member_down(story, node)
     node.attempt("kubectl exec writer -- touch /tmp/stop")
     node.kubectl("wait pod writer --for jsonpath={.status.phase}=Succeeded --timeout 2m")
     results = node.kubectl("logs writer").splitlines()
@@ -102,6 +154,7 @@ def statefulset(story):
         expect(list(pods(node).values()) == [True] * 3)
     story.say(f"{STEADY_S} s without a restart")
     update_under_writes(story, node)
+    force_a_stop(story, node)
 
     for line in manual.commands("Scale up"):
         eventually(lambda line=line: node.attempt(line).returncode == 0, line)
