@@ -36,8 +36,7 @@
 #define WATCH_READ_BYTES_MIN (64 * KIB)
 #define WATCH_BLOCKED_BYTES_MAX (64 * MIB)
 
-/* What the file of the log or of the state can grow to: address space for LMDB's map, which is less
- * where the system does not allow as much. The disk is usually full before. */
+/* The largest storage quota. LMDB's map is larger, because deletes at the quota need space too. */
 #define STORE_FILE_BYTES_MAX ((size_t)64 * 1024 * MIB)
 
 /* One log entry's payload: a request and the command's header. */

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -49,17 +50,28 @@ static bool is_too_large(int result) {
     return result == ENOMEM || result == EINVAL;
 }
 
-static int open_map(struct store_env *env, const char *path,
+/* Under `ulimit -v`, a defragmentation or a snapshot needs a second map, and the heap the rest. */
+static size_t allowed_map_bytes(const struct store_env_options *options) {
+    struct rlimit limit;
+    if (options->is_small)
+        return STORE_MAP_BYTES_MIN;
+    CHECK(getrlimit(RLIMIT_AS, &limit) == 0);
+    return least(STORE_MAP_BYTES_MAX, limit.rlim_cur / 4 / MIB * MIB);
+}
+
+/* However large the file is, the map has space behind it for the flushes that free space. */
+static int open_map(struct store_env *env, const char *path, const char *file,
                     const struct store_env_options *options) {
     unsigned flags =
         MDB_NOTLS | (options->is_random ? MDB_NORDAHEAD : 0) | (options->is_draft ? MDB_NOSYNC : 0);
-    size_t map_bytes = STORE_MAP_BYTES_MAX;
-    int result = try_open(env, path, flags, map_bytes);
-    while (is_too_large(result) && map_bytes > STORE_MAP_BYTES_MIN) {
-        map_bytes /= 2;
-        result = try_open(env, path, flags, map_bytes);
+    struct stat info;
+    size_t needed = (stat(file, &info) == 0 ? (size_t)info.st_size / MIB * MIB : 0) +
+                    STORE_MAP_BYTES_MIN + options->reserve_bytes;
+    for (env->map_bytes = allowed_map_bytes(options);; env->map_bytes /= 2) {
+        int result = try_open(env, path, flags, env->map_bytes > needed ? env->map_bytes : needed);
+        if (!is_too_large(result) || env->map_bytes <= needed)
+            return result;
     }
-    return result;
 }
 
 static int open_database(struct store_env *env) {
@@ -175,10 +187,10 @@ static int lead_lock_to_memory(const char *file) {
     return -1;
 }
 
-static int open_map_and_lock(struct store_env *env, const char *path, const char *lock_file,
-                             const struct store_env_options *options) {
+static int open_map_and_lock(struct store_env *env, const char *path, const char *file,
+                             const char *lock_file, const struct store_env_options *options) {
     int lock = lead_lock_to_memory(lock_file);
-    int result = open_map(env, path, options);
+    int result = open_map(env, path, file, options);
     if (lock >= 0)
         (void)close(lock); /* LMDB has its own */
     return result;
@@ -204,7 +216,7 @@ static enum status open_path(struct store_env *env, struct store_directory *dire
         status = remove_lock(lock_file);
     if (status != STATUS_OK)
         return status;
-    int result = open_map_and_lock(env, path, lock_file, options);
+    int result = open_map_and_lock(env, path, file, lock_file, options);
     if (result == 0)
         result = open_database(env);
     if (result != 0)

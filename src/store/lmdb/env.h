@@ -20,7 +20,7 @@ struct MDB_cursor;
 
 /* Address space for the memory map, halved until the system allows it. The file grows only as it is
  * used. */
-#define STORE_MAP_BYTES_MAX STORE_FILE_BYTES_MAX
+#define STORE_MAP_BYTES_MAX (2 * STORE_FILE_BYTES_MAX)
 #define STORE_MAP_BYTES_MIN ((size_t)64 << 20)
 
 struct store_reader;
@@ -29,8 +29,9 @@ struct store_env {
     struct MDB_env *mdb;
     unsigned dbi;
     size_t page_bytes;
-    size_t node_bytes_max;         /* a larger record gets overflow pages */
-    uint64_t reserve_bytes;        /* allocated beyond the pages in use */
+    size_t node_bytes_max;  /* a larger record gets overflow pages */
+    size_t map_bytes;       /* that the system allows; an older, larger file gets a larger map */
+    uint64_t reserve_bytes; /* allocated beyond the pages in use */
     _Atomic uint64_t used_pages;   /* of the file; the writing thread sets it */
     _Atomic uint64_t record_pages; /* leaf and overflow pages */
     _Atomic uint64_t live_pages;   /* with the branch pages and the two meta pages */
@@ -48,6 +49,7 @@ struct store_env {
 
 struct store_env_options {
     size_t reserve_bytes;
+    bool is_small;  /* it takes little address space, which leaves more for the state */
     bool is_random; /* reads are random: no read-ahead */
     bool is_draft;  /* nobody relies on it before store__env_settle(): commits do not wait for the
                        disk, which writes meanwhile */

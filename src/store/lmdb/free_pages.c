@@ -270,10 +270,13 @@ void store__env_pass_reserve(struct store_env *from, struct store_env *to) {
 
 /* ---- Allocating space ---------------------------------------------------------------------- */
 
+/* The end of the map is like the end of the disk: the reserve lies before it. */
 static enum status extend(struct store_env *env, uint64_t pages, uint64_t step) {
-    uint64_t bytes = pages * env->page_bytes;
+    uint64_t bytes = (pages * env->page_bytes + step - 1) / step * step;
     uint64_t used = atomic_load(&env->used_pages) * env->page_bytes;
-    return store__reserve_extend(&env->reserve, (bytes + step - 1) / step * step, used);
+    if (bytes > store__env_map_bytes(env))
+        return STATUS_DISK_FULL;
+    return store__reserve_extend(&env->reserve, bytes, used);
 }
 
 static uint64_t step_bytes(const struct store_env *env) {
