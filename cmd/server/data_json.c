@@ -121,6 +121,19 @@ static void put_versions(struct json *j, const struct kv_inspected *inspected) {
     json_close(j, ']');
 }
 
+static void put_readable(struct json *j, const struct kv_inspected *inspected) {
+    json_open(j, "readable", '[');
+    for (size_t i = 0; i < inspected->readable_count; i++) {
+        struct bytes key = inspected->readable[i].key, end = inspected->readable[i].end;
+        bool is_prefix = end.len <= key.len || memcmp(end.data, key.data, key.len) != 0;
+        json_open(j, NULL, '{');
+        put_key(j, bytes_equal(key, kv_smallest_key()) && end.len == 0 ? end : key, false);
+        json_bool(j, "is_prefix", is_prefix);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
 static const struct {
     const char *name;
     void (*put)(struct json *j, const struct kv_inspected *inspected);
@@ -129,6 +142,7 @@ static const struct {
     [KV_INSPECT_LOCKS] = {"locks", put_locks},
     [KV_INSPECT_LEASES] = {"leases", put_leases},
     [KV_INSPECT_VERSIONS] = {"versions", put_versions},
+    [KV_INSPECT_READABLE] = {"readable", put_readable},
 };
 
 bool data_json_find_view(const char *name, enum kv_inspection_kind *ret_kind) {

@@ -1,10 +1,12 @@
 #include "kv/inspect_internal.h"
 
 #include "kv/lease.h"
+#include "kv/logins.h"
 #include "kv/permission.h"
 
 #define LEASES_DEFAULT 100
 #define VERSIONS_DEFAULT 20
+#define READABLE_MAX 100
 
 struct kv_request kv_inspection_request(struct kv_inspection *inspection, bool is_stale) {
     CHECK(inspection->prefix.len <= KEY_BYTES_MAX);
@@ -32,20 +34,23 @@ size_t kv__inspect_limit(const struct kv_inspector *in, size_t default_limit) {
     return limit > 0 ? least(limit, KV_INSPECTION_LIMIT_MAX) : default_limit;
 }
 
+struct kv_author kv__inspect_author_of(struct kv_inspector *in, const struct kv_origin *origin) {
+    char address[IP_TEXT_BYTES];
+    return (struct kv_author){
+        .at_ms = origin->at_ms,
+        .user = arena_copy(&in->m->results, origin->user),
+        .address = arena_copy(&in->m->results, bytes_of_text(ip_text(&origin->address, address))),
+        .cause = kv_cause_text(origin->cause),
+    };
+}
+
 enum status kv__inspect_author(struct kv_inspector *in, int64_t revision,
                                struct kv_author *ret_author) {
     struct kv_origin origin;
-    char address[IP_TEXT_BYTES];
     enum status status = kv_machine_origin(in->m, revision, &origin);
-    if (status != STATUS_OK)
-        return status;
-    *ret_author = (struct kv_author){
-        .at_ms = origin.at_ms,
-        .user = arena_copy(&in->m->results, origin.user),
-        .address = arena_copy(&in->m->results, bytes_of_text(ip_text(&origin.address, address))),
-        .cause = kv_cause_text(origin.cause),
-    };
-    return STATUS_OK;
+    if (status == STATUS_OK)
+        *ret_author = kv__inspect_author_of(in, &origin);
+    return status;
 }
 
 /* Unlike `cursor->key`, it never lies in the scratch memory. */
@@ -161,6 +166,24 @@ static enum status inspect_leases(struct kv_inspector *in) {
     return status == STATUS_STALE ? STATUS_OK : status;
 }
 
+/* ---- What the caller may read ---------------------------------------------------------------- */
+
+static enum status inspect_readable(struct kv_inspector *in) {
+    static const struct kv_span all_keys;
+    struct kv_login login;
+    in->result->readable = &all_keys;
+    in->result->readable_count = 1;
+    if (!in->m->auth.is_enabled)
+        return STATUS_OK;
+    enum status status = kv__login_find(in->m, in->pin->request->caller.user, &login);
+    if (status != STATUS_OK || login.rights->is_admin)
+        return status;
+    in->result->readable = login.rights->readable.spans;
+    in->result->readable_count = least(login.rights->readable.count, READABLE_MAX);
+    in->result->has_more = login.rights->readable.count > READABLE_MAX;
+    return STATUS_OK;
+}
+
 /* ---- All kinds ------------------------------------------------------------------------------- */
 
 static enum status inspect(struct kv_pin *pin, struct kv_inspected **ret_result) {
@@ -179,6 +202,7 @@ static enum status inspect(struct kv_pin *pin, struct kv_inspected **ret_result)
     case KV_INSPECT_LOCKS: return kv__inspect_locks(&in);
     case KV_INSPECT_LEASES: return inspect_leases(&in);
     case KV_INSPECT_VERSIONS: return inspect_versions(&in);
+    case KV_INSPECT_READABLE: return inspect_readable(&in);
     }
     return STATUS_INVALID;
 }

@@ -14,6 +14,7 @@ enum kv_inspection_kind {
     KV_INSPECT_LOCKS,
     KV_INSPECT_LEASES,   /* all of them: the prefix is empty */
     KV_INSPECT_VERSIONS, /* of one key: the prefix is that key */
+    KV_INSPECT_READABLE, /* the keys that the caller may read; a login is enough */
 };
 
 struct kv_inspection {
@@ -93,16 +94,20 @@ struct kv_contender {
     struct kv_lease_ttl lease;
 };
 
-/* Locks and elections are queues of keys NAME/LEASE, with the key's own lease in hexadecimal. The
- * oldest key under NAME/ is the holder, even if it is no such key: it blocks the others. */
+/* A lock or an election is a queue of keys NAME/LEASE, or a single key (lock_key.h). The oldest key
+ * under NAME/ holds a queue's lock, even if it has another form: it blocks the others. */
 struct kv_lock {
     struct bytes name;
     uint64_t held_at_ms; /* when the holder got it, since 1970; 0: unknown */
+    bool is_single;
     bool is_held_longer; /* compaction discarded that moment, which was before `held_at_ms` */
     uint64_t waiter_count;
     struct kv_contender *queue; /* the holder, then the first waiters */
     size_t queue_count;
 };
+
+/* Whether the key holds a lock or waits for one, under a lease. */
+bool kv_item_is_lock(const struct kv_item *item);
 
 /* ---- Running one ----------------------------------------------------------------------------- */
 
@@ -117,6 +122,8 @@ struct kv_inspected {
     size_t lease_count;
     struct kv_revision *versions; /* the newest first */
     size_t version_count;
+    const struct kv_span *readable; /* in order; an empty end is the end of all keys */
+    size_t readable_count;
 };
 
 struct kv_pin;

@@ -18,6 +18,7 @@ MUST_USE enum status kv__inspect_check(struct kv_inspector *in);
 
 size_t kv__inspect_limit(const struct kv_inspector *in, size_t default_limit);
 
+struct kv_author kv__inspect_author_of(struct kv_inspector *in, const struct kv_origin *origin);
 MUST_USE enum status kv__inspect_author(struct kv_inspector *in, int64_t revision,
                                         struct kv_author *ret_author);
 

@@ -2,6 +2,7 @@
 
 #include "base/plant.h"
 #include "kv/auth.h"
+#include "kv/inspect.h"
 #include "kv/lease.h"
 #include "kv/lease_checks.h"
 #include "kv/logins.h"
@@ -204,6 +205,9 @@ static enum status check_request(struct check *check, const struct kv_request *r
     case KV_GET: need_key(check, KV_READ, request->key); return STATUS_OK;
     case KV_SCAN: need_span(check, KV_READ, kv__scan_span(request)); return STATUS_OK;
     case KV_INSPECT:
+        if (request->inspection->kind != KV_INSPECT_READABLE)
+            need_span(check, KV_READ, request->range.span);
+        return STATUS_OK;
     case KV_RANGE: need_span(check, KV_READ, request->range.span); return STATUS_OK;
     case KV_ORIGINS:
         for (size_t i = 0; i < request->change_count; i++)

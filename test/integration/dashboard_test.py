@@ -3,6 +3,7 @@
 
 import json
 import re
+import subprocess
 import time
 
 from support import expect, main, test
@@ -10,7 +11,10 @@ from support.browser import Browser, find_browser
 from support.cluster import STEADY, Port
 from support.pages import Session
 from support.queue import grant, start_lock
-from support.story import ROOT, Skip, is_soon, wait_until
+from support.scene import enable
+from support.server import DIE_WITH_THE_TEST
+from support.story import CLI, ROOT, Skip, is_soon, wait_until
+from support.users import READER
 
 REGIONS = ("jnb", "lhr", "ord", "sin", "fra")
 
@@ -487,6 +491,26 @@ def the_data_tab_leads_from_folders_to_a_diff(story):
     follow(browser, ".tabs", "Overview")
     browser.wait("/^[\\d.]+ kB$/.test(document.getElementById('figure-size').innerText)", "the store's size")
     expect(browser.evaluate(IS_MARKED), "it was loaded again")
+    expect_quiet(browser)
+
+
+@test
+def the_data_tab_opens_with_the_keys_that_a_user_may_read(story):
+    server = story.server(BCRYPT_COST=4).start()
+    client = server.client()
+    for key in "p/1", "p/2", "q/secret", "single":
+        client.put(key, "value")
+    enable(client, *READER, 'Auth/RoleGrantPermission name:"reader" perm:{key:"single"}')
+    process = subprocess.Popen([*DIE_WITH_THE_TEST, CLI, "dashboard", "-addr", server.address, "-user", "ann:a"],
+                               stdout=subprocess.PIPE, text=True)
+    story.at_end(lambda: (process.kill(), process.communicate()))
+    browser = Browser(story)
+    browser.open(process.stdout.readline().strip())
+    follow(browser, ".tabs", "Data")
+    wait_for_rows(browser, ["p/1", "p/2"])
+    expect(browser.evaluate("document.querySelector('#location ~ section:not([hidden])').id") == "keys")
+    follow(browser, "#readable", "single")
+    wait_for_count(browser, "#versions li", 1)
     expect_quiet(browser)
 
 

@@ -6,7 +6,7 @@ import { createFolders } from './folders.js';
 import { clock, count, iso } from './format.js';
 import { createKeys } from './keys.js';
 import { createLeases, createLocks } from './locks.js';
-import { folderEnds, folderLink, hexOfName, nameOfHex, readPlace } from './names.js';
+import { folderEnds, folderLink, hexOfName, keyLink, nameOfHex, readPlace } from './names.js';
 import { createVersions } from './versions.js';
 
 // Every load scans the prefix, so only a store with few versions is followed automatically.
@@ -26,6 +26,20 @@ function showCrumbs({ hex, isKey }) {
     i === 0 ? 'All keys' : nameOfHex(hex.slice(ends[i - 1], end)),
   )));
   byId('keys-prefix').value = nameOfHex(hex);
+}
+
+const linkOf = ({ key_hex: hex, is_prefix: isPrefix }) => (isPrefix ? folderLink(hex) : keyLink(hex));
+
+// Lists what a user without access to all keys may read. Returns the link to the first of it, or else null.
+async function showReadable() {
+  const { readable } = await fetchBody('debug/data?view=readable');
+  const isRestricted = readable[0]?.key_hex !== '';
+  byId('readable').hidden = !isRestricted;
+  byId('readable').replaceChildren(
+    readable.length > 0 ? 'This user may read:' : 'This user may not read any key.',
+    ...readable.map((span) => element('a', { href: linkOf(span) }, nameOfHex(span.key_hex))),
+  );
+  return isRestricted && readable.length > 0 ? linkOf(readable.find((span) => span.is_prefix) ?? readable[0]) : null;
 }
 
 function showTab(isData) {
@@ -60,7 +74,7 @@ export function createData(leftTab) {
 
   function panelsHere() {
     if (place.isKey) return [versions];
-    return place.hex === '' ? [folders, locks, leases, keys] : [folders, locks, keys];
+    return place.hex === '' ? [keys, folders, locks, leases] : [keys, folders, locks];
   }
 
   // One request at a time, so that the status gets through between them.
@@ -70,6 +84,12 @@ export function createData(leftTab) {
     shown = stateOf(status);
     isIdle = false;
     let hasFailed = false;
+    const start = await showReadable().catch(() => null); // the first panel reports a failure
+    if (number !== newest) return;
+    if (start && place.hex === '') {
+      location.replace(start);
+      return;
+    }
     for (const panel of panels) {
       const result = await fetchBody(panel.url(place)).then((body) => ({ body }), (error) => ({ error }));
       if (number !== newest) return;
