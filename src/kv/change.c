@@ -1,6 +1,7 @@
 #include "kv/change.h"
 
 #include "kv/lease.h"
+#include "kv/lock_key.h"
 
 /* The chain of versions that a new one continues: of the key itself, or of the key before it was
  * deleted. */
@@ -70,6 +71,8 @@ enum status kv__change_put(struct kv_machine *m, struct kv_changes *changes,
         status = kv__key_write(m, &live, &entry);
     if (status == STATUS_OK)
         status = forget_deleted(m, &deleted);
+    if (status == STATUS_OK)
+        status = kv__lock_key_changed(m, put->key, &old, &entry);
     return status == STATUS_OK ? kv__lease_move(m, &old, &entry) : status;
 }
 
@@ -93,6 +96,8 @@ enum status kv__change_delete(struct kv_machine *m, struct kv_changes *changes, 
         status = kv__key_find_absent(m, KV_TABLE_DELETED, key, &deleted);
     if (status == STATUS_OK)
         status = kv__key_write(m, &deleted, &entry);
+    if (status == STATUS_OK)
+        status = kv__lock_key_changed(m, key, &old, &entry);
     if (status == STATUS_OK)
         status = kv__key_remove(m, slot);
     return status == STATUS_OK ? kv__lease_move(m, &old, &entry) : status;

@@ -173,7 +173,7 @@ static bool sets(const struct kv_request *request, const char *setting) {
 }
 
 unsigned kv_command_format(const struct kv_request *request) {
-    if (sets(request, REVOCATIONS_SETTING))
+    if (request->has_lock_origins || sets(request, REVOCATIONS_SETTING))
         return KV_FORMAT_2_4;
     if (request->has_origin)
         return KV_FORMAT_2_3;
@@ -367,6 +367,7 @@ enum status kv__command_decode(struct bytes payload, struct kv_command *ret_comm
     if (flags & FLAG_CALLER)
         get_caller(&r, &request->caller);
     request->has_origin = flags & FLAG_ORIGIN;
+    request->has_lock_origins = request->has_origin && version >= KV_FORMAT_2_4;
     if (request->has_origin)
         get_sender(&r, &request->sender);
     if (is_known)

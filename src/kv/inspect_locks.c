@@ -3,6 +3,7 @@
 #include "kv/inspect_internal.h"
 
 #include "kv/lease.h"
+#include "kv/lock_key.h"
 
 #define WAITERS_MAX 32
 #define VALUE_SHOWN_BYTES_MAX 256
@@ -10,18 +11,9 @@
 /* No further lock is listed once the result has this size. */
 #define RESULT_BYTES_MAX MIB
 
-/* The length of NAME in a key NAME/LEASE, with the lease as Go's %x prints it. SIZE_MAX: it is no
- * such key. */
-static size_t name_length(const struct kv_item *item) {
-    const uint8_t *key = item->key.data;
-    size_t len = item->key.len;
-    uint64_t digits = item->lease < 0 ? -(uint64_t)item->lease : (uint64_t)item->lease;
-    for (; digits != 0; digits /= 16)
-        if (len == 0 || key[--len] != (uint8_t) "0123456789abcdef"[digits % 16])
-            return SIZE_MAX;
-    if (item->lease < 0 && (len == 0 || key[--len] != '-'))
-        return SIZE_MAX;
-    return item->lease != 0 && len > 0 && key[len - 1] == '/' ? len - 1 : SIZE_MAX;
+bool kv_item_is_lock(const struct kv_item *item) {
+    return item->lease != 0 &&
+           kv__lock_form(item->key, item->lease, item->value.len) != KV_LOCK_NONE;
 }
 
 /* The key index refers to this version, so it has to exist. */
@@ -40,9 +32,9 @@ struct search {
 };
 
 /* Mostly it is the last one, but the keys of a nested lock can lie between those of another. */
-static bool is_listed(const struct kv_inspected *result, struct bytes name) {
+static bool is_listed(const struct kv_inspected *result, struct bytes name, bool is_single) {
     for (size_t i = result->lock_count; i-- > 0;)
-        if (bytes_equal(result->locks[i].name, name))
+        if (result->locks[i].is_single == is_single && bytes_equal(result->locks[i].name, name))
             return true;
     return false;
 }
@@ -51,17 +43,22 @@ static enum status find_lock(void *context, const struct kv_item *item) {
     struct search *search = context;
     struct kv_inspected *result = search->in->result;
     struct kv_version version;
-    size_t len = name_length(item);
+    enum kv_lock_form form = kv__lock_form(item->key, item->lease, search->walk.value_bytes);
+    if (form == KV_LOCK_NONE)
+        return STATUS_OK;
+    bool is_single = form == KV_LOCK_SINGLE;
+    size_t len = is_single ? item->key.len : kv__lock_folder(item->key).len - 1;
     /* The caller's permission covers only the queues that lie wholly within the prefix. */
-    if (len == SIZE_MAX || len + 1 < search->in->inspection->prefix.len ||
-        is_listed(result, bytes_of(item->key.data, len)))
+    if (len + 1 < search->in->inspection->prefix.len ||
+        is_listed(result, bytes_of(item->key.data, len), is_single))
         return STATUS_OK;
     result->has_more = result->lock_count == search->limit;
     if (result->has_more)
         return STATUS_STALE;
     enum status status = read_version(search->in->m, search->walk.place, &version);
     if (status == STATUS_OK)
-        result->locks[result->lock_count++].name = bytes_of(version.key.data, len);
+        result->locks[result->lock_count++] =
+            (struct kv_lock){.name = bytes_of(version.key.data, len), .is_single = is_single};
     return status;
 }
 
@@ -70,22 +67,28 @@ static enum status find_lock(void *context, const struct kv_item *item) {
 struct position {
     int64_t created;
     struct kv_place place; /* of the key's current version */
-    bool is_waiter;        /* a key of this very lock */
+    bool is_waiter;        /* a key of this very lock, or one that never expires */
 };
 
 struct queue {
     struct kv_walk walk;
-    size_t name_bytes;
+    size_t folder_bytes;
+    bool has_session; /* a key of this lock has a lease */
+    bool has_data;    /* a key is of no lock */
     struct position oldest;
-    struct position first[WAITERS_MAX + 2]; /* the lock's own keys in order, and one to drop */
+    struct position first[WAITERS_MAX + 2]; /* the waiters in order, and one to drop */
     size_t first_count;
     uint64_t count;
 };
 
 static enum status enter(void *context, const struct kv_item *item) {
     struct queue *queue = context;
+    enum kv_lock_form form = kv__lock_form(item->key, item->lease, queue->walk.value_bytes);
+    bool is_own = form == KV_LOCK_QUEUED && kv__lock_folder(item->key).len == queue->folder_bytes;
     const struct position position = {item->create_revision, queue->walk.place,
-                                      name_length(item) == queue->name_bytes};
+                                      is_own || item->lease == 0};
+    queue->has_session |= is_own && item->lease != 0;
+    queue->has_data |= form == KV_LOCK_NONE;
     if (queue->oldest.created == 0 || position.created < queue->oldest.created)
         queue->oldest = position;
     if (!position.is_waiter)
@@ -99,8 +102,10 @@ static enum status enter(void *context, const struct kv_item *item) {
     return STATUS_OK;
 }
 
+/* `ret_was_free` is set only if it is known whether the key got the lock at once. */
 static enum status read_contender(struct kv_inspector *in, const struct position *position,
-                                  struct kv_contender *ret_contender) {
+                                  struct kv_contender *ret_contender, bool *ret_was_free) {
+    struct kv_origin origin;
     struct kv_version version;
     struct kv_lease lease = {0};
     enum status status = read_version(in->m, position->place, &version);
@@ -114,7 +119,12 @@ static enum status read_contender(struct kv_inspector *in, const struct position
         .revision = position->created,
         .lease = {.id = version.lease, .granted_s = lease.ttl_s, .remaining_s = -1},
     };
-    return kv__inspect_author(in, position->created, &ret_contender->author);
+    status = kv__lock_key_origin(in->m, version.key, position->created, &origin, ret_was_free);
+    if (status == STATUS_NOT_FOUND)
+        return kv__inspect_author(in, position->created, &ret_contender->author);
+    if (status == STATUS_OK)
+        ret_contender->author = kv__inspect_author_of(in, &origin);
+    return status;
 }
 
 /* ---- When the holder got it ------------------------------------------------------------------ */
@@ -157,7 +167,8 @@ static enum status date_lock(struct kv_inspector *in, const struct kv_span *span
     int64_t compacted = in->m->meta.compact_revision;
     struct handover handover = {.in = in, .queued = queued, .held = queued};
     struct kv_author author = {0};
-    enum status status = kv__inspect_index(in, span, find_release, &handover);
+    enum status status =
+        lock->is_single ? STATUS_OK : kv__inspect_index(in, span, find_release, &handover);
     lock->is_held_longer = handover.held < compacted;
     if (status == STATUS_OK)
         status = kv__inspect_author(in, lock->is_held_longer ? compacted : handover.held, &author);
@@ -167,16 +178,19 @@ static enum status date_lock(struct kv_inspector *in, const struct kv_span *span
 
 /* ---- All of them ----------------------------------------------------------------------------- */
 
+/* Its queue stays empty if the keys are data whose names happen to look like leases. */
 static enum status read_lock(struct kv_inspector *in, struct kv_lock *lock) {
     struct arena *memory = &in->m->results;
-    const struct bytes prefix = bytes_of(lock->name.data, lock->name.len + 1); /* with the slash */
+    const struct bytes prefix =
+        bytes_of(lock->name.data, lock->name.len + !lock->is_single); /* with the slash */
     uint8_t *end = arena_take(memory, prefix.len);
     if (!end)
         return STATUS_NO_MEMORY;
-    const struct kv_span span = kv_prefix_span(prefix, end);
-    struct queue queue = {.walk = kv__pin_walk_of(in->pin, span), .name_bytes = lock->name.len};
+    const struct kv_span span =
+        lock->is_single ? (struct kv_span){.key = prefix} : kv_prefix_span(prefix, end);
+    struct queue queue = {.walk = kv__pin_walk_of(in->pin, span), .folder_bytes = prefix.len};
     enum status status = kv__pin_walk(in->pin, &queue.walk, enter, &queue);
-    if (status != STATUS_OK)
+    if (status != STATUS_OK || (queue.has_data && !queue.has_session))
         return status;
     const struct position *waiters = queue.first + queue.oldest.is_waiter;
     lock->waiter_count = queue.count - queue.oldest.is_waiter;
@@ -184,9 +198,12 @@ static enum status read_lock(struct kv_inspector *in, struct kv_lock *lock) {
     lock->queue = arena_take(memory, lock->queue_count * sizeof *lock->queue);
     if (!lock->queue)
         return STATUS_NO_MEMORY;
-    for (size_t i = 0; i < lock->queue_count && status == STATUS_OK; i++)
-        status = read_contender(in, i == 0 ? &queue.oldest : &waiters[i - 1], &lock->queue[i]);
-    return status == STATUS_OK ? date_lock(in, &span, lock) : status;
+    bool was_free = false;
+    status = read_contender(in, &queue.oldest, &lock->queue[0], &was_free);
+    for (size_t i = 1; i < lock->queue_count && status == STATUS_OK; i++)
+        status = read_contender(in, &waiters[i - 1], &lock->queue[i], &(bool){false});
+    lock->held_at_ms = lock->queue[0].author.at_ms;
+    return status == STATUS_OK && !was_free ? date_lock(in, &span, lock) : status;
 }
 
 static size_t size_of(const struct kv_lock *lock) {
@@ -202,19 +219,21 @@ enum status kv__inspect_locks(struct kv_inspector *in) {
     struct search search = {.in = in,
                             .walk = kv__pin_walk_of(in->pin, in->pin->request->range.span),
                             .limit = kv__inspect_limit(in, KV_INSPECTION_LIMIT_MAX)};
-    if (in->m->meta.lease_count == 0)
-        return STATUS_OK;
     result->locks = arena_take_zeroed(&in->m->results, search.limit, sizeof *result->locks);
     if (!result->locks)
         return STATUS_NO_MEMORY;
     enum status status = kv__pin_walk(in->pin, &search.walk, find_lock, &search);
-    size_t count = 0;
+    size_t count = 0, next = 0;
     for (size_t bytes = 0;
-         status == STATUS_OK && count < result->lock_count && bytes < RESULT_BYTES_MAX; count++) {
-        status = read_lock(in, &result->locks[count]);
-        bytes += status == STATUS_OK ? size_of(&result->locks[count]) : 0;
+         status == STATUS_OK && next < result->lock_count && bytes < RESULT_BYTES_MAX; next++) {
+        struct kv_lock lock = result->locks[next];
+        status = read_lock(in, &lock);
+        if (status != STATUS_OK || lock.queue_count == 0)
+            continue;
+        result->locks[count++] = lock;
+        bytes += size_of(&lock);
     }
-    result->has_more |= count < result->lock_count;
+    result->has_more |= next < result->lock_count;
     result->lock_count = count;
     return status;
 }

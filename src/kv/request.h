@@ -315,6 +315,7 @@ struct kv_request {
     bool has_budget;       /* txn: the limits of budget.h apply; needs KV_FORMAT_2_2 */
     bool sweeps_little;    /* removes no more old versions than it has to; 2.0 does not know this */
     bool has_origin;       /* `wall_at_ms`, user and `sender` are stored; needs KV_FORMAT_2_3 */
+    bool has_lock_origins; /* and kept for the keys of locks (lock_key.h); needs KV_FORMAT_2_4 */
     uint64_t wall_at_ms;   /* of a write: when it was proposed; needs KV_FORMAT_2_2; 0: unset */
     struct kv_sender sender;
     const struct kv_key_change *changes;

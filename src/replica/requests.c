@@ -99,6 +99,7 @@ enum status replica__propose(struct replica *r, const struct kv_request *wanted,
     proposed.has_budget = gets_budget(r, wanted);
     proposed.wall_at_ms = replica_all_support(r, KV_FORMAT_2_2) ? r->wall_at_ms : 0;
     proposed.has_origin = r->wall_at_ms > 0 && replica_all_support(r, KV_FORMAT_2_3);
+    proposed.has_lock_origins = proposed.has_origin && replica_all_support(r, KV_FORMAT_2_4);
     size_t size = kv_command_size(command);
     if (!pending_has_room(&r->pending_log, size, request == NULL))
         return STATUS_OVERLOAD;

@@ -73,15 +73,49 @@ def locks_shows_holders_and_queues_on_every_member(story):
     expect(nightly["holder"]["address"] == "127.0.0.1", nightly)
 
     sh = Shell(node.address)
-    released = unlock(client, calls[0].result().key).header.revision
+    unlock(client, calls[0].result().key)
     (after,) = sh.json("locks", "jobs/", *PATIENCE)["locks"]
     expect(after["held_since"] > nightly["queue"][0]["queued_at"] == after["holder"]["queued_at"], nightly, after)
     text = sh.ok("locks", "jobs/", *PATIENCE).decode()
     expect(text.startswith(f"jobs/nightly: 1 waiting\n  holder  jobs/nightly/{leases[1]:x}, from 127.0.0.1, "
                            f"since {after['held_since']}"), text)
-    sh.ok("compact", str(released), *PATIENCE)
-    expect(b"since before 2" in sh.ok("locks", "sched", *PATIENCE))
+    sh.ok("compact", str(client.put("later", "").revision), *PATIENCE)
+    expect(f"queued at {after['holder']['queued_at']}".encode() in sh.ok("locks", "jobs/", *PATIENCE))
+    (compacted,) = sh.json("locks", "sched", *PATIENCE)["locks"]
+    expect((compacted["held_since"], compacted["held_longer"], compacted["holder"]["address"]) ==
+           (scheduler["held_since"], False, "127.0.0.1"), compacted)
     expect(sh.ok("locks", "none", *PATIENCE) == b"no locks are held under this prefix\n")
+
+
+@test
+def locks_of_other_clients_keep_their_holder_after_a_compaction_and_a_restart(story):
+    server = story.server(BCRYPT_COST=4).start()
+    client, root = server.client(), ("-user", "root:r", *PATIENCE)
+    lease = grant(client)
+    enable(client)
+    sh = Shell(server.address)
+    leased = {"/locks/python": "uuid", "node-lock": "", f"election/node/{lease}": "host", "service/a": "10.0.0.1"}
+    for key, value in leased.items():
+        sh.ok("put", key, value, "-lease", f"{lease:x}", *root)
+    imported = ["/locks/revived", "revived/4ae52c4e2e725332", "ids/4ae52c4e2e725332", "ids/fae52c4e2e725332"]
+    sh.ok("import", *root, stdin="".join(f"{key}\t\n" for key in imported).encode())
+
+    def holders():
+        locks = Shell(server.address).json("locks", *root)["locks"]
+        return {lock["name"]: (lock["holder"]["user"], lock["held_since"]) for lock in locks}
+
+    before = holders()
+    expect(list(before) == ["/locks/python", "/locks/revived", "election/node", "node-lock", "revived"], before)
+    sh.ok("put", f"election/node/{lease}", "proclaimed", "-lease", f"{lease:x}", *root)
+    sh.ok("compact", str(sh.json("put", "later", "", *root)["revision"]), *root)
+    expect(server.terminate() == 0)
+    server.launch()
+    wait_until(server.is_serving, 60, "that it serves")
+    after = holders()
+    for name in "/locks/python", "election/node", "node-lock":
+        expect(after[name] == before[name] and after[name][0] == "root", name, before, after)
+    Shell(server.address).ok("lease", "revoke", f"{lease:x}", *root)
+    expect(list(holders()) == ["/locks/revived", "revived"])
 
 
 def get(url):

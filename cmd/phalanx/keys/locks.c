@@ -98,12 +98,15 @@ static void print_lease(FILE *out, const struct kv_lease_ttl *lease) {
 static void print_contender(FILE *out, const struct kv_lock *lock, size_t index,
                             enum cli_encoding encoding) {
     const struct kv_contender *contender = &lock->queue[index];
+    char time[BACKUP_TIME_BYTES];
     cli_print_line_bytes(out, contender->key, encoding);
     print_field(out, ", value ", contender->value, encoding);
     print_field(out, ", user ", contender->author.user, CLI_RAW);
     print_field(out, ", from ", contender->author.address, CLI_RAW);
     print_since(out, index == 0 ? lock->held_at_ms : contender->author.at_ms,
                 index == 0 && lock->is_held_longer);
+    if (index == 0 && lock->is_held_longer && contender->author.at_ms != 0)
+        (void)fprintf(out, ", queued at %s", backup_print_time(time, contender->author.at_ms));
     print_lease(out, &contender->lease);
 }
 

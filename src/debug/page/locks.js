@@ -13,7 +13,8 @@ function ttl({ granted_ttl_s: granted, remaining_ttl_s: remaining }) {
 function since({ lock, position, at_ms: queuedMs }) {
   const atMs = position === 0 ? lock.held_since_ms : queuedMs;
   if (atMs === null) return 'unknown';
-  return `${position === 0 && lock.held_longer ? 'before ' : ''}${dayAndClock(atMs)}`;
+  if (position > 0 || !lock.held_longer) return dayAndClock(atMs);
+  return `before ${dayAndClock(atMs)}${queuedMs === null ? '' : `, queued ${dayAndClock(queuedMs)}`}`;
 }
 
 export const clientOf = ({ user, address }) => [visible(user), address].filter(Boolean).join(' from ');

@@ -1,6 +1,7 @@
 /* The origins of revisions, and the revision at a time. */
+#include "kv/lock_key.h"
 #include "kv/record.h"
-#include "support/applier.h"
+#include "support/operations.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -165,6 +166,49 @@ static void compaction_removes_origins_and_names(void **state) {
 }
 
 /* A member of 2.2 must get the same state from them. */
+/* Returns the revision. */
+static int64_t put_leased(struct applier *r, const char *key, int64_t lease, bool is_2_4) {
+    uint8_t data[64];
+    struct kv_op ops[] = {a_put(key, "value")};
+    ops[0].put.lease = lease;
+    const struct kv_txn txn = {SUCCESS(ops)};
+    kv_txn_encode(&txn, data, kv_txn_size(&txn));
+    return write_dated(r, (struct kv_request){.operation = KV_TXN,
+                                              .txn = bytes_of(data, kv_txn_size(&txn)),
+                                              .has_lock_origins = is_2_4})
+        .revision;
+}
+
+enum kept { NOT_KEPT, WAS_FREE, HAS_WAITED };
+
+static enum kept kept_of(struct applier *r, const char *key, int64_t created) {
+    struct kv_origin origin;
+    bool was_free = false;
+    enum status status =
+        kv__lock_key_origin(r->machine, bytes_of_text(key), created, &origin, &was_free);
+    assert_true(status == STATUS_OK || status == STATUS_NOT_FOUND);
+    return status != STATUS_OK ? NOT_KEPT : was_free ? WAS_FREE : HAS_WAITED;
+}
+
+static void the_origin_of_a_lock_key_lasts_exactly_as_long_as_the_key(void **state) {
+    struct applier *r = *state;
+    applier_grant(r, 1, 60);
+    applier_grant(r, 2, 60);
+    assert_int_equal(kept_of(r, "old/1", put_leased(r, "old/1", 1, false)), NOT_KEPT);
+    assert_int_equal(kept_of(r, "service", put_leased(r, "service", 1, true)), NOT_KEPT);
+    int64_t first = put_leased(r, "a/1", 1, true);
+    int64_t second = put_leased(r, "a/2", 2, true);
+    compact(r, put_leased(r, "a/1", 1, true));
+    assert_int_equal(kept_of(r, "a/1", first), WAS_FREE);
+    assert_int_equal(kept_of(r, "a/2", second), HAS_WAITED);
+    put_leased(r, "a/2", 0, true);
+    write_dated(r, (struct kv_request){.operation = KV_LEASE_REVOKE,
+                                       .lease = 1,
+                                       .has_lock_origins = true});
+    assert_int_equal(kept_of(r, "a/1", first), NOT_KEPT);
+    assert_int_equal(kept_of(r, "a/2", second), NOT_KEPT);
+}
+
 static void older_commands_neither_add_nor_remove_origins(void **state) {
     struct applier *r = *state;
     put_as_many_clients(r, 1000);
@@ -304,6 +348,7 @@ int main(void) {
         TEST(long_names_and_ipv6_take_less_than_32_bytes),
         TEST(finding_an_origin_skips_no_tombstones_of_keys),
         TEST(compaction_removes_origins_and_names),
+        TEST(the_origin_of_a_lock_key_lasts_exactly_as_long_as_the_key),
         TEST(older_commands_neither_add_nor_remove_origins),
         TEST(a_write_that_changes_nothing_has_no_origin),
         TEST(a_revision_is_revealed_only_with_a_key_that_it_changed),
