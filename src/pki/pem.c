@@ -3,6 +3,7 @@
 #include "base/bounds.h"
 
 #include <errno.h>
+#include <openssl/x509.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,6 +31,11 @@ const char *pem_shown(const char *source) {
     if (pem_is_text(source))
         return "(PEM text)";
     return may_be_key(source) && access(source, F_OK) != 0 ? "(hidden)" : source;
+}
+
+const char *pem_system_bundle(void) {
+    const char *path = getenv(X509_get_default_cert_file_env());
+    return path != NULL && path[0] != '\0' ? path : X509_get_default_cert_file();
 }
 
 /* Environment files may also leave quotes around the text. */

@@ -16,6 +16,9 @@ const char *pem_shown(const char *source);
  * a line. NULL: it cannot be read, and errno says why. */
 char *pem_read(const char *source, size_t *ret_len);
 
+/* The path of the system's CA certificates; SSL_CERT_FILE overrides it. */
+const char *pem_system_bundle(void);
+
 /* Erases and frees what pem_read() returned. NULL is fine. */
 void pem_free(char *content, size_t len);
 

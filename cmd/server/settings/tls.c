@@ -2,6 +2,7 @@
 
 #include "base/url.h"
 #include "gossip/gossip.h"
+#include "pki/pem.h"
 
 static const char *or_else(const char *text, const char *fallback) {
     return text[0] != '\0' ? text : fallback;
@@ -34,12 +35,14 @@ struct settings_tls settings_peer_tls(const struct settings *s) {
     const char *certificate = or_else(s->peer_tls_certificate, s->tls_certificate);
     const char *key = or_else(s->peer_tls_key, s->tls_key);
     bool has_names = s->peer_tls_common_names[0] != '\0' || s->peer_tls_hosts[0] != '\0';
+    /* Anybody can get a certificate from a public CA, so those count only with allowed names. */
+    bool has_no_ca = s->tls_ca[0] == '\0' || settings_ignores_client_certificates(s);
     return (struct settings_tls){
         .certificate = certificate,
         .key = key,
         .dial_certificate = or_else(s->peer_dial_certificate, certificate),
         .dial_key = or_else(s->peer_dial_key, key),
-        .ca = or_else(s->peer_tls_ca, s->tls_ca),
+        .ca = or_else(s->peer_tls_ca, has_names && has_no_ca ? pem_system_bundle() : s->tls_ca),
         .crl = s->peer_tls_ca[0] != '\0' ? s->peer_tls_crl : or_else(s->peer_tls_crl, s->tls_crl),
         .needs_certificate = s->peer_tls_auth || has_names,
         .common_names = s->peer_tls_common_names,
@@ -149,7 +152,8 @@ bool settings__check_tls(const struct settings *s, struct settings__conflict *re
                                       settings__table[needs[i].needed].name);
     if (is_set(s, SETTING_PEER_TLS_CERT) && settings_peer_tls(s).ca[0] == '\0')
         return settings__conflict(ret_conflict, SETTING_PEER_TLS_CERT,
-                                  "given together with PEER_TLS_CA");
+                                  "given together with PEER_TLS_CA, or with PEER_TLS_CNS or "
+                                  "PEER_TLS_HOSTS if a public CA has signed it");
     if (s->tls_version_max < s->tls_version_min)
         return settings__conflict(ret_conflict, SETTING_TLS_MAX_VERSION,
                                   "at least TLS_MIN_VERSION");

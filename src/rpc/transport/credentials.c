@@ -201,11 +201,6 @@ void rpc_credentials_replace(struct rpc_credentials *c, const char *certificate,
     reload(c);
 }
 
-static const char *system_bundle(void) {
-    const char *path = getenv(X509_get_default_cert_file_env());
-    return rpc__tls_is_set(path) ? path : X509_get_default_cert_file();
-}
-
 enum status rpc_credentials_new(const struct rpc_tls *tls,
                                 char ret_problem[static RPC_PROBLEM_BYTES_MAX],
                                 struct rpc_credentials **ret_credentials) {
@@ -213,7 +208,7 @@ enum status rpc_credentials_new(const struct rpc_tls *tls,
     CHECK(c != NULL);
     c->tls = *tls;
     if (!rpc__tls_is_set(tls->ca_path))
-        c->tls.ca_path = system_bundle();
+        c->tls.ca_path = pem_system_bundle();
     if (!rpc__tls_files_read(&c->tls, ret_problem, &c->loaded.files) ||
         !make_contexts(&c->tls, &c->loaded, ret_problem)) {
         unload(&c->loaded);

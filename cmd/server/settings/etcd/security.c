@@ -89,10 +89,13 @@ static void set_peer_tls(struct etcd__options *o, bool is_forced) {
     if (is_forced || wants_peer_tls(o))
         force_https(o, SETTING_LISTEN_PEER, "listen-peer-urls");
     if (!has_https(o, SETTING_LISTEN_PEER) || etcd__setting(o, SETTING_PEER_TLS_CA) ||
-        etcd__setting(o, SETTING_TLS_CA))
+        etcd__setting(o, SETTING_TLS_CA) || etcd__setting(o, SETTING_PEER_TLS_CNS) ||
+        etcd__setting(o, SETTING_PEER_TLS_HOSTS))
         return;
     if (peers && strchr(peers, ',') && !o->has_unverified_peers)
-        etcd__refuse(o, "peer-trusted-ca-file", " is missing: the CA that verifies peers");
+        etcd__refuse(o, "peer-trusted-ca-file",
+                     " is missing: the CA that verifies peers. For a public CA, give "
+                     "--peer-cert-allowed-cn or --peer-cert-allowed-hostname instead");
     else if (own && !(o->has_unverified_peers && etcd__setting(o, SETTING_TLS_CERT)))
         etcd__set(o, SETTING_PEER_TLS_CA, NULL, own);
 }
