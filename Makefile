@@ -189,6 +189,11 @@ tls: programs ## compare TLS with etcd, roll out CLUSTER_KEY, and connect other 
 	scripts/setup.sh test
 	test/foreign/tls/run.sh
 
+restarts: programs ## restart nodes under Go, Python, Node.js and Java clients, beside etcd; needs Go, npm and Maven
+	scripts/setup.sh test
+	scripts/setup.sh proxies
+	test/foreign/restarts/run.sh
+
 backup-faults: programs ## cross the backup's faults under 40 seeds
 	scripts/setup.sh test
 	set -e; for name in safety s3 retention faults; do \

@@ -1,0 +1,13 @@
+#!/usr/bin/env bash
+# Builds the workloads of restarts_test.py and runs it; arguments select its tests. Needs npm, a JDK and Maven.
+set -euo pipefail
+cd "$(dirname "$0")"
+
+tools=$PWD/../../../build/restarts
+etcd=$(../tools.sh etcd)
+go=$(../tools.sh go)
+"$go/go" -C go build -o "$tools/workload" .
+npm install --silent --no-audit --no-fund --ignore-scripts --prefix "$tools" @grpc/grpc-js@1.14 @grpc/proto-loader@0.8
+mvn --quiet --file ../tls/pom.xml dependency:copy-dependencies "-DoutputDirectory=$tools/jars"
+javac -cp "$tools/jars/*" -d "$tools" Workload.java
+PATH="$etcd:$PATH:/usr/sbin" PYTHONPATH=../../integration /usr/bin/python3 restarts_test.py "$@"
