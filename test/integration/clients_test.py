@@ -11,6 +11,7 @@ import subprocess
 from support import Skip, expect, main, test
 from support.cluster import STEADY
 from support.pages import PYTHON, Session
+from support.secure_cluster import run_examples
 from support.server import DIE_WITH_THE_TEST
 from support.story import ROOT
 
@@ -63,6 +64,7 @@ def pages_work(story, programs, pages=("clients",), **environment):
     """What the documentation says of this client. Each page has servers of its own."""
     for page in pages:
         Session(story, programs, environment.items()).run(ROOT / f"docs/{page}.md")
+    run_examples(story, programs, environment)
 
 
 def text64(data):

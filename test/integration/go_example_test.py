@@ -8,16 +8,17 @@ import subprocess
 import time
 
 from support import expect, main, test
+from support.secure_cluster import without_first_node
 from support.story import ROOT, Skip
 
 EXAMPLE = ROOT / "docs/examples/go"
 END = time.monotonic() + 200  # a first build compiles gRPC
 
 
-def attempt(story, folder, *words):
+def attempt(story, folder, *words, **variables):
     """One command of the recipe."""
     bin_dir = story.directory / "bin"
-    environment = {**os.environ, "GOBIN": str(bin_dir), "GOFLAGS": "-mod=mod",
+    environment = {**os.environ, "GOBIN": str(bin_dir), "GOFLAGS": "-mod=mod", **variables,
                    "PATH": f"{bin_dir}:{os.environ['PATH']}"}
     try:
         done = subprocess.run(words, cwd=folder, env=environment, capture_output=True, text=True,
@@ -48,6 +49,8 @@ def the_go_example_builds_and_talks_to_a_server(story):
         expect(done.returncode == 0, words, done.stderr)
     server = story.server().start()
     done = attempt(story, folder, "go", "run", ".", f"127.0.0.1:1,{server.address}")
+    expect(done.returncode == 0 and done.stdout == "revision 2\nhello from Go\n", done)
+    done = attempt(story, folder, "go", "run", ".", **without_first_node(story))
     expect(done.returncode == 0 and done.stdout == "revision 2\nhello from Go\n", done)
 
 

@@ -2,6 +2,9 @@
 //
 //	go run . 127.0.0.1:9000,127.0.0.1:9001,127.0.0.1:9002
 //
+// Without an argument it uses PHALANX_ADDR. PHALANX_TLS_CA, PHALANX_TLS_CERT and PHALANX_TLS_KEY
+// name the files for mutual TLS.
+//
 // The code in phalanx/v1 is generated from the protos. In this folder, with protoc installed:
 //
 //	go install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
@@ -11,6 +14,8 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"log"
 	"math/rand"
@@ -20,6 +25,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
@@ -27,6 +33,26 @@ import (
 
 	phalanxv1 "example.com/phalanx-client/phalanx/v1"
 )
+
+// Every node's certificate has the name phalanx.internal, whatever the node's address.
+func transportCredentials() (credentials.TransportCredentials, error) {
+	if os.Getenv("PHALANX_TLS_CA") == "" {
+		return insecure.NewCredentials(), nil
+	}
+	ca, err := os.ReadFile(os.Getenv("PHALANX_TLS_CA"))
+	if err != nil {
+		return nil, err
+	}
+	own, err := tls.LoadX509KeyPair(os.Getenv("PHALANX_TLS_CERT"), os.Getenv("PHALANX_TLS_KEY"))
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(ca)
+	return credentials.NewTLS(&tls.Config{
+		ServerName: "phalanx.internal", RootCAs: roots, Certificates: []tls.Certificate{own},
+	}), nil
+}
 
 // Any node takes any request, so gRPC may use whichever of them it reaches.
 func dial(addresses string) (*grpc.ClientConn, error) {
@@ -36,8 +62,12 @@ func dial(addresses string) (*grpc.ClientConn, error) {
 	}
 	nodes := manual.NewBuilderWithScheme("phalanx")
 	nodes.InitialState(state)
+	transport, err := transportCredentials()
+	if err != nil {
+		return nil, err
+	}
 	return grpc.NewClient("phalanx:///", grpc.WithResolvers(nodes),
-		grpc.WithTransportCredentials(insecure.NewCredentials()))
+		grpc.WithTransportCredentials(transport))
 }
 
 // Tries again while a node or the leader is being replaced.
@@ -56,6 +86,8 @@ func main() {
 	addresses := "127.0.0.1:9000"
 	if len(os.Args) > 1 {
 		addresses = os.Args[1]
+	} else if listed := os.Getenv("PHALANX_ADDR"); listed != "" {
+		addresses = listed
 	}
 	conn, err := dial(addresses)
 	if err != nil {
