@@ -468,13 +468,14 @@ static void take_expired(struct replica *r, struct replica_requests *list,
     }
 }
 
-static void expire_waiting(struct replica *r, struct replica_requests *list, const char *detail) {
+static void expire_waiting(struct replica *r, struct replica_requests *list, enum status status,
+                           const char *detail) {
     struct replica_requests expired;
     take_expired(r, list, &expired);
     struct replica_request *request;
     while ((request = TAILQ_FIRST(&expired))) {
         TAILQ_REMOVE(&expired, request, link);
-        refuse(r, request, STATUS_UNAVAILABLE, detail);
+        refuse(r, request, status, detail);
     }
 }
 
@@ -504,9 +505,9 @@ void replica__requests_expire(struct replica *r) {
     if (r->now_ms < r->earliest_deadline_ms)
         return;
     r->earliest_deadline_ms = UINT64_MAX;
-    expire_waiting(r, &r->waiting, "no leader within the deadline");
-    expire_waiting(r, &r->unmeasured, QUEUED_TOO_LONG);
-    expire_waiting(r, &r->large_writes, QUEUED_TOO_LONG);
+    expire_waiting(r, &r->waiting, STATUS_UNAVAILABLE, "no leader within the deadline");
+    expire_waiting(r, &r->unmeasured, STATUS_TIMEOUT, QUEUED_TOO_LONG);
+    expire_waiting(r, &r->large_writes, STATUS_TIMEOUT, QUEUED_TOO_LONG);
     expire_pending(r);
     expire_reads(r, &r->asking);
     expire_reads(r, &r->reading);

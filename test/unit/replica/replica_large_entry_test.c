@@ -232,7 +232,7 @@ static void a_queued_write_that_misses_its_deadline_is_not_applied(void **state)
     last->replica.apply_ms = 0;
     for (int i = 0; i < 10; i++)
         run_once_after(w, 10);
-    assert_int_equal(last->response.status, STATUS_UNAVAILABLE);
+    assert_int_equal(last->response.status, STATUS_TIMEOUT);
     assert_true(last->response.is_not_applied);
     world_free(w);
 }
