@@ -60,9 +60,9 @@ static void reply_page(void *call, struct bytes response) {
 }
 
 static enum status on_page(void *context, struct rpc_call *call, struct bytes request,
-                           const char *authorization) {
+                           const char *authorization, const struct node_viewer *viewer) {
     const struct server *s = context;
-    return debug_submit(s->debug, request, authorization, reply_page, call);
+    return debug_submit(s->debug, request, authorization, viewer, reply_page, call);
 }
 
 static void on_pause(void *context) {

@@ -113,20 +113,37 @@ static enum status identify(struct server *s, const char *authorization,
     return check_password(s, &check);
 }
 
-static void log_failed_login(const struct debug_client *client, const struct auth_login *login) {
-    auth_audit(&(struct auth_audit){.action = "Authenticate",
-                                    .from = client->address,
-                                    .via = "dashboard",
-                                    .reason = "invalid user, password or token",
-                                    .is_refused = true,
-                                    .subjects = {auth_audit_failed_user(login->caller.user)}});
+static void log_refusal(const struct debug_client *client, struct auth_audit audit) {
+    audit.from = client->address;
+    audit.via = "dashboard";
+    audit.is_refused = true;
+    auth_audit(&audit);
 }
 
 static enum status log_in(struct server *s, const struct debug_client *client,
                           struct auth_login *ret_login) {
     enum status status = identify(s, client->authorization, ret_login);
-    if (status == STATUS_PRECONDITION && client->authorization)
-        log_failed_login(client, ret_login);
+    const struct kv_request request = {.operation = KV_AUTH_READ,
+                                       .auth.user = ret_login->caller.user};
+    if (status == STATUS_PRECONDITION)
+        log_refusal(client,
+                    (struct auth_audit){.action = client->authorization ? "Authenticate" : "Browse",
+                                        .reason = client->authorization
+                                                      ? "invalid user, password or token"
+                                                      : kv_problem_text(KV_PROBLEM_NO_LOGIN),
+                                        .request = &request});
+    return status;
+}
+
+static enum status ask_as_user(struct server *s, const struct debug_client *client,
+                               struct bytes prefix, struct question *question) {
+    enum status status = ask(s, question);
+    if (question->problem >= KV_PROBLEM_NO_LOGIN &&
+        question->problem <= KV_PROBLEM_PERMISSION_DENIED)
+        log_refusal(client, (struct auth_audit){.action = "Browse",
+                                                .by = question->request.caller.user,
+                                                .reason = kv_problem_text(question->problem),
+                                                .subjects = {{"key", prefix}}});
     return status;
 }
 
@@ -186,7 +203,7 @@ enum status server__browse(void *context, const struct debug_client *client, str
     if (status != STATUS_OK || !find_range(&range, prefix, after, &question.request))
         return status; /* or an empty page */
     question.request.caller = login.caller;
-    return ask(context, &question);
+    return ask_as_user(context, client, prefix, &question);
 }
 
 /* ---- Inspections ----------------------------------------------------------------------------- */
@@ -231,7 +248,7 @@ int server__inspect(void *context, const struct debug_client *client,
     enum status status = log_in(context, client, &login);
     question.request.caller = login.caller;
     if (status == STATUS_OK)
-        status = ask(context, &question);
+        status = ask_as_user(context, client, query->prefix, &question);
     if (status == STATUS_OK)
         return 200;
     if (question.problem == KV_PROBLEM_PERMISSION_DENIED)

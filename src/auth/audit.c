@@ -1,60 +1,122 @@
 #include "auth/auth.h"
 
+#include "base/mix.h"
 #include "os/clock.h"
 #include "os/logger.h"
 
 #include <pthread.h>
 
-/* Anybody can cause refusals, at any rate. */
-#define REFUSALS_PER_SECOND 20
+/* The fields that every line has, those of its request and its subjects, three more, and the end. */
+#define FIELDS_MAX (5 + 5 + AUTH_AUDIT_SUBJECTS_MAX + 3 + 1)
 
-/* The fields that every line has, those of its subject, `suppressed`, and the end. */
-#define FIELDS_MAX (7 + AUTH_AUDIT_SUBJECTS_MAX + 2)
+static _Atomic uint64_t lost_total;
 
-/* Whether a refusal may be logged now, and how many were not since the last one. */
-static bool take_turn(uint64_t *ret_suppressed) {
-    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-    static uint64_t second, logged, suppressed;
-    uint64_t now_s = clock_ms() / 1000;
-    CHECK(pthread_mutex_lock(&mutex) == 0);
-    logged = now_s == second ? logged : 0;
-    second = now_s;
-    bool has_turn = logged++ < REFUSALS_PER_SECOND;
-    *ret_suppressed = suppressed;
-    suppressed = has_turn ? 0 : suppressed + 1;
-    CHECK(pthread_mutex_unlock(&mutex) == 0);
-    return has_turn;
+/* ---- The limit of refusals ------------------------------------------------------------------- */
+
+/* Anybody can cause refusals, at any rate. A client is a host, a user and an action. A host has a
+ * limit too, since it can make up user names. */
+#define CLIENT_LINES_PER_SECOND 20
+#define HOST_LINES_PER_SECOND 200
+#define LIMIT_SLOTS 1024
+
+struct limit {
+    uint64_t hash;
+    uint64_t second;
+    uint64_t logged;     /* in that second */
+    uint64_t suppressed; /* since its last line */
+};
+
+/* Two clients never share a limit: the newer one takes the slot over. */
+static struct limit *find_limit(struct limit *slots, uint64_t hash, uint64_t second) {
+    struct limit *limit = &slots[mix_bits(hash) % LIMIT_SLOTS];
+    if (limit->hash != hash || limit->second != second)
+        *limit = (struct limit){hash, second, 0, limit->hash == hash ? limit->suppressed : 0};
+    return limit;
 }
 
-struct auth_audit_subject auth_audit_failed_user(struct bytes user) {
-    const uint8_t *colon = user.len > 0 ? memchr(user.data, ':', user.len) : NULL;
-    return (struct auth_audit_subject){"user",
-                                       colon ? bytes_of(user.data, (size_t)(colon - user.data) + 1)
-                                             : user};
+/* Whether a refusal may be logged now, and how many of this client were not since its last one. */
+static bool may_log(const struct auth_audit *audit, uint64_t *ret_suppressed) {
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    static struct limit hosts[LIMIT_SLOTS], clients[LIMIT_SLOTS];
+    uint64_t second = clock_ms() / 1000;
+    uint64_t of_host = mix_fnv(MIX_FNV_BASIS, bytes_of_text(audit->from));
+    uint64_t of_client = mix_fnv(mix_fnv(of_host, audit->by), bytes_of_text(audit->action));
+    if (audit->request)
+        of_client = mix_fnv(of_client, audit->request->auth.user);
+    CHECK(pthread_mutex_lock(&mutex) == 0);
+    struct limit *host = find_limit(hosts, of_host, second);
+    bool is_allowed = host->logged < HOST_LINES_PER_SECOND;
+    if (is_allowed) {
+        struct limit *client = find_limit(clients, of_client, second);
+        is_allowed = client->logged++ < CLIENT_LINES_PER_SECOND;
+        *ret_suppressed = client->suppressed + host->suppressed;
+        client->suppressed = is_allowed ? 0 : client->suppressed + 1;
+    } else {
+        host->suppressed++;
+    }
+    if (is_allowed)
+        *host = (struct limit){of_host, second, host->logged + 1, 0};
+    CHECK(pthread_mutex_unlock(&mutex) == 0);
+    return is_allowed;
+}
+
+/* ---- Lines ----------------------------------------------------------------------------------- */
+
+struct line {
+    struct log_field fields[FIELDS_MAX];
+    size_t count;
+};
+
+static void add(struct line *line, const char *key, struct bytes value) {
+    if (value.len > 0)
+        line->fields[line->count++] = log_bytes(key, value);
+}
+
+/* The user of a failed action is cut before a password that may follow a colon by mistake. */
+static void add_request(struct line *line, const struct kv_request *request, bool has_failed) {
+    static const char *const kinds[] = {
+        [KV_READ] = "read", [KV_WRITE] = "write", [KV_READ_WRITE] = "readwrite"};
+    const struct kv_auth_request *auth = &request->auth;
+    if (request->operation == KV_COMPACT)
+        line->fields[line->count++] = log_i64("revision", request->revision);
+    if (request->operation != KV_AUTH_CHANGE && request->operation != KV_AUTH_READ)
+        return;
+    struct bytes user = auth->user;
+    const uint8_t *colon = has_failed && user.len > 0 ? memchr(user.data, ':', user.len) : NULL;
+    add(line, "user", colon ? bytes_of(user.data, (size_t)(colon - user.data) + 1) : user);
+    add(line, "role", auth->role);
+    if (auth->change == KV_ROLE_GRANT && (size_t)auth->permission.kind <= KV_READ_WRITE)
+        add(line, "permission", bytes_of_text(kinds[auth->permission.kind]));
+    add(line, "key", auth->permission.span.key);
+    add(line, "range_end", auth->permission.span.end);
+}
+
+static bool write_line(const struct auth_audit *audit, uint64_t suppressed) {
+    const char *result = !audit->reason ? "ok" : audit->is_refused ? "refused" : "unknown";
+    struct line line = {{log_text("action", audit->action), log_text("result", result),
+                         log_bytes("by", audit->by), log_text("from", audit->from),
+                         log_text("via", audit->via)},
+                        .count = 5};
+    if (audit->index > 0)
+        line.fields[line.count++] = log_u64("index", audit->index);
+    if (audit->request)
+        add_request(&line, audit->request, audit->reason != NULL);
+    for (size_t i = 0; i < AUTH_AUDIT_SUBJECTS_MAX; i++)
+        add(&line, audit->subjects[i].key, audit->subjects[i].value);
+    if (audit->reason)
+        line.fields[line.count++] = log_text("reason", audit->reason);
+    if (suppressed > 0)
+        line.fields[line.count++] = log_u64("suppressed", suppressed);
+    line.fields[line.count] = LOG_END;
+    return log_write_always(audit->reason ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "audit", line.fields);
 }
 
 void auth_audit(const struct auth_audit *audit) {
-    enum log_level level = audit->reason ? LOG_LEVEL_WARN : LOG_LEVEL_INFO;
     uint64_t suppressed = 0;
-    if (!log_is_on(level) || (audit->is_refused && !take_turn(&suppressed)))
-        return;
-    struct log_field fields[FIELDS_MAX] = {
-        log_text("action", audit->action),
-        log_text("result", !audit->reason      ? "ok"
-                           : audit->is_refused ? "refused"
-                                               : "unknown"),
-        log_bytes("by", audit->by),
-        log_text("from", audit->from),
-        log_text("via", audit->via),
-    };
-    size_t count = 5;
-    for (size_t i = 0; i < AUTH_AUDIT_SUBJECTS_MAX; i++)
-        if (audit->subjects[i].value.len > 0)
-            fields[count++] = log_bytes(audit->subjects[i].key, audit->subjects[i].value);
-    if (audit->reason)
-        fields[count++] = log_text("reason", audit->reason);
-    if (suppressed > 0)
-        fields[count++] = log_u64("suppressed", suppressed);
-    fields[count] = LOG_END;
-    log_write_private(level, "audit", fields);
+    if ((audit->is_refused && !may_log(audit, &suppressed)) || !write_line(audit, suppressed))
+        atomic_fetch_add_explicit(&lost_total, 1, memory_order_relaxed);
+}
+
+uint64_t auth_audit_lost_total(void) {
+    return atomic_load_explicit(&lost_total, memory_order_relaxed);
 }

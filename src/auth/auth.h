@@ -175,22 +175,24 @@ struct auth_audit_subject {
     struct bytes value;
 };
 
-/* A change of users, roles or members, or a failed login. */
+/* A change of access or of the cluster, a copy of all data, or a refused request. */
 struct auth_audit {
     const char *action;
-    struct bytes by;    /* the user who asks; empty: nobody has logged in */
-    const char *from;   /* the client's IP address */
-    const char *via;    /* the way in */
-    const char *reason; /* why it failed; NULL: it succeeded */
-    bool is_refused;    /* it failed, and certainly had no effect */
+    struct bytes by;                  /* the user who asks; empty: nobody has logged in */
+    const char *from;                 /* the client's IP address */
+    const char *via;                  /* the way in */
+    const char *reason;               /* why it failed; NULL: it succeeded */
+    bool is_refused;                  /* it failed, and certainly had no effect */
+    raft_index index;                 /* of the applied entry; 0: the line is about a call */
+    const struct kv_request *request; /* its user, role and permission are logged; may be NULL */
     struct auth_audit_subject subjects[AUTH_AUDIT_SUBJECTS_MAX];
 };
 
-/* Writes one line to the log, and not to its tail, which needs no login. Refusals are
- * rate-limited. */
+/* Writes one line to standard error, whatever LOG_LEVEL is, and not to the logger's tail, which
+ * needs no login. Each client's refusals are rate-limited. */
 void auth_audit(const struct auth_audit *audit);
 
-/* The user of a failed action, without a password that may follow a colon by mistake. */
-struct auth_audit_subject auth_audit_failed_user(struct bytes user);
+/* Lines of this process that were over that limit, or could not be written. */
+uint64_t auth_audit_lost_total(void);
 
 #endif

@@ -158,7 +158,7 @@ struct debug_keys {
 
 /* Who asks for keys. */
 struct debug_client {
-    const char *address;       /* its IP address; empty after debug_submit() */
+    const char *address;       /* its IP address */
     const char *authorization; /* the request's header of that name; NULL: it has none */
 };
 
@@ -227,7 +227,8 @@ int debug_server_port(const struct debug_server *server);
 /* Serves a request whose caller was checked elsewhere, as http_submit() does. Its
  * /debug/events ends after the first status, and has a Content-Length. */
 MUST_USE enum status debug_submit(struct debug_server *server, struct bytes request,
-                                  const char *authorization, http_done *done, void *asker);
+                                  const char *authorization, const struct node_viewer *viewer,
+                                  http_done *done, void *asker);
 
 /* Add an event to the timeline. `kind` is a constant of the list above; `text` is a sentence
  * without a full stop, copied. Any thread; waits for nobody. */

@@ -83,10 +83,21 @@ static bool shows_keys(const struct debug_server *server, bool is_submitted) {
     return server->config.read_keys && (server->config.shows_keys || is_submitted);
 }
 
-static void take_view(struct debug_server *server, bool is_submitted, struct debug_view *ret_view) {
+/* The port has no login, so under authentication it shows only the read rule without a prefix. */
+static void restrict_view(const struct node_viewer *viewer, struct node_report *report) {
+    if (viewer == NULL && (report->protections.on >> NODE_AUTHENTICATION & 1))
+        report->reads.count = least(report->reads.count, 1);
+    if (viewer != NULL && viewer->is_limited) {
+        report->reads = viewer->reads;
+        report->load.client_count = 0;
+    }
+}
+
+static void take_view(struct debug_server *server, const struct node_viewer *viewer,
+                      struct debug_view *ret_view) {
     struct debug_view view = {
         .stall_ms = server->config.stall_ms,
-        .shows_keys = shows_keys(server, is_submitted),
+        .shows_keys = shows_keys(server, viewer != NULL),
         .region = server->region,
         .version = PHALANX_VERSION,
         .commit = PHALANX_COMMIT,
@@ -116,7 +127,9 @@ static void send_page(struct debug_server *server, struct http_exchange *exchang
                       const struct page *page) {
     struct debug_view view;
     size_t len = 0;
-    take_view(server, http_is_submitted(exchange), &view);
+    take_view(server, http_viewer(exchange), &view);
+    if (!page->is_for_probes)
+        restrict_view(http_viewer(exchange), &view.report);
     char *body = print_page(page, &view, &len);
     if (!body) {
         http_respond_text(exchange, 503, "out of memory\n");
@@ -150,24 +163,25 @@ static void send_asset(struct http_exchange *exchange, const struct debug_asset 
 
 char *debug_print_metrics(struct debug_server *server, size_t *ret_len) {
     struct debug_view view;
-    take_view(server, false, &view);
+    take_view(server, NULL, &view);
     return print_page(find_page("/metrics"), &view, ret_len);
 }
 
 /* ---- Streams ------------------------------------------------------------------------------- */
 
 /* The status as one server-sent event. Its page ends with a line feed: one more ends the event. */
-static void print_status_event(struct debug_server *server, bool is_submitted,
+static void print_status_event(struct debug_server *server, const struct node_viewer *viewer,
                                struct text_writer *w) {
     struct debug_view view;
-    take_view(server, is_submitted, &view);
+    take_view(server, viewer, &view);
+    restrict_view(viewer, &view.report);
     text_put(w, "event: status\ndata: ");
     debug__print_status(&view, w);
     text_put(w, "\n");
 }
 
 static void print_streamed_status(void *context, struct text_writer *w) {
-    print_status_event(context, false, w);
+    print_status_event(context, NULL, w);
 }
 
 static void on_stream(void *context, struct http_exchange *exchange, void *cursor) {
@@ -201,7 +215,7 @@ static void send_events(struct debug_server *server, struct http_exchange *excha
         .number = hub_cursor_after(hub, http_header(exchange, "Last-Event-ID")).event_number};
     for (uint64_t i = 0; i < TIMELINE_EVENTS && hub_read(hub, event.number, &event); i++)
         timeline_print(&event, &w);
-    print_status_event(server, true, &w);
+    print_status_event(server, http_viewer(exchange), &w);
     CHECK(!w.is_cut);
     http_respond(exchange, &(struct http_response){.code = 200,
                                                    .type = HTTP_EVENTS,
@@ -271,8 +285,9 @@ static void on_request(void *context, struct http_exchange *exchange) {
 }
 
 enum status debug_submit(struct debug_server *server, struct bytes request,
-                         const char *authorization, http_done *done, void *asker) {
-    return http_submit(server->submissions, request, authorization, done, asker);
+                         const char *authorization, const struct node_viewer *viewer,
+                         http_done *done, void *asker) {
+    return http_submit(server->submissions, request, authorization, viewer, done, asker);
 }
 
 /* ---- Start and stop ------------------------------------------------------------------------ */

@@ -16,7 +16,7 @@ struct http_output {
 
 struct http_exchange {
     const struct mg_request_info *request;
-    bool is_submitted;
+    const struct node_viewer *viewer; /* NULL: it came over the port */
     struct http_output output;
     void *stream; /* the handler's state, malloc'd; NULL: it is no stream */
 };

@@ -79,7 +79,7 @@ static void give_pages_back(void *pages, size_t size) {
         (void)munmap(pages, size); /* cannot fail: the same address and size as for mmap() */
 }
 
-static bool print(struct recorder *recorder, const struct series_range *range,
+static bool print(struct recorder *recorder, const struct series_range *range, bool is_limited,
                   struct text_writer *w) {
     struct workspace *space = take_pages(sizeof *space);
     if (!space)
@@ -87,6 +87,8 @@ static bool print(struct recorder *recorder, const struct series_range *range,
     space->history.range = *range;
     space->history.samples = space->samples;
     recorder_read(recorder, &space->history);
+    if (is_limited) /* they name clients */
+        space->history.loads.len = 0;
     bool is_printed = debug__print_history(&space->history, w) && !w->is_cut;
     give_pages_back(space, sizeof *space);
     return is_printed;
@@ -94,10 +96,10 @@ static bool print(struct recorder *recorder, const struct series_range *range,
 
 /* One at a time, so that many requests take little more memory than one. */
 static bool print_in_turn(struct recorder *recorder, const struct series_range *range,
-                          struct text_writer *w) {
+                          bool is_limited, struct text_writer *w) {
     static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
     CHECK(pthread_mutex_lock(&turn) == 0);
-    bool is_printed = print(recorder, range, w);
+    bool is_printed = print(recorder, range, is_limited, w);
     CHECK(pthread_mutex_unlock(&turn) == 0);
     return is_printed;
 }
@@ -125,7 +127,8 @@ void debug__http_send_history(struct http_exchange *exchange, struct recorder *r
     }
     struct body *body = take_pages(sizeof *body);
     struct text_writer w = text_writer_of(body ? body->text : NULL, body ? TEXT_BYTES_MAX : 0);
-    if (print_in_turn(recorder, &range, &w))
+    const struct node_viewer *viewer = http_viewer(exchange);
+    if (print_in_turn(recorder, &range, viewer && viewer->is_limited, &w))
         send(exchange, body, w.len);
     else
         http_respond_text(exchange, 503, "out of memory\n");

@@ -20,7 +20,11 @@ bool http_is_head(const struct http_exchange *exchange) {
 }
 
 bool http_is_submitted(const struct http_exchange *exchange) {
-    return exchange->is_submitted;
+    return exchange->viewer != NULL;
+}
+
+const struct node_viewer *http_viewer(const struct http_exchange *exchange) {
+    return exchange->viewer;
 }
 
 const char *http_path(const struct http_exchange *exchange) {
@@ -32,7 +36,7 @@ const char *http_query(const struct http_exchange *exchange) {
 }
 
 const char *http_client(const struct http_exchange *exchange) {
-    return exchange->request->remote_addr;
+    return exchange->viewer ? exchange->viewer->address : exchange->request->remote_addr;
 }
 
 const char *http_header(const struct http_exchange *exchange, const char *name) {

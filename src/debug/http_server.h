@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/status.h"
+#include "node/node_viewer.h"
 
 #define HTTP_TEXT "text/plain; charset=utf-8"
 #define HTTP_JSON "application/json"
@@ -38,6 +39,8 @@ bool http_is_head(const struct http_exchange *exchange);
 
 /* Whether it came without a connection (http_submit.h). */
 bool http_is_submitted(const struct http_exchange *exchange);
+/* Who has submitted it; NULL: it came over the port. */
+const struct node_viewer *http_viewer(const struct http_exchange *exchange);
 
 /* Decodes a parameter of the query into `buffer`, and adds a final zero. If it is absent,
  * `ret_value->data` is NULL. False: it does not fit. */

@@ -15,6 +15,7 @@ struct submission {
     struct mg_request_info request; /* points into the next two */
     char *head;
     char *authorization;
+    struct node_viewer viewer;
     http_done *done;
     void *asker;
 };
@@ -56,7 +57,8 @@ static bool split_head(struct submission *submission) {
 }
 
 static void serve(struct http_submissions *submissions, struct submission *submission) {
-    struct http_exchange exchange = {.request = &submission->request, .is_submitted = true};
+    struct http_exchange exchange = {.request = &submission->request,
+                                     .viewer = &submission->viewer};
     struct http_output *output = &exchange.output;
     submissions->on_request(submissions->context, &exchange);
     CHECK(exchange.stream == NULL);
@@ -97,13 +99,15 @@ static bool enqueue(struct http_submissions *submissions, struct submission *sub
 }
 
 enum status http_submit(struct http_submissions *submissions, struct bytes head,
-                        const char *authorization, http_done *done, void *asker) {
+                        const char *authorization, const struct node_viewer *viewer,
+                        http_done *done, void *asker) {
     if (head.len == 0 || head.len > HTTP_HEAD_BYTES_MAX)
         return STATUS_INVALID;
     struct submission *submission = calloc(1, sizeof *submission);
     CHECK(submission != NULL);
     submission->head = strndup((const char *)head.data, head.len);
     submission->authorization = authorization ? strdup(authorization) : NULL;
+    submission->viewer = *viewer;
     submission->done = done;
     submission->asker = asker;
     bool is_valid = submission->head && split_head(submission);

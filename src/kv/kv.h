@@ -65,6 +65,9 @@ MUST_USE enum status kv_machine_apply(struct kv_machine *m, const struct raft_en
  * the state before the entry. The result does not depend on where the entry pauses. */
 MUST_USE enum status kv_machine_resume(struct kv_machine *m, struct kv_response *ret_response);
 
+/* The request of the command that was applied last. It borrows from that entry's payload. */
+const struct kv_request *kv_machine_request(const struct kv_machine *m);
+
 /* Whether an entry has paused. A machine whose base `is_partial` starts that way. */
 bool kv_machine_is_applying(const struct kv_machine *m);
 

@@ -215,3 +215,7 @@ enum status kv_machine_flushed(struct kv_machine *m, uint64_t generation, uint64
     m->view.frozen = NULL;
     return STATUS_OK;
 }
+
+const struct kv_request *kv_machine_request(const struct kv_machine *m) {
+    return &m->task->command.request;
+}

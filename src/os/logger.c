@@ -205,7 +205,7 @@ static void remember(const struct log_event *event) {
     log_tail_add(event->level, event->unix_ms, text);
 }
 
-static void write_line(enum log_level level, const char *event, const struct log_field *fields,
+static bool write_line(enum log_level level, const char *event, const struct log_field *fields,
                        bool is_remembered) {
     int saved_errno = errno;
     uint64_t lost = atomic_exchange_explicit(&lost_lines, 0, memory_order_relaxed);
@@ -220,12 +220,14 @@ static void write_line(enum log_level level, const char *event, const struct log
         (enum log_format)atomic_load_explicit(&format_on, memory_order_relaxed);
     char line[LOG_LINE_BYTES_MAX];
     size_t len = log_line(line, format, &row);
-    if (!has_room(STDERR_FILENO, lost > 0 ? 0 : LOG_WAIT_MS_MAX) ||
-        !write_whole(STDERR_FILENO, line, len))
+    bool is_written = has_room(STDERR_FILENO, lost > 0 ? 0 : LOG_WAIT_MS_MAX) &&
+                      write_whole(STDERR_FILENO, line, len);
+    if (!is_written)
         atomic_fetch_add_explicit(&lost_lines, lost + 1, memory_order_relaxed);
     if (is_remembered)
         remember(&row);
     errno = saved_errno;
+    return is_written;
 }
 
 void log_write(enum log_level level, const char *event, const struct log_field *fields) {
@@ -235,6 +237,10 @@ void log_write(enum log_level level, const char *event, const struct log_field *
 void log_write_private(enum log_level level, const char *event, const struct log_field *fields) {
     if (log_is_on(level))
         write_line(level, event, fields, false);
+}
+
+bool log_write_always(enum log_level level, const char *event, const struct log_field *fields) {
+    return write_line(level, event, fields, false);
 }
 
 /* ---- Pace ---------------------------------------------------------------------------------- */

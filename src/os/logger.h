@@ -135,6 +135,8 @@ bool log_is_on(enum log_level level);
 /* `fields` ends with LOG_END. */
 void log_write(enum log_level level, const char *event, const struct log_field *fields);
 void log_write_private(enum log_level level, const char *event, const struct log_field *fields);
+/* The same, even if the level is off. False: the line was dropped. */
+bool log_write_always(enum log_level level, const char *event, const struct log_field *fields);
 
 /* The rate limit of one log_every(). The caller zeroes it before the first use. */
 struct log_pace {

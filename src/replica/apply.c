@@ -79,6 +79,8 @@ static void apply_entry(struct replica *r, const struct raft_entry *entry) {
     }
     r->has_new_users |=
         entry->type == RAFT_ENTRY_COMMAND && kv_command_is_auth_change(entry->payload);
+    if (entry->type == RAFT_ENTRY_COMMAND && r->ports->applied)
+        r->ports->applied(r->ports->context, kv_machine_request(r->machine), &response);
     replica__tell_auth(r);
     complete(r, &response);
 }

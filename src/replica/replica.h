@@ -324,6 +324,10 @@ struct replica_ports {
     /* How authentication stands: at the start, and after each change before its response. Borrowed
      * for the call. NULL: nobody asks. */
     void (*auth)(void *context, const struct kv_auth_status *auth);
+    /* A command was applied, on any member and also in a replay; large transactions and
+     * revocations of leases may be left out. Both are borrowed for the call. NULL: nobody asks. */
+    void (*applied)(void *context, const struct kv_request *request,
+                    const struct kv_response *response);
     /* Give these two back. */
     void (*history)(void *context, struct replica_history *history);
     void (*caught_up)(void *context, struct replica_catch_up *catch_up);

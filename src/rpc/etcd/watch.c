@@ -87,7 +87,9 @@ static bool permit(struct rpc_watch *watch, const struct watch_wish *wish) {
     if (watch->caller != NULL && watch->caller->has_ended) {
         struct rpc__error error =
             rpc__etcd_error_of(NULL, STATUS_INVALID, KV_PROBLEM_LOGIN_ENDED, NULL);
-        refuse(watch, &(struct rpc__answer){.code = error.code, .detail = error.detail});
+        const struct rpc__answer answer = {.code = error.code, .detail = error.detail};
+        rpc__stream_audit_denial(watch->stream, &answer);
+        refuse(watch, &answer);
         return false;
     }
     rpc__watch_create(watch, wish);

@@ -1,9 +1,10 @@
 /* ClusterService.GetPage: the dashboard through the client port. */
 #include "rpc/native/codec_page.h"
 #include "rpc/native/service.h"
+#include "rpc/native/viewer.h"
 #include "rpc/server/caller.h"
 
-void rpc__page_on_call(struct rpc_call *call) {
+static void hand_over(struct rpc_call *call, const struct node_viewer *viewer) {
     struct rpc_server *server = call->queue->server;
     char authorization[sizeof AUTH_CALLER_SCHEME + AUTH_TOKEN_BYTES_MAX] = AUTH_CALLER_SCHEME;
     struct bytes body, request;
@@ -20,13 +21,17 @@ void rpc__page_on_call(struct rpc_call *call) {
     bool has_caller = rpc__caller_sign(call, authorization + strlen(AUTH_CALLER_SCHEME));
     rpc__server_hold(server);
     enum status status = server->handlers.on_page(server->handlers.context, call, request,
-                                                  has_caller ? authorization : NULL);
+                                                  has_caller ? authorization : NULL, viewer);
     if (status == STATUS_OK)
         return;
     rpc__call_refuse_status(call, status,
                             status == STATUS_INVALID ? "http_request: must be a GET or HEAD request"
                                                      : NULL);
     rpc__server_release(server);
+}
+
+void rpc__page_on_call(struct rpc_call *call) {
+    rpc__viewer_find(call, hand_over);
 }
 
 void rpc_reply_page(struct rpc_call *call, struct bytes response) {

@@ -22,7 +22,6 @@
 struct pipeline {
     struct rpc__stream *stream;
     struct rpc__origin origin;
-    char peer[RPC__PEER_BYTES_MAX]; /* requests may be answered after the call is gone */
     struct rpc__caller *caller;
     grpc_slice message;           /* its requests are being begun */
     struct rpc__pipelined *parts; /* of `message`; NULL: there is none */
@@ -228,13 +227,10 @@ void rpc__pipeline_on_call(struct rpc_call *call) {
         return;
     rpc__sender_find(call);
     struct rpc__caller *caller = rpc__caller_ref(call->caller);
-    char peer[RPC__PEER_BYTES_MAX];
-    rpc__peer_of(call->grpc, peer);
     struct rpc__stream *stream = rpc__stream_open(call, &kind);
     struct pipeline *pipeline = rpc__stream_user(stream);
     pipeline->stream = stream;
-    memcpy(pipeline->peer, peer, sizeof peer);
-    pipeline->origin = (struct rpc__origin){.stream = stream, .peer = pipeline->peer};
+    pipeline->origin = (struct rpc__origin){.stream = stream};
     pipeline->caller = caller;
     pipeline->go_on.run = go_on;
     grpc_slice_buffer_init(&pipeline->responses);

@@ -2,6 +2,7 @@
 
 #include "rpc/server/caller.h"
 #include "rpc/server/in_process.h"
+#include "rpc/server/stream_state.h"
 #include "rpc/transport/credentials.h"
 
 #include <inttypes.h>
@@ -32,13 +33,17 @@ static void find_client(const struct rpc_call *call, char peer[static RPC__PEER_
                         struct auth_audit *audit) {
     size_t len = rpc__in_process_metadata(call, RPC_CLIENT_HOST, peer, RPC__PEER_BYTES_MAX - 1);
     peer[len] = '\0';
-    if (call->origin != NULL && call->origin->peer != NULL)
-        memcpy(peer, call->origin->peer, strlen(call->origin->peer) + 1);
-    else if (len == 0)
+    if (len == 0)
         rpc__peer_of(call->grpc, peer);
     audit->from = ip_of(peer);
     audit->via = len > 0 ? "http" : rpc_call_is_forwarded(call) ? "forwarded" : "grpc";
     audit->by = rpc__caller_of(call->caller).user;
+}
+
+static void find_stream_client(const struct rpc__stream *stream, struct auth_audit *audit) {
+    audit->by = stream->identity.user;
+    audit->from = stream->identity.address;
+    audit->via = stream->via;
 }
 
 /* Before authentication is enabled, a client certificate still says who called. */
@@ -51,23 +56,6 @@ static struct bytes name_in_certificate(const struct rpc_call *call,
 }
 
 /* ---- What ------------------------------------------------------------------------------------ */
-
-static void describe_users(const struct kv_auth_request *request, struct auth_audit *audit) {
-    static const char *const kinds[] = {
-        [KV_READ] = "read", [KV_WRITE] = "write", [KV_READ_WRITE] = "readwrite"};
-    size_t kind = request->permission.kind;
-    bool has_kind = request->change == KV_ROLE_GRANT && kind < sizeof kinds / sizeof kinds[0];
-    const struct auth_audit_subject subjects[] = {
-        audit->reason ? auth_audit_failed_user(request->user)
-                      : (struct auth_audit_subject){"user", request->user},
-        {"role", request->role},
-        {"permission", bytes_of_text(has_kind ? kinds[kind] : "")},
-        {"key", request->permission.span.key},
-        {"range_end", request->permission.span.end},
-    };
-    _Static_assert(sizeof subjects <= sizeof audit->subjects, "they fit");
-    memcpy(audit->subjects, subjects, sizeof subjects);
-}
 
 static struct bytes print_id(raft_id id, char text[static ID_BYTES_MAX]) {
     int len = snprintf(text, ID_BYTES_MAX, "%016" PRIx64, id);
@@ -98,24 +86,34 @@ static bool is_login(const struct rpc_call *call) {
     return call->method->access == RPC__FOR_ALL;
 }
 
-/* A call without one, such as a probe's read, is no failed login. */
-static bool has_token(const struct rpc_call *call) {
-    for (size_t i = 0; i < call->metadata.count; i++)
-        if (grpc_slice_str_cmp(call->metadata.metadata[i].key, "token") == 0 ||
-            grpc_slice_str_cmp(call->metadata.metadata[i].key, "authorization") == 0)
+/* Whether the caller lacks a login or a permission. etcd's API gives these errors various codes,
+ * and a response from the leader has nothing but the code and the text. */
+static bool is_denial(const struct rpc__route *route, const struct rpc__answer *answer) {
+    static const enum kv_problem problems[] = {KV_PROBLEM_NO_LOGIN, KV_PROBLEM_LOGIN_ENDED,
+                                               KV_PROBLEM_LOGIN_OLD, KV_PROBLEM_PERMISSION_DENIED};
+    const struct rpc__api *api = route->service->api;
+    for (size_t i = 0; i < sizeof problems / sizeof problems[0] && answer->detail != NULL; i++)
+        if (strcmp(answer->detail,
+                   api->error_of(route->method, STATUS_INVALID, problems[i], NULL).detail) == 0)
             return true;
-    return false;
+    return answer->code == GRPC_STATUS_PERMISSION_DENIED ||
+           answer->code == GRPC_STATUS_UNAUTHENTICATED;
 }
 
-static bool is_logged(const struct rpc_call *call, grpc_status_code code) {
+/* The gateway's health probes read this key without a login. */
+static bool is_probe(const struct rpc_call *call) {
+    return call->endpoint != NULL && call->endpoint->is_in_process && call->has_request &&
+           call->request.operation == KV_GET && bytes_equal(call->request.key, kv_smallest_key());
+}
+
+static bool is_logged(const struct rpc_call *call, const struct rpc__answer *answer) {
     /* The node at the other end of a link has the client, and logs it. */
     if (call->is_forwarded || (call->grpc == NULL && call->origin == NULL))
         return false;
-    if (code == GRPC_STATUS_PERMISSION_DENIED && call->caller != NULL)
-        return true;
     if (!(call->method->flags & RPC__AUDITED))
-        return code == GRPC_STATUS_UNAUTHENTICATED && call->grpc != NULL && has_token(call);
-    return !is_login(call) || code == GRPC_STATUS_INVALID_ARGUMENT || code == GRPC_STATUS_UNKNOWN;
+        return is_denial(call->route, answer) && !is_probe(call);
+    return !is_login(call) || answer->code == GRPC_STATUS_INVALID_ARGUMENT ||
+           answer->code == GRPC_STATUS_UNKNOWN;
 }
 
 /* Whether the change may have been made all the same. */
@@ -135,19 +133,30 @@ static void write_line(struct rpc_call *call, const struct rpc__answer *answer) 
         audit.reason = answer->detail ? answer->detail : "";
         audit.is_refused = !is_in_doubt(answer);
     }
-    find_client(call, peer, &audit);
+    if (call->origin != NULL)
+        find_stream_client(call->origin->stream, &audit);
+    else
+        find_client(call, peer, &audit);
     if (audit.by.len == 0)
         audit.by = name_in_certificate(call, name);
     if (call->method->on_call == rpc__change_on_call)
         describe_members(call, &texts, &audit);
-    else if (call->has_request && is_login(call))
-        audit.subjects[0] = auth_audit_failed_user(call->request.auth.user);
-    else if (call->has_request && call->request.operation == KV_AUTH_CHANGE)
-        describe_users(&call->request.auth, &audit);
+    else if (call->has_request)
+        audit.request = &call->request;
     auth_audit(&audit);
 }
 
 void rpc__audit(struct rpc_call *call, const struct rpc__answer *answer) {
-    if (is_logged(call, answer->code))
+    if (is_logged(call, answer))
         write_line(call, answer);
+}
+
+void rpc__stream_audit_denial(const struct rpc__stream *stream, const struct rpc__answer *answer) {
+    if (!is_denial(stream->route, answer))
+        return;
+    struct auth_audit audit = {.action = strrchr(stream->route->method->path, '/') + 1,
+                               .reason = answer->detail,
+                               .is_refused = true};
+    find_stream_client(stream, &audit);
+    auth_audit(&audit);
 }

@@ -4,8 +4,8 @@
 
 #include "rpc/server/internal.h"
 
-/* Logs a call that is being answered, if its method is RPC__AUDITED or its token was refused. The
- * call still has its message. Queue's thread. */
+/* Logs a call that is being answered, if its method is RPC__AUDITED or its caller lacks a login or
+ * a permission. The call still has its message. Queue's thread. */
 void rpc__audit(struct rpc_call *call, const struct rpc__answer *answer);
 
 #endif

@@ -478,7 +478,6 @@ typedef void rpc__on_answer(void *asker, const struct rpc__answer *answer);
 /* The stream for which calls inside the server are made. */
 struct rpc__origin {
     struct rpc__stream *stream;
-    const char *peer;  /* the client's address, if its calls can be audited; else NULL */
     size_t page_bytes; /* these two as in struct kv_request */
     bool skips_count;
 };

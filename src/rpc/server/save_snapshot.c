@@ -1,5 +1,6 @@
 /* Streams a snapshot to a client. */
 #include "rpc/codec/codec.h"
+#include "rpc/server/audit.h"
 #include "rpc/server/blocking.h"
 #include "rpc/server/caller.h"
 
@@ -78,6 +79,7 @@ void rpc__snapshot_on_call(struct rpc_call *call) {
         rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many snapshots are being read");
         return;
     }
+    rpc__audit(call, &(struct rpc__answer){.code = GRPC_STATUS_OK}); /* before any data leaves */
     struct rpc_stream *stream = stream_new(call);
     handlers->snapshots.on_save(handlers->snapshots.context, stream);
 }

@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/status.h"
 #include "kv/kv.h"
-#include "node/node_report.h"
+#include "node/node_viewer.h"
 #include "raft/raft.h"
 #include "rpc/nodes.h"
 #include "rpc/rpc.h"
@@ -124,10 +124,10 @@ struct rpc_handlers {
     /* The same for GetReport. NULL: such calls are UNIMPLEMENTED. */
     void (*on_report)(void *context, struct node_report *ret_report);
     /* GetPage: `request` is the head of an HTTP request, and `authorization` names its caller, or
-     * is NULL; both are borrowed for the call. As on_request(), but answered by rpc_reply_page().
+     * is NULL; all are borrowed for the call. As on_request(), but answered by rpc_reply_page().
      * NULL: such calls are UNIMPLEMENTED. */
     enum status (*on_page)(void *context, struct rpc_call *call, struct bytes request,
-                           const char *authorization);
+                           const char *authorization, const struct node_viewer *viewer);
     /* TakeBackup; on a gRPC thread. NULL: not served. */
     enum status (*on_backup)(void *context, uint64_t ticket, struct node_backup_taking *ret_taking);
     /* On a completion-queue thread, with no lock held: it has handed over all requests that have

@@ -33,7 +33,7 @@ enum rpc__method_flag {
     RPC__REPORTS_ENDED_LOGIN = 1 << 4,
     /* A membership change whose response lists the members. */
     RPC__LISTS_MEMBERS = 1 << 5,
-    /* Changes users, roles or members, or is a login: audit.h logs it. */
+    /* Changes access or the cluster, copies all data, or is a login: audit.h logs it. */
     RPC__AUDITED = 1 << 6,
 };
 

@@ -36,17 +36,6 @@ void rpc__stream_count_watch(struct rpc__stream *stream, enum watch_answer_kind 
     pthread_mutex_unlock(&stream->lock);
 }
 
-void rpc__stream_audit_denial(const struct rpc__stream *stream, const struct rpc__answer *answer) {
-    if (answer->code != GRPC_STATUS_PERMISSION_DENIED || stream->row == NULL)
-        return;
-    auth_audit(&(struct auth_audit){.action = strrchr(stream->route->method->path, '/') + 1,
-                                    .by = stream->identity.user,
-                                    .from = stream->identity.address,
-                                    .via = stream->via,
-                                    .reason = answer->detail,
-                                    .is_refused = true});
-}
-
 static void identify(struct rpc__stream *stream, const struct rpc_call *call) {
     stream->caller = rpc__caller_ref(call->caller);
     stream->identity = rpc__identity_of(call);
