@@ -1,5 +1,6 @@
-/* The changes of one key, from a replay of all spans. Each is read right after its entry, so no
+/* The changes of one key, or the deletes under a prefix, from a replay of all spans. Each is read right after its entry, so no
  * later compaction hides it. */
+#include "backup/deletes.h"
 #include "backup/replay.h"
 
 #include <inttypes.h>
@@ -8,6 +9,10 @@ struct history {
     const struct backup_history_query *query;
     int64_t next; /* the first revision that was not searched; 0: no base was loaded */
     bool has_hole;
+    int64_t until; /* the last revision that is wanted */
+    bool is_of_deletes;
+    int64_t first;   /* of deletes: all revisions from here to before `missing` were searched */
+    int64_t missing; /* 0: none is missing yet */
 };
 
 /* `entry` NULL: the change is in a base. A command of 2.2 has a time, which the state has not. */
@@ -23,12 +28,20 @@ static enum status tell(struct backup_replay *r, const struct raft_entry *entry,
     return status;
 }
 
+static bool matches(const struct history *h, const struct kv_event *event) {
+    struct bytes key = event->item.key, wanted = h->query->key;
+    if (!h->is_of_deletes)
+        return bytes_equal(key, wanted);
+    return event->is_delete && event->item.mod_revision <= h->until &&
+           bytes_equal(bytes_of(key.data, least(key.len, wanted.len)), wanted);
+}
+
 static enum status tell_matches(struct backup_replay *r, const struct raft_entry *entry,
                                 const struct kv_event *events, size_t count) {
     const struct history *h = r->context;
     enum status status = STATUS_OK;
     for (size_t i = 0; i < count && status == STATUS_OK; i++)
-        if (bytes_equal(events[i].item.key, h->query->key))
+        if (matches(h, &events[i]))
             status = tell(r, entry, &events[i]);
     return status;
 }
@@ -40,8 +53,8 @@ static enum status search_large_revision(struct backup_replay *r, const struct r
          status == STATUS_OK && unread.first < unread.end;) {
         const struct kv_event *events = NULL;
         size_t count = 0;
-        status = kv_machine_history_part(store_restore_machine(r->restore), h->next, &unread, false,
-                                         &events, &count);
+        status = kv_machine_history_part(store_restore_machine(r->restore), h->next, &unread,
+                                         h->is_of_deletes, &events, &count);
         if (status == STATUS_OK)
             status = tell_matches(r, entry, events, count);
     }
@@ -55,11 +68,11 @@ static enum status search(struct backup_replay *r, const struct raft_entry *entr
     enum status status = STATUS_OK;
     if (h->next < meta->compact_revision)
         h->next = meta->compact_revision;
-    while (status == STATUS_OK && h->next <= meta->revision) {
+    while (status == STATUS_OK && h->next <= meta->revision && h->next <= h->until) {
         const struct kv_event *events = NULL;
         size_t count = 0;
-        status = kv_machine_history(store_restore_machine(r->restore), h->next, MIB, false, &events,
-                                    &count, &h->next);
+        status = kv_machine_history(store_restore_machine(r->restore), h->next, MIB,
+                                    h->is_of_deletes, &events, &count, &h->next);
         if (status == STATUS_OK)
             status = tell_matches(r, entry, events, count);
         else if (status == STATUS_OVERLOAD)
@@ -94,19 +107,35 @@ static enum status search_compacted(struct backup_replay *r) {
     return is_new ? tell(r, NULL, &event) : STATUS_OK;
 }
 
+/* Of the revision at which it is compacted, a base lacks the deleted values. */
+static enum status skip_compacted(struct backup_replay *r) {
+    struct history *h = r->context;
+    int64_t readable = backup__meta_of(r)->compact_revision + 1;
+    if (h->first != 0 && h->missing == 0 && h->next < readable)
+        h->missing = h->next;
+    if (h->next < readable)
+        h->next = readable;
+    if (h->first == 0)
+        h->first = h->next;
+    return STATUS_OK;
+}
+
 static enum status on_state(struct backup_replay *r, const struct raft_entry *entry) {
-    enum status status = entry ? STATUS_OK : search_compacted(r);
+    const struct history *h = r->context;
+    enum status status = entry              ? STATUS_OK
+                         : h->is_of_deletes ? skip_compacted(r)
+                                            : search_compacted(r);
     if (status == STATUS_OK)
         status = search(r, entry);
     if (status != STATUS_OK) /* no fault of an object, which would be skipped */
         return FAILURE(&r->archive->failure, STATUS_IO, "cannot read the temporary copy: %s",
                        status_text(status));
-    return STATUS_OK;
+    return h->next > h->until ? STATUS_ABORTED : STATUS_OK;
 }
 
 enum status backup_history(struct backup_archive *archive,
                            const struct backup_history_query *query) {
-    struct history h = {.query = query};
+    struct history h = {.query = query, .until = INT64_MAX};
     struct backup_replay r = {.archive = archive, .on_state = on_state, .context = &h};
     enum status status = backup__choose_cluster(&r);
     if (status == STATUS_OK)
@@ -116,4 +145,22 @@ enum status backup_history(struct backup_archive *archive,
         return FAILURE(&archive->failure, STATUS_CORRUPT,
                        "objects are missing or unreadable, so the history may be incomplete");
     return status;
+}
+
+enum status backup_deletes(struct backup_archive *archive, const struct backup_deletes_query *query,
+                           int64_t *ret_first, int64_t *ret_next) {
+    struct history h = {&query->history, query->from, .until = query->until, .is_of_deletes = true};
+    struct backup_replay r = {archive, .from_revision = query->from, .on_state = on_state,
+                              .context = &h};
+    archive->total_bytes = backup_totals(archive).bytes;
+    enum status status = backup__replay_spans(&r);
+    store_restore_free(r.restore);
+    if (status != STATUS_OK && h.next <= h.until)
+        return status;
+    if (h.first == 0)
+        return FAILURE(&archive->failure, STATUS_NOT_FOUND,
+                       "there is no readable backup of this cluster");
+    *ret_first = h.first;
+    *ret_next = h.missing != 0 ? h.missing : h.next;
+    return STATUS_OK;
 }

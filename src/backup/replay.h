@@ -8,6 +8,7 @@ struct backup_replay {
     struct backup_archive *archive;
     struct backup_target target;
     raft_index last_index; /* in the archive, when the replay began */
+    int64_t from_revision; /* backup__replay_spans() may skip what is before it */
     struct store_restore *restore;
     uint64_t reached_ms;       /* of the last applied entry */
     uint64_t at_ms;            /* the same, but not after the target */

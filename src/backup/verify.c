@@ -22,12 +22,12 @@ static enum status excuse_pruning(struct backup_archive *a, struct backup_object
     return again == STATUS_NOT_FOUND ? STATUS_STALE : status;
 }
 
-/* Its first base, or its last. */
+/* Its last base before a revision, or else its first. */
 static struct backup_object *base_of(const struct backup_archive *a, const struct backup_span *span,
-                                     bool is_last) {
+                                     int64_t revision) {
     struct backup_object *found = NULL;
     for (struct backup_object *base = a->objects; base < a->objects + a->count; base++)
-        if ((!found || is_last) && base->end.index >= span->from.index &&
+        if ((!found || base->end.revision < revision) && base->end.index >= span->from.index &&
             base->end.index <= span->until.index &&
             backup__is_usable_base(a, base, span->cluster_id))
             found = base;
@@ -43,7 +43,8 @@ enum status backup__replay_spans(struct backup_replay *r) {
     unsigned overtaken = 0;
     for (struct backup_span span = done; status == STATUS_OK && backup_next_span(a, &span);
          span = done) {
-        struct backup_object *listed = base_of(a, &span, overtaken >= 2);
+        struct backup_object *listed =
+            base_of(a, &span, overtaken >= 2 ? INT64_MAX : r->from_revision);
         const struct backup_object base = *listed;
         r->target.cluster_id = span.cluster_id;
         r->last_index = backup_last_index(a, span.cluster_id);
