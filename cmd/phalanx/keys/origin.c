@@ -20,19 +20,40 @@ static enum cli_exit ask(struct cli_caller *caller, const char *command,
     return CLI_EXIT_OK;
 }
 
-enum cli_exit cli_origins_read(struct cli_caller *caller, const char *command,
-                               const struct kv_key_change *changes, size_t count,
-                               struct kv_response *ret_response) {
+/* Keys in one request for origins, besides the last one. */
+#define ORIGIN_KEY_BYTES_MAX (64 * KIB)
+
+enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
+                                const struct kv_event *events, size_t count,
+                                cli_origin_visit *visit, void *context, size_t *ret_count) {
     static struct kv_origin none[KV_ORIGINS_MAX];
-    const struct kv_request request = {.operation = KV_ORIGINS,
-                                       .changes = changes,
-                                       .change_count = count};
-    const struct kv_response unknown = {.origins = none, .origin_count = count};
-    enum cli_exit end = ask(caller, command, &request, &unknown, ret_response);
-    if (end != CLI_EXIT_OK || ret_response->origin_count == count)
+    struct kv_key_change changes[KV_ORIGINS_MAX];
+    struct kv_request request = {.operation = KV_ORIGINS, .changes = changes};
+    struct kv_response response;
+    size_t taken = 0;
+    for (size_t bytes = 0; taken < count; taken++) {
+        const struct kv_item *item = &events[taken].item;
+        if (taken > 0 && item->mod_revision == changes[request.change_count - 1].revision)
+            continue;
+        if (request.change_count == KV_ORIGINS_MAX || bytes > ORIGIN_KEY_BYTES_MAX)
+            break;
+        changes[request.change_count++] = (struct kv_key_change){item->key, item->mod_revision};
+        bytes += item->key.len;
+    }
+    const struct kv_response unknown = {.origins = none, .origin_count = request.change_count};
+    enum cli_exit end = ask(caller, command, &request, &unknown, &response);
+    if (end != CLI_EXIT_OK)
         return end;
-    cli_error("%s: the server's response has the wrong number of origins", command);
-    return CLI_EXIT_ERROR;
+    if (response.origin_count != request.change_count) {
+        cli_error("%s: the server's response has the wrong number of origins", command);
+        return CLI_EXIT_ERROR;
+    }
+    for (size_t i = 0, at = 0; i < taken; i++) {
+        at += events[i].item.mod_revision != changes[at].revision;
+        visit(context, &events[i], &response.origins[at]);
+    }
+    *ret_count = taken;
+    return CLI_EXIT_OK;
 }
 
 /* ---- Printing ------------------------------------------------------------------------------ */

@@ -5,11 +5,13 @@
 #include "base/json.h"
 #include "phalanx/client/caller.h"
 
-/* Read the origins of up to KV_ORIGINS_MAX changes into `ret_response->origins`. Those of a server
- * before 2.3 are unknown. Otherwise as cli_caller_kv(). */
-enum cli_exit cli_origins_read(struct cli_caller *caller, const char *command,
-                               const struct kv_key_change *changes, size_t count,
-                               struct kv_response *ret_response);
+/* Visit the first events with their origins: as many as one request covers, which `ret_count`
+ * says. Origins of a server before 2.3 are unknown. Otherwise as cli_caller_kv(). */
+typedef void cli_origin_visit(void *context, const struct kv_event *event,
+                              const struct kv_origin *origin);
+enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
+                                const struct kv_event *events, size_t count,
+                                cli_origin_visit *visit, void *context, size_t *ret_count);
 
 /* Time, user, address and cause, with tabs between. */
 void cli_origin_print(FILE *out, const struct kv_origin *origin);

@@ -21,8 +21,8 @@ struct watch {
 
 /* ---- Changes ------------------------------------------------------------------------------- */
 
-static void tell(struct watch *watch, const struct kv_event *event,
-                 const struct kv_origin *origin) {
+static void tell(void *context, const struct kv_event *event, const struct kv_origin *origin) {
+    struct watch *watch = context;
     const struct cli_flags *flags = watch->invocation->flags;
     if (flags->exec != NULL)
         cli_hook_run(flags->exec, event, origin, flags->encoding);
@@ -31,34 +31,14 @@ static void tell(struct watch *watch, const struct kv_event *event,
     watch->changes++;
 }
 
-/* Keys in one request for origins, besides the last one. */
-#define ORIGIN_KEY_BYTES_MAX (64 * KIB)
-
 /* Tells the first events, and returns how many. 0: their origins cannot be read. */
 static size_t tell_with_origins(struct watch *watch, const struct kv_event *events, size_t count) {
-    struct kv_key_change changes[KV_ORIGINS_MAX];
-    struct kv_response response;
-    size_t change_count = 0, bytes = 0, taken = 0;
-    for (; taken < count; taken++) {
-        const struct kv_item *item = &events[taken].item;
-        if (taken > 0 && item->mod_revision == changes[change_count - 1].revision)
-            continue;
-        if (change_count == KV_ORIGINS_MAX || bytes > ORIGIN_KEY_BYTES_MAX)
-            break;
-        changes[change_count++] = (struct kv_key_change){item->key, item->mod_revision};
-        bytes += item->key.len;
-    }
+    size_t told = 0;
     do
-        watch->end = cli_origins_read(watch->origin_caller, watch->invocation->command->name,
-                                      changes, change_count, &response);
+        watch->end = cli_origins_visit(watch->origin_caller, watch->invocation->command->name,
+                                       events, count, tell, watch, &told);
     while (watch->end == CLI_EXIT_UNAVAILABLE && watch->until == 0);
-    if (watch->end != CLI_EXIT_OK)
-        return 0;
-    for (size_t i = 0, at = 0; i < taken; i++) {
-        at += events[i].item.mod_revision != changes[at].revision;
-        tell(watch, &events[i], &response.origins[at]);
-    }
-    return taken;
+    return told;
 }
 
 static void tell_all(struct watch *watch, const struct kv_event *events, size_t count) {
