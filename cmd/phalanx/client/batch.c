@@ -80,6 +80,22 @@ static struct kv_txn make_txn(const struct cli_batch *batch, struct kv_op *ret_n
     return (struct kv_txn){.success = ret_nested, .success_count = count};
 }
 
+enum cli_exit cli_batch_commit(struct cli_caller *caller, const char *command,
+                               const struct kv_txn *txn, struct kv_response *ret_response) {
+    const struct kv_request request = {.operation = KV_TXN};
+    struct node_status status = {.version_count = UINT64_MAX};
+    for (bool is_freeing = true;;) {
+        uint64_t versions = status.version_count;
+        cli_caller_expect(caller, is_freeing ? RPC_RESOURCE_EXHAUSTED : RPC_OK);
+        enum cli_exit end = cli_caller_etcd(caller, command, &request, txn, true, ret_response);
+        if (!is_freeing || cli_caller_code(caller) != RPC_RESOURCE_EXHAUSTED)
+            return end;
+        cli_caller_expect(caller, RPC_UNIMPLEMENTED); /* by etcd */
+        is_freeing = cli_caller_status(caller, command, &status) == CLI_EXIT_OK &&
+                     status.version_count < versions && status.version_count > status.key_count;
+    }
+}
+
 enum cli_exit cli_batch_send(struct cli_batch *batch) {
     if (batch->op_count == 0)
         return CLI_EXIT_OK;
@@ -88,9 +104,8 @@ enum cli_exit cli_batch_send(struct cli_batch *batch) {
                    batch->sent);
     struct kv_op nested[NESTED_MAX];
     const struct kv_txn txn = make_txn(batch, nested);
-    const struct kv_request request = {.operation = KV_TXN};
     struct kv_response response;
-    enum cli_exit end = cli_caller_etcd(batch->caller, command, &request, &txn, true, &response);
+    enum cli_exit end = cli_batch_commit(batch->caller, command, &txn, &response);
     if (end == CLI_EXIT_OK) {
         batch->sent += batch->op_count;
         cli_progress_add(batch->progress, batch->op_count, batch->bytes);

@@ -32,6 +32,11 @@ void cli_batch_free(struct cli_batch *batch); /* what was not sent is forgotten 
 enum cli_exit cli_batch_add(struct cli_batch *batch, const struct kv_op *ops, size_t count);
 enum cli_exit cli_batch_send(struct cli_batch *batch);
 
+/* Send a transaction that may be repeated. If the store is full, it waits beyond the timeout for as
+ * long as compactions free space. As cli_caller_etcd(). */
+enum cli_exit cli_batch_commit(struct cli_caller *caller, const char *command,
+                               const struct kv_txn *txn, struct kv_response *ret_response);
+
 /* Whether a key stands in a queue for a lock or an election: it ends with its lease's number. Those
  * are served in the order of the revisions that created them. */
 bool cli_is_queued(struct bytes key, int64_t lease);

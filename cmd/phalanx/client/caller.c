@@ -474,6 +474,17 @@ enum cli_exit cli_caller_read(struct cli_caller *caller, const char *command, bo
     return conclude(&p, command, &read_advice, "");
 }
 
+static void attempt_status(void *status, struct rpc_client *client, uint64_t timeout_ms,
+                           struct rpc_outcome *ret_outcome) {
+    char version[VERSION_BYTES_MAX];
+    rpc_client_status(client, timeout_ms, status, version, sizeof version, ret_outcome);
+}
+
+enum cli_exit cli_caller_status(struct cli_caller *caller, const char *command,
+                                struct node_status *ret_status) {
+    return cli_caller_read(caller, command, true, attempt_status, ret_status);
+}
+
 enum cli_exit cli_caller_change(struct cli_caller *caller, const char *command,
                                 cli_attempt *attempt, void *context) {
     struct pursuit p = {.caller = caller, .retry = {.is_write = true}};

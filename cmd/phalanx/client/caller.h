@@ -49,6 +49,10 @@ enum cli_exit cli_caller_auth(struct cli_caller *caller, const char *command,
 enum cli_exit cli_caller_read(struct cli_caller *caller, const char *command, bool may_repeat,
                               cli_attempt *attempt, void *context);
 
+/* Likewise for the status of a server. */
+enum cli_exit cli_caller_status(struct cli_caller *caller, const char *command,
+                                struct node_status *ret_status);
+
 /* Likewise for a change of the cluster. It has no request id, so it is repeated only while it has
  * certainly not begun. */
 enum cli_exit cli_caller_change(struct cli_caller *caller, const char *command,

@@ -11,6 +11,7 @@ void cli_export_end(const struct cli_flags *flags);
 
 /* In place of an export that has not begun. An empty output would be imported without an error. */
 #define CLI_EXPORT_FAILURE "export_failed"
+#define CLI_EXPORT_FAILURE_LINE "{\"" CLI_EXPORT_FAILURE "\":true}\n"
 void cli_export_fail(const struct cli_flags *flags);
 
 #endif

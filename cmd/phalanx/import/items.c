@@ -1,7 +1,9 @@
 #include "phalanx/import/items.h"
 
 #include "os/text_file.h"
+#include "phalanx/import/export.h"
 #include "phalanx/output/output.h"
+#include "phalanx/spool.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -146,10 +148,11 @@ struct import {
     const struct cli_flags *flags;
     const char *name; /* of the input */
     int fd;
+    bool is_unfinished; /* the cluster failed, and the writes may have cost history */
 };
 
 static enum cli_exit import_items(void *context, struct cli_caller *caller) {
-    const struct import *import = context;
+    struct import *import = context;
     struct cli_progress progress;
     cli_progress_init(&progress, "import", "keys", false);
     struct cli_items items = {.in = text_file_open(import->fd),
@@ -169,9 +172,48 @@ static enum cli_exit import_items(void *context, struct cli_caller *caller) {
     if (end == CLI_EXIT_OK)
         printf(import->flags->is_json ? "{\"imported\":%" PRIu64 "}\n" : "%" PRIu64 " keys\n",
                items.batch->sent);
+    enum rpc_code code = cli_caller_code(caller);
+    import->is_unfinished =
+        code != RPC_OK && code != RPC_INVALID_ARGUMENT &&
+        (items.batch->sent > 0 || code == RPC_RESOURCE_EXHAUSTED || end == CLI_EXIT_UNKNOWN);
     cli_batch_free(items.batch);
     free(items.line);
     (void)fclose(items.in); /* it was only read */
+    return end;
+}
+
+static bool ends_with_failure(int fd) {
+    char tail[sizeof CLI_EXPORT_FAILURE_LINE] = "";
+    const ssize_t len = sizeof tail - 1;
+    struct stat info;
+    bool has_failed = fstat(fd, &info) == 0 && pread(fd, tail, len, info.st_size - len) == len &&
+                      strcmp(tail, CLI_EXPORT_FAILURE_LINE) == 0;
+    char before = '\n';
+    if (has_failed && info.st_size > len) /* else it is the value of a key */
+        has_failed = pread(fd, &before, 1, info.st_size - len - 1) == 1 && before == '\n';
+    if (has_failed)
+        cli_error("import: the export has failed, so there is nothing to import");
+    return has_failed;
+}
+
+/* A pipe is read to its end before the first write. It may come from an export of the history that
+ * the writes push out of a full store, and then the spool is the only copy. */
+static enum cli_exit import_pipe(struct import *import, FILE *spool) {
+    char piece[64 * KIB];
+    ssize_t len;
+    while ((len = read(import->fd, piece, sizeof piece)) > 0 &&
+           fwrite(piece, (size_t)len, 1, spool) == 1)
+        continue;
+    if (len < 0)
+        cli_error("import: cannot read %s: %s", import->name, strerror(errno));
+    import->fd = fileno(spool);
+    if (len < 0 || !cli_spool_rewind(spool, "import") || ends_with_failure(import->fd) ||
+        !cli_spool_keep(spool, "import", NULL) || lseek(import->fd, 0, SEEK_SET) != 0)
+        return CLI_EXIT_ERROR;
+    enum cli_exit end = cli_caller_run(import->flags, import_items, import);
+    if (import->is_unfinished)
+        cli_error("import: not finished: the input is saved; to continue, import %s",
+                  cli_spool_path());
     return end;
 }
 
@@ -185,9 +227,17 @@ enum cli_exit cli_import_text(const struct cli_invocation *invocation) {
         cli_error("import: %s: %s", import.name, strerror(errno));
         return CLI_EXIT_ERROR;
     }
-    enum cli_exit end = cli_caller_run(invocation->flags, import_items, &import);
-    if (import.fd != STDIN_FILENO)
-        close(import.fd);
+    const int fd = import.fd;
+    enum cli_exit end = CLI_EXIT_ERROR;
+    FILE *spool = NULL;
+    if (lseek(fd, 0, SEEK_CUR) >= 0 || isatty(fd))
+        end =
+            ends_with_failure(fd) ? end : cli_caller_run(invocation->flags, import_items, &import);
+    else if ((spool = cli_spool_create("import")) != NULL)
+        end = import_pipe(&import, spool);
+    cli_spool_close(spool, !import.is_unfinished);
+    if (fd != STDIN_FILENO)
+        close(fd);
     return end;
 }
 
