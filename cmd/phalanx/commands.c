@@ -72,6 +72,16 @@ const struct cli_command cli_commands[] = {
      "Prints the key as of the last compaction, then each change in order, in the format of\n"
      "`phalanx watch`. Exits with 3 if the key has no history.",
      1, 1, ASKING | BIT(HEX) | BIT(BASE64) | BIT(ORIGIN), cli_run_history},
+    {"undo", "PREFIX", NULL, "list recent deletes, and restore their keys",
+     "Lists the deletes under PREFIX, each with the command that undoes it. That command shows\n"
+     "what would return, and asks. It skips newer values, locks, and keys whose lease has ended.\n"
+     "It saves the values in TMPDIR first; repeat it after an interruption.\n"
+     "Compacted history is read from the backup: -backup, BACKUP_URL, or else the server's URL,\n"
+     "with BACKUP_KEY or BACKUP_KEY_FILE and the AWS_* variables.",
+     1, 1,
+     ASKING | BIT(HEX) | BIT(BASE64) | BIT(REVISIONS) | BIT(BY) | BIT(YES) | BIT(DRY_RUN) |
+         BIT(LIMIT) | BIT(BACKUP) | BIT(CLUSTER) | BIT(ALLOW_PLAINTEXT),
+     cli_run_undo},
     {"du", "[PREFIX]", NULL, "show what fills the store, by folder and key",
      "Sums the keys that begin with PREFIX by folder, which ends at the next slash. LIVE counts\n"
      "the current keys and values, HISTORY the old versions and deleted keys that compaction\n"

@@ -12,6 +12,7 @@ static const struct {
     {"scan", "-prefix config/ -keys-only"},
     {"watch", "config/ -prefix"},
     {"history", "config/color -origin"},
+    {"undo", "config/"},
     {"txn", "'version(owner) = 0' then 'put owner ann' else 'get owner'"},
     {"lock", "nightly-backup -- ./backup.sh"},
     {"locks", "nightly-"},

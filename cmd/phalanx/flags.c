@@ -339,6 +339,32 @@ static const char *set_allow_plaintext(struct cli_flags *flags, const char *text
     return parse_bool(text, &flags->allows_plaintext) ? NULL : "true or false";
 }
 
+static const char *set_revisions(struct cli_flags *flags, const char *text) {
+    char first[24];
+    size_t len = strcspn(text, "-");
+    const char *wanted = "a revision, or the first and the last one, as in 120-135";
+    (void)snprintf(first, sizeof first, "%.*s", (int)len, text);
+    if (take_number(first, &flags->first_revision, wanted) ||
+        take_number(text[len] ? text + len + 1 : text, &flags->last_revision, wanted))
+        return wanted;
+    return flags->first_revision > 0 && flags->first_revision <= flags->last_revision ? NULL
+                                                                                      : wanted;
+}
+
+static const char *set_by(struct cli_flags *flags, const char *text) {
+    flags->by = text;
+    return text[0] != '\0' ? NULL : "a client, as `phalanx undo` lists it";
+}
+
+static const char *set_yes(struct cli_flags *flags, const char *text) {
+    return parse_bool(text, &flags->is_confirmed) ? NULL : "true or false";
+}
+
+static const char *set_backup(struct cli_flags *flags, const char *text) {
+    flags->backup_url = text;
+    return text[0] != '\0' ? NULL : "a URL, or none";
+}
+
 static const char *set_strict(struct cli_flags *flags, const char *text) {
     return parse_bool(text, &flags->is_strict) ? NULL : "true or false";
 }
@@ -414,7 +440,7 @@ static const struct {
     [CLI_FLAG_ALL] = {{"all", NULL, NULL, "status: every node; cert revoke: all of a user's"},
                       set_all},
     [CLI_FLAG_KEYS_ONLY] = {{"keys-only", NULL, NULL, "omit the values"}, set_keys_only},
-    [CLI_FLAG_DRY_RUN] = {{"dry-run", NULL, NULL, "list the keys, and delete nothing"},
+    [CLI_FLAG_DRY_RUN] = {{"dry-run", NULL, NULL, "list the keys, and change nothing"},
                           set_dry_run},
     [CLI_FLAG_HEX] = {{"hex", NULL, NULL, "write keys and values as hexadecimal digits"}, set_hex},
     [CLI_FLAG_BASE64] = {{"base64", NULL, NULL, "write keys and values as base64"}, set_base64},
@@ -456,6 +482,12 @@ static const struct {
                          set_before},
     [CLI_FLAG_ORIGIN] = {{"origin", NULL, NULL, "show the time, user, client address and cause"},
                          set_origin},
+    [CLI_FLAG_REVISIONS] = {{"revisions", "N[-M]", NULL, "undo the deletes of these revisions"},
+                            set_revisions},
+    [CLI_FLAG_BY] = {{"by", "CLIENT", NULL, "only the deletes of this client"}, set_by},
+    [CLI_FLAG_YES] = {{"yes", NULL, NULL, "do not ask for confirmation"}, set_yes},
+    [CLI_FLAG_BACKUP] = {{"backup", "URL", NULL, "read compacted history from here, or none"},
+                         set_backup},
     [CLI_FLAG_CLUSTER] = {{"cluster", "ID", NULL, "which cluster, if the backup holds several"},
                           set_cluster},
     [CLI_FLAG_ALLOW_PLAINTEXT] = {{"allow-plaintext", NULL, NULL,

@@ -54,6 +54,10 @@ enum cli_flag {
     CLI_FLAG_TIME,
     CLI_FLAG_BEFORE,
     CLI_FLAG_ORIGIN,
+    CLI_FLAG_REVISIONS,
+    CLI_FLAG_BY,
+    CLI_FLAG_YES,
+    CLI_FLAG_BACKUP,
     CLI_FLAG_CLUSTER,
     CLI_FLAG_ALLOW_PLAINTEXT,
     CLI_FLAG_STRICT,
@@ -118,8 +122,13 @@ struct cli_flags {
     bool accepts_loss;
     const char *wal_dir; /* NULL: not given */
     const char *directory;
-    uint64_t at_ms;      /* since 1970; 0: not given */
-    uint64_t cluster_id; /* 0: not given */
+    uint64_t at_ms;         /* since 1970; 0: not given */
+    uint64_t cluster_id;    /* 0: not given */
+    int64_t first_revision; /* of -revisions; 0: not given */
+    int64_t last_revision;
+    const char *by;         /* a client, as `undo` lists it; NULL: any */
+    const char *backup_url; /* NULL: not given */
+    bool is_confirmed;
     bool allows_plaintext;
     bool is_strict;
     const char *bundle; /* a path; NULL: not given */

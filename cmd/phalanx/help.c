@@ -16,7 +16,7 @@ static const struct {
     const char *title;
     const char *words;
 } sections[] = {
-    {"Keys", " put get delete scan watch history txn du "},
+    {"Keys", " put get delete scan watch history undo txn du "},
     {"Monitoring", " health doctor status top clients dashboard "},
     {"Locks and leases", " lock locks elect lease "},
     {"Backup, import and recovery", " export import snapshot backup recover compact "},

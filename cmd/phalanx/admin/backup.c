@@ -179,15 +179,20 @@ static enum cli_exit restore(struct job *job) {
 static enum cli_exit print_items(const struct job *job, struct bytes prefix) {
     struct kv_machine *machine = store_restore_machine(job->restore);
     struct kv_item item = {0};
-    uint64_t count = 0;
+    uint64_t count = 0, omitted_count = 0;
     cli_export_begin(job->flags, kv_machine_meta(machine)->revision);
     enum status status = kv_load_next_item(machine, &item);
-    for (; status == STATUS_OK; status = kv_load_next_item(machine, &item))
-        if (bytes_equal(bytes_of(item.key.data, least(item.key.len, prefix.len)), prefix))
+    for (; status == STATUS_OK; status = kv_load_next_item(machine, &item)) {
+        if (!bytes_equal(bytes_of(item.key.data, least(item.key.len, prefix.len)), prefix))
+            continue;
+        if (cli_export_omits(job->flags, &item))
+            omitted_count++;
+        else
             cli_export_item(job->flags, &item, count++ == 0);
+    }
     if (status != STATUS_NOT_FOUND)
         return fail(job, "cannot read the temporary copy", status_text(status));
-    cli_export_end(job->flags);
+    cli_export_end(job->flags, omitted_count);
     if (count == 0)
         cli_error("backup export: warning: no key matches at that point");
     return CLI_EXIT_OK;

@@ -1,4 +1,6 @@
 /* export, import: all keys of one moment, a line each. */
+#include "base/container.h"
+#include "kv/inspect.h"
 #include "phalanx/argument.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/client/pager.h"
@@ -9,9 +11,11 @@
 #include "phalanx/import/mirror.h"
 #include "phalanx/keys/origin.h"
 #include "phalanx/output/output.h"
+#include "phalanx/undo/deletes.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* ---- export -------------------------------------------------------------------------------- */
 
@@ -20,7 +24,15 @@ struct export {
     struct kv_span span;
     struct cli_progress progress;
     uint64_t count;
+    uint64_t omitted_count;
     bool has_begun;
+    /* With -before: */
+    struct cli_deletes deletes;
+    bool undoes_delete;          /* the time is that of a delete of these keys */
+    bool follows_deletes;        /* others came shortly before it */
+    struct cli_pager changes;    /* the keys that were written since */
+    const struct kv_item *newer; /* the next of them */
+    uint64_t newer_count;
 };
 
 void cli_export_begin(const struct cli_flags *flags, int64_t revision) {
@@ -28,14 +40,24 @@ void cli_export_begin(const struct cli_flags *flags, int64_t revision) {
         printf("{\"revision\":%" PRId64 ",\"items\":[", revision);
 }
 
-void cli_export_end(const struct cli_flags *flags) {
+bool cli_export_omits(const struct cli_flags *flags, const struct kv_item *item) {
+    return (cli_reads_past(flags) && kv_item_is_lock(item)) ||
+           (flags->before_at_ms != 0 && item->lease != 0);
+}
+
+void cli_export_end(const struct cli_flags *flags, uint64_t omitted_count) {
     if (flags->is_json)
         puts("\n]}");
+    if (omitted_count > 0)
+        cli_error("export: warning: %" PRIu64
+                  " locks or keys with a lease are left out, as an import would make them "
+                  "permanent: use `phalanx undo`",
+                  omitted_count);
 }
 
 void cli_export_fail(const struct cli_flags *flags) {
     if (flags->is_json)
-        puts("{\"" CLI_EXPORT_FAILURE "\":true}");
+        fputs(CLI_EXPORT_FAILURE_LINE, stdout);
 }
 
 /* JSON has an item on each line too, for `import` and for diff. */
@@ -48,38 +70,89 @@ void cli_export_item(const struct cli_flags *flags, const struct kv_item *item, 
     cli_json_item(&(struct json){.w = cli_stdout()}, item, flags->encoding, true);
 }
 
-static void print_page(struct export *export, const struct kv_result *page) {
+static bool note_delete(struct cli_deletes *deletes, const struct cli_delete *delete) {
+    struct export *export = CONTAINER_OF(deletes, struct export, deletes);
+    uint64_t at_ms = deletes->flags->before_at_ms;
+    export->undoes_delete |= delete->at_ms == at_ms;
+    export->follows_deletes |=
+        !delete->is_of_lease && delete->at_ms < at_ms && delete->at_ms + CLI_RUN_PAUSE_MS >= at_ms;
+    return delete->at_ms < at_ms;
+}
+
+/* Only so many revisions before the delete are searched for earlier ones. */
+#define EARLIER_REVISIONS 10000
+
+/* With the time of a delete, the export is meant to undo it, and not to replace newer values. */
+static enum cli_exit find_changes(struct export *export, struct cli_caller *caller,
+                                  int64_t revision) {
+    export->deletes.caller = caller;
+    enum cli_exit end =
+        cli_deletes_live(&export->deletes,
+                         revision > EARLIER_REVISIONS ? revision - EARLIER_REVISIONS : 1);
+    if (end != CLI_EXIT_OK || !export->undoes_delete)
+        return end;
+    cli_pager_init(&export->changes, cli_caller_new_beside(caller, export->deletes.flags), "export",
+                   &export->span, 0);
+    export->changes.request.range.min_mod_revision = revision + 1;
+    return cli_pager_next(&export->changes, &export->newer);
+}
+
+static enum cli_exit print_page(struct export *export, const struct kv_result *page) {
+    const struct cli_flags *flags = export->invocation->flags;
+    enum cli_exit end = CLI_EXIT_OK;
     size_t bytes = 0;
-    for (size_t i = 0; i < page->item_count; i++) {
-        cli_export_item(export->invocation->flags, &page->items[i], export->count++ == 0);
-        bytes += page->items[i].key.len + page->items[i].value.len;
+    for (const struct kv_item *item = page->items; item < page->items + page->item_count; item++) {
+        while (end == CLI_EXIT_OK && export->newer &&
+               bytes_compare(export->newer->key, item->key) < 0)
+            end = cli_pager_next(&export->changes, &export->newer);
+        if (end != CLI_EXIT_OK)
+            return end;
+        if (cli_export_omits(flags, item))
+            export->omitted_count++;
+        else if (export->newer && bytes_equal(export->newer->key, item->key) &&
+                 !bytes_equal(export->newer->value, item->value))
+            export->newer_count++;
+        else
+            cli_export_item(flags, item, export->count++ == 0);
+        bytes += item->key.len + item->value.len;
     }
     cli_progress_add(&export->progress, page->item_count, bytes);
+    return cli_output_flush() ? CLI_EXIT_OK : CLI_EXIT_ERROR; /* the reason is told at the end */
 }
 
 static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
     struct export *export = context;
+    const struct cli_flags *flags = export->invocation->flags;
     struct cli_pager pager;
     int64_t revision = 0;
-    enum cli_exit end = cli_revision_find(caller, "export", export->invocation->flags, &revision);
+    enum cli_exit end = cli_revision_find(caller, "export", flags, &revision);
+    if (end == CLI_EXIT_OK && flags->before_at_ms != 0)
+        end = find_changes(export, caller, revision);
     cli_progress_init(&export->progress, "export", "keys", true);
     cli_pager_init(&pager, caller, "export", &export->span, revision);
-    while (end == CLI_EXIT_OK && !pager.is_at_end) {
-        end = cli_pager_read(&pager);
-        if (end != CLI_EXIT_OK)
-            break;
+    while (end == CLI_EXIT_OK && !pager.is_at_end &&
+           (end = cli_pager_read(&pager)) == CLI_EXIT_OK) {
         if (!export->has_begun)
-            cli_export_begin(export->invocation->flags, pager.request.range.revision);
+            cli_export_begin(flags, pager.request.range.revision);
         export->has_begun = true;
-        print_page(export, &pager.page.result);
-        if (!cli_output_flush())
-            end = CLI_EXIT_ERROR; /* the reason is told at the end */
+        end = print_page(export, &pager.page.result);
     }
-    if (end == CLI_EXIT_OK)
-        cli_export_end(export->invocation->flags);
     cli_pager_close(&pager);
+    cli_pager_close(&export->changes);
+    cli_caller_free(export->changes.caller);
     cli_progress_close(&export->progress);
-    return end;
+    if (end != CLI_EXIT_OK)
+        return end;
+    cli_export_end(flags, export->omitted_count);
+    if (export->newer_count > 0)
+        cli_error("export: warning: %" PRIu64
+                  " keys were written after the delete, and are left out; -rev %" PRId64
+                  " includes their old values",
+                  export->newer_count, revision);
+    if (export->undoes_delete && export->follows_deletes)
+        cli_error("export: warning: more keys were deleted just before this time, and are missing: "
+                  "`phalanx undo` lists and restores them all");
+    return CLI_EXIT_OK;
 }
 
 enum cli_exit cli_run_export(const struct cli_invocation *invocation) {
@@ -89,10 +162,13 @@ enum cli_exit cli_run_export(const struct cli_invocation *invocation) {
         return CLI_EXIT_USAGE;
     uint8_t *memory = malloc(prefix.bytes.len + 1);
     CHECK(memory != NULL);
-    struct export export = {.invocation = invocation, .span = kv_prefix_span(prefix.bytes, memory)};
+    struct export export = {.invocation = invocation,
+                            .span = kv_prefix_span(prefix.bytes, memory),
+                            .deletes = {"export", flags, .prefix = prefix.bytes,
+                                        .visit = note_delete}};
     enum cli_exit end = cli_caller_run(flags, export_pages, &export);
-    if (!export.has_begun)
-        cli_export_fail(flags);
+    if (end != CLI_EXIT_OK && !isatty(STDOUT_FILENO)) /* for the import that reads this */
+        printf("%s" CLI_EXPORT_FAILURE_LINE, flags->is_json && export.has_begun ? "\n" : "");
     free(memory);
     cli_argument_free(&prefix);
     return end;

@@ -7,7 +7,10 @@
 
 void cli_export_begin(const struct cli_flags *flags, int64_t revision);
 void cli_export_item(const struct cli_flags *flags, const struct kv_item *item, bool is_first);
-void cli_export_end(const struct cli_flags *flags);
+/* Whether to leave out a key of the past that an import would revive without its lease. */
+bool cli_export_omits(const struct cli_flags *flags, const struct kv_item *item);
+/* Warns of the keys that were left out so. */
+void cli_export_end(const struct cli_flags *flags, uint64_t omitted_count);
 
 /* In place of an export that has not begun. An empty output would be imported without an error. */
 #define CLI_EXPORT_FAILURE "export_failed"

@@ -167,6 +167,13 @@ void rpc_client_etcd_watch(struct rpc_client *client, const struct rpc_watch_req
                            uint64_t timeout_ms, rpc_watch_sink *sink, void *context,
                            struct rpc_outcome *ret_outcome);
 
+/* Likewise only the deletes, with the values that they removed, and only up to the server's newest
+ * revision; then it ends with RPC_OK. A revision may come in parts. Returns the compaction revision
+ * with RPC_OUT_OF_RANGE, and else 0. */
+int64_t rpc_client_deletes(struct rpc_client *client, const struct rpc_watch_request *request,
+                           uint64_t timeout_ms, rpc_watch_sink *sink, void *context,
+                           struct rpc_outcome *ret_outcome);
+
 /* Where the answers to asynchronous calls arrive. */
 struct rpc_queue;
 

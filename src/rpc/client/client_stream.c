@@ -20,29 +20,46 @@ struct transfer {
     taker *take;
     enum status (*idle)(struct transfer *t); /* while no message comes; likewise. NULL: nothing */
     grpc_call *call;
+    grpc_slice second; /* a static request that follows the first; empty: none */
     struct rpc__call_end end;
     grpc_byte_buffer *message; /* the newest received; NULL: the stream has ended */
-    bool is_receiving;         /* a message is asked for */
-    bool has_status;           /* the call has ended and its status is known */
+    bool is_sending;
+    bool is_receiving; /* a message is asked for */
+    bool has_status;   /* the call has ended and its status is known */
 };
 
-/* Tags: which of the two batches completed. */
+/* Tags: which of the batches completed. */
+static char sent_tag;
 static char message_tag;
 static char status_tag;
 
-static void start_call(struct transfer *t, grpc_slice body) {
+static void send_request(struct transfer *t, grpc_slice body) {
+    grpc_op ops[2] = {{.op = GRPC_OP_SEND_MESSAGE}, {.op = GRPC_OP_SEND_CLOSE_FROM_CLIENT}};
     grpc_byte_buffer *request = grpc_raw_byte_buffer_create(&body, 1);
+    size_t count = GRPC_SLICE_IS_EMPTY(t->second) ? 2 : 1;
+    ops[0].data.send_message.send_message = request;
+    CHECK(grpc_call_start_batch(t->call, ops, count, &sent_tag, NULL) == GRPC_CALL_OK);
+    grpc_byte_buffer_destroy(request);
+    t->is_sending = true;
+}
+
+static void start_call(struct transfer *t, grpc_slice body) {
     grpc_metadata metadata;
-    grpc_op ops[5] = {{.op = GRPC_OP_SEND_INITIAL_METADATA}};
+    grpc_op ops[3] = {{.op = GRPC_OP_SEND_INITIAL_METADATA}};
     ops[0].data.send_initial_metadata.count = rpc__client_metadata(t->client, &metadata);
     ops[0].data.send_initial_metadata.metadata = &metadata;
-    ops[1].op = GRPC_OP_SEND_MESSAGE;
-    ops[1].data.send_message.send_message = request;
-    ops[2].op = GRPC_OP_SEND_CLOSE_FROM_CLIENT;
-    ops[3] = rpc__await_opening(&t->end);
-    ops[4] = rpc__await_end(&t->end);
-    CHECK(grpc_call_start_batch(t->call, ops, 5, &status_tag, NULL) == GRPC_CALL_OK);
-    grpc_byte_buffer_destroy(request);
+    ops[1] = rpc__await_opening(&t->end);
+    ops[2] = rpc__await_end(&t->end);
+    CHECK(grpc_call_start_batch(t->call, ops, 3, &status_tag, NULL) == GRPC_CALL_OK);
+    send_request(t, body);
+}
+
+static void finish_sending(struct transfer *t, bool is_sent) {
+    grpc_slice second = t->second;
+    t->second = grpc_empty_slice();
+    t->is_sending = false;
+    if (is_sent && !GRPC_SLICE_IS_EMPTY(second))
+        send_request(t, second);
 }
 
 static void ask_for_message(struct transfer *t) {
@@ -52,7 +69,7 @@ static void ask_for_message(struct transfer *t) {
     t->is_receiving = true;
 }
 
-/* Wait for one of the two batches. False: nothing came in time. */
+/* Wait for one of the batches. False: nothing came in time. */
 static bool wait_for_batch(struct transfer *t, gpr_timespec deadline) {
     grpc_event event = grpc_completion_queue_next(t->queue->completions, deadline, NULL);
     if (event.type == GRPC_QUEUE_TIMEOUT)
@@ -60,6 +77,8 @@ static bool wait_for_batch(struct transfer *t, gpr_timespec deadline) {
     CHECK(event.type == GRPC_OP_COMPLETE);
     if (event.tag == &status_tag)
         t->has_status = true;
+    else if (event.tag == &sent_tag)
+        finish_sending(t, event.success);
     else
         t->is_receiving = false;
     return true;
@@ -115,7 +134,7 @@ static void run(struct transfer *t, grpc_slice body, uint64_t first_ms, uint64_t
         cancel(t, GRPC_STATUS_CANCELLED, status_text(status));
         break;
     }
-    while (!t->has_status)
+    while (!t->has_status || t->is_sending)
         (void)wait_for_batch(t, gpr_inf_future(GPR_CLOCK_MONOTONIC)); /* no deadline, no timeout */
 }
 
@@ -197,11 +216,14 @@ struct etcd_watch {
     void *context;
     struct rpc_outcome *outcome; /* set if the server has cancelled the watch */
     bool is_cancelled;
+    int64_t compact_revision; /* why it was cancelled */
+    bool has_progress;
 };
 
 static void note_cancelled(struct etcd_watch *watch, const struct rpc__etcd_changes *changes) {
     bool is_compacted = changes->compact_revision != 0;
     watch->is_cancelled = true;
+    watch->compact_revision = changes->compact_revision;
     rpc__outcome_set(watch->outcome, is_compacted ? RPC_OUT_OF_RANGE : RPC_INVALID_ARGUMENT, true,
                      is_compacted ? "the revision has been compacted" : "the watch was refused");
     if (changes->reason.len > 0)
@@ -215,6 +237,9 @@ static enum status take_etcd_changes(struct transfer *t, struct bytes message) {
     enum status status = rpc__etcd_decode_changes(t->queue->memory, message, &changes);
     if (status != STATUS_OK)
         return status;
+    watch->has_progress = changes.is_progress && !changes.is_cancelled;
+    if (watch->has_progress)
+        return STATUS_ABORTED;
     if (!changes.is_cancelled)
         return watch->sink(watch->context, changes.events, changes.count, changes.revision);
     note_cancelled(watch, &changes);
@@ -226,16 +251,35 @@ static enum status tell_idle(struct transfer *t) {
     return watch->sink(watch->context, NULL, 0, 0);
 }
 
-void rpc_client_etcd_watch(struct rpc_client *client, const struct rpc_watch_request *request,
-                           uint64_t timeout_ms, rpc_watch_sink *sink, void *context,
-                           struct rpc_outcome *ret_outcome) {
+static int64_t watch_etcd(struct rpc_client *client, const struct rpc_watch_request *request,
+                          bool is_of_deletes, uint64_t timeout_ms, rpc_watch_sink *sink,
+                          void *context, struct rpc_outcome *ret_outcome) {
     struct rpc_outcome cancelled;
     struct etcd_watch watch = {.transfer = {.take = take_etcd_changes, .idle = tell_idle},
                                .sink = sink,
                                .context = context,
                                .outcome = &cancelled};
-    call(client, "/etcdserverpb.Watch/Watch", rpc__etcd_encode_watch(request), &watch.transfer,
-         timeout_ms, UINT64_MAX, ret_outcome);
+    if (is_of_deletes)
+        watch.transfer.second = rpc__etcd_encode_progress_request();
+    call(client, "/etcdserverpb.Watch/Watch", rpc__etcd_encode_watch(request, is_of_deletes),
+         &watch.transfer, timeout_ms, UINT64_MAX, ret_outcome);
     if (watch.is_cancelled)
         *ret_outcome = cancelled;
+    else if (watch.has_progress)
+        ret_outcome->code = RPC_OK;
+    else if (is_of_deletes && ret_outcome->code == RPC_OK)
+        rpc__outcome_set(ret_outcome, RPC_UNAVAILABLE, true, "the watch ended early");
+    return watch.compact_revision;
+}
+
+void rpc_client_etcd_watch(struct rpc_client *client, const struct rpc_watch_request *request,
+                           uint64_t timeout_ms, rpc_watch_sink *sink, void *context,
+                           struct rpc_outcome *ret_outcome) {
+    (void)watch_etcd(client, request, false, timeout_ms, sink, context, ret_outcome);
+}
+
+int64_t rpc_client_deletes(struct rpc_client *client, const struct rpc_watch_request *request,
+                           uint64_t timeout_ms, rpc_watch_sink *sink, void *context,
+                           struct rpc_outcome *ret_outcome) {
+    return watch_etcd(client, request, true, timeout_ms, sink, context, ret_outcome);
 }

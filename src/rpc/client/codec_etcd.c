@@ -231,6 +231,8 @@ static struct kv_result to_delete(const etcdserverpb_DeleteRangeResponse *from, 
     return result;
 }
 
+static struct kv_result to_txn(const etcdserverpb_TxnResponse *txn, upb_Arena *arena);
+
 /* An answer to what was never asked is none: its kind stays that of a transaction. */
 static struct kv_result to_result(const etcdserverpb_ResponseOp *from, upb_Arena *arena) {
     if (etcdserverpb_ResponseOp_has_response_range(from))
@@ -239,6 +241,8 @@ static struct kv_result to_result(const etcdserverpb_ResponseOp *from, upb_Arena
         return to_put(etcdserverpb_ResponseOp_response_put(from), arena);
     if (etcdserverpb_ResponseOp_has_response_delete_range(from))
         return to_delete(etcdserverpb_ResponseOp_response_delete_range(from), arena);
+    if (etcdserverpb_ResponseOp_has_response_txn(from))
+        return to_txn(etcdserverpb_ResponseOp_response_txn(from), arena);
     return (struct kv_result){.kind = KV_OP_TXN};
 }
 
@@ -251,10 +255,7 @@ static bool decode_range(struct bytes body, upb_Arena *arena, struct kv_response
     return true;
 }
 
-static bool decode_txn(struct bytes body, upb_Arena *arena, struct kv_response *ret_response) {
-    const etcdserverpb_TxnResponse *txn = PARSE(TxnResponse, body, arena);
-    if (txn == NULL)
-        return false;
+static struct kv_result to_txn(const etcdserverpb_TxnResponse *txn, upb_Arena *arena) {
     struct kv_result result = {
         .kind = KV_OP_TXN,
         .revision = revision_of(etcdserverpb_TxnResponse_header(txn)),
@@ -266,6 +267,14 @@ static bool decode_txn(struct bytes body, upb_Arena *arena, struct kv_response *
     for (size_t i = 0; i < result.result_count; i++)
         results[i] = to_result(ops[i], arena);
     result.results = results;
+    return result;
+}
+
+static bool decode_txn(struct bytes body, upb_Arena *arena, struct kv_response *ret_response) {
+    const etcdserverpb_TxnResponse *txn = PARSE(TxnResponse, body, arena);
+    if (txn == NULL)
+        return false;
+    struct kv_result result = to_txn(txn, arena);
     *ret_response = to_response(etcdserverpb_TxnResponse_header(txn), &result);
     return true;
 }
@@ -380,7 +389,7 @@ enum status rpc__etcd_client_decode(struct rpc__memory *memory, struct bytes bod
 
 /* ---- Watches --------------------------------------------------------------------------------- */
 
-grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *from) {
+grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *from, bool is_of_deletes) {
     upb_Arena *arena = upb_Arena_New();
     etcdserverpb_WatchRequest *request = NEW(WatchRequest, arena);
     CHECK(request != NULL);
@@ -394,10 +403,20 @@ grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *from) {
     etcdserverpb_WatchCreateRequest_set_key(create, rpc__view_of(span.key));
     etcdserverpb_WatchCreateRequest_set_range_end(create, rpc__view_of(span.end));
     etcdserverpb_WatchCreateRequest_set_start_revision(create, from->from);
+    etcdserverpb_WatchCreateRequest_set_prev_kv(create, is_of_deletes);
+    etcdserverpb_WatchCreateRequest_set_fragment(create, is_of_deletes);
+    if (is_of_deletes)
+        CHECK(etcdserverpb_WatchCreateRequest_add_filters(create,
+                                                          etcdserverpb_WatchCreateRequest_NOPUT,
+                                                          arena));
     size_t size = 0;
     char *data = etcdserverpb_WatchRequest_serialize(request, arena, &size);
     CHECK(data != NULL);
     return rpc__slice_of_arena(arena, data, size);
+}
+
+grpc_slice rpc__etcd_encode_progress_request(void) {
+    return grpc_slice_from_static_buffer("\x1a\x00", 2); /* field 3, an empty message */
 }
 
 static struct kv_event to_event(const mvccpb_Event *from) {
@@ -405,6 +424,9 @@ static struct kv_event to_event(const mvccpb_Event *from) {
     struct kv_event event = {.is_delete = mvccpb_Event_type(from) == mvccpb_Event_DELETE};
     if (item != NULL)
         event.item = to_item(item);
+    event.has_previous = mvccpb_Event_has_prev_kv(from);
+    if (event.has_previous)
+        event.previous = to_item(mvccpb_Event_prev_kv(from));
     return event;
 }
 
@@ -424,6 +446,7 @@ enum status rpc__etcd_decode_changes(struct rpc__memory *memory, struct bytes bo
         .events = events,
         .count = count,
         .revision = revision_of(etcdserverpb_WatchResponse_header(response)),
+        .is_progress = etcdserverpb_WatchResponse_watch_id(response) == -1,
         .is_cancelled = etcdserverpb_WatchResponse_canceled(response),
         .compact_revision = etcdserverpb_WatchResponse_compact_revision(response),
         .reason = rpc__bytes_of(etcdserverpb_WatchResponse_cancel_reason(response)),

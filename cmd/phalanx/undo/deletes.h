@@ -1,0 +1,47 @@
+/* Finds the deletes under a prefix, with the values that they removed: in the cluster's history,
+ * and before its compaction in the backup. */
+#ifndef PHALANX_CLI_DELETES_H
+#define PHALANX_CLI_DELETES_H
+
+#include "phalanx/client/caller.h"
+
+/* The longest pause within a run of deletes that one client makes one by one. */
+#define CLI_RUN_PAUSE_MS 10000
+
+#define CLI_CLIENT_BYTES (KEY_BYTES_MAX + 64)
+
+struct cli_delete {
+    int64_t revision;
+    uint64_t at_ms;             /* since 1970; 0: unknown */
+    const char *client;         /* USER@ADDRESS, ADDRESS, or what ended the lease */
+    bool is_of_lease;           /* the end of the key's lease deleted it */
+    const struct kv_item *item; /* as it was before */
+};
+
+struct cli_deletes {
+    const char *command;
+    const struct cli_flags *flags;
+    struct cli_caller *caller;
+    struct bytes prefix;
+    /* Sees the deletes of each source in order, and borrows them. False: it wants no more. */
+    bool (*visit)(struct cli_deletes *deletes, const struct cli_delete *delete);
+    void (*restart)(struct cli_deletes *deletes); /* a live search begins again; may be NULL */
+    /* Results. */
+    bool is_one_key; /* the user may read only the key that equals the prefix */
+    int64_t newest;  /* the cluster's revision */
+    uint64_t cluster_id;
+    int64_t compacted; /* the live search lacks the deletes up to this revision; 0: none */
+    /* The backup had all revisions from `backup_first` to before `backup_next`; 0: no backup. */
+    int64_t backup_first;
+    int64_t backup_next;
+};
+
+/* All three as cli_caller_etcd(). The first checks the permission to read, for both sources. */
+enum cli_exit cli_deletes_begin(struct cli_deletes *deletes);
+enum cli_exit cli_deletes_live(struct cli_deletes *deletes, int64_t from);
+enum cli_exit cli_deletes_archived(struct cli_deletes *deletes, int64_t from);
+
+/* `phalanx undo -revisions`, after cli_deletes_begin(). */
+enum cli_exit cli_undo_restore(const struct cli_deletes *search);
+
+#endif
