@@ -1,0 +1,186 @@
+#!/usr/bin/env python3
+"""`phalanx undo`, and the older way to undo a delete: `export -before | import`."""
+from support import expect, main, test
+from support.backup import KEY, Archive, now, take_base, wait_until_stored
+from support.shell import ERROR, NOT_FOUND, OK, USAGE
+from support.undo import Operator, words_of
+
+
+def large_keys(count):
+    return {f"app/{number:04}": f"{number:010}" * 1000 for number in range(count)}
+
+
+def hold_lock_and_register(sh):
+    """Returns the lease of both keys."""
+    lease = sh.ok("lease", "grant", "1h").split()[1].rstrip(b",").decode()
+    sh.ok("put", f"app/lock/{int(lease, 16):x}", "holder", "-lease", lease)
+    sh.ok("put", "app/service", "10.0.0.1", "-lease", lease)
+    return lease
+
+
+@test
+def lists_asks_and_skips_what_must_not_return(story):
+    sh = Operator(story, story.server().start())
+    sh.fill({"app/a": "1", "app/newer": "old", "app/twice": "old", "apple": "other"})
+    lease = hold_lock_and_register(sh)
+    ended = sh.ok("lease", "grant", "1h").split()[1].rstrip(b",").decode()
+    sh.ok("put", "app/ended", "x", "-lease", ended)
+    sh.ok("put", "/locks/python", "id", "-lease", lease)
+    sh.ok("delete", "/locks/python")
+    revision = sh.json("delete", "-prefix", "app/")["revision"]
+    sh.ok("lease", "revoke", ended)
+    sh.fill({"app/newer": "new", "app/twice": "new"})
+    sh.ok("delete", "app/twice")
+    before = sh.json("export")
+
+    single, bulk = sh.deletes("app/")
+    expect((single["count"], bulk["count"], bulk["client"]) == (1, 6, "127.0.0.1"), single, bulk)
+    expect(bulk["command"] == f"phalanx undo app/ -revisions {revision}", bulk)
+    expect(f"{bulk['time']}  6 keys deleted by 127.0.0.1\n  {bulk['command']}\n" in sh.ok("undo", "app/").decode())
+    for reply in b"", b"n\n":
+        status, out, err = sh(*words_of(bulk), stdin=reply)
+        expect(status == ERROR and b"Restore 2 keys?" in err and b"restore\tapp/a\n" in out, status, out, err)
+    expect(b"skip\tapp/newer\tthe key exists again" in sh.ok(*words_of(bulk), "-dry-run", "-yes"))
+    expect(sh.json("export") == before)
+
+    expect(sh(*words_of(bulk), stdin=b"y\n")[0] == OK)
+    expect(sh.keys() == {"app/a": "1", "app/newer": "new", "app/service": "10.0.0.1", "apple": "other"})
+    expect({item["key"]: item["reason"] for item in sh.undo(bulk)["skipped"]} == {
+        "app/a": "present", "app/newer": "present", "app/service": "present", "app/twice": "deleted_again",
+        "app/ended": "lease_ended", f"app/lock/{int(lease, 16):x}": "lock"})
+    expect(sh.undo(sh.deletes("/locks/")[0])["lock"] == 1)
+    sh.ok("lease", "revoke", lease)
+    expect("app/service" not in sh.keys())
+    expect(list(sh.saved.iterdir()) == [])
+
+    sh.fails(NOT_FOUND, "undo", "app/", "-revisions", "2", says=["deleted no such key"])
+    sh.fails(NOT_FOUND, "undo", "app/", "-revisions", "2-999", says=["newest revision"])
+    for flags in ["-yes"], ["-revisions", "5-4"], ["-revisions", "0"], ["-revisions", "4-"]:
+        sh.fails(USAGE, "undo", "app/", *flags)
+    for odd in b"it's a key", b"-dash", b"\xff\x00":
+        sh.ok("put", "-hex", odd.hex(), "76")
+        sh.ok("delete", "-hex", odd.hex())
+        expect(sh.undo(sh.deletes(odd.hex(), "-hex")[0])["restored"] == 1, odd)
+
+
+@test
+def a_user_undoes_what_that_user_may_read_and_write(story):
+    server = story.server(BCRYPT_COST=4).start()
+    sh = Operator(story, server)
+    sh.fill({f"app/{number}": "v" for number in range(6)} | {"secret": "s"})
+    grants = {"root": None, "ann": ("readwrite", "app/", "-prefix"), "bob": ("read", "app/", "-prefix"),
+              "eve": ("readwrite", "app/1")}
+    for name, grant in grants.items():
+        sh.ok("user", "add", name, stdin=b"pw\n")
+        sh.ok("role", "add", name)
+        sh.ok("user", "grant", name, name)
+        if grant:
+            sh.ok("role", "grant", name, *grant)
+    sh.ok("auth", "enable")
+    root, ann, bob, eve = (Operator(story, server, PHALANX_USER=f"{name}:pw") for name in grants)
+    for number in range(6):
+        (root if number % 2 else ann).ok("delete", f"app/{number}")
+    root.ok("delete", "secret")
+
+    by_root, by_ann = bob.deletes("app/")
+    expect([(each["client"], each["count"]) for each in (by_root, by_ann)] ==
+           [("root@127.0.0.1", 3), ("ann@127.0.0.1", 3)], by_root, by_ann)
+    expect("pw" not in sh.deletes("app/", "-user", "ann:pw")[0]["command"])
+    ann.fails(ERROR, "undo", "", says=["permission denied"])
+    ann.fails(ERROR, "undo", "secret", says=["permission denied"])
+    status, _, err = bob(*words_of(by_ann), "-yes")
+    expect(status == ERROR and b"permission denied" in err and root.keys() == {}, status, err)
+    ann.undo(by_ann)
+    eve.undo(eve.deletes("app/1")[0])
+    expect(sorted(root.keys()) == ["app/0", "app/1", "app/2", "app/4"])
+
+
+@test
+def compacted_deletes_come_from_the_backup(story):
+    archive = Archive(story, BACKUP_KEY=KEY)
+    server = wait_until_stored(story.server(**archive.settings).start())
+    sh, keyless = Operator(story, server, BACKUP_KEY=KEY), Operator(story, server)
+    keys = {f"app/{folder}/{number}": f"{folder}{number}" for folder in "abc" for number in range(4)}
+    sh.fill(keys)
+    sh.ok("delete", "-prefix", "app/a/")
+    sh.compact()
+    take_base(server)
+    sh.ok("delete", "-prefix", "app/b/")
+    client = server.client()
+    revisions = [client.delete(f"app/c/{number}").revision for number in range(4)]
+    sh.ok("compact", str(revisions[1]))
+
+    listed = sh.deletes("app/")
+    expect([each["count"] for each in listed] == [4, 4, 4], listed)
+    expect([each["count"] for each in keyless.deletes("app/")] == [2])
+    for operator, flags, says in (keyless, (), "BACKUP_KEY"), (sh, ("-backup", "none"), "there is no backup"):
+        status, _, err = operator(*words_of(listed[0]), "-yes", *flags)
+        expect(status == ERROR and says.encode() in err and sh.keys() == {}, status, err)
+    for each in listed:
+        sh.undo(each)
+    expect(sh.keys() == keys)
+
+    sh.ok("delete", "-prefix", "app/")
+    cluster_id = f"{client.current_status().cluster_id:016x}"
+    wait_until_stored(server).kill()
+    restored = story.server(**archive.settings)
+    archive.json("restore", "-data-dir", restored.data_dir)
+    sh = Operator(story, wait_until_stored(restored.start()), BACKUP_KEY=KEY)
+    expect(b"-cluster" in sh.ok("undo", "app/"))
+    sh.undo(sh.deletes("app/", "-cluster", cluster_id)[0])
+    expect(sh.keys() == keys)
+
+
+@test
+def the_recipe_returns_everything_although_the_history_gives_way(story):
+    server = story.server(STATE_MAX_MB=64).start()
+    sh, keys = Operator(story, server), large_keys(4000)
+    sh.fill(keys)
+    now()
+    sh.ok("delete", "-prefix", "app/")
+    status, err = sh.recipe(sh.deleted_at("app/0000"), "-timeout 60s")
+    expect(status == OK and sh.keys() == keys, status, err)
+    expect(list(sh.saved.iterdir()) == [])
+    server.wait_for_log("oldest history is compacted")
+
+
+@test
+def what_does_not_fit_stays_saved(story):
+    server = story.server(STATE_MAX_MB=16, STATE_OVERLAY_MB=1, HISTORY_MINUTES=60).start()
+    sh, keys = Operator(story, server), large_keys(1000)
+    sh.fill(keys)
+    now()
+    sh.ok("delete", "-prefix", "app/")
+    time, (listed,) = sh.deleted_at("app/0000"), sh.deletes("app/")
+    status, err = sh.recipe(time, "-timeout 500ms")
+    (saved,) = sh.saved.iterdir()
+    expect(status != OK and str(saved) in err and saved.read_text().count("\n") == len(keys), status, err)
+    status, _, err = sh(*words_of(listed), "-yes", "-timeout", "1s")
+    expect(status != OK and b"repeat the command" in err, status, err)
+
+    sh.ok("compact", str(server.client().current_status().revision))
+    status, err = sh.recipe(time)
+    expect(status != OK and "the export has failed" in err, status, err)
+    sh.undo(listed)
+    expect(sh.keys() == keys and list(sh.saved.iterdir()) == [saved])
+
+
+@test
+def the_recipe_spares_locks_leases_and_newer_values(story):
+    sh = Operator(story, story.server().start())
+    sh.fill({"app/a": "old", "app/b": "old", "app/earlier": "old"})
+    hold_lock_and_register(sh)
+    sh.ok("delete", "app/earlier")
+    now()
+    revision = sh.json("delete", "-prefix", "app/")["revision"]
+    sh.ok("put", "app/b", "new")
+    status, err = sh.recipe(sh.deleted_at("app/a"), "-timeout 60s")
+    expect(status == OK and sh.keys() == {"app/a": "old", "app/b": "new"}, status, err)
+    for warning in "2 locks or keys with a lease", "1 keys were written after", "more keys were deleted":
+        expect(warning in err, err)
+    status, out, err = sh("export", "-rev", str(revision - 1))
+    expect(out == b"app/a\told\napp/b\told\napp/service\t10.0.0.1\n" and b"1 locks" in err, out, err)
+
+
+if __name__ == "__main__":
+    main()
