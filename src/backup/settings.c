@@ -104,12 +104,17 @@ static bool is_path_style(const char *host, const char *bucket) {
                                     strstr(host, ".storage.dev"));
 }
 
+static const char *domain_of(const char *region) {
+    return strncmp(region, "cn-", strlen("cn-")) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
+}
+
 static enum status find_url(const char *name, struct backup_bucket *bucket,
                             struct failure *failure) {
     char endpoint[BACKUP_VALUE_BYTES_MAX];
     if (!read_variable("AWS_ENDPOINT_URL_S3", endpoint) &&
         !read_variable("AWS_ENDPOINT_URL", endpoint))
-        (void)snprintf(endpoint, sizeof endpoint, "https://s3.%.64s.amazonaws.com", bucket->region);
+        (void)snprintf(endpoint, sizeof endpoint, "https://s3.%.64s.%s", bucket->region,
+                       domain_of(bucket->region));
     drop_final_slashes(endpoint);
     const char *scheme = strncmp(endpoint, "http:", strlen("http:")) == 0 ? "http://" : "https://";
     if (strncmp(endpoint, scheme, strlen(scheme)) != 0 || !consists_of(endpoint, UNRESERVED ":/[]"))
@@ -223,8 +228,8 @@ static enum status read_web_identity(const char *path, const char *region,
         set_value(issuer->session_name, "phalanx");
     if (!read_variable("AWS_ENDPOINT_URL_STS", issuer->url) &&
         !read_variable("AWS_ENDPOINT_URL", issuer->url))
-        (void)snprintf(issuer->url, sizeof issuer->url, "https://sts.%.64s.amazonaws.com%s", region,
-                       strncmp(region, "cn-", strlen("cn-")) == 0 ? ".cn" : "");
+        (void)snprintf(issuer->url, sizeof issuer->url, "https://sts.%.64s.%s", region,
+                       domain_of(region));
     if (strncmp(issuer->url, "http://", strlen("http://")) != 0 &&
         strncmp(issuer->url, "https://", strlen("https://")) != 0)
         return FAILURE(failure, STATUS_INVALID, "AWS_ENDPOINT_URL_STS must be https://host[:port]");
