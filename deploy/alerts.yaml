@@ -20,6 +20,23 @@ groups:
         expr: phalanx_backup_has_older_cluster == 1
         labels: {severity: critical}
         annotations: {summary: "The cluster started empty, but the backup holds an older one with its label."}
+      - alert: PhalanxSealed
+        expr: phalanx_backup_sealed == 1
+        labels: {severity: critical}
+        annotations: {summary: "An automatic restore has replaced the cluster of {{ $labels.instance }}, which accepts no writes."}
+      - alert: PhalanxArchiveShared
+        expr: phalanx_backup_shared == 1
+        labels: {severity: critical}
+        annotations: {summary: "Two clusters write to one backup under the same label."}
+      - alert: PhalanxRestoreAtRisk
+        expr: phalanx_backup_restore_at_risk == 1
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} cannot check for a seal, or an automatic restore would not choose its cluster."}
+      - alert: PhalanxVotersMissing
+        expr: phalanx_restore_voters_expected > 0 and on(instance) phalanx_raft_is_leader == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "A restored cluster has fewer voters than expected."}
       - alert: PhalanxNoFailureLeft
         expr: |
           phalanx_raft_failures_left < 1 and phalanx_raft_voters_in_reach < phalanx_raft_voters

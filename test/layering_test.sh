@@ -17,9 +17,9 @@ rpc='src/rpc/rpc.h src/rpc/services.h src/rpc/server/server.h src/rpc/client/cli
 
 doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/replica.h
     src/watch/watch.h src/store/store.h src/store/restart.h src/store/etcd_guard.h src/store/protections.h
-    src/kv/pin.h src/kv/inspect.h src/reads/readers.h src/rpc/server/large_reply.h
+    src/replica/writes.h src/kv/unapplied.h src/kv/pin.h src/kv/inspect.h src/reads/readers.h src/rpc/server/large_reply.h
     src/kv/load.h src/store/defragment.h src/store/restore.h src/store/survivor.h src/recovery/recovery.h
-    src/backup/archive.h src/backup/times.h src/backup/uploader.h
+    src/backup/archive.h src/backup/deletes.h src/backup/times.h src/backup/uploader.h
     src/bootstrap/bootstrap.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
     src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/codec_json.h src/rpc/server/in_process.h
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
@@ -47,14 +47,14 @@ own    | src/node/**          | src/base/*.h src/node/*.h             | node dep
 own    | src/about/**         | src/about/**                          | about depends on no module
 own    | src/raft/**          | $common src/raft/**                   | raft knows the ground floor and itself
 own    | src/kv/**            | $common src/raft/raft.h src/kv/**     | the data model knows raft's types
-own    | src/replica/**       | $common src/raft/raft.h src/kv/kv.h src/kv/pin.h src/kv/inspect.h src/replica/** | a replica knows raft and the data model
+own    | src/replica/**       | $common src/raft/raft.h src/kv/kv.h src/kv/pin.h src/kv/inspect.h src/kv/unapplied.h src/replica/** | a replica knows raft and the data model
 own    | src/watch/**         | $common src/kv/kv.h src/watch/**      | watches know the ground floor and the data model
 own    | src/store/**         | $common src/raft/raft.h src/kv/kv.h src/kv/load.h src/kv/record.h src/kv/memtable.h src/store/** | the stores know what they write
 own    | src/bootstrap/**     | $common src/raft/raft.h src/bootstrap/** | bootstrap knows the ground floor and the raft door
 own    | src/gossip/**        | $common src/gossip/**                 | gossip knows the ground floor and itself
 own    | src/pki/**           | $common src/gossip/gossip.h src/pki/** | certificates and keys know no connection
 own    | src/admission/**     | src/base/*.h src/node/*.h src/admission/** | admission knows no path that asks it
-own    | src/lifecycle/**     | src/base/*.h src/os/exit_status.h src/raft/raft.h src/raft/tolerance.h src/bootstrap/bootstrap.h src/lifecycle/** | the lifecycle decides, and its caller acts
+own    | src/lifecycle/**     | src/base/*.h src/node/node_lineage.h src/os/exit_status.h src/raft/raft.h src/raft/tolerance.h src/bootstrap/bootstrap.h src/lifecycle/** | the lifecycle decides, and its caller acts
 own    | src/auth/**          | $common src/kv/kv.h src/pki/pem.h src/auth/** | who calls is found out without the others
 own    | src/rpc/transport/** | $rpc_transport                        | the transport knows no message, client or server
 own    | src/rpc/codec/**     | $rpc_codec                            | codecs know no client or server

@@ -35,10 +35,12 @@ static void regain(struct server *s) {
 }
 
 static enum status detach(struct server *s) {
-    s->summary.identity.cluster_id = 0;
-    s->summary.configuration = s->summary.configuration_before = (struct raft_configuration){0};
-    s->summary.configuration_term = 0;
-    return store_log_detach(s->log);
+    const struct store_log_options options = {.reserve_bytes = s->settings->log_reserve_bytes};
+    enum status status = store_log_detach(s->log);
+    store_log_close(s->log);
+    s->log = NULL;
+    return status == STATUS_OK ? store_log_open(s->directory, &options, &s->log, &s->summary)
+                               : status;
 }
 
 /* ---- The state ------------------------------------------------------------------------------- */
@@ -255,6 +257,10 @@ static void log_reason(const struct server *s, const struct lifecycle_status *li
     case LIFECYCLE_REASON_RESTORED:
         log_warn("all members were blank, so the backup is restored: this node restarts with it");
         break;
+    case LIFECYCLE_REASON_ALL_EMPTY:
+        log_warn("no node of this cluster has any data: this node restarts blank, so that the "
+                 "backup can be restored");
+        break;
     case LIFECYCLE_REASON_REMOVED:
         log_info("this node was removed from its cluster, and stops",
                  log_u64("index", life->outside_index));
@@ -275,7 +281,8 @@ static void restart(const struct server *s) {
 }
 
 static void exit_with(struct server *s, enum server_exit exit_status) {
-    if (s->actions.stage != ACTIONS_CLOSED || !archive_job_close(&s->actions.archive))
+    if (s->actions.stage != ACTIONS_CLOSED || !archive_job_close(&s->actions.replay) ||
+        !archive_job_close(&s->actions.visit))
         _exit((int)exit_status);
     s->exit_status = exit_status;
 }
@@ -305,8 +312,11 @@ static void perform(struct server *s, const struct lifecycle_action *action) {
     case LIFECYCLE_ACTION_REPLAY_STATE: check(s, "cannot open the state", replay_state(s)); break;
     case LIFECYCLE_ACTION_DISCARD_STATE: discard_state(s); break;
     case LIFECYCLE_ACTION_INSTALL_BACKUP:
-        check(s, "cannot install the restored backup", archive_job_install(&s->actions.archive));
+        check(s, "cannot install the restored backup",
+              archive_job_install(&s->actions.replay, action->install.seal,
+                                  action->install.voter_count));
         break;
+    case LIFECYCLE_ACTION_DISCARD_BACKUP: archive_job_discard(&s->actions.replay); break;
     case LIFECYCLE_ACTION_ADVERTISE: advertise(s, &action->profile); break;
     case LIFECYCLE_ACTION_START_REPLICA:
         check(s, "cannot start the replica", start_replica(s));
@@ -316,9 +326,9 @@ static void perform(struct server *s, const struct lifecycle_action *action) {
     case LIFECYCLE_ACTION_FETCH_STATE:
         fetch_state(s, action->fetch.member, action->fetch.index);
         break;
-    case LIFECYCLE_ACTION_SURVEY: archive_job_start(&s->actions.archive, s, 0); break;
+    case LIFECYCLE_ACTION_VISIT: archive_job_visit(&s->actions.visit, s, action->visit); break;
     case LIFECYCLE_ACTION_REPLAY_BACKUP:
-        archive_job_start(&s->actions.archive, s, action->cluster_id);
+        archive_job_replay(&s->actions.replay, s, action->cluster_id);
         break;
     case LIFECYCLE_ACTION_STOP: stop(s); break;
     case LIFECYCLE_ACTION_RESTART: restart(s); break;

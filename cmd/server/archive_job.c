@@ -6,8 +6,6 @@
 #include "server/internal.h"
 #include "server/settings/backup.h"
 
-#include <stdio.h>
-
 /* ---- On the thread --------------------------------------------------------------------------- */
 
 static void log_warning(void *context, const char *text) {
@@ -21,11 +19,11 @@ static void log_progress(void *context, uint64_t done_bytes, uint64_t total_byte
               log_u64("total_bytes", total_bytes));
 }
 
-static enum status survey(struct archive_job *job, struct backup_archive *archive) {
-    enum status status = backup_survey(archive, job->label, job->own_id, &job->survey);
+static enum status visit(struct archive_job *job) {
+    enum status status = backup_visit(job->archive, &job->visit, &job->survey);
     if (status != STATUS_OK)
-        return FAILURE(&job->failure, status, "%s", backup_problem(archive));
-    if (job->survey.is_missing && job->own_id == 0)
+        return FAILURE(&job->failure, status, "%s", backup_problem(job->archive));
+    if (job->survey.is_missing && job->visit.cluster_id == 0)
         return FAILURE(
             &job->failure, STATUS_NOT_FOUND,
             "the directory in BACKUP_URL does not exist: mount it, or create it if it is "
@@ -33,23 +31,29 @@ static enum status survey(struct archive_job *job, struct backup_archive *archiv
     return STATUS_OK;
 }
 
-/* The second survey shows whether the cluster has written meanwhile. */
-static enum status replay(struct archive_job *job, struct backup_archive *archive,
-                          struct store_restore **ret_restore) {
+static enum status replay(struct archive_job *job, struct store_restore **ret_restore) {
     const struct backup_target target = {.cluster_id = job->replay_id,
                                          .directory = job->server->directory,
                                          .is_replacing = true,
                                          .name = job->server->summary.identity.name};
+    struct raft_configuration members = {0};
     uint64_t at_ms;
-    backup_refuse_plaintext(archive);
-    enum status status = backup_replay(archive, &target, ret_restore, &at_ms);
+    backup_refuse_plaintext(job->archive);
+    enum status status = backup_list(job->archive, 0);
+    if (status == STATUS_OK)
+        status = backup_replay(job->archive, &target, ret_restore, &at_ms);
     if (status != STATUS_OK)
-        return FAILURE(&job->failure, status, "%s", backup_problem(archive));
-    status = survey(job, archive);
-    if (status != STATUS_OK)
+        return FAILURE(&job->failure, status, "%s", backup_problem(job->archive));
+    struct kv_machine *machine = store_restore_machine(*ret_restore);
+    int64_t revision = kv_machine_meta(machine)->revision;
+    int64_t bump = recovery_backup_bump(job->archive, revision);
+    status = kv_machine_configuration(machine, &members);
+    if (status != STATUS_OK && status != STATUS_NOT_FOUND)
         return status;
-    int64_t revision = kv_machine_meta(store_restore_machine(*ret_restore))->revision;
-    int64_t bump = recovery_backup_bump(archive, revision);
+    job->last_index = kv_machine_meta(machine)->applied_index;
+    job->voter_count = 0;
+    for (size_t i = 0; i < members.count; i++)
+        job->voter_count += members.members[i].rights != RAFT_LEARNER;
     log_info("replayed the backup", log_hex("cluster_id", job->replay_id),
              log_i64("old_revision", revision), log_i64("revision", revision + bump));
     return store_restore_bump(*ret_restore, bump);
@@ -62,74 +66,102 @@ static void *run(void *context) {
     struct archive_job *job = context;
     const struct backup_location location = settings_backup_location(job->server->settings);
     const struct backup_observer observer = {.warn = log_warning, .progress = log_progress};
-    struct backup_archive *archive = NULL;
     struct store_restore *restore = NULL;
-    job->status = backup_open(&location, &observer, &archive, &job->failure);
+    job->status = job->archive ? STATUS_OK
+                               : backup_open(&location, job->replay_id != 0 ? &observer : NULL,
+                                             &job->archive, &job->failure);
     if (job->status == STATUS_OK)
-        job->status = survey(job, archive);
-    if (job->status == STATUS_OK && job->replay_id != 0)
-        job->status = replay(job, archive, &restore);
-    backup_close(archive);
+        job->status = job->replay_id != 0 ? replay(job, &restore) : visit(job);
     job->is_done = true;
     event_queue_post(&job->server->event_queue, callback_of(&job->done, finished));
     while (sem_wait(&job->decided) != 0)
         continue;
-    if (job->installs)
+    if (job->seal != 0) {
+        store_restore_set_seal(restore, job->seal, job->voter_count);
         job->status = store_restore_install(restore, STORE_RESTORE_RELATED);
+    }
     store_restore_free(restore);
     return NULL;
 }
 
 /* ---- On the loop ----------------------------------------------------------------------------- */
 
-static void end_thread(struct archive_job *job, bool installs) {
-    job->installs = installs;
+static void start_thread(struct archive_job *job, struct server *s) {
+    CHECK(!job->server);
+    job->server = s;
+    job->is_done = false;
+    job->survey = (struct backup_survey){0};
+    *job->failure.text = '\0';
+    CHECK(sem_init(&job->decided, 0, 0) == 0);
+    job->thread = thread_start("archive", run, job);
+}
+
+static void end_thread(struct archive_job *job) {
     CHECK(sem_post(&job->decided) == 0);
     CHECK(pthread_join(job->thread, NULL) == 0);
     CHECK(sem_destroy(&job->decided) == 0);
     job->server = NULL;
 }
 
+/* A member keeps the label that it joined with, but a blank node would use the one in CLUSTER. */
+static uint64_t label_of(const struct server *s) {
+    return backup_hash_label(s->settings->has_cluster ? s->settings->cluster
+                                                      : peers_label(s->peers));
+}
+
 /* The step may start the next job. */
 static void finished(struct callback *event) {
     struct archive_job *job = CONTAINER_OF(event, struct archive_job, done);
     struct server *s = job->server;
-    struct lifecycle_event report = {.kind = LIFECYCLE_EVENT_SURVEYED,
-                                     .survey = {NULL, job->survey.cluster_id, job->survey.revision,
-                                                job->survey.pulse}};
+    const char *problem = NULL;
     if (job->status != STATUS_OK) {
-        report.survey = (struct lifecycle_survey){
-            .problem = *job->failure.text ? job->failure.text : status_text(job->status)};
-        log_every(60000, LOG_LEVEL_WARN, "cannot read the backup of an earlier cluster",
-                  log_text("problem", report.survey.problem));
+        problem = *job->failure.text ? job->failure.text : status_text(job->status);
+        log_every(60000, LOG_LEVEL_WARN, "cannot check the backup for other clusters",
+                  log_text("problem", problem));
     }
-    if (job->replay_id == 0) {
-        end_thread(job, false);
-        server__step(s, report);
+    if (job->replay_id != 0) {
+        server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_BACKUP_REPLAYED,
+                                                 .replay = {problem, job->last_index,
+                                                            job->voter_count}});
         return;
     }
-    report.kind = LIFECYCLE_EVENT_BACKUP_REPLAYED;
-    if (server__step(s, report) != STATUS_OK)
-        end_thread(job, false);
+    end_thread(job);
+    server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_VISITED,
+                                             .survey = {problem, label_of(s), job->survey.clusters,
+                                                        job->survey.count, job->survey.cost}});
 }
 
-void archive_job_start(struct archive_job *job, struct server *s, uint64_t replay_id) {
-    CHECK(!job->server);
-    *job = (struct archive_job){.server = s,
-                                .own_id = lifecycle_status(s->lifecycle)->cluster_id,
-                                .replay_id = replay_id};
-    (void)snprintf(job->label, sizeof job->label, "%s", peers_label(s->peers));
-    CHECK(sem_init(&job->decided, 0, 0) == 0);
-    job->thread = thread_start("archive", run, job);
+void archive_job_visit(struct archive_job *job, struct server *s, const struct node_visit *visit) {
+    if (visit->written.cluster_id != 0)
+        log_warn("sealing the cluster that is being restored",
+                 log_hex("cluster_id", visit->written.cluster_id));
+    job->visit = *visit;
+    start_thread(job, s);
 }
 
-enum status archive_job_install(struct archive_job *job) {
-    end_thread(job, true);
+void archive_job_replay(struct archive_job *job, struct server *s, uint64_t cluster_id) {
+    job->replay_id = cluster_id;
+    start_thread(job, s);
+}
+
+/* The next replay reads the keys again. */
+void archive_job_discard(struct archive_job *job) {
+    CHECK(archive_job_close(job));
+}
+
+enum status archive_job_install(struct archive_job *job, uint64_t seal, size_t voter_count) {
+    job->seal = seal;
+    job->voter_count = voter_count;
+    end_thread(job);
     return job->status;
 }
 
 bool archive_job_close(struct archive_job *job) {
-    if (job->server && job->is_done)
-        end_thread(job, false);
-    return !job->server;
+    if (job->server && !job->is_done)
+        return false;
+    if (job->server)
+        end_thread(job);
+    backup_close(job->archive);
+    job->archive = NULL;
+    return true;
 }

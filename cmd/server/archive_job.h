@@ -1,5 +1,5 @@
-/* Surveys the backup archive for the lifecycle, or replays it beside the node's data. Either can
- * take long, so a thread does it while the node answers its peers and probes. One job at a time. */
+/* Visits the backup archive for the lifecycle, or replays it beside the node's data. Either can
+ * take long, so a thread does it while the node responds to its peers and probes. */
 #ifndef PHALANX_SERVER_ARCHIVE_JOB_H
 #define PHALANX_SERVER_ARCHIVE_JOB_H
 
@@ -11,30 +11,35 @@
 
 struct server;
 
-/* Starts as zeros. */
+/* Starts as zeros. It does one thing at a time. */
 struct archive_job {
     struct server *server; /* NULL: there is no thread */
     pthread_t thread;
     struct callback done;
     _Atomic bool is_done;
-    sem_t decided; /* the thread waits for it, once it is done */
-    bool installs;
-
-    char label[NAME_BYTES_MAX];
-    uint64_t own_id;    /* this node's cluster */
-    uint64_t replay_id; /* 0: only survey */
-
+    sem_t decided;                  /* the thread waits for it, once it is done */
+    struct backup_archive *archive; /* kept between visits, with its connection and credentials */
     enum status status;
     struct failure failure;
+
+    struct node_visit visit;
     struct backup_survey survey;
+
+    uint64_t replay_id; /* 0: it is a visit */
+    raft_index last_index;
+    size_t voter_count;
+    uint64_t seal; /* with which to install the replayed state; 0: discard it */
 };
 
-/* Survey the archive, and replay cluster `replay_id` unless it is 0. The loop then steps
- * LIFECYCLE_EVENT_SURVEYED or LIFECYCLE_EVENT_BACKUP_REPLAYED. */
-void archive_job_start(struct archive_job *job, struct server *s, uint64_t replay_id);
+/* The loop then steps LIFECYCLE_EVENT_VISITED. */
+void archive_job_visit(struct archive_job *job, struct server *s, const struct node_visit *visit);
 
+/* The loop then steps LIFECYCLE_EVENT_BACKUP_REPLAYED. One of the next two functions follows. */
+void archive_job_replay(struct archive_job *job, struct server *s, uint64_t cluster_id);
+void archive_job_discard(struct archive_job *job);
 /* Put the replayed state in place, once the stores are closed. */
-MUST_USE enum status archive_job_install(struct archive_job *job);
+MUST_USE enum status archive_job_install(struct archive_job *job, uint64_t seal,
+                                         size_t voter_count);
 
 /* False: the thread still works and cannot be interrupted, so the process has to end at once. */
 MUST_USE bool archive_job_close(struct archive_job *job);

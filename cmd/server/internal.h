@@ -4,7 +4,7 @@
  *   open.c               open the data directory, and make a replica of what it holds
  *   phase.c              give the lifecycle its events, and publish its phase
  *   actions.c            perform the actions of the lifecycle
- *   archive_job.c        survey or replay the backup for the lifecycle, on a thread
+ *   archive_job.c        visit or replay the backup for the lifecycle, on a thread
  *   listen.c             open the ports
  *   listener_upgrade.c   keeps the ports open to 2.1 during a rolling upgrade
  *   credentials.c        TLS for the ports, and for connections to peers
@@ -78,7 +78,8 @@ struct actions {
     struct server_write notes[LIFECYCLE_NOTE_COUNT];
     struct server_write cluster;
     struct server_write label;
-    struct archive_job archive;
+    struct archive_job visit;
+    struct archive_job replay;
 };
 
 struct listener_upgrade {
@@ -153,8 +154,7 @@ struct server {
     pthread_mutex_t status_mutex;
     struct node_status status;              /* as last published */
     char waiting[LIFECYCLE_TEXT_BYTES_MAX]; /* node_status.waiting */
-    uint64_t replaced_cluster_id;           /* likewise */
-    int64_t replaced_revision;
+    struct node_lineage lineage;            /* likewise */
 };
 
 /* What the server keeps with each call, in memory that comes with it: rpc_call_user(). */

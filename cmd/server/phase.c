@@ -24,6 +24,7 @@ struct lifecycle_config server__lifecycle_config(const struct settings *settings
         .forces_new_cluster = settings->is_forcing_new_cluster,
         .resets_bootstrap = settings->is_resetting_bootstrap,
         .has_backup = settings->backup_url[0] != '\0',
+        .has_set_label = settings->has_cluster,
         .retry_ms = RETRY_MS,
     };
     config.restores_backup = config.has_backup && settings->backup_restore == SETTINGS_RESTORE_AUTO;
@@ -63,25 +64,25 @@ static void publish_waiting(struct server *s) {
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
 }
 
-static void publish_replaced(struct server *s) {
-    const struct lifecycle_status *life = lifecycle_status(s->lifecycle);
-    if (life->replaced_cluster_id == s->replaced_cluster_id)
-        return;
-    if (life->replaced_cluster_id != 0)
-        log_error("this cluster started empty, but the backup holds an older cluster with the same "
-                  "label: restore it, or move its folder out of BACKUP_URL if it is obsolete",
-                  log_hex("older_cluster_id", life->replaced_cluster_id),
-                  log_i64("older_revision", life->replaced_revision));
+static void publish_lineage(struct server *s) {
+    const struct node_lineage *is = &lifecycle_status(s->lifecycle)->lineage;
+    if (is->replaced_id != 0 && is->replaced_id != s->lineage.replaced_id)
+        log_error("this cluster started empty, but the backup holds an older cluster: restore it, "
+                  "or move its folder out of BACKUP_URL if it is obsolete",
+                  log_hex("older_cluster_id", is->replaced_id),
+                  log_i64("older_revision", is->replaced_revision));
+    if (is->is_sealed && (!s->lineage.is_sealed || is->successor_id != s->lineage.successor_id))
+        log_error(NODE_SEALED_TEXT, log_hex("restored_cluster_id", is->successor_id));
+    if (!is->is_sealed && s->lineage.is_sealed)
+        log_info("the seal was withdrawn: this cluster accepts writes again");
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
-    s->replaced_cluster_id = life->replaced_cluster_id;
-    s->replaced_revision = life->replaced_revision;
+    s->lineage = *is;
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
 }
 
 void server__read_lifecycle(const struct server *s, struct node_status *status) {
     memcpy(status->waiting, s->waiting, sizeof status->waiting);
-    status->replaced_cluster_id = s->replaced_cluster_id;
-    status->replaced_revision = s->replaced_revision;
+    status->lineage = s->lineage;
     status->damaged_records += s->damage_found;
 }
 
@@ -110,7 +111,8 @@ void server__fail(struct server *s, enum server_exit exit_status) {
 }
 
 enum status server__enter_cluster(struct server *s) {
-    enum status status = server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_STARTED});
+    enum status status = server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_STARTED,
+                                                                  .self = s->summary.identity.id});
     if (status != STATUS_OK)
         log_error("cannot take part in bootstrapping a cluster", log_status("status", status));
     else if (lifecycle_status(s->lifecycle)->phase == LIFECYCLE_STOPPING &&
@@ -157,11 +159,17 @@ void server__tick_lifecycle(struct server *s) {
     if (lifecycle_deadline_ms(s->lifecycle) <= clock_ms())
         server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_TIMEOUT});
     publish_waiting(s);
-    publish_replaced(s);
+    publish_lineage(s);
 }
 
 void server__tend_lifecycle(struct server *s) {
+    struct lifecycle_event event = {.kind = LIFECYCLE_EVENT_TEND,
+                                    .tend.is_transferring = snapshots_is_busy(s->snapshots)};
+    if (s->replica) {
+        event.tend.leads = replica_leads(s->replica);
+        event.tend.has_leader = replica_leader(s->replica) != 0;
+        event.tend.last_index = replica_last_index(s->replica);
+    }
     report_peers(s);
-    server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND,
-                                             .is_transferring = snapshots_is_busy(s->snapshots)});
+    server__step(s, event);
 }

@@ -3,6 +3,7 @@
 #include "base/deadline.h"
 #include "os/logger.h"
 #include "os/process.h"
+#include "replica/writes.h"
 #include "runtime/damage.h"
 #include "server/internal.h"
 #include "version.h"
@@ -221,12 +222,14 @@ static bool is_over(const struct server *s) {
 }
 
 static void run_with_backup(struct server *s, uint64_t at_ms, struct replica_events *events) {
+    const struct lifecycle_status *life = lifecycle_status(s->lifecycle);
     struct backup_step step = {.began_at_ms = at_ms, .status = &s->status};
     replica_hold_log(s->replica, s->archived_index);
     replica_ask_for_flush(s->replica, backup_uploader_awaits_flush(s->backup));
     replica_run(s->replica, clock_ms(), events);
     step.meta = replica_meta(s->replica);
     step.leads = replica_leads(s->replica);
+    step.facts = life->may_upload ? &life->facts : NULL;
     s->archived_index = backup_uploader_step(s->backup, &step);
 }
 
@@ -234,6 +237,7 @@ static void run_with_backup(struct server *s, uint64_t at_ms, struct replica_eve
 static void run_replica(struct server *s, struct replica_events *events) {
     uint64_t at_ms = clock_unix_ms();
     replica_set_wall_time(s->replica, at_ms);
+    replica_set_writes(s->replica, lifecycle_writes(s->lifecycle, clock_ms()));
     common_format_settle(&s->reporter.format, s->peers, s->summary.identity.id, s->replica);
     if (s->backup)
         run_with_backup(s, at_ms, events);

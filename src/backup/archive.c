@@ -55,6 +55,7 @@ void backup_close(struct backup_archive *archive) {
         return;
     archive->storage->free(archive->storage);
     backup__release(archive);
+    free(archive->clusters);
     free(archive);
 }
 

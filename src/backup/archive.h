@@ -7,6 +7,7 @@
 #define PHALANX_BACKUP_ARCHIVE_H
 
 #include "base/failure.h"
+#include "node/node_lineage.h"
 #include "store/restore.h"
 
 #define BACKUP_URL_BYTES_MAX ((size_t)1024)
@@ -76,21 +77,22 @@ raft_index backup_last_index(const struct backup_archive *archive, uint64_t clus
 MUST_USE enum status backup_label(struct backup_archive *archive, uint64_t cluster_id,
                                   char ret_label[NAME_BYTES_MAX]);
 
+/* What the names of a listed cluster's objects say: all but its heartbeat, and the label of 2.3. */
+struct node_archived backup_describe(const struct backup_archive *archive, uint64_t cluster_id);
+
+uint64_t backup_hash_label(const char *label);
+
 struct backup_survey {
-    uint64_t cluster_id; /* 0: none */
-    int64_t revision;    /* its highest */
-    uint64_t at_ms;
-    uint64_t pulse;  /* changes whenever one of the clusters uploads, also a heartbeat */
+    const struct node_archived *clusters; /* valid until the next visit */
+    size_t count;
+    uint64_t cost;   /* of the listing: 1 for a small directory, and more for a bucket */
     bool is_missing; /* the directory does not exist: it is new, or not mounted */
 };
 
-/* List the whole archive. Of the clusters other than `own_cluster_id` that have a base, and this
- * label or an unknown one, find that with the highest revision; a known label goes first. A restore
- * raises the revision, so that is the last of a line of clusters, whatever their clocks said.
- *
- * After a failure it is not known what the archive holds. */
-MUST_USE enum status backup_survey(struct backup_archive *archive, const char *label,
-                                   uint64_t own_cluster_id, struct backup_survey *ret_survey);
+/* Do what the lifecycle asks for. It reads even if a write has failed, so `ret_survey` is always
+ * set. After a failure it may lack clusters. No listing remains. */
+MUST_USE enum status backup_visit(struct backup_archive *archive, const struct node_visit *visit,
+                                  struct backup_survey *ret_survey);
 
 struct backup_totals {
     uint64_t objects;

@@ -20,7 +20,12 @@ static bool append(struct backup_object **list, size_t *count, size_t *capacity,
 static bool add_object(void *context, const char *name, uint64_t bytes) {
     struct backup_archive *a = context;
     struct backup_object object;
+    bool is_in_folder = strspn(name, "0123456789abcdef") == 16 && name[16] == '/' &&
+                        name[17] != '\0' && name[17] != '.';
     if (!backup__parse_name(name, &object))
+        object = (struct backup_object){.cluster_id = is_in_folder ? strtoull(name, NULL, 16) : 0,
+                                        .kind = BACKUP_OTHER};
+    if (object.cluster_id == 0)
         return true; /* somebody else's */
     object.bytes = bytes;
     return object.kind < BACKUP_CLAIM
@@ -77,6 +82,10 @@ enum status backup_list(struct backup_archive *archive, uint64_t cluster_id) {
 
 enum status backup__list_bases(struct backup_archive *a, uint64_t cluster_id) {
     return list(a, cluster_id, "base-");
+}
+
+enum status backup__list_seals(struct backup_archive *a, uint64_t cluster_id) {
+    return list(a, cluster_id, "seal-");
 }
 
 bool backup__is_usable_base(const struct backup_archive *a, const struct backup_object *object,

@@ -20,6 +20,12 @@ enum backup_kind {
     BACKUP_CLAIM, /* a writer's tag begins; `first` is the term of the entry at its index */
     BACKUP_VOID,  /* the claim with this name was a copy's, and so are all objects with its tag */
     BACKUP_CLOCK, /* the leader's clock jumped, or was wrong, by `first` milliseconds */
+    /* The lineage, since 2.4 (lineage.c). These notes never expire. */
+    BACKUP_FACTS,
+    BACKUP_SOURCE,
+    BACKUP_PREDECESSOR,
+    BACKUP_SEAL,
+    BACKUP_OTHER, /* any other name in a cluster's folder, such as the heartbeat's */
 };
 
 struct backup_object {

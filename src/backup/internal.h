@@ -31,6 +31,9 @@ struct backup_archive {
         size_t capacity;
     } notes;
     uint64_t listed_cluster_id; /* 0: all */
+
+    struct node_archived *clusters; /* of the last backup_visit() */
+    bool has_own_folder;            /* the visitor's heartbeat belongs in this archive */
 };
 
 /* ---- Objects (archive.c) ------------------------------------------------------------------- */
@@ -59,6 +62,7 @@ void backup__release(struct backup_archive *a);
 
 /* As backup_list(), but only the manifests. */
 MUST_USE enum status backup__list_bases(struct backup_archive *a, uint64_t cluster_id);
+MUST_USE enum status backup__list_seals(struct backup_archive *a, uint64_t cluster_id);
 
 /* Whether it is a base of this cluster that has all its parts and no known fault. */
 bool backup__is_usable_base(const struct backup_archive *a, const struct backup_object *object,
@@ -71,7 +75,7 @@ struct backup_span backup__span_from(const struct backup_archive *a,
 uint64_t backup__base_bytes(const struct backup_archive *a, const struct backup_object *base);
 uint64_t backup__bytes_after(const struct backup_archive *a, const struct backup_object *base);
 
-/* ---- Manifests and heartbeats (manifest.c) --------------------------------------------------- */
+/* ---- Manifests (manifest.c) ----------------------------------------------------------------- */
 
 struct backup_manifest {
     uint64_t logged_ms; /* the base was taken by this logged time; UINT64_MAX: not known */
@@ -87,8 +91,15 @@ MUST_USE enum status backup__write_manifest(struct backup_archive *a,
 MUST_USE enum status backup__read_manifest(struct backup_archive *a, struct backup_object *base,
                                            struct backup_manifest *ret_manifest);
 
-/* Overwrite the cluster's heartbeat, the only object that changes. */
-MUST_USE enum status backup__write_heartbeat(struct backup_archive *a, uint64_t cluster_id);
+/* ---- The lineage (lineage.c) ---------------------------------------------------------------- */
+
+/* The highest rank in the listing that is not withdrawn; 0: none. */
+uint64_t backup__seal_of(const struct backup_archive *a, uint64_t cluster_id);
+MUST_USE enum status backup__write_seal(struct backup_archive *a, struct node_seal seal,
+                                        bool is_withdrawn);
+/* Write the notes that the cluster's listing lacks to state these facts. */
+MUST_USE enum status backup__state_facts(struct backup_archive *a, uint64_t cluster_id,
+                                         const struct node_facts *facts);
 
 /* ---- Bases (base.c) ------------------------------------------------------------------------ */
 

@@ -1,7 +1,5 @@
-/* A base's manifest: the release that wrote it and, since 2.3, lines of a name and a value. With
- * the heartbeat, it tells whose archive this is and whether that cluster still runs. */
+/* A base's manifest: the release that wrote it and, since 2.3, lines of a name and a value. */
 #include "backup/internal.h"
-#include "base/mix.h"
 #include "version.h"
 
 #include <inttypes.h>
@@ -62,74 +60,4 @@ enum status backup_label(struct backup_archive *archive, uint64_t cluster_id,
         }
     }
     return status == STATUS_OK || backup__is_fault(status) ? STATUS_NOT_FOUND : status;
-}
-
-/* ---- Other clusters ------------------------------------------------------------------------ */
-
-static const char *print_heartbeat_name(char name[BACKUP_NAME_BYTES], uint64_t cluster_id) {
-    (void)snprintf(name, BACKUP_NAME_BYTES, "%016" PRIx64 "/heartbeat", cluster_id);
-    return name;
-}
-
-enum status backup__write_heartbeat(struct backup_archive *a, uint64_t cluster_id) {
-    char name[BACKUP_NAME_BYTES];
-    uint64_t beat = backup__new_id(0);
-    if (!backup__seal(&a->keys, print_heartbeat_name(name, cluster_id),
-                      bytes_of(&beat, sizeof beat), &a->sealed))
-        return FAILURE(&a->failure, STATUS_NO_MEMORY, "out of memory");
-    return a->storage->put(a->storage, name, backup__bytes(&a->sealed));
-}
-
-/* The heartbeat is not decrypted: any change of it counts. */
-static enum status describe(struct backup_archive *a, uint64_t cluster_id,
-                            struct backup_survey *ret_cluster) {
-    char name[BACKUP_NAME_BYTES];
-    struct backup_survey cluster = {.cluster_id = cluster_id};
-    enum status status =
-        a->storage->get(a->storage, print_heartbeat_name(name, cluster_id), &a->sealed);
-    if (status == STATUS_OK)
-        cluster.pulse = mix_fnv(MIX_FNV_BASIS, backup__bytes(&a->sealed));
-    for (size_t i = 0; i < a->count; i++) {
-        const struct backup_object *object = &a->objects[i];
-        if (object->cluster_id != cluster_id)
-            continue;
-        cluster.pulse += object->id;
-        if (object->end.revision > cluster.revision) {
-            cluster.revision = object->end.revision;
-            cluster.at_ms = object->end.at_ms;
-        }
-    }
-    *ret_cluster = cluster;
-    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
-}
-
-enum status backup_survey(struct backup_archive *archive, const char *label,
-                          uint64_t own_cluster_id, struct backup_survey *ret_survey) {
-    struct backup_survey best = {0};
-    bool is_best_labeled = false;
-    uint64_t pulse = 0;
-    uint64_t last_id = 0;
-    enum status status = backup_list(archive, 0);
-    for (struct backup_span span = {0}; status == STATUS_OK && backup_next_span(archive, &span);) {
-        char found[NAME_BYTES_MAX];
-        struct backup_survey cluster = {0};
-        if (span.cluster_id == own_cluster_id || span.cluster_id == last_id)
-            continue;
-        last_id = span.cluster_id;
-        status = backup_label(archive, span.cluster_id, found);
-        bool is_labeled = status == STATUS_OK;
-        if (is_labeled ? strcmp(found, label) != 0 : status != STATUS_NOT_FOUND)
-            continue;
-        status = describe(archive, span.cluster_id, &cluster);
-        pulse += cluster.pulse;
-        if (is_labeled == is_best_labeled ? cluster.revision > best.revision : is_labeled) {
-            best = cluster;
-            is_best_labeled = is_labeled;
-        }
-    }
-    best.pulse = pulse;
-    best.is_missing = archive->storage->is_missing;
-    if (status == STATUS_OK)
-        *ret_survey = best;
-    return status;
 }

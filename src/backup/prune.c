@@ -41,10 +41,10 @@ static bool is_expired(const struct backup_archive *a, const struct backup_objec
     return object->end.at_ms < oldest->end.at_ms;
 }
 
-/* A void note stays, as the objects that it hides do. */
+/* A void note stays, as the objects that it hides do. So does the lineage. */
 static bool is_expired_note(const struct backup_object *note, const struct backup_object *oldest,
                             uint32_t writer) {
-    bool is_needed = note->kind == BACKUP_VOID ||
+    bool is_needed = note->kind == BACKUP_VOID || note->kind >= BACKUP_FACTS ||
                      (note->kind == BACKUP_CLAIM && backup__writer_of(note) == writer);
     return !is_needed && note->end.index < oldest->end.index;
 }

@@ -15,6 +15,7 @@
 #define VERIFIED_BYTES_PER_MS 100 /* on average, at most */
 #define BACKOFF_MS_MAX 300000
 #define SEGMENTS_POLL_MS 20
+#define LAG_POLL_MS 1000
 
 static bool is_in_charge(const struct backup_shared *seen) {
     return seen->leads && backup__may_upload(seen);
@@ -40,6 +41,7 @@ static void record_base(struct backup_uploader *u, const struct backup_shared *s
     struct backup_shared *shared = backup__lock(u);
     shared->base = spool->base;
     shared->base_id = spool->base.id;
+    shared->base_seen_at_ms = clock_ms();
     shared->can_read_base = true;
     shared->base_logged_ms = spool->manifest.logged_ms;
     shared->bytes_since_base = 0;
@@ -150,7 +152,8 @@ static enum status verify(struct backup_uploader *u, const struct backup_shared 
     struct backup_archive *a = u->bases.archive;
     enum status status = backup_list(a, seen->cluster_id);
     if (status == STATUS_OK)
-        status = backup__read_back(a, seen->base, seen->shipped_index);
+        status =
+            backup__read_back(a, seen->base, least(seen->shipped_index, u->checks.visible_index));
     if (backup__is_fault(status)) {
         backup__start_span(u, seen->shipped_index, true);
         failure_print(&a->failure, "%s; a new base follows", a->failure.text);
@@ -210,8 +213,20 @@ static enum status work(struct backup_uploader *u) {
     return status;
 }
 
+static void sample_position(struct backup_uploader *u, raft_index shipped_index) {
+    struct backup_checks *checks = &u->checks;
+    if (u->bases.archive->storage->is_directory)
+        checks->visible_index = UINT64_MAX;
+    if (checks->visible_index == UINT64_MAX || clock_ms() < checks->sampled_at_ms + BACKUP_LAG_MS)
+        return;
+    checks->visible_index = checks->sampled_index;
+    checks->sampled_index = shipped_index;
+    checks->sampled_at_ms = clock_ms();
+}
+
 static void tend(struct backup_uploader *u) {
     struct backup_shared seen = backup__look(u);
+    sample_position(u, seen.shipped_index);
     if (seen.cluster_id == 0 || !(backup__is_check_due(u, &seen) || has_work(u, &seen)))
         return;
     enum status status = backup__check(u, &seen);
@@ -219,7 +234,9 @@ static void tend(struct backup_uploader *u) {
     if (status == STATUS_OK)
         status = work(u);
     backup__release(u->bases.archive);
-    backup__finish(u, &u->bases, status, backoff_ms_max);
+    backup__finish(u, &u->bases, status == STATUS_STALE ? STATUS_OK : status, backoff_ms_max);
+    if (status == STATUS_STALE)
+        u->bases.due_at_ms = clock_ms() + LAG_POLL_MS;
 }
 
 /* A leader that stops right after its start still needs its position. */

@@ -65,6 +65,8 @@ static enum status see_base(struct backup_uploader *u, struct backup_object *bas
     if (status != STATUS_OK && !backup__is_fault(status))
         return status;
     struct backup_shared *shared = backup__lock(u);
+    if (base && base->id != shared->base_id)
+        shared->base_seen_at_ms = clock_ms();
     shared->base_id = base ? base->id : 0;
     shared->can_read_base = base && a->protection != BACKUP_UNKNOWN_KEY;
     backup__unlock(u);
@@ -100,8 +102,9 @@ static struct backup_object *find_base(const struct backup_archive *a, uint64_t 
 static bool may_see_it_later(struct backup_uploader *u, const struct backup_shared *seen) {
     if (u->checks.behind_since_ms == 0)
         u->checks.behind_since_ms = clock_ms();
-    return seen->is_admitted && find_base(u->bases.archive, seen->base_id) &&
-           clock_ms() < u->checks.behind_since_ms + VISIBLE_AFTER_MS;
+    bool has_seen_one = seen->is_admitted && find_base(u->bases.archive, seen->base_id);
+    return clock_ms() <
+           u->checks.behind_since_ms + (has_seen_one ? VISIBLE_AFTER_MS : 2 * BACKUP_LAG_MS);
 }
 
 static enum status check_as_follower(struct backup_uploader *u, const struct backup_shared *seen) {
@@ -124,7 +127,8 @@ static enum status check_as_follower(struct backup_uploader *u, const struct bac
         return refuse_key(a);
     if (shared_base && seen->has_position)
         record_origin(u, BACKUP_ORIGIN_RUNNING);
-    backup__lock(u)->is_admitted = base != NULL;
+    backup__lock(u)->is_admitted =
+        base && (shared_base || seen->leader_base_id == 0 || seen->is_admitted);
     backup__unlock(u);
     return STATUS_OK;
 }
@@ -202,7 +206,8 @@ static void continue_span(struct backup_uploader *u, const struct backup_shared 
     uint64_t base_bytes = backup__base_bytes(a, base);
     uint64_t bytes_since_base = backup__bytes_after(a, base);
     struct backup_shared *shared = backup__lock(u);
-    if (!seen->has_position || span.until.index < seen->shipped_index ||
+    if (!seen->has_position ||
+        span.until.index < least(seen->shipped_index, u->checks.visible_index) ||
         (is_first && span.until.index > shared->shipped_index)) {
         shared->shipped_index = span.until.index;
         shared->until_ms = span.until.at_ms;
@@ -243,7 +248,11 @@ static enum status check_as_leader(struct backup_uploader *u, const struct backu
     enum status status = backup_list(a, seen->cluster_id);
     bool is_first = !backup__may_upload(seen) || !u->checks.has_led || u->checks.term != seen->term;
     struct backup_object *base = choose_base(a, seen, is_first);
-    bool is_new = is_first || (base ? base->id : 0) != seen->base_id;
+    bool is_other = (base ? base->id : 0) != seen->base_id;
+    bool is_new = is_first || is_other;
+    if (status == STATUS_OK && is_other && seen->base_id != 0 && !find_base(a, seen->base_id) &&
+        !a->storage->is_directory && clock_ms() < seen->base_seen_at_ms + 2 * BACKUP_LAG_MS)
+        return STATUS_STALE;
     if (status == STATUS_OK && is_new)
         status = see_base(u, base, &manifest);
     if (status == STATUS_OK && !base && seen->base_id != 0)
@@ -258,6 +267,13 @@ static enum status check_as_leader(struct backup_uploader *u, const struct backu
         status = a->keys.count > 0 ? check_key(u) : check_plaintext(a, seen, base != NULL);
     if (status == STATUS_OK)
         status = check_origin(u, seen, base != NULL);
+    /* A base without its lineage could be taken for another candidate. */
+    if (status == STATUS_OK && !base && !seen->has_facts) {
+        u->bases.due_at_ms = clock_ms() + (backup__look(u).has_facts ? 0 : DIRECTORY_CHECK_MS);
+        return STATUS_OK;
+    }
+    if (status == STATUS_OK && seen->has_facts)
+        status = backup__state_facts(a, seen->cluster_id, &seen->facts);
     if (status == STATUS_OK)
         status = backup__claim(u, seen);
     if (status != STATUS_OK)

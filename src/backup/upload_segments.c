@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #define SEGMENT_MS 1000
-#define HEARTBEAT_MS 5000
 #define POSITION_POLL_MS 10
 #define ARCHIVE_POLL_MS 250
 
@@ -114,33 +113,22 @@ static enum status upload_through(struct backup_uploader *u, raft_index last) {
 
 /* ---- The thread ---------------------------------------------------------------------------- */
 
-static enum status beat(struct backup_uploader *u, const struct backup_shared *seen) {
-    enum status status = backup__write_heartbeat(u->segments.archive, seen->cluster_id);
-    if (status != STATUS_OK)
-        return status;
-    backup__lock(u)->uploaded_at_ms = clock_ms();
-    backup__unlock(u);
-    return STATUS_OK;
-}
-
 /* A follower continues from the index that the leader has last reported. */
 static void work(struct backup_uploader *u) {
     struct backup_shared seen = backup__look(u);
     bool is_alone = u->is_stopping || !seen.has_leader || seen.is_leader_barred ||
                     clock_ms() > seen.leader_heard_at_ms + LEADER_SILENCE_MS;
     bool has_entries = seen.shipped_index < seen.applied_index;
-    bool needs_beat = u->config.has_heartbeat && !u->is_stopping &&
-                      clock_ms() > seen.uploaded_at_ms + HEARTBEAT_MS;
     if (!backup__may_upload(&seen) || !(seen.leads || is_alone))
         return;
-    if (!has_entries && !needs_beat) {
+    if (!has_entries) {
         if (u->segments.backoff_ms > 0) /* a check has found the entries of a failed upload */
             backup__finish(u, &u->segments, STATUS_OK, 0);
         return;
     }
-    if (has_entries && (seen.leads || seen.is_leader_barred))
+    if (seen.leads || seen.is_leader_barred)
         u->segments.due_at_ms = clock_ms() + SEGMENT_MS;
-    enum status status = has_entries ? upload_through(u, seen.applied_index) : beat(u, &seen);
+    enum status status = upload_through(u, seen.applied_index);
     /* The store may come back with other contents. */
     backup__lock(u)->is_check_wanted |= status != STATUS_OK;
     backup__unlock(u);

@@ -184,6 +184,23 @@ void backup_uploader_free(struct backup_uploader *uploader) {
 
 /* ---- The replica's thread ------------------------------------------------------------------ */
 
+static void take_facts(struct backup_uploader *u, const struct node_facts *facts) {
+    struct backup_shared *shared = &u->shared;
+    const struct node_facts *known = &shared->facts;
+    bool is_news = facts && (!shared->has_facts || facts->voter_count != known->voter_count ||
+                             facts->source.cluster_id != known->source.cluster_id ||
+                             facts->has_predecessor != known->has_predecessor ||
+                             facts->has_outlived != known->has_outlived);
+    shared->has_facts = facts != NULL;
+    if (!is_news)
+        return;
+    shared->facts = *facts;
+    if (!shared->leads)
+        return;
+    shared->is_check_wanted = true;
+    u->bases.due_at_ms = 0;
+}
+
 raft_index backup_uploader_step(struct backup_uploader *uploader, const struct backup_step *step) {
     const struct kv_meta *meta = step->meta;
     const struct node_status *status = step->status;
@@ -219,6 +236,7 @@ raft_index backup_uploader_step(struct backup_uploader *uploader, const struct b
     shared->has_leader = status->leader != 0;
     shared->is_only_member = step->leads && status->voter_count + status->learner_count == 1;
     shared->leads = step->leads;
+    take_facts(uploader, step->facts);
     uploader->awaits_flush = shared->asked_index > status->flushed_index;
     raft_index shipped_index = shared->shipped_index;
     backup__unlock(uploader);

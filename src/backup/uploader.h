@@ -17,7 +17,6 @@ struct backup_uploader_config {
     struct backup_location location;
     uint64_t retention_ms;       /* 0: delete nothing */
     uint64_t verify_interval_ms; /* 0: only after a fault, and on request */
-    bool has_heartbeat;          /* show blank nodes that the cluster runs, also while it is idle */
     const char *label;           /* of the cluster */
     const char *data_dir;
     struct store_log *log;
@@ -39,6 +38,7 @@ struct backup_step {
     const struct kv_meta *meta;
     const struct node_status *status;
     bool leads;
+    const struct node_facts *facts; /* NULL: a cluster without a base must not begin to upload */
 };
 
 /* Returns the index after which the log is still needed. */

@@ -43,6 +43,8 @@ struct backup_shared {
     bool is_only_member;
     uint64_t leads_since_ms;
     uint64_t leader_heard_at_ms;
+    bool has_facts;
+    struct node_facts facts;
 
     /* From the other members. */
     struct backup_agreement agreement;
@@ -68,9 +70,10 @@ struct backup_shared {
     /* On the leader. */
     struct backup_object base; /* the newest, with the bytes of its parts */
     uint64_t base_logged_ms;
+    uint64_t base_seen_at_ms; /* when this member first knew of `base_id` */
     uint64_t bytes_since_base;
     uint64_t unmerged_count;
-    uint64_t uploaded_at_ms; /* the last segment or heartbeat */
+    uint64_t uploaded_at_ms; /* the last segment */
     uint64_t late_at_ms;     /* the last segment that came later than promised; 0: none */
     uint64_t base_requests;  /* so far */
     uint64_t served_requests;
@@ -93,6 +96,9 @@ struct backup_checks {
     raft_index applied_index;
     size_t object_count;
     uint64_t behind_since_ms; /* the leader's base is not visible yet; 0: it is */
+    raft_index visible_index; /* uploaded so long ago that a listing must show it */
+    raft_index sampled_index; /* the next such index, once sampled_at_ms is that old */
+    uint64_t sampled_at_ms;
     struct backup_origin origin;
     enum backup_origin_state origin_state;
 };
@@ -125,6 +131,9 @@ bool backup__wait(struct backup_uploader *u, const struct backup_thread *thread)
 
 #define BACKUP_SHORT_BACKOFF_MS 4000
 
+/* A bucket may list a new object so much later, also to the node that wrote it. */
+#define BACKUP_LAG_MS 5000
+
 /* Record and log how a task ended. After a failure the thread pauses for up to `backoff_ms_max`. */
 void backup__finish(struct backup_uploader *u, struct backup_thread *thread, enum status status,
                     uint64_t backoff_ms_max);
@@ -145,7 +154,7 @@ void backup__watch_wall_clock(struct backup_uploader *u);
 void backup__start_span(struct backup_uploader *u, raft_index index_max, bool is_gap);
 
 /* Compare the archive with what this member believes, and admit or bar it. On a leader it leaves a
- * listing of the cluster in the archive of `u->bases`. */
+ * listing of the cluster in the archive of `u->bases`. STATUS_STALE: that listing lags. */
 bool backup__is_check_due(const struct backup_uploader *u, const struct backup_shared *seen);
 MUST_USE enum status backup__check(struct backup_uploader *u, const struct backup_shared *seen);
 

@@ -319,7 +319,18 @@ static void put_store(struct text_writer *w, const struct node_status *s) {
                    s->sessions_retired_total);
     debug__gauge(w, "phalanx_backup_has_older_cluster",
                  "1 if this cluster started empty beside the backup of an older one.",
-                 s->replaced_cluster_id != 0);
+                 s->lineage.replaced_id != 0);
+    debug__gauge(w, "phalanx_backup_sealed", "1 if an automatic restore has replaced this cluster.",
+                 s->lineage.is_sealed);
+    debug__gauge(w, "phalanx_backup_shared",
+                 "1 while another cluster writes to the backup under the same label.",
+                 s->lineage.rival_id != 0);
+    debug__gauge(w, "phalanx_backup_restore_at_risk",
+                 "1 if a seal could not be checked, or a restore would not choose this cluster.",
+                 s->lineage.is_unchecked || s->lineage.candidate_id != 0);
+    debug__gauge(w, "phalanx_restore_voters_expected",
+                 "Voters that a restored cluster is to have; 0 once it has them.",
+                 s->lineage.voters_expected);
     debug__gauge(w, "phalanx_store_disk_full",
                  "1 while puts are refused because the disk or the storage quota is full.",
                  s->disk_is_full);

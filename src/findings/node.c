@@ -50,16 +50,6 @@ void findings__disk_fills(struct findings_look *look) {
                        text_print_duration(in, full_in_ms));
 }
 
-void findings__replaced(struct findings_look *look) {
-    const struct node_status *status = look->view->status;
-    if (status->replaced_cluster_id != 0)
-        findings__find(look, NULL, 0,
-                       "this cluster started empty, but the backup {holds|held} cluster %016" PRIx64
-                       " with the same label, up to revision %" PRId64
-                       ": restore it, or move its folder out of BACKUP_URL if it is obsolete",
-                       status->replaced_cluster_id, status->replaced_revision);
-}
-
 void findings__damage(struct findings_look *look) {
     const struct node_status *status = look->view->status;
     uint64_t count = status->damaged_records - findings__before(look, 60)->damaged_records;

@@ -5,7 +5,11 @@
  *   join.c        the way into a cluster, by bootstrap or by invitation
  *   restored.c    what a restored node stores and advertises
  *   plan.c        with whom a node without a cluster may create one
- *   archive.c     restoring a backup, or noticing that one should have been restored
+ *   archive.c     visits to the backup archive
+ *   lineage.c     which of its clusters an automatic restore continues
+ *   restore.c     the steps of an automatic restore
+ *   seal.c        whether such a restore has replaced this node's cluster
+ *   neighbors.c   what a running cluster learns from the others in its archive
  *   membership.c  becoming a member, and being removed
  *   rebuild.c     replacing a corrupt state by another member's
  *   stop.c        how the process ends
@@ -21,6 +25,14 @@
 
 /* Actions that wait for the caller. An event adds a few, and the caller takes them all. */
 #define LIFECYCLE_ACTIONS_MAX ((size_t)32)
+
+/* Times of the archive, in multiples of retry_ms. */
+#define VISIT_RETRIES 25 /* between two visits, and so between two heartbeats */
+#define LAG_RETRIES 25   /* a written object is visible to every node after so long */
+#define QUIET_RETRIES (2 * VISIT_RETRIES + LAG_RETRIES) /* a cluster this silent has stopped */
+
+/* Other clusters with this label whose activity a leader follows. */
+#define LIFECYCLE_NEIGHBORS_MAX ((size_t)32)
 
 enum lifecycle_write { LIFECYCLE_WRITE_NONE, LIFECYCLE_WRITE_IN_FLIGHT, LIFECYCLE_WRITE_FAILED };
 
@@ -50,6 +62,10 @@ struct lifecycle_standing {
     struct lifecycle_origin origin;
     bool can_witness; /* blank, and it has forgotten no promise */
     bool restores_backup;
+    bool is_empty;  /* it has joined a cluster, and has never had an entry */
+    bool is_sealed; /* by its own knowledge */
+    struct node_source source;
+    size_t voter_count; /* that an automatic restore has to bring back; otherwise 0 */
 };
 
 struct lifecycle_known {
@@ -78,19 +94,85 @@ struct lifecycle_verdict {
     size_t count;              /* MINORITY: the nodes that could take part */
 };
 
-enum lifecycle_job { LIFECYCLE_JOB_NONE, LIFECYCLE_JOB_SURVEY, LIFECYCLE_JOB_REPLAY };
-
 struct lifecycle_archive {
-    enum lifecycle_job job;
-    bool is_wanted; /* a survey is, at due_at_ms */
+    bool is_visiting;
+    bool is_wanted; /* a visit is, at due_at_ms */
     uint64_t due_at_ms;
-    uint64_t began_at_ms; /* the newest job */
-    bool is_known;        /* `survey` is valid */
-    bool is_written;      /* its pulse has changed between two surveys */
-    bool is_quiet;        /* it has stood still for long enough */
+    struct node_visit visit; /* the newest, */
+    uint64_t began_at_ms;
+    char problem[LIFECYCLE_TEXT_BYTES_MAX / 2]; /* and why it failed; empty: it did not */
+};
+
+enum lifecycle_fit {
+    LIFECYCLE_FIT_SAME,     /* as far as labels can tell, it is this node's cluster */
+    LIFECYCLE_FIT_DOUBTFUL, /* this node has a label set, and that cluster ran without one */
+    LIFECYCLE_FIT_FOREIGN,  /* an operator gave it another label */
+};
+
+/* Two of the candidates for a restore, borrowed from the survey; NULL: there are fewer. */
+struct lifecycle_choice {
+    const struct node_archived *first;
+    const struct node_archived *second;
+};
+
+enum lifecycle_stage {
+    LIFECYCLE_STAGE_WATCHING,
+    LIFECYCLE_STAGE_REPLAYING,
+    LIFECYCLE_STAGE_SEALING
+};
+
+/* Why this node does not restore. */
+enum lifecycle_hindrance {
+    LIFECYCLE_HINDRANCE_NONE,
+    LIFECYCLE_HINDRANCE_UNKNOWN,    /* the archive has not been read */
+    LIFECYCLE_HINDRANCE_AMBIGUOUS,  /* there are two candidates */
+    LIFECYCLE_HINDRANCE_RUNNING,    /* the source writes */
+    LIFECYCLE_HINDRANCE_LABEL,      /* LIFECYCLE_FIT_DOUBTFUL */
+    LIFECYCLE_HINDRANCE_INCOMPLETE, /* the source has no usable base */
+    LIFECYCLE_HINDRANCE_VOTERS,     /* it had more of them than there are blank nodes */
+    LIFECYCLE_HINDRANCE_EARLY,      /* it has not been silent for long enough */
+    LIFECYCLE_HINDRANCE_RESTORER,   /* another node is to restore it */
+};
+
+struct lifecycle_restore {
+    bool is_wanted; /* all expected nodes are blank */
+    enum lifecycle_stage stage;
+    bool is_known;               /* the last survey has succeeded, and these are its results: */
+    struct node_archived source; /* an ID of 0: there is no candidate */
+    uint64_t other_id;           /* a second candidate */
+    size_t voter_count;
+    uint64_t pulse;
+    uint64_t changed_at_ms; /* since then the results are the same */
+    bool is_written;        /* they have changed between two surveys */
+    bool is_quiet;
+    uint64_t began_at_ms;  /* the replay */
+    uint64_t sealed_at_ms; /* the store acknowledged the seal; 0: not yet */
+    uint64_t seen_at_ms;   /* the first survey that listed the seal; 0: none has */
+    uint64_t replay_at_ms; /* no replay begins earlier */
+    char problem[LIFECYCLE_TEXT_BYTES_MAX / 2]; /* of the last replay; empty: none */
+};
+
+struct lifecycle_neighbor {
+    uint64_t cluster_id;
+    uint64_t pulse;
     uint64_t changed_at_ms;
-    struct lifecycle_survey survey;
-    char problem[LIFECYCLE_TEXT_BYTES_MAX / 2]; /* of the newest job; empty: none */
+    int64_t own_revision; /* this cluster's in the archive, while the other may have been running */
+    bool has_written;     /* changed_at_ms was not this node's first survey */
+};
+
+struct lifecycle_check {
+    bool leads;
+    bool has_leader;
+    bool has_visited; /* with or without success */
+    bool is_held;
+    uint64_t held_at_ms;
+    uint64_t beat_at_ms;   /* the last visit that wrote a heartbeat */
+    uint64_t survey_at_ms; /* when the whole archive is listed next */
+    uint64_t met_until_ms; /* so long a successor that has connected overrules the archive */
+    bool is_contested;     /* it writes heartbeats also without BACKUP_RESTORE=auto */
+    bool may_object;       /* it has a seal, and no successor is known */
+    bool has_neighbors;    /* they were listed since this node leads */
+    struct lifecycle_neighbor neighbors[LIFECYCLE_NEIGHBORS_MAX];
 };
 
 struct lifecycle {
@@ -110,10 +192,11 @@ struct lifecycle {
     raft_index first_index;
     raft_index last_index;
     raft_index applied_index;
-    struct raft_configuration members;
+    struct raft_configuration members; /* in the log; then the last that was applied */
     struct lifecycle_stored notes[LIFECYCLE_NOTE_COUNT];
 
     /* The way into a cluster. */
+    bool is_started;
     struct bootstrap *bootstrap; /* NULL: a cluster of one, by the settings */
     struct bootstrap_ready offered;
     uint64_t record_number; /* of the record that is being written */
@@ -123,6 +206,7 @@ struct lifecycle {
     uint64_t invited_id;    /* the last cluster that invited this node; 0: none */
     struct lifecycle_standing standing;
     uint8_t advertised[LIFECYCLE_STANDING_BYTES];
+    bool advertises_digest;
     struct lifecycle_verdict verdict;
     uint64_t propose_at_ms; /* when a majority may go on without the rest; 0: there is none */
     struct bootstrap_decision storing;
@@ -132,8 +216,11 @@ struct lifecycle {
     size_t peer_count;
 
     struct lifecycle_archive archive;
+    struct lifecycle_restore restore;
+    struct lifecycle_check check;
 
     bool has_replica;
+    uint64_t replica_at_ms;
     size_t donor_place; /* REBUILDING: which member is asked next */
     bool is_rebuilt;    /* REBUILDING: the new state is in place */
     enum server_exit exit_status;
@@ -152,6 +239,11 @@ void lifecycle__ask(struct lifecycle *l, enum lifecycle_action_kind kind);
 void lifecycle__become(struct lifecycle *l, enum lifecycle_phase phase);
 /* BLANK, RESTORED or JOINING. */
 bool lifecycle__seeks_cluster(const struct lifecycle *l);
+
+static inline uint64_t lifecycle__after(const struct lifecycle *l, uint64_t at_ms,
+                                        uint64_t retries) {
+    return at_ms + retries * l->config.retry_ms;
+}
 
 /* ---- open.c ---- */
 void lifecycle__directory_opened(struct lifecycle *l, bool is_given_up);
@@ -175,6 +267,8 @@ bool lifecycle__is_alike(const struct lifecycle_standing *a, const struct lifecy
 /* Whether a cluster that starts from `a` has every write of `b`. */
 bool lifecycle__covers(const struct lifecycle_standing *a, const struct lifecycle_standing *b);
 void lifecycle__open_restored(struct lifecycle *l);
+/* Advertises the standing if it has changed, and reports missing voters. */
+void lifecycle__tend_standing(struct lifecycle *l);
 bool lifecycle__is_left_behind(const struct lifecycle *l, const struct raft_configuration *applied,
                                const struct raft_configuration *newest);
 void lifecycle__follow_restored(struct lifecycle *l, const struct raft_configuration *applied);
@@ -185,15 +279,59 @@ void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known
 void lifecycle__plan(struct lifecycle *l);
 
 /* ---- archive.c ---- */
-/* Before the replica starts. */
-void lifecycle__note_empty(struct lifecycle *l);
 void lifecycle__tend_archive(struct lifecycle *l);
+void lifecycle__visited(struct lifecycle *l, const struct lifecycle_survey *survey);
+
+/* ---- lineage.c ---- */
+/* NULL: the archive has no such cluster. */
+const struct node_archived *lifecycle__archived(const struct lifecycle_survey *survey,
+                                                uint64_t cluster_id);
+/* It changes whenever the cluster uploads an entry or a heartbeat. */
+uint64_t lifecycle__pulse(const struct node_archived *cluster);
+/* Whether its folder has neither data nor facts. */
+bool lifecycle__is_trace(const struct node_archived *cluster);
+enum lifecycle_fit lifecycle__fit(const struct lifecycle *l, const struct node_archived *cluster);
+/* NULL: none. One from an automatic restore goes first. */
+const struct node_archived *lifecycle__successor(const struct lifecycle *l,
+                                                 const struct lifecycle_survey *survey,
+                                                 uint64_t cluster_id);
+/* Without the cluster `except_id` and those that came after it; 0: of all. */
+struct lifecycle_choice lifecycle__choose(const struct lifecycle *l,
+                                          const struct lifecycle_survey *survey,
+                                          uint64_t except_id);
+
+/* ---- restore.c ---- */
+/* With this node, and each name once. */
+size_t lifecycle__count_blank(const struct lifecycle *l, bool is_expected_only);
+void lifecycle__leave_if_empty(struct lifecycle *l);
 /* Whether a blank node must not create an empty cluster, now or at all. */
 bool lifecycle__awaits_backup(const struct lifecycle *l);
 /* The blank node that is to restore the backup; NULL: this one. */
 const struct lifecycle_known *lifecycle__restorer(const struct lifecycle *l);
-void lifecycle__surveyed(struct lifecycle *l, const struct lifecycle_survey *survey);
-enum status lifecycle__backup_replayed(struct lifecycle *l, const struct lifecycle_survey *survey);
+enum lifecycle_hindrance lifecycle__hindrance(const struct lifecycle *l);
+void lifecycle__plan_restore(struct lifecycle *l, struct node_visit *visit);
+void lifecycle__take_restore_survey(struct lifecycle *l, const struct lifecycle_survey *survey);
+void lifecycle__backup_replayed(struct lifecycle *l, const struct lifecycle_replay *replay);
+void lifecycle__install_backup(struct lifecycle *l);
+
+/* ---- seal.c ---- */
+void lifecycle__hold(struct lifecycle *l, uint64_t now_ms);
+/* Before the clock advances to `now_ms`. */
+void lifecycle__notice_pause(struct lifecycle *l, uint64_t now_ms);
+uint64_t lifecycle__hold_deadline_ms(const struct lifecycle *l);
+void lifecycle__successor_met(struct lifecycle *l, uint64_t cluster_id);
+void lifecycle__tend_seal(struct lifecycle *l);
+void lifecycle__plan_check(struct lifecycle *l, struct node_visit *visit);
+void lifecycle__take_check(struct lifecycle *l, const struct lifecycle_survey *survey);
+
+/* ---- neighbors.c ---- */
+/* Whether its cluster begins with this start. */
+bool lifecycle__is_created(const struct lifecycle *l);
+/* Before the replica starts. */
+void lifecycle__note_empty(struct lifecycle *l);
+/* Takes a complete survey. */
+void lifecycle__observe(struct lifecycle *l, const struct lifecycle_survey *survey);
+void lifecycle__forget_neighbors(struct lifecycle *l);
 
 /* ---- membership.c ---- */
 void lifecycle__open_membership(struct lifecycle *l);
@@ -224,7 +362,9 @@ void lifecycle__retry_notes(struct lifecycle *l);
 /* ---- peers.c ---- */
 /* NULL: it is not connected. */
 const struct lifecycle_known *lifecycle__peer(const struct lifecycle *l, raft_id id);
-/* Whether the settings allow it as an initial member. */
+/* Whether it is a member of this node's cluster. */
+bool lifecycle__is_fellow(const struct lifecycle *l, const struct lifecycle_known *peer);
+/* Whether the settings, or an automatic restore, allow it as an initial member. */
 bool lifecycle__is_expected(const struct lifecycle *l, const struct lifecycle_known *peer);
 enum status lifecycle__connected(struct lifecycle *l, const struct lifecycle_peer *peer);
 enum status lifecycle__disconnected(struct lifecycle *l, raft_id id);

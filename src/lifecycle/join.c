@@ -10,7 +10,13 @@ static void seek_cluster(struct lifecycle *l) {
 static void start_replica(struct lifecycle *l) {
     CHECK(!l->has_replica);
     lifecycle__note_empty(l);
+    bool is_new = lifecycle__is_created(l) || l->storing.kind == BOOTSTRAP_JOIN;
+    if (!is_new || l->standing.source.seal != 0)
+        lifecycle__hold(l, l->now_ms);
+    l->archive.due_at_ms = 0;
+    l->standing.is_empty = l->last_index == 0 && l->storing.kind != BOOTSTRAP_FOUND;
     l->has_replica = true;
+    l->replica_at_ms = l->now_ms;
     lifecycle__become(l, l->status.outside_index != 0 ? LIFECYCLE_REMOVED : LIFECYCLE_SERVING);
     lifecycle__ask(l, LIFECYCLE_ACTION_START_REPLICA);
 }
@@ -52,6 +58,7 @@ static bool cannot_join(const struct lifecycle *l) {
 
 enum status lifecycle__started(struct lifecycle *l) {
     bool has_cluster = l->status.cluster_id != 0;
+    l->is_started = true;
     if (!has_cluster && cannot_join(l)) {
         lifecycle__stop(l, LIFECYCLE_REASON_CANNOT_JOIN);
         return STATUS_OK;

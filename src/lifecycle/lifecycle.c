@@ -50,11 +50,17 @@ void lifecycle_free(struct lifecycle *l) {
 
 /* ---- Events in ------------------------------------------------------------------------------- */
 
-static void tend(struct lifecycle *l, bool is_transferring) {
+static void tend(struct lifecycle *l, const struct lifecycle_event *e) {
+    if (l->check.leads != e->tend.leads)
+        lifecycle__forget_neighbors(l);
+    l->check.leads = e->tend.leads;
+    l->check.has_leader = e->tend.has_leader;
+    l->standing.is_empty &= e->tend.last_index == 0;
+    lifecycle__leave_if_empty(l);
     lifecycle__retry_notes(l);
     if (l->store == LIFECYCLE_WRITE_FAILED)
         lifecycle__store_cluster(l);
-    lifecycle__tend_rebuild(l, is_transferring);
+    lifecycle__tend_rebuild(l, e->tend.is_transferring);
 }
 
 static enum status dispatch(struct lifecycle *l, const struct lifecycle_event *e) {
@@ -66,11 +72,13 @@ static enum status dispatch(struct lifecycle *l, const struct lifecycle_event *e
         lifecycle__configure(l, e->notes.config);
         lifecycle__notes_read(l, e->notes.values);
         break;
-    case LIFECYCLE_EVENT_STARTED: return lifecycle__started(l);
+    case LIFECYCLE_EVENT_STARTED:
+        l->self = e->self != 0 ? e->self : l->self;
+        return lifecycle__started(l);
     case LIFECYCLE_EVENT_TIMEOUT:
         return lifecycle__tell_bootstrap(l,
                                          (struct bootstrap_event){.kind = BOOTSTRAP_EVENT_TIMEOUT});
-    case LIFECYCLE_EVENT_TEND: tend(l, e->is_transferring); break;
+    case LIFECYCLE_EVENT_TEND: tend(l, e); break;
     case LIFECYCLE_EVENT_CONNECTED: return lifecycle__connected(l, &e->peer);
     case LIFECYCLE_EVENT_DISCONNECTED: return lifecycle__disconnected(l, e->disconnected);
     case LIFECYCLE_EVENT_RECEIVE:
@@ -89,8 +97,9 @@ static enum status dispatch(struct lifecycle *l, const struct lifecycle_event *e
     case LIFECYCLE_EVENT_REMOVED: lifecycle__removed(l, e->members.index, e->members.newest); break;
     case LIFECYCLE_EVENT_STATE_OFFERED: return lifecycle__state_offered(l, e->offered_index);
     case LIFECYCLE_EVENT_STATE_INSTALLED: l->is_rebuilt |= e->written.is_done; break;
-    case LIFECYCLE_EVENT_SURVEYED: lifecycle__surveyed(l, &e->survey); break;
-    case LIFECYCLE_EVENT_BACKUP_REPLAYED: return lifecycle__backup_replayed(l, &e->survey);
+    case LIFECYCLE_EVENT_VISITED: lifecycle__visited(l, &e->survey); break;
+    case LIFECYCLE_EVENT_BACKUP_REPLAYED: lifecycle__backup_replayed(l, &e->replay); break;
+    case LIFECYCLE_EVENT_SUCCESSOR_MET: lifecycle__successor_met(l, e->cluster_id); break;
     case LIFECYCLE_EVENT_STOP: lifecycle__stop(l, e->reason); break;
     case LIFECYCLE_EVENT_FAILED: lifecycle__fail(l, e->exit_status); break;
     case LIFECYCLE_EVENT_CLOSED: lifecycle__closed(l); break;
@@ -109,13 +118,17 @@ static void check(const struct lifecycle *l) {
     CHECK(s->phase != LIFECYCLE_RESTORED || l->standing.is_restored);
     CHECK(s->phase != LIFECYCLE_JOINING || l->join_id != 0);
     CHECK(s->phase != LIFECYCLE_REBUILDING || (s->cluster_id != 0 && l->needs_state));
+    CHECK(!s->may_upload || lifecycle_writes(l, l->now_ms) == NODE_WRITES_OPEN);
     CHECK(!runs_replica || (s->phase == LIFECYCLE_REMOVED) == (s->outside_index != 0));
 }
 
 enum status lifecycle_step(struct lifecycle *l, const struct lifecycle_event *event) {
+    lifecycle__notice_pause(l, event->now_ms);
     if (event->now_ms > l->now_ms)
         l->now_ms = event->now_ms;
     enum status status = dispatch(l, event);
+    lifecycle__tend_seal(l);
+    lifecycle__tend_standing(l);
     lifecycle__tend_archive(l);
     lifecycle__plan(l);
     lifecycle__accept_invitation(l);
@@ -148,7 +161,8 @@ void lifecycle_advance(struct lifecycle *l) {
 
 uint64_t lifecycle_deadline_ms(const struct lifecycle *l) {
     uint64_t deadline_ms = l->bootstrap ? bootstrap_deadline_ms(l->bootstrap) : UINT64_MAX;
-    if (l->archive.is_wanted && l->archive.job == LIFECYCLE_JOB_NONE)
+    deadline_ms = earliest(deadline_ms, lifecycle__hold_deadline_ms(l));
+    if (l->archive.is_wanted)
         deadline_ms = earliest(deadline_ms, l->archive.due_at_ms);
     return l->propose_at_ms > l->now_ms ? earliest(deadline_ms, l->propose_at_ms) : deadline_ms;
 }

@@ -29,14 +29,17 @@
  *  - A restored node that expects others creates a cluster only together with a majority of them,
  *    and each node promises durably to help with one cluster. Silence never counts. So a second
  *    cluster needs a majority of directories that belong to none.
- *  - A backup is restored only while all expected nodes are connected and blank, and nothing writes
- *    to it. With BACKUP_RESTORE=auto, an empty cluster needs a survey that found no backup.
+ *  - A backup is restored only if the archive's lineage leaves one candidate, as many nodes are
+ *    blank as it had voters, and it stays silent before and after it is sealed. With
+ *    BACKUP_RESTORE=auto, an empty cluster needs a survey that found no candidate.
+ *  - A node that has seen a seal of its cluster accepts no writes.
  *  - A node leaves its cluster only for a configuration that is at least as new as its own.
  *  - Every phase between OPENING and STOPPING, except SERVING, has a reason to wait. */
 #ifndef PHALANX_LIFECYCLE_LIFECYCLE_H
 #define PHALANX_LIFECYCLE_LIFECYCLE_H
 
 #include "bootstrap/bootstrap.h"
+#include "node/node_lineage.h"
 #include "os/exit_status.h"
 
 /* The longest text of lifecycle_waiting(), with its final zero. */
@@ -46,7 +49,7 @@
 #define LIFECYCLE_DIGEST_BYTES ((size_t)32)
 
 /* What else a node advertises, in an encoding of this module. */
-#define LIFECYCLE_STANDING_BYTES ((size_t)25)
+#define LIFECYCLE_STANDING_BYTES ((size_t)50)
 
 #define LIFECYCLE_NOTE_BYTES_MAX BOOTSTRAP_RECORD_BYTES_MAX
 
@@ -85,6 +88,7 @@ enum lifecycle_reason {
     LIFECYCLE_REASON_NEVER_STARTED,  /* the cluster that it helped to create has no majority */
     LIFECYCLE_REASON_SUPERSEDED,     /* the cluster starts from another restore of its data */
     LIFECYCLE_REASON_RESTORED,       /* the backup is ready to replace the blank data */
+    LIFECYCLE_REASON_ALL_EMPTY,      /* no node of the cluster that it has joined has an entry */
     LIFECYCLE_REASON_REMOVED,        /* from its cluster */
     LIFECYCLE_REASON_STATE_REPLACED, /* REBUILDING is complete */
 };
@@ -96,7 +100,10 @@ enum lifecycle_note {
     /* A restore writes one of these (store/restore.h). It stays until the cluster is complete. */
     LIFECYCLE_NOTE_RESTORED,
     LIFECYCLE_NOTE_RELATED,
-    LIFECYCLE_NOTE_EMPTY, /* "1": its cluster began empty, and may have replaced a lost one */
+    LIFECYCLE_NOTE_EMPTY,   /* "1": its cluster began empty, and may have replaced a lost one */
+    LIFECYCLE_NOTE_SOURCE,  /* what its cluster was restored from (store/restore.h) */
+    LIFECYCLE_NOTE_SEALING, /* the cluster (u64) and rank (u64) of a seal that it has to withdraw */
+    LIFECYCLE_NOTE_SEALED,  /* "1": its cluster is sealed */
     LIFECYCLE_NOTE_COUNT,
 };
 
@@ -116,6 +123,7 @@ struct lifecycle_config {
     bool resets_bootstrap;      /* --reset-bootstrap */
     bool has_backup;            /* BACKUP_URL */
     bool restores_backup;       /* the same, and BACKUP_RESTORE=auto */
+    bool has_set_label;         /* CLUSTER */
     uint64_t retry_ms;          /* as for bootstrap */
 };
 
@@ -155,12 +163,19 @@ struct lifecycle_peer {
     struct lifecycle_profile profile;
 };
 
-/* What the archive holds of other clusters with this label: backup_survey(). */
+/* The result of backup_visit(). */
 struct lifecycle_survey {
-    const char *problem; /* NULL: none, and the fields below are valid */
-    uint64_t cluster_id; /* 0: it holds none */
-    int64_t revision;
-    uint64_t pulse; /* changes whenever one of them writes */
+    const char *problem; /* NULL: none. Otherwise `clusters` may hold seals, and is incomplete */
+    uint64_t label;      /* of this node: backup_hash_label() */
+    const struct node_archived *clusters;
+    size_t count;
+    uint64_t cost; /* of listing all of it: a running cluster does so at every n-th visit */
+};
+
+struct lifecycle_replay {
+    const char *problem; /* NULL: none, and the state waits to be installed or discarded */
+    raft_index last_index;
+    size_t voter_count; /* by the replayed configuration */
 };
 
 enum lifecycle_event_kind {
@@ -190,9 +205,9 @@ enum lifecycle_event_kind {
     LIFECYCLE_EVENT_STATE_OFFERED,
     LIFECYCLE_EVENT_STATE_INSTALLED,
 
-    LIFECYCLE_EVENT_SURVEYED,
-    /* With a survey from after the replay. STATUS_STALE: discard the replayed state. */
+    LIFECYCLE_EVENT_VISITED,
     LIFECYCLE_EVENT_BACKUP_REPLAYED,
+    LIFECYCLE_EVENT_SUCCESSOR_MET, /* a trusted node of the cluster that has sealed this one */
 
     LIFECYCLE_EVENT_STOP,
     LIFECYCLE_EVENT_FAILED, /* the start, an action or the replica; the caller has logged why */
@@ -211,14 +226,20 @@ struct lifecycle_event {
             /* Replaces the first one, because restored data of etcd may name the members. */
             const struct lifecycle_config *config;
         } notes;
-        bool is_transferring; /* TEND: a snapshot is in flight */
+        raft_id self; /* STARTED: the identity, which DETACH has changed; 0: it has not */
+        struct {
+            bool is_transferring; /* a snapshot is in flight */
+            bool leads;
+            bool has_leader;
+            raft_index last_index; /* of the replica's log */
+        } tend;
         struct lifecycle_peer peer;
         raft_id disconnected;
         struct {
             raft_id from;
             struct bytes bytes;
         } receive;
-        uint64_t cluster_id; /* INVITED */
+        uint64_t cluster_id; /* INVITED, SUCCESSOR_MET */
         struct {
             enum lifecycle_note note; /* NOTE_WRITTEN */
             bool is_done;             /* false: the disk is full */
@@ -230,6 +251,7 @@ struct lifecycle_event {
         } members;
         raft_index offered_index;
         struct lifecycle_survey survey;
+        struct lifecycle_replay replay;
         enum lifecycle_reason reason; /* STOP */
         enum server_exit exit_status; /* FAILED */
     };
@@ -251,6 +273,7 @@ enum lifecycle_action_kind {
     LIFECYCLE_ACTION_REPLAY_STATE,   /* replace the state by an empty one, for the log to fill */
     LIFECYCLE_ACTION_DISCARD_STATE,  /* close it: REBUILDING follows */
     LIFECYCLE_ACTION_INSTALL_BACKUP, /* put the replayed state in place */
+    LIFECYCLE_ACTION_DISCARD_BACKUP, /* delete it instead */
     LIFECYCLE_ACTION_ADVERTISE,      /* tell all peers, also those that connect later */
     LIFECYCLE_ACTION_START_REPLICA,
 
@@ -258,7 +281,7 @@ enum lifecycle_action_kind {
     LIFECYCLE_ACTION_WRITE_NOTE,    /* then step NOTE_WRITTEN; one write per note at a time */
     LIFECYCLE_ACTION_STORE_CLUSTER, /* then step CLUSTER_STORED */
     LIFECYCLE_ACTION_FETCH_STATE,   /* ask a member for a state that holds `index` */
-    LIFECYCLE_ACTION_SURVEY,        /* then step SURVEYED; one job on the archive at a time */
+    LIFECYCLE_ACTION_VISIT,         /* backup_visit(), then step VISITED; one at a time */
     LIFECYCLE_ACTION_REPLAY_BACKUP, /* beside the node's data; then step BACKUP_REPLAYED */
     LIFECYCLE_ACTION_STOP,          /* shut down gracefully, then step CLOSED */
 
@@ -285,7 +308,12 @@ struct lifecycle_action {
             const struct raft_member *member;
             raft_index index;
         } fetch;
+        const struct node_visit *visit;
         uint64_t cluster_id; /* REPLAY_BACKUP */
+        struct {
+            uint64_t seal;
+            size_t voter_count;
+        } install; /* for store_restore_set_seal() */
         enum server_exit exit_status;
     };
 };
@@ -303,9 +331,9 @@ struct lifecycle_status {
     bool is_refusing; /* to form a cluster, until an operator acts */
     bool has_been_member;
     raft_index outside_index; /* of the configuration that removed it; 0: none did */
-    /* This cluster began empty, although the archive has that one with its label; 0: none. */
-    uint64_t replaced_cluster_id;
-    int64_t replaced_revision;
+    struct node_lineage lineage;
+    struct node_facts facts;   /* for the archive, once `may_upload` is set */
+    bool may_upload;           /* a cluster that is not in the archive yet may begin there */
     uint64_t corruption_count; /* stores that this start has found corrupt */
 };
 
@@ -334,11 +362,15 @@ uint64_t lifecycle_deadline_ms(const struct lifecycle *l);
 
 const struct lifecycle_status *lifecycle_status(const struct lifecycle *l);
 
+/* Ask before each run of the replica: the process may have been suspended since the last step. */
+enum node_writes lifecycle_writes(const struct lifecycle *l, uint64_t now_ms);
+
 /* Whether the node has yet to enter its first cluster, so that a deployment need not wait for
  * it. */
 bool lifecycle_is_new(const struct lifecycle *l);
 
-/* What the node waits for, as one line; empty in OPENING, SERVING and STOPPING. */
+/* What the node waits for, as one line. Empty in OPENING and STOPPING, and for a member that
+ * accepts writes. */
 void lifecycle_waiting(const struct lifecycle *l, char text[static LIFECYCLE_TEXT_BYTES_MAX]);
 
 #endif

@@ -5,7 +5,8 @@ const char *lifecycle_note_key(enum lifecycle_note note) {
     static const char *const keys[LIFECYCLE_NOTE_COUNT] = {
         [LIFECYCLE_NOTE_BOOTSTRAP] = "bootstrap", [LIFECYCLE_NOTE_MEMBER] = "member",
         [LIFECYCLE_NOTE_RESTORED] = "restored",   [LIFECYCLE_NOTE_RELATED] = "related",
-        [LIFECYCLE_NOTE_EMPTY] = "began-empty",
+        [LIFECYCLE_NOTE_EMPTY] = "began-empty",   [LIFECYCLE_NOTE_SOURCE] = "source",
+        [LIFECYCLE_NOTE_SEALING] = "sealing",     [LIFECYCLE_NOTE_SEALED] = "sealed",
     };
     return keys[note];
 }

@@ -16,11 +16,17 @@ const struct lifecycle_known *lifecycle__peer(const struct lifecycle *l, raft_id
     return place < l->peer_count ? &l->peers[place] : NULL;
 }
 
+bool lifecycle__is_fellow(const struct lifecycle *l, const struct lifecycle_known *peer) {
+    return peer->cluster_id == l->status.cluster_id &&
+           raft_configuration_find(&l->members, peer->id) != NULL;
+}
+
 bool lifecycle__is_expected(const struct lifecycle *l, const struct lifecycle_known *peer) {
     for (size_t i = 0; i < l->config.name_count; i++)
         if (strcmp(l->names[i], peer->name) == 0)
             return true;
-    return l->config.name_count == 0;
+    return l->config.name_count == 0 ||
+           (peer->standing.is_restored && peer->standing.voter_count > l->config.expect);
 }
 
 enum status lifecycle__connected(struct lifecycle *l, const struct lifecycle_peer *peer) {
@@ -37,8 +43,18 @@ enum status lifecycle__connected(struct lifecycle *l, const struct lifecycle_pee
     return lifecycle__introduce(l, known);
 }
 
+/* Bootstrap waits for an unreachable member until its name returns. With BACKUP_RESTORE=auto the
+ * archive says whether members may survive, and a new machine may have a new name. */
+static void forget_cluster(struct lifecycle *l, struct lifecycle_known peer) {
+    peer.cluster_id = 0;
+    if (l->config.restores_backup && !l->standing.is_restored && lifecycle__seeks_cluster(l))
+        (void)lifecycle__introduce(l, &peer); /* it was introduced before */
+}
+
 enum status lifecycle__disconnected(struct lifecycle *l, raft_id id) {
     size_t place = place_of(l, id);
+    if (place < l->peer_count)
+        forget_cluster(l, l->peers[place]);
     if (place < l->peer_count)
         l->peers[place] = l->peers[--l->peer_count];
     return lifecycle__tell_bootstrap(l,

@@ -39,7 +39,8 @@ static const struct lifecycle_known *find_proposer(struct lifecycle *l,
     const struct lifecycle_known *best = self->standing.is_restored ? self : NULL;
     for (size_t i = 0; i < l->peer_count; i++) {
         const struct lifecycle_known *peer = &l->peers[i];
-        if (!peer->standing.is_restored || !lifecycle__is_expected(l, peer))
+        if (!peer->standing.is_restored || peer->standing.is_empty ||
+            !lifecycle__is_expected(l, peer))
             continue;
         if (best && !are_related(&peer->standing, &best->standing)) {
             hinder(l, LIFECYCLE_OBSTACLE_DIFFERENT, peer->name);
@@ -155,7 +156,7 @@ static void plan_as_blank(struct lifecycle *l, const struct lifecycle_known *pro
                           struct bootstrap_plan *plan) {
     plan->is_set =
         proposer || l->joins_only || l->status.is_refusing || lifecycle__awaits_backup(l);
-    if (l->archive.is_wanted && lifecycle__awaits_backup(l))
+    if (l->restore.is_wanted && lifecycle__awaits_backup(l))
         hinder(l, LIFECYCLE_OBSTACLE_BACKUP, "");
     if (!proposer || !l->standing.can_witness)
         return;

@@ -1,8 +1,13 @@
-/* What a restored node stores and advertises, until its cluster has all its voters. */
+/* What a restored node stores and advertises: its state, until its cluster has all its voters, and
+ * its source for good. */
 #include "lifecycle/internal.h"
+
+#include <stdio.h>
 
 #define FLAG_CAN_WITNESS 1
 #define FLAG_RESTORES_BACKUP 2
+#define FLAG_IS_EMPTY 4
+#define FLAG_IS_SEALED 8
 
 /* ---- Standings ------------------------------------------------------------------------------- */
 
@@ -19,30 +24,56 @@ static struct lifecycle_origin get_origin(struct wire_reader *r) {
     return r->has_failed ? (struct lifecycle_origin){0} : origin;
 }
 
+static void put_source(struct wire_writer *w, const struct lifecycle_standing *standing) {
+    wire_put_u64(w, standing->source.cluster_id);
+    wire_put_u64(w, (uint64_t)standing->source.revision);
+    wire_put_u64(w, standing->source.seal);
+    wire_put_u8(w, (uint8_t)standing->voter_count);
+}
+
+static void get_source(struct wire_reader *r, struct lifecycle_standing *standing) {
+    standing->source.cluster_id = wire_get_u64(r);
+    standing->source.revision = (int64_t)wire_get_u64(r);
+    standing->source.seal = wire_get_u64(r);
+    standing->voter_count = wire_get_u8(r);
+}
+
 static void take_digest(struct lifecycle_standing *standing, struct bytes digest) {
     standing->is_restored = digest.len == sizeof standing->digest;
     if (standing->is_restored)
         memcpy(standing->digest, digest.data, digest.len);
 }
 
-/* The standing is a byte of flags and the origin. Later versions may append more. */
+/* The standing is a byte of flags, the origin and, since 2.4, the source. Later versions may append more. */
 struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile *profile) {
     struct wire_reader r = wire_reader_of(profile->standing);
     uint8_t flags = wire_get_u8(&r);
     struct lifecycle_standing standing = {.origin = get_origin(&r),
                                           .can_witness = flags & FLAG_CAN_WITNESS,
-                                          .restores_backup = flags & FLAG_RESTORES_BACKUP};
+                                          .restores_backup = flags & FLAG_RESTORES_BACKUP,
+                                          .is_empty = flags & FLAG_IS_EMPTY,
+                                          .is_sealed = flags & FLAG_IS_SEALED};
+    get_source(&r, &standing);
     take_digest(&standing, profile->digest);
     return standing;
 }
 
 static void advertise(struct lifecycle *l) {
     const struct lifecycle_standing *own = &l->standing;
-    struct wire_writer w = wire_writer_of(l->advertised, sizeof l->advertised);
+    uint8_t memory[LIFECYCLE_STANDING_BYTES];
+    struct wire_writer w = wire_writer_of(memory, sizeof memory);
     wire_put_u8(&w, (uint8_t)((own->can_witness ? FLAG_CAN_WITNESS : 0) |
-                              (own->restores_backup ? FLAG_RESTORES_BACKUP : 0)));
+                              (own->restores_backup ? FLAG_RESTORES_BACKUP : 0) |
+                              (own->is_empty ? FLAG_IS_EMPTY : 0) |
+                              (own->is_sealed ? FLAG_IS_SEALED : 0)));
     put_origin(&w, &own->origin);
-    CHECK(!w.has_failed);
+    put_source(&w, own);
+    CHECK(w.len == sizeof memory);
+    if (l->is_started && l->advertises_digest == own->is_restored &&
+        memcmp(memory, l->advertised, sizeof memory) == 0)
+        return;
+    memcpy(l->advertised, memory, sizeof memory);
+    l->advertises_digest = own->is_restored;
     lifecycle__do(l,
                   (struct lifecycle_action){
                       .kind = LIFECYCLE_ACTION_ADVERTISE,
@@ -79,6 +110,8 @@ static void read_standing(struct lifecycle *l) {
         wire_reader_of(related.len > 0 ? related : lifecycle__note(l, LIFECYCLE_NOTE_RESTORED));
     take_digest(&l->standing, wire_get(&r, LIFECYCLE_DIGEST_BYTES));
     l->standing.origin = get_origin(&r);
+    r = wire_reader_of(lifecycle__note(l, LIFECYCLE_NOTE_SOURCE));
+    get_source(&r, &l->standing);
     l->standing.can_witness =
         !l->standing.is_restored && (!l->is_given_up || PLANTED(witness_after_giving_up));
     l->standing.restores_backup =
@@ -86,11 +119,14 @@ static void read_standing(struct lifecycle *l) {
 }
 
 static bool has_never_run(const struct lifecycle *l) {
+    if (l->status.cluster_id == 0)
+        return lifecycle__note(l, LIFECYCLE_NOTE_BOOTSTRAP).len == 0;
     return l->last_index < l->first_index && l->members.count == 1 &&
            l->members.index == l->last_index;
 }
 
-/* A restore makes a cluster of one. The node leaves that one if it expects others. */
+/* A restore makes a cluster of one. The node leaves that one if it expects others. It takes a new
+ * identity then, and at each start until it has made a promise: its directory may be a copy. */
 void lifecycle__open_restored(struct lifecycle *l) {
     read_standing(l);
     if (PLANTED(forced_hides_state) && l->config.forces_new_cluster)
@@ -109,37 +145,82 @@ void lifecycle__open_restored(struct lifecycle *l) {
 
 bool lifecycle__is_left_behind(const struct lifecycle *l, const struct raft_configuration *applied,
                                const struct raft_configuration *newest) {
-    return applied->count == 1 && applied->members[0].id == l->self &&
+    return applied->count == 1 && (applied->members[0].id == l->self || l->first_index > 1) &&
            applied->index + 1 == l->first_index && applied->index != newest->index;
+}
+
+static size_t count_voters(const struct raft_configuration *members) {
+    size_t voters = 0;
+    for (size_t i = 0; i < members->count; i++)
+        voters += members->members[i].rights != RAFT_LEARNER;
+    return voters;
+}
+
+static size_t count_expected(const struct lifecycle *l) {
+    return l->standing.voter_count > l->config.expect ? l->standing.voter_count : l->config.expect;
 }
 
 /* Otherwise a later restore of the same data would join this cluster, and so be undone. */
 void lifecycle__follow_restored(struct lifecycle *l, const struct raft_configuration *applied) {
-    size_t voters = 0;
-    for (size_t i = 0; i < applied->count; i++)
-        voters += applied->members[i].rights != RAFT_LEARNER;
-    if (!l->standing.is_restored || voters < l->config.expect)
+    if (!l->standing.is_restored || count_voters(applied) < count_expected(l))
         return;
     lifecycle__write_note(l, note_of(&l->standing), (struct bytes){0});
-    l->standing = (struct lifecycle_standing){0};
-    advertise(l);
+    l->standing.is_restored = false;
+    l->standing.origin = (struct lifecycle_origin){0};
 }
 
-/* The leader of a restored cluster makes a voter of each node that advertises its digest. A node
- * that has set its own restore aside is one of them, although it joins blank. So is every node
- * that comes to a leader with BACKUP_RESTORE=auto, because no operator will add it. */
+static void adopt_source(struct lifecycle *l, const struct lifecycle_standing *other) {
+    uint8_t memory[LIFECYCLE_STANDING_BYTES];
+    struct wire_writer w = wire_writer_of(memory, sizeof memory);
+    if (other->source.cluster_id == 0 ||
+        (l->standing.source.cluster_id != 0 && other->source.seal <= l->standing.source.seal))
+        return;
+    l->standing.source = other->source;
+    l->standing.voter_count = other->voter_count;
+    put_source(&w, &l->standing);
+    lifecycle__write_note(l, LIFECYCLE_NOTE_SOURCE, bytes_of(memory, w.len));
+}
+
+/* The leader of a restored cluster makes a voter of each expected node that advertises its digest.
+ * A node that joins it blank does so too: the cluster has waited for that node. */
 void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known *peer) {
     uint8_t memory[LIFECYCLE_DIGEST_BYTES + LIFECYCLE_STANDING_BYTES];
     struct wire_writer w = wire_writer_of(memory, sizeof memory);
-    bool is_entitled = l->is_given_up || peer->standing.restores_backup;
-    bool is_newcomer = l->has_replica && !l->status.has_been_member && !l->standing.is_restored;
-    if (!is_entitled || !is_newcomer || peer->cluster_id != l->status.cluster_id ||
-        !peer->standing.is_restored)
+    bool is_newcomer = !l->status.has_been_member && !l->standing.is_restored;
+    if (!l->has_replica || peer->cluster_id != l->status.cluster_id)
         return;
-    l->standing = peer->standing;
+    if (lifecycle__is_fellow(l, peer))
+        adopt_source(l, &peer->standing);
+    if (!is_newcomer || !peer->standing.is_restored ||
+        (PLANTED(blank_nodes_stay_outside) && !l->is_given_up))
+        return;
+    take_digest(&l->standing, bytes_of(peer->standing.digest, sizeof peer->standing.digest));
+    l->standing.origin = peer->standing.origin;
+    l->standing.voter_count = peer->standing.voter_count;
     wire_put(&w, l->standing.digest, sizeof l->standing.digest);
     if (l->standing.origin.family != 0)
         put_origin(&w, &l->standing.origin);
     lifecycle__write_note(l, note_of(&l->standing), bytes_of(memory, w.len));
+}
+
+static const char *find_outsider(const struct lifecycle *l) {
+    for (size_t i = 0; i < l->peer_count; i++) {
+        const struct raft_member *member = raft_configuration_find(&l->members, l->peers[i].id);
+        if (!member || member->rights == RAFT_LEARNER)
+            return l->peers[i].name;
+    }
+    return "";
+}
+
+void lifecycle__tend_standing(struct lifecycle *l) {
+    struct node_lineage *lineage = &l->status.lineage;
+    if (!l->is_started || l->status.phase == LIFECYCLE_STOPPING)
+        return;
     advertise(l);
+    bool is_incomplete = l->has_replica && l->standing.is_restored;
+    lineage->voters_expected = is_incomplete ? count_expected(l) : 0;
+    (void)snprintf(lineage->outsider, sizeof lineage->outsider, "%s",
+                   is_incomplete ? find_outsider(l) : "");
+    l->status.facts.source = l->standing.source;
+    l->status.facts.voter_count = is_incomplete ? count_expected(l) : count_voters(&l->members);
 }

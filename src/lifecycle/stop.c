@@ -27,6 +27,7 @@ static const struct ending endings[] = {
     [LIFECYCLE_REASON_NEVER_STARTED] = {.restarts = true, .last = LIFECYCLE_ACTION_SET_ASIDE},
     [LIFECYCLE_REASON_SUPERSEDED] = {.restarts = true, .last = LIFECYCLE_ACTION_GIVE_UP},
     [LIFECYCLE_REASON_RESTORED] = {.restarts = true, .last = LIFECYCLE_ACTION_INSTALL_BACKUP},
+    [LIFECYCLE_REASON_ALL_EMPTY] = {.restarts = true, .last = LIFECYCLE_ACTION_SET_ASIDE},
     [LIFECYCLE_REASON_REMOVED] = {SERVER_EXIT_REMOVED},
     [LIFECYCLE_REASON_STATE_REPLACED] = {.is_immediate = true, .restarts = true},
 };
@@ -86,7 +87,9 @@ void lifecycle__closed(struct lifecycle *l) {
     l->is_closed = true;
     if (last == LIFECYCLE_ACTION_SET_ASIDE && l->standing.is_restored)
         last = LIFECYCLE_ACTION_GIVE_UP; /* or an empty cluster could take the data's place */
-    if (last != LIFECYCLE_ACTION_NONE)
+    if (last == LIFECYCLE_ACTION_INSTALL_BACKUP)
+        lifecycle__install_backup(l);
+    else if (last != LIFECYCLE_ACTION_NONE)
         lifecycle__ask(l, last);
     end(l);
 }

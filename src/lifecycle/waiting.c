@@ -10,8 +10,8 @@
 static const char *fixed_reason(const struct lifecycle *l) {
     switch (l->status.phase) {
     case LIFECYCLE_OPENING:
-    case LIFECYCLE_SERVING:
     case LIFECYCLE_STOPPING: return "";
+    case LIFECYCLE_SERVING: return NULL;
     case LIFECYCLE_STORING:
         return l->store == LIFECYCLE_WRITE_FAILED ? "waiting for disk space to store its cluster"
                                                   : "waiting for the disk to store its cluster";
@@ -30,34 +30,107 @@ static const char *fixed_reason(const struct lifecycle *l) {
                                       "its cluster to add it as a new node";
 }
 
-static void explain_backup(const struct lifecycle *l, char *text) {
-    const struct lifecycle_archive *a = &l->archive;
-    const struct lifecycle_known *restorer = lifecycle__restorer(l);
-    uint64_t id = a->survey.cluster_id;
-    if (a->problem[0] != '\0')
-        SAY(text, "BACKUP_RESTORE=auto cannot use the backup, so no cluster is created: %s",
-            a->problem);
-    else if (!a->is_known)
-        SAY(text, "looking for a backup to restore in BACKUP_URL");
-    else if (a->job == LIFECYCLE_JOB_REPLAY)
-        SAY(text, "restoring cluster %016" PRIx64 " from the backup", id);
-    else if (a->is_quiet)
-        SAY(text, "waiting for %s to restore cluster %016" PRIx64 " from the backup",
-            restorer ? restorer->name : "this node", id);
-    else if (a->is_written)
+/* The autopilot adds a node within this time, if it ever does. */
+#define OUTSIDE_RETRIES 25
+
+#define ID "%016" PRIx64
+#define BY_HAND "restore by hand with `phalanx backup restore -cluster ID`"
+#define RECOVER \
+    "If that cluster has lost its majority for good, run `phalanx recover` on a survivor"
+
+static void explain_serving(const struct lifecycle *l, char *text) {
+    *text = '\0';
+    if (l->status.lineage.is_sealed)
+        SAY(text, "an operator: " NODE_SEALED_TEXT);
+    else if (l->check.is_held)
+        SAY(text, "a check in BACKUP_URL that no automatic restore has replaced this cluster");
+    else if (l->standing.is_empty &&
+             l->now_ms >= lifecycle__after(l, l->replica_at_ms, OUTSIDE_RETRIES))
         SAY(text,
-            "cluster %016" PRIx64 " has this label and still writes to the backup, so it is not "
-            "restored: connect this node to its members, or give it another CLUSTER",
+            "a leader of cluster " ID " to add this node: run `phalanx member add %.64s`, then "
+            "`phalanx member promote %.64s`. " RECOVER,
+            l->status.cluster_id, l->name, l->name);
+}
+
+static void explain_bootstrap(const struct lifecycle *l, char *text) {
+    size_t len = bootstrap_waiting(l->bootstrap, text);
+    if (l->status.phase == LIFECYCLE_JOINING && l->standing.restores_backup)
+        (void)snprintf(text + len, LIFECYCLE_TEXT_BYTES_MAX - len, ". " RECOVER);
+}
+
+static void explain_restore(const struct lifecycle *l, char *text) {
+    const struct lifecycle_restore *r = &l->restore;
+    uint64_t id = r->source.activity.cluster_id;
+    switch (lifecycle__hindrance(l)) {
+    case LIFECYCLE_HINDRANCE_NONE:
+        if (r->stage == LIFECYCLE_STAGE_SEALING)
+            SAY(text, "cluster " ID " is sealed: checking that it stays stopped", id);
+        else
+            SAY(text, "restoring cluster " ID " from the backup", id);
+        break;
+    case LIFECYCLE_HINDRANCE_UNKNOWN:
+        SAY(text, "looking for a backup to restore in BACKUP_URL");
+        break;
+    case LIFECYCLE_HINDRANCE_AMBIGUOUS:
+        SAY(text,
+            "the backup holds clusters " ID " and " ID ", and does not show which one is current. "
+            "Compare them with `phalanx backup list`. Then move the folder of the obsolete one out "
+            "of BACKUP_URL, or " BY_HAND,
+            id, r->other_id);
+        break;
+    case LIFECYCLE_HINDRANCE_RUNNING:
+        SAY(text,
+            "cluster " ID
+            " still writes to the backup, so it is not restored: connect this node to "
+            "its members, or give this node another BACKUP_URL. " RECOVER,
             id);
+        break;
+    case LIFECYCLE_HINDRANCE_LABEL:
+        SAY(text,
+            "the backup holds cluster " ID ", which ran without CLUSTER. To restore it, unset "
+            "CLUSTER or " BY_HAND "; to start empty, set another BACKUP_URL",
+            id);
+        break;
+    case LIFECYCLE_HINDRANCE_INCOMPLETE:
+        SAY(text,
+            "the backup of cluster " ID " has no complete base, so no cluster is created: check it "
+            "with `phalanx backup verify`. To start empty, move its folder out of BACKUP_URL",
+            id);
+        break;
+    case LIFECYCLE_HINDRANCE_VOTERS:
+        SAY(text,
+            "cluster " ID " had %zu voters, and only %zu blank nodes are connected. Start the "
+            "others; if one still has its data, run `phalanx recover` there; or " BY_HAND,
+            id, r->voter_count, lifecycle__count_blank(l, false));
+        break;
+    case LIFECYCLE_HINDRANCE_EARLY:
+        SAY(text, "checking that cluster " ID " has stopped before its backup is restored", id);
+        break;
+    case LIFECYCLE_HINDRANCE_RESTORER:
+        SAY(text, "waiting for %s to restore cluster " ID " from the backup",
+            lifecycle__restorer(l)->name, id);
+        break;
+    }
+}
+
+static void explain_backup(const struct lifecycle *l, char *text) {
+    const struct lifecycle_restore *r = &l->restore;
+    bool has_failed = *r->problem && r->stage == LIFECYCLE_STAGE_WATCHING &&
+                      lifecycle__hindrance(l) == LIFECYCLE_HINDRANCE_NONE;
+    if (*l->archive.problem || has_failed)
+        SAY(text,
+            "BACKUP_RESTORE=auto cannot use the backup, so no cluster is created: %s. Check it "
+            "with "
+            "`phalanx backup verify`, or " BY_HAND,
+            *l->archive.problem ? l->archive.problem : r->problem);
     else
-        SAY(text, "checking that cluster %016" PRIx64 " has stopped before its backup is restored",
-            id);
+        explain_restore(l, text);
 }
 
 static void explain_verdict(const struct lifecycle *l, char *text) {
     const char *name = l->verdict.name;
     switch (l->verdict.obstacle) {
-    case LIFECYCLE_OBSTACLE_NONE: (void)bootstrap_waiting(l->bootstrap, text); break;
+    case LIFECYCLE_OBSTACLE_NONE: explain_bootstrap(l, text); break;
     case LIFECYCLE_OBSTACLE_DIFFERENT:
         SAY(text,
             "%s was restored from a different snapshot than %s: restore the same data with the "
@@ -107,6 +180,8 @@ void lifecycle_waiting(const struct lifecycle *l, char text[static LIFECYCLE_TEX
     const char *reason = fixed_reason(l);
     if (reason)
         SAY(text, "%s", reason);
+    else if (l->status.phase == LIFECYCLE_SERVING)
+        explain_serving(l, text);
     else
         explain_verdict(l, text);
 }

@@ -239,8 +239,11 @@ static struct autopilot_change admit_restored(struct autopilot *a,
                                               const struct autopilot_node *node) {
     const struct raft_member *member = raft_configuration_find(view->members, node->id);
     struct autopilot_change change = {.member = node->id, .name = node->name};
-    if (!node->is_restored || !is_expected(a, node->name) || voter_called(view, node->name) ||
-        count_voters(view) >= a->config.expect || autopilot_was_removed(a, node->id))
+    bool has_room = view->restored_voters > a->config.expect
+                        ? count_voters(view) < view->restored_voters
+                        : count_voters(view) < a->config.expect && is_expected(a, node->name);
+    if (!node->is_restored || !has_room || voter_called(view, node->name) ||
+        autopilot_was_removed(a, node->id))
         return change;
     if (!member && view->members->count < MEMBERS_MAX)
         change.kind = AUTOPILOT_ADD;

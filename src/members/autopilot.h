@@ -68,6 +68,8 @@ struct autopilot_view {
     size_t node_count;
     /* Members get all data, and whoever comes may be a stranger, under any name and address. */
     bool is_guarded;
+    /* That a restored cluster is to have. If the settings expect fewer, they lack names too. */
+    size_t restored_voters;
 };
 
 enum autopilot_kind {

@@ -228,7 +228,8 @@ static void look(struct members *m) {
                                   .self = m->config.identity->id,
                                   .members = replica_configuration(m->replica),
                                   .nodes = nodes,
-                                  .is_guarded = m->is_guarded};
+                                  .is_guarded = m->is_guarded,
+                                  .restored_voters = m->config.lineage->voters_expected};
     view.node_count = see_nodes(m, nodes);
     struct autopilot_change wanted = autopilot_look(&m->runner.pilot, &view);
     if (m->is_guarded && wanted.kind == AUTOPILOT_NOTHING &&

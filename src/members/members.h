@@ -39,6 +39,7 @@ struct members_config {
     uint64_t learners_max; /* that MemberAdd allows; 0: no limit */
     bool knows_nodes; /* strangers cannot pass for nodes: there is a TLS_NAME or a GOSSIP_KEY */
     struct autopilot_config autopilot; /* steady_ms is worked out */
+    const struct node_lineage *lineage;
     struct placement_config placement;
     struct store_log *log; /* keeps who was removed */
     struct log_writer *log_writer;
@@ -68,6 +69,9 @@ void members_print_difference(const struct raft_configuration *before,
 /* Authentication is enabled, or not any more. While it is, only operators add nodes that may be
  * strangers': members receive all data. */
 void members_set_auth(struct members *m, bool is_enabled);
+
+/* Whether a node that is no member may be a stranger, who must have no say. */
+bool members_may_meet_strangers(const struct members *m);
 
 /* A node's ID in etcd's API; 0 for 0. */
 uint64_t members_etcd_id(struct members *m, raft_id identity);

@@ -4,6 +4,7 @@
 #define PHALANX_NODE_STATUS_H
 
 #include "base/bounds.h"
+#include "node/node_lineage.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -72,9 +73,7 @@ struct node_status {
     bool has_space_alarm;      /* clients raised the alarm NOSPACE, and none has lifted it */
     bool has_corrupt_alarm;    /* the same for CORRUPT */
     uint64_t damaged_records;
-    /* This cluster began empty although the backup has an older one with its label; 0: none. */
-    uint64_t replaced_cluster_id;
-    int64_t replaced_revision; /* the last one of that cluster */
+    struct node_lineage lineage;
     uint64_t uptime_ms; /* of the node, when this was published; 0: nothing is published yet */
     uint64_t age_ms;    /* since then; filled in when it is read */
     /* Totals since the start. */

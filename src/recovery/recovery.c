@@ -127,9 +127,18 @@ static enum status begin(struct recovery *r, const struct recovery_target *targe
     return store_restore_new(target->directory, target->name, &r->restore);
 }
 
+/* An automatic restore may have continued these sources, at a far higher revision. */
+static int64_t safe_bump(struct recovery *r) {
+    struct backup_archive *backup = r->sources->backup;
+    int64_t own = recovery_safe_bump(r->result.written_at_ms);
+    if (!backup || backup_list(backup, 0) != STATUS_OK)
+        return own;
+    int64_t archived = recovery_backup_bump(backup, recovery__meta(r)->revision);
+    return archived > own ? archived : own;
+}
+
 static enum status bump(struct recovery *r, int64_t amount) {
-    r->result.bump =
-        amount == RECOVERY_BUMP_SAFE ? recovery_safe_bump(r->result.written_at_ms) : amount;
+    r->result.bump = amount == RECOVERY_BUMP_SAFE ? safe_bump(r) : amount;
     enum status status = store_restore_bump(r->restore, r->result.bump);
     if (status == STATUS_INVALID)
         return FAILURE(r->failure, status, "the bumped revision would exceed 2^62");

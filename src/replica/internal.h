@@ -154,6 +154,7 @@ struct replica {
     raft_index held_from;   /* the first entry that the backup needs; 0: there is no backup */
     bool is_flush_asked;    /* a base of the backup waits for one */
     uint64_t wall_at_ms;    /* the date of new commands; 0: none */
+    enum node_writes writes;
     bool is_quorum_full;    /* too few voters have disk space for clients' writes */
     uint64_t disk_retry_ms; /* when to retry what is stuck */
     bool is_told_full;      /* what the Raft engine was last told */

@@ -281,6 +281,8 @@ void replica__change(struct replica *r, struct replica_change *change) {
         least(change->deadline_ms, r->now_ms + r->config.raft.election_timeout_ms);
     if (r->is_stopping)
         status = explain(change, STATUS_UNAVAILABLE, "the server is stopping");
+    else if (r->writes == NODE_WRITES_SEALED && !is_transfer)
+        status = explain(change, STATUS_PRECONDITION, NODE_SEALED_TEXT);
     else if (r->change)
         status = explain(change, STATUS_BUSY, "another membership change is in progress");
     else if (raft_status(r->raft)->role == RAFT_LEADER)

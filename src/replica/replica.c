@@ -2,6 +2,7 @@
 
 #include "base/deadline.h"
 #include "replica/internal.h"
+#include "replica/writes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -252,7 +253,8 @@ static void update_readiness(struct replica *r) {
     r->status.is_catching_up = !r->gate.is_current;
     /* All members apply a large entry at the same time: none of them is better to turn to. */
     r->is_pacing = r->is_pacing && !is_caught_up(r);
-    r->status.is_ready = has_leader(r) && r->gate.is_current && !is_leaving(r) &&
+    r->status.is_ready = r->writes == NODE_WRITES_OPEN && has_leader(r) && r->gate.is_current &&
+                         !is_leaving(r) &&
                          (is_caught_up(r) || (r->status.is_ready && r->is_pacing));
 }
 
@@ -353,8 +355,10 @@ uint64_t replica_deadline_ms(const struct replica *r) {
     uint64_t deadline = earliest(raft_deadline(r), r->earliest_deadline_ms);
     deadline = earliest(deadline, replica__flush_deadline_ms(r));
     deadline = earliest(deadline, earliest(r->retry_ms, replica__change_deadline_ms(r)));
-    deadline = earliest(deadline, replica__housekeeping_deadline_ms(r));
-    deadline = earliest(deadline, replica__leases_deadline_ms(r));
+    if (r->writes == NODE_WRITES_OPEN) {
+        deadline = earliest(deadline, replica__housekeeping_deadline_ms(r));
+        deadline = earliest(deadline, replica__leases_deadline_ms(r));
+    }
     if (!r->has_past && r->now_ms < r->alone_ms)
         deadline = earliest(deadline, r->alone_ms);
     if (replica__disk_is_tight(r))
@@ -379,6 +383,10 @@ bool replica_all_support(const struct replica *r, unsigned format) {
 
 void replica_set_successor(struct replica *r, raft_id member) {
     r->successor = member;
+}
+
+void replica_set_writes(struct replica *r, enum node_writes writes) {
+    r->writes = writes;
 }
 
 void replica_set_quorum_room(struct replica *r, bool has_room) {

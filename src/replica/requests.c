@@ -95,6 +95,8 @@ enum status replica__propose(struct replica *r, const struct kv_request *wanted,
                              struct replica_request *request) {
     struct kv_request proposed = *wanted;
     const struct kv_request *command = &proposed;
+    if (r->writes != NODE_WRITES_OPEN)
+        return STATUS_BUSY;
     proposed.sweeps_little = sweeps_little(r);
     proposed.has_budget = gets_budget(r, wanted);
     proposed.wall_at_ms = replica_all_support(r, KV_FORMAT_2_2) ? r->wall_at_ms : 0;
@@ -202,7 +204,7 @@ bool replica__write_propose(struct replica *r, struct replica_request *request) 
     } else if (status == STATUS_NOT_LEADER) {
         go_to_leader(r, request);
     } else if (status == STATUS_BUSY) {
-        enlist(r, &r->waiting, request); /* until leadership is transferred */
+        enlist(r, &r->waiting, request); /* until leadership is transferred, or writes are open */
     } else {
         refuse(r, request, STATUS_OVERLOAD, "too many writes are not yet committed");
     }
@@ -283,6 +285,9 @@ static void read_request(struct replica *r, struct replica_request *request) {
 void replica__request(struct replica *r, struct replica_request *request) {
     if (r->is_stopping)
         refuse(r, request, STATUS_UNAVAILABLE, "the server is stopping");
+    else if (r->writes == NODE_WRITES_SEALED && (kv_request_is_write(request->request) ||
+                                                 request->request->operation == KV_LEASE_RENEW))
+        refuse(r, request, STATUS_UNAVAILABLE, NODE_SEALED_TEXT);
     else if (kv_request_is_write(request->request))
         write_request(r, request);
     else

@@ -107,11 +107,10 @@ MUST_USE enum status store__log_head_put(struct store_writer *writer,
  * store_log_write(). */
 MUST_USE enum status store__log_head_save(struct store_log *log, const struct store_log_head *head);
 
-/* Create a log without entries in `<directory>/<name>`, which must not exist. `note` may be
- * NULL. */
+/* Create a log without entries in `<directory>/<name>`, which must not exist. */
 MUST_USE enum status store__log_create(struct store_directory *directory, const char *name,
                                        const struct store_log_head *head,
-                                       const struct store_note *note);
+                                       const struct store_note *notes, size_t note_count);
 MUST_USE enum status store__log_note_put(struct store_writer *writer,
                                          const struct store_note *note);
 
@@ -157,6 +156,10 @@ MUST_USE enum status store__log_segments_add(struct store_log *log, struct store
 MUST_USE enum status store__log_segments_create(const char *folder, uint64_t node,
                                                 size_t reserve_bytes,
                                                 struct store_segments *ret_segments);
+/* The same for a log without entries that takes another identity. Its next opening removes the
+ * older segments, or this one if the head was not saved. */
+MUST_USE enum status store__log_segments_renew(const struct store_log *log,
+                                               struct store_log_head *head);
 /* Whether the folder has segments with frames. Removes those without. */
 MUST_USE enum status store__log_segments_exist(const char *folder, bool *ret_exist);
 

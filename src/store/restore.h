@@ -102,6 +102,12 @@ MUST_USE enum status store_restore_bump(struct store_restore *restore, int64_t a
  * members. The second continues with three u64: the family, and the term and index of the state. */
 #define STORE_RESTORED_NOTE "restored"
 #define STORE_RELATED_NOTE "related"
+/* What the state came from: the cluster (u64; 0: unknown), the revision before the bump (u64), and
+ * the arguments of store_restore_set_seal() (u64, u8). */
+#define STORE_SOURCE_NOTE "source"
+
+/* For an automatic restore: the rank of its seal, and the voters that its cluster is to have. */
+void store_restore_set_seal(struct store_restore *restore, uint64_t seal, size_t voter_count);
 
 enum store_restore_role {
     STORE_RESTORE_SHARED, /* nodes that restored equal states bootstrap one cluster together */

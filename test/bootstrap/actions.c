@@ -1,5 +1,6 @@
 /* Performs the actions of a machine's lifecycle on its disk, as the server does. */
-#include "bootstrap/world.h"
+#include "base/plant.h"
+#include "bootstrap/story.h"
 
 static void copy(struct note *note, struct bytes value) {
     note->len = value.len;
@@ -103,10 +104,23 @@ static void start_replica(struct world *w, struct machine *m) {
     raft_replay(w, m);
 }
 
-static void install_backup(struct world *w, struct machine *m) {
-    check_restore(w, m);
+static void install_backup(struct world *w, struct machine *m,
+                           const struct lifecycle_action *action) {
+    m->replayed.source.seal = action->install.seal;
+    m->replayed.voter_count = action->install.voter_count;
+    if (w->story)
+        story_check_restore(w, m);
+    else
+        check_restore(w, m);
     machine_renew(w, m);
-    operator_restore(w, m);
+    operator_install(w, m, &m->replayed);
+}
+
+static void detach(struct world *w, struct machine *m) {
+    m->disk.cluster_id = 0;
+    m->disk.members = (struct raft_configuration){0};
+    if (!PLANTED(copy_keeps_its_identity))
+        machine_take_identity(w, m);
 }
 
 /* The operator puts back a log that the node could not do without. */
@@ -124,11 +138,9 @@ void actions_perform(struct world *w, struct machine *m, const struct lifecycle_
     case LIFECYCLE_ACTION_GIVE_UP: give_up(w, m); break;
     case LIFECYCLE_ACTION_REGAIN: m->disk.is_given_up = false; break;
     case LIFECYCLE_ACTION_SET_ASIDE: machine_renew(w, m); break;
-    case LIFECYCLE_ACTION_DETACH:
-        m->disk.cluster_id = 0;
-        m->disk.members = (struct raft_configuration){0};
-        break;
-    case LIFECYCLE_ACTION_INSTALL_BACKUP: install_backup(w, m); break;
+    case LIFECYCLE_ACTION_DETACH: detach(w, m); break;
+    case LIFECYCLE_ACTION_INSTALL_BACKUP: install_backup(w, m, action); break;
+    case LIFECYCLE_ACTION_DISCARD_BACKUP: LOG(w, "%s discards its replay", m->name); break;
     case LIFECYCLE_ACTION_ADVERTISE:
         copy(&m->digest, action->profile.digest);
         copy(&m->standing, action->profile.standing);
@@ -136,10 +148,13 @@ void actions_perform(struct world *w, struct machine *m, const struct lifecycle_
     case LIFECYCLE_ACTION_START_REPLICA: start_replica(w, m); break;
     case LIFECYCLE_ACTION_WRITE_NOTE: begin_write(w, m, action); break;
     case LIFECYCLE_ACTION_STORE_CLUSTER: store_cluster(w, m, action); break;
-    case LIFECYCLE_ACTION_SURVEY:
+    case LIFECYCLE_ACTION_VISIT:
+        m->visit = *action->visit;
+        machine_later(w, m, EVENT_VISIT_WRITES, sim_random_below(&w->random, 2 * w->retry_ms), 0);
+        break;
     case LIFECYCLE_ACTION_REPLAY_BACKUP:
-        machine_later(w, m, EVENT_ARCHIVE, sim_random_below(&w->random, 10 * w->retry_ms),
-                      action->kind);
+        machine_later(w, m, EVENT_REPLAYED, sim_random_below(&w->random, 40 * w->retry_ms),
+                      action->cluster_id);
         break;
     case LIFECYCLE_ACTION_STOP:
         check_stop(w, m);

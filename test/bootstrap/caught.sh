@@ -14,3 +14,13 @@ for plant in accept_before_durable start_without_all drop_when_one_is_gone \
         exit 1
     fi
 done
+
+for plant in derived_label_is_foreign incomplete_is_absent highest_revision_wins \
+    outliving_is_ignored settings_count_the_voters empty_member_is_survivor \
+    restore_without_rereading seal_is_ignored successor_is_ignored blank_nodes_stay_outside \
+    copy_keeps_its_identity; do
+    if "$1" --story --plant $plant --seeds 1..2000 >/dev/null; then
+        echo "$plant was not caught" >&2
+        exit 1
+    fi
+done

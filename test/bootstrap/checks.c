@@ -1,4 +1,4 @@
-#include "bootstrap/world.h"
+#include "bootstrap/story.h"
 
 struct cluster *check_cluster(struct world *w, uint64_t id) {
     for (size_t i = 0; i < w->cluster_count; i++)
@@ -62,7 +62,7 @@ static void check_members(struct world *w, const struct machine *m, const struct
 static void check_leaves(struct world *w, struct machine *m, uint64_t next) {
     struct identity *identity = machine_identity(w, m);
     struct cluster *cluster = check_cluster(w, identity->found);
-    if (cluster && identity->found != next && may_commit(w, cluster))
+    if (!w->story && cluster && identity->found != next && may_commit(w, cluster))
         verdict_fail(&w->verdict, "%s leaves a cluster that has a majority%s", m->name,
                      cluster->has_committed ? " and has committed" : "");
 }
@@ -75,9 +75,14 @@ void check_found(struct world *w, struct machine *m, uint64_t cluster_id,
         *cluster = (struct cluster){.id = cluster_id, .base = m->disk.data, .first = *members};
         cluster->first.index = m->disk.data.index + 1;
         cluster->configuration = cluster->first;
+        cluster->content = cluster->base.content;
     }
     if (m->disk.cluster_id != 0)
         verdict_fail(&w->verdict, "%s founds a cluster and belongs to one", m->name);
+    if (w->story) {
+        story_check_found(w, m, check_cluster(w, cluster_id));
+        return;
+    }
     check_members(w, m, check_cluster(w, cluster_id), members);
     check_leaves(w, m, cluster_id);
     machine_identity(w, m)->found = cluster_id;
@@ -116,7 +121,8 @@ void check_stop(struct world *w, struct machine *m) {
     else if (reason == LIFECYCLE_REASON_SUPERSEDED)
         check_superseded(w, m);
     else if (reason != LIFECYCLE_REASON_RESTORED && reason != LIFECYCLE_REASON_RESET_REFUSED &&
-             reason != LIFECYCLE_REASON_LOG_NEEDED)
+             reason != LIFECYCLE_REASON_LOG_NEEDED &&
+             (reason != LIFECYCLE_REASON_ALL_EMPTY || m->disk.has_committed))
         verdict_fail(&w->verdict, "%s is healthy, and stops for reason %d", m->name, (int)reason);
 }
 
@@ -163,7 +169,7 @@ bool check_can_lose(struct world *w, const struct machine *m) {
 static bool is_settled_in(struct world *w, const struct machine *m, const struct cluster *cluster) {
     const struct lifecycle_status *status = lifecycle_status(m->l);
     raft_id id = machine_identity(w, m)->id;
-    bool is_owed_vote = (m->is_owed_vote || w->past == PAST_LOST_AUTO) && !w->has_wiped;
+    bool is_owed_vote = cluster->base.digest != 0 && !w->has_wiped;
     if (status->is_refusing && w->forced && cluster->base.family == 0 && m->disk.data.digest != 0)
         return m->disk.data.digest != cluster->base.digest ||
                cluster->configuration.count == w->expect;
@@ -173,7 +179,7 @@ static bool is_settled_in(struct world *w, const struct machine *m, const struct
     if (status->phase != LIFECYCLE_SERVING || status->cluster_id != cluster->id)
         return false;
     if (w->past == PAST_LOST && raft_configuration_find(&cluster->first, id))
-        return status->replaced_cluster_id != 0;
+        return status->lineage.replaced_id != 0;
     return !is_owed_vote || raft_configuration_find(&cluster->configuration, id);
 }
 

@@ -48,14 +48,18 @@ bool machine_crashes_here(struct world *w, struct machine *m) {
     return !m->l;
 }
 
-void machine_renew(struct world *w, struct machine *m) {
+void machine_take_identity(struct world *w, struct machine *m) {
     CHECK(w->identity_count < IDENTITIES_MAX);
     machine_identity(w, m)->is_wiped = true;
-    m->disk = (struct disk){0};
-    m->write_count = 0;
     m->identity = w->identity_count++;
     *machine_identity(w, m) =
         (struct identity){.id = sim_random_next(&w->random) | 1, .machine = index_of(w, m)};
+}
+
+void machine_renew(struct world *w, struct machine *m) {
+    m->disk = (struct disk){0};
+    m->write_count = 0;
+    machine_take_identity(w, m);
 }
 
 void machine_wipe(struct world *w, struct machine *m) {
@@ -133,9 +137,16 @@ struct lifecycle_config machine_config(const struct world *w, const struct machi
                                       .resets_bootstrap = m->resets,
                                       .forces_new_cluster = m->forces && !m->disk.has_committed,
                                       .has_backup = w->past >= PAST_LOST,
-                                      .restores_backup = w->past == PAST_LOST_AUTO,
+                                      .restores_backup = w->past >= PAST_LOST_AUTO,
+                                      .has_set_label = w->has_set_label,
                                       .retry_ms = w->retry_ms};
     memcpy(config.names, w->names, sizeof w->names);
+    if (!w->story)
+        return config;
+    config.expect = m->setup.expect;
+    config.name_count = m->setup.name_count;
+    for (size_t i = 0; i < config.name_count; i++)
+        config.names[i] = m->setup.names[i];
     return config;
 }
 
@@ -147,6 +158,8 @@ void machine_start(struct world *w, struct machine *m) {
     m->waking_ms = m->stored_ms = m->paused_until_ms = m->write_count = 0;
     memset(m->connected, 0, sizeof m->connected);
     m->has_started = true;
+    m->resumed_ms = w->now_ms;
+    m->met_ms = 0;
     m->l = lifecycle_new(&config);
     CHECK(m->l);
     LOG(w, "%s starts as %016llx", m->name, (unsigned long long)machine_identity(w, m)->id);
@@ -154,7 +167,9 @@ void machine_start(struct world *w, struct machine *m) {
                  (struct lifecycle_event){.kind = LIFECYCLE_EVENT_DIRECTORY_OPENED,
                                           .is_given_up = m->disk.is_given_up});
     if (m->l && lifecycle_status(m->l)->phase != LIFECYCLE_STOPPING)
-        step_kind(w, m, LIFECYCLE_EVENT_STARTED);
+        machine_step(w, m,
+                     (struct lifecycle_event){.kind = LIFECYCLE_EVENT_STARTED,
+                                              .self = machine_identity(w, m)->id});
     if (m->l)
         machine_later(w, m, EVENT_LOOK, sim_random_below(&w->random, w->retry_ms), 0);
 }
@@ -194,13 +209,9 @@ void machine_handle(struct world *w, struct machine *m, const struct event *even
                                                           bytes_of(event->bytes, event->len)}});
         break;
     case EVENT_WRITTEN: written(w, m); break;
-    case EVENT_ARCHIVE:
-        machine_step(w, m,
-                     (struct lifecycle_event){.kind = event->number == LIFECYCLE_ACTION_SURVEY
-                                                          ? LIFECYCLE_EVENT_SURVEYED
-                                                          : LIFECYCLE_EVENT_BACKUP_REPLAYED,
-                                              .survey = operator_survey(w)});
-        break;
+    case EVENT_VISIT_WRITES: archive_write(w, m); break;
+    case EVENT_VISIT_READS: archive_read(w, m); break;
+    case EVENT_REPLAYED: archive_replay(w, m, event->number); break;
     case EVENT_CLOSED: close_stores(w, m); break;
     case EVENT_INVITE:
         machine_step(w, m,

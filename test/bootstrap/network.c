@@ -1,3 +1,4 @@
+#include "base/mix.h"
 #include "bootstrap/world.h"
 
 #include <stdlib.h>
@@ -48,41 +49,65 @@ void network_send(struct world *w, struct machine *from, const struct bootstrap_
 
 bool network_can_talk(const struct world *w, const struct machine *a, const struct machine *b) {
     size_t i = (size_t)(a - w->machines), j = (size_t)(b - w->machines);
-    return a->l && b->l && !w->is_cut[i][j] && !w->is_cut[j][i];
+    return a->l && b->l && a->setup.site == b->setup.site && !w->is_cut[i][j] && !w->is_cut[j][i];
+}
+
+/* The handshake refuses another cluster, but its hello says which one it has sealed. */
+static bool is_of_other_cluster(struct world *w, struct machine *m, const struct machine *other) {
+    uint64_t ours = lifecycle_status(m->l)->cluster_id;
+    const struct lifecycle_status *theirs = lifecycle_status(other->l);
+    if (!w->story || ours == 0 || theirs->cluster_id == 0 || ours == theirs->cluster_id)
+        return false;
+    if (theirs->facts.source.seal != 0 && theirs->facts.source.cluster_id == ours) {
+        m->met_ms = m->met_ms != 0 ? m->met_ms : w->now_ms;
+        machine_step(w, m,
+                     (struct lifecycle_event){.kind = LIFECYCLE_EVENT_SUCCESSOR_MET,
+                                              .cluster_id = theirs->cluster_id});
+    }
+    return true;
+}
+
+static void report_connected(struct world *w, struct machine *m, const struct machine *other) {
+    const struct lifecycle_peer peer = {machine_identity(w, other)->id,
+                                        other->name,
+                                        lifecycle_status(other->l)->cluster_id,
+                                        {bytes_of(other->digest.data, other->digest.len),
+                                         bytes_of(other->standing.data, other->standing.len)}};
+    uint64_t digest = mix_fnv(peer.cluster_id + other->digest.len, peer.profile.standing) | 1;
+    /* A story is long, so it repeats fewer reports. */
+    if (w->story && m->connected[other->identity] == digest && sim_random_percent(&w->random, 85))
+        return;
+    m->connected[other->identity] = digest;
+    machine_step(w, m, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_CONNECTED, .peer = peer});
 }
 
 /* An identity that is not there any more is noticed sooner or later, too. */
 static void look_at(struct world *w, struct machine *m, size_t identity) {
     struct identity *other = &w->identities[identity];
     struct machine *machine = &w->machines[other->machine];
-    bool is_there = machine->identity == identity && network_can_talk(w, m, machine);
-    if (machine == m || has_luck(w, 30))
+    bool is_there = machine->identity == identity && network_can_talk(w, m, machine) &&
+                    other->id != machine_identity(w, m)->id && !is_of_other_cluster(w, m, machine);
+    if (!m->l || (!is_there && m->connected[identity] == 0) || has_luck(w, 30))
         return;
-    struct lifecycle_event event = {.kind = LIFECYCLE_EVENT_DISCONNECTED,
-                                    .disconnected = other->id};
-    if (is_there)
-        event =
-            (struct lifecycle_event){.kind = LIFECYCLE_EVENT_CONNECTED,
-                                     .peer = {other->id,
-                                              machine->name,
-                                              lifecycle_status(machine->l)->cluster_id,
-                                              {bytes_of(machine->digest.data, machine->digest.len),
-                                               bytes_of(machine->standing.data,
-                                                        machine->standing.len)}}};
-    else if (!m->connected[identity])
+    if (is_there) {
+        if (w->story && machine->disk.has_committed && m->disk.cluster_id == 0)
+            machine_later(w, m, EVENT_INVITE, w->latency_ms, machine->disk.cluster_id);
+        report_connected(w, m, machine);
         return;
-    m->connected[identity] = is_there;
-    machine_step(w, m, event);
+    }
+    m->connected[identity] = 0;
+    machine_step(w, m,
+                 (struct lifecycle_event){.kind = LIFECYCLE_EVENT_DISCONNECTED,
+                                          .disconnected = other->id});
 }
 
 void network_look(struct world *w, struct machine *m) {
+    uint64_t pause_ms = (w->story ? 3 : 1) * w->retry_ms;
     for (size_t i = 0; i < w->identity_count && m->l; i++)
         look_at(w, m, i);
     if (m->l)
-        machine_step(w, m, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND});
+        machine_step(w, m, raft_tend_event(w, m));
     if (m->l)
-        events_add(w, sim_random_between(&w->random, w->retry_ms / 2, 2 * w->retry_ms),
-                   (struct event){.kind = EVENT_LOOK,
-                                  .machine = (size_t)(m - w->machines),
-                                  .life = m->life});
+        machine_later(w, m, EVENT_LOOK, sim_random_between(&w->random, pause_ms / 2, 2 * pause_ms),
+                      0);
 }

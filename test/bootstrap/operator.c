@@ -4,13 +4,12 @@
 
 #define OLD_CLUSTER_ID 77
 #define RESTORED_INDEX 100
-#define HEARTBEAT_RETRIES 25
 
 /* The guarantees for restored nodes hold for as many machines as are expected. */
 void operator_choose_past(struct world *w) {
     struct sim_random *r = &w->random;
     w->past = sim_random_percent(r, 40) ? PAST_NOTHING
-                                        : (enum past)sim_random_between(r, 1, PAST_COUNT - 1);
+                                        : (enum past)sim_random_between(r, 1, PAST_LOST_AUTO);
     if (w->past == PAST_NOTHING)
         return;
     w->machine_count = w->expect = sim_random_between(r, 2, 7);
@@ -18,17 +17,30 @@ void operator_choose_past(struct world *w) {
     w->wipes_left = sim_random_one_in(r, 2, sim_random_between(r, 1, 4));
     w->is_careless = false;
     w->old_cluster_ends_ms = sim_random_one_in(r, 2, w->faults_end_ms);
-    w->archive_returns_ms = sim_random_one_in(r, 2, sim_random_below(r, w->faults_end_ms));
+    w->archive_returns_ms[0] = sim_random_one_in(r, 2, sim_random_below(r, w->faults_end_ms));
+    if (w->past >= PAST_LOST)
+        archive_add_old(w, OLD_CLUSTER_ID, RESTORED_INDEX);
 }
 
-/* As store_restore_install() leaves it: a cluster of one, and a note. */
-static void install(struct world *w, struct machine *m, struct data data) {
+static void note_source(struct disk *disk) {
+    struct note *note = &disk->notes[LIFECYCLE_NOTE_SOURCE];
+    struct wire_writer writer = wire_writer_of(note->data, sizeof note->data);
+    wire_put_u64(&writer, disk->data.source.cluster_id);
+    wire_put_u64(&writer, (uint64_t)disk->data.source.revision);
+    wire_put_u64(&writer, disk->data.source.seal);
+    wire_put_u8(&writer, (uint8_t)disk->data.voter_count);
+    note->len = writer.len;
+}
+
+void operator_install(struct world *w, struct machine *m, const struct data *data) {
     struct disk *disk = &m->disk;
-    bool is_related = data.family != 0;
-    disk->data = data;
+    bool is_related = data->family != 0;
+    disk->data = *data;
+    note_source(disk);
     disk->cluster_id = sim_random_next(&w->random) | 1;
     disk->members = (struct raft_configuration){.index = disk->data.index, .count = 1};
     disk->members.members[0] = (struct raft_member){machine_identity(w, m)->id, RAFT_VOTER_NEW, ""};
+    memcpy(disk->members.members[0].name, m->name, sizeof m->name);
     struct note *note = &disk->notes[is_related ? LIFECYCLE_NOTE_RELATED : LIFECYCLE_NOTE_RESTORED];
     struct wire_writer writer = wire_writer_of(note->data, sizeof note->data);
     while (writer.len < LIFECYCLE_DIGEST_BYTES)
@@ -39,7 +51,6 @@ static void install(struct world *w, struct machine *m, struct data data) {
         wire_put_u64(&writer, disk->data.index);
     }
     note->len = writer.len;
-    m->is_owed_vote = true;
     LOG(w, "%s is restored with state %llu", m->name, (unsigned long long)disk->data.digest);
 }
 
@@ -50,7 +61,7 @@ void operator_restore(struct world *w, struct machine *m) {
                         .index = RESTORED_INDEX};
     if (w->past == PAST_SURVIVORS)
         data.index += data.digest / 2;
-    install(w, m, data);
+    operator_install(w, m, &data);
 }
 
 /* As recovery_at_start() does: a node that has left its cluster of one is rebuilt, and then has no
@@ -66,16 +77,7 @@ void operator_force(struct world *w) {
         return;
     const struct data data = {.digest = m->disk.data.digest, .index = m->disk.data.index};
     machine_renew(w, m);
-    install(w, m, data);
-}
-
-struct lifecycle_survey operator_survey(const struct world *w) {
-    if (w->now_ms < w->archive_returns_ms)
-        return (struct lifecycle_survey){.problem = "unreachable"};
-    return (struct lifecycle_survey){.cluster_id = OLD_CLUSTER_ID,
-                                     .revision = RESTORED_INDEX,
-                                     .pulse = least(w->now_ms, w->old_cluster_ends_ms) /
-                                              (HEARTBEAT_RETRIES * w->retry_ms)};
+    operator_install(w, m, &data);
 }
 
 static bool has_promised(const struct machine *m) {

@@ -32,6 +32,21 @@ static const struct plant plants[] = {
     {"unreachable_is_lost", "a backup is restored although a member is only unreachable"},
     {"unreachable_archive_is_empty", "an archive that cannot be read counts as empty"},
     {"restore_beside_heartbeat", "a backup is restored while its cluster writes to it"},
+    {"derived_label_is_foreign", "a backup from before PEERS changed counts as another cluster's"},
+    {"incomplete_is_absent", "a backup whose base lacks a part counts as none"},
+    {"highest_revision_wins", "the revision chooses the source, and not the lineage"},
+    {"outliving_is_ignored", "a cluster that went on after its source stopped counts as a drill"},
+    {"settings_count_the_voters", "a node restores with fewer blank nodes than there were voters"},
+    {"empty_member_is_survivor", "a node that has joined and has no entry prevents a restore"},
+    {"restore_without_rereading", "a restore does not wait after its seal"},
+    {"start_writes_no_heartbeat", "a source that starts only looks for a seal"},
+    {"seal_is_ignored", "a sealed cluster accepts writes"},
+    {"pause_goes_unnoticed", "a suspended source accepts writes as soon as it resumes"},
+    {"successor_is_ignored", "a source that meets its successor goes on"},
+    {"later_restore_is_ignored",
+     "a restored cluster starts although its source was restored again"},
+    {"blank_nodes_stay_outside", "the nodes that a restored cluster waited for do not vote"},
+    {"copy_keeps_its_identity", "two copies of a restored directory have one identity"},
 };
 
 bool plant_choose(const char *name) {

@@ -1,5 +1,5 @@
 /* As much of Raft as bootstrap meets. */
-#include "bootstrap/world.h"
+#include "bootstrap/story.h"
 
 static bool runs(const struct world *w, const struct machine *m, uint64_t cluster_id) {
     return m->l && m->paused_until_ms <= w->now_ms && m->disk.cluster_id == cluster_id &&
@@ -42,6 +42,27 @@ void raft_replay(struct world *w, struct machine *m) {
         apply(w, m, &check_cluster(w, m->disk.cluster_id)->first);
 }
 
+struct lifecycle_event raft_tend_event(struct world *w, const struct machine *m) {
+    const struct cluster *cluster = check_cluster(w, m->disk.cluster_id);
+    const struct machine *leader = cluster ? cluster->leader : NULL;
+    return (struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND,
+                                    .tend = {.leads = leader == m,
+                                             .has_leader = leader && network_can_talk(w, leader, m),
+                                             .last_index = m->disk.members.index}};
+}
+
+bool raft_remove(struct cluster *cluster, const char *name) {
+    struct raft_configuration *members = &cluster->configuration;
+    for (size_t i = 0; i < members->count; i++) {
+        if (strcmp(members->members[i].name, name) != 0)
+            continue;
+        members->members[i] = members->members[--members->count];
+        members->index++;
+        return true;
+    }
+    return false;
+}
+
 /* The leader knows first; others hear of it, or not. */
 static void tell_committed(struct world *w, const struct cluster *cluster, struct machine *m) {
     m->disk.has_committed = true;
@@ -64,17 +85,27 @@ static void commit(struct world *w, struct cluster *cluster, struct machine *lea
     }
 }
 
-/* As the autopilot does for a node that advertises the leader's digest. */
+/* As the autopilot does for a node that advertises the leader's digest. In a story it also lets a
+ * node replace its former self, and the operator adds nodes. */
 static void admit(struct world *w, struct cluster *cluster, const struct machine *leader,
                   struct machine *m) {
     struct raft_configuration *members = &cluster->configuration;
     raft_id id = machine_identity(w, m)->id;
-    if (members->count >= w->expect || raft_configuration_find(members, id) || m->digest.len == 0 ||
-        !bytes_equal(bytes_of(m->digest.data, m->digest.len),
-                     bytes_of(leader->digest.data, leader->digest.len)))
+    bool is_restored = members->count < lifecycle_status(leader->l)->lineage.voters_expected &&
+                       m->digest.len > 0 &&
+                       bytes_equal(bytes_of(m->digest.data, m->digest.len),
+                                   bytes_of(leader->digest.data, leader->digest.len));
+    if (raft_configuration_find(members, id) ||
+        (w->story && (lifecycle_writes(leader->l, w->now_ms) != NODE_WRITES_OPEN ||
+                      m->is_retired != leader->is_retired)))
+        return;
+    bool has_returned = w->story && raft_remove(cluster, m->name);
+    if (!is_restored && !has_returned && !m->is_invited)
         return;
     LOG(w, "%s becomes a voter", m->name);
-    members->members[members->count++] = (struct raft_member){id, RAFT_VOTER_NEW, ""};
+    m->is_invited = false;
+    members->members[members->count] = (struct raft_member){id, RAFT_VOTER_NEW, ""};
+    memcpy(members->members[members->count++].name, m->name, sizeof m->name);
     members->index++;
 }
 
@@ -95,11 +126,16 @@ void raft_round(struct world *w) {
     for (size_t i = 0; i < w->cluster_count; i++) {
         struct cluster *cluster = &w->clusters[i];
         struct machine *leader = leader_of(w, cluster);
+        cluster->leader = leader;
         if (!leader || sim_random_percent(&w->random, 50))
             continue;
         commit(w, cluster, leader);
         if (leader->l)
             take_in(w, cluster, leader);
+        if (leader->l && w->past >= PAST_LOST)
+            archive_upload(w, cluster);
+        if (leader->l && w->story)
+            story_write(w, cluster);
     }
     events_add(w, sim_random_between(&w->random, 1, 5 * w->retry_ms),
                (struct event){.kind = EVENT_RAFT});

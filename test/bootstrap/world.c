@@ -1,4 +1,4 @@
-#include "bootstrap/world.h"
+#include "bootstrap/story.h"
 
 #include <stdlib.h>
 
@@ -105,7 +105,9 @@ static bool deliver(struct world *w, struct event *event) {
 static void handle(struct world *w, struct event *event) {
     bool is_kept = false;
     if (event->kind == EVENT_FAULT) {
-        if (w->has_faults)
+        if (w->story)
+            story_go_on(w);
+        else if (w->has_faults)
             faults_next(w);
     } else if (event->kind == EVENT_RAFT) {
         raft_round(w);
@@ -116,7 +118,7 @@ static void handle(struct world *w, struct event *event) {
         free(event->bytes);
 }
 
-static void tell_who_waits(struct world *w) {
+void world_tell_who_waits(struct world *w) {
     char text[LIFECYCLE_TEXT_BYTES_MAX];
     for (size_t i = 0; i < w->machine_count; i++)
         if (w->machines[i].l) {
@@ -143,18 +145,24 @@ static void run(struct world *w) {
             return;
         }
         if (w->now_ms > w->faults_end_ms + TIME_LIMIT_RETRIES * w->retry_ms) {
-            tell_who_waits(w);
+            world_tell_who_waits(w);
             verdict_fail(&w->verdict, "no cluster of all within %d retries", TIME_LIMIT_RETRIES);
         }
     }
 }
 
-void world_run(struct world *w, uint64_t seed, bool is_verbose) {
-    memset(w, 0, sizeof *w);
-    w->seed = seed;
-    w->is_verbose = is_verbose;
-    w->random = sim_random_of(seed, SIM_STREAM_NODES);
-    w->now_ms = 1;
+static void run_story(struct world *w) {
+    struct story story;
+    struct event event;
+    story_begin(w, &story);
+    while (!w->verdict.has_failed && !story.has_ended && events_take(w, &event)) {
+        w->now_ms = event.at_ms;
+        handle(w, &event);
+    }
+    w->story = NULL;
+}
+
+static void run_bootstrap(struct world *w) {
     choose_size(w);
     choose_weather(w);
     operator_choose_past(w);
@@ -162,6 +170,19 @@ void world_run(struct world *w, uint64_t seed, bool is_verbose) {
         w->has_names ? " by name" : "", (unsigned long long)w->retry_ms, (int)w->past);
     prepare(w);
     run(w);
+}
+
+void world_run(struct world *w, uint64_t seed, bool is_story, bool is_verbose) {
+    memset(w, 0, sizeof *w);
+    w->seed = seed;
+    w->is_verbose = is_verbose;
+    w->random = sim_random_of(seed, SIM_STREAM_NODES);
+    w->now_ms = 1;
+    w->listing_cost = 1;
+    if (is_story)
+        run_story(w);
+    else
+        run_bootstrap(w);
     events_clear(w);
     for (size_t i = 0; i < w->machine_count; i++)
         lifecycle_free(w->machines[i].l);

@@ -5,7 +5,9 @@
  * Under test are src/lifecycle and src/bootstrap unchanged, behind a caller such as the server's: a
  * store that answers late and may lose what it had not answered for, a network, connections
  * reported by something like gossip, a backup archive, and as much of Raft as matters here: that a
- * cluster commits once a majority of its members has started and can talk. */
+ * cluster commits once a majority of its members has started and can talk.
+ *
+ * A story (story.h) goes on from there: an operator changes, loses and restores that cluster. */
 #ifndef PHALANX_BOOTSTRAP_WORLD_H
 #define PHALANX_BOOTSTRAP_WORLD_H
 
@@ -16,9 +18,10 @@
 #include <stdio.h>
 
 #define MACHINES_MAX 14
-#define IDENTITIES_MAX 256
+#define IDENTITIES_MAX 1024
 #define CLUSTERS_MAX 64
 #define EVENTS_MAX 16384
+#define VERSIONS_MAX 64
 #define WRITES_MAX (LIFECYCLE_NOTE_COUNT + 1)
 
 /* After the last fault, in multiples of retry_ms. */
@@ -42,7 +45,13 @@ enum past {
     PAST_SURVIVORS, /* from their own logs, of different lengths */
     PAST_LOST,      /* all are blank, and the archive has their old cluster */
     PAST_LOST_AUTO, /* the same with BACKUP_RESTORE=auto */
-    PAST_COUNT,
+    PAST_STORY,     /* none yet: the operator makes one */
+};
+
+/* What a store holds. */
+struct content {
+    uint32_t writes[CLUSTERS_MAX]; /* so many of those that each cluster has accepted */
+    int64_t revision;
 };
 
 /* A restored state. */
@@ -50,6 +59,10 @@ struct data {
     uint64_t digest; /* 0: none */
     uint64_t family;
     raft_index index;
+    struct content content;
+    struct node_source source;
+    size_t voter_count; /* for an automatic restore */
+    bool is_drill;
 };
 
 struct note {
@@ -68,6 +81,35 @@ struct disk {
     bool is_log_corrupt;
 };
 
+/* A cluster's folder in the archive. */
+struct folder {
+    uint64_t cluster_id; /* 0: it was moved away */
+    struct node_archived now;
+    struct {
+        uint64_t at_ms;
+        struct node_archived seen;
+    } versions[VERSIONS_MAX]; /* a ring, for readers that lag */
+    size_t version_count;
+    uint64_t seals[VERSIONS_MAX];
+    size_t seal_count;
+    struct content content;
+    size_t voter_count;      /* by its log */
+    uint64_t sealed_ms;      /* when its last seal was written, */
+    struct content archived; /* and what it had uploaded and accepted by then */
+    struct content accepted;
+    uint64_t beats_until_ms; /* of a cluster from before this world */
+    bool lacks_part;
+    bool is_corrupt; /* which only a replay notices */
+};
+
+/* What a story gives a machine. */
+struct setup {
+    char names[MEMBERS_MAX][8];
+    size_t name_count;
+    size_t expect;
+    size_t site; /* machines of different sites do not reach each other */
+};
+
 struct machine {
     char name[NAME_BYTES_MAX];
     size_t identity;
@@ -76,18 +118,25 @@ struct machine {
     uint64_t life;       /* counts starts: what was under way before is void */
     uint64_t waking_ms;  /* when an event for its deadline is due; 0: none */
     uint64_t paused_until_ms;
-    bool is_lost;
-    bool has_started;  /* ever; until then it may be a member of the old cluster */
-    bool is_owed_vote; /* it was restored, so it must become a voter without an operator */
-    bool resets;       /* its next start has --reset-bootstrap */
-    bool forces;       /* its starts have --force-new-cluster, until it has committed */
+    struct setup setup;
+    bool is_retired;     /* the operator has replaced it */
+    bool is_invited;     /* the operator adds it to the cluster */
+    uint64_t resumed_ms; /* its start, or the end of its last pause */
+    bool is_lost;        /* or turned off */
+    bool has_started;    /* ever; until then it may be a member of the old cluster */
+    bool resets;         /* its next start has --reset-bootstrap */
+    bool forces;         /* its starts have --force-new-cluster, until it has committed */
     /* The server's memory. */
     bool is_performing;
     struct lifecycle_action writes[WRITES_MAX]; /* in flight, the oldest first */
     size_t write_count;
-    uint64_t stored_ms;           /* when the last of them is done */
-    struct note digest, standing; /* advertised */
-    bool connected[IDENTITIES_MAX];
+    uint64_t stored_ms;                 /* when the last of them is done */
+    struct note digest, standing;       /* advertised */
+    uint64_t connected[IDENTITIES_MAX]; /* a digest of what was reported; 0: it is not */
+    struct node_visit visit;
+    bool has_visit_failed;
+    struct data replayed;
+    uint64_t met_ms; /* since when it has been in reach of its successor; 0: it is not */
 };
 
 /* It exists: somebody was told so. */
@@ -97,6 +146,9 @@ struct cluster {
     struct raft_configuration first;
     struct raft_configuration configuration; /* with the voters that were added since */
     bool has_committed;
+    struct machine *leader; /* in the last round; NULL: none */
+    struct content content;
+    bool is_replaced; /* a later automatic restore has accepted a write */
 };
 
 enum event_kind {
@@ -105,7 +157,9 @@ enum event_kind {
     EVENT_LOOK,
     EVENT_MESSAGE,
     EVENT_WRITTEN,
-    EVENT_ARCHIVE,
+    EVENT_VISIT_WRITES,
+    EVENT_VISIT_READS,
+    EVENT_REPLAYED,
     EVENT_CLOSED,
     EVENT_FAULT,
     EVENT_RAFT,
@@ -118,7 +172,7 @@ struct event {
     enum event_kind kind;
     size_t machine;
     uint64_t life;
-    uint64_t number; /* a cluster, or the kind of an action */
+    uint64_t number; /* a cluster */
     raft_id from, to;
     size_t len;
     uint8_t *bytes; /* a message's; owned */
@@ -137,10 +191,15 @@ struct world {
     size_t machine_count, expect;
     uint64_t retry_ms;
     enum past past;
-    uint64_t old_cluster_ends_ms; /* it writes heartbeats until then */
-    uint64_t archive_returns_ms;  /* it is unreachable until then */
-    struct machine *forced;       /* the operator will force it, as the majority is away; or NULL */
-    bool needs_operator;          /* a fault has left a state in which waiting is right */
+    uint64_t old_cluster_ends_ms;              /* it writes heartbeats until then */
+    uint64_t archive_returns_ms[MACHINES_MAX]; /* it is unreachable until then, for each site */
+    uint64_t lag_ms;                           /* of the archive, at most */
+    uint64_t listing_cost;
+    bool has_set_label;
+    bool is_archive_of_2_3; /* clusters state no facts, until the operator upgrades */
+    struct story *story;    /* NULL: there is none */
+    struct machine *forced; /* the operator will force it, as the majority is away; or NULL */
+    bool needs_operator;    /* a fault has left a state in which waiting is right */
     bool has_wiped;
     /* The weather, by seed. */
     bool has_faults;  /* now */
@@ -159,6 +218,8 @@ struct world {
     size_t identity_count;
     struct cluster clusters[CLUSTERS_MAX];
     size_t cluster_count;
+    struct folder folders[CLUSTERS_MAX];
+    size_t folder_count;
     struct event events[EVENTS_MAX];
     size_t event_count;
 
@@ -177,7 +238,8 @@ struct world {
     } while (0)
 
 /* ---- world.c ---- */
-void world_run(struct world *w, uint64_t seed, bool is_verbose);
+void world_run(struct world *w, uint64_t seed, bool is_story, bool is_verbose);
+void world_tell_who_waits(struct world *w);
 
 /* ---- events.c ---- */
 /* Takes `event` over, in `delay_ms` from now. */
@@ -197,6 +259,7 @@ void machine_handle(struct world *w, struct machine *m, const struct event *even
 enum status machine_step(struct world *w, struct machine *m, struct lifecycle_event event);
 void machine_later(struct world *w, struct machine *m, enum event_kind kind, uint64_t delay_ms,
                    uint64_t number);
+void machine_take_identity(struct world *w, struct machine *m);
 /* Its directory is empty afterwards. */
 void machine_renew(struct world *w, struct machine *m);
 bool machine_crashes_here(struct world *w, struct machine *m);
@@ -213,11 +276,27 @@ void actions_apply_write(struct machine *m, bool is_done);
 void operator_choose_past(struct world *w);
 /* Restore what the past offers into the machine's empty directory. */
 void operator_restore(struct world *w, struct machine *m);
+/* As store_restore_install() leaves it: a cluster of one, and its notes. */
+void operator_install(struct world *w, struct machine *m, const struct data *data);
 /* Restart w->forced with --force-new-cluster, unless that was done. */
 void operator_force(struct world *w);
-struct lifecycle_survey operator_survey(const struct world *w);
 /* Whether losing its directory leaves too few machines without a cluster for a second one. */
 bool operator_may_wipe(struct world *w, const struct machine *m);
+
+/* ---- archive.c ---- */
+/* NULL: there is none. */
+struct folder *archive_folder(struct world *w, uint64_t cluster_id);
+/* The folder of a cluster that 2.3 ran before this world began. */
+void archive_add_old(struct world *w, uint64_t cluster_id, raft_index index);
+/* Readers see `folder->now` within the lag. */
+void archive_publish(struct world *w, struct folder *folder);
+bool archive_is_reachable(const struct world *w, const struct machine *m);
+/* The two halves of a visit, and a replay. */
+void archive_write(struct world *w, struct machine *m);
+void archive_read(struct world *w, struct machine *m);
+void archive_replay(struct world *w, struct machine *m, uint64_t cluster_id);
+/* One step of the leader's uploader. */
+void archive_upload(struct world *w, const struct cluster *cluster);
 
 /* ---- network.c ---- */
 void network_send(struct world *w, struct machine *from, const struct bootstrap_message *message);
@@ -234,6 +313,9 @@ void faults_end(struct world *w);
 void raft_round(struct world *w);
 /* A replica that starts applies the configurations of its log. */
 void raft_replay(struct world *w, struct machine *m);
+struct lifecycle_event raft_tend_event(struct world *w, const struct machine *m);
+/* False: it is no member. */
+bool raft_remove(struct cluster *cluster, const char *name);
 
 /* ---- checks.c ---- */
 struct cluster *check_cluster(struct world *w, uint64_t id);

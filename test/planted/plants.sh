@@ -4,12 +4,12 @@
 #   plants.sh build-folder           what `make test` runs
 #   plants.sh build-folder seeds     and after how many seeds a simulation catches it, if it does
 #
-# Two bugs lie in the simulator's own disk and nodes: those are for seeds alone.
+# Three bugs lie in the simulators' own disk and nodes: those are for seeds alone.
 set -euo pipefail
 
 build=$(realpath "$1")
 seeds=${2:-0}
-for_seeds_alone=' forget_answers snapshot_forgets '
+for_seeds_alone=' forget_answers snapshot_forgets copy_keeps_its_identity '
 missed=0
 cd "$(dirname "${BASH_SOURCE[0]}")/.." # where the stories of test/script are
 
@@ -48,6 +48,9 @@ by_seeds() { # simulation plant: after how many
     # These must be caught, which about one seed in 30 does. The search ends at that seed.
     [[ $for_seeds_alone != *" $2 "* ]] || last=$((seeds > 2000 ? seeds : 2000))
     out=$("$build/bin/$1-planted" --plant "$2" --seeds "1..$last" || true)
+    if [ "$1" = bootstrap-sim ] && [[ $out != *'first: seed'* ]]; then
+        out=$("$build/bin/$1-planted" --story --plant "$2" --seeds "1..$last" || true)
+    fi
     sed -n 's/.*first: seed [0-9]*, after \([0-9]*\)).*/\1/p' <<<"$out"
 }
 

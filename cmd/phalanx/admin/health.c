@@ -87,7 +87,10 @@ static void ask_for_findings(void *context, struct rpc_client *client, uint64_t 
     for (size_t i = report->findings.count; i-- > 0;) { /* the worst is first */
         const struct node_finding *finding = &report->findings.list[i];
         if (strcmp(finding->name, "PhalanxBackup") == 0 ||
-            strcmp(finding->name, "PhalanxStartedEmpty") == 0)
+            strcmp(finding->name, "PhalanxStartedEmpty") == 0 ||
+            strcmp(finding->name, "PhalanxArchiveShared") == 0 ||
+            strcmp(finding->name, "PhalanxRestoreAtRisk") == 0 ||
+            strcmp(finding->name, "PhalanxVotersMissing") == 0)
             health->backup = *finding;
         if (strcmp(finding->name, "PhalanxCertificateFiles") == 0 ||
             strcmp(finding->name, "PhalanxCertificatesEnd") == 0 ||
@@ -108,7 +111,9 @@ static void examine_findings(struct cli_caller *caller, size_t index, bool is_st
     health->end = CLI_EXIT_ERROR;
     if (outcome.code == RPC_OK)
         snprintf(health->problem, sizeof health->problem, "%s",
-                 *health->backup.text ? "the backup is failing or lagging"
+                 strcmp(health->backup.name, "PhalanxBackup") == 0
+                     ? "the backup is failing or lagging"
+                 : *health->backup.text ? "a restore needs attention"
                  : strcmp(health->tls.name, "PhalanxProtectionDropped") == 0
                      ? "a restart turned off a protection"
                      : "a certificate is invalid or expires within a day");
@@ -136,6 +141,9 @@ static struct health examine(struct cli_caller *caller, size_t index, bool is_st
         health.end = CLI_EXIT_ERROR;
         snprintf(health.problem, sizeof health.problem,
                  "the addresses belong to different clusters");
+    } else if (strstr(probe.status.waiting, NODE_SEALED_TEXT)) {
+        health.end = CLI_EXIT_ERROR;
+        snprintf(health.problem, sizeof health.problem, NODE_SEALED_TEXT);
     } else if (probe.status.disk_is_full || probe.status.has_space_alarm) {
         health.end = CLI_EXIT_ERROR;
         snprintf(health.problem, sizeof health.problem, "NOSPACE: writes are refused");

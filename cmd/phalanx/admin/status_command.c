@@ -166,7 +166,7 @@ static void print_text(const char *address, const struct answer *answer) {
     const struct node_status *s = &answer->status;
     if (answer->findings.count > 0)
         cli_finding_print(&answer->findings.list[0]); /* the worst */
-    if (s->waiting[0] != '\0') {
+    if (s->waiting[0] != '\0' && s->cluster_id == 0) {
         print_waiting(address, answer);
         return;
     }

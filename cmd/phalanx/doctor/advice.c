@@ -6,6 +6,11 @@ static const char *const advice[][2] = {
     {"DiskFull", "delete keys and compact, or extend the volume or STATE_MAX_MB"},
     {"Damage", "let the node repair itself, and replace the disk if the corruption recurs"},
     {"StartedEmpty", "stop the clients, and restore the older cluster from the backup"},
+    {"Sealed", "start each node once with --rejoin, or keep this data with `phalanx recover`"},
+    {"ArchiveShared", "stop one of the two clusters, or give it another BACKUP_URL"},
+    {"RestoreAtRisk", "check that the store is reachable, and compare its clusters with `phalanx "
+                      "backup list`"},
+    {"VotersMissing", "start the other nodes; if they run, use `phalanx member add` and `promote`"},
     {"NoFailureLeft", "restart or replace the unreachable voters now"},
     {"CertificatesEnd", "renew the certificate now; no restart is needed"},
     {"OneWay", "check the routes and firewalls of both nodes"},

@@ -19,12 +19,11 @@ static uint64_t duration_ms(const char *text) {
 }
 
 struct backup_uploader_config settings_backup_uploader(const struct settings *s) {
-    return (
-        struct backup_uploader_config){.location = settings_backup_location(s),
-                                       .retention_ms = duration_ms(s->backup_retention),
-                                       .verify_interval_ms = duration_ms(s->backup_verify_interval),
-                                       .has_heartbeat = s->backup_restore == SETTINGS_RESTORE_AUTO,
-                                       .label = s->cluster};
+    return (struct backup_uploader_config){.location = settings_backup_location(s),
+                                           .retention_ms = duration_ms(s->backup_retention),
+                                           .verify_interval_ms =
+                                               duration_ms(s->backup_verify_interval),
+                                           .label = s->cluster};
 }
 
 bool settings__is_retention(const char *text) {

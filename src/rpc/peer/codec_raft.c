@@ -53,6 +53,7 @@ static void fill_hello(phalanx_v1_Hello *to, const struct rpc_hello *from, upb_A
     phalanx_v1_Hello_set_is_asking(to, from->is_asking);
     phalanx_v1_Hello_set_leader_nonce(to, from->leader_nonce);
     phalanx_v1_Hello_set_last_index(to, from->last_index);
+    phalanx_v1_Hello_set_sealed_cluster_id(to, from->sealed_cluster_id);
     fill_proofs(to, from, arena);
     fill_refusal(to, from, arena);
 }

@@ -107,6 +107,7 @@ static void take_proofs(const phalanx_v1_Hello *from, struct rpc_hello *hello) {
 
 static void take_numbers(const phalanx_v1_Hello *from, struct rpc_hello *hello) {
     hello->cluster_id = phalanx_v1_Hello_cluster_id(from);
+    hello->sealed_cluster_id = phalanx_v1_Hello_sealed_cluster_id(from);
     hello->sender = phalanx_v1_Hello_sender(from);
     hello->receiver = phalanx_v1_Hello_receiver(from);
     hello->is_blank = phalanx_v1_Hello_is_blank(from);

@@ -61,7 +61,11 @@ enum status store_log_detach(struct store_log *log) {
     head.identity.cluster_id = 0;
     head.cut.configuration = (struct raft_configuration){0};
     head.cut.configuration_term = 0;
-    return store__log_head_save(log, &head);
+    enum status status = node_key_make(&head.identity.secret, &head.identity.id);
+    head.hard.vote = head.identity.id;
+    if (status == STATUS_OK)
+        status = store__log_segments_renew(log, &head);
+    return status == STATUS_OK ? store__log_head_save(log, &head) : status;
 }
 
 enum status store_log_join(struct store_log *log, uint64_t cluster_id) {

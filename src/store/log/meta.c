@@ -76,20 +76,21 @@ enum status store__log_head_save(struct store_log *log, const struct store_log_h
 }
 
 static enum status fill(struct store_env *env, const struct store_log_head *head,
-                        const struct store_note *note) {
+                        const struct store_note *notes, size_t note_count) {
     struct store_demand demand = {.single_pages = 1};
     struct store_writer writer;
     enum status status = store__writer_begin(env, &demand, true, &writer);
     if (status != STATUS_OK)
         return status;
     status = store__log_head_put(&writer, head);
-    if (status == STATUS_OK && note)
-        status = store__log_note_put(&writer, note);
+    for (size_t i = 0; i < note_count && status == STATUS_OK; i++)
+        status = store__log_note_put(&writer, &notes[i]);
     return store__writer_end(&writer, status);
 }
 
 enum status store__log_create(struct store_directory *directory, const char *name,
-                              const struct store_log_head *head, const struct store_note *note) {
+                              const struct store_log_head *head, const struct store_note *notes,
+                              size_t note_count) {
     struct store_env_options options = {0};
     struct store_log_head complete = *head;
     char folder[PATH_MAX];
@@ -101,7 +102,7 @@ enum status store__log_create(struct store_directory *directory, const char *nam
         return status;
     status = store__log_segments_create(folder, head->identity.id, 0, &complete.segments);
     if (status == STATUS_OK)
-        status = fill(env, &complete, note);
+        status = fill(env, &complete, notes, note_count);
     store__env_close(env);
     return status;
 }

@@ -133,9 +133,8 @@ static enum status create(const char *folder, struct store_segment_head *head, s
     return status;
 }
 
-enum status store__log_segments_create(const char *folder, uint64_t node, size_t reserve_bytes,
-                                       struct store_segments *ret_segments) {
-    struct store_segment_head head = {.number = 1, .node = node, .first_frame = 1};
+static enum status create_first(const char *folder, struct store_segment_head head,
+                                size_t reserve_bytes, struct store_segments *ret_segments) {
     struct store_segment *segment;
     enum status status = create(folder, &head, reserve_bytes, &segment);
     if (status == STATUS_DISK_FULL) /* reads and essential writes still work */
@@ -144,10 +143,23 @@ enum status store__log_segments_create(const char *folder, uint64_t node, size_t
         return status;
     store__segment_close(segment);
     *ret_segments =
-        (struct store_segments){.first = 1,
+        (struct store_segments){.first = head.number,
                                 .start = {.offset = STORE_SEGMENT_HEAD_BYTES, .frame = 1},
-                                .newest = 1};
+                                .newest = head.number};
     return STATUS_OK;
+}
+
+enum status store__log_segments_create(const char *folder, uint64_t node, size_t reserve_bytes,
+                                       struct store_segments *ret_segments) {
+    const struct store_segment_head head = {.number = 1, .node = node, .first_frame = 1};
+    return create_first(folder, head, reserve_bytes, ret_segments);
+}
+
+enum status store__log_segments_renew(const struct store_log *log, struct store_log_head *head) {
+    const struct store_segment_head first = {.number = head->segments.newest + 1,
+                                             .node = head->identity.id,
+                                             .first_frame = 1};
+    return create_first(log->folder, first, log->reserve_bytes, &head->segments);
 }
 
 /* The spare segment becomes the newest. After the head is saved nothing can fail. */

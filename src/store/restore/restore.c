@@ -3,6 +3,7 @@
 #include "base/mix.h"
 #include "base/sha256.h"
 #include "base/wire.h"
+#include "node/node_lineage.h"
 #include "store/restore/staging.h"
 #include "store/restore/survivor.h"
 #include "store/state/build.h"
@@ -14,9 +15,11 @@
 struct store_restore {
     struct store_directory *directory; /* NULL: there is nothing to install or to clean up */
     bool is_replacing;
-    bool has_entries_1;     /* the base is a directory of version 1.0, and so are the entries */
-    uint64_t source_id;     /* the cluster of a survivor; 0: the base is something else */
-    uint64_t bumped_family; /* as it was before the bump; 0: there was none */
+    bool has_entries_1;        /* the base is a directory of version 1.0, and so are the entries */
+    uint64_t source_id;        /* the cluster of a survivor; 0: the base is something else */
+    uint64_t bumped_family;    /* as it was before the bump; 0: there was none */
+    struct node_source source; /* of a stream too */
+    size_t voter_count;
     char name[NAME_BYTES_MAX];
     char aside[STORE_ASIDE_NAME_BYTES];
     struct store_build build;
@@ -107,9 +110,11 @@ enum status store_restore_end_stream(struct store_restore *restore,
     enum status status = store__stream_finish(restore->build.stream);
     if (status == STATUS_OK && restore->build.draft)
         status = store__build_start(&restore->build, info);
-    if (status == STATUS_OK)
-        *ret_info = *info;
-    return status;
+    if (status != STATUS_OK)
+        return status;
+    restore->source.cluster_id = info->cluster_id;
+    *ret_info = *info;
+    return STATUS_OK;
 }
 
 struct copy {
@@ -146,7 +151,7 @@ enum status store_restore_copy(struct store_restore *restore, struct store_survi
         status = store__build_start(&restore->build, copy.origin);
     if (status == STATUS_OK)
         status = finish_entry(restore);
-    restore->source_id = survivor->info.cluster_id;
+    restore->source.cluster_id = restore->source_id = survivor->info.cluster_id;
     restore->has_entries_1 = survivor->info.is_version_1;
     /* An empty store of version 1.0 had revision 0, and conditional writes in its log count so. */
     if (status == STATUS_OK && restore->has_entries_1)
@@ -210,6 +215,7 @@ enum status store_restore_bump(struct store_restore *restore, int64_t amount) {
     if (amount <= 0 || amount > KV_LOAD_REVISION_MAX - revision)
         return STATUS_INVALID;
     restore->bumped_family = family_of(restore, true);
+    restore->source.revision = revision;
     enum status status = kv_load_revision(machine, revision + amount, revision + amount);
     if (status == STATUS_OK)
         status = kv_machine_auth(machine, &auth);
@@ -264,17 +270,34 @@ static struct store_note note_of(enum store_restore_role role, const struct kv_m
     return (struct store_note){bytes_of_text(STORE_RELATED_NOTE), bytes_of(memory, NOTE_BYTES)};
 }
 
+void store_restore_set_seal(struct store_restore *restore, uint64_t seal, size_t voter_count) {
+    restore->source.seal = seal;
+    restore->voter_count = voter_count;
+}
+
+static struct store_note source_note_of(const struct store_restore *restore,
+                                        const struct kv_meta *meta, uint8_t memory[NOTE_BYTES]) {
+    const struct node_source *source = &restore->source;
+    struct wire_writer w = wire_writer_of(memory, NOTE_BYTES);
+    wire_put_u64(&w, source->cluster_id);
+    wire_put_u64(&w, (uint64_t)(restore->bumped_family != 0 ? source->revision : meta->revision));
+    wire_put_u64(&w, source->seal);
+    wire_put_u8(&w, (uint8_t)restore->voter_count);
+    return (struct store_note){bytes_of_text(STORE_SOURCE_NOTE), bytes_of(memory, w.len)};
+}
+
 static enum status stage(struct store_restore *restore, enum store_restore_role role) {
     struct kv_machine *machine = store_restore_machine(restore);
     const struct kv_meta *meta = kv_machine_meta(machine);
     uint64_t family =
         restore->bumped_family != 0 ? restore->bumped_family : family_of(restore, false);
-    uint8_t memory[NOTE_BYTES];
+    uint8_t memory[2][NOTE_BYTES];
     struct store_log_head head;
     if (meta->applied_index == 0) /* the members need an entry */
         kv_load_position(machine, 1, 1);
     enum status status = kv_load_configuration(machine, NULL);
-    const struct store_note note = note_of(role, meta, family, memory);
+    const struct store_note notes[] = {note_of(role, meta, family, memory[0]),
+                                       source_note_of(restore, meta, memory[1])};
     if (status == STATUS_OK)
         status = make_head(restore, meta, &head);
     if (status == STATUS_OK)
@@ -282,7 +305,7 @@ static enum status stage(struct store_restore *restore, enum store_restore_role 
     if (status == STATUS_OK)
         status = store__draft_finish(restore->build.draft, meta);
     if (status == STATUS_OK)
-        status = store__log_create(restore->directory, STORE_STAGED_LOG, &head, &note);
+        status = store__log_create(restore->directory, STORE_STAGED_LOG, &head, notes, 2);
     return status;
 }
 

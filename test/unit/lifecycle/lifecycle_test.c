@@ -14,6 +14,9 @@
 #define LONG_MS (1000 * RETRY_MS) /* past every timeout */
 #define SELF 1
 #define CLUSTER 7
+#define LOST 5
+#define LABEL 9
+#define ORIGIN_BYTES 24
 
 /* What a start finds, and what the node has done since. */
 struct node {
@@ -25,7 +28,10 @@ struct node {
     struct raft_configuration members;
     bool is_given_up;
     struct lifecycle_value notes[LIFECYCLE_NOTE_COUNT];
-    struct lifecycle_survey survey;
+    const char *problem; /* of the archive */
+    struct node_archived archive[3];
+    size_t archive_count;
+    struct node_visit visit;
 
     struct lifecycle *l;
     uint64_t now_ms;
@@ -84,6 +90,15 @@ static void empty_directory(void) {
     memset(node.notes, 0, sizeof node.notes);
 }
 
+static void visit(const struct node_visit *asked) {
+    node.visit = *asked;
+    if (asked->written.rank != 0 || asked->withdrawn.rank != 0)
+        node.archive[0].seal = asked->written.rank;
+    tell((struct lifecycle_event){.kind = LIFECYCLE_EVENT_VISITED,
+                                  .survey = {node.problem, LABEL, node.archive,
+                                             node.problem ? 0 : node.archive_count, 1}});
+}
+
 static void perform(const struct lifecycle_action *action) {
     node.done |= 1U << action->kind;
     switch ((int)action->kind) {
@@ -108,9 +123,7 @@ static void perform(const struct lifecycle_action *action) {
         tell((struct lifecycle_event){.kind = LIFECYCLE_EVENT_CLUSTER_STORED,
                                       .written.is_done = true});
         break;
-    case LIFECYCLE_ACTION_SURVEY:
-        tell((struct lifecycle_event){.kind = LIFECYCLE_EVENT_SURVEYED, .survey = node.survey});
-        break;
+    case LIFECYCLE_ACTION_VISIT: visit(action->visit); break;
     case LIFECYCLE_ACTION_STOP:
         tell((struct lifecycle_event){.kind = LIFECYCLE_EVENT_CLOSED});
         break;
@@ -151,8 +164,7 @@ static void start(void) {
 static void elapse(uint64_t ms) {
     for (uint64_t until_ms = node.now_ms + ms; node.now_ms < until_ms;) {
         node.now_ms += RETRY_MS;
-        if (lifecycle_deadline_ms(node.l) <= node.now_ms)
-            step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_TIMEOUT});
+        step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_TIMEOUT});
     }
 }
 
@@ -213,7 +225,7 @@ static const struct lifecycle_value blank;
 /* The peer with the identity 2 is b. Its standing begins with a byte of flags. */
 static void meet(raft_id id, uint64_t cluster_id, struct lifecycle_value note) {
     uint8_t standing[LIFECYCLE_STANDING_BYTES] = {note.len == 0};
-    memcpy(standing + 1, note.data + LIFECYCLE_DIGEST_BYTES, sizeof standing - 1);
+    memcpy(standing + 1, note.data + LIFECYCLE_DIGEST_BYTES, ORIGIN_BYTES);
     const struct lifecycle_profile profile = {bytes_of(note.data,
                                                        note.len > 0 ? LIFECYCLE_DIGEST_BYTES : 0),
                                               bytes_of(standing, sizeof standing)};
@@ -446,7 +458,7 @@ static void a_restored_node_serves_if_it_expects_nobody_or_is_forced(void **unus
         assert_int_equal(status()->phase, LIFECYCLE_SERVING);
         assert_memory_equal(node.standing.data + 1,
                             node.notes[LIFECYCLE_NOTE_RELATED].data + LIFECYCLE_DIGEST_BYTES,
-                            LIFECYCLE_STANDING_BYTES - 1);
+                            ORIGIN_BYTES);
     }
 }
 
@@ -491,7 +503,27 @@ static void given_lost_cluster(bool restores_backup) {
     given_blank();
     node.config.has_backup = true;
     node.config.restores_backup = restores_backup;
-    node.survey = (struct lifecycle_survey){.cluster_id = 5, .revision = 21};
+    node.archive[node.archive_count++] =
+        (struct node_archived){.activity = {LOST, 21, 1},
+                               .last_index = 30,
+                               .is_heartbeat_valid = true,
+                               .has_data = true,
+                               .is_complete = true,
+                               .has_facts = true,
+                               .facts = {NODE_LABEL_DERIVED, LABEL, 3, .has_had_base = true}};
+}
+
+static void start_all_blank(void) {
+    start();
+    meet(2, 0, blank);
+    meet(3, 0, blank);
+    elapse(LONG_MS);
+}
+
+static void finish_replay(size_t voter_count) {
+    assert_true(has_done(LIFECYCLE_ACTION_REPLAY_BACKUP));
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_BACKUP_REPLAYED,
+                                  .replay = {NULL, 30, voter_count}});
 }
 
 static void an_empty_cluster_reports_the_older_one_until_that_is_gone(void **unused) {
@@ -502,13 +534,15 @@ static void an_empty_cluster_reports_the_older_one_until_that_is_gone(void **unu
     elapse(RETRY_MS);
     node.last_index = 2;
     start();
-    assert_int_equal(status()->replaced_cluster_id, 5);
-    node.survey.problem = "unreachable";
+    elapse(5 * RETRY_MS);
+    assert_int_equal(status()->lineage.replaced_id, LOST);
+    node.problem = "unreachable";
     elapse(LONG_MS);
-    assert_int_equal(status()->replaced_cluster_id, 5);
-    node.survey = (struct lifecycle_survey){0};
+    assert_int_equal(status()->lineage.replaced_id, LOST);
+    node.problem = NULL;
+    node.archive_count = 0;
     elapse(LONG_MS);
-    assert_int_equal(status()->replaced_cluster_id, 0);
+    assert_int_equal(status()->lineage.replaced_id, 0);
     assert_int_equal(node.notes[LIFECYCLE_NOTE_EMPTY].len, 0);
 }
 
@@ -519,37 +553,37 @@ static void a_backup_is_restored_only_if_all_are_blank_and_it_is_quiet(void **un
     meet(2, 0, blank);
     elapse(LONG_MS);
     assert_waits_for("c has not been seen");
-    node.survey.problem = "unreachable";
+    node.problem = "unreachable";
     meet(3, 0, blank);
     elapse(LONG_MS);
     assert_waits_for("unreachable");
-    node.survey.problem = NULL;
-    for (; node.survey.pulse < 20; node.survey.pulse++)
+    node.problem = NULL;
+    for (; node.archive[0].activity.heartbeat < 20; node.archive[0].activity.heartbeat++)
         elapse(25 * RETRY_MS);
     assert_waits_for("still writes");
     assert_false(has_done(LIFECYCLE_ACTION_REPLAY_BACKUP));
     elapse(LONG_MS);
-    assert_true(has_done(LIFECYCLE_ACTION_REPLAY_BACKUP));
-    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_BACKUP_REPLAYED, .survey = node.survey});
+    finish_replay(3);
+    assert_waits_for("is sealed");
+    elapse(LONG_MS);
+    assert_int_not_equal(node.archive[0].seal, 0);
     assert_true(has_done(LIFECYCLE_ACTION_INSTALL_BACKUP) && has_done(LIFECYCLE_ACTION_RESTART));
     assert_int_equal(node.message_count, 0);
 }
 
 static void a_replay_is_discarded_if_the_old_cluster_returns(void **unused) {
     (void)unused;
-    for (int writes = 0; writes < 2; writes++) {
+    for (int has_written = 0; has_written < 2; has_written++) {
         given_lost_cluster(true);
-        start();
-        meet(2, 0, blank);
-        meet(3, 0, blank);
-        elapse(LONG_MS);
-        if (writes)
-            node.survey.pulse++;
+        start_all_blank();
+        if (has_written)
+            node.archive[0].activity.heartbeat++;
         else
-            meet(3, 5, blank);
-        assert_int_equal(step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_BACKUP_REPLAYED,
-                                                       .survey = node.survey}),
-                         STATUS_STALE);
+            meet(3, LOST, blank);
+        elapse(LONG_MS);
+        finish_replay(3);
+        assert_true(has_done(LIFECYCLE_ACTION_DISCARD_BACKUP));
+        assert_int_equal(node.archive[0].seal, 0);
     }
 }
 
@@ -559,13 +593,192 @@ static void a_single_node_starts_empty_only_after_a_survey_without_a_backup(void
     node.config.is_alone = true;
     node.config.name_count = 0;
     node.config.expect = 1;
-    node.survey = (struct lifecycle_survey){.problem = "unreachable"};
+    node.problem = "unreachable";
+    node.archive_count = 0;
     start();
     elapse(LONG_MS);
     assert_true(lifecycle_is_new(node.l));
-    node.survey.problem = NULL;
+    node.problem = NULL;
     elapse(LONG_MS);
     assert_int_equal(status()->phase, LIFECYCLE_SERVING);
+}
+
+static void only_another_label_that_was_set_allows_an_empty_cluster(void **unused) {
+    (void)unused;
+    const struct {
+        enum node_label_kind kind;
+        bool is_own_set;
+        const char *reason;
+    } cases[] = {
+        {NODE_LABEL_UNKNOWN, true, "restoring"},
+        {NODE_LABEL_DERIVED, false, "restoring"},
+        {NODE_LABEL_DERIVED, true, "ran without CLUSTER"},
+        {NODE_LABEL_SET, true, "the start of cluster"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        given_lost_cluster(true);
+        node.config.has_set_label = cases[i].is_own_set;
+        node.archive[0].facts.label_kind = cases[i].kind;
+        node.archive[0].facts.label = LABEL + 1;
+        start();
+        meet(2, 0, blank);
+        meet(3, 0, blank);
+        elapse(cases[i].kind == NODE_LABEL_SET ? RETRY_MS : LONG_MS);
+        assert_waits_for(cases[i].reason);
+    }
+}
+
+static void a_backup_without_a_complete_base_means_waiting(void **unused) {
+    (void)unused;
+    given_lost_cluster(true);
+    node.archive[0].is_complete = false;
+    start_all_blank();
+    assert_waits_for("no complete base");
+}
+
+static void the_archive_says_how_many_nodes_must_be_blank(void **unused) {
+    (void)unused;
+    given_lost_cluster(true);
+    node.archive[0].facts.voter_count = 0; /* as 2.3 left it */
+    start_all_blank();
+    finish_replay(5);
+    elapse(LONG_MS);
+    assert_waits_for("had 5 voters, and only 3 blank nodes");
+    assert_int_equal(node.archive[0].seal, 0);
+}
+
+static void the_lineage_chooses_the_source(void **unused) {
+    (void)unused;
+    const struct {
+        struct node_activity predecessor;
+        uint64_t seal;
+        bool has_outlived;
+        const char *reason;
+    } cases[] = {
+        {{LOST, 21, 1}, 0, true, "restoring cluster 0000000000000006"},  /* a rollback */
+        {{LOST, 20, 1}, 0, false, "restoring cluster 0000000000000005"}, /* a drill */
+        {{LOST, 21, 2}, 0, false, "restoring cluster 0000000000000005"}, /* of an idle cluster */
+        {{LOST, 21, 2}, 0, true, "0000000000000005 and 0000000000000006"},
+        {{0}, 0, false, "0000000000000005 and 0000000000000006"},
+        {{0}, 1, false, "restoring cluster 0000000000000006"},
+    };
+    for (size_t i = 0; i < 2 * (sizeof cases / sizeof *cases); i++) {
+        given_lost_cluster(true);
+        struct node_archived *restored_one = &node.archive[node.archive_count++];
+        *restored_one = node.archive[0];
+        restored_one->activity = (struct node_activity){LOST + 1, i % 2 ? 1000 : 3, 1};
+        restored_one->facts.source = (struct node_source){LOST, 2, cases[i / 2].seal};
+        restored_one->facts.predecessor = cases[i / 2].predecessor;
+        restored_one->facts.has_outlived = cases[i / 2].has_outlived;
+        start_all_blank();
+        assert_waits_for(cases[i / 2].reason);
+    }
+}
+
+static void a_seal_is_withdrawn_if_the_source_returns_or_the_restore_restarts(void **unused) {
+    (void)unused;
+    for (int restarts = 0; restarts < 2; restarts++) {
+        given_lost_cluster(true);
+        start_all_blank();
+        finish_replay(3);
+        assert_int_not_equal(node.archive[0].seal, 0);
+        node.archive[0].activity.heartbeat++;
+        if (restarts)
+            start();
+        elapse(30 * RETRY_MS);
+        assert_int_equal(node.archive[0].seal, 0);
+        assert_false(has_done(LIFECYCLE_ACTION_INSTALL_BACKUP));
+    }
+}
+
+/* ---- A source that returns ------------------------------------------------------------------- */
+
+static enum node_writes writes(void) {
+    return lifecycle_writes(node.l, node.now_ms);
+}
+
+static void given_archived_member(void) {
+    given_member("nnn");
+    node.config.has_backup = true;
+    node.archive[node.archive_count++] = (struct node_archived){.activity.cluster_id = CLUSTER};
+}
+
+static void a_sealed_cluster_stays_sealed_until_the_archive_says_otherwise(void **unused) {
+    (void)unused;
+    given_archived_member();
+    node.archive[0].seal = 1;
+    start();
+    assert_int_equal(writes(), NODE_WRITES_SEALED);
+    assert_waits_for("--rejoin");
+    node.problem = "unreachable";
+    start();
+    elapse(LONG_MS);
+    assert_int_equal(writes(), NODE_WRITES_SEALED);
+    node.problem = NULL;
+    node.archive[0].seal = 0;
+    elapse(LONG_MS);
+    assert_int_equal(writes(), NODE_WRITES_OPEN);
+}
+
+static void a_start_writes_a_heartbeat_and_waits_a_bounded_time_for_the_check(void **unused) {
+    (void)unused;
+    given_archived_member();
+    node.problem = "unreachable";
+    start();
+    assert_true(node.visit.writes_heartbeat && node.visit.scope == NODE_SCOPE_SEALS);
+    assert_int_equal(writes(), NODE_WRITES_HELD);
+    elapse(25 * RETRY_MS);
+    assert_true(writes() == NODE_WRITES_OPEN && status()->lineage.is_unchecked);
+    node.problem = NULL;
+    elapse(25 * RETRY_MS);
+    assert_false(status()->lineage.is_unchecked);
+    assert_int_equal(lifecycle_writes(node.l, node.now_ms + LONG_MS), NODE_WRITES_HELD);
+}
+
+static void a_successor_or_a_later_restore_seals_too(void **unused) {
+    (void)unused;
+    const uint8_t source[25] = {LOST, [16] = 1};
+    given_archived_member();
+    start();
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_SUCCESSOR_MET, .cluster_id = 8});
+    assert_int_equal(writes(), NODE_WRITES_SEALED);
+
+    given_archived_member();
+    copy(&node.notes[LIFECYCLE_NOTE_SOURCE], bytes_of(source, sizeof source));
+    node.archive[node.archive_count++] = (struct node_archived){.activity = {LOST}, .seal = 2};
+    start();
+    assert_int_equal(writes(), NODE_WRITES_SEALED);
+}
+
+/* ---- Nodes that have joined, and have no entry ----------------------------------------------- */
+
+static void join_blank(struct lifecycle_value base) {
+    start();
+    meet(2, CLUSTER, base);
+    invite(CLUSTER);
+    meet(2, CLUSTER, base);
+}
+
+static void a_blank_node_that_joins_a_restored_cluster_asks_for_a_vote(void **unused) {
+    (void)unused;
+    given_blank();
+    join_blank(restored(1, 1, 10));
+    assert_int_equal(status()->lineage.voters_expected, 3);
+    elapse(LONG_MS);
+    assert_waits_for("phalanx member add a");
+}
+
+static void a_node_without_an_entry_becomes_blank_once_all_others_are(void **unused) {
+    (void)unused;
+    const struct lifecycle_event tend = {.kind = LIFECYCLE_EVENT_TEND};
+    given_lost_cluster(true);
+    join_blank(blank);
+    meet(3, 0, blank);
+    step(tend);
+    assert_int_equal(status()->phase, LIFECYCLE_SERVING);
+    meet(2, 0, blank);
+    step(tend);
+    assert_true(has_done(LIFECYCLE_ACTION_SET_ASIDE) && has_done(LIFECYCLE_ACTION_RESTART));
 }
 
 #define TEST(name) cmocka_unit_test_teardown(name, end)
@@ -584,6 +797,16 @@ int main(void) {
         TEST(a_backup_is_restored_only_if_all_are_blank_and_it_is_quiet),
         TEST(a_replay_is_discarded_if_the_old_cluster_returns),
         TEST(a_single_node_starts_empty_only_after_a_survey_without_a_backup),
+        TEST(only_another_label_that_was_set_allows_an_empty_cluster),
+        TEST(a_backup_without_a_complete_base_means_waiting),
+        TEST(the_archive_says_how_many_nodes_must_be_blank),
+        TEST(the_lineage_chooses_the_source),
+        TEST(a_seal_is_withdrawn_if_the_source_returns_or_the_restore_restarts),
+        TEST(a_sealed_cluster_stays_sealed_until_the_archive_says_otherwise),
+        TEST(a_start_writes_a_heartbeat_and_waits_a_bounded_time_for_the_check),
+        TEST(a_successor_or_a_later_restore_seals_too),
+        TEST(a_blank_node_that_joins_a_restored_cluster_asks_for_a_vote),
+        TEST(a_node_without_an_entry_becomes_blank_once_all_others_are),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,123 @@
+/* Which cluster of an archive an automatic restore continues. Revisions and clocks play no part:
+ * each restored cluster says what it came from, and what it saw of its predecessor. */
+#include "lifecycle/internal.h"
+
+#include "base/mix.h"
+
+enum relation {
+    RELATION_NONE,      /* nothing decides between the two, so both remain candidates */
+    RELATION_SUCCESSOR, /* it has replaced its source */
+    RELATION_BRANCH,    /* a drill, or a restore that died before its first base */
+};
+
+const struct node_archived *lifecycle__archived(const struct lifecycle_survey *survey,
+                                                uint64_t cluster_id) {
+    for (size_t i = 0; i < survey->count; i++)
+        if (survey->clusters[i].activity.cluster_id == cluster_id)
+            return &survey->clusters[i];
+    return NULL;
+}
+
+uint64_t lifecycle__pulse(const struct node_archived *cluster) {
+    const struct node_activity *activity = &cluster->activity;
+    return mix_bits(activity->cluster_id + cluster->last_index) + activity->heartbeat;
+}
+
+bool lifecycle__is_trace(const struct node_archived *cluster) {
+    return !cluster->has_data && !cluster->has_facts;
+}
+
+enum lifecycle_fit lifecycle__fit(const struct lifecycle *l, const struct node_archived *cluster) {
+    const struct node_facts *facts = &cluster->facts;
+    if (facts->label_kind == NODE_LABEL_UNKNOWN || facts->label == l->status.facts.label)
+        return LIFECYCLE_FIT_SAME;
+    if (facts->label_kind == NODE_LABEL_SET || PLANTED(derived_label_is_foreign))
+        return LIFECYCLE_FIT_FOREIGN;
+    return l->config.has_set_label ? LIFECYCLE_FIT_DOUBTFUL : LIFECYCLE_FIT_SAME;
+}
+
+/* Members of 2.3 ignore a seal, so such a source may have gone on. */
+static enum relation relate_automatic(const struct node_archived *cluster,
+                                      const struct node_archived *source) {
+    if (!source)
+        return RELATION_NONE;
+    if (!cluster->is_complete && !cluster->facts.has_had_base)
+        return RELATION_BRANCH;
+    bool has_gone_on =
+        !source->has_facts && source->activity.revision > cluster->facts.source.revision;
+    return has_gone_on ? RELATION_NONE : RELATION_SUCCESSOR;
+}
+
+static enum relation relate(const struct lifecycle_survey *survey,
+                            const struct node_archived *cluster) {
+    const struct node_facts *facts = &cluster->facts;
+    const struct node_archived *source = lifecycle__archived(survey, facts->source.cluster_id);
+    const struct node_archived *before = lifecycle__archived(survey, facts->predecessor.cluster_id);
+    if (facts->source.seal != 0)
+        return relate_automatic(cluster, source);
+    if (!before) /* an operator has recovered a sealed cluster, and moved its successor away */
+        return facts->has_predecessor && source && source->seal != 0 ? RELATION_SUCCESSOR
+                                                                     : RELATION_NONE;
+    bool has_written = before->activity.revision > facts->predecessor.revision;
+    if (!has_written && before->activity.heartbeat == facts->predecessor.heartbeat)
+        return before == source ? RELATION_SUCCESSOR : RELATION_NONE;
+    bool has_lived = has_written || before->is_heartbeat_valid;
+    return has_lived && (!facts->has_outlived || PLANTED(outliving_is_ignored)) ? RELATION_BRANCH
+                                                                                : RELATION_NONE;
+}
+
+const struct node_archived *lifecycle__successor(const struct lifecycle *l,
+                                                 const struct lifecycle_survey *survey,
+                                                 uint64_t cluster_id) {
+    const struct node_archived *found = NULL;
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct node_archived *other = &survey->clusters[i];
+        if (other->facts.source.cluster_id == cluster_id &&
+            lifecycle__fit(l, other) != LIFECYCLE_FIT_FOREIGN &&
+            relate(survey, other) == RELATION_SUCCESSOR && (!found || other->facts.source.seal))
+            found = other;
+    }
+    return found;
+}
+
+static bool is_candidate(const struct lifecycle *l, const struct lifecycle_survey *survey,
+                         const struct node_archived *cluster) {
+    if (lifecycle__fit(l, cluster) == LIFECYCLE_FIT_FOREIGN)
+        return false;
+    if (PLANTED(incomplete_is_absent) && !cluster->is_complete)
+        return false;
+    return PLANTED(highest_revision_wins) ||
+           (relate(survey, cluster) != RELATION_BRANCH &&
+            !lifecycle__successor(l, survey, cluster->activity.cluster_id));
+}
+
+static bool descends(const struct node_archived *cluster, uint64_t cluster_id) {
+    return cluster_id != 0 && (cluster->activity.cluster_id == cluster_id ||
+                               cluster->facts.source.cluster_id == cluster_id ||
+                               cluster->facts.predecessor.cluster_id == cluster_id);
+}
+
+/* A folder with nothing but a heartbeat counts only where there is no other: then it shows that the
+ * archive is not new. */
+struct lifecycle_choice lifecycle__choose(const struct lifecycle *l,
+                                          const struct lifecycle_survey *survey,
+                                          uint64_t except_id) {
+    struct lifecycle_choice choice = {0};
+    const struct node_archived *trace = NULL;
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct node_archived *cluster = &survey->clusters[i];
+        if (descends(cluster, except_id) || !is_candidate(l, survey, cluster))
+            continue;
+        if (lifecycle__is_trace(cluster))
+            trace = cluster;
+        else if (!choice.first)
+            choice.first = cluster;
+        else if (!PLANTED(highest_revision_wins))
+            choice.second = cluster;
+        else if (cluster->activity.revision > choice.first->activity.revision)
+            choice.first = cluster;
+    }
+    if (!choice.first)
+        choice.first = trace;
+    return choice;
+}

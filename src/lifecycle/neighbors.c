@@ -1,0 +1,136 @@
+/* What a running cluster learns from the other clusters in its archive: the facts that it has to
+ * record for a later restore, and what it has to report. */
+#include "lifecycle/internal.h"
+
+/* Surveys follow each other so much faster while the outcome may change at any moment. */
+#define HURRY 6
+
+/* ---- An empty cluster ------------------------------------------------------------------------ */
+
+bool lifecycle__is_created(const struct lifecycle *l) {
+    return l->storing.kind == BOOTSTRAP_FOUND || (l->first_index == 1 && l->last_index == 1);
+}
+
+void lifecycle__note_empty(struct lifecycle *l) {
+    if (lifecycle__is_created(l) && l->config.has_backup && !l->standing.is_restored &&
+        lifecycle__note(l, LIFECYCLE_NOTE_EMPTY).len == 0 && !PLANTED(empty_cluster_is_silent))
+        lifecycle__write_note(l, LIFECYCLE_NOTE_EMPTY, bytes_of_text("1"));
+}
+
+static void report_replaced(struct lifecycle *l, const struct node_archived *older) {
+    if (lifecycle__note(l, LIFECYCLE_NOTE_EMPTY).len == 0)
+        return;
+    l->status.lineage.replaced_id = older ? older->activity.cluster_id : 0;
+    l->status.lineage.replaced_revision = older ? older->activity.revision : 0;
+    if (!older)
+        lifecycle__write_note(l, LIFECYCLE_NOTE_EMPTY, (struct bytes){0});
+}
+
+/* ---- Clusters that still write --------------------------------------------------------------- */
+
+/* A sealed cluster accepts no writes, unless it runs 2.3. */
+static bool is_neighbor(const struct lifecycle *l, const struct node_archived *cluster) {
+    return cluster->activity.cluster_id != l->status.cluster_id && !lifecycle__is_trace(cluster) &&
+           !(cluster->seal != 0 && cluster->has_facts) &&
+           lifecycle__fit(l, cluster) == LIFECYCLE_FIT_SAME;
+}
+
+/* Without an automatic restore, clusters with different derived labels may share an archive. */
+static bool is_rival(const struct lifecycle *l, const struct node_archived *cluster) {
+    return l->config.restores_backup || cluster->facts.label == l->status.facts.label ||
+           cluster->facts.source.cluster_id == l->status.cluster_id ||
+           cluster->activity.cluster_id == l->standing.source.cluster_id;
+}
+
+static struct lifecycle_neighbor follow(struct lifecycle *l, const struct node_archived *cluster) {
+    const struct lifecycle_neighbor seen = {.cluster_id = cluster->activity.cluster_id,
+                                            .pulse = lifecycle__pulse(cluster),
+                                            .changed_at_ms = l->now_ms,
+                                            .has_written = l->check.has_neighbors};
+    for (size_t i = 0; i < LIFECYCLE_NEIGHBORS_MAX; i++) {
+        const struct lifecycle_neighbor *known = &l->check.neighbors[i];
+        if (known->cluster_id == seen.cluster_id && known->pulse == seen.pulse)
+            return *known;
+    }
+    return seen;
+}
+
+/* A drill may run on after production is lost. It looks like a successor only if clients write to
+ * it then, or if production had stopped before it began. */
+static bool outlives(const struct node_archived *own, const struct node_archived *silent,
+                     int64_t revision_before) {
+    const struct node_activity *seen = &own->facts.predecessor;
+    bool was_silent = silent->activity.revision == seen->revision &&
+                      silent->activity.heartbeat == seen->heartbeat;
+    return silent->activity.cluster_id == seen->cluster_id &&
+           (was_silent || own->activity.revision > revision_before);
+}
+
+/* Returns whether one of them may be running. */
+static bool follow_all(struct lifecycle *l, const struct lifecycle_survey *survey,
+                       const struct node_archived *own) {
+    struct lifecycle_neighbor neighbors[LIFECYCLE_NEIGHBORS_MAX] = {0};
+    size_t count = 0;
+    bool is_any_running = false;
+    l->status.lineage.rival_id = 0;
+    for (size_t i = 0; i < survey->count && count < LIFECYCLE_NEIGHBORS_MAX; i++) {
+        const struct node_archived *cluster = &survey->clusters[i];
+        if (!is_neighbor(l, cluster))
+            continue;
+        struct lifecycle_neighbor *n = &neighbors[count++];
+        *n = follow(l, cluster);
+        if (l->archive.began_at_ms >= lifecycle__after(l, n->changed_at_ms, QUIET_RETRIES)) {
+            l->status.facts.has_outlived |= own && outlives(own, cluster, n->own_revision);
+            continue;
+        }
+        n->own_revision = own ? own->activity.revision : 0;
+        is_any_running |= is_rival(l, cluster);
+        if (n->has_written && is_rival(l, cluster))
+            l->status.lineage.rival_id = n->cluster_id;
+    }
+    memcpy(l->check.neighbors, neighbors, sizeof neighbors);
+    l->check.has_neighbors = true;
+    return is_any_running;
+}
+
+void lifecycle__forget_neighbors(struct lifecycle *l) {
+    memset(l->check.neighbors, 0, sizeof l->check.neighbors);
+    l->check.has_neighbors = false;
+    l->check.survey_at_ms = 0;
+    l->status.lineage.rival_id = l->status.lineage.candidate_id = 0;
+}
+
+/* ---- A later restore ------------------------------------------------------------------------- */
+
+static void record_predecessor(struct lifecycle *l, struct lifecycle_choice others) {
+    struct node_facts *facts = &l->status.facts;
+    const struct node_source *source = &l->standing.source;
+    if (facts->has_predecessor || source->seal != 0 ||
+        (source->cluster_id == 0 && !l->standing.is_restored))
+        return;
+    bool is_second = others.second && others.second->activity.cluster_id == source->cluster_id;
+    facts->has_predecessor = true;
+    if (others.first)
+        facts->predecessor = is_second ? others.second->activity : others.first->activity;
+}
+
+static uint64_t other_candidate(const struct lifecycle *l, const struct lifecycle_survey *survey) {
+    const struct lifecycle_choice choice = lifecycle__choose(l, survey, 0);
+    bool is_own = choice.first && choice.first->activity.cluster_id == l->status.cluster_id;
+    const struct node_archived *other = is_own ? choice.second : choice.first;
+    return other ? other->activity.cluster_id : 0;
+}
+
+void lifecycle__observe(struct lifecycle *l, const struct lifecycle_survey *survey) {
+    struct node_lineage *lineage = &l->status.lineage;
+    const struct node_archived *own = lifecycle__archived(survey, l->status.cluster_id);
+    const struct lifecycle_choice others = lifecycle__choose(l, survey, l->status.cluster_id);
+    report_replaced(l, others.first);
+    record_predecessor(l, others);
+    bool is_hurried = follow_all(l, survey, own);
+    bool is_settled = l->config.restores_backup && own && own->is_complete && !is_hurried;
+    lineage->candidate_id = is_settled ? other_candidate(l, survey) : 0;
+    l->check.is_contested |= lineage->rival_id != 0;
+    uint64_t visits = is_hurried || lineage->is_sealed ? survey->cost / HURRY : survey->cost;
+    l->check.survey_at_ms = lifecycle__after(l, l->archive.began_at_ms, visits * VISIT_RETRIES);
+}

@@ -1,0 +1,247 @@
+/* The automatic restore. One blank node takes these steps, and goes back to the first one as soon as
+ * the source shows a sign of life:
+ *
+ *     WATCHING ──► REPLAYING ──► SEALING ──► restart as a restored node
+ *
+ * WATCHING ends when enough nodes are blank, and the source has been silent for QUIET_RETRIES.
+ * REPLAYING builds the state beside the node's data. SEALING writes the seal, waits, and reads the
+ * source again. A source that starts writes its heartbeat and then looks for a seal, so at least one
+ * of the two sees the other. */
+#include "lifecycle/internal.h"
+
+#include "base/mix.h"
+
+#include <stdio.h>
+
+/* Between two replays, after one has failed. */
+#define REPLAY_RETRIES 300
+
+/* ---- The nodes ------------------------------------------------------------------------------- */
+
+static bool is_blank(const struct lifecycle_known *peer) {
+    return peer->standing.is_empty || (peer->cluster_id == 0 && !peer->standing.is_restored);
+}
+
+static bool has_no_data_in_sight(const struct lifecycle *l) {
+    for (size_t i = 0; i < l->peer_count; i++)
+        if (!is_blank(&l->peers[i]) &&
+            (l->peers[i].cluster_id != 0 || lifecycle__is_expected(l, &l->peers[i])))
+            return false;
+    return true;
+}
+
+static bool is_first_of_its_name(const struct lifecycle *l, size_t place) {
+    for (size_t i = 0; i < place; i++)
+        if (strcmp(l->peers[i].name, l->peers[place].name) == 0)
+            return false;
+    return strcmp(l->name, l->peers[place].name) != 0;
+}
+
+size_t lifecycle__count_blank(const struct lifecycle *l, bool is_expected_only) {
+    size_t count = 1;
+    for (size_t i = 0; i < l->peer_count; i++)
+        count += is_blank(&l->peers[i]) && is_first_of_its_name(l, i) &&
+                 (!is_expected_only || lifecycle__is_expected(l, &l->peers[i]));
+    return count;
+}
+
+/* An unreachable member is not a lost one: each has to be here, and blank. */
+static bool are_all_lost(const struct lifecycle *l) {
+    return (lifecycle__count_blank(l, true) >= l->config.expect || PLANTED(unreachable_is_lost)) &&
+           has_no_data_in_sight(l);
+}
+
+/* Volumes that are lost one after another leave nodes that have joined the cluster, and that wait
+ * for entries which nobody has. */
+void lifecycle__leave_if_empty(struct lifecycle *l) {
+    if (!l->config.restores_backup || !l->standing.is_empty || !are_all_lost(l) ||
+        l->status.phase != LIFECYCLE_SERVING || PLANTED(empty_member_is_survivor))
+        return;
+    l->standing.is_restored = false; /* it has only adopted the digest */
+    lifecycle__stop(l, LIFECYCLE_REASON_ALL_EMPTY);
+}
+
+bool lifecycle__awaits_backup(const struct lifecycle *l) {
+    return l->standing.restores_backup &&
+           !(l->restore.is_known && l->restore.source.activity.cluster_id == 0);
+}
+
+const struct lifecycle_known *lifecycle__restorer(const struct lifecycle *l) {
+    const struct lifecycle_known *first = NULL;
+    for (size_t i = 0; i < l->peer_count; i++) {
+        const struct lifecycle_known *peer = &l->peers[i];
+        if (peer->standing.restores_backup && peer->id < (first ? first->id : l->self))
+            first = peer;
+    }
+    return first;
+}
+
+/* ---- The steps ------------------------------------------------------------------------------- */
+
+enum lifecycle_hindrance lifecycle__hindrance(const struct lifecycle *l) {
+    const struct lifecycle_restore *r = &l->restore;
+    bool has_begun = r->stage != LIFECYCLE_STAGE_WATCHING; /* a blank node may restart meanwhile */
+    if (!r->is_known)
+        return LIFECYCLE_HINDRANCE_UNKNOWN;
+    if (r->other_id != 0)
+        return LIFECYCLE_HINDRANCE_AMBIGUOUS;
+    if (r->is_written && !r->is_quiet)
+        return LIFECYCLE_HINDRANCE_RUNNING;
+    if (lifecycle__fit(l, &r->source) == LIFECYCLE_FIT_DOUBTFUL)
+        return LIFECYCLE_HINDRANCE_LABEL;
+    if (!r->source.is_complete)
+        return LIFECYCLE_HINDRANCE_INCOMPLETE;
+    if (!has_begun && lifecycle__count_blank(l, false) < r->voter_count &&
+        !PLANTED(settings_count_the_voters))
+        return LIFECYCLE_HINDRANCE_VOTERS;
+    if (!r->is_quiet)
+        return LIFECYCLE_HINDRANCE_EARLY;
+    return !has_begun && lifecycle__restorer(l) ? LIFECYCLE_HINDRANCE_RESTORER
+                                                : LIFECYCLE_HINDRANCE_NONE;
+}
+
+static bool may_go_on(const struct lifecycle *l) {
+    return lifecycle__hindrance(l) == LIFECYCLE_HINDRANCE_NONE &&
+           l->restore.changed_at_ms <= l->restore.began_at_ms;
+}
+
+/* The seal that this node may have written, in this start or an earlier one. */
+static struct node_seal own_seal(const struct lifecycle *l) {
+    struct wire_reader r = wire_reader_of(lifecycle__note(l, LIFECYCLE_NOTE_SEALING));
+    struct node_seal seal = {.cluster_id = wire_get_u64(&r)};
+    seal.rank = wire_get_u64(&r);
+    return seal;
+}
+
+/* The upper half of a rank counts the restores of the source, and the lower half breaks ties. */
+static void begin_sealing(struct lifecycle *l) {
+    struct lifecycle_restore *r = &l->restore;
+    uint8_t memory[2 * sizeof(uint64_t)];
+    struct wire_writer w = wire_writer_of(memory, sizeof memory);
+    wire_put_u64(&w, r->source.activity.cluster_id);
+    wire_put_u64(&w, ((r->source.seal >> 32) + 1) << 32 | (uint32_t)mix_bits(l->seed + l->now_ms));
+    lifecycle__write_note(l, LIFECYCLE_NOTE_SEALING, bytes_of(memory, w.len));
+    r->stage = LIFECYCLE_STAGE_SEALING;
+    r->sealed_at_ms = r->seen_at_ms = 0;
+    l->archive.due_at_ms = 0;
+}
+
+void lifecycle__plan_restore(struct lifecycle *l, struct node_visit *visit) {
+    struct lifecycle_restore *r = &l->restore;
+    r->is_wanted =
+        l->standing.restores_backup && l->status.phase == LIFECYCLE_BLANK &&
+        bootstrap_is_free(l->bootstrap) &&
+        (r->stage == LIFECYCLE_STAGE_WATCHING ? are_all_lost(l) : has_no_data_in_sight(l));
+    r->is_known &= r->is_wanted; /* a survey counts only as long as the nodes stay blank */
+    if (r->stage == LIFECYCLE_STAGE_SEALING && !may_go_on(l)) {
+        r->stage = LIFECYCLE_STAGE_WATCHING;
+        l->archive.due_at_ms = 0;
+        lifecycle__ask(l, LIFECYCLE_ACTION_DISCARD_BACKUP);
+    }
+    if (r->stage != LIFECYCLE_STAGE_SEALING)
+        visit->withdrawn = own_seal(l);
+    else if (r->sealed_at_ms == 0 && l->notes[LIFECYCLE_NOTE_SEALING].write == LIFECYCLE_WRITE_NONE)
+        visit->written = own_seal(l);
+    else if (r->sealed_at_ms == 0)
+        return; /* after a crash, only a durable note lets the node withdraw its seal */
+    if (r->is_wanted)
+        visit->scope = NODE_SCOPE_ALL;
+}
+
+/* It changes when the source writes, or a cluster that another node has restored from it. */
+static uint64_t pulse_of(const struct lifecycle_survey *survey, uint64_t source_id) {
+    uint64_t pulse = 0;
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct node_archived *cluster = &survey->clusters[i];
+        const struct node_source *from = &cluster->facts.source;
+        if (cluster->activity.cluster_id == source_id || lifecycle__is_trace(cluster) ||
+            (from->cluster_id == source_id && from->seal != 0))
+            pulse += lifecycle__pulse(cluster);
+    }
+    return pulse;
+}
+
+static void watch(struct lifecycle *l, const struct lifecycle_survey *survey) {
+    struct lifecycle_restore *r = &l->restore;
+    const struct lifecycle_choice choice = lifecycle__choose(l, survey, 0);
+    const struct node_archived source = choice.first ? *choice.first : (struct node_archived){0};
+    uint64_t pulse = pulse_of(survey, source.activity.cluster_id);
+    bool is_same = source.activity.cluster_id == r->source.activity.cluster_id && pulse == r->pulse;
+    bool has_other_seal = source.seal > r->source.seal && source.seal != own_seal(l).rank;
+    if (!r->is_known || !is_same || has_other_seal) {
+        r->is_written = r->is_known && !is_same;
+        r->changed_at_ms = l->now_ms;
+    }
+    if (!is_same || source.facts.voter_count > r->voter_count)
+        r->voter_count = source.facts.voter_count;
+    r->source = source;
+    r->other_id = choice.second ? choice.second->activity.cluster_id : 0;
+    r->pulse = pulse;
+    r->is_known = !survey->problem || PLANTED(unreachable_archive_is_empty);
+    r->is_quiet = l->archive.began_at_ms >= lifecycle__after(l, r->changed_at_ms, QUIET_RETRIES) ||
+                  PLANTED(restore_beside_heartbeat);
+}
+
+/* A source may miss the seal for as long as the store lags, and its heartbeat may then take as long
+ * again to show. A store that was slow to show the seal gets more time. */
+static void await_seal(struct lifecycle *l) {
+    struct lifecycle_restore *r = &l->restore;
+    uint64_t began_at_ms = l->archive.began_at_ms;
+    if (l->archive.visit.written.rank == own_seal(l).rank)
+        r->sealed_at_ms = began_at_ms = l->now_ms;
+    if (r->sealed_at_ms == 0 || r->source.seal != own_seal(l).rank)
+        return;
+    if (r->seen_at_ms == 0)
+        r->seen_at_ms = began_at_ms;
+    bool has_waited = began_at_ms >= lifecycle__after(l, r->sealed_at_ms, 2 * LAG_RETRIES) &&
+                      began_at_ms >= r->seen_at_ms + (r->seen_at_ms - r->sealed_at_ms);
+    if (has_waited || PLANTED(restore_without_rereading))
+        lifecycle__stop(l, LIFECYCLE_REASON_RESTORED);
+}
+
+void lifecycle__take_restore_survey(struct lifecycle *l, const struct lifecycle_survey *survey) {
+    struct lifecycle_restore *r = &l->restore;
+    const struct node_visit *visit = &l->archive.visit;
+    if (!survey->problem && visit->withdrawn.rank != 0 && visit->withdrawn.rank == own_seal(l).rank)
+        lifecycle__write_note(l, LIFECYCLE_NOTE_SEALING, (struct bytes){0});
+    if (!r->is_wanted || visit->scope != NODE_SCOPE_ALL || l->status.phase != LIFECYCLE_BLANK)
+        return;
+    watch(l, survey);
+    if (r->stage == LIFECYCLE_STAGE_SEALING && may_go_on(l))
+        await_seal(l);
+    if (r->stage != LIFECYCLE_STAGE_WATCHING || l->now_ms < r->replay_at_ms ||
+        lifecycle__hindrance(l) != LIFECYCLE_HINDRANCE_NONE || own_seal(l).rank != 0)
+        return;
+    r->stage = LIFECYCLE_STAGE_REPLAYING;
+    r->began_at_ms = l->now_ms;
+    lifecycle__do(l, (struct lifecycle_action){.kind = LIFECYCLE_ACTION_REPLAY_BACKUP,
+                                               .cluster_id = r->source.activity.cluster_id});
+}
+
+/* The archived log has the last word on the voters: 2.2 and 2.3 wrote no facts. */
+void lifecycle__backup_replayed(struct lifecycle *l, const struct lifecycle_replay *replay) {
+    struct lifecycle_restore *r = &l->restore;
+    CHECK(r->stage == LIFECYCLE_STAGE_REPLAYING);
+    (void)snprintf(r->problem, sizeof r->problem, "%s", replay->problem ? replay->problem : "");
+    bool is_current =
+        !replay->problem && may_go_on(l) && replay->last_index == r->source.last_index;
+    bool has_more_voters = is_current && replay->voter_count > r->voter_count;
+    if (replay->problem)
+        r->replay_at_ms = lifecycle__after(l, l->now_ms, REPLAY_RETRIES);
+    if (has_more_voters)
+        r->voter_count = replay->voter_count;
+    r->stage = LIFECYCLE_STAGE_WATCHING;
+    if (is_current && (!has_more_voters || may_go_on(l)))
+        begin_sealing(l);
+    else
+        lifecycle__ask(l, LIFECYCLE_ACTION_DISCARD_BACKUP);
+}
+
+void lifecycle__install_backup(struct lifecycle *l) {
+    size_t voter_count = l->restore.voter_count;
+    lifecycle__do(l, (struct lifecycle_action){.kind = LIFECYCLE_ACTION_INSTALL_BACKUP,
+                                               .install = {own_seal(l).rank,
+                                                           voter_count > l->config.expect
+                                                               ? voter_count
+                                                               : l->config.expect}});
+}

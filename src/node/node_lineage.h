@@ -1,0 +1,104 @@
+/* How the clusters in one backup archive descend from each other. src/backup stores these facts,
+ * and src/lifecycle decides by them. docs/design/restore.md has the rules. */
+#ifndef PHALANX_NODE_LINEAGE_H
+#define PHALANX_NODE_LINEAGE_H
+
+#include "base/bounds.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* What a cluster was restored from. */
+struct node_source {
+    uint64_t cluster_id; /* 0: it was not restored, or the source is not known */
+    int64_t revision;    /* before the bump */
+    uint64_t seal;       /* the rank of the seal that an automatic restore wrote; 0: by hand */
+};
+
+/* The last signs of life of a cluster in the archive. */
+struct node_activity {
+    uint64_t cluster_id;
+    int64_t revision;   /* the highest */
+    uint64_t heartbeat; /* a hash of that object; 0: there is none */
+};
+
+enum node_label_kind {
+    NODE_LABEL_UNKNOWN,
+    NODE_LABEL_DERIVED, /* from PEERS or DISCOVERY_DNS, so it changes with them */
+    NODE_LABEL_SET,     /* by an operator, in CLUSTER */
+};
+
+/* What a cluster states about itself. */
+struct node_facts {
+    enum node_label_kind label_kind;
+    uint64_t label; /* a hash */
+    size_t voter_count;
+    struct node_source source;
+    /* For a cluster that was restored by hand: the cluster that an automatic restore would have
+     * chosen when this one first saw the archive. Its ID is 0 if there was none. */
+    bool has_predecessor;
+    struct node_activity predecessor;
+    bool has_outlived; /* it has accepted writes while its predecessor was silent */
+    bool has_had_base;
+};
+
+/* One cluster's folder. */
+struct node_archived {
+    struct node_activity activity;
+    uint64_t last_index;
+    uint64_t seal;           /* the highest rank of those that were not withdrawn; 0: none */
+    bool is_heartbeat_valid; /* it exists and can be decoded */
+    bool has_data;           /* a base, a part of one, or a segment */
+    bool is_complete;        /* a base has all its parts */
+    bool has_facts;          /* false for 2.2 and 2.3: at most the label is known then */
+    struct node_facts facts;
+};
+
+struct node_seal {
+    uint64_t cluster_id; /* 0: none */
+    uint64_t rank;       /* a later restore of that cluster has a higher one */
+};
+
+enum node_scope {
+    NODE_SCOPE_NOTHING,
+    NODE_SCOPE_SEALS, /* only the ID and `seal`, of the visitor's cluster and of its source */
+    NODE_SCOPE_ALL,
+};
+
+/* What a node does in the archive at one time, in this order. */
+struct node_visit {
+    uint64_t cluster_id; /* of the visitor; 0: none */
+    struct node_source source;
+    struct node_seal withdrawn;
+    struct node_seal written;
+    bool writes_heartbeat;
+    enum node_scope scope; /* what it reads */
+};
+
+enum node_writes {
+    NODE_WRITES_OPEN,
+    NODE_WRITES_HELD,   /* for a bounded time, while the node looks for a seal */
+    NODE_WRITES_SEALED, /* an automatic restore has replaced this cluster */
+};
+
+/* For findings, /ready and refused writes. */
+#define NODE_SEALED_TEXT \
+    "this cluster is sealed by an automatic restore, and accepts no writes. To continue with the " \
+    "restored data, start each node once with --rejoin; to keep this data, run `phalanx recover`"
+
+/* What a running node has found out. IDs are 0 where there is no such cluster. */
+struct node_lineage {
+    bool is_sealed;
+    bool is_unchecked;     /* it serves, but could not look for a seal since it started */
+    uint64_t successor_id; /* of a sealed cluster, if known */
+    uint64_t rival_id;     /* it writes to the same archive with the same label */
+    uint64_t candidate_id; /* an automatic restore would choose it, or could not rule it out */
+    /* This cluster began empty, although the archive has that one. */
+    uint64_t replaced_id;
+    int64_t replaced_revision;
+    size_t voters_expected;        /* of a restored cluster that has fewer; otherwise 0 */
+    char outsider[NAME_BYTES_MAX]; /* then a connected node that is no voter; empty: none */
+};
+
+#endif

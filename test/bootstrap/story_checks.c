@@ -1,0 +1,147 @@
+/* The invariants of the automatic restore. They use what really happened, not what nodes know. */
+#include "bootstrap/story.h"
+
+/* After the archive or the successor is in reach again, a running source notices within so long. */
+#define ARCHIVE_GRACE_RETRIES 40
+#define NETWORK_GRACE_RETRIES 10
+
+#define SETTLED_RETRIES 60
+
+static size_t place_of(const struct world *w, const struct cluster *cluster) {
+    return (size_t)(cluster - w->clusters);
+}
+
+static bool has_base(struct world *w, const struct cluster *cluster) {
+    const struct folder *folder = archive_folder(w, cluster->id);
+    return folder && folder->now.is_complete;
+}
+
+/* ---- At most one cluster accepts writes ------------------------------------------------------ */
+
+static bool reaches_successor(struct world *w, const struct cluster *cluster) {
+    for (size_t i = 0; i < w->machine_count; i++) {
+        const struct machine *m = &w->machines[i];
+        const struct cluster *other = check_cluster(w, m->disk.cluster_id);
+        if (other && other->base.source.cluster_id == cluster->id &&
+            network_can_talk(w, cluster->leader, m) && cluster->leader->met_ms != 0 &&
+            w->now_ms > cluster->leader->met_ms + NETWORK_GRACE_RETRIES * w->retry_ms)
+            return true;
+    }
+    return false;
+}
+
+static bool reaches_archive(const struct world *w, const struct machine *m) {
+    uint64_t since_ms = w->archive_returns_ms[m->setup.site];
+    return since_ms <= m->resumed_ms ||
+           since_ms + (w->listing_cost + 1) * ARCHIVE_GRACE_RETRIES * w->retry_ms <= w->now_ms;
+}
+
+static void take_over(struct world *w, struct cluster *cluster) {
+    struct story *story = w->story;
+    if (story->current && cluster->base.source.seal != 0)
+        story->current->is_replaced = true;
+    LOG(w, "%016llx is production now", (unsigned long long)cluster->id);
+    story->current = cluster;
+}
+
+void story_write(struct world *w, struct cluster *cluster) {
+    struct story *story = w->story;
+    const struct machine *leader = cluster->leader;
+    size_t place = place_of(w, cluster);
+    if (lifecycle_writes(leader->l, w->now_ms) != NODE_WRITES_OPEN)
+        return;
+    if (cluster->is_replaced && (reaches_archive(w, leader) || reaches_successor(w, cluster)))
+        verdict_fail(&w->verdict, "%s accepts a write, and the revision goes back", leader->name);
+    bool is_first = cluster->content.writes[place] == 0;
+    if (is_first && story->current && !cluster->base.is_drill &&
+        cluster->base.content.revision < story->current->base.content.revision) {
+        cluster->is_replaced = true; /* it is late */
+        if (reaches_archive(w, leader))
+            verdict_fail(&w->verdict, "%s starts beside a later restore", leader->name);
+    } else if (is_first && !cluster->base.is_drill) {
+        take_over(w, cluster);
+    }
+    if (!is_first && !sim_random_percent(&w->random, story->write_percent))
+        return;
+    cluster->content.writes[place]++;
+    cluster->content.revision++;
+}
+
+/* ---- No empty store, and no stale one -------------------------------------------------------- */
+
+void story_check_found(struct world *w, const struct machine *m, const struct cluster *cluster) {
+    if (cluster->base.digest == 0 && w->story->current && cluster != w->story->current)
+        verdict_fail(&w->verdict, "%s founds an empty cluster beside the backup", m->name);
+    if (cluster->base.digest != m->disk.data.digest)
+        verdict_fail(&w->verdict, "%s founds a cluster with another state than the others",
+                     m->name);
+    for (size_t i = 0; i < w->machine_count; i++) {
+        const struct machine *other = &w->machines[i];
+        if (other != m && other->l && machine_identity(w, other)->id == machine_identity(w, m)->id)
+            verdict_fail(&w->verdict, "%s and %s have one identity", m->name, other->name);
+    }
+}
+
+static bool has_survivor(struct world *w, const struct cluster *source, size_t site) {
+    for (size_t i = 0; i < w->machine_count; i++) {
+        const struct machine *m = &w->machines[i];
+        if (!m->is_retired && m->setup.site == site && m->disk.cluster_id == source->id &&
+            m->disk.has_committed && !m->l &&
+            raft_configuration_find(&source->configuration, machine_identity(w, m)->id))
+            return true;
+    }
+    return false;
+}
+
+void story_check_restore(struct world *w, const struct machine *m) {
+    const struct cluster *current = w->story->current;
+    const struct cluster *source = check_cluster(w, m->replayed.source.cluster_id);
+    uint64_t wanted_id = has_base(w, current) ? current->id : current->base.source.cluster_id;
+    const struct folder *folder = archive_folder(w, source->id);
+    LOG(w, "%s restores %016llx", m->name, (unsigned long long)source->id);
+    if (source->base.is_drill)
+        verdict_fail(&w->verdict, "%s restores a drill", m->name);
+    else if (source->id != wanted_id && source->base.source.cluster_id != wanted_id)
+        verdict_fail(&w->verdict, "%s restores an abandoned cluster", m->name);
+    for (size_t i = 0; i < w->cluster_count; i++)
+        if (m->replayed.content.writes[i] < folder->archived.writes[i])
+            verdict_fail(&w->verdict, "%s restores without an archived write", m->name);
+    bool had_outage = w->archive_returns_ms[SITE_PRODUCTION] > folder->sealed_ms ||
+                      w->archive_returns_ms[SITE_ELSEWHERE] > folder->sealed_ms;
+    if (source->content.revision > folder->accepted.revision && !had_outage)
+        verdict_fail(&w->verdict, "%s restores a cluster that accepts writes", m->name);
+    if (!w->story->needs_operator && has_survivor(w, source, m->setup.site))
+        verdict_fail(&w->verdict, "%s restores while a volume survives", m->name);
+}
+
+/* ---- The cluster returns --------------------------------------------------------------------- */
+
+static bool is_voter(struct world *w, const struct machine *m, const struct cluster *cluster) {
+    if (!m->l || lifecycle_writes(m->l, w->now_ms) != NODE_WRITES_OPEN)
+        return false;
+    const struct lifecycle_status *status = lifecycle_status(m->l);
+    return status->phase == LIFECYCLE_SERVING && status->cluster_id == cluster->id &&
+           m->disk.members.index == cluster->configuration.index &&
+           raft_configuration_find(&cluster->configuration, machine_identity(w, m)->id);
+}
+
+bool story_is_settled(struct world *w) {
+    struct story *story = w->story;
+    const struct cluster *cluster = story->current;
+    size_t count = 0;
+    bool is_well = cluster && cluster->leader && has_base(w, cluster) &&
+                   archive_is_reachable(w, cluster->leader);
+    for (size_t i = 0; i < w->machine_count && is_well; i++)
+        if (story_is_production(&w->machines[i])) {
+            is_well = is_voter(w, &w->machines[i], cluster);
+            count++;
+        }
+    if (!is_well || count != cluster->configuration.count)
+        w->settled_ms = 0;
+    else if (w->settled_ms == 0)
+        w->settled_ms = w->now_ms;
+    if (w->settled_ms == 0 || w->now_ms < w->settled_ms + SETTLED_RETRIES * w->retry_ms)
+        return false;
+    w->settled_ms = 0;
+    return true;
+}
