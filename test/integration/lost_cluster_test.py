@@ -1,98 +1,183 @@
 #!/usr/bin/env python3
-"""A cluster has lost all its volumes, and has a continuous backup."""
+"""A cluster has lost its volumes, and has a continuous backup. Which nodes restore it, and when."""
 
-import json
 import shutil
 
 from support import expect, main, test
-from support.backup import Archive, wait_until_archived
-
-JUMP = 10**9
+from support.backup import Archive
+from support.cluster import STEADY
+from support.keyed import Nodes, launch
+from support.restores import (
+    auto,
+    expect_restored,
+    findings,
+    lose,
+    new_archive,
+    wait_for_finding,
+    wait_for_reason,
+    write,
+)
+from support.shell import Shell
+from support.side_by_side import side_by_side
+from support.story import wait_until
 
 
 def lose_all(cluster):
     """Returns the ID of the lost cluster."""
-    leader = cluster.start().leader()
-    leader.put("key", "saved")
-    cluster_id = wait_until_archived(leader).status().cluster_id
-    for node in cluster:
-        node.kill()
-        node.wipe()
+    cluster_id = write(cluster.start().leader(), "saved")
+    lose(*cluster)
     return cluster_id
-
-
-def expect_restored(cluster, old_id):
-    for node in cluster:
-        node.wait_for_log("level=info msg=members count=3", 90)
-        node.wait_until_ready().wait_for_status(lambda status: status.voter_count == 3, 60, "three voters")
-        expect(node.get("key").value == b"saved" and node.put("later", "1").revision > JUMP)
-    ids = {node.status().cluster_id for node in cluster}
-    expect(len(ids) == 1 and old_id not in ids, ids)
-
-
-def critical(story, node):
-    told = json.loads(story.cli("status", "-all", "-o", "json", "-addr", node.address).out)
-    return [str(finding) for finding in told["findings"] if finding["severity"] == "critical"]
 
 
 @test
 def an_empty_cluster_names_the_one_that_it_replaced(story):
     archive = Archive(story)
     cluster = story.cluster(3, **archive.settings)
-    old = f"{lose_all(cluster):016x}"
+    old = lose_all(cluster)
     node = cluster.start()["a"]
     for _ in range(2):
         node.wait_for_log(f"level=error .*started empty.*{old}")
-        node.wait_for_status(lambda _: any(old in finding for finding in critical(story, node)))
+        wait_for_finding(story, node, "PhalanxStartedEmpty", old, "critical")
         node.kill()
         node.start()
     shutil.rmtree(archive.path / old)
-    for node in cluster:
-        node.kill()
-    cluster.start()["a"].wait_for_status(lambda _: not critical(story, cluster["a"]))
+    wait_until(lambda: "PhalanxStartedEmpty" not in findings(story, node), 60, "the end of the finding")
 
 
-@test
 def blank_nodes_restore_once_all_are_connected_and_the_archive_is_readable(story):
-    archive = Archive(story)
-    archive.path.mkdir()
-    cluster = story.cluster(3, BACKUP_RESTORE="auto", **archive.settings)
-    old_id = lose_all(cluster)
+    """PEERS has changed meanwhile, and with it the derived label."""
+    archive = new_archive(story)
+    cluster = story.cluster(3, **auto(archive))
+    for node in cluster:
+        del node.settings["CLUSTER"]
+    old = lose_all(cluster)
     a, b, c = cluster
+    for node in cluster:
+        node.settings["PEERS"] = node.settings["PEERS"].replace(",c=", ",d=")
+    c.settings["NODE_ID"] = "d"
     hidden = archive.path.rename(story.directory / "hidden")
     b.launch()
-    a.launch().wait_for_log("c has not been seen")
+    a.launch().wait_for_log("d has not been seen")
     c.launch()
     a.wait_for_log("cannot use the backup.*does not exist")
     expect(a.http("/ready")[0] == 503 and a.http("/ready-or-new")[0] == 200)
     hidden.rename(archive.path)
-    expect_restored(cluster, old_id)
-    expect(not critical(story, a), critical(story, a))
+    yield
+    expect(expect_restored([a, b, c], "saved") != old)
+    expect(not any(one["severity"] == "critical" for one in findings(story, a).values()), findings(story, a))
 
 
-@test
+def a_base_that_lacks_a_part_means_waiting(story):
+    archive = new_archive(story)
+    node = story.server(**auto(archive)).start()
+    old = write(node, "saved")
+    lose(node)
+    part = archive.files("part")[0]
+    hidden = part.rename(story.directory / "part")
+    wait_for_reason(node.launch(), old, "no complete base", "backup verify")
+    hidden.rename(part)
+    yield
+    expect_restored([node], "saved")
+
+
 def a_blank_node_does_not_restore_beside_a_running_cluster(story):
-    archive = Archive(story)
-    archive.path.mkdir()
-    settings = {"BACKUP_RESTORE": "auto", **archive.settings}
-    running = story.server(**settings).start()
-    running.put("key", "saved")
-    wait_until_archived(running)
-    blank = story.server(**settings).launch()
-    blank.wait_for_log("still writes to the backup", 60)
+    archive = new_archive(story)
+    running = story.server(**auto(archive)).start()
+    write(running, "saved")
+    blank = story.server(**auto(archive)).launch()
+    wait_for_reason(blank, "still writes to the backup")
     running.kill()
-    blank.wait_for_log("became leader", 60)
-    expect(blank.wait_until_ready().get("key").value == b"saved")
+    yield
+    expect_restored([blank], "saved")
+
+
+def the_archive_says_how_many_nodes_must_be_blank(story):
+    """Each member lists only those before it, as under kubeadm."""
+    archive = new_archive(story)
+    cluster = story.cluster(3, **auto(archive))
+    write(cluster.start().leader(), "saved")
+    a, b, c = cluster
+    for count, node in enumerate(cluster, 1):
+        node.kill().settings["PEERS"] = ",".join(node.settings["PEERS"].split(",")[:count])
+    a.wipe()
+    wait_for_reason(a.launch(), "had 3 voters, and only 1 blank", "phalanx recover")
+    for node in (b, c):
+        node.wipe()
+        node.launch()
+    yield
+    expect_restored([a, b, c], "saved")
+
+
+def volumes_that_are_lost_one_after_another_lead_to_a_restore(story):
+    archive = new_archive(story)
+    cluster = story.cluster(3, **auto(archive))
+    write(cluster.start().leader(), "saved")
+    a, b, c = cluster
+    lose(a, b)
+    for node in (a, b):
+        node.launch().wait_for_log("joining a cluster")
+    lose(c)
+    c.launch()
+    yield
+    expect_restored([a, b, c], "saved")
+
+
+def nodes_that_may_not_be_admitted_name_the_command(story):
+    archive = new_archive(story)
+    nodes = Nodes(story, 3, BCRYPT_COST=4, **auto(archive)).start()
+    sh = Shell(nodes[0].address)
+    write(nodes[0], "saved")
+    sh.ok("user", "add", "root", stdin=b"secret\n")
+    sh.ok("user", "grant", "root", "root")
+    sh.ok("auth", "enable")
+    root = {"PHALANX_USER": "root", "PHALANX_PASSWORD": "secret"}
+    expect(story.cli("backup", "now", "-addr", nodes[0].address, "-timeout", "60s", **root).status == 0)
+    lose(*nodes)
+    for node in nodes:
+        launch(node)
+    yield
+    wait_until(lambda: any("became leader" in node.log() for node in nodes), 120, "the restored cluster")
+    leader = next(node for node in nodes if "became leader" in node.log())
+    others = [node for node in nodes if node is not leader]
+    for node in others:
+        wait_for_reason(node, f"phalanx member add {node.settings['NODE_ID']}")
+    leader.wait_for_log("PhalanxVotersMissing.*1 of 3 voters.*phalanx member add", 60)
+    expect(story.cli("health", "-strict", "-addr", leader.address, **root).status == 1)
+    for node in others:
+        expect(story.cli("member", "add", node.settings["NODE_ID"], "-addr", leader.address, **root).status == 0)
+        wait_until(lambda node=node: node.http("/ready")[0] == 200, 60, "that it is ready")
 
 
 @test
-def a_backup_that_is_restored_on_every_member_gives_one_cluster(story):
+def blank_nodes_restore_the_backup(story):
+    side_by_side(story, a_base_that_lacks_a_part_means_waiting,
+                 blank_nodes_restore_once_all_are_connected_and_the_archive_is_readable,
+                 volumes_that_are_lost_one_after_another_lead_to_a_restore,
+                 a_blank_node_does_not_restore_beside_a_running_cluster,
+                 the_archive_says_how_many_nodes_must_be_blank, nodes_that_may_not_be_admitted_name_the_command)
+
+
+@test
+def a_backup_that_is_restored_on_one_member_or_on_all_gives_one_cluster(story):
     archive = Archive(story)
     cluster = story.cluster(3, **archive.settings)
-    old_id = lose_all(cluster)
-    for node in cluster:
-        archive.json("restore", "-data-dir", node.data_dir)
-    expect_restored(cluster.launch(), old_id)
+    old = lose_all(cluster)
+    for restored in (["a"], "abc"):
+        for name in restored:
+            archive.json("restore", "-data-dir", cluster[name].data_dir, "-cluster", old)
+        expect(expect_restored(list(cluster.launch()), "saved") != old)
+        lose(*cluster)
+
+
+@test
+def a_restored_directory_that_is_copied_gives_one_cluster(story):
+    archive = Archive(story)
+    cluster = story.cluster(3, **archive.settings, **STEADY)
+    lose_all(cluster)
+    archive.json("restore", "-data-dir", cluster["a"].data_dir)
+    shutil.copytree(cluster["a"].data_dir, cluster["b"].data_dir)
+    expect_restored(list(cluster.launch()), "saved")
+    expect(len({node.status().identity for node in cluster}) == 3)
 
 
 if __name__ == "__main__":

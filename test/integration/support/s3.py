@@ -42,7 +42,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         """With a token that needs escaping."""
         after = query.get("continuation-token", "").removeprefix("+&=")
         objects, size = dict(self.server.objects), self.server.page_size
-        names = sorted(name for name in objects if name.startswith(query["prefix"]) and name > after)
+        names = sorted(name for name in objects if name.startswith(query["prefix"]) and name > after
+                       and self.server.created_at.get(name, 0) + self.server.lag_s <= time.monotonic())
         page = "".join(f"<Contents><Key>{name}</Key><Size>{len(objects[name])}</Size></Contents>"
                        for name in names[:size])
         if names[size:]:
@@ -55,6 +56,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if bucket.has_object_lock and self.headers["Content-MD5"] != checksum:
             self.refuse(400, "InvalidRequest")
             return
+        bucket.created_at.setdefault(name, time.monotonic())
         bucket.objects[name] = body
         if not bucket.loses_responses:
             self.respond(200)
@@ -90,6 +92,8 @@ class Bucket(http.server.ThreadingHTTPServer):
     def __init__(self, story, page_size=2):
         super().__init__(("127.0.0.1", 0), Handler)
         self.objects = {}
+        self.created_at = {}
+        self.lag_s = 0  # until a listing shows a new object
         self.requests = []
         self.after_deletes = []  # the objects that each one left
         self.errors = iter(())  # (status, code) for the next requests
