@@ -22,7 +22,7 @@ struct taker;
 struct taker_table {
     void (*destroy)(struct taker *taker);
     void (*free)(struct taker *taker);
-    /* `listener` is not looked at, `read` is what we have read already. */
+    /* `listener` is not used, but the event engine ignores the connection if it is negative. */
     void (*take)(struct taker *taker, int listener, int fd, grpc_byte_buffer *read);
 };
 
@@ -85,7 +85,7 @@ static void adopt(struct rpc__job *job) {
     atomic_store(&queue->is_to_adopt, false);
     while (begin_one(adoption, &accepted)) {
         struct taker *taker = accepted.shard->taker;
-        taker->table->take(taker, -1, accepted.fd, NULL);
+        taker->table->take(taker, accepted.fd, accepted.fd, NULL);
         end_one(adoption);
     }
 }

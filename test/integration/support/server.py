@@ -71,8 +71,9 @@ class Server:
     # ---- Starting
 
     def environment(self):
-        """Only the settings of this test, and the caller's GRPC_THREADS."""
-        kept = {key: os.environ[key] for key in ("PATH", "HOME", "GRPC_THREADS") if key in os.environ}
+        """Only the settings of this test, and the caller's GRPC_THREADS and GRPC_EXPERIMENTS."""
+        kept = {key: os.environ[key] for key in ("PATH", "HOME", "GRPC_THREADS", "GRPC_EXPERIMENTS")
+                if key in os.environ}
         return {**kept, **SANITIZERS, "DATA_DIR": str(self.data_dir),
                 **{name: str(value) for name, value in self.settings.items()}}
 
