@@ -99,6 +99,15 @@ def check_imports() -> None:
                    stdout=subprocess.DEVNULL, check=True)
 
 
+def check_replacement() -> None:
+    """grpc_release.c replaces a private function of gRPC. The programs would still link if gRPC
+    renamed it or called it directly, and the replacement would have no effect."""
+    exported = re.findall(r"_ZN9grpc_core\w+", output_of("nm", "-D", "--defined-only", BUNDLE / "phalanx-server"))
+    looked_up = output_of("readelf", "--relocs", "--wide", PREFIX / "lib/libgrpc.so").split()
+    if len(exported) != 1 or exported[0] not in looked_up:
+        sys.exit('dist: gRPC does not call rpc__grpc_pressure(); see "Upgrading gRPC" in docs/design/rpc.md')
+
+
 def keep_symbols() -> None:
     """What resolves the module+offset lines of a stack trace."""
     shutil.rmtree(SYMBOLS, ignore_errors=True)
@@ -119,6 +128,7 @@ def main() -> None:
     compile_programs(sys.argv[1:])
     originals = stage()
     check_imports()
+    check_replacement()
     keep_symbols()
     version = output_of(STAGE / "bin/phalanx", "version").split()[1]
     notices.write(STAGE / "share/doc/phalanx", version,

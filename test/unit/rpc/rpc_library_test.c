@@ -1,6 +1,7 @@
-/* gRPC and OpenSSL at the end of a process. */
+/* gRPC and OpenSSL at the start and the end of a process. */
 #include "rpc/rpc.h"
 
+#include <grpc/support/sync.h>
 #include <openssl/crypto.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -32,7 +33,28 @@ static void openssl_outlasts_the_exit_handlers(void **state) {
     assert_int_equal(status, 0);
 }
 
+/* With deadlock detection on, Debian's Abseil aborts when two mutexes are taken in both orders. */
+static void abseil_does_not_track_the_order_of_mutexes(void **state) {
+    (void)state;
+    gpr_mu mutexes[2];
+    rpc_init();
+    gpr_mu_init(&mutexes[0]);
+    gpr_mu_init(&mutexes[1]);
+    for (int first = 0; first < 2; first++) {
+        gpr_mu_lock(&mutexes[first]);
+        gpr_mu_lock(&mutexes[!first]);
+        gpr_mu_unlock(&mutexes[!first]);
+        gpr_mu_unlock(&mutexes[first]);
+    }
+    gpr_mu_destroy(&mutexes[0]);
+    gpr_mu_destroy(&mutexes[1]);
+    rpc_shutdown();
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(openssl_outlasts_the_exit_handlers)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(openssl_outlasts_the_exit_handlers),
+        cmocka_unit_test(abseil_does_not_track_the_order_of_mutexes),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
