@@ -74,7 +74,7 @@ def main():
     programs = Programs(build / "bin", folder)
     keys = number("BENCH_KEYS", 100000)
     parts = os.environ.get("BENCH_PARTS", "etcd go-client cores bulk consensus throughput footprint cluster "
-                                          "backup large neighbors").split()
+                                          "backup large neighbors grpc-io").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)
@@ -98,6 +98,9 @@ def main():
         if "builds" in parts:
             two_builds.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
                                seconds=number("BENCH_SECONDS", 3.0), keys=keys)
+        if "grpc-io" in parts:
+            two_builds.measure_io_paths(programs, results, rounds=number("BENCH_ROUNDS", 5),
+                                        seconds=number("BENCH_SECONDS", 3.0), keys=keys)
         if "consensus" in parts:
             consensus(programs, results)
         if "throughput" in parts:

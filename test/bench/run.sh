@@ -5,7 +5,8 @@
 #   BENCH_KEYS=100000 BENCH_MANY_KEYS=1000000   what is stored
 #   BENCH_VERSIONS=1000000           of keys, when they are compacted
 #   BENCH_LEASE_KEYS=1500000         of the lease that is revoked
-#   BENCH_PARTS="etcd go-client cores bulk consensus throughput footprint cluster backup large neighbors kubernetes"
+#   BENCH_PARTS="etcd go-client cores bulk consensus throughput footprint cluster backup large neighbors grpc-io
+#                kubernetes"
 #                                    what to measure, see below
 #   BENCH_PROGRAMS=DIR               measure the server and CLI in DIR, with this build's load generators
 #   BENCH_SIZES="3 5"                nodes of the clusters
@@ -33,6 +34,7 @@
 #   neighbors    a bystander's p99 beside noisy neighbors, for BENCH_NEIGHBOR_SECONDS=6 with each of
 #                BENCH_LOADS="put list compare delete flood stall" through all ways in at once.
 #                BENCH_WAYS="unary pipeline http websocket stream" measures them one by one
+#   grpc-io      the release build on gRPC's older and default I/O code by turns; needs `make bench-dist`
 #   builds       two builds of ours by turns: BENCH_BEFORE is the bin folder of the other one. Only when
 #                asked for
 #   growth       three nodes of ours with BENCH_GROWTH="100000 1000000 10000000" keys, a column each.
