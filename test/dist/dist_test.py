@@ -1,7 +1,9 @@
 """The release archive and package, in the roots where users unpack them. Run by run.sh."""
 
+import os
 import pathlib
 import shutil
+import stat
 import subprocess
 import tarfile
 
@@ -39,9 +41,20 @@ def the_archive_has_one_folder_with_all_that_an_operator_needs(story):
 
 
 @test
+def the_programs_ask_for_dev_urandom_where_it_is_missing(story):
+    root = story.directory / "root"
+    programs = unpack(root)
+    for command in ([programs / "phalanx-server", "--grpc-addr=127.0.0.1:0"], [programs / "phalanx", "get", "key"]):
+        done = subprocess.run(["chroot", root, *command], capture_output=True, text=True, timeout=600)
+        expect(done.returncode == 1 and "cannot read /dev/urandom" in done.stderr, done)
+
+
+@test
 def a_cluster_forms_by_dns_with_mutual_tls_in_an_empty_root(story):
     root = story.directory / "root"
     programs = unpack(root)
+    (root / "dev").mkdir()
+    os.mknod(root / "dev/urandom", stat.S_IFCHR | 0o444, os.makedev(1, 9))
     (root / "etc").mkdir()
     (root / "etc/resolv.conf").write_text(f"nameserver {NAME_SERVER}\n")
     Authority(root, "tls").issue("node", "DNS:phalanx.test")

@@ -1,12 +1,16 @@
 #include "rpc/transport/grpc_release.h"
 
+#include "base/check.h"
+#include "os/logger.h"
+
 #include <dlfcn.h>
 #include <grpc/grpc.h>
 #include <grpc/support/log.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
+#include <unistd.h>
 
 /* The core logs every failed connection to stderr, although callers get the same as a status. */
 static bool is_quiet(void) {
@@ -21,25 +25,20 @@ static grpc_tls_identity_pairs *pairs_new(grpc_ssl_pem_key_cert_pair pair) {
     return pairs;
 }
 
+/* The event engine's threads run as long as a channel exists. */
+static grpc_channel *engine_holder;
+
+void rpc__grpc_close(void) {
+    if (engine_holder != NULL)
+        grpc_channel_destroy(engine_holder);
+    engine_holder = NULL;
+}
+
 #if PHALANX_GRPC_MINOR >= 83
 
-/* The event engine passes each read to a thread pool, which doubles the CPU time of a call. */
+/* These select the older I/O code, which reads on the threads that serve the calls. */
 #define EXPERIMENTS \
     "-event_engine_listener,-event_engine_client,-event_engine_for_all_other_endpoints"
-
-/* The release's Abseil seeds itself from /dev/urandom, and aborts in a root without /dev. This
- * replaces its ReadSeedMaterialFromOSEntropy(Span<uint32_t>). No other Abseil version calls it. */
-bool rpc__abseil_seed(uint32_t *words,
-                      size_t count) __asm__("_ZN4absl12lts_2026052615random_internal2"
-                                            "9ReadSeedMaterialFromOSEntropyENS0_4SpanIjEE");
-
-bool rpc__abseil_seed(uint32_t *words, size_t count) {
-    for (size_t i = 0; i < count; i++) {
-        if (getentropy(&words[i], sizeof words[i]) != 0)
-            return false;
-    }
-    return true;
-}
 
 /* From a memory pressure of 0.8 on, the core stops enlarging read buffers, which is what the
  * server's quota is for. But near the quota it also refuses every new call and connection, and
@@ -57,9 +56,24 @@ double rpc__grpc_pressure(void *tracker, double used_part) {
     return pressure < PRESSURE_MAX ? pressure : PRESSURE_MAX;
 }
 
+/* The event engine reads on a thread pool, and wakes a thread for every task. With SCHED_BATCH,
+ * which they inherit here, those threads do not preempt the one that serves the calls. */
+static void start_event_engine(void) {
+    const struct sched_param none = {0};
+    bool is_batch =
+        sched_getscheduler(0) == SCHED_OTHER && sched_setscheduler(0, SCHED_BATCH, &none) == 0;
+    engine_holder = grpc_lame_client_channel_create("", GRPC_STATUS_UNAVAILABLE, "");
+    if (is_batch)
+        CHECK(sched_setscheduler(0, SCHED_OTHER, &none) == 0);
+}
+
 /* The core reads its settings only from the environment, once. Child processes must not inherit
  * ours. */
 void rpc__grpc_init(void) {
+    if (access("/dev/urandom", R_OK) != 0) { /* the core would abort, at its first connection */
+        log_error("cannot read /dev/urandom, which gRPC needs; mount /dev or create the device");
+        _exit(EXIT_FAILURE);
+    }
     bool has_set_verbosity = is_quiet() && setenv("GRPC_VERBOSITY", "NONE", false) == 0;
     bool has_set_experiments =
         getenv("GRPC_EXPERIMENTS") == NULL && setenv("GRPC_EXPERIMENTS", EXPERIMENTS, false) == 0;
@@ -68,6 +82,8 @@ void rpc__grpc_init(void) {
         unsetenv("GRPC_VERBOSITY");
     if (has_set_experiments)
         unsetenv("GRPC_EXPERIMENTS");
+    else if (engine_holder == NULL)
+        start_event_engine();
 }
 
 void rpc__grpc_use_certificates(grpc_tls_credentials_options *options, const char *ca,

@@ -1,5 +1,5 @@
-/* All that differs between the gRPC releases that Phalanx builds on: Debian's 1.51, and 1.83 or
- * later. Include this instead of gRPC's security headers. */
+/* All that differs between the gRPC releases that Phalanx builds on: Debian's 1.51, and the 1.83 of
+ * the release build. Include this instead of gRPC's security headers. */
 #ifndef PHALANX_RPC_GRPC_RELEASE_H
 #define PHALANX_RPC_GRPC_RELEASE_H
 
@@ -8,15 +8,6 @@
 
 #if PHALANX_GRPC_MINOR >= 83
 #include <grpc/credentials.h>
-#elif PHALANX_GRPC_MINOR != 51
-#error "Phalanx builds on gRPC 1.51, and on 1.83 or later"
-#endif
-
-/* server/adopt.c calls an object through its private C++ vtable, because the public
- * grpc_server_add_channel_from_fd() supports no TLS. Every connection in rpc_server_test and
- * tls_test.py takes that path. */
-#if PHALANX_GRPC_MINOR > 83
-#warning "adopt.c is untested with this gRPC: run rpc_server_test and tls_test.py before use"
 #endif
 
 /* Replaces the curves that gRPC sets, unless it is empty. With P-256 alone, TLS 1.2 refuses
@@ -37,6 +28,7 @@
 /* grpc_init(), with quiet logging and the fastest settings of this release. Call it before any
  * thread starts. GRPC_VERBOSITY, GRPC_TRACE and GRPC_EXPERIMENTS take precedence. */
 void rpc__grpc_init(void);
+void rpc__grpc_close(void);
 
 /* Copies PEM texts into a client's `options`. The fields of `pair` are NULL if it has no
  * certificate. */

@@ -17,5 +17,6 @@ void rpc_init(void) {
 }
 
 void rpc_shutdown(void) {
+    rpc__grpc_close();
     grpc_shutdown_blocking(); /* so that none of its work runs while the process ends */
 }
