@@ -5,6 +5,7 @@ The differences show on the release build, which `make dist-test` runs this on."
 from support import bulk, expect, main, test
 from support.cluster import STEADY
 from support.neighborhood import anonymous_mb
+from support.server import with_fault
 from support.story import IS_INSTRUMENTED, wait_until
 from support.tls import Authority
 
@@ -26,6 +27,16 @@ def a_cluster_with_tls_serves_on_the_default_io_code(story):
     wait_until(lambda: ask(first, "put", "key", "value").status == 0, 30, "an acknowledged put")
     read = ask(second, "get", "key")
     expect(read.out == "value", read)
+
+
+@test
+def a_node_whose_connections_grpc_drops_ends_instead_of_reporting_ready(story):
+    """gRPC closes each connection whose other end it cannot name."""
+    server = story.server().launch(under=with_fault("getpeername", "error=ENOTCONN"))
+    wait_until(lambda: server.is_serving() or not server.is_running(), 60, "its start or its end")
+    expect(not server.is_serving(), "it serves, although no gRPC client can connect")
+    expect(server.exit_status() == 1)
+    expect("gRPC does not serve the connections" in server.log(), server.log())
 
 
 @test

@@ -7,15 +7,19 @@
  * down.
  *
  * Whoever gives gRPC a connection on which data waits may have to read it, for as long as more
- * comes: a flood would keep the listener from everybody else. So the threads of the queues do it,
- * and the first that has time hands a connection to its shard. */
-#include "rpc/server/internal.h"
+ * comes: a flood would keep the listener from everybody else. So the shard's thread does it. */
+#include "rpc/server/adopt.h"
+
+#include "os/logger.h"
 #include "rpc/transport/credentials.h"
 
+#include <poll.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #define ADDRESS "external:listener"
+#define CHECK_S_MAX 30
 
 struct taker;
 
@@ -29,6 +33,15 @@ struct taker_table {
 struct taker {
     const struct taker_table *table;
 };
+
+struct accepted {
+    struct rpc__job job;
+    struct rpc__shard *shard;
+    int fd;
+};
+
+/* Guards the `taker` of every shard. */
+static pthread_rwlock_t takers_lock = PTHREAD_RWLOCK_INITIALIZER;
 
 static void *copy_place(void *place) {
     return place;
@@ -49,85 +62,54 @@ grpc_arg rpc__adoption_arg(struct rpc__shard *shard) {
                       .value.pointer = {.p = &shard->taker, .vtable = &vtable}};
 }
 
-static void adopt(struct rpc__job *job);
-
 void rpc__adoption_open(struct rpc__endpoint *endpoint) {
-    struct rpc_server *server = endpoint->server;
-    for (unsigned i = 0; i < server->queue_count; i++) {
+    for (unsigned i = 0; i < endpoint->server->queue_count; i++) {
         rpc__credentials_add_port(endpoint->credentials, endpoint->shards[i].grpc, ADDRESS);
         CHECK(endpoint->shards[i].taker != NULL);
-        server->queues[i].adopt.run = adopt;
     }
-}
-
-/* False: none waits. */
-static bool begin_one(struct rpc__adoption *adoption, struct rpc__accepted *ret_accepted) {
-    pthread_mutex_lock(&adoption->lock);
-    bool has_one = adoption->count > 0;
-    if (has_one)
-        *ret_accepted = adoption->waiting[--adoption->count];
-    adoption->under_way += has_one;
-    pthread_mutex_unlock(&adoption->lock);
-    return has_one;
-}
-
-static void end_one(struct rpc__adoption *adoption) {
-    pthread_mutex_lock(&adoption->lock);
-    adoption->under_way--;
-    pthread_cond_signal(&adoption->changed);
-    pthread_mutex_unlock(&adoption->lock);
 }
 
 static void adopt(struct rpc__job *job) {
-    struct rpc__queue *queue = CONTAINER_OF(job, struct rpc__queue, adopt);
-    struct rpc__adoption *adoption = &queue->server->adoption;
-    struct rpc__accepted accepted;
-    atomic_store(&queue->is_to_adopt, false);
-    while (begin_one(adoption, &accepted)) {
-        struct taker *taker = accepted.shard->taker;
-        taker->table->take(taker, accepted.fd, accepted.fd, NULL);
-        end_one(adoption);
-    }
-}
-
-static void add(struct rpc__adoption *adoption, struct rpc__accepted accepted) {
-    pthread_mutex_lock(&adoption->lock);
-    if (adoption->count == adoption->capacity) {
-        adoption->capacity = 2 * adoption->capacity + 16;
-        adoption->waiting =
-            realloc(adoption->waiting, adoption->capacity * sizeof *adoption->waiting);
-        CHECK(adoption->waiting != NULL);
-    }
-    adoption->waiting[adoption->count++] = accepted;
-    pthread_mutex_unlock(&adoption->lock);
+    struct accepted *accepted = CONTAINER_OF(job, struct accepted, job);
+    pthread_rwlock_rdlock(&takers_lock);
+    struct taker *taker = accepted->shard->taker;
+    if (taker != NULL)
+        taker->table->take(taker, accepted->fd, accepted->fd, NULL);
+    else
+        close(accepted->fd);
+    pthread_rwlock_unlock(&takers_lock);
+    free(accepted);
 }
 
 void rpc__adopt(struct rpc__shard *shard, int fd) {
-    struct rpc_server *server = shard->queue->server;
-    add(&server->adoption, (struct rpc__accepted){shard, fd});
-    for (unsigned i = 0; i < server->queue_count; i++) {
-        struct rpc__queue *queue = &server->queues[i];
-        if (!atomic_exchange(&queue->is_to_adopt, true))
-            rpc__queue_post(queue, &queue->adopt);
+    struct accepted *accepted = malloc(sizeof *accepted);
+    CHECK(accepted != NULL);
+    *accepted = (struct accepted){.job.run = adopt, .shard = shard, .fd = fd};
+    rpc__queue_post(shard->queue, &accepted->job);
+}
+
+/* gRPC does not tell whether it took a connection, but an HTTP/2 server sends its settings first.
+ * The wait is in steps, so that a pause of the process does not use it up. */
+void rpc__adoption_check(struct rpc__shard *shard) {
+    int ends[2];
+    char first;
+    CHECK(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) == 0);
+    rpc__adopt(shard, ends[1]);
+    struct pollfd response = {.fd = ends[0], .events = POLLIN};
+    for (int waited_s = 0; waited_s < CHECK_S_MAX && poll(&response, 1, 1000) <= 0; waited_s++)
+        ;
+    if (recv(ends[0], &first, 1, 0) != 1) {
+        log_error("gRPC does not serve the connections that it is given, so this node stops; "
+                  "unset GRPC_EXPERIMENTS, or set GRPC_VERBOSITY=ERROR to see the cause");
+        _exit(EXIT_FAILURE);
     }
+    close(ends[0]);
 }
 
-void rpc__adoption_init(struct rpc__adoption *adoption) {
-    pthread_mutex_init(&adoption->lock, NULL);
-    pthread_cond_init(&adoption->changed, NULL);
-}
-
-void rpc__adoption_end(struct rpc__adoption *adoption) {
-    pthread_mutex_lock(&adoption->lock);
-    while (adoption->count > 0)
-        close(adoption->waiting[--adoption->count].fd);
-    while (adoption->under_way > 0)
-        pthread_cond_wait(&adoption->changed, &adoption->lock);
-    pthread_mutex_unlock(&adoption->lock);
-}
-
-void rpc__adoption_close(struct rpc__adoption *adoption) {
-    free(adoption->waiting);
-    pthread_cond_destroy(&adoption->changed);
-    pthread_mutex_destroy(&adoption->lock);
+void rpc__adoption_stop(struct rpc_server *server) {
+    pthread_rwlock_wrlock(&takers_lock);
+    for (size_t i = 0; i < server->endpoint_count; i++)
+        for (unsigned j = 0; j < server->queue_count; j++)
+            server->endpoints[i].shards[j].taker = NULL;
+    pthread_rwlock_unlock(&takers_lock);
 }

@@ -7,6 +7,7 @@
  * one that was sent before the GOAWAY reached its client. A client that waits for a response sends
  * no such call. So the server shuts down once all clients wait, or have nothing to ask. */
 #include "os/clock.h"
+#include "rpc/server/adopt.h"
 #include "rpc/server/internal.h"
 
 /* Clients that have not called for so long are not expected to call during the stop. */
@@ -47,7 +48,7 @@ bool rpc_server_dismiss(struct rpc_server *server) {
         rpc__ports_close(server);
     }
     if (atomic_load(&server->is_holding) && is_quiet(server)) {
-        rpc__adoption_end(&server->adoption);
+        rpc__adoption_stop(server);
         for (size_t i = 0; i < server->endpoint_count; i++)
             if (!server->endpoints[i].is_in_process)
                 rpc__endpoint_shut_down(&server->endpoints[i]);

@@ -1,4 +1,5 @@
 /* Listeners, and which credentials and services each of their connections gets. */
+#include "rpc/server/adopt.h"
 #include "rpc/server/internal.h"
 #include "rpc/transport/credentials.h"
 #include "rpc/transport/grpc_release.h"
@@ -106,15 +107,19 @@ static const struct rpc_service *const no_services[] = {NULL};
 static const struct rpc_listener_config no_listener = {.services = no_services};
 
 static struct rpc__endpoint *add_endpoint(struct rpc_server *server,
-                                          const struct rpc_listener_config *config) {
+                                          const struct rpc_listener_config *config,
+                                          struct rpc_credentials *credentials) {
     struct rpc__endpoint *endpoint = &server->endpoints[server->endpoint_count++];
     endpoint->server = server;
+    endpoint->services = config->services;
+    endpoint->credentials = credentials;
     for (unsigned i = 0; i < server->queue_count; i++) {
         struct rpc__shard *shard = &endpoint->shards[i];
         shard->queue = &server->queues[i];
         shard->grpc = grpc_new(endpoint, shard, config);
         grpc_server_register_completion_queue(shard->grpc, shard->queue->cq, NULL);
     }
+    rpc__adoption_open(endpoint);
     return endpoint;
 }
 
@@ -124,29 +129,19 @@ static struct rpc__shard *next_shard(struct rpc__endpoint *endpoint) {
     return &endpoint->shards[number % endpoint->server->queue_count];
 }
 
-static struct rpc__endpoint *add_acceptor(struct rpc_server *server,
-                                          const struct rpc_listener_config *config,
-                                          struct rpc_credentials *credentials) {
-    struct rpc__endpoint *endpoint = add_endpoint(server, config);
-    endpoint->services = config->services;
-    endpoint->credentials = credentials;
-    rpc__adoption_open(endpoint);
-    return endpoint;
-}
-
 static void open_port(struct rpc__port *port, const struct rpc_listener_config *config) {
     struct rpc_server *server = port->server;
     if (port->has_scheme[false])
-        port->endpoints[false] = add_acceptor(server, config, NULL);
+        port->endpoints[false] = add_endpoint(server, config, NULL);
     if (port->has_scheme[true])
-        port->endpoints[true] = add_acceptor(server, config, config->credentials);
+        port->endpoints[true] = add_endpoint(server, config, config->credentials);
     if (server->is_upgrading && server->upgrade_credentials != NULL &&
         server->upgrade_credentials != config->credentials)
-        port->upgrade = add_acceptor(server, &no_listener, server->upgrade_credentials);
+        port->upgrade = add_endpoint(server, &no_listener, server->upgrade_credentials);
 }
 
 void rpc__endpoints_open(struct rpc_server *server, const struct rpc_server_config *config) {
-    add_endpoint(server, &no_listener)->is_in_process = true;
+    add_endpoint(server, &no_listener, NULL)->is_in_process = true;
     for (size_t i = 0; i < server->port_count; i++)
         if (config->listeners[i].services != NULL)
             open_port(&server->ports[i], &config->listeners[i]);

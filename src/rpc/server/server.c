@@ -1,3 +1,4 @@
+#include "rpc/server/adopt.h"
 #include "rpc/server/internal.h"
 #include "rpc/server/reply_budget.h"
 #include "rpc/transport/grpc_release.h"
@@ -61,7 +62,6 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     rpc__linked_nodes_init(&server->linked_nodes);
     pthread_mutex_init(&server->stop_lock, NULL);
     pthread_cond_init(&server->stop_changed, NULL);
-    rpc__adoption_init(&server->adoption);
     rpc__load_init(&server->load);
     server->admission = admission_new(server->memory_bytes);
     server->budget = rpc__budget_new(server->admission, server->memory_bytes);
@@ -97,6 +97,7 @@ void rpc_server_start(struct rpc_server *server) {
     for_each_shard(server, start_shard);
     for (unsigned i = 0; i < server->queue_count; i++)
         rpc__queue_start(&server->queues[i]);
+    rpc__adoption_check(&server->endpoints[0].shards[0]);
     rpc__guard_start(&server->guard);
     rpc__ports_start(server);
 }
@@ -232,7 +233,7 @@ void rpc_server_free(struct rpc_server *server) {
     rpc_server_drain(server);
     wait_until_sent(server);
     rpc__ports_close(server);
-    rpc__adoption_end(&server->adoption);
+    rpc__adoption_stop(server);
     stop_endpoints(server);
     if (server->is_started) {
         wait_until_stopped(server);
@@ -244,7 +245,6 @@ void rpc_server_free(struct rpc_server *server) {
         rpc__queue_close(&server->queues[i], server->is_started);
     CHECK(atomic_load(&server->in_flight) == 0);
     rpc__services_close(server);
-    rpc__adoption_close(&server->adoption);
     rpc__load_close(&server->load);
     rpc__budget_free(server->budget);
     admission_unref(server->admission);
