@@ -4,7 +4,7 @@
  *   dismiss.c  clients sent to other nodes before a stop
  *   queue.c    completion queues: their threads, answers handed back, call objects to use again
  *   endpoint.c listeners, and which services and credentials a connection gets
- *   adopt.c    connections that speak HTTP/2, given to gRPC
+ *   adopt.h    connections that speak HTTP/2, given to gRPC
  *   guard.c    memory watched: who eats it is closed, what is free is given back
  *   call.c     calls: armed, arrived, answered
  *   deadline.c how long they may take
@@ -147,8 +147,6 @@ struct rpc__queue {
     LIST_HEAD(, rpc__stream) streams; /* those open; the thread's own */
     LIST_HEAD(, rpc_call) delayed;    /* delayed or held responses; likewise */
     struct rpc__job drain;
-    struct rpc__job adopt;
-    atomic_bool is_to_adopt;   /* `adopt` is posted */
     struct rpc__timers timers; /* the thread's own */
     unsigned unsettled;        /* events since the last on_pause() */
     uint64_t pause_at_us;      /* the latest time for the next; 0: there were no events */
@@ -257,21 +255,6 @@ struct rpc__port {
     struct rpc__endpoint *upgrade; /* takes precedence during an upgrade; or NULL */
 };
 
-struct rpc__accepted {
-    struct rpc__shard *shard;
-    int fd;
-};
-
-/* Connections on their way to gRPC. */
-struct rpc__adoption {
-    pthread_mutex_t lock;
-    pthread_cond_t changed;
-    struct rpc__accepted *waiting;
-    size_t count;
-    size_t capacity;
-    size_t under_way; /* taken from there, and not given yet */
-};
-
 struct rpc_server {
     struct rpc_handlers handlers;
     struct auth *auth;              /* NULL: nobody logs in here */
@@ -290,7 +273,6 @@ struct rpc_server {
     struct rpc_credentials *dial_credentials;
     struct rpc_credentials *upgrade_credentials;
     atomic_bool is_upgrading;
-    struct rpc__adoption adoption;
     struct rpc__linked_nodes linked_nodes;
     bool is_started;
     uint64_t held_at_ms; /* when rpc_server_dismiss() began; 0: it has not */
@@ -372,17 +354,6 @@ void rpc__endpoints_open(struct rpc_server *server, const struct rpc_server_conf
 bool rpc__endpoint_serves(const struct rpc__endpoint *endpoint, const struct rpc__route *route);
 /* Whether the listener on which a call arrived lets this caller use the method. */
 struct rpc__error rpc__endpoint_check(const struct rpc_call *call);
-
-/* adopt.c */
-void rpc__adoption_init(struct rpc__adoption *adoption);
-/* For gRPC's server when it is made, and once it is. */
-grpc_arg rpc__adoption_arg(struct rpc__shard *shard);
-void rpc__adoption_open(struct rpc__endpoint *endpoint);
-/* The listener's thread, while the server runs. Takes the descriptor over. */
-void rpc__adopt(struct rpc__shard *shard, int fd);
-/* None comes any more: before gRPC's server is shut down. */
-void rpc__adoption_end(struct rpc__adoption *adoption);
-void rpc__adoption_close(struct rpc__adoption *adoption);
 
 /* Around the time in which a server answers. */
 void rpc__guard_start(struct rpc__guard *guard);
