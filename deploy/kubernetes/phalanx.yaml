@@ -49,7 +49,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # The longest that the preStop hook holds a pod. `kubectl delete pod --now` ends it.
+      # The longest that the preStop hook holds a pod.
       terminationGracePeriodSeconds: 3600
       securityContext:
         runAsNonRoot: true
@@ -91,16 +91,22 @@ spec:
             - {name: debug, containerPort: 8080}
             - {name: gossip, containerPort: 7946, protocol: UDP}
           lifecycle:
-            # The node keeps serving until the cluster can spare it. The probe needs no credentials.
-            # Then it waits until every kube-proxy has dropped the pod from the service.
+            # The node keeps serving until the cluster can spare it, or it has not been ready for 30 s.
+            # The probes need no credentials. The last 5 s let every kube-proxy drop the pod.
             preStop:
               exec:
                 command:
                   - bash
                   - -c
                   - |
-                    while exec 3<>/dev/tcp/127.0.0.1/8080 && printf 'GET /ok-to-stop HTTP/1.0\r\n\r\n' >&3 &&
-                      read -r _ status _ <&3 && [ "$status" = 503 ]; do sleep 1; done
+                    returns() {
+                      exec 3<>/dev/tcp/127.0.0.1/8080 && printf 'GET %s HTTP/1.0\r\n\r\n' "$1" >&3 &&
+                        read -r -t 20 _ status _ <&3 && [ "$status" = "$2" ]
+                    }
+                    while returns /ok-to-stop 503 && [ $SECONDS -lt 30 ]; do
+                      returns /ready 200 && SECONDS=0
+                      sleep 1
+                    done
                     sleep 5
           startupProbe:
             httpGet: {path: /health, port: debug}

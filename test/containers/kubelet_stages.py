@@ -113,7 +113,9 @@ def force_a_stop(story, node):
     take_down_first_pod(node)
     node.kubectl("delete pod phalanx-2 --wait=false")
     expect_held(node, "phalanx-2")
-    node.kubectl("delete pod phalanx-2 --now --timeout 3m")
+    node.attempt("kubectl exec phalanx-2 -- sh -c 'kill 1'")
+    eventually(lambda: "Terminating" not in node.kubectl("get pods"), "the end of phalanx-2")
+    node.kubectl("delete pod phalanx-1 --timeout 5m")  # without a quorum, nothing holds it
     node.kubectl("uncordon node")
     expect_serving(node, 3)
     story.say("an operator stopped a pod that the cluster could not spare")
