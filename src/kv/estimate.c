@@ -2,6 +2,7 @@
 #include "kv/lease.h"
 #include "kv/range.h"
 #include "kv/txn.h"
+#include "kv/unapplied.h"
 
 /* Records that a put or a delete reads and writes for one key. */
 #define CHANGE_RECORDS 8
@@ -29,6 +30,8 @@ static enum status add_nothing(void *context, const struct kv_item *item) {
 
 static enum status walk(struct estimate *estimate, struct kv_range range, kv_item_visit *visit) {
     struct kv_machine *m = estimate->m;
+    if (range.revision > m->meta.revision) /* it may exist by then */
+        range.revision = 0;
     int64_t revision = kv__range_revision(m, &range);
     struct kv_walk keys = {.span = range.span,
                            .revision = revision,
@@ -97,4 +100,18 @@ size_t kv_machine_estimate(struct kv_machine *m, const struct kv_request *reques
     enum status status = add_request(&estimate, request);
     m->view.stop_at_work = 0;
     return status == STATUS_OK ? m->view.work - work_before + estimate.change_work : KV_WORK_LARGE;
+}
+
+static void count_range(void *count, const struct kv_span *span) {
+    *(size_t *)count += span->end.len > 0;
+}
+
+/* Any range may cover all those keys. Visited as a read, a transaction shows all its spans. */
+size_t kv_request_unseen_work(const struct kv_request *request, size_t entry_count,
+                              size_t payload_bytes, size_t work) {
+    const struct kv_request read = {.operation = KV_READ_TXN, .txn = request->txn};
+    size_t range_count = 0;
+    if (request->operation == KV_TXN && entry_count > 0)
+        (void)!kv_request_spans(&read, count_range, &range_count); /* false for old revisions */
+    return range_count * (entry_count * KV_RECORD_WORK + payload_bytes + work / CHANGE_RECORDS);
 }

@@ -2,6 +2,7 @@
 #include "kv/command.h"
 #include "kv/range.h"
 #include "kv/txn.h"
+#include "kv/unapplied.h"
 
 struct visitor {
     kv_span_visit *visit;
@@ -101,11 +102,19 @@ bool kv_command_spans(struct bytes payload, kv_span_visit *visit, void *context)
 /* About a millisecond. While an entry is paused, the search also passes keys that were deleted. */
 #define LEASE_SEARCH_WORK (2560 * KV_KEY_WORK)
 
-int64_t kv_command_revoked_lease(struct bytes payload) {
+static int64_t lease_of(struct bytes payload, enum kv_operation operation) {
     struct kv_command command;
-    bool is_revocation = kv__command_decode(payload, &command) == STATUS_OK &&
-                         command.request.operation == KV_LEASE_REVOKE;
-    return is_revocation ? command.request.lease : 0;
+    bool is_match = kv__command_decode(payload, &command) == STATUS_OK &&
+                    command.request.operation == operation;
+    return is_match ? command.request.lease : 0;
+}
+
+int64_t kv_command_revoked_lease(struct bytes payload) {
+    return lease_of(payload, KV_LEASE_REVOKE);
+}
+
+int64_t kv_command_granted_lease(struct bytes payload) {
+    return lease_of(payload, KV_LEASE_GRANT);
 }
 
 struct lease_search {

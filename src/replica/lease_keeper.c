@@ -1,6 +1,7 @@
 /* What a ready leader does with clients' leases: it renews, checkpoints and revokes them. leases.h
  * has the rules. */
 #include "base/deadline.h"
+#include "kv/unapplied.h"
 #include "replica/internal.h"
 
 /* Leases revoked in one run, and when a revocation that failed is tried again. */
@@ -85,29 +86,40 @@ bool replica__renewal_waits(struct replica *r, const struct kv_request *request)
     return timer && (timer->is_ending || is_being_renewed(r, timer));
 }
 
-static void scan_for_revocations(struct replica *r) {
+static void scan_committed(struct replica *r) {
     raft_index *scanned = &r->leases.scanned_index;
     if (*scanned < r->pending_log.first)
         *scanned = r->pending_log.first - 1;
     while (*scanned < raft_status(r->raft)->commit_index) {
-        const struct raft_entry *entry = &pending_at(&r->pending_log, ++*scanned)->entry;
-        int64_t lease =
-            entry->type == RAFT_ENTRY_COMMAND ? kv_command_revoked_lease(entry->payload) : 0;
+        struct pending_entry *pending = pending_at(&r->pending_log, ++*scanned);
+        if (pending->entry.type != RAFT_ENTRY_COMMAND)
+            continue;
+        pending->granted_lease = kv_command_granted_lease(pending->entry.payload);
+        int64_t lease = kv_command_revoked_lease(pending->entry.payload);
         struct lease_timer *timer = lease != 0 ? leases_find(&r->leases, lease) : NULL;
         if (timer)
-            timer->revocation_index = entry->index;
+            timer->revocation_index = *scanned;
     }
 }
 
+static bool is_being_granted(struct replica *r, int64_t lease) {
+    for (raft_index index = r->pending_log.first; index <= r->leases.scanned_index; index++)
+        if (lease != 0 && pending_at(&r->pending_log, index)->granted_lease == lease)
+            return true;
+    return false;
+}
+
 /* Clients give a lease up when its renewals get no response for its TTL. So a renewal waits for no
- * entry but the revocation of its own lease, which a faster member may have applied already. No
- * write that this leader has not applied is acknowledged, so the users and keys of its state are
- * new enough for the permission check. */
+ * entry but the grant or revocation of its own lease, which a faster member may have applied
+ * already. No write that a ready leader has not applied is acknowledged, so its state is new enough
+ * for the permission check and the revision. That is not so for a leader that is not ready yet. */
 bool replica__renewal_overtakes(struct replica *r, const struct replica_request *request) {
-    const struct lease_timer *timer = renewed_by(r, request->request);
-    if (!timer)
+    if (request->request->operation != KV_LEASE_RENEW || !replica_leads(r))
         return false;
-    scan_for_revocations(r);
+    const struct lease_timer *timer = renewed_by(r, request->request);
+    scan_committed(r);
+    if (!timer)
+        return !is_being_granted(r, request->request->lease);
     return timer->revocation_index <= kv_machine_meta(r->machine)->applied_index;
 }
 

@@ -74,7 +74,9 @@ void pending_push(struct pending_log *pending_log, const struct raft_entry *entr
     pending_log->large_bytes += if_large(entry->payload.len);
 }
 
-void pending_add_work(struct pending_log *pending_log, size_t work) {
+void pending_add_work(struct pending_log *pending_log, size_t work, size_t unseen_work) {
+    pending_at(pending_log, pending_log->last)->unseen_work += unseen_work;
+    pending_log->unseen_work += unseen_work;
     pending_at(pending_log, pending_log->last)->work += work;
     pending_log->work += work;
 }
@@ -107,6 +109,7 @@ void pending_pop(struct pending_log *pending_log) {
     pending_log->payload_bytes -= first->entry.payload.len;
     pending_log->large_bytes -= if_large(first->entry.payload.len);
     pending_log->work -= first->work;
+    pending_log->unseen_work -= first->unseen_work;
     if (first->entry.payload.data)
         free(payload_of(first->entry.payload.data));
     pending_log->first++;
@@ -117,6 +120,7 @@ void pending_drop_last(struct pending_log *pending_log) {
     pending_log->payload_bytes -= last->entry.payload.len;
     pending_log->large_bytes -= if_large(last->entry.payload.len);
     pending_log->work -= last->work;
+    pending_log->unseen_work -= last->unseen_work;
     pending_log->last--;
     if (!last->entry.payload.data)
         return;

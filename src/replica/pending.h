@@ -16,6 +16,8 @@ struct pending_entry {
     struct raft_entry entry;         /* pending_log owns the payload */
     struct replica_request *request; /* NULL: no client waits, or none any more */
     size_t work;                     /* of applying it, if the leader has estimated that */
+    size_t unseen_work;              /* at most so much more, on keys of earlier pending entries */
+    int64_t granted_lease;           /* once lease_keeper.c has scanned it; 0: none */
 };
 
 struct pending_log {
@@ -26,6 +28,7 @@ struct pending_log {
     size_t large_bytes;             /* of those, in entries above USUAL_ENTRY_BYTES_MAX */
     size_t bytes_max;               /* limit of payload_bytes; UNAPPLIED_BYTES_MAX by default */
     size_t work;                    /* of all entries */
+    size_t unseen_work;             /* likewise */
     struct pending_payload *doomed; /* truncated, but the log writer may still read them */
 };
 
@@ -49,7 +52,7 @@ void pending_push(struct pending_log *pending_log, const struct raft_entry *entr
                   struct replica_request *request);
 
 /* Notes the work of the newest entry. */
-void pending_add_work(struct pending_log *pending_log, size_t work);
+void pending_add_work(struct pending_log *pending_log, size_t work, size_t unseen_work);
 
 /* The entry at an index that is held. */
 struct pending_entry *pending_at(struct pending_log *pending_log, raft_index index);

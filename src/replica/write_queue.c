@@ -4,6 +4,7 @@
  *
  *     unmeasured --estimate--> small: proposed while the log holds less than BACKLOG_WORK_MAX
  *                          \-> large_writes: proposed once the one before it is applied */
+#include "kv/unapplied.h"
 #include "replica/internal.h"
 
 /* The estimated work of all unapplied entries, besides one large write. Less than a second. */
@@ -26,7 +27,8 @@ static bool can_propose_large(const struct replica *r) {
 }
 
 static bool can_measure(const struct replica *r) {
-    return !TAILQ_EMPTY(&r->unmeasured) && r->pending_log.work < BACKLOG_WORK_MAX;
+    return !TAILQ_EMPTY(&r->unmeasured) &&
+           r->pending_log.work + r->pending_log.unseen_work < BACKLOG_WORK_MAX;
 }
 
 static void propose_large(struct replica *r) {
@@ -40,11 +42,14 @@ static void measure_next(struct replica *r) {
     uint64_t work_before = kv_machine_work(r->machine);
     size_t work = kv_machine_estimate(r->machine, request->request);
     r->measuring_work += kv_machine_work(r->machine) - work_before;
-    if (work == KV_WORK_LARGE) {
+    const struct pending_log *log = &r->pending_log;
+    size_t unseen_work = kv_request_unseen_work(request->request, log->last + 1 - log->first,
+                                                log->payload_bytes, log->work);
+    if (work == KV_WORK_LARGE || unseen_work > BACKLOG_WORK_MAX) {
         TAILQ_INSERT_TAIL(&r->large_writes, request, link);
         propose_large(r);
     } else if (replica__write_propose(r, request)) {
-        pending_add_work(&r->pending_log, work);
+        pending_add_work(&r->pending_log, work, unseen_work);
     }
 }
 

@@ -150,6 +150,43 @@ static void a_renewal_passes_many_writes_and_a_change_of_users(void **state) {
     world_free(w);
 }
 
+static void a_lease_that_is_gone_is_reported_meanwhile(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(1);
+    (void)given_a_stalled_revocation(w);
+    (void)ask_lease(w, KV_LEASE_GRANT, THIRD_LEASE, 60);
+    assert_int_equal(renew(w, THIRD_LEASE + 1), 0);
+    world_free(w);
+}
+
+static void a_lease_whose_grant_is_committed_is_not_reported_as_gone(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(1);
+    (void)given_a_stalled_revocation(w);
+    (void)ask_lease(w, KV_LEASE_GRANT, THIRD_LEASE, 60);
+    assert_int_equal(renew(w, OTHER_LEASE), 2);
+    const struct world_client *renewal = ask_lease(w, KV_LEASE_RENEW, THIRD_LEASE, 0);
+    pass_time(w, 100);
+    world_settle(w);
+    assert_int_equal(renewal->response.ttl_s, 60);
+    world_free(w);
+}
+
+static void a_stopping_leader_hands_over_only_after_it(void **state) {
+    (void)state;
+    struct world *w = given_a_large_lease(3);
+    w->replica->machine->step_work = 1;
+    const struct world_client *revocation = ask_revoke(w);
+    world_run(w);
+    assert_true(replica_hand_over(w->replica));
+    assert_int_equal(world_raft(w)->transfers_total, 0);
+    world_agree(w, 0);
+    assert_true(revocation->is_answered);
+    assert_true(replica_hand_over(w->replica));
+    assert_int_equal(world_raft(w)->transfers_total, 1);
+    world_free(w);
+}
+
 /* ---- The queue of large writes --------------------------------------------------------------- */
 
 #define COMPARES_COUNT 200
@@ -211,6 +248,46 @@ static void small_writes_pass_large_ones_which_are_all_applied(void **state) {
     while (!last->is_answered)
         run_once_after(w, 10);
     assert_int_equal(last->response.status, STATUS_OK);
+    world_free(w);
+}
+
+/* How many of the compares are in the log at once. */
+static raft_index compares_behind(size_t put_count, size_t value_bytes) {
+    static char value[64 * KIB];
+    struct world *w = world_with_peers(3);
+    world_lead(w);
+    memset(value, 0, sizeof value);
+    memset(value, 'v', value_bytes);
+    for (size_t i = 0; i < put_count; i++)
+        (void)world_put(w, "k", value);
+    world_run(w);
+    raft_index last_put = world_raft(w)->last_index;
+    (void)ask_large_compares(w);
+    world_run(w);
+    raft_index count = world_raft(w)->last_index - last_put;
+    world_free(w);
+    return count;
+}
+
+static void ranges_count_the_keys_that_are_not_applied_yet(void **state) {
+    (void)state;
+    assert_int_equal(compares_behind(100, 1), COMPARES_COUNT);
+    assert_in_range(compares_behind(200, 32 * KIB), 1, 25);
+}
+
+static void a_range_at_a_revision_that_is_not_applied_yet_is_not_free(void **state) {
+    (void)state;
+    static uint8_t data[128];
+    struct world *w = given_a_large_lease(1);
+    const struct kv_op ops[] = {{.kind = KV_OP_RANGE,
+                                 .range = {.span = {kv_smallest_key(), kv_smallest_key()},
+                                           .revision = meta_of(w)->revision + 1}}};
+    const struct kv_txn txn = {SUCCESS(ops)};
+    const struct kv_request request = {.operation = KV_TXN,
+                                       .txn = bytes_of(data, kv_txn_size(&txn)),
+                                       .may_be_large = true};
+    kv_txn_encode(&txn, data, request.txn.len);
+    assert_true(kv_machine_estimate(w->replica->machine, &request) >= KEYS * KV_RECORD_WORK);
     world_free(w);
 }
 
@@ -302,6 +379,11 @@ int main(void) {
         cmocka_unit_test(an_abandoned_lease_expires_right_after_it),
         cmocka_unit_test(a_renewal_removes_its_checkpoint_meanwhile),
         cmocka_unit_test(a_renewal_passes_many_writes_and_a_change_of_users),
+        cmocka_unit_test(a_lease_that_is_gone_is_reported_meanwhile),
+        cmocka_unit_test(a_lease_whose_grant_is_committed_is_not_reported_as_gone),
+        cmocka_unit_test(a_stopping_leader_hands_over_only_after_it),
+        cmocka_unit_test(ranges_count_the_keys_that_are_not_applied_yet),
+        cmocka_unit_test(a_range_at_a_revision_that_is_not_applied_yet_is_not_free),
         cmocka_unit_test(an_expiry_waits_for_one_large_write_at_most),
         cmocka_unit_test(small_writes_pass_large_ones_which_are_all_applied),
         cmocka_unit_test(queued_writes_go_to_the_next_leader),
