@@ -10,4 +10,7 @@ go=$(../tools.sh go)
 npm install --silent --no-audit --no-fund --ignore-scripts --prefix "$tools" @grpc/grpc-js@1.14 @grpc/proto-loader@0.8
 mvn --quiet --file ../tls/pom.xml dependency:copy-dependencies "-DoutputDirectory=$tools/jars"
 javac -cp "$tools/jars/*" -d "$tools" Workload.java
-PATH="$etcd:$PATH:/usr/sbin" PYTHONPATH=../../integration /usr/bin/python3 restarts_test.py "$@"
+[ $# -gt 0 ] || set -- {plaintext,tls}{,_and_a_slow_disk}
+for name; do # each has the time limit of a script
+    PATH="$etcd:$PATH:/usr/sbin" PYTHONPATH=../../integration /usr/bin/python3 restarts_test.py "$name"
+done
