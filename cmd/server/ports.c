@@ -1,6 +1,7 @@
 /* What the replica, the peers and gossip ask of the server, or report to it. On the loop, or on the
  * thread that runs the replica in its place. */
 #include "os/logger.h"
+#include "server/audit.h"
 #include "server/internal.h"
 #include "server/readiness.h"
 
@@ -52,6 +53,7 @@ static void port_members(void *context, const struct raft_configuration *configu
                                                       .newest = replica_configuration(s->replica)}};
     if (server__step(s, event) == STATUS_STALE)
         return;
+    audit_members(s, configuration);
     server__events_members(s, configuration);
     peers_set_configuration(s->peers, configuration);
     members_set(s->members, configuration);
@@ -73,6 +75,7 @@ static void port_transfer(void *context, struct replica_transfer *transfer) {
     const char *name = peers_name(s->peers, transfer->peer);
     server__tell(s, DEBUG_INFO, "snapshot", "%s is sent a snapshot up to index %" PRIu64,
                  name ? name : "a member", transfer->index);
+    audit_member(s, "SendSnapshot", transfer->peer, name, transfer->index);
     snapshots_send(s->snapshots, transfer, s->status.term, peers_address(s->peers, transfer->peer),
                    peers_start_of(s->peers, transfer->peer));
 }
@@ -184,6 +187,7 @@ struct replica_ports server__ports(struct server *s) {
                                   .forward = port_forward,
                                   .members = port_members,
                                   .auth = port_auth,
+                                  .applied = audit_command,
                                   .history = port_history,
                                   .caught_up = port_caught_up,
                                   .transfer = port_transfer,

@@ -1,18 +1,22 @@
 #!/usr/bin/env python3
 """A secret reaches only those to whom the operator gave it."""
 
+import json
 import pathlib
 import re
 import subprocess
+import urllib.error
+import urllib.request
 
 from support import expect, keyed, main, test
 from support.keyed import OLD, ask
-from support.story import CLI
+from support.server import DIE_WITH_THE_TEST
+from support.story import CLI, wait_until
 
 
 def secure_node(story, *steps):
     """With a cluster key, authentication, and the user ann, who may use the keys below a/."""
-    node = keyed.launch(story.server(CLUSTER_KEY=OLD, BCRYPT_COST=4, TICK_MS=10))
+    node = keyed.launch(story.server(CLUSTER_KEY=OLD, DEBUG_PAGES="on", BCRYPT_COST=4, TICK_MS=10))
     keyed.wait_until_ready(node)
     for step in ("user add root -no-password", "user grant root root", "user add ann:hunter2", "role add a",
                  "role grant a readwrite a/ -prefix", "user grant ann a", "auth enable", *steps):
@@ -69,6 +73,39 @@ def a_child_process_gets_the_name_of_the_context_and_none_of_its_secrets(story):
         expect(done.status == 0 and "revision" in done.out and not re.search(f"hunter2|{OLD}", done.out), done)
     done = story.cli("watch", "a/child", "-rev", 1, "-exec", "env; kill $PPID", **home)
     expect("PHALANX_WATCH_KEY" in done.out and not re.search(f"hunter2|{OLD}", done.out), done)
+
+
+def open_dashboard(story, node, flags):
+    """Returns a function that fetches a page."""
+    process = subprocess.Popen([*DIE_WITH_THE_TEST, CLI, "dashboard", "-addr", node.address, *flags],
+                               stdout=subprocess.PIPE, text=True)
+    story.at_end(lambda: (process.kill(), process.communicate()))
+    url = process.stdout.readline().strip()
+
+    def fetch(path):
+        try:
+            with urllib.request.urlopen(url + path, timeout=60) as response:
+                return response.read().decode()
+        except urllib.error.HTTPError as error:
+            return str(error.code)
+    return fetch
+
+
+@test
+def a_user_sees_neither_the_read_rules_nor_the_clients_of_others(story):
+    node = secure_node(story, "reads set a/own/ everywhere", "reads set payroll/ everywhere")
+    ann, root = certificate_flags(story, "ann"), certificate_flags(story, "root")
+    as_ann, as_root = open_dashboard(story, node, ann), open_dashboard(story, node, root)
+    wait_until(lambda: "payroll/" in (page := as_root("debug/status")) and json.loads(page)["load"]["clients"], 20,
+               "that root sees the rules and the clients")
+    status = json.loads(as_ann("debug/status"))
+    expect([rule["prefix"] for rule in status["reads"]] == ["", "a/own/"] and not status["load"]["clients"], status)
+    expect("payroll" not in as_ann("debug/events"))
+    listed = story.cli("reads", "-addr", node.address, *ann).out
+    expect("a/own/" in listed and "payroll" not in listed, listed)
+    expect("payroll" not in node.http("/debug/status")[1], "this port has no login")
+    expect(as_ann("debug/keys?prefix=payroll/") == "401")
+    node.wait_for_log("action=Browse result=refused by=ann from=127.0.0.1 via=dashboard key=payroll/")
 
 
 @test

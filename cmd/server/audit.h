@@ -1,0 +1,20 @@
+/* Audit lines for what this node applies from the Raft log, and for the snapshots that it sends to
+ * members. They do not depend on a call, which may be gone, or have arrived at another node. On the
+ * thread that runs the replica. */
+#ifndef PHALANX_SERVER_AUDIT_H
+#define PHALANX_SERVER_AUDIT_H
+
+#include "server/internal.h"
+
+/* A port of the replica. It logs the commands that change access or the cluster. */
+void audit_command(void *context, const struct kv_request *request,
+                   const struct kv_response *response);
+
+/* Logs how `members` differ from `s->told_members`. */
+void audit_members(const struct server *s, const struct raft_configuration *members);
+
+/* `index` is that of the Raft log. */
+void audit_member(const struct server *s, const char *action, raft_id id, const char *name,
+                  raft_index index);
+
+#endif
