@@ -112,7 +112,6 @@ struct server {
     struct watch_runner *watch_runner;
     struct readers *readers;               /* made with the replica */
     struct rpc_watch_writer *watch_writer; /* the watch runner's */
-    struct gossip_keys keys;               /* GOSSIP_KEY */
     struct peers *peers;
     struct members *members;
     struct discovery *discovery; /* NULL: PEERS tells all addresses */

@@ -177,6 +177,7 @@ static void replace_machine(struct replica *r, const struct replica_install *ins
     r->flushed_index = install->index;
     replica__tell_members(r);
     replica__tell_auth(r);
+    replica__tell_revocations(r);
     replica__rules_load(r);
     replica__snapshots_serve(r);
 }

@@ -304,6 +304,7 @@ void replica__apply(struct replica *r);
 bool replica__has_more_to_apply(const struct replica *r);
 void replica__tell_members(struct replica *r); /* to the port */
 void replica__tell_auth(struct replica *r);    /* likewise, if it has changed */
+void replica__tell_revocations(struct replica *r);
 void replica__flush(struct replica *r);
 void replica__flush_done(struct replica *r, struct replica_flush *flush);
 uint64_t replica__flush_deadline_ms(const struct replica *r);

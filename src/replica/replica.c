@@ -82,6 +82,7 @@ enum status replica_new(const struct replica_config *config, struct replica **re
         replica_free(r);
         return status;
     }
+    replica__tell_revocations(r); /* before the first client connects */
     *ret_replica = r;
     return STATUS_OK;
 }
