@@ -104,11 +104,12 @@ static bool reload_file(const char *name, const char *path, struct keyring_file 
 static void settle(struct keyring *k) {
     const char *fingerprints = k->shown.fingerprints, *data_dir = k->settings->data_dir;
     char settled[PKI_FINGERPRINT_BYTES] = "", name[sizeof "key_" + sizeof settled];
+    size_t count = 0;
     for (size_t at = 0; at < strlen(fingerprints); at += sizeof settled) {
         snprintf(name, sizeof name, "key_%.12s", fingerprints + at);
         if (strchr(fingerprints, ',') ? store_protection_was_on(data_dir, name)
                                       : store_protection_set(data_dir, name, true))
-            memcpy(settled, fingerprints + at, sizeof settled - 1);
+            snprintf(settled, sizeof settled, "%.12s", count++ == 0 ? fingerprints + at : "");
     }
     CHECK(pthread_mutex_lock(&k->gossip.mutex) == 0);
     memcpy(k->shown.settled, settled, sizeof settled);

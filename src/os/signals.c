@@ -92,7 +92,9 @@ static void take_stop(int number) {
 }
 
 static void take_reload(void) {
-    log_info("reloading certificates and key files", log_text("signal", "HUP"));
+    log_info("reloading certificates, CLUSTER_KEY_FILE and GOSSIP_KEY_FILE; other settings need a "
+             "restart",
+             log_text("signal", "HUP"));
     if (state.handlers.on_reload)
         state.handlers.on_reload(state.handlers.context);
 }

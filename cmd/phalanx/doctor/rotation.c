@@ -36,7 +36,7 @@ static bool find_rotation(const struct doctor *d, struct rotation *r) {
 
 /* The last step that all members have taken, of those that report their keys. */
 static int find_step(const struct doctor *d, const struct rotation *r) {
-    int lowest = LAST_STEP;
+    int lowest = LAST_STEP - 1;
     for (size_t i = 0; i < d->member_count; i++)
         for (int step = 0; step < lowest; step++)
             if (strcmp(keys_of(&d->members[i]), r->lists[step]) == 0)

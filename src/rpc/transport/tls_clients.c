@@ -8,11 +8,10 @@
 #include <openssl/x509v3.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <sys/queue.h>
 
 /* A certificate that a client uses, or has used within NODE_LOAD_WINDOW_MS. */
 struct use {
-    LIST_ENTRY(use) link;
+    struct use *next;
     struct node_client_certificate shown;
     uint64_t closed_at_ms;
     bool is_replaced; /* the same user has connected from there with another certificate */
@@ -35,14 +34,14 @@ static struct connection *connections[OPEN_FILES_MAX]; /* by descriptor */
  * the connection's certificate. 0: no revocation can apply. */
 static _Atomic uint64_t spared_by[OPEN_FILES_MAX];
 static atomic_size_t connections_end;
-static LIST_HEAD(, use) uses;
+static struct use *uses;
 static int connection_index;
 
 /* ---- Who uses which certificate; with the lock ----------------------------------------------- */
 
 static struct use *use_begin(const struct node_certificate *certificate, const char *host) {
-    struct use *use, *found = NULL;
-    LIST_FOREACH (use, &uses, link) {
+    struct use *found = NULL;
+    for (struct use *use = uses; use != NULL; use = use->next) {
         const struct node_certificate *known = &use->shown.certificate;
         if (strcmp(known->user, certificate->user) != 0 || strcmp(use->shown.address, host) != 0)
             continue;
@@ -54,7 +53,8 @@ static struct use *use_begin(const struct node_certificate *certificate, const c
         found = calloc(1, sizeof *found);
         CHECK(found != NULL);
         snprintf(found->shown.address, sizeof found->shown.address, "%s", host);
-        LIST_INSERT_HEAD(&uses, found, link);
+        found->next = uses;
+        uses = found;
     }
     found->shown.certificate = *certificate;
     found->shown.connections++;
@@ -63,33 +63,32 @@ static struct use *use_begin(const struct node_certificate *certificate, const c
 
 static void forget_unused(void) {
     uint64_t now_ms = clock_ms();
-    for (struct use *use = LIST_FIRST(&uses), *next; use != NULL; use = next) {
-        next = LIST_NEXT(use, link);
+    for (struct use **at = &uses, *use; (use = *at) != NULL;) {
         if (use->shown.connections > 0 ||
-            (!use->is_replaced && now_ms - use->closed_at_ms < NODE_LOAD_WINDOW_MS))
+            (!use->is_replaced && now_ms - use->closed_at_ms < NODE_LOAD_WINDOW_MS)) {
+            at = &use->next;
             continue;
-        LIST_REMOVE(use, link);
+        }
+        *at = use->next;
         free(use);
     }
 }
 
 void rpc__tls_clients_read(struct node_clients *clients) {
-    const struct use *use;
     clients->certificate_count = 0;
     pthread_mutex_lock(&lock);
     forget_unused();
-    LIST_FOREACH (use, &uses, link)
+    for (const struct use *use = uses; use != NULL; use = use->next)
         if (clients->certificate_count < NODE_CLIENT_ROWS_MAX)
             clients->certificates[clients->certificate_count++] = use->shown;
     pthread_mutex_unlock(&lock);
 }
 
 uint64_t rpc_client_certificates_end_s(void) {
-    const struct use *use;
     uint64_t end_s = UINT64_MAX;
     pthread_mutex_lock(&lock);
     forget_unused();
-    LIST_FOREACH (use, &uses, link)
+    for (const struct use *use = uses; use != NULL; use = use->next)
         if (use->shown.certificate.issued_at_ms != NODE_ISSUED_BY_KEY_HOLDER)
             end_s = least(end_s, use->shown.certificate.expires_at_s);
     pthread_mutex_unlock(&lock);
