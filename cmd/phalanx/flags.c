@@ -494,7 +494,7 @@ static const struct {
                                    "read unencrypted objects although a key is set"},
                                   set_allow_plaintext},
     [CLI_FLAG_STRICT] = {{"strict", NULL, NULL,
-                          "also exit with 1 for a failing backup or an invalid certificate"},
+                          "also exit with 1 for a bad backup, certificate or protection"},
                          set_strict},
     [CLI_FLAG_BUNDLE] = {{"bundle", "FILE", NULL,
                           "also write logs, metrics and status to a .tar.gz or .tar file"},

@@ -1,5 +1,6 @@
 #include "server/keyring.h"
 
+#include "auth/auth.h"
 #include "os/key_file.h"
 #include "os/logger.h"
 #include "store/protections.h"
@@ -130,6 +131,11 @@ void keyring_reload(struct keyring *k, struct rpc_credentials *const *credential
                                         k->issued->ca);
         forget(old);
         log_info("key files reloaded", log_text("cluster_keys", k->shown.fingerprints));
+        auth_audit(&(struct auth_audit){.action = "ReloadKeys",
+                                        .from = "",
+                                        .via = "file",
+                                        .subjects = {{"cluster_keys",
+                                                      bytes_of_text(k->shown.fingerprints)}}});
     }
     if (is_new || k->shown.settled[0] == '\0')
         settle(k);
