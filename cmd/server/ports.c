@@ -70,6 +70,11 @@ static void port_auth(void *context, const struct kv_auth_status *auth) {
     members_set_auth(s->members, auth->is_enabled);
 }
 
+static void port_revocations(void *context, struct bytes list) {
+    (void)context; /* it applies to the whole process */
+    rpc_set_revocations(list);
+}
+
 static void port_transfer(void *context, struct replica_transfer *transfer) {
     struct server *s = context;
     const char *name = peers_name(s->peers, transfer->peer);
@@ -187,6 +192,7 @@ struct replica_ports server__ports(struct server *s) {
                                   .forward = port_forward,
                                   .members = port_members,
                                   .auth = port_auth,
+                                  .revocations = port_revocations,
                                   .applied = audit_command,
                                   .history = port_history,
                                   .caught_up = port_caught_up,
