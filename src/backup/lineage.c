@@ -1,11 +1,11 @@
 /* The notes in which a cluster states its lineage, and the seals of automatic restores. Their names
  * hold all of it, so neither a corrupt object nor a lost key can hide them.
  *
- *   kind         first     index      revision    time       id
- *   facts        sequence  voters     flags       0          hash of the label
- *   source       seal      0          restored    0          the source
- *   predecessor  0         0          its highest heartbeat  the predecessor
- *   seal         rank      withdrawn  0           0          0 */
+ *   kind         first     index      revision     time       id
+ *   facts        sequence  voters     flags        0          hash of the label
+ *   source       seal      restored   its highest  heartbeat  the source
+ *   predecessor  0         0          its highest  heartbeat  the predecessor
+ *   seal         rank      withdrawn  0            0          0 */
 #include "backup/internal.h"
 #include "base/mix.h"
 
@@ -70,7 +70,10 @@ static struct node_facts facts_of(const struct backup_archive *a, uint64_t clust
         facts.voter_count = stated->end.index;
     }
     if (source)
-        facts.source = (struct node_source){source->id, source->end.revision, source->first};
+        facts.source = (struct node_source){source->id, (int64_t)source->end.index, source->first};
+    if (source && source->end.revision != 0)
+        facts.source_then =
+            (struct node_activity){source->id, source->end.revision, source->end.at_ms};
     if (before)
         facts.predecessor =
             (struct node_activity){before->id, before->end.revision, before->end.at_ms};
@@ -112,7 +115,9 @@ static enum status state_descent(struct backup_archive *a, uint64_t cluster_id,
     const struct backup_object source = {.cluster_id = cluster_id,
                                          .kind = BACKUP_SOURCE,
                                          .first = facts->source.seal,
-                                         .end.revision = facts->source.revision,
+                                         .end = {(raft_index)facts->source.revision,
+                                                 facts->source_then.revision,
+                                                 facts->source_then.heartbeat},
                                          .id = facts->source.cluster_id};
     const struct backup_object before = {.cluster_id = cluster_id,
                                          .kind = BACKUP_PREDECESSOR,
@@ -120,6 +125,8 @@ static enum status state_descent(struct backup_archive *a, uint64_t cluster_id,
                                                  .at_ms = facts->predecessor.heartbeat},
                                          .id = facts->predecessor.cluster_id};
     enum status status = STATUS_OK;
+    if (facts->source.seal == 0 && !facts->has_predecessor)
+        return STATUS_OK; /* it was not restored, or has yet to survey the archive */
     if (source.id != 0 && !find(a, cluster_id, BACKUP_SOURCE))
         status = backup__write_note(a, &source);
     if (status == STATUS_OK && facts->has_predecessor && !find(a, cluster_id, BACKUP_PREDECESSOR))

@@ -288,6 +288,7 @@ const struct node_archived *lifecycle__archived(const struct lifecycle_survey *s
                                                 uint64_t cluster_id);
 /* It changes whenever the cluster uploads an entry or a heartbeat. */
 uint64_t lifecycle__pulse(const struct node_archived *cluster);
+bool lifecycle__is_silent(const struct node_archived *cluster, const struct node_activity *then);
 /* Whether its folder has neither data nor facts. */
 bool lifecycle__is_trace(const struct node_archived *cluster);
 enum lifecycle_fit lifecycle__fit(const struct lifecycle *l, const struct node_archived *cluster);

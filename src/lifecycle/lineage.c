@@ -48,22 +48,30 @@ static enum relation relate_automatic(const struct node_archived *cluster,
     return has_gone_on ? RELATION_NONE : RELATION_SUCCESSOR;
 }
 
+bool lifecycle__is_silent(const struct node_archived *cluster, const struct node_activity *then) {
+    return cluster->activity.revision <= then->revision &&
+           cluster->activity.heartbeat == then->heartbeat;
+}
+
+/* A heartbeat that is missing or corrupt has changed too, but shows no life. */
+static bool has_lived(const struct node_archived *cluster, const struct node_activity *then) {
+    return cluster && !lifecycle__is_silent(cluster, then) &&
+           (cluster->activity.revision > then->revision || cluster->is_heartbeat_valid);
+}
+
 static enum relation relate(const struct lifecycle_survey *survey,
                             const struct node_archived *cluster) {
     const struct node_facts *facts = &cluster->facts;
-    const struct node_archived *source = lifecycle__archived(survey, facts->source.cluster_id);
-    const struct node_archived *before = lifecycle__archived(survey, facts->predecessor.cluster_id);
     if (facts->source.seal != 0)
-        return relate_automatic(cluster, source);
-    if (!before) /* an operator has recovered a sealed cluster, and moved its successor away */
-        return facts->has_predecessor && source && source->seal != 0 ? RELATION_SUCCESSOR
-                                                                     : RELATION_NONE;
-    bool has_written = before->activity.revision > facts->predecessor.revision;
-    if (!has_written && before->activity.heartbeat == facts->predecessor.heartbeat)
-        return before == source ? RELATION_SUCCESSOR : RELATION_NONE;
-    bool has_lived = has_written || before->is_heartbeat_valid;
-    return has_lived && (!facts->has_outlived || PLANTED(outliving_is_ignored)) ? RELATION_BRANCH
-                                                                                : RELATION_NONE;
+        return relate_automatic(cluster, lifecycle__archived(survey, facts->source.cluster_id));
+    const struct node_archived *source = lifecycle__archived(survey, facts->source_then.cluster_id);
+    const struct node_archived *before = lifecycle__archived(survey, facts->predecessor.cluster_id);
+    if (has_lived(before, &facts->predecessor) || has_lived(source, &facts->source_then))
+        return facts->has_outlived && !PLANTED(outliving_is_ignored) ? RELATION_NONE
+                                                                     : RELATION_BRANCH;
+    bool is_next = source && (!before || before == source);
+    return is_next && lifecycle__is_silent(source, &facts->source_then) ? RELATION_SUCCESSOR
+                                                                        : RELATION_NONE;
 }
 
 const struct node_archived *lifecycle__successor(const struct lifecycle *l,

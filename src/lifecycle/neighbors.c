@@ -60,10 +60,8 @@ static struct lifecycle_neighbor follow(struct lifecycle *l, const struct node_a
 static bool outlives(const struct node_archived *own, const struct node_archived *silent,
                      int64_t revision_before) {
     const struct node_activity *seen = &own->facts.predecessor;
-    bool was_silent = silent->activity.revision == seen->revision &&
-                      silent->activity.heartbeat == seen->heartbeat;
     return silent->activity.cluster_id == seen->cluster_id &&
-           (was_silent || own->activity.revision > revision_before);
+           (lifecycle__is_silent(silent, seen) || own->activity.revision > revision_before);
 }
 
 /* Returns whether one of them may be running. */
@@ -102,16 +100,20 @@ void lifecycle__forget_neighbors(struct lifecycle *l) {
 
 /* ---- A later restore ------------------------------------------------------------------------- */
 
-static void record_predecessor(struct lifecycle *l, struct lifecycle_choice others) {
+static void record_predecessor(struct lifecycle *l, const struct lifecycle_survey *survey,
+                               struct lifecycle_choice others) {
     struct node_facts *facts = &l->status.facts;
     const struct node_source *source = &l->standing.source;
     if (facts->has_predecessor || source->seal != 0 ||
         (source->cluster_id == 0 && !l->standing.is_restored))
         return;
-    bool is_second = others.second && others.second->activity.cluster_id == source->cluster_id;
+    const struct node_archived *from = lifecycle__archived(survey, source->cluster_id);
     facts->has_predecessor = true;
     if (others.first)
-        facts->predecessor = is_second ? others.second->activity : others.first->activity;
+        facts->predecessor =
+            from && others.second == from ? from->activity : others.first->activity;
+    if (from)
+        facts->source_then = from->activity;
 }
 
 static uint64_t other_candidate(const struct lifecycle *l, const struct lifecycle_survey *survey) {
@@ -126,7 +128,7 @@ void lifecycle__observe(struct lifecycle *l, const struct lifecycle_survey *surv
     const struct node_archived *own = lifecycle__archived(survey, l->status.cluster_id);
     const struct lifecycle_choice others = lifecycle__choose(l, survey, l->status.cluster_id);
     report_replaced(l, others.first);
-    record_predecessor(l, others);
+    record_predecessor(l, survey, others);
     bool is_hurried = follow_all(l, survey, own);
     bool is_settled = l->config.restores_backup && own && own->is_complete && !is_hurried;
     lineage->candidate_id = is_settled ? other_candidate(l, survey) : 0;

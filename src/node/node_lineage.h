@@ -39,7 +39,8 @@ struct node_facts {
      * chosen when this one first saw the archive. Its ID is 0 if there was none. */
     bool has_predecessor;
     struct node_activity predecessor;
-    bool has_outlived; /* it has accepted writes while its predecessor was silent */
+    struct node_activity source_then; /* its source at that time, which is usually the same one */
+    bool has_outlived;                /* it has accepted writes while its predecessor was silent */
     bool has_had_base;
 };
 

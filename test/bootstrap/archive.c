@@ -162,8 +162,10 @@ static void state_facts(struct node_archived *to, const struct node_facts *facts
     struct node_facts stated = *facts;
     if (to->facts.source.cluster_id != 0)
         stated.source = to->facts.source;
-    if (to->facts.has_predecessor)
+    if (to->facts.has_predecessor) {
         stated.predecessor = to->facts.predecessor;
+        stated.source_then = to->facts.source_then;
+    }
     stated.has_predecessor |= to->facts.has_predecessor;
     stated.has_outlived |= to->facts.has_outlived;
     stated.has_had_base = to->is_complete;

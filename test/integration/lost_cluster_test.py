@@ -98,7 +98,8 @@ def the_archive_says_how_many_nodes_must_be_blank(story):
     write(cluster.start().leader(), "saved")
     a, b, c = cluster
     for count, node in enumerate(cluster, 1):
-        node.kill().settings["PEERS"] = ",".join(node.settings["PEERS"].split(",")[:count])
+        node.kill()
+        node.settings["PEERS"] = ",".join(node.settings["PEERS"].split(",")[:count])
     a.wipe()
     wait_for_reason(a.launch(), "had 3 voters, and only 1 blank", "phalanx recover")
     for node in (b, c):

@@ -29,6 +29,17 @@ static const char *label_of(struct backup_archive *archive, const struct backup_
     return backup_label(archive, span->cluster_id, label) == STATUS_OK ? label : "";
 }
 
+static void print_lineage(FILE *out, const struct backup_archive *archive, uint64_t cluster_id) {
+    const struct node_archived cluster = backup_describe(archive, cluster_id);
+    const struct node_source *source = &cluster.facts.source;
+    if (source->cluster_id != 0)
+        (void)fprintf(out, "  restored %s from revision %" PRId64 " of cluster %016" PRIx64 "\n",
+                      source->seal != 0 ? "automatically" : "by hand", source->revision,
+                      source->cluster_id);
+    if (cluster.seal != 0)
+        (void)fputs("  sealed by an automatic restore\n", out);
+}
+
 /* After a failure the store is not asked for labels. */
 static void print_spans(FILE *out, struct backup_archive *archive) {
     char memory[NAME_BYTES_MAX];
@@ -44,6 +55,8 @@ static void print_spans(FILE *out, struct backup_archive *archive) {
                       backup_print_time(from, span.from.at_ms),
                       backup_print_time(until, span.until.at_ms), *label ? ", label " : "", label,
                       span.ends_at_gap ? ", then a gap" : "");
+        if (!span.ends_at_gap)
+            print_lineage(out, archive, span.cluster_id);
     }
     if (span.cluster_id == 0)
         (void)fputs("restorable: nothing\n", out);
@@ -54,8 +67,12 @@ static void put_spans(struct json *json, struct backup_archive *archive) {
     char time[BACKUP_TIME_BYTES];
     json_open(json, "spans", '[');
     for (struct backup_span span = {0}; backup_next_span(archive, &span);) {
+        const struct node_archived cluster = backup_describe(archive, span.cluster_id);
         json_open(json, NULL, '{');
         json_hex(json, "cluster_id", span.cluster_id);
+        if (cluster.facts.source.cluster_id != 0)
+            json_hex(json, "restored_from", cluster.facts.source.cluster_id);
+        json_bool(json, "sealed", cluster.seal != 0);
         json_text(json, "label", label_of(archive, &span, label));
         json_i64(json, "from_revision", span.from.revision);
         json_i64(json, "until_revision", span.until.revision);
@@ -115,7 +132,7 @@ static void print_restored(const struct job *job, const struct kv_meta *meta, in
     puts("  note      locks, leases and passwords are back as they were then");
     printf("  start it  DATA_DIR=%s%s%s phalanx-server\n", flags->data_dir,
            flags->node_id ? " NODE_ID=" : "", flags->node_id ? flags->node_id : "");
-    puts("  add more  the others join it with empty directories, or are restored too");
+    puts("  add more  the other nodes of PEERS or BOOTSTRAP_EXPECT start empty or restored, and vote");
 }
 
 /* ---- Steps --------------------------------------------------------------------------------- */

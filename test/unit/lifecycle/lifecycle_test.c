@@ -668,7 +668,8 @@ static void the_lineage_chooses_the_source(void **unused) {
         *restored_one = node.archive[0];
         restored_one->activity = (struct node_activity){LOST + 1, i % 2 ? 1000 : 3, 1};
         restored_one->facts.source = (struct node_source){LOST, 2, cases[i / 2].seal};
-        restored_one->facts.predecessor = cases[i / 2].predecessor;
+        restored_one->facts.source_then = restored_one->facts.predecessor =
+            cases[i / 2].predecessor;
         restored_one->facts.has_outlived = cases[i / 2].has_outlived;
         start_all_blank();
         assert_waits_for(cases[i / 2].reason);
