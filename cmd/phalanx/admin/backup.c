@@ -132,7 +132,8 @@ static void print_restored(const struct job *job, const struct kv_meta *meta, in
     puts("  note      locks, leases and passwords are back as they were then");
     printf("  start it  DATA_DIR=%s%s%s phalanx-server\n", flags->data_dir,
            flags->node_id ? " NODE_ID=" : "", flags->node_id ? flags->node_id : "");
-    puts("  add more  the other nodes of PEERS or BOOTSTRAP_EXPECT start empty or restored, and vote");
+    puts("  add more  the other nodes of PEERS or BOOTSTRAP_EXPECT start empty or restored, and "
+         "vote");
 }
 
 /* ---- Steps --------------------------------------------------------------------------------- */
