@@ -73,6 +73,7 @@ verify: ## run the long checks in short form, with one result line each; resumab
 sim: build ## simulate 10,000 seeded clusters with crashes, partitions and disk faults
 	build/bin/phalanx-sim --seeds $(SEEDS) --jobs 2
 	build/bin/bootstrap-sim --seeds $(SEEDS)
+	build/bin/bootstrap-sim --story --seeds $(SEEDS)
 	build/bin/gossip-sim --seeds $(SEEDS)
 	build/bin/gossip-sim --calm 10 --seeds 1..50
 

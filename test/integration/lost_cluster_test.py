@@ -131,7 +131,7 @@ def nodes_that_may_not_be_admitted_name_the_command(story):
     sh.ok("user", "add", "root", stdin=b"secret\n")
     sh.ok("user", "grant", "root", "root")
     sh.ok("auth", "enable")
-    root = {"PHALANX_USER": "root", "PHALANX_PASSWORD": "secret"}
+    root = {"PHALANX_USER": "root:secret"}
     expect(story.cli("backup", "now", "-addr", nodes[0].address, "-timeout", "60s", **root).status == 0)
     lose(*nodes)
     for node in nodes:
