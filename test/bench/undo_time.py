@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import statistics
 import subprocess
@@ -34,7 +35,7 @@ def one_round(programs: Programs, server: Server, prefix: str, keys: int) -> tup
         file.writelines(f"{prefix}{number:08}\t{number:0256}\n" for number in range(keys))
         file.flush()
         _, import_s, _ = cli(programs, server, "import", file.name)
-    revision = cli(programs, server, "delete", "-prefix", prefix)[0].split()[0]
+    revision = str(json.loads(cli(programs, server, "delete", "-prefix", prefix, "-o", "json")[0])["revision"])
     server.wait_until_idle()
     out, undo_s, undo_mb = cli(programs, server, "undo", prefix, "-revisions", revision, "-yes")
     if f"restored {keys} keys" not in out:
