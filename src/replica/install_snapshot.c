@@ -98,7 +98,13 @@ static raft_index needed_by_member(const struct replica *r, raft_id id) {
     return index + 1 < r->first_index ? UINT64_MAX : index; /* too late: it gets a snapshot */
 }
 
+/* A backup that makes progress is waited for on a full disk too: the history gives way then, and
+ * with a gap in the backup nothing could undo a delete. */
+#define BACKUP_PATIENCE_MS 10000
+
 void replica_hold_log(struct replica *r, raft_index index) {
+    if (index >= r->held_from || index >= kv_machine_meta(r->machine)->applied_index)
+        r->held_until_ms = r->now_ms + BACKUP_PATIENCE_MS;
     r->held_from = index + 1;
 }
 
@@ -110,11 +116,13 @@ raft_index replica__members_need(const struct replica *r) {
     const struct raft_configuration *members = raft_configuration(r->raft);
     bool leads = raft_status(r->raft)->role == RAFT_LEADER;
     raft_index needed = UINT64_MAX;
-    if (replica__disk_is_tight(r))
-        return needed; /* clients need the disk space more */
+    bool is_tight = replica__disk_is_tight(r);
     /* The free space is unknown until the first write after a start. */
-    if (r->held_from > 0 && (r->log_free_bytes == 0 || has_spare_room(r)))
+    bool has_space = has_spare_room(r) || (r->log_free_bytes == 0 && !is_tight);
+    if (r->held_from > 0 && (has_space || r->now_ms < r->held_until_ms))
         needed = r->held_from - 1;
+    if (is_tight)
+        return needed; /* clients need the disk space more than lagging members */
     for (size_t i = 0; i < MEMBERS_MAX; i++)
         needed = least(needed, needed_by_transfer(r, &r->snapshot_transfers[i]));
     for (size_t i = 0; i < members->count && leads && has_spare_room(r); i++)

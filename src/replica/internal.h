@@ -152,6 +152,7 @@ struct replica {
     unsigned format;        /* of commands that all members know */
     bool is_format_certain; /* all members have told their version */
     raft_index held_from;   /* the first entry that the backup needs; 0: there is no backup */
+    uint64_t held_until_ms; /* so long it is kept even without space */
     bool is_flush_asked;    /* a base of the backup waits for one */
     uint64_t wall_at_ms;    /* the date of new commands; 0: none */
     enum node_writes writes;
