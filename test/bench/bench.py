@@ -23,6 +23,7 @@ import million
 import side_by_side
 import throughput
 import two_builds
+import undo_time
 from servers import Programs
 
 
@@ -111,6 +112,8 @@ def main():
                               many_keys=number("BENCH_MANY_KEYS", 1000000))
         if "footprint" in parts or "du" in parts:
             du_growth.measure(programs, results, keys=number("BENCH_MANY_KEYS", 1000000))
+        if "bulk" in parts or "undo" in parts:
+            undo_time.measure(programs, results, keys=100000)
         if "cluster" in parts:
             side_by_side.measure(programs, results, numbers("BENCH_SIZES", "3 5"),
                                  rounds=number("BENCH_ROUNDS", 5), seconds=number("BENCH_SECONDS", 3.0),
