@@ -3,6 +3,7 @@
 from support import expect, main, test
 from support.backup import KEY, Archive, now, take_base, wait_until_stored
 from support.shell import ERROR, NOT_FOUND, OK, USAGE
+from support.story import wait_until
 from support.undo import Operator, words_of
 
 
@@ -142,6 +143,21 @@ def the_recipe_returns_everything_although_the_history_gives_way(story):
     expect(status == OK and sh.keys() == keys, status, err)
     expect(list(sh.saved.iterdir()) == [])
     server.wait_for_log("oldest history is compacted")
+
+
+@test
+def on_a_full_volume_the_backup_has_what_the_history_gives_up(story):
+    disk = story.disk(64)
+    server = story.server(disk.path / "data", STATE_RESERVE_MB=8, LOG_RESERVE_MB=2, STATE_OVERLAY_MB=1,
+                          LOG_KEEP_ENTRIES=0, **Archive(story).settings).start()
+    sh, keys = Operator(story, wait_until_stored(server)), large_keys(1000)
+    sh.fill(keys)
+    disk.fill()
+    sh.ok("delete", "-prefix", "app/")
+    wait_until(lambda: disk.fill() and "oldest history is compacted" in server.log(), 60, "an early compaction")
+    (disk.path / "foreign").unlink()
+    sh.undo(sh.deletes("app/")[0])
+    expect(sh.keys() == keys)
 
 
 @test
