@@ -43,6 +43,9 @@ use_version_before "$current"
 [ $# -eq 0 ] || exit 0
 /usr/bin/python3 test/upgrade/members_test.py
 
+use_version_before 2.4.0
+/usr/bin/python3 test/upgrade/keys_test.py
+
 use_version_before 2.3.0
 /usr/bin/python3 test/upgrade/long_names_test.py
 
