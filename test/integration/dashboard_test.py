@@ -484,6 +484,7 @@ def the_data_tab_leads_from_folders_to_a_diff(story):
         expect(re.match(start_of + r"\d{4}-\d\d-\d\dT.*Z127\.0\.0\.1", head), head)
     changes = browser.evaluate("[...document.querySelectorAll('#versions :is(del, ins)')].map((part) => part.localName + part.textContent)")
     expect(changes == ["del1", "ins2", "ins " + "x" * 300], changes)
+    expect(re.search(r"phalanx undo -hex 6170702fff2f[0-9a-f]+ -revisions 4", browser.text("#versions")))
     expect(EVIL in browser.text("#versions") and count(browser, ".evil") == 0, "data became a part of the page")
     expect_to_fit(browser)
     browser.evaluate("history.back()")

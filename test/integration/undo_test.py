@@ -97,6 +97,19 @@ def a_user_undoes_what_that_user_may_read_and_write(story):
 
 
 @test
+def large_values_return_through_a_follower_after_a_failover(story):
+    cluster = story.cluster(3).start()
+    leader = cluster.leader()
+    sh = Operator(story, cluster.others(leader)[0])
+    keys = {f"app/{number}": str(number) * 1_500_000 for number in range(8)} | {"app/" + "k" * 2000: ""}
+    sh.fill(keys)
+    sh.ok("delete", "-prefix", "app/")
+    leader.kill()
+    sh.undo(sh.deletes("app/")[0])
+    expect(sh.keys() == keys)
+
+
+@test
 def compacted_deletes_come_from_the_backup(story):
     archive = Archive(story, BACKUP_KEY=KEY)
     server = wait_until_stored(story.server(**archive.settings).start())

@@ -37,7 +37,7 @@ class Operator(Shell):
         return self.json(*words_of(listed), "-yes")
 
     def compact(self):
-        self.ok("compact", str(self.json("put", "elsewhere", "1")["revision"]))
+        self("compact", str(self.json("put", "elsewhere", "1")["revision"]))  # a full store may be faster
         self.ok("delete", "elsewhere")
 
     def recipe(self, time, *import_flags):
