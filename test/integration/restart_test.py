@@ -9,12 +9,14 @@ import signal
 import socket
 import ssl
 import struct
+import time
 
 import grpc
 from support import expect, main, proto, test
 from support.as_etcd import Node, b64
 from support.etcd_member import Member, bootstrap, initial_cluster
-from support.restarts import PYTHON, Cluster
+from support.preload import preloading
+from support.restarts import PYTHON, SLOW_DISK, Cluster
 from support.story import patient, wait_until
 from support.threads import Threads
 from support.tls import Authority
@@ -63,7 +65,8 @@ def the_gateway_serves_a_connection_until_it_has_asked_to_close_it(story):
 
 @test
 def a_pipeline_gets_the_response_to_every_request_that_was_applied(story):
-    server = story.server().start()
+    slow = story.directory / "slow"
+    server = story.server(SLOW_DISK=slow, **preloading(story, SLOW_DISK)).start()
     channel = grpc.insecure_channel(server.address)
     story.at_end(channel.close)
     pipeline = channel.stream_stream("/phalanx.v1.KVService/Pipeline", proto.kv.PipelineRequest.SerializeToString,
@@ -71,18 +74,19 @@ def a_pipeline_gets_the_response_to_every_request_that_was_applied(story):
     put = {"method": "/phalanx.v1.KVService/Put", "message": proto.kv.PutRequest(key=b"k").SerializeToString()}
     message, messages = proto.kv.PipelineRequest(requests=[put] * 10), queue.Queue()
     story.at_end(lambda: messages.put(None))
-    for _ in range(20):
-        messages.put(message)
-    codes, is_stopped = [], False
+    messages.put(message)
+    answers = pipeline(iter(messages.get, None))
+    codes = [response.code for response in next(answers).responses]
+    slow.touch()
+    messages.put(message)
+    time.sleep(0.2)  # into its sync
+    server.send_signal(signal.SIGTERM)
     try:
-        for answer in pipeline(iter(messages.get, None)):
+        for answer in answers:
             codes += [response.code for response in answer.responses]
-            messages.put(message)
-            if len(codes) > 500 and not is_stopped:
-                is_stopped = True
-                server.send_signal(signal.SIGTERM)
     except grpc.RpcError as error:
         expect(error.code() == grpc.StatusCode.UNAVAILABLE, error)
+    slow.unlink()
     expect(server.exit_status() == 0 and set(codes) == {0}, set(codes))
     expect(server.start().get("k").version == len(codes))
 
