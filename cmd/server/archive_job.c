@@ -1,10 +1,16 @@
 #include "server/archive_job.h"
 
+#include "os/clock.h"
 #include "os/logger.h"
 #include "os/thread.h"
 #include "recovery/recovery.h"
 #include "server/internal.h"
 #include "server/settings/backup.h"
+
+#include <poll.h>
+
+#define WITHDRAW_MS 3000
+#define WITHDRAW_POLL_MS 10
 
 /* ---- On the thread --------------------------------------------------------------------------- */
 
@@ -28,6 +34,11 @@ static enum status visit(struct archive_job *job) {
             &job->failure, STATUS_NOT_FOUND,
             "the directory in BACKUP_URL does not exist: mount it, or create it if it is "
             "new");
+    if (job->survey.lacks_own_folder &&
+        backup_was_used_by(job->archive, job->server->settings->data_dir, job->visit.cluster_id))
+        return FAILURE(&job->failure, STATUS_NOT_FOUND,
+                       "the backup of this cluster is missing from BACKUP_URL: check that it is "
+                       "mounted");
     return STATUS_OK;
 }
 
@@ -156,7 +167,11 @@ enum status archive_job_install(struct archive_job *job, uint64_t seal, size_t v
     return job->status;
 }
 
+/* A seal that stays would keep the old volumes from serving, so its withdrawal gets some time. */
 bool archive_job_close(struct archive_job *job) {
+    uint64_t end_ms = clock_ms() + (job->visit.withdrawn.cluster_id != 0 ? WITHDRAW_MS : 0);
+    while (job->server && !job->is_done && clock_ms() < end_ms)
+        (void)poll(NULL, 0, WITHDRAW_POLL_MS);
     if (job->server && !job->is_done)
         return false;
     if (job->server)

@@ -85,8 +85,9 @@ uint64_t backup_hash_label(const char *label);
 struct backup_survey {
     const struct node_archived *clusters; /* valid until the next visit */
     size_t count;
-    uint64_t cost;   /* of the listing: 1 for a small directory, and more for a bucket */
-    bool is_missing; /* the directory does not exist: it is new, or not mounted */
+    uint64_t cost;         /* of the listing: 1 for a small directory, and more for a bucket */
+    bool is_missing;       /* the directory does not exist: it is new, or not mounted */
+    bool lacks_own_folder; /* so no heartbeat was written */
 };
 
 /* Do what the lifecycle asks for. It reads even if a write has failed, so `ret_survey` is always

@@ -12,6 +12,7 @@
 #define FLAG_LABEL_IS_SET 1
 #define FLAG_HAS_HAD_BASE 2
 #define FLAG_HAS_OUTLIVED 4
+#define FLAG_IS_SILENT_WHEN_IDLE 8
 
 uint64_t backup_hash_label(const char *label) {
     return mix_fnv(MIX_FNV_BASIS, bytes_of_text(label));
@@ -63,7 +64,8 @@ static struct node_facts facts_of(const struct backup_archive *a, uint64_t clust
     int64_t flags = stated ? stated->end.revision : 0;
     struct node_facts facts = {.has_predecessor = before != NULL,
                                .has_outlived = flags & FLAG_HAS_OUTLIVED,
-                               .has_had_base = flags & FLAG_HAS_HAD_BASE};
+                               .has_had_base = flags & FLAG_HAS_HAD_BASE,
+                               .is_silent_when_idle = flags & FLAG_IS_SILENT_WHEN_IDLE};
     if (stated) {
         facts.label_kind = flags & FLAG_LABEL_IS_SET ? NODE_LABEL_SET : NODE_LABEL_DERIVED;
         facts.label = stated->id;
@@ -142,10 +144,12 @@ enum status backup__state_facts(struct backup_archive *a, uint64_t cluster_id,
                                  .first = stated ? stated->first + 1 : 1,
                                  .end.index = facts->voter_count,
                                  .id = facts->label};
-    note.end.revision = (stated ? stated->end.revision & ~FLAG_LABEL_IS_SET : 0) |
-                        (facts->label_kind == NODE_LABEL_SET ? FLAG_LABEL_IS_SET : 0) |
-                        (backup__newest_base(a, cluster_id) ? FLAG_HAS_HAD_BASE : 0) |
-                        (facts->has_outlived ? FLAG_HAS_OUTLIVED : 0);
+    note.end.revision =
+        (stated ? stated->end.revision & (FLAG_HAS_HAD_BASE | FLAG_HAS_OUTLIVED) : 0) |
+        (facts->is_silent_when_idle ? FLAG_IS_SILENT_WHEN_IDLE : 0) |
+        (facts->label_kind == NODE_LABEL_SET ? FLAG_LABEL_IS_SET : 0) |
+        (backup__newest_base(a, cluster_id) ? FLAG_HAS_HAD_BASE : 0) |
+        (facts->has_outlived ? FLAG_HAS_OUTLIVED : 0);
     bool is_stated = stated && stated->id == note.id && stated->end.index == note.end.index &&
                      stated->end.revision == note.end.revision;
     enum status status = state_descent(a, cluster_id, facts);

@@ -137,6 +137,7 @@ enum status backup_visit(struct backup_archive *archive, const struct node_visit
         status = read_seal(archive, visit->cluster_id, ret_survey);
     if (visit->scope == NODE_SCOPE_SEALS && status == STATUS_OK && visit->source.seal != 0)
         status = read_seal(archive, visit->source.cluster_id, ret_survey);
+    ret_survey->lacks_own_folder = visit->writes_heartbeat && !archive->has_own_folder;
     backup__release(archive);
     if (written != STATUS_OK)
         archive->failure = failure;

@@ -4,8 +4,13 @@
 #include <inttypes.h>
 
 void findings__sealed(struct findings_look *look) {
-    if (look->view->status->lineage.is_sealed)
-        findings__find(look, NULL, 0, NODE_SEALED_TEXT);
+    const struct node_lineage *lineage = &look->view->status->lineage;
+    if (lineage->is_sealed && lineage->successor_id != 0)
+        findings__find(look, NULL, 0, NODE_SEALED_TEXT ". The restored cluster is %016" PRIx64,
+                       lineage->successor_id);
+    else if (lineage->is_sealed)
+        findings__find(look, NULL, 0,
+                       NODE_SEALED_TEXT ". No restored cluster is in the backup yet");
 }
 
 void findings__replaced(struct findings_look *look) {

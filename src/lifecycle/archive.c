@@ -12,7 +12,8 @@ static bool is_wanted(const struct node_visit *visit) {
 void lifecycle__tend_archive(struct lifecycle *l) {
     struct lifecycle_archive *a = &l->archive;
     a->is_wanted = false;
-    if (!l->config.has_backup || l->status.phase == LIFECYCLE_STOPPING || !l->is_started)
+    if (!l->config.has_backup || !l->is_started || l->is_closed ||
+        l->status.reason == LIFECYCLE_REASON_RESTORED)
         return;
     struct node_visit visit = {.cluster_id = l->status.cluster_id, .source = l->standing.source};
     lifecycle__plan_restore(l, &visit);
@@ -36,6 +37,7 @@ void lifecycle__visited(struct lifecycle *l, const struct lifecycle_survey *surv
     (void)snprintf(a->problem, sizeof a->problem, "%s", survey->problem ? survey->problem : "");
     l->status.facts.label = survey->label;
     l->status.facts.label_kind = l->config.has_set_label ? NODE_LABEL_SET : NODE_LABEL_DERIVED;
+    l->status.facts.is_silent_when_idle = !l->config.restores_backup;
     lifecycle__take_restore_survey(l, survey);
     if (l->status.phase != LIFECYCLE_SERVING)
         return;

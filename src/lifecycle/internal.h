@@ -29,6 +29,7 @@
 /* Times of the archive, in multiples of retry_ms. */
 #define VISIT_RETRIES 25 /* between two visits, and so between two heartbeats */
 #define LAG_RETRIES 25   /* a written object is visible to every node after so long */
+#define LOOK_VISITS 6    /* a leader without heartbeats looks for a seal at least this often */
 #define QUIET_RETRIES (2 * VISIT_RETRIES + LAG_RETRIES) /* a cluster this silent has stopped */
 
 /* Other clusters with this label whose activity a leader follows. */
@@ -105,7 +106,7 @@ struct lifecycle_archive {
 
 enum lifecycle_fit {
     LIFECYCLE_FIT_SAME,     /* as far as labels can tell, it is this node's cluster */
-    LIFECYCLE_FIT_DOUBTFUL, /* this node has a label set, and that cluster ran without one */
+    LIFECYCLE_FIT_DOUBTFUL, /* its label, or this node's, may have been set later */
     LIFECYCLE_FIT_FOREIGN,  /* an operator gave it another label */
 };
 
@@ -139,7 +140,8 @@ struct lifecycle_restore {
     enum lifecycle_stage stage;
     bool is_known;               /* the last survey has succeeded, and these are its results: */
     struct node_archived source; /* an ID of 0: there is no candidate */
-    uint64_t other_id;           /* a second candidate */
+    enum lifecycle_fit fit;
+    uint64_t other_id; /* a second candidate */
     size_t voter_count;
     uint64_t pulse;
     uint64_t changed_at_ms; /* since then the results are the same */
@@ -166,6 +168,7 @@ struct lifecycle_check {
     bool has_visited; /* with or without success */
     bool is_held;
     uint64_t held_at_ms;
+    uint64_t looked_at_ms; /* the last visit that looked for a seal */
     uint64_t beat_at_ms;   /* the last visit that wrote a heartbeat */
     uint64_t survey_at_ms; /* when the whole archive is listed next */
     uint64_t met_until_ms; /* so long a successor that has connected overrules the archive */
@@ -291,7 +294,8 @@ uint64_t lifecycle__pulse(const struct node_archived *cluster);
 bool lifecycle__is_silent(const struct node_archived *cluster, const struct node_activity *then);
 /* Whether its folder has neither data nor facts. */
 bool lifecycle__is_trace(const struct node_archived *cluster);
-enum lifecycle_fit lifecycle__fit(const struct lifecycle *l, const struct node_archived *cluster);
+enum lifecycle_fit lifecycle__fit(const struct lifecycle *l, const struct lifecycle_survey *survey,
+                                  const struct node_archived *cluster);
 /* NULL: none. One from an automatic restore goes first. */
 const struct node_archived *lifecycle__successor(const struct lifecycle *l,
                                                  const struct lifecycle_survey *survey,

@@ -27,13 +27,30 @@ bool lifecycle__is_trace(const struct node_archived *cluster) {
     return !cluster->has_data && !cluster->has_facts;
 }
 
-enum lifecycle_fit lifecycle__fit(const struct lifecycle *l, const struct node_archived *cluster) {
+static enum lifecycle_fit fit_label(const struct lifecycle *l,
+                                    const struct node_archived *cluster) {
     const struct node_facts *facts = &cluster->facts;
     if (facts->label_kind == NODE_LABEL_UNKNOWN || facts->label == l->status.facts.label)
         return LIFECYCLE_FIT_SAME;
     if (facts->label_kind == NODE_LABEL_SET || PLANTED(derived_label_is_foreign))
         return LIFECYCLE_FIT_FOREIGN;
     return l->config.has_set_label ? LIFECYCLE_FIT_DOUBTFUL : LIFECYCLE_FIT_SAME;
+}
+
+/* An automatic restore keeps the label. If its cluster has another one now, an operator has changed
+ * that, and this node may still have the older settings. */
+enum lifecycle_fit lifecycle__fit(const struct lifecycle *l, const struct lifecycle_survey *survey,
+                                  const struct node_archived *cluster) {
+    enum lifecycle_fit fit = fit_label(l, cluster);
+    for (size_t i = 0; i < survey->count && fit == LIFECYCLE_FIT_FOREIGN; i++) {
+        const struct node_source *source = &cluster->facts.source;
+        cluster = source->seal != 0 ? lifecycle__archived(survey, source->cluster_id) : NULL;
+        if (!cluster)
+            break;
+        if (fit_label(l, cluster) != LIFECYCLE_FIT_FOREIGN)
+            fit = LIFECYCLE_FIT_DOUBTFUL;
+    }
+    return fit;
 }
 
 /* Members of 2.3 ignore a seal, so such a source may have gone on. */
@@ -81,7 +98,7 @@ const struct node_archived *lifecycle__successor(const struct lifecycle *l,
     for (size_t i = 0; i < survey->count; i++) {
         const struct node_archived *other = &survey->clusters[i];
         if (other->facts.source.cluster_id == cluster_id &&
-            lifecycle__fit(l, other) != LIFECYCLE_FIT_FOREIGN &&
+            lifecycle__fit(l, survey, other) != LIFECYCLE_FIT_FOREIGN &&
             relate(survey, other) == RELATION_SUCCESSOR && (!found || other->facts.source.seal))
             found = other;
     }
@@ -90,7 +107,7 @@ const struct node_archived *lifecycle__successor(const struct lifecycle *l,
 
 static bool is_candidate(const struct lifecycle *l, const struct lifecycle_survey *survey,
                          const struct node_archived *cluster) {
-    if (lifecycle__fit(l, cluster) == LIFECYCLE_FIT_FOREIGN)
+    if (lifecycle__fit(l, survey, cluster) == LIFECYCLE_FIT_FOREIGN)
         return false;
     if (PLANTED(incomplete_is_absent) && !cluster->is_complete)
         return false;

@@ -28,18 +28,22 @@ static void report_replaced(struct lifecycle *l, const struct node_archived *old
 
 /* ---- Clusters that still write --------------------------------------------------------------- */
 
-/* A sealed cluster accepts no writes, unless it runs 2.3. */
-static bool is_neighbor(const struct lifecycle *l, const struct node_archived *cluster) {
-    return cluster->activity.cluster_id != l->status.cluster_id && !lifecycle__is_trace(cluster) &&
-           !(cluster->seal != 0 && cluster->has_facts) &&
-           lifecycle__fit(l, cluster) == LIFECYCLE_FIT_SAME;
-}
-
-/* Without an automatic restore, clusters with different derived labels may share an archive. */
+/* A sealed cluster accepts no writes, unless it runs 2.3. Without an automatic restore, clusters
+ * with different derived labels may share an archive. */
 static bool is_rival(const struct lifecycle *l, const struct node_archived *cluster) {
+    if (cluster->seal != 0 && cluster->has_facts)
+        return false;
     return l->config.restores_backup || cluster->facts.label == l->status.facts.label ||
            cluster->facts.source.cluster_id == l->status.cluster_id ||
            cluster->activity.cluster_id == l->standing.source.cluster_id;
+}
+
+static bool is_neighbor(const struct lifecycle *l, const struct lifecycle_survey *survey,
+                        const struct node_archived *cluster) {
+    uint64_t id = cluster->activity.cluster_id;
+    return id != l->status.cluster_id && !lifecycle__is_trace(cluster) &&
+           lifecycle__fit(l, survey, cluster) == LIFECYCLE_FIT_SAME &&
+           (cluster->seal == 0 || !cluster->has_facts || id == l->standing.source.cluster_id);
 }
 
 static struct lifecycle_neighbor follow(struct lifecycle *l, const struct node_archived *cluster) {
@@ -61,7 +65,8 @@ static bool outlives(const struct node_archived *own, const struct node_archived
                      int64_t revision_before) {
     const struct node_activity *seen = &own->facts.predecessor;
     return silent->activity.cluster_id == seen->cluster_id &&
-           (lifecycle__is_silent(silent, seen) || own->activity.revision > revision_before);
+           (lifecycle__is_silent(silent, seen) ||
+            (silent->seal == 0 && own->activity.revision > revision_before));
 }
 
 /* Returns whether one of them may be running. */
@@ -73,7 +78,7 @@ static bool follow_all(struct lifecycle *l, const struct lifecycle_survey *surve
     l->status.lineage.rival_id = 0;
     for (size_t i = 0; i < survey->count && count < LIFECYCLE_NEIGHBORS_MAX; i++) {
         const struct node_archived *cluster = &survey->clusters[i];
-        if (!is_neighbor(l, cluster))
+        if (!is_neighbor(l, survey, cluster))
             continue;
         struct lifecycle_neighbor *n = &neighbors[count++];
         *n = follow(l, cluster);

@@ -62,16 +62,18 @@ static bool sees_other_cluster(struct lifecycle *l) {
         if (2 * ++foreign >= l->config.expect)
             hinder(l, LIFECYCLE_OBSTACLE_FOREIGN, peer->name);
     }
+    const struct lifecycle_known *member = NULL; /* if possible, not one that has joined blank */
     for (size_t i = 0; i < l->peer_count; i++) {
         const struct lifecycle_known *peer = &l->peers[i];
-        if (peer->cluster_id == 0 || !peer->standing.is_restored ||
-            !lifecycle__is_expected(l, peer))
-            continue;
-        bool is_joinable = lifecycle__covers(&peer->standing, &l->standing);
-        hinder(l, is_joinable ? LIFECYCLE_OBSTACLE_NONE : LIFECYCLE_OBSTACLE_OLDER, peer->name);
-        return true;
+        if (peer->cluster_id != 0 && peer->standing.is_restored &&
+            lifecycle__is_expected(l, peer) && (!member || member->standing.can_witness))
+            member = peer;
     }
-    return l->status.is_refusing;
+    if (!member)
+        return l->status.is_refusing;
+    bool is_joinable = lifecycle__covers(&member->standing, &l->standing);
+    hinder(l, is_joinable ? LIFECYCLE_OBSTACLE_NONE : LIFECYCLE_OBSTACLE_OLDER, member->name);
+    return true;
 }
 
 /* ---- Its proposal ---------------------------------------------------------------------------- */

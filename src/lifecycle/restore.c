@@ -87,7 +87,7 @@ enum lifecycle_hindrance lifecycle__hindrance(const struct lifecycle *l) {
         return LIFECYCLE_HINDRANCE_AMBIGUOUS;
     if (r->is_written && !r->is_quiet)
         return LIFECYCLE_HINDRANCE_RUNNING;
-    if (lifecycle__fit(l, &r->source) == LIFECYCLE_FIT_DOUBTFUL)
+    if (r->fit == LIFECYCLE_FIT_DOUBTFUL)
         return LIFECYCLE_HINDRANCE_LABEL;
     if (!r->source.is_complete)
         return LIFECYCLE_HINDRANCE_INCOMPLETE;
@@ -175,6 +175,7 @@ static void watch(struct lifecycle *l, const struct lifecycle_survey *survey) {
     if (!is_same || source.facts.voter_count > r->voter_count)
         r->voter_count = source.facts.voter_count;
     r->source = source;
+    r->fit = lifecycle__fit(l, survey, &source);
     r->other_id = choice.second ? choice.second->activity.cluster_id : 0;
     r->pulse = pulse;
     r->is_known = !survey->problem || PLANTED(unreachable_archive_is_empty);
@@ -183,8 +184,9 @@ static void watch(struct lifecycle *l, const struct lifecycle_survey *survey) {
 }
 
 /* A source may miss the seal for as long as the store lags, and its heartbeat may then take as long
- * again to show. A store that was slow to show the seal gets more time. */
-static void await_seal(struct lifecycle *l) {
+ * again to show. A store that was slow to show the seal gets more time. So does a source without
+ * heartbeats: it may be running, and objects at its next look. */
+static void await_seal(struct lifecycle *l, uint64_t cost) {
     struct lifecycle_restore *r = &l->restore;
     uint64_t began_at_ms = l->archive.began_at_ms;
     if (l->archive.visit.written.rank == own_seal(l).rank)
@@ -193,7 +195,9 @@ static void await_seal(struct lifecycle *l) {
         return;
     if (r->seen_at_ms == 0)
         r->seen_at_ms = began_at_ms;
-    bool has_waited = began_at_ms >= lifecycle__after(l, r->sealed_at_ms, 2 * LAG_RETRIES) &&
+    uint64_t visits = r->source.facts.is_silent_when_idle ? least(cost, LOOK_VISITS) + 1 : 0;
+    bool has_waited = began_at_ms >= lifecycle__after(l, r->sealed_at_ms,
+                                                      2 * LAG_RETRIES + visits * VISIT_RETRIES) &&
                       began_at_ms >= r->seen_at_ms + (r->seen_at_ms - r->sealed_at_ms);
     if (has_waited || PLANTED(restore_without_rereading))
         lifecycle__stop(l, LIFECYCLE_REASON_RESTORED);
@@ -208,7 +212,7 @@ void lifecycle__take_restore_survey(struct lifecycle *l, const struct lifecycle_
         return;
     watch(l, survey);
     if (r->stage == LIFECYCLE_STAGE_SEALING && may_go_on(l))
-        await_seal(l);
+        await_seal(l, survey->cost);
     if (r->stage != LIFECYCLE_STAGE_WATCHING || l->now_ms < r->replay_at_ms ||
         lifecycle__hindrance(l) != LIFECYCLE_HINDRANCE_NONE || own_seal(l).rank != 0)
         return;

@@ -105,8 +105,10 @@ void lifecycle__plan_check(struct lifecycle *l, struct node_visit *visit) {
     bool surveys = c->leads || is_new || lineage->is_sealed ||
                    lifecycle__note(l, LIFECYCLE_NOTE_EMPTY).len > 0;
     visit->writes_heartbeat = writes_heartbeat(l, is_checking);
-    bool has_gap =
-        visit->writes_heartbeat && l->now_ms > lifecycle__after(l, c->beat_at_ms, PAUSE_RETRIES);
+    bool has_gap = visit->writes_heartbeat
+                       ? l->now_ms > lifecycle__after(l, c->beat_at_ms, PAUSE_RETRIES)
+                       : c->leads && l->now_ms >= lifecycle__after(l, c->looked_at_ms,
+                                                                   LOOK_VISITS * VISIT_RETRIES);
     if (surveys && l->now_ms >= c->survey_at_ms && (!c->is_held || is_new || knows_seal(l)))
         visit->scope = NODE_SCOPE_ALL;
     else if (is_checking || has_gap || !c->has_visited)
@@ -122,7 +124,8 @@ static bool find_seal(struct lifecycle *l, const struct lifecycle_survey *survey
     bool is_succeeded = successor && successor->facts.source.seal != 0;
     if (is_succeeded)
         l->status.lineage.successor_id = successor->activity.cluster_id;
-    l->check.may_object = own && own->seal != 0 && l->status.lineage.successor_id == 0;
+    l->check.may_object =
+        own && own->seal != 0 && !successor && l->status.lineage.successor_id == 0;
     return is_succeeded || (own && own->seal != 0) ||
            (from->seal != 0 && source && source->seal > from->seal &&
             !PLANTED(later_restore_is_ignored));
@@ -148,6 +151,8 @@ void lifecycle__take_check(struct lifecycle *l, const struct lifecycle_survey *s
         c->beat_at_ms = a->began_at_ms;
     if (!survey->problem && a->visit.scope != NODE_SCOPE_NOTHING && a->began_at_ms >= c->held_at_ms)
         c->is_held = l->status.lineage.is_unchecked = false;
+    if (!survey->problem && a->visit.scope != NODE_SCOPE_NOTHING)
+        c->looked_at_ms = a->began_at_ms;
     if (is_whole)
         lifecycle__observe(l, survey);
     if (find_seal(l, survey))

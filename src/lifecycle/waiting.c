@@ -87,8 +87,10 @@ static void explain_restore(const struct lifecycle *l, char *text) {
         break;
     case LIFECYCLE_HINDRANCE_LABEL:
         SAY(text,
-            "the backup holds cluster " ID ", which ran without CLUSTER. To restore it, unset "
-            "CLUSTER or " BY_HAND "; to start empty, set another BACKUP_URL",
+            "the backup holds cluster " ID
+            ", which may be this one under another label. To restore it, give CLUSTER the value "
+            "that it had last, or none if it had none, or " BY_HAND
+            "; to start empty, set another BACKUP_URL",
             id);
         break;
     case LIFECYCLE_HINDRANCE_INCOMPLETE:

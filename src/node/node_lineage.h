@@ -42,6 +42,7 @@ struct node_facts {
     struct node_activity source_then; /* its source at that time, which is usually the same one */
     bool has_outlived;                /* it has accepted writes while its predecessor was silent */
     bool has_had_base;
+    bool is_silent_when_idle; /* it runs without BACKUP_RESTORE=auto, and so without heartbeats */
 };
 
 /* One cluster's folder. */

@@ -140,6 +140,20 @@ def old_machines_are_sealed_by_the_archive_or_by_their_successor(story):
     expect(f"{old.status().cluster_id:016x}" == old_id)
 
 
+def a_running_cluster_without_heartbeats_objects_to_its_seal(story):
+    archive = new_archive(story)
+    production = story.server(**archive.settings).start()
+    write(production, "idle")
+    blank = story.server(**auto(archive)).launch()
+    yield
+    production.wait_for_log("the seal was withdrawn", 120)
+    wait_for_reason(blank, "still writes to the backup")
+    write(production, "goes on")
+    production.kill()
+    archive.path.rename(story.directory / "not mounted")
+    wait_for_finding(story, production.start(), "PhalanxRestoreAtRisk", "could not check")
+
+
 def archives_of_older_releases_restore(story):
     nodes = []
     for release in ("2.2.0", "2.3.0"):
@@ -157,7 +171,7 @@ def the_lineage_chooses_the_source_and_a_restore_seals_it(story):
     side_by_side(story, archives_of_older_releases_restore, a_corrupt_manifest_does_not_bring_the_older_cluster_back,
                  old_volumes_that_return_are_sealed, old_machines_are_sealed_by_the_archive_or_by_their_successor,
                  a_rollback_stays_rolled_back, two_candidates_are_named_until_one_is_moved_away,
-                 a_drill_changes_nothing)
+                 a_drill_changes_nothing, a_running_cluster_without_heartbeats_objects_to_its_seal)
 
 
 @test

@@ -612,7 +612,7 @@ static void only_another_label_that_was_set_allows_an_empty_cluster(void **unuse
     } cases[] = {
         {NODE_LABEL_UNKNOWN, true, "restoring"},
         {NODE_LABEL_DERIVED, false, "restoring"},
-        {NODE_LABEL_DERIVED, true, "ran without CLUSTER"},
+        {NODE_LABEL_DERIVED, true, "under another label"},
         {NODE_LABEL_SET, true, "the start of cluster"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -676,16 +676,43 @@ static void the_lineage_chooses_the_source(void **unused) {
     }
 }
 
-static void a_seal_is_withdrawn_if_the_source_returns_or_the_restore_restarts(void **unused) {
+static void a_successor_with_a_new_label_does_not_bring_its_source_back(void **unused) {
     (void)unused;
-    for (int restarts = 0; restarts < 2; restarts++) {
+    given_lost_cluster(true);
+    struct node_archived *successor = &node.archive[node.archive_count++];
+    *successor = node.archive[0];
+    successor->activity.cluster_id++;
+    successor->facts = (struct node_facts){NODE_LABEL_SET, LABEL + 1, 3, .source = {LOST, 21, 1}};
+    start_all_blank();
+    assert_waits_for("0000000000000006, which may be this one under another label");
+}
+
+static void a_source_without_heartbeats_gets_time_to_object(void **unused) {
+    (void)unused;
+    given_lost_cluster(true);
+    node.archive[0].facts.is_silent_when_idle = true;
+    start_all_blank();
+    finish_replay(3);
+    elapse(80 * RETRY_MS);
+    assert_false(has_done(LIFECYCLE_ACTION_INSTALL_BACKUP));
+    elapse(LONG_MS);
+    assert_true(has_done(LIFECYCLE_ACTION_INSTALL_BACKUP));
+}
+
+static void a_seal_is_withdrawn_if_the_source_returns_or_the_restore_ends(void **unused) {
+    (void)unused;
+    enum { SOURCE_RETURNS, CRASH, STOP };
+    for (int what = SOURCE_RETURNS; what <= STOP; what++) {
         given_lost_cluster(true);
         start_all_blank();
         finish_replay(3);
         assert_int_not_equal(node.archive[0].seal, 0);
-        node.archive[0].activity.heartbeat++;
-        if (restarts)
+        node.archive[0].activity.heartbeat += what == SOURCE_RETURNS;
+        if (what == CRASH)
             start();
+        if (what == STOP)
+            step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_STOP,
+                                          .reason = LIFECYCLE_REASON_REQUESTED});
         elapse(30 * RETRY_MS);
         assert_int_equal(node.archive[0].seal, 0);
         assert_false(has_done(LIFECYCLE_ACTION_INSTALL_BACKUP));
@@ -734,6 +761,21 @@ static void a_start_writes_a_heartbeat_and_waits_a_bounded_time_for_the_check(vo
     elapse(25 * RETRY_MS);
     assert_false(status()->lineage.is_unchecked);
     assert_int_equal(lifecycle_writes(node.l, node.now_ms + LONG_MS), NODE_WRITES_HELD);
+}
+
+static void a_cluster_that_was_recovered_from_a_sealed_one_outlives_it(void **unused) {
+    (void)unused;
+    const uint8_t source[25] = {LOST};
+    const struct node_activity sealed = {LOST, 21, 1};
+    given_archived_member();
+    copy(&node.notes[LIFECYCLE_NOTE_SOURCE], bytes_of(source, sizeof source));
+    node.archive[0].facts.predecessor = sealed;
+    node.archive[node.archive_count++] =
+        (struct node_archived){.activity = sealed, .seal = 1, .has_facts = true};
+    start();
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND, .tend.leads = true});
+    elapse(LONG_MS);
+    assert_true(status()->facts.has_outlived);
 }
 
 static void a_successor_or_a_later_restore_seals_too(void **unused) {
@@ -802,7 +844,10 @@ int main(void) {
         TEST(a_backup_without_a_complete_base_means_waiting),
         TEST(the_archive_says_how_many_nodes_must_be_blank),
         TEST(the_lineage_chooses_the_source),
-        TEST(a_seal_is_withdrawn_if_the_source_returns_or_the_restore_restarts),
+        TEST(a_successor_with_a_new_label_does_not_bring_its_source_back),
+        TEST(a_source_without_heartbeats_gets_time_to_object),
+        TEST(a_seal_is_withdrawn_if_the_source_returns_or_the_restore_ends),
+        TEST(a_cluster_that_was_recovered_from_a_sealed_one_outlives_it),
         TEST(a_sealed_cluster_stays_sealed_until_the_archive_says_otherwise),
         TEST(a_start_writes_a_heartbeat_and_waits_a_bounded_time_for_the_check),
         TEST(a_successor_or_a_later_restore_seals_too),
