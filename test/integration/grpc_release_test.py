@@ -2,11 +2,15 @@
 """What rests on gRPC's private interfaces has its effect. docs/design/rpc.md lists them.
 
 The differences show on the release build, which `make dist-test` runs this on."""
+import contextlib
+import socket
+import time
+
 from support import bulk, expect, main, test
 from support.cluster import STEADY
 from support.neighborhood import anonymous_mb
 from support.server import with_fault
-from support.story import IS_INSTRUMENTED, wait_until
+from support.story import IS_INSTRUMENTED, patient, wait_until
 from support.tls import Authority
 
 
@@ -53,6 +57,24 @@ def idle_connections_do_not_keep_the_read_buffers_of_large_requests(story):
         expect(IS_INSTRUMENTED or grown_mb < 24, "64 idle connections hold", grown_mb, "MB with", experiments)
         expect("used too much memory" not in server.log(), "a connection was closed")
         server.kill()
+
+
+@test
+def a_peer_that_answers_no_ping_is_dropped_after_the_keepalive_timeout(story):
+    """That takes 2 s here, and 60 s with gRPC's default."""
+    settings, settings_ack = (bytes([0, 0, 0, 4, flags, 0, 0, 0, 0]) for flags in (0, 1))
+    listener = socket.create_server(("127.0.0.1", 0))
+    story.at_end(listener.close)
+    listener.settimeout(patient(20))
+    story.server(PEERS=f"silent=127.0.0.1:{listener.getsockname()[1]}", TICK_MS=100, ELECTION=20).launch()
+    with listener.accept()[0] as connection:
+        connection.settimeout(30)
+        connection.recv(4096)
+        connection.sendall(settings + settings_ack)
+        began = time.monotonic()
+        with contextlib.suppress(ConnectionResetError):
+            while connection.recv(4096):
+                expect(time.monotonic() - began < 30, "the connection is still open")
 
 
 if __name__ == "__main__":
