@@ -286,7 +286,7 @@ const struct cli_command cli_commands[] = {
     {"cert", "NAME", NULL, "issue a client certificate from the cluster key",
      "Writes ca.pem, NAME.pem and NAME.key, for etcdctl or any gRPC client. Needs no server, only\n"
      "PHALANX_CLUSTER_KEY or PHALANX_CLUSTER_KEY_FILE. NAME is the user once authentication is\n"
-     "enabled. The certificate expires after -ttl, by default 365d.",
+     "enabled. The certificate expires after -ttl, by default 365d. See also `cert revoke`.",
      1, 1, BIT(TTL) | BIT(DIR) | BIT(OUTPUT), cli_run_cert},
     {"login", "USER", NULL, "log in, and print a token for further commands",
      "  export PHALANX_TOKEN=$(phalanx login ann)\n"

@@ -175,9 +175,15 @@ def a_revocation_holds_at_a_member_that_was_down_and_after_a_restore(story):
     snapshot, restored = story.directory / "snapshot", story.directory / "restored"
     expect(ask(story, nodes[0], OLD, "snapshot", "save", snapshot, "-timeout", "120s").status == 0)
     expect(story.cli("snapshot", "restore", snapshot, "-data-dir", restored, "-node-id", "node-1").status == 0)
-    node = keyed.launch(story.server(data_dir=restored, CLUSTER_KEY=OLD))
+    node = keyed.launch(story.server(data_dir=restored, CLUSTER_KEY=OLD, STATE_FLUSH_MS=600000))
     keyed.wait_until_ready(node)
     expect(not works(story, node, leaked) and works(story, node, kept))
+
+    # The state file gets it at once, so after a crash it holds before the log is replayed.
+    index = json.loads(ask(story, node, OLD, "status", "-o", "json").out)["applied_index"]
+    expect(ask(story, node, OLD, "cert", "revoke", kept[1]).status == 0)
+    wait_until(lambda: json.loads(ask(story, node, OLD, "status", "-o", "json").out)["flushed_index"] > index, 10,
+               "the flush")
 
 
 @test
