@@ -155,7 +155,8 @@ def the_cluster_key_and_the_certificates_that_it_issues(story):
     new.expect(True)
     expect(ask(story, node, f"{OLD},{NEW}", "get", "k", "-timeout", "300ms").status == 4)
     wait_until(lambda: not any(one["connections"] and "515a6c4f0ebe" in one["issuer"]
-                               for one in certificates(story, node)), 10, "that the watch of the old key's holder has ended")
+                               for one in certificates(story, node)),
+               10, "that the watch of the old key's holder has ended")
     expect(holder.stdout.readline(), "the holder has never watched")
 
 
