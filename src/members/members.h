@@ -95,6 +95,8 @@ void members_change_done(void *members, struct replica_change *change);
 /* The handlers of operators' calls, on gRPC's threads; likewise. */
 enum status members_on_change(void *members, struct rpc_call *call, const struct rpc_change *change,
                               uint64_t wait_ms);
+enum status members_on_relay(void *members, struct rpc_call *call, uint64_t member,
+                             uint64_t wait_ms);
 enum status members_on_list(void *members, struct rpc_call *call, uint64_t wait_ms);
 
 #endif

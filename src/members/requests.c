@@ -309,6 +309,27 @@ static void take_members(struct callback *event) {
     free(request);
 }
 
+/* A member before 2.4 would refuse the call on a peer port. Its client then connects by itself. */
+static void take_relay(struct callback *event) {
+    struct member_request *request = CONTAINER_OF(event, struct member_request, event);
+    struct members *m = request->members;
+    struct peers *peers = m->config.peers;
+    raft_id id = request->change.member.id;
+    if (id == 0 && m->replica)
+        id = replica_leader(m->replica);
+    bool is_member = m->replica && raft_configuration_find(replica_configuration(m->replica), id);
+    if (is_member && peers_is_open(peers, id) &&
+        kv_format_of_version(peers_version(peers, id)) >= KV_FORMAT_2_4)
+        forwarder_send_call(m->config.forwarder, request->rpc, request->deadline_ms,
+                            peers_link(peers, id), peers_address(peers, id));
+    else
+        rpc_reply_status(request->rpc, STATUS_UNAVAILABLE, true,
+                         id == 0 ? "no leader is known"
+                                 : "the member that has to respond is not connected to this node, "
+                                   "or is older than 2.4");
+    free(request);
+}
+
 /* ---- On gRPC's threads ----------------------------------------------------------------------- */
 
 static enum status post(struct members *m, struct rpc_call *rpc, const struct rpc_change *change,
@@ -331,6 +352,11 @@ static enum status post(struct members *m, struct rpc_call *rpc, const struct rp
 enum status members_on_change(void *members, struct rpc_call *rpc, const struct rpc_change *change,
                               uint64_t wait_ms) {
     return post(members, rpc, change, wait_ms, take_change);
+}
+
+enum status members_on_relay(void *members, struct rpc_call *rpc, uint64_t member,
+                             uint64_t wait_ms) {
+    return post(members, rpc, &(struct rpc_change){.member.id = member}, wait_ms, take_relay);
 }
 
 enum status members_on_list(void *members, struct rpc_call *rpc, uint64_t wait_ms) {

@@ -87,9 +87,9 @@ static void add_certificate(struct survey *s, const struct node_client_certifica
 }
 
 /* Each member counts once, at whichever address it responds. */
-static void ask(struct survey *s, struct cli_caller *caller, size_t index,
+static void ask(struct survey *s, struct cli_caller *caller, size_t index, uint64_t relayed_to,
                 struct rpc_outcome *ret_outcome) {
-    cli_caller_ask(caller, index, attempt_clients, s, ret_outcome);
+    cli_caller_ask_member(caller, index, relayed_to, attempt_clients, s, ret_outcome);
     for (size_t member = 0; ret_outcome->code == RPC_OK && member < s->members.count; member++) {
         if (s->is_counted[member] || s->members.members[member].id != s->response.member)
             continue;
@@ -108,7 +108,7 @@ static void ask_member(struct survey *s, const struct cli_caller *first, size_t 
         s->flags.addresses[0] != '\0' ? cli_caller_new_beside(first, &s->flags) : NULL;
     *failure = (struct rpc_outcome){.code = RPC_UNAVAILABLE, .detail = "its address is unknown"};
     if (caller != NULL)
-        ask(s, caller, 0, failure);
+        ask(s, caller, 0, 0, failure);
     cli_caller_free(caller);
     if (failure->code == RPC_OK)
         *failure = (struct rpc_outcome){.code = RPC_UNAVAILABLE,
@@ -121,20 +121,25 @@ static void ask_member(struct survey *s, const struct cli_caller *first, size_t 
 /* The given addresses come first: they may be tunnels to members that are not reachable otherwise.
  * False: the user is not permitted. */
 static bool ask_all(struct survey *s, struct cli_caller *caller) {
+    size_t relay = 0;
     for (size_t member = 0; member < s->members.count; member++)
         s->is_counted[member] = s->members.members[member].is_invited; /* it has not started */
     for (size_t i = 0; i < cli_caller_count(caller); i++) {
         struct rpc_outcome outcome;
-        ask(s, caller, i, &outcome);
+        ask(s, caller, i, 0, &outcome);
+        relay = outcome.code == RPC_OK ? i : relay;
         if (outcome.code != RPC_PERMISSION_DENIED)
             continue;
         cli_error("clients: %s: %s: %s; it needs the role root", cli_caller_address(caller, i),
                   rpc_code_name(outcome.code), outcome.detail);
         return false;
     }
-    for (size_t member = 0; member < s->members.count; member++)
+    for (size_t member = 0; member < s->members.count; member++) {
+        if (!s->is_counted[member])
+            ask(s, caller, relay, s->members.members[member].id, &s->failures[member]);
         if (!s->is_counted[member])
             ask_member(s, caller, member);
+    }
     return true;
 }
 

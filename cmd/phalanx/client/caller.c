@@ -184,9 +184,29 @@ static void ask(struct cli_caller *caller, struct server *server, cli_attempt *a
     }
 }
 
+struct relayed {
+    uint64_t member;
+    cli_attempt *attempt;
+    void *context;
+};
+
+static void attempt_relayed(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                            struct rpc_outcome *ret_outcome) {
+    const struct relayed *relayed = context;
+    rpc_client_set_member(client, relayed->member);
+    relayed->attempt(relayed->context, client, timeout_ms, ret_outcome);
+    rpc_client_set_member(client, 0);
+}
+
 void cli_caller_ask(struct cli_caller *caller, size_t index, cli_attempt *attempt, void *context,
                     struct rpc_outcome *ret_outcome) {
     ask(caller, &caller->servers[index], attempt, context, caller->timeout_ms, ret_outcome);
+}
+
+void cli_caller_ask_member(struct cli_caller *caller, size_t index, uint64_t member,
+                           cli_attempt *attempt, void *context, struct rpc_outcome *ret_outcome) {
+    struct relayed relayed = {member, attempt, context};
+    cli_caller_ask(caller, index, attempt_relayed, &relayed, ret_outcome);
 }
 
 /* The server at the leader's address that an answer named; opened if the address was not given.
@@ -351,6 +371,9 @@ const char *cli_caller_hint(const struct rpc_outcome *outcome) {
          " (this is the server's HTTP port: connect to GRPC_ADDR)"},
         {RPC_INVALID_ARGUMENT, "etcdserver: user name is empty", login_hint},
         {RPC_UNAUTHENTICATED, "log in first", login_hint},
+        {RPC_RESOURCE_EXHAUSTED, "database space exceeded",
+         " (the storage quota or the volume is full: `phalanx doctor` says which, and `phalanx du` "
+         "what fills it)"},
     };
     for (size_t i = 0; i < sizeof hints / sizeof hints[0]; i++)
         if (outcome->code == hints[i].code && strstr(outcome->detail, hints[i].words) != NULL)

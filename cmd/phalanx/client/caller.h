@@ -68,6 +68,11 @@ void cli_caller_expect(struct cli_caller *caller, enum rpc_code code);
  * reason. */
 const char *cli_caller_hint(const struct rpc_outcome *outcome);
 
+/* Like cli_caller_ask(), but that server relays the calls to another member. A server before 2.4
+ * responds itself. */
+void cli_caller_ask_member(struct cli_caller *caller, size_t index, uint64_t member,
+                           cli_attempt *attempt, void *context, struct rpc_outcome *ret_outcome);
+
 /* The addresses given, for commands that ask each of them; one attempt each, and no line. */
 size_t cli_caller_count(const struct cli_caller *caller);
 const char *cli_caller_address(const struct cli_caller *caller, size_t index);

@@ -163,7 +163,17 @@ static struct rpc_outcome ask(struct doctor *d, struct cli_caller *caller, size_
     return outcome;
 }
 
-static void ask_member(struct doctor *d, const struct cli_caller *first, struct doctor_member *m) {
+/* Through a given address first, because a tunnel may be the only route into the cluster. */
+static void ask_member(struct doctor *d, struct cli_caller *first,
+                       const struct rpc_outcome *outcomes, struct doctor_member *m) {
+    char address[ADDRESS_BYTES_MAX];
+    memcpy(address, m->address, sizeof address);
+    for (size_t i = 0; i < cli_caller_count(first) && !m->report; i++)
+        if (outcomes[i].code == RPC_OK)
+            cli_caller_ask_member(first, i, m->identity, attempt, &(struct visit){d, address},
+                                  &(struct rpc_outcome){0});
+    if (m->report)
+        return;
     struct cli_flags flags = *d->flags;
     flags.addresses = m->address;
     struct cli_caller *caller = *m->address ? cli_caller_new_beside(first, &flags) : NULL;
@@ -208,9 +218,9 @@ void doctor_survey(struct doctor *d, struct cli_caller *caller) {
     for (size_t i = 0; i < count; i++)
         if (outcomes[i].code != RPC_OK)
             record_failure(d, cli_caller_address(caller, i), &outcomes[i]);
-    free(outcomes);
     for (size_t i = 0; i < d->member_count; i++)
         if (!d->members[i].was_asked)
-            ask_member(d, caller, &d->members[i]);
+            ask_member(d, caller, outcomes, &d->members[i]);
+    free(outcomes);
     qsort(d->members, d->member_count, sizeof *d->members, by_name);
 }

@@ -2,9 +2,12 @@
 #include "rpc/client/client_internal.h"
 #include "rpc/transport/channel.h"
 #include "rpc/transport/credentials.h"
+#include "rpc/transport/metadata.h"
 
 #include <grpc/byte_buffer.h>
 #include <grpc/support/time.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* An answer that a client takes. Those to watches that are far behind are as long as the server
@@ -100,6 +103,10 @@ void rpc_client_set_token(struct rpc_client *client, const char *token) {
     client->token = rpc__credentials_token(token);
 }
 
+void rpc_client_set_member(struct rpc_client *client, uint64_t member) {
+    (void)snprintf(client->member, sizeof client->member, "%.0" PRIx64, member); /* 0 is empty */
+}
+
 size_t rpc__client_metadata(const struct rpc_client *client, grpc_metadata *ret_metadata) {
     if (GRPC_SLICE_IS_EMPTY(client->token))
         return 0;
@@ -154,6 +161,10 @@ static void attempt_start(struct rpc__attempt *attempt, grpc_slice body,
                           const grpc_metadata *metadata, size_t count) {
     grpc_metadata all[RPC__CLIENT_METADATA_MAX];
     size_t own = rpc__client_metadata(attempt->client, all);
+    if (attempt->client->member[0] != '\0')
+        all[own++] = (grpc_metadata){.key = grpc_slice_from_static_string(RPC__MEMBER),
+                                     .value = grpc_slice_from_copied_string(
+                                         attempt->client->member)}; /* so short that it is inline */
     CHECK(own + count <= RPC__CLIENT_METADATA_MAX);
     for (size_t i = 0; i < count; i++)
         all[own + i] = metadata[i];

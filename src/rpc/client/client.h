@@ -79,6 +79,10 @@ void rpc_client_login(struct rpc_client *client, struct bytes user, struct bytes
 /* From now on all calls are those of the user who got this token at a login. Empty: nobody's. */
 void rpc_client_set_token(struct rpc_client *client, const char *token);
 
+/* Asks the server to relay Status, GetReport, GetClients and GetPage to the member with this
+ * identity; 0 ends that. */
+void rpc_client_set_member(struct rpc_client *client, uint64_t member);
+
 /* ClusterService.Status; filled on RPC_OK. */
 void rpc_client_status(struct rpc_client *client, uint64_t timeout_ms,
                        struct node_status *ret_status, char *ret_version, size_t version_size,

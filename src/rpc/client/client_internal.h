@@ -47,6 +47,7 @@ struct rpc_client {
     uint64_t generation; /* of the credentials, when the channel was made */
     grpc_channel *channel;
     grpc_slice token; /* of a login; empty: none */
+    char member[17];  /* the value of RPC__MEMBER; empty: none */
     struct rpc__attempts underway;
 };
 

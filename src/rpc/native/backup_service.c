@@ -16,6 +16,10 @@ void rpc__backup_on_call(struct rpc_call *call) {
     enum status status = handlers->on_backup
                              ? handlers->on_backup(handlers->context, ticket, &taking)
                              : STATUS_PRECONDITION;
+    if (status == STATUS_UNAVAILABLE && !rpc_call_is_forwarded(call)) {
+        rpc__call_relay(call, 0);
+        return;
+    }
     if (status != STATUS_OK) {
         rpc__call_refuse_status(call, status,
                                 status == STATUS_PRECONDITION ? "BACKUP_URL is not set"

@@ -251,7 +251,7 @@ static void run_method(struct rpc_call *call) {
     const struct rpc__method *method = call->method;
     if (call->on_answer != NULL && method->shape != RPC__UNARY)
         rpc__kv_on_call(call);
-    else
+    else if (!(method->flags & RPC__RELAYED) || !rpc__call_is_relayed(call))
         method->on_call(call);
 }
 

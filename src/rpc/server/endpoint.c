@@ -175,7 +175,7 @@ static struct rpc__error check_certificate(const struct rpc_call *call) {
  * no ticket, and send requests for the state machine only over their links. */
 static struct rpc__error check_forwarded(const struct rpc_call *call) {
     struct bytes ticket = rpc__metadata_find(&call->metadata, RPC__TICKET);
-    unsigned kinds = RPC__FORWARDED_AS_CALL | (ticket.len > 0 ? RPC__PIPELINED : 0);
+    unsigned kinds = RPC__FORWARDED_AS_CALL | (ticket.len > 0 ? RPC__PIPELINED | RPC__RELAYED : 0);
     if (call->endpoint->services == no_services || !(call->method->flags & kinds) ||
         !rpc_call_is_forwarded(call))
         return only_peers;

@@ -2,6 +2,8 @@
 #include "rpc/codec/codec.h"
 #include "rpc/server/internal.h"
 
+#include <stdlib.h>
+
 /* Whether the call may go on to the holder; else it was answered. */
 static bool is_welcome(struct rpc_call *call, bool has_handler) {
     if (!has_handler) {
@@ -55,6 +57,29 @@ void rpc__members_on_call(struct rpc_call *call) {
         handlers->members.on_list(handlers->members.context, call, rpc__call_wait_ms(call));
     if (status != STATUS_OK)
         rpc__call_refuse_status(call, status, NULL);
+}
+
+void rpc__call_relay(struct rpc_call *call, uint64_t member) {
+    const struct rpc_member_handlers *members = &call->queue->server->handlers.members;
+    if (!is_welcome(call, members->on_relay != NULL))
+        return;
+    enum status status = members->on_relay(members->context, call, member, rpc__call_wait_ms(call));
+    if (status != STATUS_OK)
+        rpc__call_refuse_status(call, status, NULL);
+}
+
+bool rpc__call_is_relayed(struct rpc_call *call) {
+    struct bytes text = rpc__metadata_find(&call->metadata, RPC__MEMBER);
+    char digits[17] = "";
+    if (text.len == 0)
+        return false;
+    memcpy(digits, text.data, least(text.len, sizeof digits - 1));
+    if (strspn(digits, "0123456789abcdef") != text.len)
+        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT,
+                         RPC__MEMBER ": must be a member's ID in hexadecimal");
+    else
+        rpc__call_relay(call, strtoull(digits, NULL, 16));
+    return true;
 }
 
 void rpc_reply_members(struct rpc_call *call, const struct rpc_members *members) {

@@ -87,6 +87,9 @@ struct rpc_member_handlers {
                              uint64_t wait_ms);
     /* ListMembers. Answered by rpc_reply_members() or, with what went wrong, rpc_reply_status(). */
     enum status (*on_list)(void *context, struct rpc_call *call, uint64_t wait_ms);
+    /* Forwards the call to a member, or with 0 to the leader. */
+    enum status (*on_relay)(void *context, struct rpc_call *call, uint64_t member,
+                            uint64_t wait_ms);
 };
 
 /* The handlers pass each stream to a thread that may wait, or finish it. */

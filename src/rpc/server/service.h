@@ -35,12 +35,19 @@ enum rpc__method_flag {
     RPC__LISTS_MEMBERS = 1 << 5,
     /* Changes access or the cluster, copies all data, or is a login: audit.h logs it. */
     RPC__AUDITED = 1 << 6,
+    /* Its handler may pass it to rpc__call_relay(), so a peer listener accepts it from nodes. */
+    RPC__RELAYED = 1 << 7,
 };
 
 /* Size limits: for requests without keys and values, and for those with them. The latter stands for
  * the server's `request_bytes_max` and an allowance for the encoding. */
 #define RPC__SMALL (64 * KIB)
 #define RPC__LARGE SIZE_MAX
+
+/* Has another member respond; 0 is the leader. */
+void rpc__call_relay(struct rpc_call *call, uint64_t member);
+/* Relays the call if its client asks for another member. False: it is for this one. */
+bool rpc__call_is_relayed(struct rpc_call *call);
 
 /* On the queue's thread. Responds, hands the call over, or makes a stream of it. */
 typedef void rpc__handler(struct rpc_call *call);

@@ -6,6 +6,8 @@
 
 #include <grpc/grpc.h>
 
+/* Request metadata of a client: the identity of the member that is to respond, in hex. */
+#define RPC__MEMBER "phalanx-member"
 /* Request metadata of what another node hands on. */
 #define RPC__FORWARDED "phalanx-forwarded"
 /* The same, once authentication is enabled: who sent it (auth_caller_sign). */
