@@ -78,6 +78,11 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} uses {{ $value | printf \"%.0f\" }} % of its storage quota."}
+      - alert: PhalanxDiskLow
+        expr: 100 - 100 * phalanx_disk_free_bytes / phalanx_disk_size_bytes >= 90 and phalanx_disk_free_bytes / 1e9 < 5  # LIMIT_DISK_PERCENT, LIMIT_DISK_FREE_GB
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "The disk of {{ $labels.instance }} is {{ $value | printf \"%.0f\" }} % full."}
       - alert: PhalanxDiskFills
         expr: phalanx_disk_free_bytes / (-deriv(phalanx_disk_free_bytes[1h]) > 0) / 3600 < 24  # LIMIT_DISK_HOURS
         for: 30m
@@ -104,7 +109,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} fails {{ $value | printf \"%.0f\" }} requests per second."}
       - alert: PhalanxElections
-        expr: increase(phalanx_raft_leader_changes_total[30m]) > 3  # LIMIT_LEADER_CHANGES
+        expr: increase(phalanx_raft_failovers_total[30m]) > 3  # LIMIT_LEADER_CHANGES
         labels: {severity: warning}
         annotations: {summary: "Frequent leader failovers, as seen by {{ $labels.instance }}."}
       - alert: PhalanxLateReader

@@ -44,7 +44,7 @@ static const char *step_down_reason(enum raft_step_down_reason reason) {
     case RAFT_STEP_DOWN_TERM: return "there is a newer term";
     case RAFT_STEP_DOWN_HANDOVER: return "it transferred leadership";
     case RAFT_STEP_DOWN_UNFIT:
-        return "its disk is full, or its fsync latency is far above the others'";
+        return "its disk or storage quota is full, or its fsync latency is far above the others'";
     case RAFT_STEP_DOWN_NO_QUORUM: return "it could not reach a quorum for an election timeout";
     case RAFT_STEP_DOWN_LOG: return "an fsync of its log is stalled";
     case RAFT_STEP_DOWN_REMOVED: return "it is no longer a voter";
@@ -65,7 +65,9 @@ static void tell_step_down(struct server *s, const struct node_status *is) {
     const char *reason = step_down_reason(replica_raft(s->replica)->step_down_reason);
     log_info("steps down", log_u64("term", is->term), log_u64("index", is->last_index),
              log_text("reason", reason));
-    server__tell(s, DEBUG_WARN, "step_down", "%s steps down: %s", is->name, reason);
+    bool is_planned = replica_raft(s->replica)->step_down_reason == RAFT_STEP_DOWN_HANDOVER;
+    server__tell(s, is_planned ? DEBUG_INFO : DEBUG_WARN, "step_down", "%s steps down: %s",
+                 is->name, reason);
 }
 
 static void tell_following(struct server *s, const struct node_status *is) {
@@ -118,7 +120,8 @@ static void tell_leader(struct server *s, const struct node_status *was,
         tell_leadership(s, is);
     else if (!leads && is->leader != was->leader && is->leader != 0)
         tell_following(s, is);
-    else if (!leads && is->leader == 0 && was->leader != 0 && was->role != NODE_LEADER)
+    else if (!leads && is->leader == 0 && was->leader != 0 && was->role != NODE_LEADER &&
+             !(is->is_transfer_term && is->term > was->term))
         server__tell(s, DEBUG_WARN, "leader", "%s has lost contact with %s", is->name,
                      was->leader_name);
 }
@@ -127,26 +130,22 @@ static void tell_leader(struct server *s, const struct node_status *was,
 
 #define EARLY_COMPACTION_LOG_MS 10000
 
-static bool is_over_quota(const struct server *s, struct node_status status) {
-    status.state_bytes_max = s->settings->state_bytes_max;
-    return node_status_is_over_quota(&status);
-}
-
 static void tell_disk(struct server *s, const struct node_status *was,
                       const struct node_status *is) {
     if (is->disk_is_full && !was->disk_is_full) {
-        const char *text = is_over_quota(s, *is)
-                               ? "the storage quota is exceeded: puts are refused; delete keys and "
-                                 "compact, or raise STATE_MAX_MB"
+        const char *text = node_status_is_over_quota(is)
+                               ? "the storage quota is exceeded: puts are refused; delete keys "
+                                 "(`phalanx du` lists the largest) or raise STATE_MAX_MB"
                                : "the disk is nearly full: writes are refused";
         log_warn(text, log_u64("term", is->term), log_u64("index", is->last_index),
                  log_u64("state_bytes", is->state_file_bytes),
-                 log_u64("state_max_bytes", s->settings->state_bytes_max));
+                 log_u64("state_max_bytes", is->state_bytes_max));
         server__tell(s, DEBUG_ERROR, "disk", "%s", text);
     }
     if (!is->disk_is_full && was->disk_is_full) {
-        const char *text = is_over_quota(s, *was) ? "the state is below the storage quota again"
-                                                  : "the disk has space again";
+        const char *text = node_status_is_over_quota(was)
+                               ? "the state is below the storage quota again"
+                               : "the disk has space again";
         log_info(text, log_u64("index", is->last_index));
         server__tell(s, DEBUG_INFO, "disk", "%s", text);
     }
@@ -188,8 +187,10 @@ static void tell_sessions(struct server *s, const struct node_status *was,
 
 void server__events(struct server *s, const struct node_status *was, const struct node_status *is) {
     tell_leader(s, was, is);
-    if (is->leader != 0 && s->last_leader != 0 && is->leader != s->last_leader)
+    if (is->leader != 0 && s->last_leader != 0 && is->leader != s->last_leader) {
         tell_move(s, s->last_leader, is->leader);
+        s->reporter.failovers_total += !is->is_transfer_term;
+    }
     tell_disk(s, was, is);
     tell_sessions(s, was, is);
 }

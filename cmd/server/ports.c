@@ -133,6 +133,8 @@ static void port_publish(void *context, const struct node_status *status) {
     is.uptime_ms = clock_ms() - s->started_ms; /* the replica may have started later */
     server__fill_etcd_member(s, &is);
     store_state_size(s->replica_state->store, &is.state_bytes, &is.state_used_bytes);
+    if (status->state_used_bytes > 0) /* above the quota, until the replica hears of a flush */
+        is.state_used_bytes = status->state_used_bytes;
     is.cannot_vote_yet |= readiness_awaits_promotion(s, &is);
     is.refused_messages_total += peers_refused_total(s->peers); /* by handshakes */
     is.refused_nodes_total =

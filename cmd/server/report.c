@@ -403,6 +403,9 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     if (s->replica)
         report->step_downs_total = replica_raft(s->replica)->step_downs_total;
     report->leader_changes_total = s->leader_changes_total;
+    report->planned_leader_changes_total = s->leader_changes_total - s->reporter.failovers_total;
+    report->state_used_bytes = status->state_used_bytes;
+    report->unflushed_bytes = status->unflushed_bytes;
     struct event_queue_busy busy = event_queue_busy(&s->event_queue);
     report->replica_busy_ms = busy.wall_ns / 1000000;
     report->replica_cpu_ms = busy.cpu_ns / 1000000;
@@ -476,7 +479,8 @@ void server__read_status(void *context, struct node_status *ret_status) {
         ret_status->age_ms = clock_ms() - s->started_ms - ret_status->uptime_ms;
     ret_status->is_cluster_full = s->reporter.is_cluster_full;
     ret_status->watches = read_watches(s);
-    ret_status->state_bytes_max = s->settings->state_bytes_max;
+    if (ret_status->state_bytes_max == 0) /* the replica does not know it yet */
+        ret_status->state_bytes_max = s->settings->state_bytes_max;
     ret_status->damaged_records += scrubber_damaged(scrubber);
 }
 

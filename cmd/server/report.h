@@ -38,6 +38,7 @@ struct reporter {
     struct report_window syncs;
     struct report_window applies;
     struct common_format format;
+    uint64_t failovers_total;
     _Atomic bool is_cluster_full;                                     /* as in node_status */
     char peer_problem[sizeof((struct node_status *)0)->peer_problem]; /* under status_mutex */
     struct findings findings;

@@ -239,6 +239,8 @@ static void put_cluster(struct text_writer *w, const struct debug_view *view) {
                  node_report_critical_region(report, &region) > 0);
     debug__counter(w, "phalanx_raft_leader_changes_total",
                    "Leader changes that this node has seen.", report->leader_changes_total);
+    debug__counter(w, "phalanx_raft_failovers_total", "Leader changes that were no transfer.",
+                   report->leader_changes_total - report->planned_leader_changes_total);
     debug__counter(w, "phalanx_raft_step_downs_total",
                    "Times that this node stepped down as leader.", report->step_downs_total);
     put_placement(w, view);

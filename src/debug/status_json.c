@@ -149,6 +149,8 @@ static void put_store(struct json *j, const struct node_status *s) {
     json_u64(j, "unflushed_bytes", s->unflushed_bytes);
     json_u64(j, "quota_bytes", s->state_bytes_max);
     json_bool(j, "disk_full", s->disk_is_full);
+    if (s->has_corrupt_alarm || s->has_space_alarm)
+        json_text(j, "alarm", s->has_corrupt_alarm ? "CORRUPT" : "NOSPACE");
     json_u64(j, "damaged_records", s->damaged_records);
     json_close(j, '}');
 }

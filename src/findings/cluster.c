@@ -153,8 +153,7 @@ void findings__late_reader(struct findings_look *look) {
 /* ---- The leader ------------------------------------------------------------------------------ */
 
 void findings__elections(struct findings_look *look) {
-    uint64_t was = findings__before(look, 30)->leader_changes;
-    uint64_t count = look->view->report->leader_changes_total - was;
+    uint64_t count = findings__now(look->view).failovers - findings__before(look, 30)->failovers;
     if (count > LIMIT_LEADER_CHANGES)
         findings__find(look, NULL, count,
                        "leadership {is|was} flapping: %" PRIu64 " failovers in half an hour",

@@ -21,7 +21,8 @@ struct findings_view {
 /* Totals as they were at a minute: what they grew by is judged. */
 struct findings_totals {
     uint64_t at_ms;
-    uint64_t leader_changes;
+    uint64_t failovers;
+    uint64_t early_compactions;
     uint64_t step_downs; /* of this node */
     uint64_t damaged_records;
     uint64_t refused_messages;

@@ -34,7 +34,9 @@ struct findings_look {
     struct findings *findings;
     const struct findings_view *view;
     const struct findings_rule *rule;
-    bool is_effect; /* at first as the rule has it */
+    bool is_effect; /* these three are at first as the rule has them */
+    const char *section;
+    const char *figure;
 };
 
 /* This node as a member. NULL before the first report. */
@@ -83,6 +85,7 @@ void findings__one_way(struct findings_look *look);
 void findings__not_ready(struct findings_look *look);
 void findings__disk_full(struct findings_look *look);
 void findings__quota(struct findings_look *look);
+void findings__disk_low(struct findings_look *look);
 void findings__disk_fills(struct findings_look *look);
 void findings__damage(struct findings_look *look);
 void findings__replaced(struct findings_look *look);

@@ -31,8 +31,6 @@ static struct findings_case *open_case(const struct findings_look *look,
                                      .finding = {.severity = look->rule->severity}};
     snprintf(finding->name, sizeof finding->name, "%s", look->rule->name);
     snprintf(finding->about, sizeof finding->about, "%s", subject ? subject->name : "");
-    snprintf(finding->figure, sizeof finding->figure, "%s", look->rule->figure);
-    snprintf(finding->section, sizeof finding->section, "%s", look->rule->section);
     return opened;
 }
 
@@ -63,6 +61,8 @@ void findings__find(struct findings_look *look, const struct node_member *subjec
         found = open_case(look, subject);
     if (!found)
         return;
+    snprintf(found->finding.figure, sizeof found->finding.figure, "%s", look->figure);
+    snprintf(found->finding.section, sizeof found->finding.section, "%s", look->section);
     char text[sizeof found->finding.text];
     va_list arguments;
     va_start(arguments, format);
@@ -152,6 +152,8 @@ void findings_look(struct findings *f, const struct findings_view *view,
     for (size_t i = 0; i < findings__rule_count; i++) {
         struct findings_look look = {.findings = f, .view = view, .rule = &findings__rules[i]};
         look.is_effect = look.rule->is_effect;
+        look.section = look.rule->section;
+        look.figure = look.rule->figure;
         if (judges(look.rule, view->status))
             look.rule->look(&look);
     }

@@ -17,7 +17,7 @@
 /* Of the time, writes waited for a member that has a read lease and answers late. */
 #define LIMIT_LATE_PERCENT 1
 
-/* New leaders in half an hour. */
+/* Failovers in half an hour. Transfers of leadership do not count. */
 #define LIMIT_LEADER_CHANGES 3
 
 /* Of SESSIONS_MAX. */
@@ -29,6 +29,10 @@
 
 /* Of STATE_MAX_MB. */
 #define LIMIT_QUOTA_PERCENT 80
+
+/* Of the volume is in use, and less than this is free. */
+#define LIMIT_DISK_PERCENT 90
+#define LIMIT_DISK_FREE_GB 5
 
 /* Until the disk is full. */
 #define LIMIT_DISK_HOURS 24

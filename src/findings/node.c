@@ -19,13 +19,17 @@ static uint64_t per_second(uint64_t count, unsigned minutes) {
 void findings__disk_full(struct findings_look *look) {
     const struct node_status *status = look->view->status;
     char quota[TEXT_SIZE_BYTES];
-    if (node_status_is_over_quota(status))
+    if (node_status_is_over_quota(status)) {
+        look->section = "data";
+        look->figure = NODE_QUOTA_FIGURE;
         findings__find(look, findings__self(look), 0,
-                       "%s {exceeds|exceeded} its storage quota of %s and {refuses|refused} puts",
+                       "%s {exceeds|exceeded} its storage quota of %s and {refuses|refused} puts{; "
+                       "`phalanx du` shows what fills it|}",
                        status->name, text_print_size(quota, status->state_bytes_max));
-    else if (status->disk_is_full)
+    } else if (status->disk_is_full) {
         findings__find(look, findings__self(look), 0, "%s {has|had} no disk space left for writes",
                        status->name);
+    }
 }
 
 void findings__quota(struct findings_look *look) {
@@ -38,6 +42,23 @@ void findings__quota(struct findings_look *look) {
         findings__find(look, findings__self(look), percent,
                        "%s {uses|used} %" PRIu64 " %% of its storage quota of %s", status->name,
                        percent, text_print_size(quota, status->state_bytes_max));
+}
+
+/* A volume can be nearly full without filling up. */
+void findings__disk_low(struct findings_look *look) {
+    const struct node_member *self = findings__self(look);
+    const struct node_status *status = look->view->status;
+    char size[TEXT_SIZE_BYTES];
+    if (!self || (status->disk_is_full && !node_status_is_over_quota(status)))
+        return;
+    uint64_t free_bytes = self->digest.resources.disk_free_bytes;
+    uint64_t total_bytes = self->digest.resources.disk_total_bytes;
+    if (free_bytes >= least(total_bytes, LIMIT_DISK_FREE_GB * UINT64_C(1000000000)))
+        return;
+    uint64_t percent = (total_bytes - free_bytes) * 100 / total_bytes;
+    if (percent >= LIMIT_DISK_PERCENT)
+        findings__find(look, self, percent, "%s's disk {is|was} %" PRIu64 " %% full, with %s free",
+                       self->name, percent, text_print_size(size, free_bytes));
 }
 
 void findings__disk_fills(struct findings_look *look) {

@@ -17,7 +17,8 @@ struct findings_totals findings__now(const struct findings_view *view) {
     const struct node_report *report = view->report;
     struct findings_totals totals = {
         .at_ms = view->now_ms,
-        .leader_changes = report->leader_changes_total,
+        .failovers = report->leader_changes_total - report->planned_leader_changes_total,
+        .early_compactions = view->status->early_compactions_total,
         .step_downs = report->step_downs_total,
         .damaged_records = view->status->damaged_records,
         .refused_messages = view->status->refused_messages_total,

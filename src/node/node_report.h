@@ -34,6 +34,9 @@ struct node_demand {
     uint64_t reads_under_way;
 };
 
+/* The `figure` of a finding that is about the storage quota, and not the disk. */
+#define NODE_QUOTA_FIGURE "quota_bytes"
+
 /* What a node uses of its machine, and what is about to run out. NODE_UNKNOWN: not known, as of
  * nodes before 2.1, which do not report it. */
 struct node_resources {
@@ -367,9 +370,12 @@ struct node_report {
     uint64_t heartbeat_ms;
     bool is_joint; /* in a joint configuration: a membership change is under way */
     uint32_t quorum;
-    uint32_t voters_in_reach; /* connected voters, including this node if it votes */
-    uint32_t failures_left;   /* voters that may still fail before writes stop */
+    uint32_t voters_in_reach;  /* connected voters, including this node if it votes */
+    uint32_t failures_left;    /* voters that may still fail before writes stop */
+    uint64_t state_used_bytes; /* both as in its status */
+    uint64_t unflushed_bytes;
     uint64_t leader_changes_total;
+    uint64_t planned_leader_changes_total; /* of these: transfers, and the first leader it saw */
     uint64_t step_downs_total;
     uint64_t replica_busy_ms; /* in steps of the replica, since the start */
     uint64_t replica_cpu_ms;  /* the CPU time of those */

@@ -20,10 +20,9 @@ const char *node_gossip_name(enum node_gossip_state state) {
     return "unknown";
 }
 
-/* Pages that readers still hold count against the quota, so the data in use can be less. */
 bool node_status_is_over_quota(const struct node_status *status) {
-    return status->disk_is_full && status->state_bytes > status->state_bytes_max &&
-           status->state_used_bytes > status->state_bytes_max / 2;
+    return status->disk_is_full && status->state_bytes_max > 0 &&
+           status->state_used_bytes > status->state_bytes_max;
 }
 
 bool node_status_lacks_space(const struct node_status *status) {

@@ -35,6 +35,7 @@ struct node_status {
     uint64_t cluster_id;
     enum node_role role;
     uint64_t term;
+    bool is_transfer_term;            /* a leadership transfer began it */
     uint64_t leader;                  /* its identity; 0: none known */
     char leader_name[NAME_BYTES_MAX]; /* empty: none known */
     char leader_address[ADDRESS_BYTES_MAX];

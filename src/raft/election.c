@@ -190,8 +190,10 @@ void raft__campaign(struct raft *r, bool is_transfer) {
     r->status.term = r->hard.term;
     r->status.leader = 0;
     r->status.elections_total++;
-    if (is_transfer)
+    if (is_transfer) {
         r->status.campaign_reason = RAFT_CAMPAIGN_ASKED;
+        r->status.transfer_term = r->hard.term;
+    }
     r->is_transfer = is_transfer;
     r->vote_count = 0;
     raft__election_timer_reset(r);

@@ -393,6 +393,7 @@ struct raft_status {
     uint64_t elections_total;
     uint64_t step_downs_total;
     uint64_t transfers_total; /* leadership transfers that this node began */
+    raft_term transfer_term;  /* the newest term that it has seen a transfer begin; 0: none */
     enum raft_campaign_reason campaign_reason;
     enum raft_step_down_reason step_down_reason;
 };

@@ -44,6 +44,8 @@ static void grant(struct raft *r, const struct raft_message *m) {
  * basis" (3.4), and not for one whose log lacks entries of this node's (3.6.1). A higher term does
  * not override stickiness: this node does not even take over the term. */
 void raft__recv_vote(struct raft *r, const struct raft_message *m) {
+    if (m->vote.is_transfer)
+        r->status.transfer_term = m->term;
     bool is_allowed = m->vote.is_transfer || !raft__is_sticky(r);
     if (!is_allowed || r->now_ms < r->silent_until_ms)
         return;

@@ -1,6 +1,7 @@
 /* The replica's state: applying entries, flushes, and snapshots of it. */
 #include "node/revocations.h"
 #include "replica/internal.h"
+#include "replica/quota.h"
 
 void replica__tell_members(struct replica *r) {
     struct raft_configuration configuration;
@@ -206,7 +207,7 @@ uint64_t replica__flush_deadline_ms(const struct replica *r) {
      * it. */
     bool is_asked_for = !TAILQ_EMPTY(&r->snapshots) || r->has_final_flush || r->has_new_members;
     is_asked_for |= r->has_new_users; /* replica__gate_gives_up() */
-    is_asked_for |= r->is_flush_asked;
+    is_asked_for |= r->is_flush_asked || replica__quota_wants_flush(r);
     /* On a full disk, the space that deletes free shows only after their flush. */
     uint64_t wait_ms = replica__disk_is_tight(r) ? DISK_RETRY_MS : r->config.flush_ms;
     return is_asked_for ? 0 : r->dirty_since_ms + least(wait_ms, r->config.flush_ms);

@@ -1,5 +1,6 @@
 /* The replica's log: batches for the log writer, cuts, and what a full disk delays. */
 #include "replica/internal.h"
+#include "replica/quota.h"
 
 static struct replica_batch *free_batch(struct replica *r) {
     for (size_t i = 0; i < BATCHES_IN_FLIGHT_MAX; i++)
@@ -225,7 +226,8 @@ bool replica__disk_is_tight(const struct replica *r) {
 }
 
 void replica__disk_retry(struct replica *r) {
-    if (r->now_ms < r->disk_retry_ms || !replica__disk_is_tight(r))
+    if (r->now_ms < r->disk_retry_ms ||
+        !(replica__quota_is_unknown(r) || replica__disk_is_tight(r)))
         return;
     r->disk_retry_ms = r->now_ms + DISK_RETRY_MS;
     resubmit_stuck(r);
@@ -300,4 +302,5 @@ void replica__log_replaced(struct replica *r, raft_index index, bool is_kept) {
         pending_restart(&r->pending_log, index);
     }
     r->first_index = index + 1;
+    r->state_room.quota_bytes = 0; /* the new state has another size */
 }

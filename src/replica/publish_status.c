@@ -1,5 +1,6 @@
 /* The status that the replica publishes, and the functions that read its Raft state. */
 #include "replica/internal.h"
+#include "replica/quota.h"
 
 #include <stdio.h>
 
@@ -30,6 +31,7 @@ static void fill_raft(struct replica *r, struct node_status *status) {
     status->role = role_of(r);
     status->cannot_vote_yet = status->role == NODE_FOLLOWER && raft_is_silent(r->raft, r->now_ms);
     status->term = raft->term;
+    status->is_transfer_term = raft->transfer_term == raft->term;
     status->elections_total = raft->elections_total;
     status->first_index = r->first_index;
     status->last_index = raft->last_index;
@@ -79,6 +81,8 @@ void replica__publish(struct replica *r) {
     count_members(r, &r->status);
     fill_state(r, &r->status);
     r->status.disk_is_full = replica__disk_is_full(r);
+    r->status.state_bytes_max = r->state_room.quota_bytes;
+    r->status.state_used_bytes = replica__is_over_quota(r) ? r->state_room.used_bytes : 0;
     r->status.uptime_ms = r->now_ms - r->started_ms;
     r->published_ms = r->now_ms;
     r->published_ready = r->status.is_ready;

@@ -1,5 +1,6 @@
 /* Clients' requests: accepted, waiting, answered. */
 #include "replica/internal.h"
+#include "replica/quota.h"
 
 #include <stdlib.h>
 
@@ -183,7 +184,7 @@ static bool leader_refuses(struct replica *r, struct replica_request *request) {
             r, request, STATUS_UNSUPPORTED,
             "a member runs an older version that does not support this: upgrade all members first");
     else if (!replica__disk_takes(r, request->request))
-        refuse(r, request, STATUS_DISK_FULL, "the disk is nearly full");
+        refuse(r, request, STATUS_DISK_FULL, replica__disk_refusal(r));
     else if (is_over_budget(r, request->request))
         reply(r, request,
               (struct kv_response){.status = STATUS_PRECONDITION,
@@ -197,14 +198,15 @@ static bool leader_refuses(struct replica *r, struct replica_request *request) {
 bool replica__write_propose(struct replica *r, struct replica_request *request) {
     if (is_leader(r) && leader_refuses(r, request))
         return false;
-    enum status status = replica__propose(r, request->request, request);
+    bool is_delayed = is_leader(r) && replica__quota_delays(r, request->request);
+    enum status status = is_delayed ? STATUS_BUSY : replica__propose(r, request->request, request);
     if (status == STATUS_OK) {
         r->status.proposals_total++;
         enlist(r, &r->pending, request);
     } else if (status == STATUS_NOT_LEADER) {
         go_to_leader(r, request);
     } else if (status == STATUS_BUSY) {
-        enlist(r, &r->waiting, request); /* until leadership is transferred, or writes are open */
+        enlist(r, &r->waiting, request); /* for a flush, a transfer, or until writes are open */
     } else {
         refuse(r, request, STATUS_OVERLOAD, "too many writes are not yet committed");
     }

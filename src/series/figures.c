@@ -19,6 +19,8 @@ const struct series_figure series_cluster_figures[SERIES_FIGURES_MAX + 1] = {
     {"cluster", "failures_left", SERIES_NUMBER, SERIES_LOWEST, CLUSTER(failures_left)},
     {"latency_ms", "commit_p50", SERIES_THOUSANDTHS, SERIES_HIGHEST, CLUSTER(commit_p50_us)},
     {"latency_ms", "apply_p99", SERIES_THOUSANDTHS, SERIES_HIGHEST, CLUSTER(apply_p99_us)},
+    {"store", "state_used_bytes", SERIES_NUMBER, SERIES_LAST, CLUSTER(state_used_bytes)},
+    {"store", "unflushed_bytes", SERIES_NUMBER, SERIES_LAST, CLUSTER(unflushed_bytes)},
 };
 
 const struct series_figure series_member_figures[SERIES_FIGURES_MAX + 1] = {

@@ -146,7 +146,11 @@ static struct health examine(struct cli_caller *caller, size_t index, bool is_st
         snprintf(health.problem, sizeof health.problem, NODE_SEALED_TEXT);
     } else if (probe.status.disk_is_full || probe.status.has_space_alarm) {
         health.end = CLI_EXIT_ERROR;
-        snprintf(health.problem, sizeof health.problem, "NOSPACE: writes are refused");
+        snprintf(health.problem, sizeof health.problem, "NOSPACE: writes are refused%s",
+                 node_status_is_over_quota(&probe.status)
+                     ? ": the storage quota is exceeded; see `phalanx du`"
+                 : probe.status.disk_is_full ? ": the disk is full"
+                                             : "");
     } else if (probe.status.has_corrupt_alarm) {
         health.end = CLI_EXIT_ERROR;
         snprintf(health.problem, sizeof health.problem, "the CORRUPT alarm is active");

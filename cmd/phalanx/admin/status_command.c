@@ -156,7 +156,9 @@ static void print_state(const struct node_status *s) {
            s->key_count, s->key_value_bytes, s->revision, s->session_count);
     print_history(s);
     print_quota(s);
-    if (s->disk_is_full)
+    if (node_status_is_over_quota(s))
+        printf("  QUOTA EXCEEDED: puts are refused; `phalanx du` shows what fills the store\n");
+    else if (s->disk_is_full)
         printf("  DISK FULL: writes are refused\n");
     if (s->damaged_records > 0)
         printf("  DAMAGED RECORDS: %" PRIu64 "\n", s->damaged_records);

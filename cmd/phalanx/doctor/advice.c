@@ -3,7 +3,7 @@
 
 static const char *const advice[][2] = {
     {"NoLeader", "start or reconnect a quorum of the voters"},
-    {"DiskFull", "delete keys and compact, or extend the volume or STATE_MAX_MB"},
+    {"DiskFull", "extend the volume, or delete keys and compact; `phalanx du` lists the largest"},
     {"Damage", "let the node repair itself, and replace the disk if the corruption recurs"},
     {"StartedEmpty", "stop the clients, and restore the older cluster from the backup"},
     {"Sealed", "start each node once with --rejoin, or keep this data with `phalanx recover`"},
@@ -19,12 +19,14 @@ static const char *const advice[][2] = {
     {"Backup", "check the store and its credentials, and set the same BACKUP_URL and BACKUP_KEY on "
                "every member"},
     {"SlowDisk", "look for a busy or failing disk"},
-    {"Quota", "delete keys and compact, or raise STATE_MAX_MB"},
-    {"DiskFills", "find what grows, or extend the volume"},
+    {"Quota", "delete keys and compact, or raise STATE_MAX_MB; `phalanx du` lists the largest"},
+    {"DiskLow", "extend the volume, remove other files from it, or delete keys and defragment; "
+                "`phalanx du` lists the largest"},
+    {"DiskFills", "find what grows with `phalanx du`, or extend the volume"},
     {"FollowerBehind", "check its disk, CPU and network"},
     {"LinkBroken", "check the network between the two nodes"},
     {"SlowCommits", "look for a slow disk or an overloaded node in `phalanx status -all`"},
-    {"RefusedRequests", "throttle the client that sends most, or look for a full disk"},
+    {"RefusedRequests", "throttle the client that sends most, or look for a lack of space"},
     {"Elections", "look for a slow disk, link or machine, or raise ELECTION on every member"},
     {"LateReader", "check its disk and network, or exclude it with `phalanx reads set`"},
     {"ConnectionsRefused", "find the client that holds the connections, or raise `ulimit -n`"},

@@ -152,7 +152,8 @@ static void check_alerts(struct doctor *d, const struct node_findings *findings)
         struct doctor_problem *p =
             doctor_add(d, f->severity == NODE_CRITICAL ? DOCTOR_CRITICAL : DOCTOR_WARNING, f->name,
                        f->about);
-        const char *advice = doctor_advice(f->name);
+        bool is_quota = strcmp(f->figure, NODE_QUOTA_FIGURE) == 0; /* PhalanxDiskFull too */
+        const char *advice = doctor_advice(is_quota ? "PhalanxQuota" : f->name);
         failure_print(&p->text, "%s", f->text);
         failure_print(&p->action, "%s", advice ? advice : "see this alert in docs/monitoring.md");
     }

@@ -20,14 +20,26 @@ static const char *role_of(const struct node_member *member) {
     return is_in_reach(member) ? node_role_name(member->digest.role) : "unknown";
 }
 
-static const char *state_of(const struct node_member *member) {
+/* What stands behind a value: `!` if it is out of its range. `figures` are separated by spaces. */
+static char mark_of(const struct node_report *report, const struct node_member *member,
+                    const char *figures) {
+    for (size_t i = 0; i < report->findings.count; i++) {
+        const struct node_finding *finding = &report->findings.list[i];
+        if (finding->figure[0] != '\0' && strstr(figures, finding->figure) &&
+            strcmp(finding->about, member->name) == 0)
+            return '!';
+    }
+    return ' ';
+}
+
+static const char *state_of(const struct node_report *report, const struct node_member *member) {
     const struct node_digest *digest = &member->digest;
     if (member->digest_age_ms == NODE_UNKNOWN)
         return "never heard";
     if (!is_in_reach(member))
         return "out of reach";
     if (digest->disk_is_full)
-        return "disk full";
+        return mark_of(report, member, NODE_QUOTA_FIGURE) == '!' ? "over quota" : "disk full";
     return digest->is_ready ? "ready" : "not ready";
 }
 
@@ -76,25 +88,13 @@ static void print_summary(const struct node_report *report) {
                report->failures_left == 1 ? "" : "s");
 }
 
-/* What stands behind a value: `!` if it is out of its range. `figures` are separated by spaces. */
-static char mark_of(const struct node_report *report, const struct node_member *member,
-                    const char *figures) {
-    for (size_t i = 0; i < report->findings.count; i++) {
-        const struct node_finding *finding = &report->findings.list[i];
-        if (finding->figure[0] != '\0' && strstr(figures, finding->figure) &&
-            strcmp(finding->about, member->name) == 0)
-            return '!';
-    }
-    return ' ';
-}
-
 static void print_row(const struct node_report *report, const struct node_member *member,
                       int width) {
     const struct node_digest *d = &member->digest;
     char rooms[5][32];
     bool is_known = member->digest_age_ms != NODE_UNKNOWN;
     char state[32];
-    snprintf(state, sizeof state, "%s%c", state_of(member),
+    snprintf(state, sizeof state, "%s%c", state_of(report, member),
              mark_of(report, member, "age_ms ready disk_full"));
     printf("%-*s  %-6.6s  %-9s  %-13s", width, member->name, d->region[0] == '\0' ? "-" : d->region,
            role_of(member), state);

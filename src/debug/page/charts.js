@@ -31,6 +31,8 @@ const CHARTS = [
   { title: 'Errors', unit: perSecond, least: 1, ofNode: (node) => node.errors_per_s },
   { title: 'CPU', unit: percent, least: 10, ofNode: (node) => 100 * node.cpu_cores },
   { title: 'Memory', unit: bytes, least: 1e6, ofNode: (node) => node.memory_bytes },
+  { title: 'Store size', figure: 'quota_bytes', unit: bytes, least: 1e6,
+    lines: [['used', ({ store }) => (store.state_used_bytes ?? NaN) + store.unflushed_bytes]] },
   { title: 'Free disk space', figure: 'disk_full_in_ms', unit: bytes, least: 1e6, isLowest: true,
     ofNode: (node) => node.disk_free_bytes },
 ];

@@ -43,7 +43,7 @@ export function statusAt({ at_ms: times, mesh: columns, loads, findings, timelin
     placement: { mode: 'auto', held: '', better: null, places: [] },
     latency_ms: figures.latency_ms,
     node: { ...now.node, sound: true, ready: self.ready, waiting_for: [] },
-    store: { keys: self.keys, damaged_records: 0 },
+    store: { ...figures.store, keys: self.keys, damaged_records: 0 },
     cluster: {
       ...now.cluster,
       ...figures.cluster,

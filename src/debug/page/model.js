@@ -97,6 +97,14 @@ function calm({ cluster, node }) {
   return { tone: 'good', word: 'Healthy', text: `all ${cluster.voters} voters are connected` };
 }
 
+// Why every put fails, or else nothing. The leader needs space itself, and on a quorum of the voters.
+function refusalOf({ store, mesh, cluster, leader_id: leaderId }, findings) {
+  if (store.alarm) return { text: `the ${store.alarm} alarm is raised: remove its cause, then run etcdctl alarm disarm` };
+  const full = mesh.filter((member) => member.voter && member.disk_full);
+  const isRefused = full.some(({ id }) => id === leaderId) || cluster.voters - full.length < cluster.quorum;
+  return isRefused && findings.find(({ name }) => name === 'PhalanxDiskFull');
+}
+
 // `text` is a sentence without a full stop, and `section` the part of the page that shows more.
 function health({ status, findings }) {
   const { cluster, node } = status;
@@ -106,6 +114,8 @@ function health({ status, findings }) {
   if (cluster.voters === 0) return { tone: 'warn', word: 'Waiting', ...why };
   if (cluster.voters_in_reach < cluster.quorum) return { tone: 'bad', word: 'No quorum', ...why };
   if (!status.leader_id) return { tone: 'bad', word: 'No leader', ...why };
+  const refusal = refusalOf(status, findings);
+  if (refusal) return { tone: 'bad', word: 'Puts refused', ...refusal };
   if (findings.length === 0) return calm(status);
   const isAtTheEdge = cluster.failures_left === 0 && cluster.voters_in_reach < cluster.voters;
   if (isAtTheEdge) return { tone: 'bad', word: 'No redundancy', ...findings[0] };

@@ -133,10 +133,6 @@ void store__env_count_pages(struct store_env *env);
 
 /* ---- Disk space ---------------------------------------------------------------------------- */
 
-/* Whether more than `bytes` of the file are in use, without the free pages inside it. From any
- * thread. */
-bool store__env_has_more(struct store_env *env, uint64_t bytes);
-
 /* The most pages that a transaction may add to the file. Single pages can be reused ones. A run
  * holds one large record in adjacent pages, and reused pages may not be adjacent. */
 struct store_demand {

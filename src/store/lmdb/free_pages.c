@@ -173,15 +173,6 @@ static enum status find_reusable(struct store_env *env, struct reusable *ret_reu
     return status;
 }
 
-/* Counting the free pages takes time, so they count only once the file is too long. */
-bool store__env_has_more(struct store_env *env, uint64_t bytes) {
-    struct reusable reusable = {0};
-    uint64_t used = atomic_load(&env->used_pages) * env->page_bytes;
-    if (used <= bytes || find_reusable(env, &reusable) != STATUS_OK)
-        return used > bytes;
-    return used - reusable.pages * env->page_bytes > bytes;
-}
-
 /* ---- Lending space to a defragmentation ---------------------------------------------------- */
 
 static void fill_holes(struct store_env *env) {

@@ -1,4 +1,5 @@
 #include "os/clock.h"
+#include "os/logger.h"
 #include "store/internal.h"
 
 #include <errno.h>
@@ -181,11 +182,22 @@ static enum status settle(struct opening *o, struct store_state *state) {
                                                            : status;
 }
 
+/* A quarter of the map stays free for deletes, and for the pages that readers hold back. */
+static uint64_t quota_in_effect(const struct store_env *env, uint64_t wanted) {
+    uint64_t spare = env->map_bytes - least(env->map_bytes, env->reserve_bytes);
+    uint64_t most = (spare > STORE_MAP_BYTES_MIN ? spare : STORE_MAP_BYTES_MIN) / 4 * 3;
+    if (wanted > most)
+        log_warn("the storage quota is lower than STATE_MAX_MB, because address space is limited: "
+                 "raise `ulimit -v`",
+                 log_u64("state_max_bytes", most));
+    return wanted > 0 ? least(wanted, most) : most;
+}
+
 static enum status open_files(struct opening *o, struct store_state *state) {
     enum status status = open_env(o, state);
     if (status != STATUS_OK)
         return status;
-    state->bytes_max = o->options->bytes_max > 0 ? o->options->bytes_max : UINT64_MAX;
+    state->bytes_max = quota_in_effect(state->env, o->options->bytes_max);
     state->slice_pages =
         o->options->slice_bytes > 0 ? o->options->slice_bytes / state->env->page_bytes : UINT32_MAX;
     status = store__journal_open(o->path, o->options->journal_bytes, &state->journal);
@@ -280,15 +292,22 @@ void store_state_close(struct store_state *state) {
 
 /* ---- Disk space ---------------------------------------------------------------------------- */
 
+static uint64_t used_bytes(const struct store_state *state) {
+    return atomic_load(&state->env->live_pages) * state->env->page_bytes;
+}
+
 bool store_state_has_room(struct store_state *state) {
     struct store_demand demand = {0};
-    return !store__env_has_more(state->env, state->bytes_max) &&
+    return used_bytes(state) <= state->bytes_max &&
            store__env_make_room(state->env, &demand, false) == STATUS_OK &&
            store__journal_has_room(&state->journal);
 }
 
 struct kv_room store_state_room(struct store_state *state) {
-    return store__env_room(state->env);
+    struct kv_room room = store__env_room(state->env);
+    room.used_bytes = used_bytes(state);
+    room.quota_bytes = state->bytes_max;
+    return room;
 }
 
 uint64_t store_state_growth_bytes(struct store_state *state) {

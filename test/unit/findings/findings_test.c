@@ -254,7 +254,8 @@ static void says_that_leaders_come_and_go(void **state) {
     (void)state;
     report.leader_changes_total = 7;
     pass(1);
-    report.leader_changes_total += LIMIT_LEADER_CHANGES;
+    report.leader_changes_total += 10 + LIMIT_LEADER_CHANGES;
+    report.planned_leader_changes_total += 10;
     pass(1);
     finds_nothing();
     report.leader_changes_total++;
@@ -380,6 +381,19 @@ static void says_that_the_disk_fills_up(void **state) {
     finds("PhalanxDiskFills", "node-0", "node-0's disk will be full in 5 h");
 }
 
+static void warns_of_a_nearly_full_volume_that_does_not_grow(void **state) {
+    (void)state;
+    struct node_resources *resources = &report.members[0].digest.resources;
+    resources->disk_total_bytes = UINT64_C(1000000000000);
+    resources->disk_free_bytes = resources->disk_total_bytes / 50;
+    pass(1);
+    finds_nothing();
+    resources->disk_total_bytes /= 1000;
+    resources->disk_free_bytes /= 1000;
+    pass(1);
+    finds("PhalanxDiskLow", "node-0", "node-0's disk is 98 % full, with 20.0 MB free");
+}
+
 static void warns_of_the_quota_and_tells_it_from_a_full_disk(void **state) {
     (void)state;
     status.state_bytes_max = 100 * 1000 * 1000;
@@ -395,7 +409,8 @@ static void warns_of_the_quota_and_tells_it_from_a_full_disk(void **state) {
     status.state_bytes = status.state_used_bytes = 101 * 1000 * 1000;
     pass(2);
     finds("PhalanxDiskFull", "node-0",
-          "node-0 exceeds its storage quota of 100.0 MB and refuses puts");
+          "node-0 exceeds its storage quota of 100.0 MB and refuses puts; `phalanx du` shows what "
+          "fills it");
     assert_null(finding_of("PhalanxQuota"));
 }
 
@@ -676,6 +691,7 @@ int main(void) {
         TEST(says_that_the_disk_is_damaged),
         TEST(says_that_the_disk_is_slow),
         TEST(says_that_the_disk_fills_up),
+        TEST(warns_of_a_nearly_full_volume_that_does_not_grow),
         TEST(warns_of_the_quota_and_tells_it_from_a_full_disk),
         TEST(says_that_one_region_holds_the_quorum),
         TEST(tells_later_what_it_was_like_at_its_worst),

@@ -1,0 +1,41 @@
+#include "replica/quota.h"
+
+bool replica__quota_is_unknown(const struct replica *r) {
+    return r->config.state_bytes_max > 0 && r->state_room.quota_bytes == 0;
+}
+
+bool replica__is_over_quota(const struct replica *r) {
+    return r->state_room.quota_bytes > 0 && r->state_room.used_bytes > r->state_room.quota_bytes;
+}
+
+const char *replica__disk_refusal(const struct replica *r) {
+    if (replica__is_over_quota(r))
+        return "the storage quota is exceeded: delete keys (`phalanx du` lists the largest) or "
+               "raise STATE_MAX_MB";
+    if (r->is_quorum_full && !replica__disk_is_full(r))
+        return "most members have exceeded their storage quota or filled their volume: see "
+               "`phalanx doctor` and `phalanx du`";
+    return "the disk is nearly full";
+}
+
+/* What may be unflushed right below the quota. With less, each write would wait for a flush. */
+#define BACKLOG_BYTES_MIN (256 * KIB)
+
+/* A record may take twice its size in the state's pages. */
+static uint64_t backlog_bytes_max(const struct replica *r) {
+    const struct kv_room *room = &r->state_room;
+    if (room->quota_bytes == 0)
+        return replica__quota_is_unknown(r) ? BACKLOG_BYTES_MIN : UINT64_MAX;
+    uint64_t half = (room->quota_bytes - least(room->used_bytes, room->quota_bytes)) / 2;
+    return half > BACKLOG_BYTES_MIN ? half : BACKLOG_BYTES_MIN;
+}
+
+bool replica__quota_wants_flush(const struct replica *r) {
+    return !replica__is_over_quota(r) &&
+           kv_machine_unflushed_bytes(r->machine) > backlog_bytes_max(r) / 2;
+}
+
+bool replica__quota_delays(const struct replica *r, const struct kv_request *request) {
+    uint64_t backlog = r->pending_log.payload_bytes + kv_machine_unflushed_bytes(r->machine);
+    return backlog > backlog_bytes_max(r) && !kv_request_is_freeing(request);
+}

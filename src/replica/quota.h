@@ -1,0 +1,18 @@
+/* The storage quota. Only a flush shows how much of it changes take. So near the quota, flushes come
+ * early and writes wait for them, and the state exceeds it by little more than one request. */
+#ifndef PHALANX_REPLICA_QUOTA_H
+#define PHALANX_REPLICA_QUOTA_H
+
+#include "replica/internal.h"
+
+/* After a start or a snapshot, until the state's space has been checked. */
+bool replica__quota_is_unknown(const struct replica *r);
+bool replica__is_over_quota(const struct replica *r);
+
+/* Why replica__disk_takes() refuses a write, for its client. */
+const char *replica__disk_refusal(const struct replica *r);
+
+bool replica__quota_wants_flush(const struct replica *r);
+bool replica__quota_delays(const struct replica *r, const struct kv_request *request);
+
+#endif
