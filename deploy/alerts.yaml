@@ -83,6 +83,10 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "The disk of {{ $labels.instance }} is {{ $value | printf \"%.0f\" }} % full."}
+      - alert: PhalanxHistoryShortened
+        expr: increase(phalanx_early_compactions_total[1h]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} compacted history early for lack of space."}
       - alert: PhalanxDiskFills
         expr: phalanx_disk_free_bytes / (-deriv(phalanx_disk_free_bytes[1h]) > 0) / 3600 < 24  # LIMIT_DISK_HOURS
         for: 30m

@@ -316,6 +316,9 @@ static void put_store(struct text_writer *w, const struct node_status *s) {
                  "Corrupt records detected on disk, accumulated across restarts.",
                  s->damaged_records);
     debug__gauge(w, "phalanx_sessions_max", "Limit on client sessions.", SESSIONS_MAX);
+    debug__counter(w, "phalanx_early_compactions_total",
+                   "Compactions that shortened the history retention for lack of space.",
+                   s->early_compactions_total);
     debug__counter(w, "phalanx_sessions_retired_total",
                    "Client sessions evicted early because the limit was reached.",
                    s->sessions_retired_total);

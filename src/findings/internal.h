@@ -85,6 +85,7 @@ void findings__one_way(struct findings_look *look);
 void findings__not_ready(struct findings_look *look);
 void findings__disk_full(struct findings_look *look);
 void findings__quota(struct findings_look *look);
+void findings__history_short(struct findings_look *look);
 void findings__disk_low(struct findings_look *look);
 void findings__disk_fills(struct findings_look *look);
 void findings__damage(struct findings_look *look);

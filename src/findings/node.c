@@ -61,6 +61,15 @@ void findings__disk_low(struct findings_look *look) {
                        self->name, percent, text_print_size(size, free_bytes));
 }
 
+void findings__history_short(struct findings_look *look) {
+    const struct node_status *status = look->view->status;
+    if (status->early_compactions_total > findings__before(look, 60)->early_compactions)
+        findings__find(look, findings__self(look), 0,
+                       "%s compacted history early for lack of space: only the backup can undo "
+                       "deletes up to revision %" PRId64,
+                       status->name, status->compact_revision);
+}
+
 void findings__disk_fills(struct findings_look *look) {
     const struct node_member *self = findings__self(look);
     uint64_t full_in_ms = self ? self->digest.resources.disk_full_in_ms : NODE_UNKNOWN;

@@ -29,6 +29,7 @@ const struct findings_rule findings__rules[] = {
     {"PhalanxSlowDisk",           WARNING,  ITSELF, CAUSE,   60,  60, "peers",    "sync_p99_ms",         findings__slow_disk},
     {"PhalanxQuota",              WARNING,  ITSELF, CAUSE,    0,   0, "data",     NODE_QUOTA_FIGURE,     findings__quota},
     {"PhalanxDiskLow",            WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "disk_free_bytes",     findings__disk_low},
+    {"PhalanxHistoryShortened",   WARNING,  ITSELF, CAUSE,    0,   0, "peers",    "",                    findings__history_short},
     {"PhalanxDiskFills",          WARNING,  ITSELF, CAUSE,  600, 600, "peers",    "disk_full_in_ms",     findings__disk_fills},
     {"PhalanxFollowerBehind",     WARNING,  LEADER, EFFECT,  30,  10, "logs",     "log",                 findings__follower_behind},
     {"PhalanxLinkBroken",         WARNING,  LEADER, CAUSE,   30,   0, "matrix",   "rtt_ms",              findings__link_broken},

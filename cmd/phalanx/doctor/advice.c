@@ -19,6 +19,7 @@ static const char *const advice[][2] = {
     {"Backup", "check the store and its credentials, and set the same BACKUP_URL and BACKUP_KEY on "
                "every member"},
     {"SlowDisk", "look for a busy or failing disk"},
+    {"HistoryShortened", "add disk space or raise STATE_MAX_MB"},
     {"Quota", "delete keys and compact, or raise STATE_MAX_MB; `phalanx du` lists the largest"},
     {"DiskLow", "extend the volume, remove other files from it, or delete keys and defragment; "
                 "`phalanx du` lists the largest"},

@@ -414,6 +414,19 @@ static void warns_of_the_quota_and_tells_it_from_a_full_disk(void **state) {
     assert_null(finding_of("PhalanxQuota"));
 }
 
+static void says_for_an_hour_that_history_was_compacted_early(void **state) {
+    (void)state;
+    pass(1);
+    status.early_compactions_total = 1;
+    status.compact_revision = 70;
+    pass(3000);
+    finds("PhalanxHistoryShortened", "node-0",
+          "node-0 compacted history early for lack of space: only the backup can undo deletes up "
+          "to revision 70");
+    pass(700);
+    assert_null(finding_of("PhalanxHistoryShortened"));
+}
+
 static void says_that_one_region_holds_the_quorum(void **state) {
     (void)state;
     strcpy(report.members[0].digest.region, "jnb");
@@ -693,6 +706,7 @@ int main(void) {
         TEST(says_that_the_disk_fills_up),
         TEST(warns_of_a_nearly_full_volume_that_does_not_grow),
         TEST(warns_of_the_quota_and_tells_it_from_a_full_disk),
+        TEST(says_for_an_hour_that_history_was_compacted_early),
         TEST(says_that_one_region_holds_the_quorum),
         TEST(tells_later_what_it_was_like_at_its_worst),
         TEST(does_not_flicker_near_a_limit),
