@@ -399,6 +399,7 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     report->keys = keyring_read(s->credentials->keyring);
     report->client_certificates_end_s = rpc_client_certificates_end_s();
     report->tls_refusals_total = rpc_tls_failures_total();
+    report->audit_lost_total = auth_audit_lost_total();
     report->is_open_by_none = settings_lists_none(s->settings);
     if (s->replica)
         report->step_downs_total = replica_raft(s->replica)->step_downs_total;
