@@ -8,6 +8,10 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations: {summary: "The cluster has no leader: writes are unavailable."}
+      - alert: PhalanxSealed
+        expr: phalanx_backup_sealed == 1
+        labels: {severity: critical}
+        annotations: {summary: "An automatic restore has replaced the cluster of {{ $labels.instance }}, which accepts no writes."}
       - alert: PhalanxDiskFull
         expr: phalanx_store_disk_full == 1
         labels: {severity: critical}
@@ -20,23 +24,10 @@ groups:
         expr: phalanx_backup_has_older_cluster == 1
         labels: {severity: critical}
         annotations: {summary: "The cluster started empty, but the backup holds an older one with its label."}
-      - alert: PhalanxSealed
-        expr: phalanx_backup_sealed == 1
-        labels: {severity: critical}
-        annotations: {summary: "An automatic restore has replaced the cluster of {{ $labels.instance }}, which accepts no writes."}
       - alert: PhalanxArchiveShared
         expr: phalanx_backup_shared == 1
         labels: {severity: critical}
         annotations: {summary: "Two clusters write to one backup under the same label."}
-      - alert: PhalanxRestoreAtRisk
-        expr: phalanx_backup_restore_at_risk == 1
-        labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} cannot check for a seal, or an automatic restore would not choose its cluster."}
-      - alert: PhalanxVotersMissing
-        expr: phalanx_restore_voters_expected > 0 and on(instance) phalanx_raft_is_leader == 1
-        for: 2m
-        labels: {severity: warning}
-        annotations: {summary: "A restored cluster has fewer voters than expected."}
       - alert: PhalanxNoFailureLeft
         expr: |
           phalanx_raft_failures_left < 1 and phalanx_raft_voters_in_reach < phalanx_raft_voters
@@ -68,6 +59,15 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} reports that the backup is failing or lagging."}
+      - alert: PhalanxRestoreAtRisk
+        expr: phalanx_backup_restore_at_risk == 1
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} cannot check for a seal, or an automatic restore would not choose its cluster."}
+      - alert: PhalanxVotersMissing
+        expr: phalanx_restore_voters_expected > 0 and on(instance) phalanx_raft_is_leader == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "A restored cluster has fewer voters than expected."}
       - alert: PhalanxSlowDisk
         expr: 1000 * rate(phalanx_log_sync_duration_seconds_sum[5m]) / rate(phalanx_log_sync_duration_seconds_count[5m]) > 100  # LIMIT_SYNC_MS
         for: 10m
