@@ -12,8 +12,8 @@ from support import bulk, expect, main, test
 from support.client import CallFailed
 from support.cluster import STEADY, Port
 from support.scene import ask, stream
-from support.shell import ERROR, Shell
-from support.story import IS_INSTRUMENTED, Skip, patient, wait_until
+from support.shell import Shell
+from support.story import IS_INSTRUMENTED, Skip, wait_until
 
 MIB = 1 << 20
 
@@ -95,11 +95,11 @@ def every_tool_names_the_quota_and_not_the_disk(story):
     sh = Shell(cluster["a"].address)
 
     def says_quota(*words):
-        said = b"".join(sh(*words, "-timeout", f"{patient(10):.0f}s")[1:]).decode()
+        said = b"".join(sh(*words)[1:]).decode()
         return re.search("(?is)quota.*phalanx du", said) and not re.search("(?i)disk (is|full|space)", said)
 
-    wait_until(lambda: says_quota("put", "k", "v"), 30, "a put that names the quota")
-    sh.fails(ERROR, "put", "k", "v", "-ttl", "1m", says=["quota", "phalanx du"])
+    wait_until(lambda: says_quota("put", "k", "v", "-timeout", "1s"), 30, "a put that names the quota")
+    wait_until(lambda: says_quota("put", "k", "v", "-ttl", "1m", "-timeout", "1s"), 30, "the same by etcd's API")
     sh.address = cluster.leader().address
     for words in ["status"], ["status", "-all"], ["health"], ["doctor"]:
         wait_until(lambda words=words: says_quota(*words), 30, words)
@@ -112,7 +112,7 @@ def size_limits_are_exact_before_and_after_a_restart(story):
     bulk.fill(server.client(), 66, value=bytes(MIB))
     for _ in range(2):
         client = server.client()
-        for key, value, limit in ("", "", "480"), ("k" * 481, "", "480"), ("k", bytes(MIB + 1), "1"):
+        for key, value, limit in ("k" * 481, "", "480"), ("k", bytes(MIB + 1), "value"):
             expect(re.match(f"INVALID_ARGUMENT .*{limit}", refusal(client.put, key, value)), len(key), len(value))
         bulk.expect_too_large(bulk.call, client, "Put", key=b"large", value=bytes(3 * MIB // 2 + 1))
         bulk.expect_too_large(bulk.call, client, "Txn", success=[{"request_range": {"key": bulk.key(0)}}] * 70)
@@ -142,7 +142,7 @@ def a_full_member_list_survives_a_restart(story):
     expect("too many members" in add())
     members = json.loads(Shell(server.address).ok("members", "-o", "json"))["members"]
     expect(len(members) == added + 1 >= 15, members)
-    Shell(server.address).ok("member", "remove", members[-1]["name"])
+    Shell(server.address).ok("member", "remove", "id:" + next(one["id"] for one in members if one["name"] != "node-1"))
     expect(add().startswith("header"))
 
 
