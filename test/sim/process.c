@@ -111,7 +111,8 @@ static enum outcome perform(struct sim_node *node, const struct lifecycle_action
     case LIFECYCLE_ACTION_INSTALL_BACKUP:
     case LIFECYCLE_ACTION_STORE_CLUSTER:
     case LIFECYCLE_ACTION_FETCH_STATE:
-    case LIFECYCLE_ACTION_SURVEY:
+    case LIFECYCLE_ACTION_DISCARD_BACKUP:
+    case LIFECYCLE_ACTION_VISIT:
     case LIFECYCLE_ACTION_REPLAY_BACKUP:
         sim_fail(node->sim, "node %zu leaves its cluster with action %d", node->number,
                  action->kind);
