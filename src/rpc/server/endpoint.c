@@ -81,6 +81,9 @@ static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__s
         duration_arg(GRPC_ARG_KEEPALIVE_TIME_MS, config->keepalive_ms, KEEPALIVE_MS),
         duration_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, config->keepalive_timeout_ms,
                      KEEPALIVE_TIMEOUT_MS),
+        /* gRPC 1.83 ignores the setting above, and uses this one. */
+        duration_arg("grpc.http2.ping_timeout_ms", config->keepalive_timeout_ms,
+                     KEEPALIVE_TIMEOUT_MS),
         rpc__integer_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
         rpc__integer_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
         rpc__integer_arg(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, CLIENT_PING_MS_MIN),
