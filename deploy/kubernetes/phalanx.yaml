@@ -131,6 +131,9 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: temporary, mountPath: /var/tmp} # for `phalanx import`, `undo` and `backup`
+      volumes:
+        - {name: temporary, emptyDir: {}}
   volumeClaimTemplates:
     - metadata:
         name: data
