@@ -48,6 +48,8 @@ use_version_before 2.4.0
 
 use_version_before 2.3.0
 /usr/bin/python3 test/upgrade/long_names_test.py
+/usr/bin/python3 test/upgrade/upgrade_test.py origins_begin_once_all_members_are_upgraded \
+    the_previous_version_keeps_origins_or_refuses_them
 
 # The server still has the code that takes over clusters of 2.1.
 use_version_before 2.2.0

@@ -193,7 +193,12 @@ def previous_cli(*arguments):
                           capture_output=True, text=True, timeout=120, check=False)
 
 
-@test
+def test_from_2_2(function):
+    """Origins began with 2.3."""
+    return test(function) if " 2.2." in previous_cli("version").stdout else function
+
+
+@test_from_2_2
 def origins_begin_once_all_members_are_upgraded(story):
     cluster = start_previous(story, 3)
     first, second, last = story.random.sample(list(cluster), 3)
@@ -217,7 +222,7 @@ def origins_begin_once_all_members_are_upgraded(story):
     cluster.wait_level()
 
 
-@test
+@test_from_2_2
 def the_previous_version_keeps_origins_or_refuses_them(story):
     archive = Archive(story)
     server = wait_until_archived(story.server(**archive.settings).start())
