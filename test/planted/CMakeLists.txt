@@ -5,7 +5,7 @@ file(GLOB planted_sources CONFIGURE_DEPENDS
   ${CMAKE_SOURCE_DIR}/src/raft/*.c ${CMAKE_SOURCE_DIR}/src/replica/*.c
   ${CMAKE_SOURCE_DIR}/src/kv/*.c ${CMAKE_SOURCE_DIR}/src/lifecycle/*.c
   ${CMAKE_SOURCE_DIR}/src/bootstrap/*.c ${CMAKE_SOURCE_DIR}/src/gossip/*.c)
-list(FILTER planted_sources EXCLUDE REGEX "/(address|dns|seal|udp)\\.c$")
+list(FILTER planted_sources EXCLUDE REGEX "/gossip/(address|dns|seal|udp)\\.c$")
 foreach(part peers/peers store/log/install store/log/recover store/log/segment store/state/flush_finish)
   list(APPEND planted_sources ${CMAKE_SOURCE_DIR}/src/${part}.c)
 endforeach()
