@@ -142,7 +142,8 @@ def a_full_member_list_survives_a_restart(story):
     expect("too many members" in add())
     members = json.loads(Shell(server.address).ok("members", "-o", "json"))["members"]
     expect(len(members) == added + 1 >= 15, members)
-    Shell(server.address).ok("member", "remove", "id:" + next(one["id"] for one in members if one["name"] != "node-1"))
+    learner = next(one for one in members if one["name"] != "node-1")
+    Shell(server.address).ok("member", "remove", "id:" + learner["identity"])
     expect(add().startswith("header"))
 
 
