@@ -48,7 +48,8 @@ void peers_tell(struct peers *peers, const struct node_digest *digest) {
     uint8_t bytes[1 + DIGEST_BYTES_MAX] = {PEERS_DIGEST};
     size_t len = 1 + digest_encode(digest, bytes + 1, DIGEST_BYTES_MAX);
     count_traffic(peers);
-    tell_tokens(peers);
+    if (peers->config.handlers.take_tokens)
+        tell_tokens(peers);
     for (size_t i = 0; i < peers->peer_count; i++) {
         struct peers_link *link = peers__link_seen(peers, peers->peers[i].id);
         peers->peers[i].traffic.sent_failures_total += link == NULL;
@@ -88,7 +89,7 @@ void peers__take_talk(struct peers_link *link, enum peers_note note, struct byte
         peers__profile_take(link->peer, bytes);
     else if (note == PEERS_FINDINGS)
         peers__take_findings(link->peer, bytes);
-    else if (note == PEERS_TOKENS && shares_tokens(link))
+    else if (note == PEERS_TOKENS && link->peers->config.handlers.on_tokens && shares_tokens(link))
         link->peers->config.handlers.on_tokens(link->peers->config.handlers.context, bytes);
     else if (note == PEERS_PING && !r.has_failed)
         peers__link_note_u64(link, PEERS_PONG, token);
