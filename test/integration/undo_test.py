@@ -156,6 +156,7 @@ def the_recipe_returns_everything_although_the_history_gives_way(story):
     expect(status == OK and sh.keys() == keys, status, err)
     expect(list(sh.saved.iterdir()) == [])
     server.wait_for_log("oldest history is compacted")
+    wait_until(lambda: b"compacted history early" in sh("status", "-all")[1], 60, "the finding")
 
 
 @test
