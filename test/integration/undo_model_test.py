@@ -104,7 +104,8 @@ class Rounds:
                 self.server.start()
             self.sh("compact", str(insist(self.server.client().status).revision))
         if undo.returncode != OK:  # the saved values are enough, unless it was killed after its last write
-            self.sh.json(*words, *(("-backup", "none") if list(self.sh.saved.iterdir()) else ()))
+            status, _, err = self.sh(*words, *(("-backup", "none") if list(self.sh.saved.iterdir()) else ()))
+            expect(status == OK, err)
 
     def run(self, number, delete, accident):
         chance, prefix = self.story.random, f"round-{number}/"

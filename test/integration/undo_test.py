@@ -141,8 +141,11 @@ def compacted_deletes_come_from_the_backup(story):
     archive.json("restore", "-data-dir", restored.data_dir)
     sh = Operator(story, wait_until_stored(restored.start()), BACKUP_KEY=KEY)
     expect(b"-cluster" in sh.ok("undo", "app/"))
+    sh.ok("put", "app/a/0", "newer")
+    sh.ok("delete", "app/a/0")
+    sh.compact()
     sh.undo(sh.deletes("app/", "-cluster", cluster_id)[0])
-    expect(sh.keys() == keys)
+    expect(sh.keys() == {key: value for key, value in keys.items() if key != "app/a/0"})
 
 
 @test
@@ -182,24 +185,28 @@ def what_does_not_fit_stays_saved(story):
     now()
     sh.ok("delete", "-prefix", "app/")
     time, (listed,) = sh.deleted_at("app/0000"), sh.deletes("app/")
+    dump = sh.ok("export", "-before", time)
+    sh.fails(ERROR, "import", stdin=dump[:dump.index(b"app/0500")], says=["truncated"])
     status, err = sh.recipe(time, "-timeout 500ms")
     (saved,) = sh.saved.iterdir()
-    expect(status != OK and str(saved) in err and saved.read_text().count("\n") == len(keys), status, err)
+    expect(status != OK and str(saved) in err and saved.read_bytes() == dump, status, err)
     status, _, err = sh(*words_of(listed), "-yes", "-timeout", "1s")
     expect(status != OK and b"repeat the command" in err, status, err)
 
+    sh.ok("delete", "app/0000")
     sh.ok("compact", str(server.client().current_status().revision))
     status, err = sh.recipe(time)
     expect(status != OK and "the export has failed" in err, status, err)
-    sh.undo(listed)
+    status, _, err = sh(*words_of(listed), "-yes")
+    expect(status == OK and b"even if they deleted it again" in err, status, err)
     expect(sh.keys() == keys and list(sh.saved.iterdir()) == [saved])
 
 
 @test
 def the_recipe_spares_locks_leases_and_newer_values(story):
-    sh = Operator(story, story.server().start())
+    sh = Operator(story, story.server(STATE_MAX_MB=4).start())
     sh.fill({"app/a": "old", "app/b": "old", "app/earlier": "old"})
-    hold_lock_and_register(sh)
+    lease = hold_lock_and_register(sh)
     sh.ok("delete", "app/earlier")
     now()
     revision = sh.json("delete", "-prefix", "app/")["revision"]
@@ -210,6 +217,16 @@ def the_recipe_spares_locks_leases_and_newer_values(story):
         expect(warning in err, err)
     status, out, err = sh("export", "-rev", str(revision - 1))
     expect(out == b"app/a\told\napp/b\told\napp/service\t10.0.0.1\n" and b"1 locks" in err, out, err)
+    sh.ok("put", "app/a", "old", "-lease", lease)
+    expect(sh("export", "-before", sh.deleted_at("app/service"))[1] == b"")
+
+    sh.ok("put", "app/large", "-", stdin=bytes(1_000_000))
+    sh.ok("put", "filler", "-", stdin=bytes(1_000_000))
+    sh.ok("put", "filler-2", "-", stdin=bytes(500_000))
+    now()
+    sh.ok("delete", "-prefix", "app/")
+    status, err = sh.recipe(sh.deleted_at("app/a"), "-timeout 60s")
+    expect(status != OK and "nearly full store" in err and "app/large" not in sh.keys(), status, err)
 
 
 if __name__ == "__main__":

@@ -198,7 +198,7 @@ static enum cli_exit print_items(const struct job *job, struct bytes prefix) {
     struct kv_machine *machine = store_restore_machine(job->restore);
     struct kv_item item = {0};
     uint64_t count = 0, omitted_count = 0;
-    cli_export_begin(job->flags, kv_machine_meta(machine)->revision);
+    cli_export_begin(job->flags, kv_machine_meta(machine)->revision, true);
     enum status status = kv_load_next_item(machine, &item);
     for (; status == STATUS_OK; status = kv_load_next_item(machine, &item)) {
         if (!bytes_equal(bytes_of(item.key.data, least(item.key.len, prefix.len)), prefix))

@@ -35,7 +35,12 @@ struct export {
     uint64_t newer_count;
 };
 
-void cli_export_begin(const struct cli_flags *flags, int64_t revision) {
+static bool is_framed;
+
+void cli_export_begin(const struct cli_flags *flags, int64_t revision, bool is_long) {
+    is_framed = is_long && flags->before_at_ms != 0 && !flags->is_json;
+    if (is_framed)
+        fputs(CLI_EXPORT_OPENING_LINE, stdout);
     if (flags->is_json)
         printf("{\"revision\":%" PRId64 ",\"items\":[", revision);
 }
@@ -46,8 +51,8 @@ bool cli_export_omits(const struct cli_flags *flags, const struct kv_item *item)
 }
 
 void cli_export_end(const struct cli_flags *flags, uint64_t omitted_count) {
-    if (flags->is_json)
-        puts("\n]}");
+    if (flags->is_json || is_framed)
+        fputs(is_framed ? CLI_EXPORT_CLOSING_LINE : "\n]}\n", stdout);
     if (omitted_count > 0)
         cli_error("export: warning: %" PRIu64
                   " locks or keys with a lease are left out, as an import would make them "
@@ -56,7 +61,7 @@ void cli_export_end(const struct cli_flags *flags, uint64_t omitted_count) {
 }
 
 void cli_export_fail(const struct cli_flags *flags) {
-    if (flags->is_json)
+    if (flags->is_json || flags->before_at_ms != 0)
         fputs(CLI_EXPORT_FAILURE_LINE, stdout);
 }
 
@@ -110,7 +115,7 @@ static enum cli_exit print_page(struct export *export, const struct kv_result *p
         if (cli_export_omits(flags, item))
             export->omitted_count++;
         else if (export->newer && bytes_equal(export->newer->key, item->key) &&
-                 !bytes_equal(export->newer->value, item->value))
+                 (export->newer->lease != 0 || !bytes_equal(export->newer->value, item->value)))
             export->newer_count++;
         else
             cli_export_item(flags, item, export->count++ == 0);
@@ -118,6 +123,19 @@ static enum cli_exit print_page(struct export *export, const struct kv_result *p
     }
     cli_progress_add(&export->progress, page->item_count, bytes);
     return cli_output_flush() ? CLI_EXIT_OK : CLI_EXIT_ERROR; /* the reason is told at the end */
+}
+
+/* Near the quota, the import would displace the history of the keys that the export lacks. */
+static enum cli_exit check_space(const struct export *export, struct cli_caller *caller) {
+    struct node_status s;
+    enum cli_exit end = cli_caller_status(caller, "export", &s);
+    uint64_t added = 2 * export->progress.bytes + 256 * export->count;
+    if (end != CLI_EXIT_OK ||
+        (!s.disk_is_full && s.state_used_bytes + 2 * s.unflushed_bytes + added < s.state_bytes_max))
+        return end;
+    cli_error("export: keys with a lease or of earlier deletes are missing, and an import into the "
+              "nearly full store could lose them: use `phalanx undo`");
+    return CLI_EXIT_ERROR;
 }
 
 static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
@@ -133,7 +151,7 @@ static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
     while (end == CLI_EXIT_OK && !pager.is_at_end &&
            (end = cli_pager_read(&pager)) == CLI_EXIT_OK) {
         if (!export->has_begun)
-            cli_export_begin(flags, pager.request.range.revision);
+            cli_export_begin(flags, pager.request.range.revision, !pager.is_at_end);
         export->has_begun = true;
         end = print_page(export, &pager.page.result);
     }
@@ -141,6 +159,9 @@ static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
     cli_pager_close(&export->changes);
     cli_caller_free(export->changes.caller);
     cli_progress_close(&export->progress);
+    if (end == CLI_EXIT_OK && export->undoes_delete &&
+        (export->follows_deletes || export->omitted_count > 0))
+        end = check_space(export, caller);
     if (end != CLI_EXIT_OK)
         return end;
     cli_export_end(flags, export->omitted_count);

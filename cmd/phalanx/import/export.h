@@ -5,7 +5,11 @@
 #include "kv/kv.h"
 #include "phalanx/flags.h"
 
-void cli_export_begin(const struct cli_flags *flags, int64_t revision);
+/* Comments around a long text export with -before, by which an import notices a truncation. */
+#define CLI_EXPORT_OPENING_LINE "# phalanx export: begin\n"
+#define CLI_EXPORT_CLOSING_LINE "# phalanx export: end\n"
+
+void cli_export_begin(const struct cli_flags *flags, int64_t revision, bool is_long);
 void cli_export_item(const struct cli_flags *flags, const struct kv_item *item, bool is_first);
 /* Whether to leave out a key of the past that an import would revive without its lease. */
 bool cli_export_omits(const struct cli_flags *flags, const struct kv_item *item);

@@ -182,17 +182,23 @@ static enum cli_exit import_items(void *context, struct cli_caller *caller) {
     return end;
 }
 
-static bool ends_with_failure(int fd) {
-    char tail[sizeof CLI_EXPORT_FAILURE_LINE] = "";
-    const ssize_t len = sizeof tail - 1;
+static bool has_text(int fd, off_t at, const char *text) {
+    char found[32] = "";
+    return pread(fd, found, strlen(text), at) > 0 && strcmp(found, text) == 0;
+}
+
+static bool ends_with_line(int fd, const char *line) {
     struct stat info;
-    bool has_failed = fstat(fd, &info) == 0 && pread(fd, tail, len, info.st_size - len) == len &&
-                      strcmp(tail, CLI_EXPORT_FAILURE_LINE) == 0;
-    char before = '\n';
-    if (has_failed && info.st_size > len) /* else it is the value of a key */
-        has_failed = pread(fd, &before, 1, info.st_size - len - 1) == 1 && before == '\n';
+    off_t at = fstat(fd, &info) == 0 ? info.st_size - (off_t)strlen(line) : -1;
+    return has_text(fd, at, line) && (at == 0 || has_text(fd, at - 1, "\n"));
+}
+
+static bool ends_with_failure(int fd) {
+    bool has_failed =
+        ends_with_line(fd, CLI_EXPORT_FAILURE_LINE) ||
+        (has_text(fd, 0, CLI_EXPORT_OPENING_LINE) && !ends_with_line(fd, CLI_EXPORT_CLOSING_LINE));
     if (has_failed)
-        cli_error("import: the export has failed, so there is nothing to import");
+        cli_error("import: the export has failed or is truncated, so nothing is imported");
     return has_failed;
 }
 

@@ -129,18 +129,19 @@ static void ask_url(void *url, struct rpc_client *client, uint64_t timeout_ms,
 }
 
 /* A compaction may be a second ahead of the upload. */
-static enum status list_backup(const struct cli_deletes *d, struct backup_archive *archive) {
+static enum status list_backup(const struct cli_deletes *d, uint64_t cluster_id,
+                               struct backup_archive *archive) {
     for (uint64_t end_at_ms = clock_ms() + d->flags->timeout_ms;; (void)sleep(1)) {
-        enum status status =
-            backup_list(archive, d->flags->cluster_id ? d->flags->cluster_id : d->cluster_id);
+        enum status status = backup_list(archive, cluster_id ? cluster_id : d->cluster_id);
         struct backup_totals totals = backup_totals(archive);
-        if (status != STATUS_OK || d->flags->cluster_id || totals.objects == 0 ||
+        if (status != STATUS_OK || cluster_id || totals.objects == 0 ||
             totals.revision >= d->compacted || clock_ms() >= end_at_ms)
             return status;
     }
 }
 
-enum cli_exit cli_deletes_archived(struct cli_deletes *d, int64_t from) {
+enum cli_exit cli_deletes_archived(struct cli_deletes *d, uint64_t cluster_id, int64_t from) {
+    d->backup_first = d->backup_next = 0;
     char told_url[BACKUP_URL_BYTES_MAX] = "";
     const char *url = d->flags->backup_url ? d->flags->backup_url : getenv("BACKUP_URL");
     if (!url || !*url) {
@@ -160,7 +161,7 @@ enum cli_exit cli_deletes_archived(struct cli_deletes *d, int64_t from) {
     cli_sources_init(&reporter, &(struct cli_invocation){.command = &command, .flags = d->flags});
     enum status status = STATUS_INVALID;
     if (cli_sources_open_backup(&reporter, d->flags, url)) {
-        status = list_backup(d, reporter.sources.backup);
+        status = list_backup(d, cluster_id, reporter.sources.backup);
         if (status == STATUS_OK)
             status =
                 backup_deletes(reporter.sources.backup, &query, &d->backup_first, &d->backup_next);

@@ -39,7 +39,8 @@ struct cli_deletes {
 /* All three as cli_caller_etcd(). The first checks the permission to read, for both sources. */
 enum cli_exit cli_deletes_begin(struct cli_deletes *deletes);
 enum cli_exit cli_deletes_live(struct cli_deletes *deletes, int64_t from);
-enum cli_exit cli_deletes_archived(struct cli_deletes *deletes, int64_t from);
+/* `cluster_id` 0: the running one. */
+enum cli_exit cli_deletes_archived(struct cli_deletes *deletes, uint64_t cluster_id, int64_t from);
 
 /* `phalanx undo -revisions`, after cli_deletes_begin(). */
 enum cli_exit cli_undo_restore(const struct cli_deletes *search);

@@ -205,7 +205,7 @@ static bool has_cut_run(struct listing *l) {
 static enum cli_exit list_archived(struct listing *l) {
     struct groups live = l->groups;
     l->groups = (struct groups){0};
-    enum cli_exit end = cli_deletes_archived(&l->deletes, 1);
+    enum cli_exit end = cli_deletes_archived(&l->deletes, l->deletes.flags->cluster_id, 1);
     end_revision(l);
     for (size_t i = 0; i < live.count; i++)
         add_group(l, live.list[i]);

@@ -118,16 +118,27 @@ static enum cli_exit save_all(struct undo *u) {
     struct cli_deletes *d = &u->deletes;
     int64_t first = d->flags->first_revision > 2 ? d->flags->first_revision : 2; /* 1 is empty */
     enum cli_exit end = cli_deletes_live(d, first);
-    if (end != CLI_EXIT_OK || u->is_resumed || d->compacted < first)
+    if (end != CLI_EXIT_OK || d->compacted < first)
         return end;
-    end = cli_deletes_archived(d, first);
+    end = cli_deletes_archived(d, d->flags->cluster_id, first);
     int64_t missing = d->backup_first == first ? d->backup_next : first;
-    if (end != CLI_EXIT_OK || missing > d->flags->last_revision || missing > d->compacted)
-        return end;
-    cli_error("undo: revision %" PRId64 " is compacted, and %s; nothing was changed", missing,
-              d->backup_next == 0 ? "there is no backup: give one with -backup URL"
-                                  : "the backup lacks it: see `phalanx backup list`");
-    return CLI_EXIT_ERROR;
+    if (!u->is_resumed && missing <= d->flags->last_revision && missing <= d->compacted) {
+        if (end == CLI_EXIT_OK)
+            cli_error("undo: revision %" PRId64 " is compacted, and %s; nothing was changed",
+                      missing,
+                      d->backup_next == 0 ? "there is no backup: give one with -backup URL"
+                                          : "the backup lacks it: see `phalanx backup list`");
+        return CLI_EXIT_ERROR;
+    }
+    /* The rest matters only for later deletes of the same keys. */
+    if (d->flags->cluster_id != 0 && d->flags->cluster_id != d->cluster_id &&
+        cli_deletes_archived(d, 0, missing) == CLI_EXIT_OK && d->backup_next > 0)
+        missing = d->backup_next;
+    if (missing <= d->compacted && d->flags->last_revision < d->compacted)
+        cli_error("undo: warning: revisions up to %" PRId64
+                  " could not all be read, so a key returns even if they deleted it again",
+                  d->compacted);
+    return CLI_EXIT_OK;
 }
 
 /* ---- One pass -------------------------------------------------------------------------------- */
