@@ -187,6 +187,26 @@ def a_revocation_holds_at_a_member_that_was_down_and_after_a_restore(story):
 
 
 @test
+def a_call_that_waits_at_a_member_that_missed_the_revocation_is_refused(story):
+    nodes = Nodes(story, 3, CLUSTER_KEY=OLD).start()
+    leaked = issue(story, "shop", OLD)
+    expect(nodes[2].terminate() == 0)
+    expect(ask(story, nodes[0], OLD, "cert", "revoke", leaked[1], "-timeout", "120s").status == 0)
+    for node in nodes[:2]:
+        node.pause()
+    keyed.launch(nodes[2])
+    gone = Json(story, nodes[2], tls_context(*leaked))
+    gone.socket.sendall(b'POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 18\r\n\r\n{"key":"bGVhaw=="}')
+    expect(ask(story, nodes[2], OLD, "status").out)  # meanwhile the call arrives
+    gone.close()
+    for node in nodes[:2]:
+        node.resume()
+    keyed.wait_until_ready(nodes[2])
+    expect(ask(story, nodes[2], OLD, "put", "k", "v", "-timeout", "120s").status == 0)
+    expect(ask(story, nodes[0], OLD, "get", "leak").status == 3, "the revoked certificate has written")
+
+
+@test
 def revoking_needs_root_and_a_client_certificate(story):
     node = keyed.launch(story.server(CLUSTER_KEY=OLD))
     files = ca, cert, key = issue(story, "shop", OLD)

@@ -83,6 +83,7 @@ void rpc__long_call_ask(struct rpc__long_call *call, const struct kv_request *re
     struct rpc_call *inside =
         rpc__call_inside(call->queue, route, call->watch.caller, message, on_answer, call);
     grpc_slice_unref(message);
+    inside->client = rpc__stream_client(call->stream);
     rpc__call_begin_pipelined(inside);
 }
 

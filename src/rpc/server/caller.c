@@ -330,11 +330,11 @@ static bool refuse_if_large(struct rpc_call *call) {
 }
 
 bool rpc_call_is_revocable(const struct rpc_call *call) {
-    return rpc__tls_client_is_revocable(call->client);
+    return call->spared_by != 0;
 }
 
 bool rpc_call_is_revoked(const struct rpc_call *call) {
-    return rpc__tls_client_is_revoked(call->client);
+    return rpc__tls_client_is_revoked(call->client, call->spared_by);
 }
 
 static struct rpc__error check_row(const struct rpc_call *call) {
@@ -354,6 +354,8 @@ static struct rpc__error check_row(const struct rpc_call *call) {
 
 /* Applies the rules of the method's row that do not depend on the user. */
 static bool refuse_by_row(struct rpc_call *call) {
+    if (call->spared_by == 0)
+        call->spared_by = rpc__tls_client_spared_by(call->client);
     struct rpc__error error = check_row(call);
     if (error.code == GRPC_STATUS_OK)
         return refuse_if_large(call);

@@ -492,6 +492,7 @@ struct rpc_call {
 
     struct rpc__caller *caller; /* NULL: nobody has logged in */
     uint64_t users_version;     /* the server's, before the caller was checked */
+    uint64_t spared_by;         /* rpc__tls_client_spared_by() when it began */
     rpc__on_answer *on_answer;  /* of a call inside the server; else NULL */
     void *asker;
     const struct rpc__origin *origin; /* of such a call; may be NULL */

@@ -76,6 +76,7 @@ static void call_clear(struct rpc_call *call) {
     call->reply_bytes = 0;
     call->message_bytes = 0;
     call->client = 0;
+    call->spared_by = 0;
 }
 
 struct rpc_call *rpc__queue_take(struct rpc__queue *queue) {

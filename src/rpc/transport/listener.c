@@ -6,6 +6,7 @@
 #include "os/thread.h"
 #include "rpc/transport/connections.h"
 #include "rpc/transport/socket_file.h"
+#include "rpc/transport/tls_clients.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -236,6 +237,7 @@ static void listen_to(struct rpc__listener *listener, struct newcomer *newcomer,
 /* Each change of what it has said is one event, so that half a word does not wake us all the
  * time. */
 static void welcome(struct rpc__listener *listener, int fd) {
+    rpc__tls_clients_forget(fd);
     struct newcomer *newcomer = calloc(1, sizeof *newcomer);
     CHECK(newcomer != NULL);
     *newcomer = (struct newcomer){.fd = fd, .until_ms = clock_ms() + LISTENER_SILENCE_MS};

@@ -31,8 +31,9 @@ struct connection {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct connection *connections[OPEN_FILES_MAX]; /* by descriptor */
 /* Likewise, and read without the lock: the last version of the revocations that is known to spare
- * the connection's certificate. 0: no revocation can apply. */
+ * the certificate of this client. 0: no revocation can apply. Both outlast the connection. */
 static _Atomic uint64_t spared_by[OPEN_FILES_MAX];
+static _Atomic admission_client clients_by_fd[OPEN_FILES_MAX];
 static atomic_size_t connections_end;
 static struct use *uses;
 static int connection_index;
@@ -97,12 +98,28 @@ uint64_t rpc_client_certificates_end_s(void) {
 
 /* ---- Connections ----------------------------------------------------------------------------- */
 
-/* With the lock. */
+/* With the lock, like the next. A certificate that is gone cannot be checked against a new list. */
+static bool is_revoked(size_t fd) {
+    uint64_t version = rpc__tls_revocations_version(), spared = atomic_load(&spared_by[fd]);
+    if (spared == 0 || spared == version)
+        return false;
+    if (connections[fd] == NULL || rpc__tls_is_revoked_by_cluster(connections[fd]->leaf))
+        return true;
+    atomic_store(&spared_by[fd], version);
+    return false;
+}
+
 static void set_connection(int fd, struct connection *connection, bool may_be_revoked) {
     connections[fd] = connection;
+    atomic_store(&clients_by_fd[fd], rpc__connection_client(fd));
     atomic_store(&spared_by[fd], may_be_revoked ? UINT64_MAX : 0);
+    (void)is_revoked((size_t)fd); /* notes the version that spares it */
     if (atomic_load(&connections_end) <= (size_t)fd)
         atomic_store(&connections_end, (size_t)fd + 1);
+}
+
+void rpc__tls_clients_forget(int fd) {
+    atomic_store(&clients_by_fd[fd], 0);
 }
 
 static void on_freed(void *ssl, void *value, CRYPTO_EX_DATA *data, int index, long number,
@@ -113,7 +130,7 @@ static void on_freed(void *ssl, void *value, CRYPTO_EX_DATA *data, int index, lo
         return;
     pthread_mutex_lock(&lock);
     if (connections[connection->socket.fd] == connection)
-        set_connection(connection->socket.fd, NULL, false);
+        connections[connection->socket.fd] = NULL;
     if (connection->use != NULL && --connection->use->shown.connections == 0)
         connection->use->closed_at_ms = clock_ms();
     pthread_mutex_unlock(&lock);
@@ -158,17 +175,7 @@ void rpc__tls_clients_add(SSL *ssl, struct rpc__socket socket, const char *host)
     pthread_mutex_unlock(&lock);
 }
 
-/* With the lock, like the next. */
-static bool is_revoked(size_t fd) {
-    uint64_t version = rpc__tls_revocations_version(), spared = atomic_load(&spared_by[fd]);
-    if (spared == 0 || spared == version)
-        return false;
-    if (rpc__tls_is_revoked_by_cluster(connections[fd]->leaf))
-        return true;
-    atomic_store(&spared_by[fd], version);
-    return false;
-}
-
+/* With the lock. */
 static void check(struct connection *connection, SSL_CTX *context, uint64_t generation) {
     char reason[RPC__REASON_BYTES_MAX];
     bool is_due = connection->generation != generation ||
@@ -193,16 +200,21 @@ void rpc__tls_clients_check(SSL_CTX *context, uint64_t generation) {
     }
 }
 
-bool rpc__tls_client_is_revocable(admission_client client) {
-    return atomic_load(&spared_by[admission_account(client)]) != 0;
+uint64_t rpc__tls_client_spared_by(admission_client client) {
+    size_t fd = admission_account(client);
+    uint64_t spared = atomic_load(&spared_by[fd]);
+    if (atomic_load(&clients_by_fd[fd]) == client)
+        return spared;
+    bool is_unknown = fd != 0 && rpc__connection_client((int)fd) != client; /* it is gone already */
+    return is_unknown ? rpc__tls_revocations_version() : 0;
 }
 
-bool rpc__tls_client_is_revoked(admission_client client) {
-    uint64_t spared = atomic_load(&spared_by[admission_account(client)]);
+bool rpc__tls_client_is_revoked(admission_client client, uint64_t spared) {
+    size_t fd = admission_account(client);
     if (spared == 0 || spared == rpc__tls_revocations_version())
         return false;
     pthread_mutex_lock(&lock);
-    bool is_so = is_revoked(admission_account(client));
+    bool is_so = atomic_load(&clients_by_fd[fd]) != client || is_revoked(fd);
     pthread_mutex_unlock(&lock);
     return is_so;
 }

@@ -9,6 +9,9 @@
 
 struct ssl_st;
 
+/* A new connection has this descriptor. */
+void rpc__tls_clients_forget(int fd);
+
 /* The handshake is complete. The connection is listed until `ssl` is freed. */
 void rpc__tls_clients_add(struct ssl_st *ssl, struct rpc__socket socket, const char *host);
 
@@ -16,9 +19,10 @@ void rpc__tls_clients_add(struct ssl_st *ssl, struct rpc__socket socket, const c
  * changes with the context. */
 void rpc__tls_clients_check(struct ssl_ctx_st *context, uint64_t generation);
 
-/* Whether a revocation could apply to the client's certificate, and whether one does. */
-bool rpc__tls_client_is_revocable(admission_client client);
-bool rpc__tls_client_is_revoked(admission_client client);
+/* The last version of the revocations that is known to spare the client's certificate; 0: none can
+ * apply. A call keeps it: if the list changes after its client has gone, it counts as revoked. */
+uint64_t rpc__tls_client_spared_by(admission_client client);
+bool rpc__tls_client_is_revoked(admission_client client, uint64_t spared);
 
 /* Fills the certificates of `clients`. */
 void rpc__tls_clients_read(struct node_clients *clients);
