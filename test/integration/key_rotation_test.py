@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A cluster rotates its key without a restart, and revokes certificates."""
 
+import contextlib
 import json
 import pathlib
 import ssl
@@ -10,7 +11,7 @@ from support import expect, keyed, main, test
 from support.client import Client, insist
 from support.cluster import STEADY
 from support.keyed import NEW, OLD, Nodes, ask
-from support.proto import etcd_kv
+from support.proto import cluster, etcd_kv
 from support.story import long_test, wait_until
 from support.threads import Threads
 from support.ways_in import Grpc, Json, tls_context
@@ -186,6 +187,10 @@ def a_revocation_holds_at_a_member_that_was_down_and_after_a_restore(story):
                "the flush")
 
 
+class Snapshot(Grpc):
+    method, request = "phalanx.v1.ClusterService/SaveSnapshot", cluster.SaveSnapshotRequest()
+
+
 @test
 def a_call_that_waits_at_a_member_that_missed_the_revocation_is_refused(story):
     nodes = Nodes(story, 3, CLUSTER_KEY=OLD).start()
@@ -197,10 +202,16 @@ def a_call_that_waits_at_a_member_that_missed_the_revocation_is_refused(story):
     keyed.launch(nodes[2])
     gone = Json(story, nodes[2], tls_context(*leaked))
     gone.socket.sendall(b'POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 18\r\n\r\n{"key":"bGVhaw=="}')
-    expect(ask(story, nodes[2], OLD, "status").out)  # meanwhile the call arrives
+    snapshot = Snapshot(story, nodes[2], tls_context(*leaked))
+    snapshot.begin(None)
+    change = client_of(story, nodes[2], leaked).channel.unary_unary("/phalanx.v1.ClusterService/TransferLeadership")
+    refusal = change.future(b"").exception().details()  # meanwhile the other calls arrive
     gone.close()
     for node in nodes[:2]:
         node.resume()
+    with contextlib.suppress(ConnectionError, ssl.SSLError):
+        expect(snapshot.receive() is None, "the revoked certificate has got a snapshot")
+    expect("not caught up" in refusal, refusal)
     keyed.wait_until_ready(nodes[2])
     expect(ask(story, nodes[2], OLD, "put", "k", "v", "-timeout", "120s").status == 0)
     expect(ask(story, nodes[0], OLD, "get", "leak").status == 3, "the revoked certificate has written")

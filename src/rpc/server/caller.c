@@ -249,7 +249,9 @@ void rpc__ask_right(struct rpc__queue *queue, const struct rpc_service *service,
 /* What came over a link is one request, also where clients have a stream for them. */
 static void run_method(struct rpc_call *call) {
     const struct rpc__method *method = call->method;
-    if (call->on_answer != NULL && method->shape != RPC__UNARY)
+    if (rpc_call_is_revoked(call)) /* since it arrived */
+        rpc__call_refuse(call, GRPC_STATUS_UNAUTHENTICATED, RPC_REVOKED_TEXT);
+    else if (call->on_answer != NULL && method->shape != RPC__UNARY)
         rpc__kv_on_call(call);
     else if (!(method->flags & RPC__RELAYED) || !rpc__call_is_relayed(call))
         method->on_call(call);
@@ -307,9 +309,29 @@ static bool leave_to_leader(struct rpc_call *call) {
     return true;
 }
 
+/* Another member does not see the certificate, and this node may have missed its revocation. */
+static bool refuse_if_behind(struct rpc_call *call) {
+    struct rpc_server *server = call->queue->server;
+    const struct rpc__method *method = call->method;
+    struct node_status status = {0};
+    if (!rpc_call_is_revocable(call) || atomic_load(&server->was_serving))
+        return false;
+    if (!(method->access == RPC__FOR_ROOT && (method->flags & RPC__FORWARDED_AS_CALL)) &&
+        rpc__metadata_find(&call->metadata, RPC__MEMBER).len == 0)
+        return false;
+    server->handlers.on_status(server->handlers.context, &status);
+    if (status.leader != 0 && !status.is_catching_up)
+        return false;
+    rpc__call_refuse_status(call, STATUS_UNAVAILABLE,
+                            "this node has not caught up since its start");
+    return true;
+}
+
 /* The caller is known, where one is needed. */
 static void ask_right(struct rpc_call *call) {
     enum kv_right right = call->method->access == RPC__FOR_ROOT ? KV_RIGHT_ADMIN : KV_RIGHT_LOGIN;
+    if (refuse_if_behind(call))
+        return;
     if (!needs_verdict(call))
         run_method(call);
     else if (!leave_to_leader(call))

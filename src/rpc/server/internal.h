@@ -259,6 +259,7 @@ struct rpc_server {
     struct rpc_handlers handlers;
     struct auth *auth;              /* NULL: nobody logs in here */
     _Atomic uint64_t users_version; /* counts rpc_server_users_changed() */
+    atomic_bool was_serving;        /* it has been ready since the start */
     atomic_bool knows_users;        /* the state machine has decided a permission since the start */
     size_t user_bytes;
     size_t message_user_bytes;

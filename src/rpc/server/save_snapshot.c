@@ -3,6 +3,7 @@
 #include "rpc/server/audit.h"
 #include "rpc/server/blocking.h"
 #include "rpc/server/caller.h"
+#include "rpc/transport/tls_clients.h"
 
 /* A caller that takes nothing for this long is given up: what it holds open, such as a read
  * transaction, costs others. */
@@ -12,6 +13,7 @@ struct rpc_stream {
     struct rpc__blocking blocking;
     struct rpc__caller *caller;
     const struct rpc__api *api;
+    uint64_t spared_by; /* the call's */
     bool may_be_of_1_0;
     bool (*is_in_the_way)(void *context); /* the writer's own, or NULL */
     void *context;
@@ -53,9 +55,11 @@ static struct rpc_stream *stream_new(struct rpc_call *call) {
     const struct rpc__api *api = rpc__api(call);
     struct rpc__caller *caller = rpc__caller_ref(call->caller);
     bool may_be_of_1_0 = rpc__call_agent_is(call, "grpc-c/");
+    uint64_t spared_by = call->spared_by;
     struct rpc__stream *stream = rpc__stream_open(call, &saving);
     struct rpc_stream *saved = rpc__stream_user(stream);
     saved->api = api;
+    saved->spared_by = spared_by;
     saved->may_be_of_1_0 = may_be_of_1_0;
     saved->caller = caller;
     rpc__blocking_init(&saved->blocking, stream);
@@ -107,6 +111,11 @@ bool rpc_stream_is_over(struct rpc_stream *stream) {
 }
 
 enum status rpc_stream_write(struct rpc_stream *stream, struct bytes chunk) {
+    struct rpc__stream *out = stream->blocking.stream;
+    if (rpc__tls_client_is_revoked(rpc__stream_client(out), stream->spared_by)) {
+        rpc__stream_cancel(out, GRPC_STATUS_UNAUTHENTICATED, RPC_REVOKED_TEXT);
+        return STATUS_ABORTED;
+    }
     grpc_slice message = stream->api->encode_chunk(chunk);
     enum status status = rpc__blocking_write(&stream->blocking, message, has_to_go);
     grpc_slice_unref(message);

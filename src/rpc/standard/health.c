@@ -137,6 +137,8 @@ void rpc__health_on_watch(struct rpc_call *call) {
 void rpc_server_set_serving(struct rpc_server *server, bool is_serving) {
     struct rpc__health *health = &rpc__standard_of(server)->health;
     struct rpc__watch *watch;
+    if (is_serving)
+        atomic_store(&server->was_serving, true);
     pthread_mutex_lock(&health->lock);
     health->is_serving = is_serving;
     LIST_FOREACH (watch, &health->watches, link)
