@@ -5,14 +5,16 @@ import contextlib
 import json
 import pathlib
 import ssl
+import time
 
 import grpc
 from support import expect, keyed, main, test
 from support.client import Client, insist
 from support.cluster import STEADY
+from support.issuer import NOW, Issuer
 from support.keyed import NEW, OLD, Nodes, ask
 from support.proto import cluster, etcd_kv
-from support.story import long_test, wait_until
+from support.story import long_test, patient, wait_until
 from support.threads import Threads
 from support.ways_in import Grpc, Json, tls_context
 
@@ -215,6 +217,27 @@ def a_call_that_waits_at_a_member_that_missed_the_revocation_is_refused(story):
     keyed.wait_until_ready(nodes[2])
     expect(ask(story, nodes[2], OLD, "put", "k", "v", "-timeout", "120s").status == 0)
     expect(ask(story, nodes[0], OLD, "get", "leak").status == 3, "the revoked certificate has written")
+
+
+@long_test
+def a_peer_is_dropped_once_its_certificate_is_revoked_or_has_expired(story):
+    issuer = Issuer(story.directory, "ca")
+    nodes = Nodes(story, 3, TLS_CA=issuer.ca)
+    for node in nodes:
+        node.settings["TLS_CERT"], node.settings["TLS_KEY"] = issuer.issue(node.settings["NODE_ID"])
+    first, revoked, expired = nodes.start()
+    admin = issuer.issue("admin")
+    flags = ("-tls-ca", issuer.ca, "-tls-cert", admin.cert, "-tls-key", admin.key, "-timeout", "120s")
+    for words in (("transfer-leader", "n0"), ("cert", "revoke", revoked.settings["TLS_CERT"])):
+        done = ask(story, first, "", *words, *flags)
+        expect(done.status == 0, done)
+    wait_until(lambda: revoked.http("/ready")[0] != 200, 20, "that the revoked peer has lost the leader")
+
+    expect(expired.terminate() == 0)
+    end = time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + patient(5)))
+    short = issuer.issue("n2", dates=(NOW[0], end))
+    keyed.wait_until_ready(keyed.launch(expired, TLS_CERT=short.cert, TLS_KEY=short.key))
+    wait_until(lambda: expired.http("/ready")[0] != 200, 25, "that the expired peer has lost the leader")
 
 
 @test

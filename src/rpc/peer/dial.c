@@ -43,8 +43,9 @@ struct rpc_dial {
     uint64_t generation;                 /* of those, when it was made */
     grpc_channel *channel;
     char channel_address[ADDRESS_BYTES_MAX];
-    struct rpc_link *link;    /* NULL: pausing */
-    struct rpc_link *retired; /* may be NULL */
+    struct rpc_link *link;                /* NULL: pausing */
+    struct rpc_link *retired;             /* may be NULL */
+    struct rpc__server_validity validity; /* of `link` */
     uint64_t retired_at_ms;
     unsigned pause_ms;
     enum asking asking;
@@ -132,6 +133,7 @@ static void open_link(struct rpc_dial *dial) {
     CHECK(grpc != NULL);
     dial->link = rpc__link_new(dial->queue, grpc);
     dial->link->dial = dial;
+    dial->validity = (struct rpc__server_validity){0};
     memcpy(dial->link->dialled, dial->channel_address, sizeof dial->link->dialled);
     rpc_link_set_user(dial->link, dial->user);
     start(dial->link);
@@ -196,8 +198,10 @@ static struct rpc_credentials *next_credentials(const struct rpc_dial *dial) {
 }
 
 /* The peer closes a connection once its certificate has expired, or its CA is no longer trusted.
- * False: the link is still in use. */
+ * The peer's own certificate is verified only in a handshake. False: the link is still in use. */
 static bool retire_if_outdated(struct rpc_dial *dial) {
+    if (dial->link->is_up && rpc__credentials_server_has_lapsed(dial->link->grpc, &dial->validity))
+        dial->generation = UINT64_MAX; /* so that the channel is replaced */
     if (rpc__credentials_generation(dial->credentials) == dial->generation)
         return false;
     if (dial->retired != NULL) {

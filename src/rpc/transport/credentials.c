@@ -1,5 +1,6 @@
 #include "rpc/transport/credentials.h"
 
+#include "os/clock.h"
 #include "os/worker.h"
 #include "pki/describe.h"
 #include "pki/pem.h"
@@ -366,10 +367,27 @@ grpc_slice rpc__credentials_token(const char *token) {
 
 /* ---- The other side of a call -------------------------------------------------------------- */
 
-static bool has_shown_one(grpc_auth_context *context) {
+/* NULL: it has shown none. */
+static const char *certificate_of(grpc_auth_context *context) {
     grpc_auth_property_iterator certificates =
         grpc_auth_context_find_properties_by_name(context, GRPC_X509_PEM_CERT_PROPERTY_NAME);
-    return grpc_auth_property_iterator_next(&certificates) != NULL;
+    const grpc_auth_property *property = grpc_auth_property_iterator_next(&certificates);
+    return property != NULL ? property->value : NULL;
+}
+
+bool rpc__credentials_server_has_lapsed(grpc_call *call, struct rpc__server_validity *known) {
+    uint64_t version = rpc__tls_revocations_version();
+    if (known->revocations_version != version) {
+        grpc_auth_context *context = grpc_call_auth_context(call);
+        STACK_OF(X509) *chain = rpc__tls_parse_certificates(certificate_of(context));
+        const X509 *leaf = sk_X509_value(chain, 0);
+        *known = (struct rpc__server_validity){version, UINT64_MAX};
+        if (leaf != NULL)
+            known->until_s = rpc__tls_is_revoked_by_cluster(leaf) ? 0 : pki_expires_at_s(leaf);
+        sk_X509_pop_free(chain, X509_free);
+        grpc_auth_context_release(context);
+    }
+    return known->until_s <= clock_unix_ms() / 1000;
 }
 
 static bool has_name(grpc_auth_context *context, const char *name) {
@@ -396,8 +414,8 @@ bool rpc__credentials_is_node(const struct rpc_credentials *c, grpc_call *call) 
     if (c == NULL || (name == NULL && c->tls.admits_uncertified_nodes))
         return true;
     grpc_auth_context *context = grpc_call_auth_context(call);
-    bool is_node =
-        context != NULL && (name != NULL ? has_name(context, name) : has_shown_one(context));
+    bool is_node = context != NULL &&
+                   (name != NULL ? has_name(context, name) : certificate_of(context) != NULL);
     grpc_auth_context_release(context);
     if (!is_node)
         report_pretender(call);

@@ -32,6 +32,14 @@ void rpc__credentials_expect_peers(void);
  * and the name in it if there is one. */
 bool rpc__credentials_is_node(const struct rpc_credentials *credentials, grpc_call *call);
 
+/* What is known of the certificate of a dialled server. All zeros: nothing yet. */
+struct rpc__server_validity {
+    uint64_t revocations_version;
+    uint64_t until_s;
+};
+/* Whether it has expired or was revoked since the handshake. The server has responded to `call`. */
+bool rpc__credentials_server_has_lapsed(grpc_call *call, struct rpc__server_validity *known);
+
 /* The common name in the certificate of who calls; returns its length. 0: there is none, or it is
  * longer than `capacity`. */
 size_t rpc__credentials_common_name(grpc_call *call, uint8_t *name, size_t capacity);
