@@ -18,7 +18,8 @@
 /* How long a stop waits for gossip to tell the others. */
 #define LEAVE_MS 1000
 
-/* How long a stop serves clients that were told to leave. Accepted writes then have STOP_MS more. */
+/* How long a stop serves clients that were told to leave. Accepted writes then have STOP_MS
+ * more. */
 #define DISMISS_MS_MAX 3000
 
 /* How often a stop checks whether the last calls and transfers have ended. */

@@ -6,7 +6,8 @@
 
 #include <pthread.h>
 
-/* The fields that every line has, those of its request and its subjects, three more, and the end. */
+/* The fields that every line has, those of its request and its subjects, three more, and the
+ * end. */
 #define FIELDS_MAX (5 + 5 + AUTH_AUDIT_SUBJECTS_MAX + 3 + 1)
 
 static _Atomic uint64_t lost_total;

@@ -1,5 +1,5 @@
-/* The changes of one key, or the deletes under a prefix, from a replay of all spans. Each is read right after its entry, so no
- * later compaction hides it. */
+/* The changes of one key, or the deletes under a prefix, from a replay of all spans. Each is read
+ * right after its entry, so no later compaction hides it. */
 #include "backup/deletes.h"
 #include "backup/replay.h"
 

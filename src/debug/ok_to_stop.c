@@ -18,7 +18,8 @@ struct question {
     char answer[2048];
 };
 
-/* NULL: it counts. A full member counts if the subject is full too, so that a quota can be raised. */
+/* NULL: it counts. A full member counts if the subject is full too, so that a quota can be
+ * raised. */
 static const char *defect_of(const struct question *q, const struct node_member *member) {
     if (!member->is_connected)
         return "is unreachable";

@@ -11,7 +11,8 @@
 
 /* clang-format off */
 const struct findings_rule findings__rules[] = {
-    /* name, severity, judge, is_effect, shows after and stays for (seconds), section, figure, look */
+    /* name, severity, judge, is_effect, shows after and stays for (seconds), section, figure,
+     * look */
     {"PhalanxNoLeader",           CRITICAL, ALL,    EFFECT,   5,   0, "topology", "",                    findings__no_leader},
     {"PhalanxSealed",             CRITICAL, ALL,    CAUSE,    0,   0, "backup",   "",                    findings__sealed},
     {"PhalanxDiskFull",           CRITICAL, ITSELF, CAUSE,    0,   0, "peers",    "disk_full",           findings__disk_full},

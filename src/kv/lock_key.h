@@ -1,9 +1,10 @@
 /* The keys of locks and elections. Clients do not mark them, so they are recognized by their form.
  *
  * A lock can be held for longer than its revision is kept. So the origin of each lock key with a
- * lease is stored once more, until the key is deleted. Like the other origins (origin.h), the record
- * lies in KV_TABLE_CONFIGURATION, where older versions ignore it. Only commands of KV_FORMAT_2_4 add
- * or remove it, so kv__lock_form() of a key with a lease is a part of that format.
+ * lease is stored once more, until the key is deleted. Like the other origins (origin.h), the
+ * record lies in KV_TABLE_CONFIGURATION, where older versions ignore it. Only commands of
+ * KV_FORMAT_2_4 add or remove it, so kv__lock_form() of a key with a lease is a part of that
+ * format.
  *
  *     key    0xfb, create revision (8, big-endian), CRC-32C of the key (4, big-endian)
  *     body   u8 whether the lock was free, varint time, address, user */
@@ -17,8 +18,8 @@ enum kv_lock_form {
     /* NAME/LEASE, a place in a queue. The lease is in hexadecimal, or in decimal for the elections
      * of Node's etcd3. After an import the key has lost its lease, and still blocks the queue. */
     KV_LOCK_QUEUED,
-    /* The key is the whole lock: any key under /locks/ for Python's etcd3, and for Node's a key with
-     * a lease and no value. */
+    /* The key is the whole lock: any key under /locks/ for Python's etcd3, and for Node's a key
+     * with a lease and no value. */
     KV_LOCK_SINGLE,
 };
 

@@ -1,12 +1,12 @@
-/* The automatic restore. One blank node takes these steps, and goes back to the first one as soon as
- * the source shows a sign of life:
+/* The automatic restore. One blank node takes these steps, and goes back to the first one as soon
+ * as the source shows a sign of life:
  *
  *     WATCHING ──► REPLAYING ──► SEALING ──► restart as a restored node
  *
  * WATCHING ends when enough nodes are blank, and the source has been silent for QUIET_RETRIES.
  * REPLAYING builds the state beside the node's data. SEALING writes the seal, waits, and reads the
- * source again. A source that starts writes its heartbeat and then looks for a seal, so at least one
- * of the two sees the other. */
+ * source again. A source that starts writes its heartbeat and then looks for a seal, so at least
+ * one of the two sees the other. */
 #include "lifecycle/internal.h"
 
 #include "base/mix.h"

@@ -44,7 +44,8 @@ static void take_digest(struct lifecycle_standing *standing, struct bytes digest
         memcpy(standing->digest, digest.data, digest.len);
 }
 
-/* The standing is a byte of flags, the origin and, since 2.4, the source. Later versions may append more. */
+/* The standing is a byte of flags, the origin and, since 2.4, the source. Later versions may append
+ * more. */
 struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile *profile) {
     struct wire_reader r = wire_reader_of(profile->standing);
     uint8_t flags = wire_get_u8(&r);

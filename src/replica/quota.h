@@ -1,5 +1,5 @@
-/* The storage quota. Only a flush shows how much of it changes take. So near the quota, flushes come
- * early and writes wait for them, and the state exceeds it by little more than one request. */
+/* The storage quota. Only a flush shows how much of it changes take. So near the quota, flushes
+ * come early and writes wait for them, and the state exceeds it by little more than one request. */
 #ifndef PHALANX_REPLICA_QUOTA_H
 #define PHALANX_REPLICA_QUOTA_H
 

@@ -76,8 +76,8 @@ struct rpc_tls {
 };
 
 /* The last valid content of the files. A thread reloads them every second, and then closes the
- * accepted connections whose certificates are no longer valid. A certificate that peers would refuse never replaces one that they accept.
- * All functions may be called on any thread. */
+ * accepted connections whose certificates are no longer valid. A certificate that peers would
+ * refuse never replaces one that they accept. All functions may be called on any thread. */
 struct rpc_credentials;
 
 /* Borrows the texts of `tls` until rpc_credentials_free().

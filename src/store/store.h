@@ -138,8 +138,9 @@ MUST_USE enum status store_log_found(struct store_log *log, uint64_t cluster_id,
                                      struct bytes configuration);
 
 /* A restored node that has never run leaves its cluster of one, and keeps its state and cut point.
- * It may then bootstrap or join a cluster, but only with nodes that have restored the same state. It takes
- * a new identity, as the directory may have been copied. Close the log and open it again. */
+ * It may then bootstrap or join a cluster, but only with nodes that have restored the same state.
+ * It takes a new identity, as the directory may have been copied. Close the log and open it
+ * again. */
 MUST_USE enum status store_log_detach(struct store_log *log);
 
 /* Store the id of the cluster that a blank node joins. STATUS_OK also when it is already stored.

@@ -1,6 +1,6 @@
-/* Reads items from JSON: the output of `export`, `scan`, `etcdctl get`, grpcurl and `consul kv export`, an
- * array of items, or one item after another. This file walks the outer brackets, so that an export
- * need not fit in memory; json-c parses all that is inside. */
+/* Reads items from JSON: the output of `export`, `scan`, `etcdctl get`, grpcurl and `consul kv
+ * export`, an array of items, or one item after another. This file walks the outer brackets, so
+ * that an export need not fit in memory; json-c parses all that is inside. */
 #include "phalanx/import/export.h"
 #include "phalanx/import/items.h"
 
