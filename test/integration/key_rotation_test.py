@@ -275,6 +275,12 @@ def a_client_certificate_that_expires_soon_is_named_and_raises_an_alert(story):
     expect(works(story, node, issue(story, "shop", OLD)))
     wait_for_doctor(story, node, OLD, "no problems found")
 
+    expired, foreign = issue(story, "late", OLD, "-ttl", "1s"), issue(story, "late", NEW, "-ttl", "1s")
+    time.sleep(2)
+    expect(not works(story, node, [expired[0], *foreign[1:]]) and node.metric(metric) > time.time())
+    expect(not works(story, node, expired))
+    wait_until(lambda: 0 < node.metric(metric) < time.time(), 5, "that the refused certificate counts")
+
 
 @test
 def closed_connections_of_tls_1_2_leave_no_sessions_behind(story):

@@ -62,6 +62,11 @@ static struct use *use_begin(const struct node_certificate *certificate, const c
     return found;
 }
 
+static void use_end(struct use *use) {
+    if (use != NULL && --use->shown.connections == 0)
+        use->closed_at_ms = clock_ms();
+}
+
 static void forget_unused(void) {
     uint64_t now_ms = clock_ms();
     for (struct use **at = &uses, *use; (use = *at) != NULL;) {
@@ -131,8 +136,7 @@ static void on_freed(void *ssl, void *value, CRYPTO_EX_DATA *data, int index, lo
     pthread_mutex_lock(&lock);
     if (connections[connection->socket.fd] == connection)
         connections[connection->socket.fd] = NULL;
-    if (connection->use != NULL && --connection->use->shown.connections == 0)
-        connection->use->closed_at_ms = clock_ms();
+    use_end(connection->use);
     pthread_mutex_unlock(&lock);
     X509_free(connection->leaf);
     sk_X509_pop_free(connection->chain, X509_free);
@@ -172,6 +176,15 @@ void rpc__tls_clients_add(SSL *ssl, struct rpc__socket socket, const char *host)
     if (rpc__connection_is_open(socket)) /* else the descriptor may be another one's */
         set_connection(socket.fd, connection,
                        certificate.issued_at_ms != NODE_ISSUED_BY_KEY_HOLDER);
+    pthread_mutex_unlock(&lock);
+}
+
+void rpc__tls_clients_add_expired(SSL *ssl, X509 *leaf, const char *host) {
+    if (!is_client(rpc__tls_of(SSL_get_SSL_CTX(ssl)), leaf) || rpc__tls_is_revoked_by_cluster(leaf))
+        return;
+    const struct node_certificate certificate = pki_describe(leaf);
+    pthread_mutex_lock(&lock);
+    use_end(use_begin(&certificate, host));
     pthread_mutex_unlock(&lock);
 }
 

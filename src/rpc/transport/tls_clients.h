@@ -8,12 +8,16 @@
 #include "rpc/transport/connections.h"
 
 struct ssl_st;
+struct x509_st;
 
 /* A new connection has this descriptor. */
 void rpc__tls_clients_forget(int fd);
 
 /* The handshake is complete. The connection is listed until `ssl` is freed. */
 void rpc__tls_clients_add(struct ssl_st *ssl, struct rpc__socket socket, const char *host);
+
+/* A handshake fails because `leaf` has expired. It counts as used while its client keeps trying. */
+void rpc__tls_clients_add_expired(struct ssl_st *ssl, struct x509_st *leaf, const char *host);
 
 /* Closes the connections of a listener that `context`, its newest, would refuse. `generation`
  * changes with the context. */

@@ -203,9 +203,7 @@ static int verify_client(X509_STORE_CTX *store, void *tls) {
     char reason[RPC__REASON_BYTES_MAX];
     if (rpc__tls_verify(store, &rules, reason) == X509_V_OK)
         return 1;
-    rpc__tls_refuse_certificate(X509_STORE_CTX_get_ex_data(store,
-                                                           SSL_get_ex_data_X509_STORE_CTX_idx()),
-                                reason);
+    rpc__tls_refuse_certificate(store, reason);
     return 0;
 }
 

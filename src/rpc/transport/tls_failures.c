@@ -125,11 +125,11 @@ static void explain_alert(struct handshake *handshake, bool is_sent, int alert) 
              error != NULL ? error : SSL_alert_desc_string_long(alert));
 }
 
-static void add_client(SSL *ssl, struct handshake *handshake) {
-    char *host = handshake->address + (handshake->address[0] == '['), *port = strrchr(host, ':');
+static const char *cut_host(char *address) {
+    char *host = address + (address[0] == '['), *port = strrchr(host, ':');
     if (port != NULL)
-        port[host == handshake->address ? 0 : -1] = '\0';
-    rpc__tls_clients_add(ssl, handshake->socket, host);
+        port[host == address ? 0 : -1] = '\0';
+    return host;
 }
 
 static void on_progress(const SSL *ssl, int where, int value) {
@@ -142,7 +142,7 @@ static void on_progress(const SSL *ssl, int where, int value) {
     if (has_failed)
         rpc__tls_report(handshake->address, handshake->reason, handshake->outcome);
     else if (where & SSL_CB_HANDSHAKE_DONE)
-        add_client((SSL *)ssl, handshake);
+        rpc__tls_clients_add((SSL *)ssl, handshake->socket, cut_host(handshake->address));
     if (has_failed || (where & SSL_CB_HANDSHAKE_DONE))
         end_handshake((SSL *)ssl, handshake);
 }
@@ -183,8 +183,16 @@ bool rpc__tls_observe(SSL *ssl, const char *outcome) {
     return true;
 }
 
-void rpc__tls_refuse_certificate(SSL *ssl, const char *reason) {
+/* OpenSSL checks the dates of a certificate after its signature, so a trusted CA has issued one that
+ * it calls expired. */
+void rpc__tls_refuse_certificate(X509_STORE_CTX *store, const char *reason) {
+    SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct handshake *handshake = SSL_get_ex_data(ssl, handshake_index);
-    if (handshake != NULL)
-        snprintf(handshake->reason, sizeof handshake->reason, "the certificate %s", reason);
+    if (handshake == NULL)
+        return;
+    snprintf(handshake->reason, sizeof handshake->reason, "the certificate %s", reason);
+    struct handshake copy = *handshake;
+    if (X509_STORE_CTX_get_error(store) == X509_V_ERR_CERT_HAS_EXPIRED &&
+        X509_STORE_CTX_get_error_depth(store) == 0)
+        rpc__tls_clients_add_expired(ssl, X509_STORE_CTX_get0_cert(store), cut_host(copy.address));
 }

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 
 struct ssl_st;
+struct x509_store_ctx_st;
 
 /* The outcome of a failure, in etcd's words, which operators search for and alert on. */
 #define RPC__REJECTED "rejected connection"
@@ -19,7 +20,7 @@ struct ssl_st;
  * tls_clients.h. `outcome` is static. False: refuse it, as its socket is not known. */
 MUST_USE bool rpc__tls_observe(struct ssl_st *ssl, const char *outcome);
 /* Explains why an observed handshake is about to fail: "the certificate" and `reason`. */
-void rpc__tls_refuse_certificate(struct ssl_st *ssl, const char *reason);
+void rpc__tls_refuse_certificate(struct x509_store_ctx_st *store, const char *reason);
 
 /* A connection uses TLS on a plaintext port, or the reverse. */
 void rpc__tls_report_scheme(int fd, bool has_tls);
