@@ -104,20 +104,7 @@ MUST_USE enum status backup__state_facts(struct backup_archive *a, uint64_t clus
 /* ---- Bases (base.c) ------------------------------------------------------------------------ */
 
 struct backup_object backup__part_of(const struct backup_object *base, uint64_t number);
-
-/* A base on local disk, so that a slow store does not keep the state's old pages from reuse. */
-struct backup_spool {
-    struct backup_archive *archive;
-    struct backup_object base;
-    struct backup_manifest manifest;
-    int fd; /* of an unlinked file; the caller closes it unless it is negative */
-    struct store_restore *checker;
-};
-
-/* The caller sets `archive`, `manifest`, `base.cluster_id` and `base.id`. */
-MUST_USE enum status backup__spool_base(struct backup_spool *spool, struct store_state *state,
-                                        const char *folder);
-MUST_USE enum status backup__upload_base(struct backup_spool *spool);
+int64_t backup__revision_of(const struct store_snapshot_info *info);
 
 /* Make it the base of `restore`. The statuses include those of backup__read(). */
 MUST_USE enum status backup__load_base(struct backup_archive *a, struct backup_object *base,
@@ -137,5 +124,8 @@ MUST_USE enum status backup__read_back(struct backup_archive *a, struct backup_o
  * is the caller's tag. Pruning keeps all that follows the logged time `expired_ms`. */
 MUST_USE enum status backup__prune(struct backup_archive *a, uint64_t expired_ms, uint32_t writer);
 MUST_USE enum status backup__merge(struct backup_archive *a, uint32_t writer);
+
+/* Delete the parts of a base that will get no manifest. Pruning deletes any that remain. */
+void backup__discard_parts(struct backup_archive *a, const struct backup_object *base);
 
 #endif

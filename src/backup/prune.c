@@ -65,6 +65,16 @@ enum status backup__prune(struct backup_archive *a, uint64_t expired_ms, uint32_
     return status;
 }
 
+void backup__discard_parts(struct backup_archive *a, const struct backup_object *base) {
+    const struct failure cause = a->failure;
+    for (uint64_t number = 0; number < base->first && !a->storage->is_cancelled; number++) {
+        const struct backup_object part = backup__part_of(base, number);
+        if (backup__remove(a, &part) != STATUS_OK)
+            break;
+    }
+    a->failure = cause;
+}
+
 /* ---- Merging ------------------------------------------------------------------------------- */
 
 /* Fewer segments are not worth the requests. */

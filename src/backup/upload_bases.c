@@ -7,7 +7,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #define BASE_MS ((uint64_t)86400 * 1000)
 #define REPLAY_BYTES_MIN (256 * MIB) /* fewer bytes of segments replay in seconds */
@@ -35,15 +34,15 @@ static bool is_base_due(const struct backup_uploader *u, const struct backup_sha
 }
 
 static void record_base(struct backup_uploader *u, const struct backup_shared *seen,
-                        const struct backup_spool *spool) {
-    log_info("backup base uploaded", log_u64("index", spool->base.end.index),
-             log_i64("revision", spool->base.end.revision), log_u64("bytes", spool->base.bytes));
+                        const struct backup_object *base, uint64_t logged_ms) {
+    log_info("backup base uploaded", log_u64("index", base->end.index),
+             log_i64("revision", base->end.revision), log_u64("bytes", base->bytes));
     struct backup_shared *shared = backup__lock(u);
-    shared->base = spool->base;
-    shared->base_id = spool->base.id;
+    shared->base = *base;
+    shared->base_id = base->id;
     shared->base_seen_at_ms = clock_ms();
     shared->can_read_base = true;
-    shared->base_logged_ms = spool->manifest.logged_ms;
+    shared->base_logged_ms = logged_ms;
     shared->bytes_since_base = 0;
     shared->is_store_clock_noted = false;
     shared->served_requests = seen->base_requests;
@@ -53,11 +52,13 @@ static void record_base(struct backup_uploader *u, const struct backup_shared *s
 }
 
 /* A node that has never seen its mount cannot tell otherwise that it is missing. */
-static void warn_of_same_disk(const struct backup_spool *spool) {
+static void warn_of_same_disk(struct backup_uploader *u) {
     struct stat info;
-    if (fstat(spool->fd, &info) == 0 && info.st_dev == spool->archive->storage->device)
+    CHECK(pthread_rwlock_rdlock(&u->node_lock) == 0);
+    if (stat(u->config.data_dir, &info) == 0 && info.st_dev == u->bases.archive->storage->device)
         log_warn("the backup is on the same file system as the data directory, and would be lost "
                  "with it: check that the folder of BACKUP_URL is mounted");
+    CHECK(pthread_rwlock_unlock(&u->node_lock) == 0);
 }
 
 /* A base that reached the store before the entries that it holds would leave a gap before it: for a
@@ -80,28 +81,28 @@ static enum status await_segments(struct backup_uploader *u, raft_index last) {
 }
 
 static enum status take_base(struct backup_uploader *u, const struct backup_shared *seen) {
-    struct backup_spool spool = {.archive = u->bases.archive,
-                                 .base = {.cluster_id = seen->cluster_id,
-                                          .id = backup__new_id(seen->writer)},
-                                 .manifest.logged_ms =
-                                     seen->logged_ms + (clock_ms() - seen->logged_at_ms)};
+    struct backup_archive *a = u->bases.archive;
+    struct backup_object base = {.cluster_id = seen->cluster_id,
+                                 .id = backup__new_id(seen->writer)};
+    struct backup_manifest manifest = {.logged_ms =
+                                           seen->logged_ms + (clock_ms() - seen->logged_at_ms)};
     CHECK(pthread_rwlock_rdlock(&u->node_lock) == 0);
-    (void)snprintf(spool.manifest.label, sizeof spool.manifest.label, "%s", u->config.label);
-    struct state_ref *state = state_hold(u->config.states);
-    enum status status = backup__spool_base(&spool, state->store, u->config.data_dir);
-    state_release(u->config.states, state);
+    (void)snprintf(manifest.label, sizeof manifest.label, "%s", u->config.label);
     CHECK(pthread_rwlock_unlock(&u->node_lock) == 0);
+    enum status status = await_segments(u, seen->flushed_index); /* or the parts are in vain */
     if (status == STATUS_OK)
-        status = await_segments(u, spool.base.end.index);
+        status = backup__upload_parts(u, &base);
     if (status == STATUS_OK)
-        status = backup__upload_base(&spool);
+        status = await_segments(u, base.end.index);
     if (status == STATUS_OK)
-        warn_of_same_disk(&spool);
-    if (spool.fd >= 0)
-        (void)close(spool.fd); /* its content is no longer needed */
-    if (status == STATUS_OK)
-        record_base(u, seen, &spool);
-    return status == STATUS_STALE ? STATUS_OK : status;
+        status = backup__write_manifest(a, &base, &manifest);
+    else if (u->config.retention_ms > 0)
+        backup__discard_parts(a, &base);
+    if (status != STATUS_OK)
+        return status == STATUS_STALE ? STATUS_OK : status;
+    warn_of_same_disk(u);
+    record_base(u, seen, &base, manifest.logged_ms);
+    return STATUS_OK;
 }
 
 /* ---- Upkeep -------------------------------------------------------------------------------- */

@@ -168,6 +168,10 @@ MUST_USE enum status backup__check_rivals(struct backup_uploader *u,
 /* Write this cluster's claim, unless the listing has it. */
 MUST_USE enum status backup__claim(struct backup_uploader *u, const struct backup_shared *seen);
 
+/* Upload the flushed state as the parts of `base`, which has its cluster and ID, and fill in the
+ * rest. `base->first` counts the parts, also after a failure. */
+MUST_USE enum status backup__upload_parts(struct backup_uploader *u, struct backup_object *base);
+
 void *backup__run_segments(void *uploader);
 void *backup__run_bases(void *uploader);
 

@@ -1,0 +1,88 @@
+#!/usr/bin/env python3
+"""The leader's upkeep of a continuous backup: bases, pruning, merging and verification."""
+
+import subprocess
+import threading
+
+from support import expect, main, test
+from support.backup import Archive, start, take_base, wait_until_archived
+from support.s3 import Bucket
+from support.shell import Shell
+from support.story import wait_until
+
+MIB = 1 << 20
+DENIED = (403, "AccessDenied")
+
+
+def names(bucket, kind):
+    return sorted(name for name in list(bucket.objects) if f"/{kind}-" in name)
+
+
+def is_for(request, method, kind):
+    return request.command == method and f"/{kind}-" in request.path
+
+
+def fill(story, server, megabytes):
+    for number in range(4 * megabytes):
+        server.put(f"large-{number}", story.random.randbytes(MIB // 8).hex())
+
+
+# ---- Space
+
+
+@test
+def a_base_needs_no_space_for_a_copy(story):
+    disk, archive = story.disk(400), Archive(story)
+    server = story.server(disk.path / "data", LOG_RESERVE_MB=1, **archive.settings).start()
+    fill(story, server, 16)
+    take_base(server)
+    disk.fill(leave_bytes=6 * MIB)
+    base = take_base(server)
+    expect(base["bytes"] > disk.free_bytes(), base, disk.free_bytes())
+    expect(len(archive.keys()) == 64)
+
+
+@test
+def a_base_whose_upload_hangs_does_not_fill_the_disk(story):
+    disk, bucket, goes_on = story.disk(400), Bucket(story, 1000), threading.Event()
+    archive = Archive(story, **bucket.settings)
+    server = story.server(disk.path / "data", LOG_RESERVE_MB=1, STATE_FLUSH_MS=50, **archive.settings).start()
+    story.at_end(goes_on.set)
+    fill(story, server, 6)
+    take_base(server)
+    hanging = []
+
+    def hang(request):
+        if is_for(request, "PUT", "part"):
+            hanging.append(request.path)
+            goes_on.wait()
+        return 0
+
+    def is_reading():
+        return b"backup-state" in subprocess.run(f"cat /proc/{server.process.pid}/task/*/comm", shell=True,
+                                                 capture_output=True, check=False).stdout
+    disk.fill(leave_bytes=60 * MIB)
+    bucket.delay_s = hang
+    threading.Thread(target=Shell(server.address), args=("backup", "now"), daemon=True).start()
+    wait_until(lambda: hanging and is_reading(), 60, "the upload of a part")
+    wait_until(lambda: fill(story, server, 1) or not is_reading(), 120, "that the snapshot is closed")
+    server.put("key", "accepted")
+    goes_on.set()
+    server.wait_for_log("free space in DATA_DIR")
+    take_base(wait_until_archived(server))
+    expect(archive.keys()["key"] == "accepted")
+
+
+@test
+def a_failed_base_leaves_no_parts(story):
+    bucket = Bucket(story, 1000)
+    server = start(story, Archive(story, **bucket.settings))
+    fill(story, server, 5)
+    parts = names(bucket, "part")
+    bucket.refusal = lambda request: is_for(request, "PUT", "part") and "/part-000000000002" in request.path and DENIED
+    expect(Shell(server.address)("backup", "now", "-timeout", "120s")[0] == 1)
+    wait_until(lambda: names(bucket, "part") == parts, 30, "that its parts are deleted")
+
+
+if __name__ == "__main__":
+    main()
