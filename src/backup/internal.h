@@ -79,6 +79,8 @@ uint64_t backup__bytes_after(const struct backup_archive *a, const struct backup
 
 struct backup_manifest {
     uint64_t logged_ms; /* the base was taken by this logged time; UINT64_MAX: not known */
+    uint64_t
+        entry_logged_ms; /* and after this one, which a restart cannot take back; 0: not known */
     bool has_label;
     char label[NAME_BYTES_MAX];
     bool is_current; /* when read: this release would write it so, with these keys */

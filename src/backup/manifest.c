@@ -10,8 +10,9 @@
 enum status backup__write_manifest(struct backup_archive *a, const struct backup_object *base,
                                    const struct backup_manifest *manifest) {
     char text[MANIFEST_BYTES_MAX];
-    (void)snprintf(text, sizeof text, PHALANX_VERSION "\nlogged_ms %" PRIu64 "\nlabel %s",
-                   manifest->logged_ms, manifest->label);
+    (void)snprintf(text, sizeof text,
+                   PHALANX_VERSION "\nlogged_ms %" PRIu64 "\nentry_logged_ms %" PRIu64 "\nlabel %s",
+                   manifest->logged_ms, manifest->entry_logged_ms, manifest->label);
     return backup__write(a, base, bytes_of_text(text));
 }
 
@@ -34,6 +35,8 @@ enum status backup__read_manifest(struct backup_archive *a, struct backup_object
         const char *name = strsep(&value, " ");
         if (value && strcmp(name, "logged_ms") == 0)
             ret_manifest->logged_ms = strtoull(value, NULL, 10);
+        if (value && strcmp(name, "entry_logged_ms") == 0)
+            ret_manifest->entry_logged_ms = strtoull(value, NULL, 10);
         if (value && strcmp(name, "label") == 0) {
             ret_manifest->has_label = true;
             (void)snprintf(ret_manifest->label, sizeof ret_manifest->label, "%s", value);

@@ -9,7 +9,8 @@ static bool is_unauthenticated(const struct backup_archive *a) {
 /* ---- Retention ----------------------------------------------------------------------------- */
 
 /* The newest base that was taken by the logged time `expired_ms`. That clock never jumps and never
- * runs fast. A base that does not tell its logged time expires with the next one that does. */
+ * runs fast. A base that does not tell its logged time expires with the next one that does. So does
+ * one whose time includes an idle period that a restart has taken back. */
 static enum status find_oldest(struct backup_archive *a, uint64_t expired_ms,
                                struct backup_object **ret_oldest) {
     for (size_t i = 1; i < a->count && a->objects[i].kind == BACKUP_BASE; i++) {
@@ -18,12 +19,9 @@ static enum status find_oldest(struct backup_archive *a, uint64_t expired_ms,
         enum status status = backup__read_manifest(a, base, &manifest);
         if (status != STATUS_OK && !backup__is_fault(status))
             return status;
-        if (!backup__is_usable_base(a, base, base->cluster_id) || is_unauthenticated(a) ||
-            manifest.logged_ms == UINT64_MAX)
-            continue;
-        if (manifest.logged_ms >= expired_ms)
-            break;
-        *ret_oldest = base;
+        if (backup__is_usable_base(a, base, base->cluster_id) && !is_unauthenticated(a) &&
+            manifest.logged_ms < expired_ms)
+            *ret_oldest = base;
     }
     return STATUS_OK;
 }

@@ -85,7 +85,8 @@ static enum status take_base(struct backup_uploader *u, const struct backup_shar
     struct backup_object base = {.cluster_id = seen->cluster_id,
                                  .id = backup__new_id(seen->writer)};
     struct backup_manifest manifest = {.logged_ms =
-                                           seen->logged_ms + (clock_ms() - seen->logged_at_ms)};
+                                           seen->logged_ms + (clock_ms() - seen->logged_at_ms),
+                                       .entry_logged_ms = seen->logged_ms};
     CHECK(pthread_rwlock_rdlock(&u->node_lock) == 0);
     (void)snprintf(manifest.label, sizeof manifest.label, "%s", u->config.label);
     CHECK(pthread_rwlock_unlock(&u->node_lock) == 0);

@@ -224,7 +224,7 @@ static void continue_span(struct backup_uploader *u, const struct backup_shared 
 /* A new base holds the flushed entries. The others may be under a key that is gone. */
 static void adopt_base(struct backup_uploader *u, const struct backup_manifest *manifest) {
     struct backup_shared *shared = backup__lock(u);
-    shared->base_logged_ms = manifest->logged_ms;
+    shared->base_logged_ms = manifest->entry_logged_ms;
     if (!manifest->is_current) {
         shared->shipped_index = least(shared->shipped_index, shared->flushed_index);
         shared->base_requests++;

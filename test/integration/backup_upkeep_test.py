@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """The leader's upkeep of a continuous backup: bases, pruning, merging and verification."""
 
+import struct
 import subprocess
 import threading
 
 from support import expect, main, test
-from support.backup import Archive, start, take_base, wait_until_archived
+from support.backup import SHIFTED_CLOCK, Archive, put, start, take_base, wait_until_archived
+from support.preload import preloading
 from support.s3 import Bucket
 from support.shell import Shell
 from support.story import wait_until
@@ -82,6 +84,27 @@ def a_failed_base_leaves_no_parts(story):
     bucket.refusal = lambda request: is_for(request, "PUT", "part") and "/part-000000000002" in request.path and DENIED
     expect(Shell(server.address)("backup", "now", "-timeout", "120s")[0] == 1)
     wait_until(lambda: names(bucket, "part") == parts, 30, "that its parts are deleted")
+
+
+# ---- Time
+
+
+@test
+def bases_and_pruning_go_on_after_an_idle_base_and_a_restart(story):
+    """The monotonic clock jumps, in place of 15 idle minutes."""
+    archive, clock = Archive(story, BACKUP_RETENTION="2s"), story.directory / "uptime-shift"
+    clock.write_bytes(bytes(8))
+    preload = preloading(story, SHIFTED_CLOCK.replace("CLOCK_REALTIME", "CLOCK_BOOTTIME"))
+    server = put(start(story, archive, STATE_FLUSH_MS=100, CLOCK_SHIFT=clock, **preload), "a")
+    with clock.open("r+b") as file:
+        file.write(struct.pack("l", 900))
+    take_base(server)
+    idle_bases = set(archive.files("base"))
+    server.terminate()
+    server.settings["LD_PRELOAD"] = ""
+    server.start()
+    wait_until(lambda: put(server, "b") and not idle_bases & set(archive.files("base")), 30, "that they expire")
+    expect(archive.keys() == {"key": "b"})
 
 
 if __name__ == "__main__":
