@@ -45,6 +45,7 @@ static void record_base(struct backup_uploader *u, const struct backup_shared *s
     shared->base_logged_ms = logged_ms;
     shared->bytes_since_base = 0;
     shared->is_store_clock_noted = false;
+    shared->is_check_wanted = true;
     shared->served_requests = seen->base_requests;
     if (shared->served_requests == shared->base_requests)
         shared->unprotected_from_ms = 0;
@@ -99,6 +100,7 @@ static enum status take_base(struct backup_uploader *u, const struct backup_shar
         status = backup__write_manifest(a, &base, &manifest);
     else if (u->config.retention_ms > 0)
         backup__discard_parts(a, &base);
+    u->checks.is_pruning_due = u->checks.is_merging_due = true;
     if (status != STATUS_OK)
         return status == STATUS_STALE ? STATUS_OK : status;
     warn_of_same_disk(u);
@@ -123,22 +125,18 @@ static enum status tolerate(struct backup_uploader *u, const struct backup_share
     return STATUS_OK;
 }
 
-static enum status maintain(struct backup_uploader *u, const struct backup_shared *seen) {
-    struct backup_archive *a = u->bases.archive;
-    enum status status = STATUS_OK;
-    if (u->config.retention_ms > 0) {
-        uint64_t expired_ms = seen->logged_ms - least(u->config.retention_ms, seen->logged_ms);
-        status = tolerate(u, seen, backup__prune(a, expired_ms, seen->writer));
-        if (status == STATUS_OK)
-            status = backup__check(u, seen);
-        if (status == STATUS_OK)
-            status = tolerate(u, seen, backup__merge(a, seen->writer));
-    }
-    if (status != STATUS_OK)
-        return status;
-    backup__lock(u)->unmerged_count = 0;
-    backup__unlock(u);
-    return STATUS_OK;
+static enum status prune(struct backup_uploader *u, const struct backup_shared *seen) {
+    uint64_t expired_ms = seen->logged_ms - least(u->config.retention_ms, seen->logged_ms);
+    enum status status =
+        tolerate(u, seen, backup__prune(u->bases.archive, expired_ms, seen->writer));
+    u->checks.is_pruning_due = status != STATUS_OK;
+    return status;
+}
+
+static enum status merge(struct backup_uploader *u, const struct backup_shared *seen) {
+    enum status status = tolerate(u, seen, backup__merge(u->bases.archive, seen->writer));
+    u->checks.is_merging_due = status != STATUS_OK;
+    return status;
 }
 
 static bool is_verification_due(const struct backup_uploader *u, const struct backup_shared *seen) {
@@ -187,32 +185,53 @@ static enum status note_clock(struct backup_uploader *u, const struct backup_sha
 
 /* ---- The thread ---------------------------------------------------------------------------- */
 
-static bool has_work(const struct backup_uploader *u, const struct backup_shared *seen) {
-    return is_in_charge(seen) && (is_base_due(u, seen) || seen->unmerged_count >= MERGE_SEGMENTS ||
-                                  seen->clock_error_ms > 0 || is_verification_due(u, seen));
+static const struct {
+    enum status (*run)(struct backup_uploader *u, const struct backup_shared *seen);
+    const char *failure;
+} upkeep[BACKUP_UPKEEP_COUNT] = {
+    [BACKUP_NOTE_CLOCK] = {note_clock, "cannot note a clock error"},
+    [BACKUP_TAKE_BASE] = {take_base, "cannot upload a base"},
+    [BACKUP_VERIFY] = {verify, "verification failed"},
+    [BACKUP_PRUNE] = {prune, "cannot delete expired objects"},
+    [BACKUP_MERGE] = {merge, "cannot merge segments"},
+};
+
+/* Each task stays due until it has succeeded. */
+static bool is_due(const struct backup_uploader *u, const struct backup_shared *seen,
+                   enum backup_upkeep kind) {
+    const bool due[BACKUP_UPKEEP_COUNT] = {
+        [BACKUP_NOTE_CLOCK] = seen->clock_error_ms > 0,
+        [BACKUP_TAKE_BASE] = is_base_due(u, seen),
+        [BACKUP_VERIFY] = is_verification_due(u, seen),
+        [BACKUP_PRUNE] = u->checks.is_pruning_due && u->config.retention_ms > 0,
+        [BACKUP_MERGE] = u->checks.is_merging_due && u->config.retention_ms > 0,
+    };
+    return is_in_charge(seen) && due[kind];
 }
 
-/* Each task stays due until it has succeeded. A check has just listed the archive. */
-static enum status work(struct backup_uploader *u) {
+/* A check lists the archive before each task. Returns the check's status: the task's own failure
+ * delays no other. */
+static enum status attempt(struct backup_uploader *u, enum backup_upkeep kind, bool *is_listed) {
+    struct backup_task *task = &u->upkeep[kind];
     struct backup_shared seen = backup__look(u);
-    if (!is_in_charge(&seen) || !u->checks.has_led)
+    if (!is_due(u, &seen, kind)) {
+        backup__finish(u, task, STATUS_OK, 0);
         return STATUS_OK;
-    enum status status = seen.clock_error_ms > 0 ? note_clock(u, &seen) : STATUS_OK;
-    if (status == STATUS_OK && is_base_due(u, &seen)) {
-        status = take_base(u, &seen);
-        backup__lock(u)->unmerged_count += MERGE_SEGMENTS;
-        backup__unlock(u);
-        seen = backup__look(u);
-        if (status == STATUS_OK && is_in_charge(&seen))
-            status = backup__check(u, &seen);
     }
-    if (status == STATUS_OK && is_in_charge(&seen) && seen.unmerged_count >= MERGE_SEGMENTS)
-        status = maintain(u, &seen);
+    if (clock_ms() < task->due_at_ms ||
+        (kind == BACKUP_VERIFY && (seen.unprotected_from_ms != 0 || u->is_stopping)))
+        return STATUS_OK;
+    enum status status = *is_listed ? STATUS_OK : backup__check(u, &seen);
     seen = backup__look(u);
-    if (status == STATUS_OK && is_in_charge(&seen) && seen.unprotected_from_ms == 0 &&
-        !u->is_stopping && is_verification_due(u, &seen))
-        status = verify(u, &seen);
-    return status;
+    if (status != STATUS_OK || !u->checks.has_led || !is_due(u, &seen, kind))
+        return status;
+    *is_listed = false;
+    status = upkeep[kind].run(u, &seen);
+    if (status != STATUS_OK)
+        failure_print(&task->archive->failure, "%s: %s", upkeep[kind].failure,
+                      backup_problem(task->archive));
+    backup__finish(u, task, status, BACKOFF_MS_MAX);
+    return STATUS_OK;
 }
 
 static void sample_position(struct backup_uploader *u, raft_index shipped_index) {
@@ -229,14 +248,20 @@ static void sample_position(struct backup_uploader *u, raft_index shipped_index)
 static void tend(struct backup_uploader *u) {
     struct backup_shared seen = backup__look(u);
     sample_position(u, seen.shipped_index);
-    if (seen.cluster_id == 0 || !(backup__is_check_due(u, &seen) || has_work(u, &seen)))
+    if (seen.cluster_id == 0)
         return;
-    enum status status = backup__check(u, &seen);
-    uint64_t backoff_ms_max = status == STATUS_OK ? BACKOFF_MS_MAX : BACKUP_SHORT_BACKOFF_MS;
-    if (status == STATUS_OK)
-        status = work(u);
+    if (seen.unmerged_count >= MERGE_SEGMENTS) {
+        u->checks.is_pruning_due = u->checks.is_merging_due = true;
+        backup__lock(u)->unmerged_count = 0;
+        backup__unlock(u);
+    }
+    bool is_listed = backup__is_check_due(u, &seen);
+    enum status status = is_listed ? backup__check(u, &seen) : STATUS_OK;
+    for (enum backup_upkeep kind = 0; kind < BACKUP_UPKEEP_COUNT && status == STATUS_OK; kind++)
+        status = attempt(u, kind, &is_listed);
     backup__release(u->bases.archive);
-    backup__finish(u, &u->bases, status == STATUS_STALE ? STATUS_OK : status, backoff_ms_max);
+    backup__finish(u, &u->bases, status == STATUS_STALE ? STATUS_OK : status,
+                   BACKUP_SHORT_BACKOFF_MS);
     if (status == STATUS_STALE)
         u->bases.due_at_ms = clock_ms() + LAG_POLL_MS;
 }

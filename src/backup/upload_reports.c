@@ -134,6 +134,8 @@ static void find_problem(const struct backup_uploader *u, struct node_archive *o
     const int size = sizeof own->problem;
     for (size_t i = 0; i < sizeof causes / sizeof(void *) && !*own->problem; i++)
         (void)snprintf(own->problem, size, "%.*s", size - 1, causes[i]->text);
+    for (size_t i = 0; i < BACKUP_UPKEEP_COUNT && !*own->problem; i++)
+        (void)snprintf(own->problem, size, "%.*s", size - 1, u->upkeep[i].problem.text);
     bool was_late = u->shared.late_at_ms != 0 && clock_ms() < u->shared.late_at_ms + LATE_SHOWN_MS;
     if (*own->problem || !(was_late || backup__is_late(u)))
         return;

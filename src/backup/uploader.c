@@ -62,34 +62,34 @@ void backup__start_span(struct backup_uploader *u, raft_index index_max, bool is
 
 /* ---- The threads --------------------------------------------------------------------------- */
 
-bool backup__wait(struct backup_uploader *u, const struct backup_thread *thread) {
+bool backup__wait(struct backup_uploader *u, const struct backup_task *task) {
     do {
         uint64_t now_ms = clock_ms();
-        uint64_t due_at_ms = thread->due_at_ms;
+        uint64_t due_at_ms = task->due_at_ms;
         (void)poll(NULL, 0,
                    (int)(due_at_ms > now_ms ? least(due_at_ms - now_ms, POLL_MS) : POLL_MS));
-    } while (clock_ms() < thread->due_at_ms && !u->is_stopping);
+    } while (clock_ms() < task->due_at_ms && !u->is_stopping);
     return !u->is_stopping;
 }
 
-void backup__finish(struct backup_uploader *u, struct backup_thread *thread, enum status status,
+void backup__finish(struct backup_uploader *u, struct backup_task *task, enum status status,
                     uint64_t backoff_ms_max) {
     bool has_failed = status != STATUS_OK;
-    const char *problem = has_failed ? backup_problem(thread->archive) : "";
-    if (thread->archive->storage->is_cancelled)
+    const char *problem = has_failed ? backup_problem(task->archive) : "";
+    if (task->archive->storage->is_cancelled)
         return;
     backup__lock(u)->failures_total += has_failed;
-    bool has_changed = strcmp(thread->problem.text, problem) != 0;
-    failure_print(&thread->problem, "%s", problem);
+    bool has_changed = strcmp(task->problem.text, problem) != 0;
+    failure_print(&task->problem, "%s", problem);
     backup__unlock(u);
     if (has_changed && has_failed)
         log_error("backup failed", log_text("problem", problem));
     else if (has_changed)
         log_info("backup has recovered");
-    thread->backoff_ms =
-        has_failed ? least(2 * thread->backoff_ms + BACKOFF_MS_MIN, backoff_ms_max) : 0;
+    task->backoff_ms =
+        has_failed ? least(2 * task->backoff_ms + BACKOFF_MS_MIN, backoff_ms_max) : 0;
     if (has_failed)
-        thread->due_at_ms = clock_ms() + thread->backoff_ms;
+        task->due_at_ms = clock_ms() + task->backoff_ms;
 }
 
 static void destroy(struct backup_uploader *u) {
@@ -101,13 +101,13 @@ static void destroy(struct backup_uploader *u) {
 }
 
 /* A failed task is repeated by its thread, and reported meanwhile. */
-static enum status open_thread(struct backup_thread *thread, const struct backup_location *location,
-                               struct failure *failure) {
+static enum status open_task(struct backup_task *task, const struct backup_location *location,
+                             struct failure *failure) {
     struct backup_location store = *location;
     store.keys = store.key_file = NULL;
-    enum status status = backup_open(&store, NULL, &thread->archive, failure);
+    enum status status = backup_open(&store, NULL, &task->archive, failure);
     if (status == STATUS_OK)
-        thread->archive->storage->is_impatient = true;
+        task->archive->storage->is_impatient = true;
     return status;
 }
 
@@ -121,15 +121,17 @@ enum status backup_uploader_new(const struct backup_uploader_config *config,
     u->config = *config;
     CHECK(pthread_mutex_init(&u->mutex, NULL) == 0);
     CHECK(pthread_rwlock_init(&u->node_lock, NULL) == 0);
-    enum status status = open_thread(&u->segments, location, &failure);
+    enum status status = open_task(&u->segments, location, &failure);
     if (status == STATUS_OK)
-        status = open_thread(&u->bases, location, &failure);
+        status = open_task(&u->bases, location, &failure);
     if (status != STATUS_OK) {
         log_error("cannot start the backup", log_text("problem", failure.text));
         destroy(u);
         return status;
     }
     struct backup_archive *a = u->bases.archive;
+    for (size_t i = 0; i < BACKUP_UPKEEP_COUNT; i++)
+        u->upkeep[i].archive = a;
     u->shared.has_keys = backup__read_keys(location, &a->keys, &failure) == STATUS_OK;
     u->segments.archive->keys = a->keys;
     u->segments.archive->storage->needs_folder = true;
@@ -139,26 +141,26 @@ enum status backup_uploader_new(const struct backup_uploader_config *config,
     u->wall_offset_ms = clock_unix_ms() - clock_ms();
     log_info("backup enabled", log_text("url", location->url),
              log_bool("encrypted", !u->shared.has_keys || a->keys.count > 0));
-    u->segments.thread = thread_start("backup-log", backup__run_segments, u);
-    u->bases.thread = thread_start("backup-base", backup__run_bases, u);
+    u->segments_thread = thread_start("backup-log", backup__run_segments, u);
+    u->bases_thread = thread_start("backup-base", backup__run_bases, u);
     *ret_uploader = u;
     return STATUS_OK;
 }
 
 /* A timed join would go by the wall clock. */
-static bool join(const struct backup_thread *thread, uint64_t wait_ms) {
+static bool join(pthread_t thread, uint64_t wait_ms) {
     for (uint64_t end_ms = clock_ms() + wait_ms; clock_ms() < end_ms;) {
-        if (pthread_tryjoin_np(thread->thread, NULL) == 0)
+        if (pthread_tryjoin_np(thread, NULL) == 0)
             return true;
         (void)poll(NULL, 0, JOIN_POLL_MS);
     }
     return false;
 }
 
-static bool stop_thread(const struct backup_thread *thread, uint64_t grace_ms) {
+static bool stop_thread(pthread_t thread, const struct backup_task *task, uint64_t grace_ms) {
     if (join(thread, grace_ms))
         return true;
-    thread->archive->storage->is_cancelled = true;
+    task->archive->storage->is_cancelled = true;
     return join(thread, CANCEL_MS);
 }
 
@@ -166,8 +168,8 @@ void backup_uploader_free(struct backup_uploader *uploader) {
     if (!uploader)
         return;
     uploader->is_stopping = true;
-    bool has_ended = stop_thread(&uploader->segments, LAST_UPLOAD_MS);
-    has_ended &= stop_thread(&uploader->bases, LAST_BASE_MS);
+    bool has_ended = stop_thread(uploader->segments_thread, &uploader->segments, LAST_UPLOAD_MS);
+    has_ended &= stop_thread(uploader->bases_thread, &uploader->bases, LAST_BASE_MS);
     struct backup_shared shared = backup__look(uploader);
     if (shared.shipped_index < shared.applied_index || shared.unprotected_from_ms != 0)
         log_warn("this node stops with entries that may not be in the backup",
@@ -250,15 +252,18 @@ bool backup_uploader_awaits_flush(const struct backup_uploader *uploader) {
 void backup_uploader_take(struct backup_uploader *uploader, uint64_t ticket,
                           struct node_backup_taking *ret_taking) {
     struct backup_shared *shared = backup__lock(uploader);
+    struct backup_task *base = &uploader->upkeep[BACKUP_TAKE_BASE];
     if (ticket == 0) {
         ticket = ++shared->base_requests;
         shared->asked_index = shared->applied_index;
         shared->is_confirmed = shared->is_verification_wanted = true;
-        *uploader->bases.problem.text = '\0';
-        uploader->bases.due_at_ms = 0;
+        *uploader->bases.problem.text = *base->problem.text = '\0';
+        uploader->bases.due_at_ms = base->due_at_ms = uploader->upkeep[BACKUP_VERIFY].due_at_ms = 0;
     }
     const char *problem =
         *uploader->disagreement.text ? uploader->disagreement.text : uploader->bases.problem.text;
+    if (!*problem)
+        problem = base->problem.text;
     bool is_lost = !shared->leads || ticket > shared->base_requests;
     bool is_served = !is_lost && ticket <= shared->served_requests;
     if (is_lost)

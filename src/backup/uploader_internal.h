@@ -15,13 +15,23 @@
 
 #include <pthread.h>
 
-/* Each thread has its own connection, so that a listing or a base never delays a segment. */
-struct backup_thread {
-    pthread_t thread;
+/* Work that is repeated after a failure, with a backoff of its own. Each thread has its own
+ * connection, so that a listing or a base never delays a segment. */
+struct backup_task {
     struct backup_archive *archive;
     _Atomic uint64_t due_at_ms; /* any thread may set 0, to end a pause */
     uint64_t backoff_ms;
-    struct failure problem; /* of its last task; under the mutex */
+    struct failure problem; /* of its last attempt; under the mutex */
+};
+
+/* The leader's tasks beside segments and checks, in the order in which they run. */
+enum backup_upkeep {
+    BACKUP_NOTE_CLOCK,
+    BACKUP_TAKE_BASE,
+    BACKUP_VERIFY,
+    BACKUP_PRUNE,
+    BACKUP_MERGE,
+    BACKUP_UPKEEP_COUNT,
 };
 
 /* For `leader_base_id`: a leader of 2.2 does not say which base it has. */
@@ -99,14 +109,19 @@ struct backup_checks {
     raft_index visible_index; /* uploaded so long ago that a listing must show it */
     raft_index sampled_index; /* the next such index, once sampled_at_ms is that old */
     uint64_t sampled_at_ms;
+    bool is_pruning_due;
+    bool is_merging_due;
     struct backup_origin origin;
     enum backup_origin_state origin_state;
 };
 
 struct backup_uploader {
     struct backup_uploader_config config;
-    struct backup_thread segments;
-    struct backup_thread bases;
+    pthread_t segments_thread;
+    pthread_t bases_thread;
+    struct backup_task segments;
+    struct backup_task bases; /* its checks, without which no upkeep runs */
+    struct backup_task upkeep[BACKUP_UPKEEP_COUNT];
     struct backup_checks checks;
     uint64_t wall_offset_ms; /* the wall clock minus clock_ms(); for the replica's thread */
     bool awaits_flush;       /* likewise */
@@ -127,15 +142,15 @@ bool backup__agrees(const struct backup_shared *shared);
 bool backup__may_upload(const struct backup_shared *shared);
 
 /* Sleep until the thread should look for work. False: the uploader stops. */
-bool backup__wait(struct backup_uploader *u, const struct backup_thread *thread);
+bool backup__wait(struct backup_uploader *u, const struct backup_task *task);
 
 #define BACKUP_SHORT_BACKOFF_MS 4000
 
 /* A bucket may list a new object so much later, also to the node that wrote it. */
 #define BACKUP_LAG_MS 5000
 
-/* Record and log how a task ended. After a failure the thread pauses for up to `backoff_ms_max`. */
-void backup__finish(struct backup_uploader *u, struct backup_thread *thread, enum status status,
+/* Record and log how a task ended. After a failure it pauses for up to `backoff_ms_max`. */
+void backup__finish(struct backup_uploader *u, struct backup_task *task, enum status status,
                     uint64_t backoff_ms_max);
 
 MUST_USE enum status backup__read_log(struct backup_uploader *u, raft_index first, raft_index last,

@@ -4,9 +4,11 @@
 import struct
 import subprocess
 import threading
+import time
 
 from support import expect, main, test
-from support.backup import SHIFTED_CLOCK, Archive, put, start, take_base, wait_until_archived
+from support.backup import (SHIFTED_CLOCK, Archive, progress, put, start, take_base, wait_for_warning,
+                            wait_until_archived)
 from support.preload import preloading
 from support.s3 import Bucket
 from support.shell import Shell
@@ -27,6 +29,12 @@ def is_for(request, method, kind):
 def fill(story, server, megabytes):
     for number in range(4 * megabytes):
         server.put(f"large-{number}", story.random.randbytes(MIB // 8).hex())
+
+
+def wait_for_verification(server):
+    """Of all that was written so far."""
+    now_ms = time.time() * 1000
+    wait_until(lambda: (progress(server)["verified_at_ms"] or 0) > now_ms, 30, "a verification")
 
 
 # ---- Space
@@ -84,6 +92,36 @@ def a_failed_base_leaves_no_parts(story):
     bucket.refusal = lambda request: is_for(request, "PUT", "part") and "/part-000000000002" in request.path and DENIED
     expect(Shell(server.address)("backup", "now", "-timeout", "120s")[0] == 1)
     wait_until(lambda: names(bucket, "part") == parts, 30, "that its parts are deleted")
+
+
+# ---- Failing tasks
+
+
+@test
+def a_failing_base_stops_neither_merging_nor_verification(story):
+    bucket = Bucket(story, 1000)
+    server = start(story, Archive(story, **bucket.settings), BACKUP_VERIFY_EVERY="1s")
+    put(server, *"abcdefgh")
+    bucket.refusal = lambda request: is_for(request, "PUT", "part") and DENIED
+    expect(Shell(server.address)("backup", "now")[0] == 1)
+    wait_until(lambda: names(bucket, "pack"), 20, "merged segments")
+    wait_for_verification(server)
+    wait_for_warning(server, "cannot upload a base")
+    expect(b"cannot upload a base" in Shell(server.address)("doctor")[1])
+
+
+@test
+def failing_deletes_stop_neither_bases_nor_verification(story):
+    bucket = Bucket(story, 1000)
+    bucket.refusal = lambda request: request.command == "DELETE" and DENIED
+    server = start(story, Archive(story, **bucket.settings), BACKUP_RETENTION="1s", BACKUP_VERIFY_EVERY="1s",
+                   STATE_FLUSH_MS=100)
+    wait_until(lambda: server.put("key", "1") and "AccessDenied" in progress(server)["problem"], 20, "a failure")
+    wait_for_verification(server)
+    take_base(server)
+    wait_for_warning(server, "cannot delete expired objects")
+    bucket.refusal = lambda _: None
+    wait_until_archived(server)
 
 
 # ---- Time
