@@ -115,9 +115,9 @@ MUST_USE enum status backup__check_base(struct backup_archive *a, struct backup_
 
 /* ---- Verifying (verify.c) ------------------------------------------------------------------ */
 
-/* Read a base and the listed segments after it, without applying them: that needs no space. A
- * fault means that they do not lead to `last_index`. */
-MUST_USE enum status backup__read_back(struct backup_archive *a, struct backup_object base,
+/* Read the listed segments after `*verified`, without applying them, and advance it. A fault means
+ * that they do not lead to `last_index`. */
+MUST_USE enum status backup__read_back(struct backup_archive *a, struct backup_point *verified,
                                        raft_index last_index);
 
 /* ---- Deleting (prune.c) -------------------------------------------------------------------- */

@@ -11,7 +11,8 @@
 #define BASE_MS ((uint64_t)86400 * 1000)
 #define REPLAY_BYTES_MIN (256 * MIB) /* fewer bytes of segments replay in seconds */
 #define MERGE_SEGMENTS 600
-#define VERIFIED_BYTES_PER_MS 100 /* on average, at most */
+#define REREAD_INTERVALS 12    /* of verification, before the same base is read again */
+#define REREAD_BYTES_PER_MS 10 /* on average, at most */
 #define BACKOFF_MS_MAX 300000
 #define SEGMENTS_POLL_MS 20
 #define LAG_POLL_MS 1000
@@ -119,8 +120,10 @@ static enum status tolerate(struct backup_uploader *u, const struct backup_share
     log_error("backup has a corrupt object", log_text("problem", a->failure.text));
     struct backup_shared *shared = backup__lock(u);
     for (size_t i = 0; i < a->count; i++)
-        if (a->objects[i].is_corrupt && a->objects[i].end.index >= seen->base.end.index)
+        if (a->objects[i].is_corrupt && a->objects[i].end.index >= seen->base.end.index) {
             shared->is_verification_wanted = true;
+            u->verified.base_id = 0;
+        }
     backup__unlock(u);
     return STATUS_OK;
 }
@@ -141,31 +144,67 @@ static enum status merge(struct backup_uploader *u, const struct backup_shared *
 
 static bool is_verification_due(const struct backup_uploader *u, const struct backup_shared *seen) {
     uint64_t interval_ms = u->config.verify_interval_ms;
-    uint64_t earned_ms = (seen->base.bytes + seen->bytes_since_base) / VERIFIED_BYTES_PER_MS;
-    uint64_t age_ms = clock_ms() - seen->verified_at_ms;
     return seen->is_verification_wanted ||
            (interval_ms > 0 &&
-            (seen->verified_unix_ms == 0 || (age_ms >= interval_ms && age_ms >= earned_ms)));
+            (seen->verified_unix_ms == 0 || clock_ms() - seen->verified_at_ms >= interval_ms));
 }
 
+/* Objects can decay, so the newest base and its segments are read again from time to time. */
+static enum status verify_base(struct backup_uploader *u, const struct backup_shared *seen) {
+    struct backup_verified *done = &u->verified;
+    struct backup_object base = seen->base;
+    uint64_t age_ms = clock_ms() - done->base_at_ms;
+    if (done->base_id == base.id &&
+        (age_ms / REREAD_INTERVALS < u->config.verify_interval_ms ||
+         age_ms < (base.bytes + seen->bytes_since_base) / REREAD_BYTES_PER_MS))
+        return STATUS_OK;
+    enum status status = backup__check_base(u->bases.archive, &base);
+    if (status != STATUS_OK)
+        return status;
+    done->base_id = base.id;
+    done->base_at_ms = clock_ms();
+    if (done->end.index >= base.end.index)
+        done->end = base.end;
+    return STATUS_OK;
+}
+
+/* It goes on where the last one ended, even before the newest base, but not across a known gap or
+ * through pruned segments. */
 static enum status verify(struct backup_uploader *u, const struct backup_shared *seen) {
     struct backup_archive *a = u->bases.archive;
+    struct backup_verified *done = &u->verified;
+    uint64_t began_unix_ms = clock_unix_ms();
+    if (done->term != seen->term || done->gaps_total != seen->gaps_total ||
+        u->config.verify_interval_ms == 0)
+        *done = (struct backup_verified){.end = seen->base.end,
+                                         .term = seen->term,
+                                         .gaps_total = seen->gaps_total};
     enum status status = backup_list(a, seen->cluster_id);
+    struct backup_span oldest = {0};
+    if (backup_next_span(a, &oldest) && oldest.from.index > done->end.index)
+        done->end = oldest.from;
+    if (status == STATUS_OK)
+        status = verify_base(u, seen);
     if (status == STATUS_OK)
         status =
-            backup__read_back(a, seen->base, least(seen->shipped_index, u->checks.visible_index));
+            backup__read_back(a, &done->end, least(seen->shipped_index, u->checks.visible_index));
     if (backup__is_fault(status)) {
         backup__start_span(u, seen->shipped_index, true);
         failure_print(&a->failure, "%s; a new base follows", a->failure.text);
     }
-    struct backup_shared *shared = backup__lock(u);
-    shared->is_verification_wanted = status != STATUS_OK;
-    if (status == STATUS_OK) {
-        shared->verified_at_ms = clock_ms();
-        shared->verified_unix_ms = clock_unix_ms();
-    }
+    backup__lock(u)->is_verification_wanted = status != STATUS_OK;
     backup__unlock(u);
-    return status;
+    if (status != STATUS_OK)
+        return status;
+    log_info("backup verified", log_u64("until_index", done->end.index),
+             log_i64("until_revision", done->end.revision));
+    backup__lock(u)->verified_at_ms = clock_ms();
+    if (done->end.index >= seen->applied_index)
+        u->shared.verified_unix_ms = began_unix_ms;
+    else if (done->end.at_ms > u->shared.verified_unix_ms)
+        u->shared.verified_unix_ms = done->end.at_ms;
+    backup__unlock(u);
+    return STATUS_OK;
 }
 
 static enum status note_clock(struct backup_uploader *u, const struct backup_shared *seen) {

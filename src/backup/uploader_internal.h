@@ -74,8 +74,8 @@ struct backup_shared {
     raft_index shipped_index;
     uint64_t from_ms; /* the newest span, since 1970; 0: none */
     uint64_t until_ms;
-    uint64_t verified_unix_ms;
-    uint64_t verified_at_ms; /* 0: not yet */
+    uint64_t verified_unix_ms; /* the writes until then were read back */
+    uint64_t verified_at_ms;   /* 0: not yet */
 
     /* On the leader. */
     struct backup_object base; /* the newest, with the bytes of its parts */
@@ -115,6 +115,15 @@ struct backup_checks {
     enum backup_origin_state origin_state;
 };
 
+/* What this leader has read back. Only for the thread that takes bases. */
+struct backup_verified {
+    uint64_t base_id;        /* 0: none, or it is in doubt */
+    uint64_t base_at_ms;     /* when that was read */
+    struct backup_point end; /* of the segments */
+    raft_term term;          /* `end` counts only while these two stay the same */
+    uint64_t gaps_total;
+};
+
 struct backup_uploader {
     struct backup_uploader_config config;
     pthread_t segments_thread;
@@ -123,6 +132,7 @@ struct backup_uploader {
     struct backup_task bases; /* its checks, without which no upkeep runs */
     struct backup_task upkeep[BACKUP_UPKEEP_COUNT];
     struct backup_checks checks;
+    struct backup_verified verified;
     uint64_t wall_offset_ms; /* the wall clock minus clock_ms(); for the replica's thread */
     bool awaits_flush;       /* likewise */
     atomic_bool is_stopping;

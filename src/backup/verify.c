@@ -96,11 +96,11 @@ enum status backup_verify(struct backup_archive *archive) {
 
 /* ---- The newest span ----------------------------------------------------------------------- */
 
-enum status backup__read_back(struct backup_archive *a, struct backup_object base,
+enum status backup__read_back(struct backup_archive *a, struct backup_point *verified,
                               raft_index last_index) {
     struct failure fault = {0};
-    raft_index next = base.end.index + 1;
-    enum status status = backup__check_base(a, &base);
+    raft_index next = verified->index + 1;
+    enum status status = STATUS_OK;
     for (size_t i = 0; i < a->count && status == STATUS_OK && next <= last_index; i++) {
         struct backup_object *segment = &a->objects[i];
         if (!backup__is_segment(segment) || segment->first > next || segment->end.index < next)
@@ -111,6 +111,8 @@ enum status backup__read_back(struct backup_archive *a, struct backup_object bas
         struct backup_cursor c = {.rest = backup__bytes(&a->content)};
         while (status == STATUS_OK && backup__next_entry(&c))
             next += c.entry.index == next;
+        if (next > segment->end.index)
+            *verified = segment->end;
         if (backup__is_fault(status)) { /* another may hold the same */
             fault = a->failure;
             status = STATUS_OK;

@@ -53,10 +53,10 @@ def a_base_needs_no_space_for_a_copy(story):
 
 
 @test
-def a_base_whose_upload_hangs_does_not_fill_the_disk(story):
+def a_base_whose_upload_hangs_releases_its_snapshot_when_space_is_short(story):
     disk, bucket, goes_on = story.disk(400), Bucket(story, 1000), threading.Event()
     archive = Archive(story, **bucket.settings)
-    server = story.server(disk.path / "data", LOG_RESERVE_MB=1, STATE_FLUSH_MS=50, **archive.settings).start()
+    server = story.server(disk.path / "data", STATE_FLUSH_MS=50, **archive.settings).start()
     story.at_end(goes_on.set)
     fill(story, server, 6)
     take_base(server)
@@ -71,10 +71,11 @@ def a_base_whose_upload_hangs_does_not_fill_the_disk(story):
     def is_reading():
         return b"backup-state" in subprocess.run(f"cat /proc/{server.process.pid}/task/*/comm", shell=True,
                                                  capture_output=True, check=False).stdout
-    disk.fill(leave_bytes=60 * MIB)
+    foreign = disk.fill(leave_bytes=8 * MIB)
     bucket.delay_s = hang
     threading.Thread(target=Shell(server.address), args=("backup", "now"), daemon=True).start()
     wait_until(lambda: hanging and is_reading(), 60, "the upload of a part")
+    foreign.unlink()  # the snapshot keeps the bound that it began with
     wait_until(lambda: fill(story, server, 1) or not is_reading(), 120, "that the snapshot is closed")
     server.put("key", "accepted")
     goes_on.set()
@@ -124,6 +125,39 @@ def failing_deletes_stop_neither_bases_nor_verification(story):
     wait_until_archived(server)
 
 
+# ---- Verification
+
+
+@test
+def verification_reads_each_new_segment_and_the_base_once(story):
+    bucket, reads = Bucket(story, 1000), []
+    bucket.refusal = lambda request: request.command == "GET" and reads.append(request.path)
+    server = start(story, Archive(story, **bucket.settings), BACKUP_VERIFY_EVERY="1s", BACKUP_RETENTION=0)
+    fill(story, server, 8)
+    take_base(server)
+    wait_for_verification(put(server, "a"))
+    expect(all(f"/bucket/{name}" in reads for name in names(bucket, "pack") + names(bucket, "part")))
+    reads.clear()
+    wait_for_verification(put(server, "b"))
+    expect([path for path in reads if "?" not in path] == [f"/bucket/{names(bucket, 'log')[-1]}"], reads)
+    expect(f"until_revision={server.status().revision}" in server.log())
+
+
+@test
+def a_corrupt_segment_is_found_behind_a_newer_base(story):
+    archive = Archive(story, BACKUP_VERIFY_EVERY="1h")
+    server = start(story, archive)
+    wait_until(lambda: progress(server).get("verified_at_ms"), 30, "the first verification")
+    fill(story, server, 2)
+    put(server, "a")
+    path = archive.files("pack")[0]
+    path.write_bytes(path.read_bytes()[:-4] + b"flip")
+    take_base(server)
+    server.wait_for_log(f"{path.name} is corrupt")
+    wait_until_archived(server)
+    expect(server.metric("phalanx_backup_gaps_total") == 1)
+
+
 # ---- Time
 
 
@@ -138,7 +172,7 @@ def bases_and_pruning_go_on_after_an_idle_base_and_a_restart(story):
         file.write(struct.pack("l", 900))
     take_base(server)
     idle_bases = set(archive.files("base"))
-    server.terminate()
+    server.kill()
     server.settings["LD_PRELOAD"] = ""
     server.start()
     wait_until(lambda: put(server, "b") and not idle_bases & set(archive.files("base")), 30, "that they expire")
