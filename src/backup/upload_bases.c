@@ -257,8 +257,10 @@ static enum status attempt(struct backup_uploader *u, enum backup_upkeep kind, b
         backup__finish(u, task, STATUS_OK, 0);
         return STATUS_OK;
     }
-    if (clock_ms() < task->due_at_ms ||
-        (kind == BACKUP_VERIFY && (seen.unprotected_from_ms != 0 || u->is_stopping)))
+    bool awaits_base =
+        seen.unprotected_from_ms != 0 ||
+        (seen.base_requests > seen.served_requests && u->upkeep[BACKUP_TAKE_BASE].backoff_ms == 0);
+    if (clock_ms() < task->due_at_ms || (kind == BACKUP_VERIFY && (awaits_base || u->is_stopping)))
         return STATUS_OK;
     enum status status = *is_listed ? STATUS_OK : backup__check(u, &seen);
     seen = backup__look(u);

@@ -145,8 +145,8 @@ def verification_reads_each_new_segment_and_the_base_once(story):
 
 @test
 def a_corrupt_segment_is_found_behind_a_newer_base(story):
-    archive = Archive(story, BACKUP_VERIFY_EVERY="1h")
-    server = start(story, archive)
+    archive = Archive(story)
+    server = start(story, archive, STATE_FLUSH_MS=50)
     wait_until(lambda: progress(server).get("verified_at_ms"), 30, "the first verification")
     fill(story, server, 2)
     put(server, "a")
