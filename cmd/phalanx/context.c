@@ -131,6 +131,12 @@ static void forget_credentials(void) {
         CHECK(unsetenv(others[i]) == 0);
 }
 
+/* The cluster key is root access, so it stays out of a context with another identity. */
+static bool is_of_application(bool has_tls, const char *user) {
+    bool is_root = strcmp(user, "root") == 0 || strncmp(user, "root:", strlen("root:")) == 0;
+    return has_tls || (user[0] != '\0' && !is_root);
+}
+
 bool cli_context_apply(struct cli_flags *flags) {
     char target[PATH_MAX], path[PATH_MAX];
     const char *name = effective_name(flags, target);
@@ -150,8 +156,9 @@ bool cli_context_apply(struct cli_flags *flags) {
     (void)close(fd);
     cli_flags_read_variables(flags);
     is_applied = setenv("PHALANX_CONTEXT", name, true) == 0;
-    if (*variable(variables[TLS_CERT]) && *variable(variables[CLUSTER_KEY]))
-        cli_error("warning: context %s holds the cluster key beside a certificate: save it again",
+    if ((*variable(variables[CLUSTER_KEY]) || *variable(variables[CLUSTER_KEY_FILE])) &&
+        is_of_application(*variable(variables[TLS_CERT]), variable(variables[USER])))
+        cli_error("warning: context %s gives the cluster key to an application: save it again",
                   name);
     return is_read;
 }
@@ -190,19 +197,12 @@ static bool write_variable(FILE *file, size_t index, const char *value) {
     return true;
 }
 
-/* The cluster key is root access, so it stays out of a context with another identity. */
-static bool is_of_application(const struct cli_flags *flags) {
-    bool is_root =
-        strcmp(flags->user, "root") == 0 || strncmp(flags->user, "root:", strlen("root:")) == 0;
-    return cli_tls_has_flags(flags) || (flags->user[0] != '\0' && !is_root);
-}
-
 static bool write_variables(FILE *file, const struct cli_flags *flags) {
     /* As in a connection, the server's names count if the CLI's own are unset. */
     bool has_own_key = *variable(variables[CLUSTER_KEY]) || *variable(variables[CLUSTER_KEY_FILE]);
     const char *key = variable(has_own_key ? variables[CLUSTER_KEY] : "CLUSTER_KEY");
     const char *key_file = variable(has_own_key ? variables[CLUSTER_KEY_FILE] : "CLUSTER_KEY_FILE");
-    if (is_of_application(flags)) {
+    if (is_of_application(cli_tls_has_flags(flags), flags->user)) {
         if ((*key || *key_file) && !cli_tls_has_flags(flags))
             cli_error("context save: the cluster key is not saved for another user than root; use "
                       "a certificate from `phalanx cert`");
