@@ -94,7 +94,8 @@ static enum status add_revocation(struct kv_machine *m, struct bytes change, raf
     *response = (struct kv_response){
         .status = STATUS_PRECONDITION,
         .is_not_applied = true,
-        .detail = "the list of revoked certificates is full: rotate the cluster key or the CA"};
+        .detail = "the list of revoked certificates is full, and nothing frees it: only a rotation "
+                  "of the cluster key or the CA locks out this certificate"};
     return STATUS_OK;
 }
 
