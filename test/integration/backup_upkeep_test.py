@@ -108,7 +108,8 @@ def a_failing_base_stops_neither_merging_nor_verification(story):
     wait_until(lambda: names(bucket, "pack"), 20, "merged segments")
     wait_for_verification(server)
     wait_for_warning(server, "cannot upload a base")
-    expect(b"cannot upload a base" in Shell(server.address)("doctor")[1])
+    diagnosis = Shell(server.address)("doctor")[1]
+    expect(b"cannot upload a base" in diagnosis and b"its credentials" not in diagnosis, diagnosis)
 
 
 @test

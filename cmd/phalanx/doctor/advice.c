@@ -16,8 +16,7 @@ static const char *const advice[][2] = {
     {"OneWay", "check the routes and firewalls of both nodes"},
     {"VoterAway", "start it, check its network, or run `phalanx member replace`"},
     {"NotReady", "read its /ready page, which says what it waits for"},
-    {"Backup", "check the store and its credentials, and set the same BACKUP_URL and BACKUP_KEY on "
-               "every member"},
+    {"Backup", "correct the cause that the message names; the backup then resumes by itself"},
     {"SlowDisk", "look for a busy or failing disk"},
     {"HistoryShortened", "add disk space or raise STATE_MAX_MB"},
     {"Quota", "delete keys and compact, or raise STATE_MAX_MB; `phalanx du` lists the largest"},
