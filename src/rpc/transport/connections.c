@@ -19,6 +19,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -47,7 +48,7 @@
 #define CREDIT_BYTES_MAX ((int64_t)REQUEST_BYTES_MAX)
 
 /* By descriptor. A cookie names a socket for ever, so that a descriptor used again is noticed. */
-static struct {
+static struct connection {
     _Atomic uint64_t cookie;          /* 0: none was accepted, or it is being closed */
     _Atomic(const void *) owner;      /* whom it was accepted for */
     _Atomic uint64_t explained_bytes; /* by messages, since the last mark */
@@ -62,7 +63,13 @@ static struct {
     uint64_t charged_cookie;
     struct admission *admission; /* NULL: none does */
     size_t charged_bytes;
+    LIST_ENTRY(connection) hello_link; /* under `hello_lock` */
 } connections[OPEN_FILES_MAX];
+
+/* Each descriptor that has had a ClientHello, by the last one. */
+#define HELLO_BUCKETS 4093
+static LIST_HEAD(, connection) hellos[HELLO_BUCKETS];
+static pthread_mutex_t hello_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static pthread_mutex_t charge_lock = PTHREAD_MUTEX_INITIALIZER;
 static atomic_size_t open_count;
@@ -205,7 +212,13 @@ int rpc__connection_of(grpc_call *call) {
 /* ---- From a TLS handshake to its connection -------------------------------------------------- */
 
 void rpc__connection_note_hello(int fd, struct bytes random) {
-    atomic_store(&connections[fd].hello, mix_fnv(MIX_FNV_BASIS, random) | 1);
+    uint64_t hello = mix_fnv(MIX_FNV_BASIS, random) | 1;
+    pthread_mutex_lock(&hello_lock);
+    if (connections[fd].hello_link.le_prev != NULL)
+        LIST_REMOVE(&connections[fd], hello_link);
+    atomic_store(&connections[fd].hello, hello);
+    LIST_INSERT_HEAD(&hellos[hello % HELLO_BUCKETS], &connections[fd], hello_link);
+    pthread_mutex_unlock(&hello_lock);
 }
 
 bool rpc__connection_is_open(struct rpc__socket socket) {
@@ -214,13 +227,15 @@ bool rpc__connection_is_open(struct rpc__socket socket) {
 
 bool rpc__connection_of_hello(struct bytes random, struct rpc__socket *ret_socket) {
     uint64_t hello = mix_fnv(MIX_FNV_BASIS, random) | 1;
-    size_t end = atomic_load(&connections_end), count = 0;
-    for (size_t i = 0; i < end; i++) {
-        const struct rpc__socket socket = {(int)i, atomic_load(&connections[i].cookie)};
-        if (atomic_load(&connections[i].hello) == hello && rpc__connection_is_open(socket) &&
-            count++ == 0)
+    size_t count = 0;
+    struct connection *one;
+    pthread_mutex_lock(&hello_lock);
+    LIST_FOREACH (one, &hellos[hello % HELLO_BUCKETS], hello_link) {
+        const struct rpc__socket socket = {(int)(one - connections), atomic_load(&one->cookie)};
+        if (atomic_load(&one->hello) == hello && rpc__connection_is_open(socket) && count++ == 0)
             *ret_socket = socket;
     }
+    pthread_mutex_unlock(&hello_lock);
     return count == 1;
 }
 

@@ -50,9 +50,28 @@ static void hosts_that_use_the_same_port_are_different_clients(void **state) {
     assert_int_equal(rpc__connection_of_peer("fd:7"), -1);
 }
 
+static void a_hello_names_a_connection_only_if_no_other_has_sent_it(void **state) {
+    (void)state;
+    const struct bytes hello = bytes_of_text("one"), other = bytes_of_text("another");
+    struct rpc__socket found;
+    int fds[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
+    for (size_t i = 0; i < 2; i++) {
+        assert_true(rpc__connection_enter(fds, fds[i]));
+        rpc__connection_note_hello(fds[i], hello);
+    }
+    assert_false(rpc__connection_of_hello(hello, &found));
+    rpc__connection_note_hello(fds[0], other);
+    assert_true(rpc__connection_of_hello(hello, &found) && found.fd == fds[1]);
+    assert_true(rpc__connection_of_hello(other, &found) && found.fd == fds[0]);
+    close(fds[1]);
+    assert_false(rpc__connection_of_hello(hello, &found));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hosts_that_use_the_same_port_are_different_clients),
+        cmocka_unit_test(a_hello_names_a_connection_only_if_no_other_has_sent_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
