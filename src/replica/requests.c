@@ -8,6 +8,8 @@
 #define NEVER UINT64_MAX
 
 #define QUEUED_TOO_LONG "the deadline passed while earlier large writes were applied"
+#define LEADER_WAITED \
+    "the leader could not accept the request within the deadline: see `phalanx doctor`"
 
 static raft_index lowest(raft_index a, raft_index b) {
     return a < b ? a : b;
@@ -216,7 +218,8 @@ bool replica__write_propose(struct replica *r, struct replica_request *request) 
 static void write_request(struct replica *r, struct replica_request *request) {
     if (is_leader(r) && waits_for_versions(r, request->request)) {
         enlist(r, &r->waiting, request);
-    } else if (is_leader(r) && kv_request_may_be_large(request->request)) {
+    } else if (is_leader(r) && kv_request_may_be_large(request->request) &&
+               !replica__quota_delays(r, request->request)) { /* or it is measured in every run */
         enlist(r, &r->unmeasured, request);
         replica__write_queue_run(r);
     } else {
@@ -512,7 +515,8 @@ void replica__requests_expire(struct replica *r) {
     if (r->now_ms < r->earliest_deadline_ms)
         return;
     r->earliest_deadline_ms = UINT64_MAX;
-    expire_waiting(r, &r->waiting, STATUS_UNAVAILABLE, "no leader within the deadline");
+    expire_waiting(r, &r->waiting, STATUS_UNAVAILABLE,
+                   replica_leads(r) ? LEADER_WAITED : "no leader within the deadline");
     expire_waiting(r, &r->unmeasured, STATUS_TIMEOUT, QUEUED_TOO_LONG);
     expire_waiting(r, &r->large_writes, STATUS_TIMEOUT, QUEUED_TOO_LONG);
     expire_pending(r);
