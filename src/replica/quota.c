@@ -11,7 +11,7 @@ bool replica__is_over_quota(const struct replica *r) {
 const char *replica__disk_refusal(const struct replica *r) {
     if (replica__is_over_quota(r))
         return "the storage quota is exceeded: delete keys (`phalanx du` lists the largest) or "
-               "raise STATE_MAX_MB";
+               "raise STATE_MAX_MB, and `ulimit -v` if it is set";
     if (r->is_quorum_full && !replica__disk_is_full(r))
         return "most members have exceeded their storage quota or filled their volume: see "
                "`phalanx doctor` and `phalanx du`";
