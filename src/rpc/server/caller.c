@@ -316,7 +316,8 @@ static bool refuse_if_behind(struct rpc_call *call) {
     struct node_status status = {0};
     if (!rpc_call_is_revocable(call) || atomic_load(&server->was_serving))
         return false;
-    if (!(method->access == RPC__FOR_ROOT && (method->flags & RPC__FORWARDED_AS_CALL)) &&
+    if (!(method->access == RPC__FOR_ROOT &&
+          (method->flags & (RPC__FORWARDED_AS_CALL | RPC__RELAYED))) &&
         rpc__metadata_find(&call->metadata, RPC__MEMBER).len == 0)
         return false;
     server->handlers.on_status(server->handlers.context, &status);
