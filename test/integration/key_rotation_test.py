@@ -99,6 +99,8 @@ def the_key_is_rotated_under_load_as_doctor_advises(story):
     logged = [len(node.log()) for node in nodes]
 
     write_keys(nodes, NEW, OLD)
+    for node in (nodes[2], first):  # each remembers the old key of the CLI until that returns with the new one
+        wait_for_doctor(story, node, both, "finished step 2 of 3\n")
     wait_for_doctor(story, first, both, "finished step 2 of 3\n", "step 3 is safe")
     write_keys(nodes[:2], NEW)
     done = wait_for_doctor(story, first, NEW, "finished step 2 of 3\n", "but n0, n1 have the cluster key")
