@@ -7,8 +7,7 @@ for plant in accept_before_durable start_without_all drop_when_one_is_gone \
     drop_committed let_go_in_silence bootstrap_before_durable \
     give_up_without_quorum leave_for_old_configuration alone_in_silence recovered_serves_at_once \
     witnesses_promise_nothing join_with_other_state any_survivor_wins forced_hides_state \
-    empty_cluster_is_silent unreachable_is_lost unreachable_archive_is_empty \
-    restore_beside_heartbeat; do
+    empty_cluster_is_silent unreachable_is_lost unreachable_archive_is_empty; do
     if "$1" --plant $plant --seeds 1..5000 >/dev/null; then
         echo "$plant was not caught" >&2
         exit 1
@@ -18,7 +17,7 @@ done
 for plant in derived_label_is_foreign incomplete_is_absent highest_revision_wins \
     outliving_is_ignored settings_count_the_voters empty_member_is_survivor \
     restore_without_rereading seal_is_ignored successor_is_ignored blank_nodes_stay_outside \
-    copy_keeps_its_identity; do
+    copy_keeps_its_identity restore_beside_heartbeat; do
     if "$1" --story --plant $plant --seeds 1..2000 >/dev/null; then
         echo "$plant was not caught" >&2
         exit 1
