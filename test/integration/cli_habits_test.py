@@ -81,7 +81,8 @@ def contexts_keep_addresses_and_credentials(story):
     expect(call("context", "use", "one")[0] == OK and call("context", "list")[1] == b"* one\n  two\n")
     expect(call("get", "where") == (OK, b"first"))
     expect(call("get", "where", PHALANX_CONTEXT="two") == (OK, b"second"))
-    for name, value, listed in ("PHALANX_ADDR", second.address, b"  one\n  two\n"), ("PHALANX_CONTEXT", "two", b"  one\n* two\n"):
+    for name, value, listed in (("PHALANX_ADDR", second.address, b"  one\n  two\n"),
+                                ("PHALANX_CONTEXT", "two", b"  one\n* two\n")):
         for words, printed in (["list"], listed), (["use", "one"], b""):
             status, out, err = run("context", *words, HOME=str(story.directory), XDG_CONFIG_HOME="", **{name: value})
             expect((status, out) == (OK, printed) and f"{name}={value}".encode() in err, words, out, err)
