@@ -93,6 +93,7 @@ soak: build ## long runs: API stress, crashes, power loss, corruption, misbehavi
 	PHALANX_ROUNDS=200 /usr/bin/python3 test/integration/damage_random_test.py
 	PHALANX_ROUNDS=1 PHALANX_RUDE_SECONDS=3600 /usr/bin/python3 \
 	  test/integration/rude_client_test.py survives_all_of_them_at_once_and_can_be_emptied
+	PHALANX_ROUNDS=1 /usr/bin/python3 test/integration/key_rotation_test.py
 	/usr/bin/python3 test/integration/bootstrap_soak.py
 	/usr/bin/python3 test/integration/soak.py --runs 20 --seconds 300
 	/usr/bin/python3 test/integration/soak.py --holders --runs 10 --seconds 300

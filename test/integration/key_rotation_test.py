@@ -105,7 +105,7 @@ def the_key_is_rotated_under_load_as_doctor_advises(story):
     write_keys(nodes[:2], NEW)
     done = wait_for_doctor(story, first, NEW, "finished step 2 of 3\n", "but n0, n1 have the cluster key")
     expect(done.status == 1 and nodes[2].metric("phalanx_keys_listed") == 2, done)
-    expect("n2 lists 2 keys" in ask(story, first, NEW, "status").out)
+    wait_until(lambda: "n2 lists 2 keys" in ask(story, first, NEW, "status").out, 20, "that n0 has the finding of n2")
     write_keys(nodes, NEW)
     wait_for_doctor(story, first, NEW, "no problems found")
     writers.finish()
