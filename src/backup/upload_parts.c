@@ -1,7 +1,7 @@
 /* Streams the state into the parts of a base, without a copy on local disk.
  *
  * An open snapshot keeps LMDB from reusing pages, and a request to the store may hang for good. So
- * another thread reads the snapshot into a socket, and gives up when the state file grows too much. */
+ * another thread reads the snapshot into a socket, and gives up if the file grows too much. */
 #include "backup/uploader_internal.h"
 #include "os/clock.h"
 #include "os/thread.h"

@@ -183,8 +183,8 @@ bool rpc__tls_observe(SSL *ssl, const char *outcome) {
     return true;
 }
 
-/* OpenSSL checks the dates of a certificate after its signature, so a trusted CA has issued one that
- * it calls expired. */
+/* OpenSSL checks the dates of a certificate after its signature, so a trusted CA has issued one
+ * that it calls expired. */
 void rpc__tls_refuse_certificate(X509_STORE_CTX *store, const char *reason) {
     SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct handshake *handshake = SSL_get_ex_data(ssl, handshake_index);
