@@ -4,7 +4,8 @@
     scripts/lint.py           every file added after release 2.1.0
     scripts/lint.py FILE...   these files
 
-Files of 2.1.0 are exempt, also after a move. clang-tidy needs the generated headers in build/.
+The files of 2.1.0 are listed in scripts/lint/exempt.txt; when you move one, change its line there.
+clang-tidy needs the generated headers in build/.
 Linters that Debian lacks are installed into build/lint on first use.
 """
 
@@ -20,7 +21,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 CONFIG = ROOT / "scripts/lint"
 TOOLS = ROOT / "build/lint"
-LAST_EXEMPT_COMMIT = "e48bfc2"
+EXEMPT = CONFIG / "exempt.txt"
+FOLDERS = [".ci", "cmake", "cmd", "deploy", "docs", "proto", "scripts", "src", "test", "third_party"]
 PYTHON_TOOLS = ["ruff==0.17.8", "mypy==2.5.0"]
 NODE_TOOLS = ["eslint@9.39.1", "@eslint/js@9.39.1", "globals@16.5.0"]
 
@@ -35,24 +37,15 @@ def output_of(*command: str | Path) -> list[str]:
     return done.stdout.splitlines()
 
 
-def has_history() -> bool:
-    command = ["git", "cat-file", "-e", LAST_EXEMPT_COMMIT]
-    return subprocess.run(command, capture_output=True, check=False).returncode == 0
-
-
 def new_files() -> list[str]:
-    """Follows moves commit by commit, so that later edits do not hide one."""
-    exempt = set(output_of("git", "ls-tree", "-r", "--name-only", LAST_EXEMPT_COMMIT))
-    options = ["--find-renames", "--diff-filter=DR", "--name-status"]
-    changes = output_of("git", "log", "--reverse", "--format=", *options, f"{LAST_EXEMPT_COMMIT}..")
-    changes += output_of("git", "diff", *options, "HEAD")
-    for change in filter(None, changes):
-        _, old, *new = change.split("\t")
-        if old in exempt:
-            exempt.remove(old)
-            exempt.update(new)
-    present = output_of("git", "ls-files", "--cached", "--others", "--exclude-standard")
-    return [file for file in present if file not in exempt and Path(file).is_file()]
+    """Needs no Git history, so a shallow clone or a source archive gets the same checks."""
+    exempt = set(EXEMPT.read_text().splitlines())
+    files = []
+    for top in FOLDERS:
+        for folder, folders, names in os.walk(top):
+            folders[:] = [name for name in folders if not name.startswith(".") and name != "node_modules"]
+            files += [f"{folder}/{name}" for name in names]
+    return sorted(file for file in files if file not in exempt and Path(file).is_file())
 
 
 def language_of(file: str) -> str:
@@ -138,10 +131,6 @@ def passes(command: Command) -> bool:
 def main() -> int:
     named = [os.path.relpath(file, ROOT) for file in sys.argv[1:]]
     os.chdir(ROOT)
-    if not named and not has_history():
-        print(f"lint: skipped, as telling new files from exempt ones needs {LAST_EXEMPT_COMMIT};"
-              " try git fetch --unshallow")
-        return 0
     files = named or new_files()
     commands: list[Command] = []
     count = 0

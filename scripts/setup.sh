@@ -4,6 +4,8 @@
 #   scripts/setup.sh build    what `make build` needs
 #   scripts/setup.sh test     what the tests need on top
 #   scripts/setup.sh lint     what `make lint` needs on top; `go` and `node` add those toolchains
+#   scripts/setup.sh suite    all that `make test` needs on top: test, lint, browser, model, package,
+#                             and Go and npm unless they are in PATH
 #   scripts/setup.sh fuzz     what the fuzz preset needs on top
 #   scripts/setup.sh browser  what the dashboard's test needs on top; it skips without
 #   scripts/setup.sh model    what `make model` needs; a test skips without
@@ -85,7 +87,7 @@ lint_packages=(
 
 fuzz_packages=(
     clang
-    libclang-rt-14-dev
+    libclang-rt-dev
 )
 
 browser_packages=(
@@ -120,7 +122,7 @@ package_packages=(
 )
 
 usage() {
-    echo "usage: scripts/setup.sh [build|test|lint|debootstrap|containers|docker|go|node|fuzz|browser|model|runtime|package|patroni|proxies|python-clients|arm64|libraries]" >&2
+    echo "usage: scripts/setup.sh [build|test|suite|lint|debootstrap|containers|docker|go|node|fuzz|browser|model|runtime|package|patroni|proxies|python-clients|arm64|libraries]" >&2
     exit 2
 }
 
@@ -129,6 +131,11 @@ case "${1:-all}" in
     build) wanted=("${build_packages[@]}") ;;
     test) wanted=("${test_packages[@]}") ;;
     lint) wanted=("${lint_packages[@]}") ;;
+    suite)
+        wanted=("${test_packages[@]}" "${lint_packages[@]}" "${browser_packages[@]}" spin dpkg-dev)
+        command -v go >/dev/null || wanted+=(golang-go)
+        command -v npm >/dev/null || wanted+=(npm)
+        ;;
     debootstrap) wanted=(debootstrap) ;;
     containers) wanted=(binutils debootstrap iptables) ;;
     docker) wanted=(docker.io) ;;

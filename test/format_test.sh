@@ -15,6 +15,7 @@ for candidate in clang-format-14 clang-format; do
 done
 if [ -z "$formatter" ]; then
     echo "skipped: no clang-format 14 here (scripts/setup.sh test installs it)"
+    [ "${CI:-}" != true ] || exit 1
     exit 77
 fi
 

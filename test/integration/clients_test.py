@@ -13,20 +13,13 @@ from support.cluster import STEADY
 from support.pages import PYTHON, Session
 from support.secure_cluster import run_examples
 from support.server import DIE_WITH_THE_TEST
-from support.story import ROOT
+from support.story import ROOT, require, require_module
 
 FETCH_SECONDS = 60
 BINARY = bytes(range(256))
 
 
 # ---- Getting them -------------------------------------------------------------------------------
-
-def has(program):
-    path = shutil.which(program)
-    if not path:
-        raise Skip(f"{program} is not installed")
-    return path
-
 
 def fetched(story, name, command, **options):
     try:
@@ -43,7 +36,8 @@ def grpcurl(story):
     """Its path."""
     if shutil.which("grpcurl"):
         return shutil.which("grpcurl")
-    has("micromamba")
+    if not shutil.which("micromamba"):
+        raise Skip("grpcurl needs micromamba, which Debian lacks")
     install = [ROOT / "test/foreign/tools.sh", "conda", "grpcurl"]
     fetched(story, "grpcurl", install)
     return subprocess.check_output(install, text=True).strip() + "/grpcurl"
@@ -51,8 +45,8 @@ def grpcurl(story):
 
 def from_npm(story, *packages):
     """The folder that holds their node_modules, for NODE_PATH."""
-    has("node")
-    npm = has("npm")
+    require("node")
+    npm = require("npm")
     folder = story.directory / "npm"
     folder.mkdir()
     fetched(story, packages[0], [npm, "install", "--no-audit", "--no-fund", "--ignore-scripts",
@@ -202,10 +196,9 @@ def etcd3_for_node_works_while_nodes_die(story):
 
 @test
 def grpcio_works_by_the_proto_files(story):
-    try:
-        from support.client import Client
-    except SystemExit:
-        raise Skip("grpcio is not installed") from None
+    require_module("grpc")
+    from support.client import Client
+
     server = story.server().start()
     client = Client(server.address)
     story.at_end(client.close)

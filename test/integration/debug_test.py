@@ -147,7 +147,8 @@ class DebugTest(unittest.TestCase):
         self.assertEqual(self.ask("/", headers={**asked, "If-None-Match": tag})[0::2], (304, b""))
         self.assertEqual(self.ask("/", headers={**asked, "If-None-Match": '"other"'})[0], 200)
 
-    @unittest.skipUnless(shutil.which("promtool"), "no promtool: scripts/setup.sh test brings it")
+    @unittest.skipUnless(shutil.which("promtool") or os.environ.get("CI") == "true",
+                         "no promtool: scripts/setup.sh test brings it")
     def test_shows_metrics_that_prometheus_finds_no_fault_with(self):
         text = self.get("/metrics")[2]
         check = subprocess.run(["promtool", "check", "metrics"], input=text, text=True,

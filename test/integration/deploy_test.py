@@ -10,7 +10,7 @@ import subprocess
 import tomllib
 
 from support import Skip, expect, main, test
-from support.story import ROOT, SERVER, wait_until
+from support.story import ROOT, SERVER, require_module, wait_until
 
 START = str(ROOT / "deploy/start.sh")
 FLY = {"FLY_APP_NAME": "phalanx", "FLY_MACHINE_ID": "d8917e1c", "FLY_REGION": "jnb",
@@ -451,10 +451,9 @@ def the_unit_restarts_what_may_pass_and_nothing_else(story):
 
 @test
 def the_compose_file_has_five_nodes_of_one_cluster(story):
-    try:
-        import yaml
-    except ImportError:
-        raise Skip("python3-yaml is not there; scripts/setup.sh test installs it") from None
+    require_module("yaml")
+    import yaml
+
     compose = yaml.safe_load(text("deploy/compose.yaml"))
     services = compose["services"]
     expect(sorted(services) == [f"node-{i}" for i in range(5)], sorted(services))

@@ -9,7 +9,7 @@ import time
 
 from support import expect, main, test
 from support.secure_cluster import without_first_node
-from support.story import ROOT, Skip
+from support.story import ROOT, Skip, require
 
 EXAMPLE = ROOT / "docs/examples/go"
 END = time.monotonic() + 200  # a first build compiles gRPC
@@ -37,8 +37,7 @@ def recipe():
 @test
 def the_go_example_builds_and_talks_to_a_server(story):
     for tool in ("go", "protoc"):
-        if not shutil.which(tool):
-            raise Skip(f"there is no {tool}")
+        require(tool)
     folder = story.directory / "docs/examples/go"
     shutil.copytree(EXAMPLE, folder)
     (story.directory / "proto").symlink_to(ROOT / "proto")

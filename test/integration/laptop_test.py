@@ -4,11 +4,10 @@
 `make containers` runs it against real servers. PHALANX_BASH names another bash, such as 3.2."""
 
 import os
-import shutil
 import subprocess
 
-from support import Skip, expect, main, test
-from support.story import ROOT
+from support import expect, main, test
+from support.story import ROOT, require
 
 KEY = "5a" * 32
 
@@ -94,12 +93,6 @@ def deploy_update_and_restore(laptop):
     expect(laptop.secrets() == {**secrets, "CLUSTER": "app.internal"}, laptop.secrets())
     laptop.write(revision="1000000002")
     laptop.succeed("new", "--restore", saved)
-
-
-def require(program):
-    if not (path := shutil.which(program)):
-        raise Skip(f"there is no {program}; scripts/setup.sh test installs it")
-    return path
 
 
 @test

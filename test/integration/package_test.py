@@ -8,7 +8,7 @@ import shutil
 import subprocess
 
 from support import Skip, expect, main, test
-from support.story import CLI, ROOT, SERVER
+from support.story import CLI, ROOT, SERVER, require
 
 BUILD = pathlib.Path(SERVER).resolve().parents[1]
 
@@ -110,8 +110,7 @@ def the_example_settings_are_settings(story):
 def the_debian_package_installs_and_runs(story):
     require_build()
     for program in ("dpkg-deb", "dpkg-shlibdeps"):
-        if not shutil.which(program):
-            raise Skip(f"there is no {program}; scripts/setup.sh package installs it")
+        require(program)
     told = run(ROOT / "scripts/package.sh", env={**os.environ, "PHALANX_BUILD": str(BUILD),
                                                  "PACKAGE_DIR": str(story.directory)})
     package = re.search(r"^package: (.*)$", told, re.MULTILINE)[1]

@@ -11,6 +11,7 @@ set -euo pipefail
 model=$(realpath "$(dirname "${BASH_SOURCE[0]}")")/read_lease.pml
 command -v spin >/dev/null || {
     echo "skipped: no spin here (scripts/setup.sh model installs it)"
+    [ "${CI:-}" != true ] || exit 1
     exit 77
 }
 

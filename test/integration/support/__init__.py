@@ -29,6 +29,7 @@ command that replays it (PHALANX_SEED). `story.rounds(n)` is n, or PHALANX_ROUND
     Clients(History(story), it)    record what they do; history.check() judges it (history.py)
     story.disk(megabytes)          a filesystem of its own, which can lose its power (disk.py)
     raise Skip("why")              exit status 77 when nothing else ran
+    require("strace")              its path; without it, skips, or fails if CI=true (story.py)
 
 PHALANX_SERVER and PHALANX_CLI name the binaries; the default is build/bin. Start servers from the
 script's main thread: they die with it. Everything listens on loopback.

@@ -11,7 +11,7 @@ import subprocess
 import time
 
 from support.server import DIE_WITH_THE_TEST, group_is_gone
-from support.story import Skip, expect, patient, wait_until
+from support.story import expect, patient, require, wait_until
 
 NAMES = ("chromium", "chromium-browser", "google-chrome")
 
@@ -26,11 +26,7 @@ ANSWER_S = 30
 
 
 def find_browser():
-    for name in NAMES:
-        path = shutil.which(name)
-        if path:
-            return path
-    raise Skip("there is no chromium (scripts/setup.sh browser installs it)")
+    return require(next(filter(shutil.which, NAMES), NAMES[0]))
 
 
 class Browser:

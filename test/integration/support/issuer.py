@@ -2,10 +2,9 @@
 
 import collections
 import itertools
-import shutil
 import subprocess
 
-from support.story import Skip
+from support.story import require
 
 Issued = collections.namedtuple("Issued", "cert key")
 
@@ -35,8 +34,7 @@ class Issuer:
     """A root CA, or an intermediate one of `parent`. `ca` is the path of its certificate."""
 
     def __init__(self, folder, name, parent=None, **options):
-        if not shutil.which("openssl"):
-            raise Skip("no openssl; scripts/setup.sh test installs it")
+        require("openssl")
         self.folder = folder / name
         self.folder.mkdir()
         (self.folder / "index").touch()

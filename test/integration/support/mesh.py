@@ -4,12 +4,11 @@ This process enters the namespace of `ops`, for good: so it comes before any thr
 
 import ctypes
 import os
-import shutil
 import subprocess
 
 from support.group import Group
 from support.remote import RemoteNode
-from support.story import ROOT, SERVER, Skip, expect, wait_until
+from support.story import ROOT, SERVER, Skip, expect, require, wait_until
 
 CLONE_NEWNET = 0x40000000
 SCRIPT = str(ROOT / "scripts/mesh.sh")
@@ -49,8 +48,7 @@ def _require():
     if not os.access("/dev/net/tun", os.R_OK | os.W_OK):
         raise Skip("there is no /dev/net/tun")
     for program in ("ip", "dnsmasq"):
-        if not shutil.which(program):
-            raise Skip(f"there is no {program}; scripts/setup.sh test installs it")
+        require(program)
     _require_namespaces()
 
 

@@ -7,12 +7,11 @@ Everything ends with the test's process: the namespaces have no names and leave 
 import ctypes
 import itertools
 import os
-import shutil
 import signal
 import subprocess
 
 from support.server import DIE_WITH_THE_TEST, Server
-from support.story import Skip, wait_until
+from support.story import Skip, require, wait_until
 
 CLONE_NEWNET = 0x40000000
 
@@ -37,8 +36,7 @@ def enter():
     global _is_inside
     if _is_inside:
         return
-    if not shutil.which("ip"):
-        raise Skip("there is no ip; scripts/setup.sh test installs it")
+    require("ip")
     if _libc.unshare(CLONE_NEWNET) != 0:
         raise Skip("a network namespace is not permitted: " + os.strerror(ctypes.get_errno()))
     _ip("link", "set", "lo", "up")
@@ -48,8 +46,7 @@ def enter():
 def _require_hosts():
     """Each has mounts of its own too, which a chroot cannot give it."""
     for tool in ("nsenter", "unshare"):
-        if not shutil.which(tool):
-            raise Skip(f"there is no {tool}")
+        require(tool)
     hosts = subprocess.run(["unshare", "--net", "--uts", "--mount", "true"], capture_output=True,
                            text=True)
     if hosts.returncode != 0:
@@ -154,8 +151,7 @@ class Network:
 
     def start_name_server(self):
         """Until it answers: before that, tell() would end it by its signal."""
-        if not shutil.which("dnsmasq"):
-            raise Skip("there is no dnsmasq")
+        require("dnsmasq")
         self._names.touch()
         log = self.story.directory / "name-server.log"
         with open(log, "wb") as output:

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import tempfile
 
-from support.story import ROOT
+from support.story import IS_CI, ROOT, SKIPPED
 
 
 def _make():
@@ -33,7 +33,7 @@ try:
 except ImportError as missing:
     print(f"skipped: {missing} for {sys.executable}; scripts/setup.sh test installs it for "
           "Debian's python3")
-    sys.exit(77)
+    sys.exit(1 if IS_CI else SKIPPED)
 
 _make()
 kv = importlib.import_module("phalanx.v1.kv_pb2")

@@ -7,7 +7,6 @@ import os
 import pathlib
 import re
 import secrets
-import shutil
 import signal
 import subprocess
 import time
@@ -15,7 +14,7 @@ import urllib.error
 import urllib.request
 
 from support.client import CallFailed, Client, insist
-from support.story import SANITIZERS, SERVER, Skip, expect, patient, wait_until
+from support.story import SANITIZERS, SERVER, Skip, expect, patient, require, wait_until
 
 PR_SET_CHILD_SUBREAPER = 36
 
@@ -30,8 +29,7 @@ DIE_WITH_THE_TEST = ["setpriv", "--pdeathsig", "KILL"]
 @functools.cache
 def require_strace():
     """It makes system calls fail, where processes may be traced."""
-    if not shutil.which("strace"):
-        raise Skip("there is no strace; scripts/setup.sh test installs it")
+    require("strace")
     tried = subprocess.run(["strace", "-D", "-f", "-qq", "-o", "/dev/null", "true"],
                            capture_output=True, text=True)
     if tried.returncode != 0:

@@ -1,6 +1,7 @@
 """A test's story: what it started, and how that ends. See the package's text."""
 
 import collections
+import importlib.util
 import os
 import pathlib
 import random
@@ -25,6 +26,7 @@ SANITIZERS = {key: os.environ[key] for key in ("ASAN_OPTIONS", "TSAN_OPTIONS", "
 IS_INSTRUMENTED = os.path.isfile(SERVER) and b"san_init\0" in pathlib.Path(SERVER).read_bytes()
 
 SKIPPED = 77
+IS_CI = os.environ.get("CI") == "true"
 
 # Before ctest's own limit of 900 s, which would not let us clean up.
 TIME_LIMIT_S = 850
@@ -34,6 +36,22 @@ CliResult = collections.namedtuple("CliResult", "status out err")
 
 class Skip(Exception):
     """This machine cannot run the test; the text says why."""
+
+
+def require(program):
+    """Returns the path of a program that scripts/setup.sh installs. Without it the test is skipped,
+    or fails if CI=true."""
+    return shutil.which(program) or _lack(program)
+
+
+def require_module(name):
+    """The same for a Python module."""
+    return importlib.util.find_spec(name) or _lack(f"Python module {name}")
+
+
+def _lack(what):
+    problem = f"there is no {what}; scripts/setup.sh suite installs it"
+    raise FileNotFoundError(problem) if IS_CI else Skip(problem)
 
 
 def expect(condition, *told):

@@ -1,10 +1,9 @@
 """A certificate authority of a test's own, by the openssl command."""
 
 import os
-import shutil
 import subprocess
 
-from support.story import Skip
+from support.story import require
 
 KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
 CA_USAGE = ("-addext", "keyUsage=keyCertSign,cRLSign")  # Python 3.13 requires it
@@ -12,8 +11,7 @@ CA_USAGE = ("-addext", "keyUsage=keyCertSign,cRLSign")  # Python 3.13 requires i
 
 class Authority:
     def __init__(self, folder, name, days=2):
-        if not shutil.which("openssl"):
-            raise Skip("no openssl; scripts/setup.sh test installs it")
+        require("openssl")
         self.folder = folder / name
         self.folder.mkdir()
         self.ca = self.folder / "ca.pem"
