@@ -4,12 +4,17 @@
 # docker build --target symbols -o symbols .   the debug symbols, for stack traces
 #
 # PHALANX_COMMIT is told by `phalanx version`, since the context has no .git.
-ARG BASE=debian:trixie-slim
+#
+# The digests name multi-architecture images; update them for each release.
+ARG BASE=debian:trixie-slim@sha256:3a39a0592364683e6bab97937b72cad5a8fa6dcbbee90edb3bb48c7f8e94f258
+ARG MICROMAMBA=mambaorg/micromamba:2.3.3@sha256:800e7ade3ffe29c9a9ac2026163131495f8197c3852e572c5835beb4e8a33cd6
+
+FROM ${MICROMAMBA} AS micromamba
 
 FROM ${BASE} AS build
 WORKDIR /src
 # What seldom changes first: packages, then the sources of third parties.
-COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY --from=micromamba /bin/micromamba /usr/local/bin/
 COPY scripts/setup.sh scripts/
 RUN scripts/setup.sh build && scripts/setup.sh package
 COPY third_party/ third_party/

@@ -10,18 +10,43 @@ prefix ?= /usr/local
 SEEDS ?= 1..10000
 PLANT_SEEDS ?= 2000
 
-help: ## list these targets
-	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 29
+# `make stress` and `make fuzz`.
+SEED ?= 1
+FUZZ_SECONDS ?= 10
 
-setup: ## install the Debian packages that building needs
-	scripts/setup.sh build
+##@ Start here
 
-build: setup ## fetch the third-party sources, and build build/bin/phalanx-server and build/bin/phalanx
+run: programs ## start one node, put and get a key, keep it running until Ctrl-C
+	scripts/run.sh
+
+cluster: programs ## the same with five nodes as one cluster
+	scripts/cluster.sh
+
+build: setup ## build the server, the CLI and the tests; the programs are in build/bin
 	third_party/fetch.sh
 	cmake --preset release
 	cmake --build --preset release
 
-programs: ## build the two programs only, which is much quicker
+check: setup ## after an edit: the C tests and a few simulator seeds, with warnings as errors
+	@[ -f build/check/build.ninja ] || cmake --preset check
+	cmake --build --preset check
+	ctest --preset check
+
+test: build ## before a commit: the linters and the default suite
+	scripts/setup.sh suite
+	scripts/lint.py
+	scripts/test.sh
+
+help: ## list these targets
+	@sed -n 's/^##@ \(.*\)/\n\1/p; s/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | \
+	  sed 1d | expand -t 29
+
+##@ Build and install
+
+setup: ## install the Debian packages that building needs
+	scripts/setup.sh build
+
+programs: ## build only the server and the CLI, which is much quicker
 	@[ -x build/bin/phalanx ] || echo "make: the first time this installs what is missing of 115 MB of" \
 	  "Debian packages, fetches 9 MB of sources and compiles: two to five minutes"
 	@mkdir -p build
@@ -29,12 +54,6 @@ programs: ## build the two programs only, which is much quicker
 	@third_party/fetch.sh
 	@cmake --preset release >build/configure.log 2>&1 || { cat build/configure.log; exit 1; }
 	cmake --build --preset release --target phalanx-server phalanx
-
-run: programs ## start one node, put and get a key, keep it running until Ctrl-C
-	scripts/run.sh
-
-cluster: programs ## the same with five nodes as one cluster
-	scripts/cluster.sh
 
 install: programs ## install programs, manual pages, completions and systemd unit below prefix=
 	@cmake --build --preset release --target manual
@@ -54,21 +73,63 @@ archive: setup ## build the release archive on pinned, current libraries; needs 
 dist: archive ## the release archive, and a Debian package of it, in build/
 	PACKAGE_TREE=build/dist/root PACKAGE_DIR=build scripts/package.sh
 
-dist-test: build dist ## test both in empty and bare Debian roots, then run the integration tests on them; TESTS= selects
-	scripts/setup.sh test
-	scripts/setup.sh debootstrap
-	test/dist/run.sh
+clean: ## remove the build output, but keep the third-party sources
+	rm -rf build
+
+##@ Develop
+
+integration: build ## run the integration tests; AREA=backup selects one of test/integration/areas.cmake
+	scripts/setup.sh suite
+	scripts/test.sh -L integration $(if $(AREA),-L '^$(AREA)$$')
 
 lint: build ## run the linters and the type checker on files added after 2.1.0
 	scripts/setup.sh lint
 	scripts/lint.py
 
-test: build lint ## run the linters, then the tests
-	scripts/setup.sh test
-	scripts/test.sh
+format: ## format all C files
+	test/format_test.sh --write
 
-verify: ## run the long checks in short form, with one result line each; resumable; CHECKS= selects
-	@scripts/verify.sh $(CHECKS)
+board: ## regenerate the Grafana dashboard, deploy/grafana.json
+	scripts/board.py >deploy/grafana.json
+
+workflows: ## check the GitHub workflows with actionlint; needs micromamba
+	"$$(test/foreign/tools.sh conda actionlint)/actionlint" .github/workflows/*.yml
+
+in-container: ## run GOALS= in the pinned Debian container of the workflows; needs Docker
+	docker build --tag phalanx-ci - <.ci/Dockerfile
+	docker run --rm --init $(DOCKER_OPTIONS) --env CI --volume /tmp --volume '$(CURDIR):/src' \
+	  phalanx-ci make $(GOALS)
+
+##@ Sanitizers, fuzzers and simulations
+
+asan: setup ## build and test with AddressSanitizer and UndefinedBehaviorSanitizer
+	cmake --workflow --preset asan
+
+asan-unit: setup ## the same for the C tests only
+	cmake --preset asan
+	cmake --build --preset asan --target c-tests
+	ctest --preset asan -L '^(unit|paper|script|mesh)$$'
+
+stress: build ## call every API method at random on a server with these sanitizers, for a minute
+	scripts/setup.sh test
+	test/stress/run.sh --seconds 60 --seed $(SEED)
+
+tsan: setup ## build and test with ThreadSanitizer
+	cmake --workflow --preset tsan
+
+threads: build ## run the integration and stress tests with four gRPC threads
+	scripts/setup.sh test
+	GRPC_THREADS=4 scripts/test.sh -L 'integration|stress'
+
+tsan-threads: build ## the same under ThreadSanitizer; TESTS= selects
+	scripts/setup.sh test
+	test/stress/tsan.sh
+
+fuzz: setup ## build and run each fuzz target; FUZZ_SECONDS=10
+	scripts/setup.sh fuzz
+	cmake --preset fuzz -DPHALANX_FUZZ_SECONDS=$(FUZZ_SECONDS)
+	cmake --build --preset fuzz
+	ctest --preset fuzz
 
 sim: build ## simulate 10,000 seeded clusters with crashes, partitions and disk faults
 	build/bin/phalanx-sim --seeds $(SEEDS) --jobs 2
@@ -77,12 +138,17 @@ sim: build ## simulate 10,000 seeded clusters with crashes, partitions and disk 
 	build/bin/gossip-sim --seeds $(SEEDS)
 	build/bin/gossip-sim --calm 10 --seeds 1..50
 
+fresh-seeds: ## the simulators and the stress test, with seeds that follow from the clock
+	now=$$(date +%s); $(MAKE) sim stress SEED=$$now SEEDS=$$now..$$((now + 9999))
+
 plants: build ## check that tests and simulations catch each planted bug
 	test/planted/plants.sh build $(PLANT_SEEDS)
 
 model: ## search a model of the read leases for a stale read, with spin
 	scripts/setup.sh model
 	test/model/check.sh
+
+##@ Long runs and faults
 
 soak: build ## long runs: API stress, crashes, power loss, corruption, misbehaving clients
 	scripts/setup.sh test
@@ -117,52 +183,16 @@ accidents: build ## stage six incidents in five emulated regions, with dashboard
 	scripts/setup.sh browser
 	/usr/bin/python3 test/accidents/stage.py
 
+backup-faults: programs ## cross the backup's faults under 40 seeds
+	scripts/setup.sh test
+	set -e; for name in safety s3 retention faults; do \
+	  BACKUP_FAULT_SEEDS=1-40 PHALANX_ROUNDS=1 /usr/bin/python3 test/integration/backup_$${name}_test.py; done
+
 upgrade: build ## test a rolling upgrade from the previous versions under load
 	scripts/setup.sh test
 	test/upgrade/run.sh
 
-arm64: programs ## cross-compile for arm64, and run the unit tests and a cluster under qemu; TESTS= selects
-	scripts/setup.sh test
-	scripts/setup.sh arm64
-	test/arm64/run.sh
-
-migration: programs ## convert the data of etcd 3.4 to 3.7 and back, and that of version 1.0.0; needs Go
-	scripts/setup.sh test
-	test/foreign/migration/run.sh etcd
-	test/foreign/migration/run.sh 1.0
-
-containers: programs ## run the image: both builders, docker run, Compose, deploy/fly.sh; needs root; STAGES= selects
-	scripts/setup.sh test
-	cmake --build --preset release --target phalanx-history
-	test/containers/run.sh containers $(STAGES)
-
-kubelet: programs ## run the StatefulSet and kubeadm under a real kubelet; needs root; STAGES= selects
-	scripts/setup.sh test
-	test/containers/run.sh kubelet $(STAGES)
-
-migration-kubernetes: programs ## move a running control plane from etcd, then restore under it; needs Go
-	scripts/setup.sh test
-	test/foreign/migration/run.sh kubernetes
-
-bench-convert: programs ## convert 2 GiB of etcd's data, compared with a new member's catch-up; needs Go
-	scripts/setup.sh test
-	test/foreign/migration/run.sh bench
-
-installers: programs ## run the configurations of etcd's installers, on Phalanx and on etcd; needs Go
-	scripts/setup.sh test
-	test/foreign/installers/run.sh
-
-robustness: programs ## run etcd's robustness traffic and validators under faults, on Phalanx and on etcd; needs root
-	scripts/setup.sh test
-	test/foreign/robustness/run.sh
-
-kubeadm: programs ## let kubeadm install, grow and shrink a control plane, on Phalanx and on etcd; needs root
-	scripts/setup.sh test
-	test/foreign/kubeadm/run.sh
-
-kubernetes: programs ## run Kubernetes' API servers on three nodes that crash and restart; needs Go
-	scripts/setup.sh test
-	test/foreign/kubernetes/run.sh
+##@ Compatibility with etcd and its clients
 
 etcd-e2e: programs ## run etcd's black-box suites on phalanx-etcd; CONTROL=1 runs them on etcd
 	scripts/setup.sh test
@@ -177,6 +207,31 @@ same-as-etcd: programs ## compare the responses of etcd and Phalanx to random re
 	test/foreign/etcd/requests_test.py
 	test/foreign/etcd/users_test.py
 
+robustness: programs ## run etcd's robustness traffic and validators under faults, on Phalanx and on etcd; needs root
+	scripts/setup.sh test
+	test/foreign/robustness/run.sh
+
+installers: programs ## run the configurations of etcd's installers, on Phalanx and on etcd; needs Go
+	scripts/setup.sh test
+	test/foreign/installers/run.sh
+
+migration: programs ## convert the data of etcd 3.4 to 3.7 and back, and that of version 1.0.0; needs Go
+	scripts/setup.sh test
+	test/foreign/migration/run.sh etcd
+	test/foreign/migration/run.sh 1.0
+
+migration-kubernetes: programs ## move a running control plane from etcd, then restore under it; needs Go
+	scripts/setup.sh test
+	test/foreign/migration/run.sh kubernetes
+
+kubeadm: programs ## let kubeadm install, grow and shrink a control plane, on Phalanx and on etcd; needs root
+	scripts/setup.sh test
+	test/foreign/kubeadm/run.sh
+
+kubernetes: programs ## run Kubernetes' API servers on three nodes that crash and restart; needs Go
+	scripts/setup.sh test
+	test/foreign/kubernetes/run.sh
+
 python-clients: programs ## run the test suites of etcd's Python clients on Phalanx nodes
 	scripts/setup.sh test
 	scripts/setup.sh python-clients
@@ -187,53 +242,45 @@ proxies: programs ## try haproxy, curl and etcd3gw on a node, and on etcd as the
 	scripts/setup.sh proxies
 	test/foreign/proxies/run.sh
 
-tls: programs ## compare TLS with etcd, roll out CLUSTER_KEY, and connect other projects' clients
-	scripts/setup.sh test
-	test/foreign/tls/run.sh
-
 restarts: programs ## restart nodes under Go, Python, Node.js and Java clients, beside etcd; needs Go, npm and Maven
 	scripts/setup.sh test
 	scripts/setup.sh proxies
 	test/foreign/restarts/run.sh
 
-backup-faults: programs ## cross the backup's faults under 40 seeds
+tls: programs ## compare TLS with etcd, roll out CLUSTER_KEY, and connect other projects' clients
 	scripts/setup.sh test
-	set -e; for name in safety s3 retention faults; do \
-	  BACKUP_FAULT_SEEDS=1-40 PHALANX_ROUNDS=1 /usr/bin/python3 test/integration/backup_$${name}_test.py; done
-
-backup-s3: programs ## back up to SeaweedFS, destroy all nodes and restore
-	scripts/setup.sh test
-	test/foreign/s3/run.sh
+	test/foreign/tls/run.sh
 
 patroni: programs ## run PostgreSQL under Patroni on three nodes, with failovers of both
 	scripts/setup.sh test
 	scripts/setup.sh patroni
 	test/foreign/patroni/run.sh
 
+##@ Deployments
+
+containers: programs ## run the image: both builders, docker run, Compose, deploy/fly.sh; needs root; STAGES= selects
+	scripts/setup.sh test
+	cmake --build --preset release --target phalanx-history
+	test/containers/run.sh containers $(STAGES)
+
+kubelet: programs ## run the StatefulSet and kubeadm under a real kubelet; needs root; STAGES= selects
+	scripts/setup.sh test
+	test/containers/run.sh kubelet $(STAGES)
+
+arm64: programs ## cross-compile for arm64, and run the unit tests and a cluster under qemu; TESTS= selects
+	scripts/setup.sh test
+	scripts/setup.sh arm64
+	test/arm64/run.sh
+
+backup-s3: programs ## back up to SeaweedFS, destroy all nodes and restore
+	scripts/setup.sh test
+	test/foreign/s3/run.sh
+
 prometheus: programs ## check the alerts and the Grafana dashboard against a real Prometheus
 	scripts/setup.sh test
 	/usr/bin/python3 test/foreign/prometheus/prometheus_test.py
 
-board: ## regenerate the Grafana dashboard, deploy/grafana.json
-	scripts/board.py >deploy/grafana.json
-
-asan: setup ## build and test with AddressSanitizer and UndefinedBehaviorSanitizer
-	cmake --workflow --preset asan
-
-tsan: setup ## build and test with ThreadSanitizer
-	cmake --workflow --preset tsan
-
-threads: build ## run the integration and stress tests with four gRPC threads
-	scripts/setup.sh test
-	GRPC_THREADS=4 scripts/test.sh -L 'integration|stress'
-
-tsan-threads: build ## the same under ThreadSanitizer; TESTS= selects
-	scripts/setup.sh test
-	test/stress/tsan.sh
-
-fuzz: setup ## build and run each fuzz target for ten seconds
-	scripts/setup.sh fuzz
-	cmake --workflow --preset fuzz
+##@ Benchmarks
 
 bench: build ## measure this build, beside etcd where it is installed
 	scripts/setup.sh test
@@ -246,8 +293,25 @@ bench-page: archive ## measure the release archive and update docs/benchmarks.md
 	scripts/setup.sh test
 	test/bench/page.sh
 
-format: ## format all C files
-	test/format_test.sh --write
+bench-convert: programs ## convert 2 GiB of etcd's data, compared with a new member's catch-up; needs Go
+	scripts/setup.sh test
+	test/foreign/migration/run.sh bench
 
-clean: ## remove the build output, but keep the third-party sources
-	rm -rf build
+##@ Release
+
+verify: ## run the long checks in short form, with one result line each; resumable; CHECKS= selects
+	@scripts/verify.sh $(CHECKS)
+
+dist-test: build dist ## test the archive and its package in empty and bare Debian roots, then run the integration tests on them; TESTS= selects
+	scripts/setup.sh suite
+	scripts/setup.sh debootstrap
+	test/dist/run.sh
+
+release-files: dist ## collect this architecture's archives, package and SBOM in build/release
+	scripts/release.sh files
+
+release-image: ## build and push this architecture's image; for the release workflow
+	scripts/release.sh image
+
+release: ## publish the image, the chart and build/release; for the release workflow
+	scripts/release.sh publish

@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export PHALANX_SEED=${PHALANX_SEED:-1}
 status=0
 # Most tests wait for timeouts or the disk, so two would leave even two cores idle.
-ctest --test-dir build --output-on-failure -j5 "$@" || status=$?
+ctest --test-dir build --output-on-failure --no-tests=error -j5 "$@" || status=$?
 
 # A test says "skipped NAME: why"; Python's unittest "NAME ... skipped 'why'".
 awk '/^[0-9]+\/[0-9]+ Testing: / { test = $3 }

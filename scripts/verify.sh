@@ -27,7 +27,11 @@ check() { # name command...
 
 check sim make sim "SEEDS=$first_seed..$((first_seed + 999))"
 check plants make plants PLANT_SEEDS=20
+check fuzz make fuzz
+check asan make asan-unit
+check stress make stress "SEED=$first_seed"
 check tsan make tsan-threads TESTS='grpc_threads|stream_permissions|shutdown|watch|tls_renewal|gateway_streams'
+check workflows make workflows
 check upgrade make upgrade
 check arm64 make arm64 TESTS='/(record|command|memtable|lmdb_sums|etcd_file|rpc_codec)'
 check installers make installers

@@ -60,6 +60,16 @@ add_subdirectory(gossip)
 add_subdirectory(planted)
 add_subdirectory(foreign/robustness EXCLUDE_FROM_ALL)
 
+# `make check` builds these, and runs the C tests and the tests with the label `check`.
+add_custom_target(c-tests)
+add_dependencies(c-tests unit-tests paper-tests script-tests mesh-tests)
+add_custom_target(check-programs)
+add_dependencies(check-programs c-tests phalanx-server phalanx phalanx-sim bootstrap-sim gossip-sim)
+foreach(simulator phalanx bootstrap gossip)
+  add_test(NAME check/${simulator}-sim COMMAND ${simulator}-sim --seeds 1001..1005)
+  set_tests_properties(check/${simulator}-sim PROPERTIES LABELS check TIMEOUT 900)
+endforeach()
+
 foreach(name layering_test format_test)
   add_test(NAME style/${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh
     WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
@@ -78,13 +88,15 @@ set_tests_properties(model/read_lease PROPERTIES LABELS model TIMEOUT 900 SKIP_R
 # Debian's own interpreter where there are several: it sees Debian's packages.
 set(PHALANX_PYTHON /usr/bin/python3)
 
+include(integration/areas.cmake)
 file(GLOB files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS integration/*_test.py)
 foreach(file IN LISTS files)
   string(REGEX REPLACE "\\.py$" "" name ${file})
   add_test(NAME ${name} COMMAND ${PHALANX_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${file}
     WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+  phalanx_areas_of(${name} areas)
   set_tests_properties(${name} PROPERTIES
-    LABELS integration TIMEOUT 900 SKIP_RETURN_CODE 77
+    LABELS "integration;${areas}" TIMEOUT 900 SKIP_RETURN_CODE 77
     ENVIRONMENT "PHALANX_SERVER=${CMAKE_BINARY_DIR}/bin/phalanx-server;PHALANX_CLI=${CMAKE_BINARY_DIR}/bin/phalanx;PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
@@ -92,19 +104,23 @@ endforeach()
 set_tests_properties(integration/mesh_test integration/crash_test integration/discovery_test
   integration/dashboard_test sim/sim_test PROPERTIES COST 100)
 
-# It makes a sanitizer build of its own, so the other presets leave it out.
-if(CMAKE_BINARY_DIR STREQUAL ${CMAKE_SOURCE_DIR}/build)
-  add_test(NAME stress/api COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/stress/run.sh --seconds 60 --seed 1)
-  set_tests_properties(stress/api PROPERTIES LABELS stress TIMEOUT 1500 COST 200)
-endif()
+# One round on this build's server. `make stress` runs longer, on a server with sanitizers.
+add_test(NAME stress/api COMMAND ${PHALANX_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/stress/api_stress.py
+  --seconds 0 --seed 1)
+set_tests_properties(stress/api PROPERTIES LABELS stress TIMEOUT 900 COST 100
+  ENVIRONMENT "PHALANX_SERVER=${CMAKE_BINARY_DIR}/bin/phalanx-server;PHALANX_CLI=${CMAKE_BINARY_DIR}/bin/phalanx;PYTHONDONTWRITEBYTECODE=1")
 
 # test/fuzz/<name>_fuzz.c with its seeds in test/fuzz/corpus/<name>; a short
 # run each, new inputs stay in the build folder.
 if(PHALANX_FUZZ)
+  set(PHALANX_FUZZ_SECONDS 10 CACHE STRING "How long each fuzz target runs")
+  math(EXPR timeout "${PHALANX_FUZZ_SECONDS} + 300")
+  add_custom_target(fuzzers)
   file(GLOB files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/fuzz CONFIGURE_DEPENDS fuzz/*_fuzz.c)
   foreach(file IN LISTS files)
     string(REGEX REPLACE "_fuzz\\.c$" "" name ${file})
     add_executable(fuzz_${name} fuzz/${file})
+    add_dependencies(fuzzers fuzz_${name})
     set_target_properties(fuzz_${name} PROPERTIES
       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/test/fuzz OUTPUT_NAME ${name}_fuzz)
     phalanx_include(fuzz_${name} PRIVATE src cmd test)
@@ -117,8 +133,9 @@ if(PHALANX_FUZZ)
     if(NOT EXISTS ${seeds})
       set(seeds)
     endif()
-    add_test(NAME fuzz/${name} COMMAND fuzz_${name} -max_total_time=10 ${grown} ${seeds}
+    add_test(NAME fuzz/${name} COMMAND
+      fuzz_${name} -max_total_time=${PHALANX_FUZZ_SECONDS} ${grown} ${seeds}
       WORKING_DIRECTORY ${CMAKE_BINARY_DIR}/test/fuzz)
-    set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT 120)
+    set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT ${timeout})
   endforeach()
 endif()

@@ -10,8 +10,10 @@ from engine import run
 from support.story import ROOT
 
 DOCKERFILE = (ROOT / "Dockerfile").read_text()
-DEBIAN = re.search(r"ARG BASE=(\S+)", DOCKERFILE)[1]
-MICROMAMBA = re.search(r"--from=(\S+micromamba\S+)", DOCKERFILE)[1]
+# Without their digests, which a local image cannot have.
+DEBIAN = re.search(r"ARG BASE=([^@]+)", DOCKERFILE)[1]
+MICROMAMBA = re.search(r"ARG MICROMAMBA=([^@]+)", DOCKERFILE)[1]
+BUILD_FLAGS = [f"--build-arg=BASE={DEBIAN}", f"--build-arg=MICROMAMBA={MICROMAMBA}"]
 SUITE = re.search(r":([a-z]+)", DEBIAN)[1]
 
 # What Debian's slim images leave out.

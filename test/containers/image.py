@@ -30,9 +30,9 @@ def build(story, docker, name, *flags, is_classic=False):
     """Returns the builder's output."""
     log = OUTPUT / f"{name}.log"
     story.say(f"docker build {' '.join(flags)}; see {log.relative_to(ROOT)}")
-    network = [] if engine.has_own_engine() else ["--network=host"]
+    local = [] if engine.has_own_engine() else ["--network=host", *base_images.BUILD_FLAGS]
     with open(log, "wb") as output:
-        done = subprocess.run([*docker.client, "build", *network, *flags, ROOT], stdout=output, stderr=output,
+        done = subprocess.run([*docker.client, "build", *local, *flags, ROOT], stdout=output, stderr=output,
                               env={**os.environ, "DOCKER_BUILDKIT": str(int(not is_classic))}, check=False)
     expect(done.returncode == 0, log.read_text()[-6000:])
     return log.read_text()

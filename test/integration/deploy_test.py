@@ -112,7 +112,9 @@ def the_image_agrees_with_the_server(story):
     usual = defaults()
     said = instructions()
     stages = [rest.split()[-1] for word, rest in said if word == "FROM"]
-    expect(stages == ["build", "runtime", "symbols", "test", "runtime"], stages)
+    expect(stages == ["micromamba", "build", "runtime", "symbols", "test", "runtime"], stages)
+    bases = [rest for word, rest in said if word == "ARG" and rest.startswith(("BASE=", "MICROMAMBA="))]
+    expect(len(bases) == 2 and all(re.search("@sha256:[0-9a-f]{64}$", base) for base in bases), bases)
     last = dict(said)  # the last of each
     ports = f"{port_of(usual['GRPC_ADDR'])} {port_of(usual['DEBUG_ADDR'])} {usual['BIND_PORT']}/udp"
     expect(last["EXPOSE"] == ports, last["EXPOSE"])

@@ -1,0 +1,41 @@
+# Labels the integration tests by area, for `make integration AREA=backup`. A test belongs to each
+# area whose pattern matches its file name, and to `other` if none does.
+
+set(PHALANX_AREAS api backup cli cluster deploy etcd limits observability recovery security storage)
+
+# src/rpc, src/gateway, src/kv, src/watch
+set(area_api "^(api|any_node|clients|go_example|linear|links|origin|recipes)$|gateway|grpc|pipeline|watch|large_|_lock|undo")
+# src/backup
+set(area_backup "backup|lineage|lost_cluster")
+# cmd/phalanx
+set(area_cli "^(cli|access|doctor|inspect|load|recipes)$|^cli_|undo|import|export")
+# src/raft, src/replica, src/peers, src/members, src/gossip, src/bootstrap, src/lifecycle
+set(area_cluster "^(any_node|bootstrap|catch_up|chaos|cli_cluster|cli_quorum|copies|discovery|failover|identity|laptop|long_names|mesh|ok_to_stop|partition|pause|restart|rolling|shutdown|soak|strangers|wiped)$|member")
+# deploy, scripts, docs, cmd/server/settings
+set(area_deploy "^(deploy|docs|etcd_flags|listeners|package|release|run|settings|statefulset)$|chart|helm")
+# src/rpc/etcd, src/etcd_data, cmd/server/settings/etcd
+set(area_etcd "etcd|gateway|member_lifecycle|convert")
+# src/admission
+set(area_limits "hostile|large_|limits|noisy|rude|disk_full|memory|quota")
+# src/debug, src/findings, src/series
+set(area_observability "^(audit|cli_clients|dashboard|debug|doctor|false_alarms|history|key_browser|mesh_view|probes|protections|readiness|stack_trace)$")
+# src/recovery, src/snapshots, src/lifecycle
+set(area_recovery "recover|restore|rebuild|repair|cut_short|from_etcd|lost_cluster|wiped|convert")
+# src/auth, src/pki, src/rpc/transport
+set(area_security "^(access|audit|compromise|listeners|protections|secrets|strangers)$|auth|tls|token|credentials|permissions|cluster_key|key_rotation")
+# src/store, src/runtime
+set(area_storage "crash|damage|defragment|disk|powercut|repair|stored_data")
+
+function(phalanx_areas_of test ret_areas)
+  string(REGEX REPLACE "^integration/|_test$" "" name ${test})
+  set(areas)
+  foreach(area IN LISTS PHALANX_AREAS)
+    if(name MATCHES "${area_${area}}")
+      list(APPEND areas ${area})
+    endif()
+  endforeach()
+  if(NOT areas)
+    set(areas other)
+  endif()
+  set(${ret_areas} ${areas} PARENT_SCOPE)
+endfunction()
