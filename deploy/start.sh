@@ -16,11 +16,18 @@
 #   PHALANX_USER    the same, if it names a system user; otherwise it is the CLI's login
 #
 # Flags go to the server too. Any other first argument is a command to run in its place,
-# such as phalanx, phalanx-etcd or sh.
+# such as phalanx, etcd or sh. A container that names its data directory only in etcd's way,
+# with ETCD_DATA_DIR or ETCD_CONFIG_FILE, runs etcd, as etcd's image does.
 set -eu
 
+is_meant_for_etcd() {
+    [ -n "${ETCD_DATA_DIR:-}${ETCD_CONFIG_FILE:-}" ] && [ -z "${DATA_DIR:-}${NODE_ID:-}${START_FLAGS:-}" ] &&
+        # A node that has its data in /data stays there.
+        { [ ! -e /data/log ] || [ "$(realpath -m "${ETCD_DATA_DIR:-/data}")" = /data ]; }
+}
+
 case ${1:--} in
-    -*) ;;
+    -*) [ $# -gt 0 ] || ! is_meant_for_etcd || exec etcd ;;
     phalanx-server) shift ;;
     *) exec "$@" ;;
 esac

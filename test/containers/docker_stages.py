@@ -61,9 +61,11 @@ def run_commands(docker):
                             ("sh -c id", "uid="), ("--node-id=n7 --check-config", "NODE_ID=n7"),
                             ("phalanx-server --check-config", "TICK_MS")):
         expect(wanted in docker("run", "--rm", IMAGE, *command.split()), command)
-    start(docker, command="phalanx-etcd --data-dir /data/etcd")
-    docker("exec", NAME, "phalanx", "put", "key", "value", "-addr=127.0.0.1:2379", "-timeout=60s")
-    stop(docker)
+    for flags, command in (("", "phalanx-etcd --data-dir /data/etcd"), ("", "etcd --data-dir /data/etcd"),
+                           ("--env=ETCD_DATA_DIR=/data/etcd", "")):
+        start(docker, flags, command)
+        docker("exec", NAME, "phalanx", "put", "key", "value", "-addr=127.0.0.1:2379", "-timeout=60s")
+        stop(docker)
 
 
 def run_restricted(docker):

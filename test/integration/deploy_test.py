@@ -307,6 +307,19 @@ def a_command_runs_in_place_of_the_server(story):
 
 
 @test
+def a_container_with_etcds_variables_alone_runs_etcd(story):
+    etcd = story.directory / "etcd"
+    etcd.write_text("#!/bin/sh\necho etcd\n")
+    etcd.chmod(0o755)
+    for variable in ("ETCD_DATA_DIR", "ETCD_CONFIG_FILE"):
+        done = subprocess.run([START], capture_output=True, text=True, timeout=120,
+                              env={"PATH": f"{story.directory}:{os.environ['PATH']}", variable: "/etcd"})
+        expect((done.returncode, done.stdout) == (0, "etcd\n"), done)
+    given, _, _ = start(story, ETCD_DATA_DIR="/etcd", NODE_ID="n1")
+    expect(given["NODE_ID"] == "n1", given)
+
+
+@test
 def the_server_judges_timings_that_are_no_plain_numbers(story):
     for name, value in (("TICK_MS", "100ms"), ("HEARTBEAT", "08"), ("ELECTION", "1.5"), ("TICK_MS", "9" * 30)):
         given, _, said = start(story, **{name: value})
