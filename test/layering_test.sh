@@ -54,7 +54,7 @@ own    | src/bootstrap/**     | $common src/raft/raft.h src/bootstrap/** | boots
 own    | src/gossip/**        | $common src/gossip/**                 | gossip knows the ground floor and itself
 own    | src/pki/**           | $common src/gossip/gossip.h src/pki/** | certificates and keys know no connection
 own    | src/admission/**     | src/base/*.h src/node/*.h src/admission/** | admission knows no path that asks it
-own    | src/lifecycle/**     | src/base/*.h src/node/node_lineage.h src/os/exit_status.h src/raft/raft.h src/raft/tolerance.h src/bootstrap/bootstrap.h src/lifecycle/** | the lifecycle decides, and its caller acts
+own    | src/lifecycle/**     | src/base/*.h src/node/node_lineage.h src/node/node_conversion.h src/os/exit_status.h src/raft/raft.h src/raft/tolerance.h src/bootstrap/bootstrap.h src/lifecycle/** | the lifecycle decides, and its caller acts
 own    | src/auth/**          | $common src/kv/kv.h src/pki/pem.h src/auth/** | who calls is found out without the others
 own    | src/rpc/transport/** | $rpc_transport                        | the transport knows no message, client or server
 own    | src/rpc/codec/**     | $rpc_codec                            | codecs know no client or server
@@ -120,7 +120,7 @@ system | test/**              | **                                    |
 only   | crc32c/** isa-l.h isa-l/** immintrin.h nmmintrin.h arm_acle.h | src/kv/checksum.c | CRC32C is made in one file
 only   | lmdb.h               | src/about/about.c src/store/lmdb/*.[ch] src/store/state/*.c | LMDB stays in the store files
 only   | phalanx_descriptor_set.h | src/rpc/standard/reflection*.c src/rpc/server/codec_json.c test/**     | descriptors are for reflection and JSON
-only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** etcd_storage/** | src/etcd_data/codec*.[ch] src/rpc/client/codec*.c src/rpc/codec/*.c src/rpc/native/codec*.c src/rpc/peer/codec*.c src/rpc/server/codec*.c src/rpc/standard/codec*.c src/rpc/codec/codec_upb.h src/rpc/etcd/codec*.c src/rpc/standard/reflection*.c test/** | generated code stays in the codec
+only   | upb/** google/protobuf/** phalanx/** etcd/** grpc/health/** grpc/reflection/** etcd_storage/** | src/etcd_data/codec*.[ch] src/rpc/client/codec*.c src/rpc/codec/*.c src/rpc/native/codec*.c src/rpc/peer/codec*.c src/rpc/server/codec*.c src/rpc/standard/codec*.c src/rpc/codec/codec_upb.h src/rpc/codec/codec_map.h src/rpc/etcd/codec*.c src/rpc/standard/reflection*.c test/** | generated code stays in the codec
 only   | grpc/**              | src/rpc/** test/unit/** test/bench/** | no gRPC name leaves the room
 only   | sanitizer/**         | src/rpc/transport/hand_over.h | only gRPC hides its synchronization from ThreadSanitizer
 only   | openssl/**           | src/backup/sigv4.c src/pki/*.c src/rpc/transport/tls_*.[ch] src/backup/s3.c src/about/about.c src/gateway/tls.c src/gateway/fields.c src/gateway/websocket.c src/etcd_data/checksum.c src/rpc/transport/credentials.c src/rpc/transport/tls_context.c src/rpc/transport/library.c test/unit/rpc/rpc_library_test.c src/auth/jwt.c test/unit/auth/jwt_test.c | certificates and web tokens are looked at in one file each
