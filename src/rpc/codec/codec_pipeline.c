@@ -1,8 +1,7 @@
 #include "rpc/codec/codec_pipeline.h"
 
 #include "base/check.h"
-#include "rpc/codec/codec.h"
-#include "rpc/codec/codec_upb.h"
+#include "rpc/codec/codec_map.h"
 #include "rpc/codec/fields.h"
 
 #include "phalanx/v1/kv.upb.h"
@@ -18,33 +17,27 @@
 
 /* ---- Parts ----------------------------------------------------------------------------------- */
 
-phalanx_v1_PipelinedRequest *rpc__pipelined_request_make(const struct rpc__pipelined_request *from,
-                                                         upb_Arena *arena) {
-    phalanx_v1_PipelinedRequest *to = phalanx_v1_PipelinedRequest_new(arena);
-    CHECK(to != NULL);
-    phalanx_v1_PipelinedRequest_set_id(to, from->id);
-    phalanx_v1_PipelinedRequest_set_method(to, rpc__view_of(from->method));
-    phalanx_v1_PipelinedRequest_set_message(to, rpc__view_of(from->message));
-    phalanx_v1_PipelinedRequest_set_timeout_ms(to, from->timeout_ms);
-    phalanx_v1_PipelinedRequest_set_caller(to, rpc__view_of(from->caller));
-    phalanx_v1_PipelinedRequest_set_sender(to, rpc__view_of(from->sender));
-    return to;
+void rpc__map_request(struct rpc__map *m, phalanx_v1_PipelinedRequest *message,
+                      struct rpc__pipelined_request *request) {
+    RPC__MAP(PipelinedRequest, id, request->id);
+    RPC__MAP_BYTES(PipelinedRequest, method, request->method);
+    RPC__MAP_BYTES(PipelinedRequest, message, request->message);
+    RPC__MAP(PipelinedRequest, timeout_ms, request->timeout_ms);
+    RPC__MAP_BYTES(PipelinedRequest, caller, request->caller);
+    RPC__MAP_BYTES(PipelinedRequest, sender, request->sender);
 }
 
-phalanx_v1_PipelinedResponse *
-rpc__pipelined_response_make(const struct rpc__pipelined_response *from, upb_Arena *arena) {
-    phalanx_v1_PipelinedResponse *to = phalanx_v1_PipelinedResponse_new(arena);
-    CHECK(to != NULL);
-    phalanx_v1_PipelinedResponse_set_id(to, from->id);
-    phalanx_v1_PipelinedResponse_set_message(to, rpc__view_of(from->message));
-    phalanx_v1_PipelinedResponse_set_has_more(to, from->has_more);
-    phalanx_v1_PipelinedResponse_set_code(to, from->code);
-    phalanx_v1_PipelinedResponse_set_detail(to, rpc__view_of(from->detail));
-    phalanx_v1_PipelinedResponse_set_not_applied(to, from->is_not_applied);
-    phalanx_v1_PipelinedResponse_set_index(to, from->index);
-    phalanx_v1_PipelinedResponse_set_term(to, from->term);
-    phalanx_v1_PipelinedResponse_set_cluster_id(to, from->cluster_id);
-    return to;
+void rpc__map_response(struct rpc__map *m, phalanx_v1_PipelinedResponse *message,
+                       struct rpc__pipelined_response *response) {
+    RPC__MAP(PipelinedResponse, id, response->id);
+    RPC__MAP_BYTES(PipelinedResponse, message, response->message);
+    RPC__MAP(PipelinedResponse, has_more, response->has_more);
+    RPC__MAP(PipelinedResponse, code, response->code);
+    RPC__MAP_BYTES(PipelinedResponse, detail, response->detail);
+    RPC__MAP(PipelinedResponse, not_applied, response->is_not_applied);
+    RPC__MAP(PipelinedResponse, index, response->index);
+    RPC__MAP(PipelinedResponse, term, response->term);
+    RPC__MAP(PipelinedResponse, cluster_id, response->cluster_id);
 }
 
 size_t rpc__pipelined_request_bytes_max(const struct rpc__pipelined_request *request) {
@@ -56,33 +49,6 @@ size_t rpc__pipelined_response_bytes_max(const struct rpc__pipelined_response *r
     return HEAD_BYTES_MAX + response->message.len + response->detail.len;
 }
 
-void rpc__pipelined_request_take(const phalanx_v1_PipelinedRequest *from,
-                                 struct rpc__pipelined_request *ret_request) {
-    *ret_request = (struct rpc__pipelined_request){
-        .id = phalanx_v1_PipelinedRequest_id(from),
-        .method = rpc__bytes_of(phalanx_v1_PipelinedRequest_method(from)),
-        .message = rpc__bytes_of(phalanx_v1_PipelinedRequest_message(from)),
-        .timeout_ms = phalanx_v1_PipelinedRequest_timeout_ms(from),
-        .caller = rpc__bytes_of(phalanx_v1_PipelinedRequest_caller(from)),
-        .sender = rpc__bytes_of(phalanx_v1_PipelinedRequest_sender(from)),
-    };
-}
-
-void rpc__pipelined_response_take(const phalanx_v1_PipelinedResponse *from,
-                                  struct rpc__pipelined_response *ret_response) {
-    *ret_response = (struct rpc__pipelined_response){
-        .id = phalanx_v1_PipelinedResponse_id(from),
-        .message = rpc__bytes_of(phalanx_v1_PipelinedResponse_message(from)),
-        .has_more = phalanx_v1_PipelinedResponse_has_more(from),
-        .code = phalanx_v1_PipelinedResponse_code(from),
-        .detail = rpc__bytes_of(phalanx_v1_PipelinedResponse_detail(from)),
-        .is_not_applied = phalanx_v1_PipelinedResponse_not_applied(from),
-        .index = phalanx_v1_PipelinedResponse_index(from),
-        .term = phalanx_v1_PipelinedResponse_term(from),
-        .cluster_id = phalanx_v1_PipelinedResponse_cluster_id(from),
-    };
-}
-
 /* ---- Messages -------------------------------------------------------------------------------- */
 
 static char *serialize_response(const void *message, upb_Arena *arena, size_t *ret_size) {
@@ -92,12 +58,10 @@ static char *serialize_response(const void *message, upb_Arena *arena, size_t *r
 grpc_slice rpc__pipeline_response_encode(const struct rpc__pipelined_response *response) {
     _Alignas(max_align_t) char block[BLOCK_BYTES];
     upb_Arena *arena = upb_Arena_Init(block, sizeof block, &upb_alloc_global);
-    phalanx_v1_PipelineResponse *message = phalanx_v1_PipelineResponse_new(arena);
-    CHECK(message != NULL);
-    phalanx_v1_PipelinedResponse **parts =
-        phalanx_v1_PipelineResponse_resize_responses(message, 1, arena);
-    CHECK(parts != NULL);
-    parts[0] = rpc__pipelined_response_make(response, arena);
+    phalanx_v1_PipelineResponse *message = rpc__allocated(phalanx_v1_PipelineResponse_new(arena));
+    rpc__map_response(&(struct rpc__map){.arena = arena},
+                      rpc__allocated(phalanx_v1_PipelineResponse_add_responses(message, arena)),
+                      (struct rpc__pipelined_response *)response);
     grpc_slice slice =
         rpc__encode(message, serialize_response, rpc__pipelined_response_bytes_max(response));
     upb_Arena_Free(arena);
@@ -180,7 +144,8 @@ bool rpc__pipelined_next_request(struct rpc__pipelined *pipelined,
     while (pipelined->next == pipelined->count)
         if (pipelined->rest.len == 0 || !parse_next_portion(pipelined))
             return false;
-    rpc__pipelined_request_take(pipelined->requests[pipelined->next++], ret_request);
+    rpc__map_request(&(struct rpc__map){.is_decoding = true},
+                     (void *)pipelined->requests[pipelined->next++], ret_request);
     ret_request->message =
         rpc__bytes_in_body(pipelined->portion, (const char *)ret_request->message.data,
                            ret_request->message.len);

@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct upb_Arena;
+struct rpc__map;
 struct phalanx_v1_PipelinedRequest;
 struct phalanx_v1_PipelinedResponse;
 
@@ -37,19 +37,14 @@ struct rpc__pipelined_response {
 
 /* ---- For messages that have them as parts ---------------------------------------------------- */
 
-struct phalanx_v1_PipelinedRequest *
-rpc__pipelined_request_make(const struct rpc__pipelined_request *from, struct upb_Arena *arena);
-struct phalanx_v1_PipelinedResponse *
-rpc__pipelined_response_make(const struct rpc__pipelined_response *from, struct upb_Arena *arena);
+void rpc__map_request(struct rpc__map *m, struct phalanx_v1_PipelinedRequest *message,
+                      struct rpc__pipelined_request *request);
+void rpc__map_response(struct rpc__map *m, struct phalanx_v1_PipelinedResponse *message,
+                       struct rpc__pipelined_response *response);
 
 /* What such a part takes at most once it is encoded, with the message around it. */
 size_t rpc__pipelined_request_bytes_max(const struct rpc__pipelined_request *request);
 size_t rpc__pipelined_response_bytes_max(const struct rpc__pipelined_response *response);
-
-void rpc__pipelined_request_take(const struct phalanx_v1_PipelinedRequest *from,
-                                 struct rpc__pipelined_request *ret_request);
-void rpc__pipelined_response_take(const struct phalanx_v1_PipelinedResponse *from,
-                                  struct rpc__pipelined_response *ret_response);
 
 /* ---- KVService.Pipeline ---------------------------------------------------------------------- */
 
