@@ -1,6 +1,7 @@
 /* One call at a time: connect, start it, and wait for its completion. */
 #include "rpc/client/client_internal.h"
 #include "rpc/client/codec_page.h"
+#include "rpc/codec/codec.h"
 #include "rpc/codec/codec_backup.h"
 #include "rpc/codec/codec_clients.h"
 #include "rpc/codec/codec_cluster.h"
@@ -179,8 +180,7 @@ void rpc_client_status(struct rpc_client *client, uint64_t timeout_ms,
     struct bytes body;
     if (ask(client, "/phalanx.v1.ClusterService/Status", grpc_empty_slice(), timeout_ms,
             ret_outcome, &body) &&
-        rpc__decode_status(client->queue->memory, body, ret_status, ret_version, version_size) !=
-            STATUS_OK)
+        rpc__status_decode(body, ret_status, ret_version, version_size) != STATUS_OK)
         outcome_unreadable(ret_outcome);
 }
 

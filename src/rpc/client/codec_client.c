@@ -1,7 +1,6 @@
 #include "rpc/client/codec_client.h"
 
 #include "rpc/codec/codec.h"
-#include "rpc/codec/codec_cluster.h"
 #include "rpc/codec/codec_origin.h"
 #include "rpc/codec/codec_upb.h"
 
@@ -9,7 +8,6 @@
 #include "phalanx/v1/kv.upb.h"
 
 #include <stdalign.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* Room for a request or an answer with a short value, so that most need no allocation. */
@@ -213,71 +211,6 @@ enum status rpc__decode_kv_response(struct rpc__memory *memory, struct bytes bod
     upb_Arena *arena = rpc__memory_start(memory);
     if (arena == NULL || !decoders[operation](body, arena, ret_response))
         return STATUS_CORRUPT;
-    return STATUS_OK;
-}
-
-static void copy_text(upb_StringView view, char *ret_text, size_t size) {
-    snprintf(ret_text, size, "%.*s", (int)(view.size < size ? view.size : size - 1), view.data);
-}
-
-static struct node_status status_of(const phalanx_v1_StatusResponse *message) {
-    struct node_status status = {
-        .identity = phalanx_v1_StatusResponse_identity(message),
-        .cluster_id = phalanx_v1_StatusResponse_cluster_id(message),
-        .role = rpc__role_of(phalanx_v1_StatusResponse_role(message)),
-        .term = phalanx_v1_StatusResponse_term(message),
-        .first_index = phalanx_v1_StatusResponse_first_index(message),
-        .last_index = phalanx_v1_StatusResponse_last_index(message),
-        .commit_index = phalanx_v1_StatusResponse_commit_index(message),
-        .applied_index = phalanx_v1_StatusResponse_applied_index(message),
-        .flushed_index = phalanx_v1_StatusResponse_flushed_index(message),
-        .revision = phalanx_v1_StatusResponse_revision(message),
-        .compact_revision = phalanx_v1_StatusResponse_compact_revision(message),
-        .version_count = phalanx_v1_StatusResponse_version_count(message),
-        .lease_count = phalanx_v1_StatusResponse_lease_count(message),
-        .watches = {.streams = phalanx_v1_StatusResponse_watch_streams(message),
-                    .watchers = phalanx_v1_StatusResponse_watchers(message),
-                    .behind = phalanx_v1_StatusResponse_watchers_behind(message),
-                    .events_total = phalanx_v1_StatusResponse_watch_events_total(message)},
-        .key_count = phalanx_v1_StatusResponse_key_count(message),
-        .key_value_bytes = phalanx_v1_StatusResponse_key_value_bytes(message),
-        .state_hash = phalanx_v1_StatusResponse_state_hash(message),
-        .session_count = phalanx_v1_StatusResponse_session_count(message),
-        .log_file_bytes = phalanx_v1_StatusResponse_log_file_bytes(message),
-        .state_file_bytes = phalanx_v1_StatusResponse_state_file_bytes(message),
-        .state_used_bytes = phalanx_v1_StatusResponse_state_used_bytes(message),
-        .unflushed_bytes = phalanx_v1_StatusResponse_unflushed_bytes(message),
-        .state_bytes_max = phalanx_v1_StatusResponse_quota_bytes(message),
-        .disk_is_full = phalanx_v1_StatusResponse_disk_is_full(message),
-        .has_space_alarm = phalanx_v1_StatusResponse_has_space_alarm(message),
-        .has_corrupt_alarm = phalanx_v1_StatusResponse_has_corrupt_alarm(message),
-        .damaged_records = phalanx_v1_StatusResponse_damaged_records(message),
-        .uptime_ms = phalanx_v1_StatusResponse_uptime_ms(message),
-        .voter_count = phalanx_v1_StatusResponse_voter_count(message),
-        .learner_count = phalanx_v1_StatusResponse_learner_count(message),
-    };
-    copy_text(phalanx_v1_StatusResponse_node_id(message), status.name, sizeof status.name);
-    copy_text(phalanx_v1_StatusResponse_leader_id(message), status.leader_name,
-              sizeof status.leader_name);
-    copy_text(phalanx_v1_StatusResponse_leader_address(message), status.leader_address,
-              sizeof status.leader_address);
-    copy_text(phalanx_v1_StatusResponse_waiting_for(message), status.waiting,
-              sizeof status.waiting);
-    copy_text(phalanx_v1_StatusResponse_peer_problem(message), status.peer_problem,
-              sizeof status.peer_problem);
-    return status;
-}
-
-enum status rpc__decode_status(struct rpc__memory *memory, struct bytes body,
-                               struct node_status *ret_status, char *ret_version,
-                               size_t version_size) {
-    upb_Arena *arena = rpc__memory_start(memory);
-    const phalanx_v1_StatusResponse *message =
-        arena == NULL ? NULL : RPC__PARSE(phalanx_v1_StatusResponse, body, arena);
-    if (message == NULL)
-        return STATUS_CORRUPT;
-    *ret_status = status_of(message);
-    copy_text(phalanx_v1_StatusResponse_version(message), ret_version, version_size);
     return STATUS_OK;
 }
 

@@ -22,9 +22,6 @@ MUST_USE enum status rpc__encode_kv_request(const struct kv_request *request, gr
 MUST_USE enum status rpc__decode_kv_response(struct rpc__memory *memory, struct bytes body,
                                              enum kv_operation operation,
                                              struct kv_response *ret_response);
-MUST_USE enum status rpc__decode_status(struct rpc__memory *memory, struct bytes body,
-                                        struct node_status *ret_status, char *ret_version,
-                                        size_t version_size);
 /* A WatchRequest as bytes, the caller's; and what a WatchResponse says. */
 grpc_slice rpc__encode_watch(const struct rpc_watch_request *request);
 MUST_USE enum status rpc__decode_changes(struct rpc__memory *memory, struct bytes body,

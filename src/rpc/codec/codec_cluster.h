@@ -40,9 +40,7 @@ const char *rpc__read_rule_decode(struct bytes body, struct bytes *ret_prefix,
 grpc_slice rpc__read_rules_encode(const struct node_report *report);
 MUST_USE enum status rpc__read_rules_decode(struct bytes body, struct node_report *ret_report);
 
-/* What both share. */
-int32_t rpc__role_number(enum node_role role);
-/* A role of a later version is not one that leads. */
-enum node_role rpc__role_of(int32_t role);
+/* For RPC__MAP_ENUM. A role of a later version is decoded as a follower. */
+extern const int32_t rpc__role_numbers[NODE_LEARNER + 1];
 
 #endif

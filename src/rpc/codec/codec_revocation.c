@@ -1,20 +1,16 @@
 #include "rpc/codec/codec_revocation.h"
 
-#include "rpc/codec/codec.h"
-#include "rpc/codec/codec_upb.h"
+#include "rpc/codec/codec_map.h"
 
 #include "phalanx/v1/cluster.upb.h"
 
 grpc_slice rpc__revocation_encode(const struct revocation *revocation) {
-    upb_Arena *arena = upb_Arena_New();
-    phalanx_v1_RevokeCertificateRequest *to = phalanx_v1_RevokeCertificateRequest_new(arena);
-    size_t size = 0;
-    CHECK(to != NULL);
-    phalanx_v1_RevokeCertificateRequest_set_user(to, rpc__view_of(revocation->user));
-    phalanx_v1_RevokeCertificateRequest_set_serial(to, rpc__view_of(revocation->serial));
-    phalanx_v1_RevokeCertificateRequest_set_issued_until_ms(to, revocation->issued_until_ms);
-    const char *data = phalanx_v1_RevokeCertificateRequest_serialize(to, arena, &size);
-    return rpc__slice_copied(arena, data, size);
+    struct rpc__map m;
+    phalanx_v1_RevokeCertificateRequest *message = RPC__MAP_NEW(&m, RevokeCertificateRequest);
+    RPC__SET(RevokeCertificateRequest, user, rpc__view_of(revocation->user));
+    RPC__SET(RevokeCertificateRequest, serial, rpc__view_of(revocation->serial));
+    RPC__SET(RevokeCertificateRequest, issued_until_ms, revocation->issued_until_ms);
+    return rpc__map_encode(&m);
 }
 
 static const char *take(const phalanx_v1_RevokeCertificateRequest *from, struct wire_writer *w) {
@@ -34,10 +30,7 @@ static const char *take(const phalanx_v1_RevokeCertificateRequest *from, struct 
 }
 
 const char *rpc__revocation_decode(struct bytes body, struct wire_writer *w) {
-    upb_Arena *arena = upb_Arena_New();
-    const phalanx_v1_RevokeCertificateRequest *from =
-        RPC__PARSE(phalanx_v1_RevokeCertificateRequest, body, arena);
-    const char *problem = from ? take(from, w) : "the body is not a RevokeCertificateRequest";
-    upb_Arena_Free(arena);
-    return problem;
+    struct rpc__map m;
+    const char *problem = take(RPC__MAP_PARSE(&m, RevokeCertificateRequest, body), w);
+    return rpc__map_finish(&m) != NULL ? m.problem : problem;
 }

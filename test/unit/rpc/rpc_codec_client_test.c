@@ -202,8 +202,8 @@ static void a_status_is_copied_and_cut_to_fit(void **state) {
     phalanx_v1_StatusResponse_set_identity(message, UINT64_MAX);
     struct node_status status;
     char version[4];
-    assert_int_equal(rpc__decode_status(f->memory, SERIALIZED(StatusResponse, message, f), &status,
-                                        version, sizeof version),
+    assert_int_equal(rpc__status_decode(SERIALIZED(StatusResponse, message, f), &status, version,
+                                        sizeof version),
                      STATUS_OK);
     assert_int_equal(strlen(status.name), NAME_BYTES_MAX - 1);
     assert_string_equal(version, "1.0");
@@ -214,7 +214,7 @@ static void a_status_is_copied_and_cut_to_fit(void **state) {
 
 /* The longest texts there can be: the answer has room for them. */
 static void a_status_comes_back_as_the_server_told_it(void **state) {
-    struct fixture *f = *state;
+    (void)state;
     struct node_status told = {.role = NODE_LEARNER,
                                .voter_count = 3,
                                .learner_count = 1,
@@ -227,8 +227,7 @@ static void a_status_comes_back_as_the_server_told_it(void **state) {
     size_t len = rpc__status_encode(&told, data);
     struct node_status status;
     char version[64];
-    assert_int_equal(rpc__decode_status(f->memory, bytes_of(data, len), &status, version,
-                                        sizeof version),
+    assert_int_equal(rpc__status_decode(bytes_of(data, len), &status, version, sizeof version),
                      STATUS_OK);
     assert_string_equal(status.name, told.name);
     assert_string_equal(status.leader_name, told.leader_name);

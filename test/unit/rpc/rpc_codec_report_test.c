@@ -93,6 +93,16 @@ static void tells_a_healthy_cluster_from_one_that_is_not_judged(void **state) {
     assert_false(back.findings.are_known);
 }
 
+static void truncates_a_finding_that_is_too_long(void **state) {
+    (void)state;
+    static struct node_report back;
+    uint8_t body[6 + 120] = {0x32, 124, 0x0a, 122, 0x0a, 120}; /* findings.findings.name */
+    memset(body + 6, 'n', 120);
+    assert_int_equal(rpc__report_decode(bytes_of(body, sizeof body), &back), STATUS_OK);
+    assert_int_equal(back.findings.count, 1);
+    assert_int_equal(strlen(back.findings.list[0].name), sizeof back.findings.list[0].name - 1);
+}
+
 static void refuses_what_is_no_report(void **state) {
     (void)state;
     static struct node_report back;
@@ -134,6 +144,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(comes_back_as_it_was),
         cmocka_unit_test(tells_a_healthy_cluster_from_one_that_is_not_judged),
+        cmocka_unit_test(truncates_a_finding_that_is_too_long),
         cmocka_unit_test(refuses_what_is_no_report),
         cmocka_unit_test(refuses_more_members_than_there_can_be),
     };
