@@ -24,7 +24,7 @@ install(FILES ${manual}/phalanx.bash RENAME phalanx
 install(FILES ${manual}/phalanx.fish DESTINATION share/fish/vendor_completions.d)
 install(FILES ${manual}/_phalanx DESTINATION share/zsh/site-functions)
 install(FILES deploy/alerts.yaml deploy/grafana.json DESTINATION share/phalanx)
-install(DIRECTORY deploy/kubernetes DESTINATION share/phalanx)
+install(DIRECTORY deploy/kubernetes deploy/helm DESTINATION share/phalanx)
 install(DIRECTORY proto/phalanx DESTINATION share/phalanx/proto FILES_MATCHING PATTERN *.proto)
 install(FILES README.md CHANGELOG.md SECURITY.md LICENSE deploy/phalanx.env
   DESTINATION share/doc/phalanx)

@@ -8,7 +8,7 @@ from support.story import ROOT
 def blocks(heading, page="deployment", language="sh"):
     """The code blocks between this heading and the next."""
     text = (ROOT / f"docs/{page}.md").read_text()
-    section = re.search(rf"(?ms)^##+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", text)[1]
+    section = re.search(rf"(?ms)^#+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", text)[1]
     return re.findall(rf"(?ms)^```{language}\n(.*?)^```", section)
 
 

@@ -3,7 +3,8 @@
 #
 #   run.sh containers [STAGE...]   image classic docker-run compose fly-one-region fly-by-hand fly-again
 #                                  fly-member-down fly-restore fly
-#   run.sh kubelet [STAGE...]      image statefulset kubeadm kubeadm-etcd
+#   run.sh kubelet [STAGE...]      image statefulset kubeadm kubeadm-etcd chart-templates chart
+#                                  chart-takeover
 #
 # Without stages, all run. The others use what `image` last left in build/containers.
 #

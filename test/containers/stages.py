@@ -14,7 +14,8 @@ SUITES = {
                    "fly-one-region": "fly_stages", "fly-by-hand": "fly_stages", "fly-again": "fly_stages",
                    "fly-member-down": "fly_losses", "fly-restore": "fly_losses", "fly": "fly_stages"},
     "kubelet": {"image": "image", "statefulset": "kubelet_stages", "kubeadm": "kubelet_stages",
-                "kubeadm-etcd": "kubelet_stages"},
+                "kubeadm-etcd": "kubelet_stages", "chart-templates": "chart_templates", "chart": "chart_stages",
+                "chart-takeover": "chart_takeover"},
 }
 
 
@@ -30,7 +31,7 @@ def main(suite, *stages):
     if unknown := set(stages) - set(SUITES[suite]):
         sys.exit(f"{suite}: no stage {', '.join(unknown)}; there are {', '.join(SUITES[suite])}")
     stages = list(stages or SUITES[suite])
-    if not image.ARCHIVE.exists() and not {"image"} <= set(stages) and stages != ["classic"]:
+    if not image.ARCHIVE.exists() and not {"image"} <= set(stages) and stages not in (["classic"], ["chart-templates"]):
         stages.insert(0, "image")
     if len(stages) == 1:
         return run_here(suite, stages[0])

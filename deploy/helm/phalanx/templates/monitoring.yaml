@@ -1,0 +1,43 @@
+{{- $name := include "phalanx.fullname" . -}}
+{{- $labels := merge (include "phalanx.labels" . | fromYaml) .Values.monitoring.labels -}}
+{{- $job := printf "%s/%s" .Release.Namespace $name -}}
+{{- if and .Values.monitoring.rules (not .Values.monitoring.podMonitor) -}}
+{{- fail "monitoring.rules needs monitoring.podMonitor=true, whose metrics the rules select." -}}
+{{- end -}}
+{{- if .Values.monitoring.podMonitor }}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ quote $name }}
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{- toYaml $labels | nindent 4 }}
+spec:
+  selector:
+    matchLabels: {{- include "phalanx.selector" . | nindent 6 }}
+  podMetricsEndpoints:
+    - port: metrics
+      interval: {{ .Values.monitoring.interval }}
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: {{ quote $job }}}
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}
+{{- if .Values.monitoring.rules }}
+{{- /* alerts.yaml is written for one cluster, so each metric gets this release's job. */}}
+{{- $alerts := .Files.Get "alerts.yaml" | fromYaml }}
+{{- range $alerts.groups }}
+{{- range .rules }}
+{{- $scoped := regexReplaceAll "\\b((phalanx|etcd)_[a-z0-9_]+)" .expr (printf "${1}{job=%q}" $job) }}
+{{- $_ := set . "expr" (replace "}{" "," $scoped) }}
+{{- $_ = set .labels "job" $job }}
+{{- $_ = set .labels "namespace" $.Release.Namespace }}
+{{- end }}
+{{- end }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ quote $name }}
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{- toYaml $labels | nindent 4 }}
+spec: {{- toYaml $alerts | nindent 2 }}
+{{- end }}

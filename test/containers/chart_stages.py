@@ -1,0 +1,141 @@
+"""The Helm chart under a real kubelet: the manual's commands, and an operator's accidents."""
+
+import json
+
+from kube_node import eventually
+from release import CHART, SMALL, Release, documented, start_node
+from support import expect
+
+LONG_NAME = "a-release-with-the-longest-name-that-helm-will-accept"
+
+
+def key_of(release):
+    return release.node.kubectl(f"get secret {release.service}-cluster-key -o jsonpath={{.data.CLUSTER_KEY}}")
+
+
+def install(release):
+    release.run(documented("Run on Kubernetes"))
+    release.run("cd /opt; " + documented("Connect an application"))
+    release.certificates = "/opt/shop"
+    release.resolve()
+    release.expect_voters(3)
+    for suffix in (".default", ".default.svc", ".default.svc.cluster.local"):
+        expect(release.etcdctl("get hello --print-value-only", suffix) == "world\n")
+    for flags in ("http://phalanx:2379", "https://phalanx:2379 --cacert /opt/shop/ca.pem"):
+        expect(release.attempt(f"etcdctl get hello --endpoints {flags}").returncode != 0, "no certificate needed")
+    release.node.story.say("installed; etcdctl needs its certificate")
+
+
+def keep_the_key(release):
+    before = key_of(release), release.pods()
+    release.run(f"helm upgrade phalanx {CHART} --wait")
+    applied = release.attempt(f"helm template phalanx {CHART} -s templates/secret.yaml | kubectl apply -f -")
+    expect("immutable" in applied.stderr, applied)
+    release.node.kubectl("create secret generic other --from-literal CLUSTER_KEY=$(phalanx keygen)")
+    for flags in ("--set plaintext=true", "--set clusterKey.existingSecret=other"):
+        release.expect_refusal(flags, "the key in the Secret phalanx-cluster-key")
+    release.expect_refusal("--set fullnameOverride=other", "with an empty one")
+    expect((key_of(release), release.pods()) == before)
+    release.node.story.say("an upgrade without values, and helm template, change neither the key nor a pod")
+
+
+def upgrade_with_a_member_down(release):
+    """The member cannot start, because its volume looks like that of another layout."""
+    node = release.node
+    volume = node.kubectl("get pvc data-phalanx-0 -o jsonpath={.spec.volumeName}")
+    node.run(f"touch /opt/{volume}/log")
+    node.kubectl("delete pod phalanx-0")
+    eventually(lambda: "data in its root" in node.attempt("kubectl logs phalanx-0").stdout, "that the member refuses")
+    for flags in ("--set image.tag=next", "--set replicas=2"):
+        release.expect_refusal(f"--reset-then-reuse-values {flags}", "cannot spare a member")
+    expect(release.attempt("helm test phalanx").returncode != 0)
+    node.run(f"rm /opt/{volume}/log")
+    node.kubectl("delete pod phalanx-0")
+    release.expect_voters(3)
+    node.story.say("no upgrade begins while a member is down")
+
+
+def upgrade_and_roll_back(release):
+    node = release.node
+    with release.writing("an upgrade, a broken one and its rollback") as errors:
+        release.upgrade(f"--set image.tag=next {SMALL}")
+        images = node.kubectl("get pods -l app.kubernetes.io/component=member -o jsonpath={..spec..image}")
+        expect(images.count(":next") == 3, images)
+        release.run(f"helm upgrade phalanx {CHART} --reuse-values "
+                    "--set extraEnv[0].name=LOG_KEEP_MB --set extraEnv[0].value=wrong")
+        eventually(lambda: "LOG_KEEP_MB" in node.attempt("kubectl logs phalanx-2").stdout, "that phalanx-2 fails")
+        release.run("helm rollback phalanx --wait --timeout 15m")
+        release.expect_voters(3)
+    expect(not errors, errors)
+
+
+def scale(release):
+    with release.writing("3, 5, 3 by a rollback, and 5 on the removed members' volumes") as errors:
+        release.run(documented("Upgrade and scale"))
+        release.expect_voters(5)
+        release.run("helm rollback phalanx --wait --timeout 15m")
+        release.expect_voters(3)
+        release.upgrade("--set replicas=5")
+        release.expect_voters(5)
+    expect(not errors, errors)
+
+
+def reinstall(release):
+    """With two members down, so that the others cannot be spared; and with fewer replicas than before."""
+    node, key = release.node, key_of(release)
+    node.kubectl("cordon node")
+    node.kubectl("delete pod phalanx-3 phalanx-4")
+    release.run("helm uninstall phalanx")
+    eventually(lambda: not release.pods(), "that the pods end")
+    node.kubectl("uncordon node")
+    release.run(f"helm install phalanx {CHART} --wait --timeout 15m")
+    release.resolve()
+    expect(key_of(release) == key)
+    release.expect_voters(3)
+    node.story.say("a new installation without values has the key and the data, and three voters")
+
+
+def shrink_to_one(release):
+    with release.writing("3 to 1"):
+        release.upgrade("--set replicas=1")
+        release.expect_voters(1)
+    release.run("helm test phalanx")
+
+
+def install_a_second(first):
+    """In plaintext, with a backup, and growing from one member."""
+    node = first.node
+    first.run(f"helm install {LONG_NAME} {CHART} {SMALL} --wait --timeout 15m --set replicas=1,plaintext=true "
+              "--set backup.url=file:///tmp/backup")
+    found = json.loads(node.kubectl(f"get statefulset -l app.kubernetes.io/instance={LONG_NAME} -o json"))
+    second = Release(node, LONG_NAME, found["items"][0]["metadata"]["name"])
+    second.resolve()
+    expect(second.etcdctl("get hello") == "")
+    second.etcdctl("put hello world")
+    node.kubectl(f"exec {second.service}-0 -- phalanx backup now -timeout 60s")
+    second.expect_refusal("--set replicas=3", "plaintext=true")
+    second.expect_refusal("--set plaintext=true", "turn the backup off")
+    second.upgrade("--set replicas=3,backup.url=none")
+    second.expect_voters(3)
+    second.run(f"helm test {LONG_NAME}")
+    first.expect_voters(1)
+    node.story.say("a second release with a long name grew from 1 to 3")
+    return second
+
+
+def replace_a_volume(release):
+    pod = f"{release.service}-1"
+    before = release.etcdctl("member list")
+    release.node.kubectl(f"delete pvc data-{pod} --wait=false")
+    release.node.kubectl(f"delete pod {pod}")
+    eventually(lambda: (now := release.etcdctl("member list")) != before and now.count("\n") == 3, "the replacement")
+    release.expect_voters(3)
+    release.node.story.say("a member with a new volume took its old place")
+
+
+def chart(story):
+    release = Release(start_node(story), "phalanx")
+    for step in (install, keep_the_key, upgrade_with_a_member_down, upgrade_and_roll_back, scale, reinstall,
+                 shrink_to_one):
+        step(release)
+    replace_a_volume(install_a_second(release))

@@ -1,0 +1,85 @@
+"""The Helm chart takes over a running etcd with users, in the layout of Bitnami's chart."""
+
+from release import CHART, REPOSITORY, SMALL, Release, documented, start_node
+from support import expect
+
+TAKEOVER = "--set takeover.statefulSet=store-etcd"
+
+
+def install_etcd(release, flags):
+    release.run(f"helm install store test/containers/etcd_chart --set image={release.node.images['etcd']} {flags}")
+
+
+def refuse_what_would_be_lost(release):
+    install_etcd(release, "--set preStop=true --set-string quota=1000000")
+    release.expect_refusal(f"{TAKEOVER} --set plaintext=true,replicas=1", "replicas=3", "preStop hook",
+                           "ETCD_QUOTA_BACKEND_BYTES=1000000", "annotate secret", "annotate networkpolicy")
+    release.expect_refusal("--set plaintext=true", "with an empty one")
+    done = release.attempt(f"helm install other {CHART} --set takeover.statefulSet=misspelled")
+    expect("nothing to take over" in done.stderr, done)
+    release.run("helm uninstall store --wait --cascade foreground; kubectl delete pvc --all")
+
+
+def start_etcd(release):
+    """Returns the ID of a lease."""
+    install_etcd(release, "--wait --timeout 15m")
+    release.resolve()
+    for words in ("put hello world", "user add root:correct-horse", "user grant-role root root", "auth enable"):
+        release.etcdctl(words)
+    release.login = "root:correct-horse"
+    lease = release.etcdctl("lease grant 7200").split()[1]
+    release.etcdctl(f"put leased yes --lease {lease}")
+    return lease
+
+
+def take_over(release, lease):
+    node, address = release.node, release.address()
+    with release.writing("the takeover"):
+        release.run(documented("Replace Bitnami's etcd"))
+        release.run("helm test store")
+    release.expect_voters(3)
+    expect(release.address() == address)
+    expect(node.kubectl("get pods -l app.kubernetes.io/name=etcd -o jsonpath={..spec..image}").count(REPOSITORY) == 3)
+    expect("leased" in release.etcdctl(f"lease timetolive {lease} --keys"))
+    anonymous = release.attempt(f"etcdctl --endpoints {release.url()} --command-timeout 60s get hello")
+    expect("user name is empty" in anonymous.stderr, anonymous)
+    node.kubectl("get secret/store-etcd networkpolicy/store-etcd")
+
+
+def operate(release):
+    """The hooks and the new members log in as root."""
+    release.expect_refusal("--set image.tag=next", "with an empty one")
+    with release.writing("3 to 4 and back, with authentication"):
+        for count in (4, 3):
+            release.upgrade(f"{SMALL} --set replicas={count}")
+            release.expect_voters(count)
+
+
+def turn_on_the_key(release):
+    node = release.node
+    key = node.run("phalanx keygen").strip()
+
+    def store(keys):
+        node.kubectl(f"create secret generic key --from-literal CLUSTER_KEY={keys} -o yaml --dry-run=client | "
+                     "kubectl apply -f -")
+
+    store(f"none,{key}")
+    with release.writing("the first step to TLS"):
+        release.upgrade("--set plaintext=false,clusterKey.existingSecret=key")
+    for keys in (f"{key},none", key):
+        store(keys)
+        node.kubectl("rollout restart statefulset store-etcd")
+        node.kubectl("rollout status statefulset store-etcd --timeout 15m")
+    expect(release.attempt(f"etcdctl --endpoints {release.url()} --user {release.login} get hello").returncode != 0)
+    node.run(f"PHALANX_CLUSTER_KEY={key} phalanx cert shop -dir /opt/store")
+    release.certificates = "/opt/store"
+    release.expect_voters(3)
+    release.run("helm test store")
+
+
+def chart_takeover(story):
+    release = Release(start_node(story), "store", "store-etcd")
+    refuse_what_would_be_lost(release)
+    take_over(release, start_etcd(release))
+    operate(release)
+    turn_on_the_key(release)

@@ -1,0 +1,81 @@
+"""What the Helm chart renders without a cluster."""
+
+import json
+import re
+
+import yaml
+from engine import attempt, run
+from release import CHART, VERSION, helm_folder
+from support import expect
+from support.story import CLI, ROOT, SERVER
+
+
+def helm(*words):
+    return attempt(helm_folder() / "helm", *words, cwd=ROOT)
+
+
+def render(*values, release="phalanx", namespace="default"):
+    done = helm("template", release, CHART, f"--namespace={namespace}", *(f"--set={value}" for value in values))
+    expect(done.returncode == 0, done.stderr)
+    return [item for item in yaml.safe_load_all(done.stdout) if item]
+
+
+def spec_of(objects, kind):
+    return next(item["spec"] for item in objects if item["kind"] == kind)
+
+
+def refuses_wrong_values():
+    for value, reason in (("replicaCount=5", "replicaCount"), ("replicas=0", "replicas"), ("plaintext=no", "plaintext"),
+                          ("storage.size=8", "size"), ("spread.zones=yes", "zones"), ("backup.url=bucket", "url"),
+                          ("backup.autoRestore=true", "need backup.url"), ("monitoring.rules=true", "podMonitor")):
+        done = helm("template", CHART, f"--set={value}")
+        expect(done.returncode != 0 and reason in done.stderr, value, done)
+
+
+def gives_each_release_valid_names_of_its_own():
+    seen = set()
+    for release in ("a" * 52 + "1", "a" * 52 + "2", "a" * 44, "7", "a.b", "a-b", "true"):
+        for item in render(release=release):
+            name = item["metadata"]["name"]
+            limit = {"StatefulSet": 52, "Secret": 253}.get(item["kind"], 63)
+            expect(re.fullmatch("[a-z]([-a-z0-9]*[a-z0-9])?", name) and len(name) <= limit, name)
+            expect((item["kind"], name) not in seen, name)
+            expect(item["metadata"]["labels"]["app.kubernetes.io/instance"] == release)
+            seen.add((item["kind"], name))
+
+
+def sets_what_the_server_accepts(story):
+    """With the longest names, and the most members."""
+    objects = render("replicas=9", "extraEnv[0].name=DEBUG_PAGES", "extraEnv[0].value=on", release="a" * 44,
+                     namespace="n" * 63)
+    variables = spec_of(objects, "StatefulSet")["template"]["spec"]["containers"][0]["env"]
+    expect(len({variable["name"] for variable in variables}) == len(variables), variables)
+    pod = "a" * 44 + "-phalanx-8"
+    environment = {one["name"]: one["value"].replace("$(POD_NAME)", pod) for one in variables if "value" in one}
+    key = story.directory / "key"
+    key.write_text(run(CLI, "keygen"))
+    key.chmod(0o440)
+    done = attempt(SERVER, "--etcd", "--", "--check-config",
+                   env={**environment, "CLUSTER_KEY_FILE": key, "ETCD_DATA_DIR": story.directory / "data"})
+    expect(done.returncode == 0 and not done.stderr and "DEBUG_PAGES=on" in done.stdout, done)
+
+
+def limits_the_alerts_to_the_release(story):
+    rules = spec_of(render("monitoring.rules=true", "monitoring.podMonitor=true"), "PrometheusRule")
+    (story.directory / "rules.yaml").write_text(json.dumps(rules))
+    (story.directory / "test.yaml").write_text(json.dumps({"rule_files": ["rules.yaml"], "tests": [{
+        "input_series": [{"series": 'phalanx_raft_has_leader{job="default/phalanx"}', "values": "0x5"},
+                         {"series": 'phalanx_raft_has_leader{job="default/other"}', "values": "1x5"}],
+        "promql_expr_test": [{"expr": 'count(ALERTS{alertname="PhalanxNoLeader", alertstate="firing"})',
+                              "eval_time": "3m", "exp_samples": [{"value": 1}]}]}]}))
+    run("promtool", "test", "rules", "test.yaml", cwd=story.directory)
+    expect(len(rules["groups"][0]["rules"]) == (ROOT / "deploy/alerts.yaml").read_text().count("- alert:"))
+
+
+def chart_templates(story):
+    expect(helm("lint", "--strict", CHART).returncode == 0)
+    expect(run(CLI, "version").split()[1] == VERSION)
+    refuses_wrong_values()
+    gives_each_release_valid_names_of_its_own()
+    sets_what_the_server_accepts(story)
+    limits_the_alerts_to_the_release(story)

@@ -1,0 +1,80 @@
+{{- $name := printf "%s-etcd" .Release.Name }}
+{{- $domain := printf "%s-headless.%s.svc.cluster.local" $name .Release.Namespace }}
+{{- $labels := dict "app.kubernetes.io/name" "etcd" "app.kubernetes.io/instance" .Release.Name "app.kubernetes.io/component" "etcd" | toJson }}
+{{- range list "" "-headless" }}
+apiVersion: v1
+kind: Service
+metadata: {name: {{ $name }}{{ . }}, labels: {{ $labels }}}
+spec:
+  {{- if . }}
+  clusterIP: None
+  publishNotReadyAddresses: true
+  {{- end }}
+  selector: {{ $labels }}
+  ports: [{name: client, port: 2379, targetPort: client}, {name: peer, port: 2380, targetPort: peer}]
+---
+{{- end }}
+apiVersion: v1
+kind: Secret
+metadata: {name: {{ $name }}, labels: {{ $labels }}}
+stringData: {etcd-root-password: correct-horse}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: {{ $name }}, labels: {{ $labels }}}
+spec:
+  podSelector: {matchLabels: {{ $labels }}}
+  ingress: [{ports: [{port: 2379}, {port: 2380}]}]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: {{ $name }}, labels: {{ $labels }}}
+spec:
+  minAvailable: 51%
+  selector: {matchLabels: {{ $labels }}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: {{ $name }}, labels: {{ $labels }}}
+spec:
+  replicas: 3
+  serviceName: {{ $name }}-headless
+  podManagementPolicy: Parallel
+  selector: {matchLabels: {{ $labels }}}
+  template:
+    metadata: {labels: {{ $labels }}}
+    spec:
+      securityContext: {fsGroup: 1001, runAsUser: 1001, runAsGroup: 1001}
+      containers:
+        - name: etcd
+          image: {{ .Values.image }}
+          env:
+            - {name: MY_POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: ETCD_ON_K8S, value: "yes"}
+            - {name: ETCD_NAME, value: $(MY_POD_NAME)}
+            - {name: ETCD_DATA_DIR, value: /bitnami/etcd/data}
+            - {name: ETCD_ROOT_PASSWORD, valueFrom: {secretKeyRef: {name: {{ $name }}, key: etcd-root-password}}}
+            - {name: ETCD_LISTEN_CLIENT_URLS, value: "http://0.0.0.0:2379"}
+            - {name: ETCD_LISTEN_PEER_URLS, value: "http://0.0.0.0:2380"}
+            - name: ETCD_ADVERTISE_CLIENT_URLS
+              value: http://$(MY_POD_NAME).{{ $domain }}:2379,http://{{ $name }}.{{ .Release.Namespace }}.svc.cluster.local:2379
+            - {name: ETCD_INITIAL_ADVERTISE_PEER_URLS, value: "http://$(MY_POD_NAME).{{ $domain }}:2380"}
+            - {name: ETCD_INITIAL_CLUSTER_TOKEN, value: etcd-cluster-k8s}
+            - name: ETCD_INITIAL_CLUSTER
+              value: {{ range until 3 }}{{ if . }},{{ end }}{{ $name }}-{{ . }}=http://{{ $name }}-{{ . }}.{{ $domain }}:2380{{ end }}
+            - {name: ETCD_CLUSTER_DOMAIN, value: {{ $domain }}}
+            {{- with .Values.quota }}
+            - {name: ETCD_QUOTA_BACKEND_BYTES, value: {{ quote . }}}
+            {{- end }}
+          {{- if .Values.preStop }}
+          lifecycle: {preStop: {exec: {command: [/opt/bitnami/scripts/etcd/prestop.sh]}}}
+          {{- end }}
+          ports: [{name: client, containerPort: 2379}, {name: peer, containerPort: 2380}]
+          readinessProbe: {httpGet: {path: /readyz, port: client}, periodSeconds: 2, timeoutSeconds: 5}
+          resources: {requests: {cpu: 100m}}
+          volumeMounts: [{name: data, mountPath: /bitnami/etcd}]
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 4Gi}}
