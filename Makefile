@@ -228,10 +228,6 @@ kubeadm: programs ## let kubeadm install, grow and shrink a control plane, on Ph
 	scripts/setup.sh test
 	test/foreign/kubeadm/run.sh
 
-kubernetes: programs ## run Kubernetes' API servers on three nodes that crash and restart; needs Go
-	scripts/setup.sh test
-	test/foreign/kubernetes/run.sh
-
 python-clients: programs ## run the test suites of etcd's Python clients on Phalanx nodes
 	scripts/setup.sh test
 	scripts/setup.sh python-clients
@@ -251,10 +247,15 @@ tls: programs ## compare TLS with etcd, roll out CLUSTER_KEY, and connect other 
 	scripts/setup.sh test
 	test/foreign/tls/run.sh
 
-patroni: programs ## run PostgreSQL under Patroni on three nodes, with failovers of both
+dependants: programs ## run Milvus, Dynamo, tooz, Patroni and Kubernetes' API servers; needs root and Go; DEPENDANTS= selects
 	scripts/setup.sh test
-	scripts/setup.sh patroni
-	test/foreign/patroni/run.sh
+	test/foreign/dependants/run.sh $(DEPENDANTS)
+
+patroni: ## short for make dependants DEPENDANTS=patroni
+	$(MAKE) dependants DEPENDANTS=$@
+
+kubernetes: ## short for make dependants DEPENDANTS=kubernetes
+	$(MAKE) dependants DEPENDANTS=$@
 
 ##@ Deployments
 
@@ -263,7 +264,7 @@ containers: programs ## run the image: both builders, docker run, Compose, deplo
 	cmake --build --preset release --target phalanx-history
 	test/containers/run.sh containers $(STAGES)
 
-kubelet: programs ## run the StatefulSet and kubeadm under a real kubelet; needs root; STAGES= selects
+kubelet: programs ## run the Helm chart, the StatefulSet and kubeadm under a real kubelet; needs root; STAGES= selects
 	scripts/setup.sh test
 	test/containers/run.sh kubelet $(STAGES)
 

@@ -1,0 +1,40 @@
+#!/usr/bin/env bash
+# Runs applications that depend on etcd, unchanged.
+#
+#   run.sh [milvus|dynamo|tooz|patroni|kubernetes]...    default: all of them
+#
+# The first three come from PyPI, into build/dependants; see dependants_test.py. They need root.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
+
+from_pypi() { # name package...
+    local folder=build/dependants/$1 etcd
+    if [ "$(cat "$folder/installed" 2>/dev/null)" != "${*:2}" ]; then
+        echo "dependants: fetching $1 from PyPI"
+        /usr/bin/python3 -m venv --clear "$folder"
+        "$folder/bin/pip" install --quiet --disable-pip-version-check "${@:2}"
+        echo "${*:2}" >"$folder/installed"
+    fi
+    scripts/setup.sh proxies
+    etcd=$(test/foreign/tools.sh etcd)
+    PATH="$etcd:$PATH:/usr/sbin" PYTHONPATH=test/integration PYTHONDONTWRITEBYTECODE=1 \
+        /usr/bin/python3 test/foreign/dependants/dependants_test.py "$1_on_etcd" "$1_on_phalanx"
+}
+
+[ $# -gt 0 ] || set -- milvus dynamo tooz patroni kubernetes
+for name; do
+    case $name in
+        milvus) from_pypi milvus milvus==2.3.5 pymilvus==2.3.8 'setuptools<80' 'marshmallow<4' ;;
+        dynamo) from_pypi dynamo ai-dynamo-runtime==1.6.1 ;;
+        tooz) from_pypi tooz 'tooz[etcd3gw]==9.2.0' ;;
+        patroni)
+            scripts/setup.sh patroni
+            test/foreign/patroni/run.sh
+            ;;
+        kubernetes) test/foreign/kubernetes/run.sh ;;
+        *)
+            echo "dependants: there is no $name; choose from milvus, dynamo, tooz, patroni and kubernetes" >&2
+            exit 2
+            ;;
+    esac
+done
