@@ -134,7 +134,7 @@ if(PHALANX_FUZZ)
       set(seeds)
     endif()
     add_test(NAME fuzz/${name} COMMAND
-      fuzz_${name} -max_total_time=${PHALANX_FUZZ_SECONDS} ${grown} ${seeds}
+      fuzz_${name} -max_total_time=${PHALANX_FUZZ_SECONDS} -close_fd_mask=3 ${grown} ${seeds}
       WORKING_DIRECTORY ${CMAKE_BINARY_DIR}/test/fuzz)
     set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT ${timeout})
   endforeach()
