@@ -175,6 +175,7 @@ MUST_USE enum status server__make_replica(struct server *s);
 
 /* phase.c */
 struct lifecycle_config server__lifecycle_config(const struct settings *settings);
+bool server__etcd_roles(void *server, raft_id id, unsigned *ret_roles);
 /* Hand an event to the lifecycle, and perform its actions. Returns the status of the step. */
 enum status server__step(struct server *s, struct lifecycle_event event);
 void server__stop(struct server *s, enum lifecycle_reason reason);

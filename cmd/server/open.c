@@ -10,6 +10,7 @@
 #include "store/restart.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -176,12 +177,17 @@ enum status server__read_notes(struct server *s) {
         else if (status != STATUS_NOT_FOUND)
             return status;
     }
-    if (event.notes.values[LIFECYCLE_NOTE_RESTORED].len > 0) {
+    const struct bytes *notes = event.notes.values;
+    uint64_t etcd_id = recovery_converted_member(s->settings->data_dir).id;
+    bool is_converting = etcd_id != 0 && (notes[LIFECYCLE_NOTE_RELATED].len > 0 ||
+                                          notes[LIFECYCLE_NOTE_MEMBER].len == 0);
+    if (is_converting || notes[LIFECYCLE_NOTE_RESTORED].len > 0) {
         s->restored_settings = *s->settings;
-        settings_take_stored_members(&s->restored_settings);
+        settings_take_stored_members(&s->restored_settings, is_converting);
         s->settings = &s->restored_settings;
     }
-    const struct lifecycle_config config = server__lifecycle_config(s->settings);
+    struct lifecycle_config config = server__lifecycle_config(s->settings);
+    config.etcd_member_id = etcd_id;
     event.notes.config = &config;
     server__step(s, event);
     return STATUS_OK;
@@ -196,7 +202,7 @@ static enum status prepare_directory(struct server *s) {
                  "`phalanx recover` does");
     enum status status =
         recovery_at_start(s->directory, s->settings->is_rejoining ? RECOVERY_REJOIN : wish,
-                          &failure);
+                          *s->settings->etcd_wal_dir ? s->settings->etcd_wal_dir : NULL, &failure);
     if (status == STATUS_OK)
         status = set_aside(s);
     if (status == STATUS_OK)
@@ -209,7 +215,8 @@ static enum status prepare_directory(struct server *s) {
     return status;
 }
 
-/* A node that belongs to a cluster keeps its label, whatever CLUSTER says now. */
+/* A node that belongs to a cluster keeps its label, whatever CLUSTER says now. Members of etcd
+ * may differ in their tokens and in --initial-cluster, but not in their cluster ID. */
 static enum status find_label(struct server *s) {
     uint8_t memory[sizeof s->label];
     size_t len = 0;
@@ -222,7 +229,10 @@ static enum status find_label(struct server *s) {
     memory[is_kept ? len : 0] = '\0';
     snprintf(s->label, sizeof s->label, "%s",
              is_kept ? (const char *)memory : s->settings->cluster);
-    if (s->settings->has_cluster && strcmp(s->label, s->settings->cluster) != 0)
+    uint64_t etcd_id = recovery_converted_member(s->settings->data_dir).cluster_id;
+    if (!is_kept && etcd_id != 0 && !settings_has_gossip(s->settings))
+        snprintf(s->label, sizeof s->label, NODE_CONVERTED_LABEL "%016" PRIx64, etcd_id);
+    if (etcd_id == 0 && s->settings->has_cluster && strcmp(s->label, s->settings->cluster) != 0)
         log_warn("this node keeps the label of the cluster it belongs to",
                  log_text("label", s->label), log_text("cluster", s->settings->cluster));
     return STATUS_OK;

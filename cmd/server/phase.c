@@ -131,6 +131,12 @@ static struct lifecycle_profile profile_of(const struct peers_profile *profile) 
                                           bytes_of(profile->standing, profile->standing_len)};
 }
 
+bool server__etcd_roles(void *server, raft_id id, unsigned *ret_roles) {
+    const struct server *s = server;
+    const struct lifecycle_profile profile = profile_of(peers_profile(s->peers, id));
+    return lifecycle_etcd_roles(s->lifecycle, &profile, ret_roles);
+}
+
 /* A node's profile arrives after it has connected. Until then, a restored node would look blank, or
  * like a member of another cluster. */
 void server__report_peer(struct server *s, raft_id id, const char *name, uint64_t cluster_id) {

@@ -167,6 +167,8 @@ static enum status start_members(struct server *s) {
                       .replaces = settings->autopilot_replaces,
                       .dead_ms = settings->autopilot_dead_ms},
         .lineage = &lifecycle_status(s->lifecycle)->lineage,
+        .etcd_roles = server__etcd_roles,
+        .context = s,
         .placement = {.wait_ms = settings->leader_move_ms},
         .log = s->log,
         .log_writer = s->log_writer,

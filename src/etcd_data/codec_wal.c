@@ -224,20 +224,42 @@ void etcd_wal_close(struct etcd_wal *wal) {
 
 /* ---- Members ------------------------------------------------------------------------------- */
 
-void etcd_wal_voters(const struct etcd_wal *wal, raft_index applied_index,
-                     struct etcd_voters *voters) {
-    enum { ADD_VOTER, REMOVE };
+static void commit_change(struct node_conversion *c, uint64_t id) {
+    unsigned roles = node_conversion_roles(c, id) & ~(unsigned)NODE_ETCD_ELECTOR;
+    node_conversion_set(c, id, roles & NODE_ETCD_VOTER ? roles | NODE_ETCD_ELECTOR : roles);
+}
+
+/* A leader proposes a change only after the previous one is committed. */
+struct node_conversion etcd_wal_members(const struct etcd_wal *wal,
+                                        const struct etcd_database *database) {
+    enum { ADD_VOTER, REMOVE, UPDATE, ADD_LEARNER };
+    struct node_conversion c = database->members;
+    c.commit_term = database->applied_term;
+    c.commit_index = database->applied_index;
+    uint64_t id = 0; /* of the last change */
     struct etcd__block block;
     upb_Arena *arena = etcd__arena_in(&block);
     for (size_t i = 0; i < wal->count; i++) {
         const struct etcd_entry *entry = &wal->entries[i];
-        if (!entry->is_member_change || entry->index <= applied_index)
-            continue;
         const etcd_storage_MemberChange *change =
-            ETCD__PARSE(etcd_storage_MemberChange, entry->data, arena);
-        if (change && etcd_storage_MemberChange_type(change) <= REMOVE)
-            etcd_voters_set(voters, etcd_storage_MemberChange_member(change),
-                            etcd_storage_MemberChange_type(change) == ADD_VOTER);
+            entry->is_member_change && entry->index > database->applied_index
+                ? ETCD__PARSE(etcd_storage_MemberChange, entry->data, arena)
+                : NULL;
+        int type = change ? etcd_storage_MemberChange_type(change) : UPDATE;
+        if (type != UPDATE) {
+            commit_change(&c, id);
+            id = etcd_storage_MemberChange_member(change);
+            unsigned roles = node_conversion_roles(&c, id) | NODE_ETCD_MEMBER;
+            node_conversion_set(&c, id,
+                                type == REMOVE ? roles & NODE_ETCD_ELECTOR
+                                               : roles | (type == ADD_VOTER) * NODE_ETCD_VOTER);
+        }
+        if (entry->index <= wal->commit_index) {
+            commit_change(&c, id);
+            c.commit_term = entry->term;
+            c.commit_index = entry->index;
+        }
     }
     upb_Arena_Free(arena);
+    return c;
 }

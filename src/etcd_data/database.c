@@ -4,6 +4,8 @@
 #include "base/sha256.h"
 
 #include <endian.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* Pages are a multiple of this, so the length tells whether a checksum follows them. */
@@ -15,22 +17,8 @@
 struct opening {
     struct etcd_database database;
     struct failure *failure;
+    struct bytes raft_members; /* JSON that begins with Raft's list of voters; empty before 3.5 */
 };
-
-bool etcd_voters_have(const struct etcd_voters *voters, uint64_t id) {
-    for (size_t i = 0; i < voters->count; i++)
-        if (voters->ids[i] == id)
-            return true;
-    return false;
-}
-
-void etcd_voters_set(struct etcd_voters *voters, uint64_t id, bool is_voter) {
-    for (size_t i = 0; i < voters->count; i++)
-        if (voters->ids[i] == id)
-            voters->ids[i] = voters->ids[--voters->count];
-    if (is_voter && voters->count < ETCD_VOTERS_MAX)
-        voters->ids[voters->count++] = id;
-}
 
 static uint64_t number_at(const uint8_t *data) {
     uint64_t value;
@@ -85,6 +73,8 @@ static enum status take_meta(void *context, struct bytes key, struct bytes value
     struct opening *o = context;
     if (is(key, "consistent_index"))
         return take_number(value, &o->database.applied_index);
+    if (is(key, "confState"))
+        o->raft_members = value;
     if (is(key, "term"))
         return take_number(value, &o->database.applied_term);
     if (is(key, "scheduledCompactRev") || is(key, "finishedCompactRev"))
@@ -105,15 +95,33 @@ static enum status take_auth(void *context, struct bytes key, struct bytes value
     return status;
 }
 
+/* Before 3.5.20, etcd did not record a promotion in the member itself. */
+static bool is_raft_voter(struct bytes json, uint64_t id) {
+    char digits[21];
+    size_t len = (size_t)snprintf(digits, sizeof digits, "%" PRIu64, id);
+    const uint8_t *end = json.len > 0 ? memchr(json.data, ']', json.len) : NULL;
+    return end && memmem(json.data, (size_t)(end - json.data), digits, len);
+}
+
 /* The key is the ID in hexadecimal digits, the value compact JSON. */
-static enum status take_member(void *voters, struct bytes key, struct bytes value) {
+static enum status take_member(void *context, struct bytes key, struct bytes value) {
     static const char learner[] = "\"isLearner\":true";
+    struct opening *o = context;
     char digits[17] = "";
     if (key.len >= sizeof digits)
         return STATUS_CORRUPT;
     memcpy(digits, key.data, key.len);
-    etcd_voters_set(voters, strtoull(digits, NULL, 16),
-                    !memmem(value.data, value.len, learner, sizeof learner - 1));
+    uint64_t id = strtoull(digits, NULL, 16);
+    bool is_voter = !memmem(value.data, value.len, learner, sizeof learner - 1) ||
+                    is_raft_voter(o->raft_members, id);
+    node_conversion_set(&o->database.members, id, NODE_ETCD_MEMBER | is_voter * NODE_ETCD_MAY_VOTE);
+    return STATUS_OK;
+}
+
+static enum status take_removed(void *database, struct bytes key, struct bytes value) {
+    (void)key;
+    (void)value;
+    ((struct etcd_database *)database)->has_removed_members = true;
     return STATUS_OK;
 }
 
@@ -153,7 +161,9 @@ enum status etcd_database_open(struct bytes file, struct etcd_database *ret_data
     if (status == STATUS_OK)
         status = etcd__bucket_each(database, "auth", take_auth, database, failure);
     if (status == STATUS_OK)
-        status = etcd__bucket_each(database, "members", take_member, &database->voters, failure);
+        status = etcd__bucket_each(database, "members", take_member, &o, failure);
+    if (status == STATUS_OK)
+        status = etcd__bucket_each(database, "members_removed", take_removed, database, failure);
     if (status == STATUS_OK)
         *ret_database = *database;
     return status;

@@ -13,16 +13,7 @@
 #include "base/failure.h"
 #include "etcd_data/bolt/bolt.h"
 #include "kv/load.h"
-
-#define ETCD_VOTERS_MAX ((size_t)64)
-
-struct etcd_voters {
-    uint64_t ids[ETCD_VOTERS_MAX];
-    size_t count;
-};
-
-bool etcd_voters_have(const struct etcd_voters *voters, uint64_t id);
-void etcd_voters_set(struct etcd_voters *voters, uint64_t id, bool is_voter);
+#include "node/node_conversion.h"
 
 struct etcd_database {
     struct bolt_file bolt;
@@ -32,7 +23,8 @@ struct etcd_database {
     int64_t compact_revision;
     bool has_auth;
     int64_t auth_revision;
-    struct etcd_voters voters;
+    struct node_conversion members; /* as of applied_index */
+    bool has_removed_members;
 };
 
 /* Borrows `file` for as long as the database is used. */

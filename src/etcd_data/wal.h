@@ -41,9 +41,9 @@ MUST_USE enum status etcd_wal_read(struct etcd_wal *wal, struct bytes file, bool
                                    struct failure *failure);
 void etcd_wal_close(struct etcd_wal *wal);
 
-/* Apply the member changes after entry `applied_index`. */
-void etcd_wal_voters(const struct etcd_wal *wal, raft_index applied_index,
-                     struct etcd_voters *voters);
+/* The members of the database, with the changes that it has not applied. */
+struct node_conversion etcd_wal_members(const struct etcd_wal *wal,
+                                        const struct etcd_database *database);
 
 /* Give the entry the effect that it has in etcd. Requests that etcd denied are in the log too, and
  * have none. STATUS_UNSUPPORTED: the effect cannot be reproduced exactly. */

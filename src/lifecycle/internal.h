@@ -67,6 +67,8 @@ struct lifecycle_standing {
     bool is_sealed; /* by its own knowledge */
     struct node_source source;
     size_t voter_count; /* that an automatic restore has to bring back; otherwise 0 */
+    uint64_t etcd_member_id;
+    struct node_conversion etcd; /* belongs to the restored state */
 };
 
 struct lifecycle_known {
@@ -84,6 +86,7 @@ enum lifecycle_obstacle {
     LIFECYCLE_OBSTACLE_FOREIGN,   /* half of the nodes belong to another cluster */
     LIFECYCLE_OBSTACLE_MINORITY,  /* too few nodes are connected */
     LIFECYCLE_OBSTACLE_UNFIT,     /* likewise, and a connected one cannot be a witness */
+    LIFECYCLE_OBSTACLE_ETCD,      /* too few of etcd's voters have converted */
     LIFECYCLE_OBSTACLE_LATE,      /* it gives the other nodes time to start */
     LIFECYCLE_OBSTACLE_PROPOSER,  /* another node is to propose */
     LIFECYCLE_OBSTACLE_BACKUP,    /* the archive has to be surveyed or restored first */
@@ -92,7 +95,8 @@ enum lifecycle_obstacle {
 struct lifecycle_verdict {
     enum lifecycle_obstacle obstacle;
     char name[NAME_BYTES_MAX]; /* of the node that causes it; empty: not known */
-    size_t count;              /* MINORITY: the nodes that could take part */
+    size_t count;              /* MINORITY, ETCD: the nodes that could take part */
+    size_t needed;             /* ETCD: a majority */
 };
 
 struct lifecycle_archive {
@@ -269,6 +273,8 @@ struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile 
 bool lifecycle__is_alike(const struct lifecycle_standing *a, const struct lifecycle_standing *b);
 /* Whether a cluster that starts from `a` has every write of `b`. */
 bool lifecycle__covers(const struct lifecycle_standing *a, const struct lifecycle_standing *b);
+/* The same for this node, without the entries that etcd has never committed. */
+bool lifecycle__may_yield(const struct lifecycle *l, const struct lifecycle_standing *base);
 void lifecycle__open_restored(struct lifecycle *l);
 /* Advertises the standing if it has changed, and reports missing voters. */
 void lifecycle__tend_standing(struct lifecycle *l);

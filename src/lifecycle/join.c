@@ -86,7 +86,7 @@ enum status lifecycle__tell_bootstrap(struct lifecycle *l, struct bootstrap_even
  * other. */
 enum status lifecycle__introduce(struct lifecycle *l, const struct lifecycle_known *peer) {
     bool is_hidden = l->standing.is_restored && l->status.cluster_id == 0 &&
-                     !lifecycle__covers(&peer->standing, &l->standing);
+                     !lifecycle__may_yield(l, &peer->standing);
     const struct bootstrap_event event = {.kind = BOOTSTRAP_EVENT_CONNECTED,
                                           .connected = {peer->id, peer->name,
                                                         is_hidden ? 0 : peer->cluster_id}};
@@ -133,7 +133,7 @@ static const struct lifecycle_standing *base_of_cluster(const struct lifecycle *
  * cluster's first one sets it aside, and returns blank. */
 static bool keeps_its_state(struct lifecycle *l) {
     const struct lifecycle_standing *base = base_of_cluster(l);
-    if (!base || !lifecycle__covers(base, &l->standing))
+    if (!base || !lifecycle__may_yield(l, base))
         return false;
     if (lifecycle__is_alike(base, &l->standing) || PLANTED(join_with_other_state))
         return true;

@@ -29,6 +29,8 @@
  *  - A restored node that expects others creates a cluster only together with a majority of them,
  *    and each node promises durably to help with one cluster. Silence never counts. So a second
  *    cluster needs a majority of directories that belong to none.
+ *  - Converted members of etcd create a cluster only from a log with which etcd could have elected
+ *    a leader among them. A member sets aside only entries that it does not know to be committed.
  *  - A backup is restored only if the archive's lineage leaves one candidate, as many nodes are
  *    blank as it had voters, and it stays silent before and after it is sealed. With
  *    BACKUP_RESTORE=auto, an empty cluster needs a survey that found no candidate.
@@ -39,6 +41,7 @@
 #define PHALANX_LIFECYCLE_LIFECYCLE_H
 
 #include "bootstrap/bootstrap.h"
+#include "node/node_conversion.h"
 #include "node/node_lineage.h"
 #include "os/exit_status.h"
 
@@ -49,7 +52,7 @@
 #define LIFECYCLE_DIGEST_BYTES ((size_t)32)
 
 /* What else a node advertises, in an encoding of this module. */
-#define LIFECYCLE_STANDING_BYTES ((size_t)50)
+#define LIFECYCLE_STANDING_BYTES ((size_t)58 + NODE_CONVERSION_BYTES_MAX)
 
 #define LIFECYCLE_NOTE_BYTES_MAX BOOTSTRAP_RECORD_BYTES_MAX
 
@@ -124,6 +127,7 @@ struct lifecycle_config {
     bool has_backup;            /* BACKUP_URL */
     bool restores_backup;       /* the same, and BACKUP_RESTORE=auto */
     bool has_set_label;         /* CLUSTER */
+    uint64_t etcd_member_id;    /* that this node had before a conversion in place; 0: none */
     uint64_t retry_ms;          /* as for bootstrap */
 };
 
@@ -368,6 +372,11 @@ enum node_writes lifecycle_writes(const struct lifecycle *l, uint64_t now_ms);
 /* Whether the node has yet to enter its first cluster, so that a deployment need not wait for
  * it. */
 bool lifecycle_is_new(const struct lifecycle *l);
+
+/* The enum node_etcd_role bits of a peer that advertises this node's digest, for its admission to
+ * the cluster. False: it is not a converted member of etcd, so its name decides. */
+bool lifecycle_etcd_roles(const struct lifecycle *l, const struct lifecycle_profile *peer,
+                          unsigned *ret_roles);
 
 /* What the node waits for, as one line. Empty in OPENING and STOPPING, and for a member that
  * accepts writes. */

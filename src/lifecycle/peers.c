@@ -25,7 +25,7 @@ bool lifecycle__is_expected(const struct lifecycle *l, const struct lifecycle_kn
     for (size_t i = 0; i < l->config.name_count; i++)
         if (strcmp(l->names[i], peer->name) == 0)
             return true;
-    return l->config.name_count == 0 ||
+    return l->config.name_count == 0 || peer->standing.etcd.count > 0 ||
            (peer->standing.is_restored && peer->standing.voter_count > l->config.expect);
 }
 

@@ -4,7 +4,11 @@
  * one with the newest data proposes, and among equals the smallest identity. It needs a majority of
  * the expected nodes. Those with its digest become the first voters; blank ones, and those with
  * another state of its family, are witnesses. Any two majorities share a node, and bootstrap lets
- * that node help with one cluster only. */
+ * that node help with one cluster only.
+ *
+ * Members of etcd that have converted their own data need a majority of etcd's voters instead, and
+ * none with a newer log. So etcd could have elected the proposer, which has every acknowledged write
+ * (thesis 3.6.1), and the members that still run etcd can commit nothing. */
 #include "lifecycle/internal.h"
 
 #include <stdio.h>
@@ -13,6 +17,8 @@
 /* How long a majority waits for the remaining nodes, in multiples of retry_ms. One of those may
  * have newer data. */
 #define LATE_RETRIES 25
+/* The same for members of etcd. A majority has every acknowledged write, and clients are waiting. */
+#define LATE_ETCD_RETRIES 5
 
 static void hinder(struct lifecycle *l, enum lifecycle_obstacle obstacle, const char *name) {
     l->verdict.obstacle = obstacle;
@@ -24,16 +30,31 @@ static void hinder(struct lifecycle *l, enum lifecycle_obstacle obstacle, const 
 
 /* ---- The proposer ---------------------------------------------------------------------------- */
 
+/* The proposer becomes a voter, so a learner does not propose. Of the members with equal logs, some
+ * may know that the last change is committed, and one may be removed by it. */
+static unsigned rank_of(const struct lifecycle_standing *standing) {
+    const struct node_conversion *etcd = &standing->etcd;
+    unsigned roles = node_conversion_roles(etcd, standing->etcd_member_id);
+    bool is_in_doubt = node_conversion_count(etcd, NODE_ETCD_VOTER) !=
+                       node_conversion_count(etcd, NODE_ETCD_ELECTOR);
+    if (etcd->count == 0 || (roles & NODE_ETCD_VOTER) || PLANTED(learner_proposes))
+        return is_in_doubt && !PLANTED(doubt_is_ignored) ? 2 : 3;
+    return (roles & NODE_ETCD_ELECTOR) != 0;
+}
+
 static bool precedes(const struct lifecycle_known *a, const struct lifecycle_known *b) {
+    unsigned rank = rank_of(&a->standing), other = rank_of(&b->standing);
     return lifecycle__covers(&a->standing, &b->standing) &&
-           (!lifecycle__covers(&b->standing, &a->standing) || a->id < b->id);
+           (!lifecycle__covers(&b->standing, &a->standing) ||
+            (rank != other ? rank > other : a->id < b->id));
 }
 
 static bool are_related(const struct lifecycle_standing *a, const struct lifecycle_standing *b) {
     return lifecycle__covers(a, b) || lifecycle__covers(b, a);
 }
 
-/* NULL: no restored node is connected, or two have unrelated data. */
+/* NULL: no restored node is connected, or two have unrelated data. A node of rank 0 returns itself
+ * if there is no other. */
 static const struct lifecycle_known *find_proposer(struct lifecycle *l,
                                                    const struct lifecycle_known *self) {
     const struct lifecycle_known *best = self->standing.is_restored ? self : NULL;
@@ -46,7 +67,8 @@ static const struct lifecycle_known *find_proposer(struct lifecycle *l,
             hinder(l, LIFECYCLE_OBSTACLE_DIFFERENT, peer->name);
             return NULL;
         }
-        if (peer->cluster_id == 0 && (!best || precedes(peer, best)))
+        if (peer->cluster_id == 0 && rank_of(&peer->standing) > 0 &&
+            (!best || rank_of(&best->standing) == 0 || precedes(peer, best)))
             best = peer;
     }
     return best;
@@ -71,7 +93,7 @@ static bool sees_other_cluster(struct lifecycle *l) {
     }
     if (!member)
         return l->status.is_refusing;
-    bool is_joinable = lifecycle__covers(&member->standing, &l->standing);
+    bool is_joinable = lifecycle__may_yield(l, &member->standing);
     hinder(l, is_joinable ? LIFECYCLE_OBSTACLE_NONE : LIFECYCLE_OBSTACLE_OLDER, member->name);
     return true;
 }
@@ -127,24 +149,68 @@ static void name_missing(struct lifecycle *l, const struct raft_configuration *m
     }
 }
 
+static bool gather_restored(struct lifecycle *l, const struct lifecycle_known *self,
+                            struct raft_configuration *members) {
+    add_member(members, self, RAFT_VOTER_NEW);
+    add_peers(l, RAFT_VOTER_NEW, members);
+    add_peers(l, RAFT_LEARNER, members);
+    if (2 * members->count > l->config.expect || PLANTED(alone_in_silence))
+        return true;
+    name_missing(l, members);
+    return false;
+}
+
+/* Bootstrap wants the proposer to have the smallest identity among the first voters. */
+static bool gather_converted(struct lifecycle *l, const struct lifecycle_known *self,
+                             const struct lifecycle_known *proposer,
+                             struct raft_configuration *members) {
+    const struct lifecycle_standing *newest = &proposer->standing;
+    struct node_conversion present = {0};
+    for (size_t i = 0; i <= l->peer_count && members->count < MEMBERS_MAX; i++) {
+        const struct lifecycle_known *node = i == 0 ? self : &l->peers[i - 1];
+        unsigned roles = node_conversion_roles(&newest->etcd, node->standing.etcd_member_id);
+        if (node->cluster_id != 0 || has_name(members, node->name) ||
+            !(lifecycle__covers(newest, &node->standing) || PLANTED(blank_member_counts)) ||
+            !((roles & NODE_ETCD_MAY_VOTE) || PLANTED(learner_proposes)))
+            continue;
+        bool is_voter = node->id > proposer->id && (roles & NODE_ETCD_VOTER) &&
+                        lifecycle__is_alike(newest, &node->standing);
+        add_member(members, node, is_voter || node == proposer ? RAFT_VOTER_NEW : RAFT_LEARNER);
+        node_conversion_set(&present, node->standing.etcd_member_id, roles);
+    }
+    enum node_etcd_role role =
+        PLANTED(uncommitted_change_counts) ? NODE_ETCD_VOTER : NODE_ETCD_ELECTOR;
+    l->verdict.count = node_conversion_count(&present, role);
+    l->verdict.needed = node_conversion_count(&newest->etcd, role) / 2 + 1;
+    if ((l->verdict.count >= l->verdict.needed || PLANTED(etcd_needs_no_majority)) &&
+        rank_of(newest) > 0)
+        return true;
+    hinder(l, LIFECYCLE_OBSTACLE_ETCD, "");
+    for (size_t i = l->config.name_count; i-- > 0;)
+        if (!has_name(members, l->names[i]) && strcmp(l->names[i], l->name) != 0)
+            hinder(l, LIFECYCLE_OBSTACLE_ETCD, l->names[i]);
+    return false;
+}
+
 static void plan_as_restored(struct lifecycle *l, const struct lifecycle_known *self,
                              const struct lifecycle_known *proposer, uint64_t propose_at_ms,
                              struct bootstrap_plan *plan) {
     struct raft_configuration members = {0};
-    add_member(&members, self, RAFT_VOTER_NEW);
-    add_peers(l, RAFT_VOTER_NEW, &members);
-    add_peers(l, RAFT_LEARNER, &members);
-    qsort(members.members, members.count, sizeof *members.members, compare_members);
+    const struct node_conversion *etcd = &proposer->standing.etcd;
+    bool is_converted = etcd->count > 0;
+    size_t expect = is_converted ? node_conversion_count(etcd, NODE_ETCD_VOTER) : l->config.expect;
     plan->proposer = proposer->id;
-    if (2 * members.count <= l->config.expect && !PLANTED(alone_in_silence)) {
-        name_missing(l, &members);
+    if (!(is_converted ? gather_converted(l, self, proposer, &members)
+                       : gather_restored(l, self, &members)))
         return;
-    }
+    qsort(members.members, members.count, sizeof *members.members, compare_members);
     l->propose_at_ms =
-        propose_at_ms != 0 ? propose_at_ms : l->now_ms + LATE_RETRIES * l->config.retry_ms;
+        propose_at_ms != 0
+            ? propose_at_ms
+            : lifecycle__after(l, l->now_ms, is_converted ? LATE_ETCD_RETRIES : LATE_RETRIES);
     if (proposer != self)
         hinder(l, LIFECYCLE_OBSTACLE_PROPOSER, proposer->name);
-    else if (members.count < l->config.expect && l->now_ms < l->propose_at_ms)
+    else if (members.count < expect && l->now_ms < l->propose_at_ms)
         hinder(l, LIFECYCLE_OBSTACLE_LATE, "");
     else if (members.members[0].id == self->id)
         plan->members = members;

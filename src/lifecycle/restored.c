@@ -44,8 +44,8 @@ static void take_digest(struct lifecycle_standing *standing, struct bytes digest
         memcpy(standing->digest, digest.data, digest.len);
 }
 
-/* The standing is a byte of flags, the origin and, since 2.4, the source. Later versions may append
- * more. */
+/* The standing is a byte of flags, the origin and, since 2.4, the source and the
+ * conversion. Later versions may append more. */
 struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile *profile) {
     struct wire_reader r = wire_reader_of(profile->standing);
     uint8_t flags = wire_get_u8(&r);
@@ -55,13 +55,15 @@ struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile 
                                           .is_empty = flags & FLAG_IS_EMPTY,
                                           .is_sealed = flags & FLAG_IS_SEALED};
     get_source(&r, &standing);
+    standing.etcd_member_id = wire_get_u64(&r);
+    standing.etcd = node_conversion_get(&r);
     take_digest(&standing, profile->digest);
     return standing;
 }
 
 static void advertise(struct lifecycle *l) {
     const struct lifecycle_standing *own = &l->standing;
-    uint8_t memory[LIFECYCLE_STANDING_BYTES];
+    uint8_t memory[LIFECYCLE_STANDING_BYTES] = {0};
     struct wire_writer w = wire_writer_of(memory, sizeof memory);
     wire_put_u8(&w, (uint8_t)((own->can_witness ? FLAG_CAN_WITNESS : 0) |
                               (own->restores_backup ? FLAG_RESTORES_BACKUP : 0) |
@@ -69,7 +71,9 @@ static void advertise(struct lifecycle *l) {
                               (own->is_sealed ? FLAG_IS_SEALED : 0)));
     put_origin(&w, &own->origin);
     put_source(&w, own);
-    CHECK(w.len == sizeof memory);
+    wire_put_u64(&w, own->etcd_member_id);
+    node_conversion_put(&w, &own->etcd);
+    CHECK(!w.has_failed);
     if (l->is_started && l->advertises_digest == own->is_restored &&
         memcmp(memory, l->advertised, sizeof memory) == 0)
         return;
@@ -98,6 +102,16 @@ bool lifecycle__covers(const struct lifecycle_standing *a, const struct lifecycl
            (x->term != y->term ? x->term > y->term : x->index >= y->index);
 }
 
+/* The rest of the log cannot have been committed, unless an operator went back to etcd. */
+bool lifecycle__may_yield(const struct lifecycle *l, const struct lifecycle_standing *base) {
+    struct lifecycle_standing own = l->standing;
+    if (own.etcd.count > 0 && !PLANTED(uncommitted_entries_count)) {
+        own.origin.term = PLANTED(yield_committed_entries) ? 0 : own.etcd.commit_term;
+        own.origin.index = own.etcd.commit_index;
+    }
+    return lifecycle__covers(base, &own);
+}
+
 /* ---- This node ------------------------------------------------------------------------------- */
 
 /* Both notes begin with the digest. The origin follows in one of them. */
@@ -111,6 +125,9 @@ static void read_standing(struct lifecycle *l) {
         wire_reader_of(related.len > 0 ? related : lifecycle__note(l, LIFECYCLE_NOTE_RESTORED));
     take_digest(&l->standing, wire_get(&r, LIFECYCLE_DIGEST_BYTES));
     l->standing.origin = get_origin(&r);
+    l->standing.etcd = node_conversion_get(&r);
+    l->standing.etcd_member_id = l->config.etcd_member_id;
+    l->config.is_alone &= l->config.etcd_member_id == 0; /* the other members know its address */
     r = wire_reader_of(lifecycle__note(l, LIFECYCLE_NOTE_SOURCE));
     get_source(&r, &l->standing);
     l->standing.can_witness =
@@ -135,7 +152,7 @@ void lifecycle__open_restored(struct lifecycle *l) {
     advertise(l);
     if (!l->standing.is_restored || !has_never_run(l))
         return;
-    if (l->config.expect < 2 || l->config.forces_new_cluster)
+    if ((l->config.expect < 2 && l->standing.etcd.count == 0) || l->config.forces_new_cluster)
         return;
     if (PLANTED(recovered_serves_at_once) && l->standing.origin.family != 0)
         return;
@@ -158,16 +175,20 @@ static size_t count_voters(const struct raft_configuration *members) {
 }
 
 static size_t count_expected(const struct lifecycle *l) {
+    if (l->standing.etcd.count > 0)
+        return node_conversion_count(&l->standing.etcd, NODE_ETCD_VOTER);
     return l->standing.voter_count > l->config.expect ? l->standing.voter_count : l->config.expect;
 }
 
 /* Otherwise a later restore of the same data would join this cluster, and so be undone. */
 void lifecycle__follow_restored(struct lifecycle *l, const struct raft_configuration *applied) {
-    if (!l->standing.is_restored || count_voters(applied) < count_expected(l))
+    if (!l->standing.is_restored || count_voters(applied) < count_expected(l) ||
+        applied->count < node_conversion_count(&l->standing.etcd, NODE_ETCD_MEMBER))
         return;
     lifecycle__write_note(l, note_of(&l->standing), (struct bytes){0});
     l->standing.is_restored = false;
     l->standing.origin = (struct lifecycle_origin){0};
+    l->standing.etcd = (struct node_conversion){0};
 }
 
 static void adopt_source(struct lifecycle *l, const struct lifecycle_standing *other) {
@@ -198,15 +219,28 @@ void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known
     take_digest(&l->standing, bytes_of(peer->standing.digest, sizeof peer->standing.digest));
     l->standing.origin = peer->standing.origin;
     l->standing.voter_count = peer->standing.voter_count;
+    l->standing.etcd = peer->standing.etcd;
     wire_put(&w, l->standing.digest, sizeof l->standing.digest);
     if (l->standing.origin.family != 0)
         put_origin(&w, &l->standing.origin);
+    if (l->standing.etcd.count > 0)
+        node_conversion_put(&w, &l->standing.etcd);
     lifecycle__write_note(l, note_of(&l->standing), bytes_of(memory, w.len));
+}
+
+bool lifecycle_etcd_roles(const struct lifecycle *l, const struct lifecycle_profile *peer,
+                          unsigned *ret_roles) {
+    uint64_t id = lifecycle__standing_of(peer).etcd_member_id;
+    *ret_roles = node_conversion_roles(&l->standing.etcd, id);
+    return id != 0 && l->standing.etcd.count > 0;
 }
 
 static const char *find_outsider(const struct lifecycle *l) {
     for (size_t i = 0; i < l->peer_count; i++) {
         const struct raft_member *member = raft_configuration_find(&l->members, l->peers[i].id);
+        uint64_t etcd_id = l->peers[i].standing.etcd_member_id;
+        if (etcd_id != 0 && !(node_conversion_roles(&l->standing.etcd, etcd_id) & NODE_ETCD_VOTER))
+            continue;
         if (!member || member->rights == RAFT_LEARNER)
             return l->peers[i].name;
     }
@@ -218,7 +252,9 @@ void lifecycle__tend_standing(struct lifecycle *l) {
     if (!l->is_started || l->status.phase == LIFECYCLE_STOPPING)
         return;
     advertise(l);
-    bool is_incomplete = l->has_replica && l->standing.is_restored;
+    bool is_incomplete =
+        l->has_replica && l->standing.is_restored &&
+        (l->standing.etcd.count == 0 || count_voters(&l->members) < count_expected(l));
     lineage->voters_expected = is_incomplete ? count_expected(l) : 0;
     (void)snprintf(lineage->outsider, sizeof lineage->outsider, "%s",
                    is_incomplete ? find_outsider(l) : "");

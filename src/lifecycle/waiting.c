@@ -168,6 +168,15 @@ static void explain_verdict(const struct lifecycle *l, char *text) {
             "--rejoin",
             name);
         break;
+    case LIFECYCLE_OBSTACLE_ETCD:
+        SAY(text,
+            "a majority of etcd's voters: %zu of the %zu that are needed have converted their "
+            "data. "
+            "Start %.64s with Phalanx too. To go back to etcd, stop this node and remove the file "
+            "`proxy` from its data directory. If the majority is lost for good, start one member "
+            "once with --force-new-cluster",
+            l->verdict.count, l->verdict.needed, *name ? name : "the other members");
+        break;
     case LIFECYCLE_OBSTACLE_LATE:
         SAY(text, "this node was restored, and waits a few seconds for the remaining members");
         break;

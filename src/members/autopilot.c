@@ -242,7 +242,7 @@ static struct autopilot_change admit_restored(struct autopilot *a,
     bool has_room = view->restored_voters > a->config.expect
                         ? count_voters(view) < view->restored_voters
                         : count_voters(view) < a->config.expect && is_expected(a, node->name);
-    if (!node->is_restored || !has_room || voter_called(view, node->name) ||
+    if (!node->is_restored || !(has_room || node->was_in_etcd) || voter_called(view, node->name) ||
         autopilot_was_removed(a, node->id))
         return change;
     if (!member && view->members->count < MEMBERS_MAX)

@@ -54,6 +54,7 @@ struct autopilot_node {
     char name[NAME_BYTES_MAX];
     raft_id place;    /* the placeholder that it has come for; 0: it was not invited */
     bool is_restored; /* from the same snapshot as the leader: an initial member that came late */
+    bool was_in_etcd; /* and a member of the converted cluster, so its name does not matter */
     bool is_heard;    /* it answered within an election timeout */
     bool is_dead; /* gossip calls it dead, or knows it no more; true where gossip does not run */
     bool is_caught_up; /* as in struct raft_peer_status */

@@ -5,6 +5,7 @@
 #include "base/wire.h"
 #include "members/internal.h"
 #include "members/invitation.h"
+#include "node/node_conversion.h"
 #include "os/clock.h"
 #include "os/logger.h"
 
@@ -89,6 +90,10 @@ static void fill_node(struct members *m, raft_id id, const char *name, struct au
     to->is_restored = peers_is_restored_alike(m->config.peers, id) &&
                       (!m->is_guarded || peers_is_target(m->config.peers, id));
     bool is_member = replica_peer_status(m->replica, id, &peer);
+    unsigned roles;
+    to->was_in_etcd = to->is_restored && m->config.etcd_roles(m->config.context, id, &roles);
+    if (to->was_in_etcd) /* a learner is added, and not promoted */
+        to->is_restored = roles & (is_member ? NODE_ETCD_VOTER : NODE_ETCD_MEMBER);
     to->is_caught_up = peer.is_caught_up;
     to->match_index = peer.match_index;
     to->is_heard =

@@ -40,6 +40,8 @@ struct members_config {
     bool knows_nodes; /* strangers cannot pass for nodes: there is a TLS_NAME or a GOSSIP_KEY */
     struct autopilot_config autopilot; /* steady_ms is worked out */
     const struct node_lineage *lineage;
+    bool (*etcd_roles)(void *context, raft_id id, unsigned *ret_roles); /* lifecycle_etcd_roles() */
+    void *context;
     struct placement_config placement;
     struct store_log *log; /* keeps who was removed */
     struct log_writer *log_writer;

@@ -2,6 +2,7 @@
 #include "peers/internal.h"
 
 #include "base/wire.h"
+#include "node/node_conversion.h"
 #include "os/clock.h"
 #include "os/logger.h"
 #include "version.h"
@@ -371,11 +372,14 @@ static void on_up(struct callback *event) {
 }
 
 /* Without a CLUSTER of its own, a blank node takes the label of a bootstrapped node that it has
- * dialled. */
+ * dialled. No setting has the label of a converted cluster, so it always takes that one. */
 static bool may_adopt(const struct peers_link *link, const struct rpc_hello *hello) {
     const struct peers *peers = link->peers;
-    return peers->config.may_adopt_label && peers->self.cluster_id == 0 && hello->cluster_id != 0 &&
-           !rpc_link_is_incoming(link->rpc);
+    bool is_converted =
+        strncmp(hello->cluster_label, NODE_CONVERTED_LABEL, strlen(NODE_CONVERTED_LABEL)) == 0 &&
+        peers->config.profile && !peers->config.profile->is_restored;
+    return (peers->config.may_adopt_label || is_converted) && peers->self.cluster_id == 0 &&
+           hello->cluster_id != 0 && !rpc_link_is_incoming(link->rpc);
 }
 
 static bool is_fellow_member(const struct peers *peers, const struct rpc_hello *hello) {

@@ -34,7 +34,7 @@ struct peers_profile {
     char client_address[ADDRESS_BYTES_MAX];
     bool is_restored; /* from a snapshot, and its cluster is not complete yet */
     uint8_t restored_digest[SHA256_BYTES];
-    uint8_t standing[64]; /* lifecycle_standing_encode(); from version 2.3 on */
+    uint8_t standing[256]; /* lifecycle_standing_encode(); from version 2.3 on */
     size_t standing_len;
 };
 

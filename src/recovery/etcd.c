@@ -32,22 +32,45 @@ static bool is_snapshot(const struct etcd_member *member) {
     return member->wal_file_count == 0 || (!wal->has_requests && wal->snapshot.term == 1);
 }
 
+static struct recovery_etcd_member identity_of(const struct etcd_wal *wal) {
+    return (struct recovery_etcd_member){wal->cluster_id, wal->member_id, wal->last_term,
+                                         wal->last_index};
+}
+
+enum status recovery__identify_etcd(struct recovery *r) {
+    struct etcd_member member = {0};
+    enum status status = recovery__etcd_open(r, r->sources->paths[0], &member);
+    r->result.etcd_member = identity_of(&member.wal);
+    recovery__etcd_close(&member);
+    return status;
+}
+
+/* In place, the lifecycle finds the newest log among a majority later. */
 static enum status check_quorum(struct recovery *r, const struct etcd_member *all,
                                 const struct etcd_member *newest) {
-    struct etcd_voters voters = newest->database.voters;
-    struct etcd_voters given = {0};
+    const struct etcd_database *database = &newest->database;
+    const struct node_conversion members = etcd_wal_members(&newest->wal, database);
+    struct node_conversion given = {0};
+    size_t voters = node_conversion_count(&members, NODE_ETCD_VOTER);
     if (is_snapshot(newest)) {
         r->result.is_complete = false;
         return STATUS_OK;
     }
-    etcd_wal_voters(&newest->wal, newest->database.applied_index, &voters);
-    if (voters.count == 0)
+    if (voters == 0)
         return FAILURE(r->failure, STATUS_PRECONDITION,
                        "%s: this member has received no data from its cluster", newest->path);
     for (size_t i = 0; i < r->sources->count; i++)
-        etcd_voters_set(&given, all[i].wal.member_id,
-                        etcd_voters_have(&voters, all[i].wal.member_id));
-    return recovery__check_quorum(r, given.count, voters.count);
+        node_conversion_set(&given, all[i].wal.member_id,
+                            node_conversion_roles(&members, all[i].wal.member_id) &
+                                NODE_ETCD_VOTER);
+    bool has_had_others =
+        members.count > given.count || database->members.count > 1 || database->has_removed_members;
+    if (r->sources->is_in_place && has_had_others && members.count <= MEMBERS_MAX)
+        r->result.etcd_member = identity_of(&newest->wal);
+    if (r->result.etcd_member.id == 0 || r->sources->accepts_minority)
+        return recovery__check_quorum(r, given.count, voters);
+    store_restore_set_conversion(r->restore, newest->wal.cluster_id, &members);
+    return STATUS_OK;
 }
 
 /* ---- Converting it ------------------------------------------------------------------------- */

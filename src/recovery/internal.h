@@ -22,6 +22,9 @@ MUST_USE enum status recovery__read_snapshot(struct recovery *r);
 MUST_USE enum status recovery__read_survivors(struct recovery *r);
 MUST_USE enum status recovery__read_etcd(struct recovery *r);
 
+/* Sets only result.etcd_member, from the one source. */
+MUST_USE enum status recovery__identify_etcd(struct recovery *r);
+
 static inline const struct kv_meta *recovery__meta(const struct recovery *r) {
     return kv_machine_meta(store_restore_machine(r->restore));
 }
@@ -75,7 +78,9 @@ bool recovery__find_member(const char *path, char ret_member[PATH_MAX]);
 MUST_USE enum status recovery__kind_of(const char *path, enum recovery_kind *ret_kind,
                                        struct failure *failure);
 
-/* If the directory has data of an etcd, record that Phalanx's data supersedes it (start.c). */
-MUST_USE enum status recovery__supersede_etcd(const char *directory);
+/* If the directory has data of an etcd, record that Phalanx's data supersedes it, and whether that
+ * is the conversion of `member` (start.c). */
+MUST_USE enum status recovery__supersede_etcd(const char *directory,
+                                              const struct recovery_etcd_member *member);
 
 #endif

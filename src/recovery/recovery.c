@@ -162,7 +162,7 @@ enum status recovery_build(const struct recovery_sources *sources,
     if (status == STATUS_OK && target->bump != 0)
         status = bump(&r, target->bump);
     if (status == STATUS_OK)
-        status = recovery__supersede_etcd(r.target_path);
+        status = recovery__supersede_etcd(r.target_path, &r.result.etcd_member);
     if (status == STATUS_OK)
         status = store_restore_install(r.restore, target->role);
     if (status == STATUS_OK)

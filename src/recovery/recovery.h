@@ -20,6 +20,7 @@ struct recovery_sources {
     bool accepts_minority;  /* warn if acknowledged writes may be in files that are not given */
     bool accepts_loss;      /* the same, and also if a log is corrupt or etcd reported corruption */
     bool ignores_passwords; /* do not refuse hashes that cannot be used */
+    bool is_in_place; /* one member of etcd, which agrees with the others once they are converted */
     struct backup_archive *backup; /* adds its entries to data directories; NULL: none */
     void *context;
     void (*warn)(void *context, const char *text);
@@ -32,6 +33,14 @@ enum recovery_kind {
     RECOVERY_DIRECTORY,
     RECOVERY_ETCD_SNAPSHOT,
     RECOVERY_ETCD_DIRECTORY,
+};
+
+/* A member of an etcd cluster that was converted in place, and the end of its log. */
+struct recovery_etcd_member {
+    uint64_t cluster_id;
+    uint64_t id; /* 0: there is none */
+    raft_term last_term;
+    raft_index last_index;
 };
 
 struct recovery_result {
@@ -47,6 +56,7 @@ struct recovery_result {
     bool is_complete;       /* the sources hold every write that their cluster acknowledged */
     uint64_t written_at_ms; /* when the source was last written; 0: unknown */
     int64_t bump;           /* added to the revision */
+    struct recovery_etcd_member etcd_member;
     char aside[STORE_ASIDE_NAME_BYTES]; /* the folder with the data that was replaced, or empty */
 };
 
@@ -89,11 +99,15 @@ enum recovery_wish {
 };
 
 /* What a server does before it opens its stores: finish an interrupted replacement, convert the
- * data of an etcd in the directory, and carry out --force-new-cluster. Logs what it does.
+ * data of an etcd in the directory, and carry out --force-new-cluster. Logs what it does. `wal_dir`
+ * is etcd's --wal-dir, or NULL.
  *
  * STATUS_PRECONDITION  only the operator can decide which data to serve. */
 MUST_USE enum status recovery_at_start(struct store_directory *directory, enum recovery_wish wish,
-                                       struct failure *failure);
+                                       const char *wal_dir, struct failure *failure);
+
+/* The member of etcd that the node in this directory was. --rejoin and a recovery end that. */
+struct recovery_etcd_member recovery_converted_member(const char *directory);
 
 /* STATUS_UNSUPPORTED: another version wrote the directory, which is left unchanged. */
 MUST_USE enum status recovery_check_format(struct store_directory *directory,

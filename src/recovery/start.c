@@ -3,6 +3,7 @@
  *
  *     etcd-converting  a start began to convert member/, and the next one may try again
  *     etcd-superseded  size and time of member/snap/db when Phalanx's data took its place
+ *     etcd-member      the struct recovery_etcd_member that was converted, in hexadecimal numbers
  *     forced           the previous start had --force-new-cluster */
 #include "os/logger.h"
 #include "os/mapped_file.h"
@@ -13,15 +14,18 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define CONVERTING "etcd-converting"
 #define SUPERSEDED "etcd-superseded"
+#define MEMBER "etcd-member"
 #define FORCED "forced"
 #define ETCD_DATABASE "member/snap/db"
 #define STAMP_BYTES ((size_t)48)
+#define MEMBER_FORMAT "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 "\n"
 
 /* ---- Marks --------------------------------------------------------------------------------- */
 
@@ -67,11 +71,32 @@ static bool is_superseded(const char *directory) {
     return is_same;
 }
 
-enum status recovery__supersede_etcd(const char *directory) {
+struct recovery_etcd_member recovery_converted_member(const char *directory) {
+    char path[PATH_MAX];
+    struct recovery_etcd_member m = {0};
+    FILE *mark = fopen(recovery__join(directory, MEMBER, path), "re");
+    bool is_read =
+        mark && fscanf(mark, MEMBER_FORMAT, &m.cluster_id, &m.id, &m.last_term, &m.last_index) == 4;
+    if (mark)
+        (void)fclose(mark); /* only read from */
+    return is_read ? m : (struct recovery_etcd_member){0};
+}
+
+static enum status put_stamp(const char *directory) {
     char stamp[STAMP_BYTES];
     return etcd_stamp(directory, stamp) && !is_superseded(directory)
                ? put_mark(directory, SUPERSEDED, stamp)
                : STATUS_OK;
+}
+
+enum status recovery__supersede_etcd(const char *directory,
+                                     const struct recovery_etcd_member *member) {
+    char text[2 * STAMP_BYTES];
+    (void)snprintf(text, sizeof text, MEMBER_FORMAT, member->cluster_id, member->id,
+                   member->last_term, member->last_index);
+    enum status status =
+        member->id != 0 ? put_mark(directory, MEMBER, text) : remove_mark(directory, MEMBER);
+    return status == STATUS_OK ? put_stamp(directory) : status;
 }
 
 /* ---- Building in place --------------------------------------------------------------------- */
@@ -88,14 +113,11 @@ static void log_progress(void *context, uint64_t done_bytes, uint64_t total_byte
 }
 
 /* The result advertises its state, so that other restored nodes start no cluster beside it. */
-static enum status rebuild(struct store_directory *directory, const char *source, const char *name,
-                           bool is_forced, bool has_served, struct failure *failure) {
+static enum status rebuild(struct store_directory *directory,
+                           const struct recovery_sources *sources, const char *name,
+                           bool has_served, struct failure *failure) {
+    bool is_forced = sources->accepts_minority;
     bool is_bumped = is_forced && has_served;
-    const struct recovery_sources sources = {.paths = &source,
-                                             .count = 1,
-                                             .accepts_minority = is_forced,
-                                             .warn = log_warning,
-                                             .progress = log_progress};
     const struct recovery_target target = {
         .directory = directory,
         .name = name,
@@ -103,7 +125,7 @@ static enum status rebuild(struct store_directory *directory, const char *source
         .role = is_bumped ? STORE_RESTORE_RELATED : STORE_RESTORE_SHARED,
     };
     struct recovery_result result;
-    enum status status = recovery_build(&sources, &target, &result, failure);
+    enum status status = recovery_build(sources, &target, &result, failure);
     if (status == STATUS_OK)
         log_warn(is_forced ? "forced a new cluster: start the other members with --rejoin"
                            : "converted the data of etcd",
@@ -138,28 +160,76 @@ static bool etcd_came_first(const char *directory) {
                                                : database.st_mtime < lock.st_mtime);
 }
 
-static enum status convert_etcd(struct store_directory *directory, bool is_forced,
+/* The index of the node's state if its log has no entry: 0 if it is blank. Otherwise UINT64_MAX. */
+static raft_index unused_index(const char *directory) {
+    struct store_survivor *survivor;
+    enum status status = store_survivor_open(directory, true, &survivor);
+    const struct store_survivor_info *info = store_survivor_info(survivor);
+    bool is_unused = status == STATUS_OK && !info->is_log_corrupt &&
+                     (info->last_index < info->first_index || info->last_index == 0);
+    raft_index index = status == STATUS_NOT_FOUND ? 0 : is_unused ? info->last_index : UINT64_MAX;
+    store_survivor_close(survivor);
+    return index;
+}
+
+/* etcd may have run since the conversion. If its log is the same, the node keeps its data and so
+ * its promises. Otherwise the conversion is stale, and is set aside unless a cluster has used it. A
+ * forced start converts again too, because its result needs a bump. */
+static enum status review_conversion(struct store_directory *directory,
+                                     const struct recovery_sources *sources,
+                                     struct failure *failure) {
+    const char *path = store_directory_path(directory);
+    const struct recovery_etcd_member then = recovery_converted_member(path);
+    struct recovery r = {.sources = sources, .failure = failure, .result.etcd_member = then};
+    char aside[STORE_ASIDE_NAME_BYTES] = "";
+    if (then.id == 0 || !has_own_data(path))
+        return STATUS_OK;
+    bool was_kept_out = is_superseded(path) && recovery__has(path, "proxy");
+    enum status status = was_kept_out ? STATUS_OK : recovery__identify_etcd(&r);
+    bool is_stale = memcmp(&then, &r.result.etcd_member, sizeof then) != 0;
+    if (status == STATUS_OK && !is_stale)
+        status = put_stamp(path);
+    if (status != STATUS_OK || !(is_stale || sources->accepts_minority))
+        return status;
+    raft_index index = unused_index(path);
+    if (index != then.last_index && !(is_stale && index == 0))
+        return STATUS_OK;
+    status = put_mark(path, CONVERTING, "");
+    if (status == STATUS_OK)
+        status = store_directory_set_aside(directory, aside);
+    log_warn("the data of etcd is converted again", log_text("earlier_conversion", aside));
+    return status == STATUS_OK ? store_directory_regain(directory) : status;
+}
+
+static enum status convert_etcd(struct store_directory *directory, struct recovery_sources sources,
                                 struct failure *failure) {
     const char *path = store_directory_path(directory);
     char member[PATH_MAX];
     if (access(recovery__join(path, ETCD_DATABASE, member), F_OK) != 0)
         return errno == EACCES ? FAILURE(failure, STATUS_IO, "%s: %s", member, strerror(errno))
                                : STATUS_OK;
-    if (has_own_data(path) && etcd_came_first(path))
+    const char *source = recovery__join(path, "member", member);
+    sources.paths = &source;
+    sources.is_in_place = true;
+    enum status status = review_conversion(directory, &sources, failure);
+    if (status != STATUS_OK)
+        return status;
+    bool is_resumed = recovery__has(path, CONVERTING) && !recovery__has(path, "log");
+    bool has_data = !is_resumed && has_own_data(path);
+    if (has_data && etcd_came_first(path))
         log_warn("the data of etcd in member/ is older than this node's, and is ignored",
                  log_text("to_convert_it", "move everything else out of the data directory"));
-    else if (has_own_data(path) && !is_superseded(path))
+    else if (has_data && !is_superseded(path))
         return FAILURE(failure, STATUS_PRECONDITION,
                        "%s holds data of Phalanx, and other data of etcd in member/. Move member/ "
                        "away to serve the former, or everything else to convert the latter",
                        path);
     /* store_log_open() refuses a restore that an operator began, from whatever source. */
-    if (has_own_data(path) || (recovery__has(path, "restore") && !recovery__has(path, CONVERTING)))
+    if (has_data || (recovery__has(path, "restore") && !is_resumed))
         return remove_mark(path, CONVERTING);
-    enum status status = put_mark(path, CONVERTING, "");
+    status = put_mark(path, CONVERTING, "");
     if (status == STATUS_OK)
-        status = rebuild(directory, recovery__join(path, "member", member), NULL, is_forced, true,
-                         failure);
+        status = rebuild(directory, &sources, NULL, true, failure);
     return status == STATUS_OK ? remove_mark(path, CONVERTING) : status;
 }
 
@@ -168,12 +238,13 @@ static enum status ignore_etcd(const char *directory) {
     char path[PATH_MAX];
     if (recovery__has(directory, CONVERTING))
         (void)rmdir(recovery__join(directory, "restore", path)); /* else the log's store names it */
-    return recovery__supersede_etcd(directory);
+    return recovery__supersede_etcd(directory, &(struct recovery_etcd_member){0});
 }
 
 /* ---- --force-new-cluster ------------------------------------------------------------------- */
 
-static enum status force_new_cluster(struct store_directory *directory, struct failure *failure) {
+static enum status force_new_cluster(struct store_directory *directory,
+                                     struct recovery_sources sources, struct failure *failure) {
     const char *path = store_directory_path(directory);
     struct store_survivor *survivor;
     enum status status = store_survivor_open(path, true, &survivor);
@@ -182,24 +253,31 @@ static enum status force_new_cluster(struct store_directory *directory, struct f
     bool is_alone = info.configuration.count == 1 && info.configuration.members[0].id == info.id;
     if (status == STATUS_NOT_FOUND || (is_alone && !info.is_version_1 && !info.is_log_corrupt))
         return STATUS_OK;
+    bool has_served = info.cluster_id != 0 || info.is_version_1 || recovery__has(path, MEMBER);
+    sources.paths = &path;
+    sources.wal_dir = NULL;
     if (!recovery__has(path, FORCED))
-        return rebuild(directory, path, info.name, true, info.cluster_id != 0 || info.is_version_1,
-                       failure);
+        return rebuild(directory, &sources, info.name, has_served, failure);
     log_warn("--force-new-cluster is ignored, because the previous start had it too",
              log_text("to_force_again", "remove the file `" FORCED "` from the data directory"));
     return STATUS_OK;
 }
 
 enum status recovery_at_start(struct store_directory *directory, enum recovery_wish wish,
-                              struct failure *failure) {
+                              const char *wal_dir, struct failure *failure) {
     const char *path = store_directory_path(directory);
     bool forces_new_cluster = wish == RECOVERY_FORCE;
+    const struct recovery_sources sources = {.count = 1,
+                                             .wal_dir = wal_dir,
+                                             .accepts_minority = forces_new_cluster,
+                                             .warn = log_warning,
+                                             .progress = log_progress};
     enum status status = store_restore_resume(directory);
     if (status == STATUS_OK)
-        status = wish == RECOVERY_REJOIN ? ignore_etcd(path)
-                                         : convert_etcd(directory, forces_new_cluster, failure);
+        status =
+            wish == RECOVERY_REJOIN ? ignore_etcd(path) : convert_etcd(directory, sources, failure);
     if (status == STATUS_OK && forces_new_cluster)
-        status = force_new_cluster(directory, failure);
+        status = force_new_cluster(directory, sources, failure);
     if (status == STATUS_OK && !process_is_started_again()) /* which drops the flag */
         status = forces_new_cluster ? put_mark(path, FORCED, "") : remove_mark(path, FORCED);
     return status;

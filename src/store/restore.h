@@ -25,6 +25,7 @@
 #define PHALANX_STORE_RESTORE_H
 
 #include "kv/load.h"
+#include "node/node_conversion.h"
 #include "store/store.h"
 
 struct store_restore;
@@ -99,7 +100,8 @@ MUST_USE enum status store_restore_bump(struct store_restore *restore, int64_t a
 /* ---- The result ---------------------------------------------------------------------------- */
 
 /* The log's notes for the roles below. Both begin with the digest of the state, without its
- * members. The second continues with three u64: the family, and the term and index of the state. */
+ * members. The second continues with three u64: the family, and the term and index of the state;
+ * then with node_conversion_put(). */
 #define STORE_RESTORED_NOTE "restored"
 #define STORE_RELATED_NOTE "related"
 /* What the state came from: the cluster (u64; 0: unknown), the revision before the bump (u64), and
@@ -108,6 +110,11 @@ MUST_USE enum status store_restore_bump(struct store_restore *restore, int64_t a
 
 /* For an automatic restore: the rank of its seal, and the voters that its cluster is to have. */
 void store_restore_set_seal(struct store_restore *restore, uint64_t seal, size_t voter_count);
+
+/* For the data of one etcd member. It is installed as STORE_RESTORE_RELATED, whatever the role: its
+ * family are the conversions of that cluster's members. */
+void store_restore_set_conversion(struct store_restore *restore, uint64_t etcd_cluster_id,
+                                  const struct node_conversion *conversion);
 
 enum store_restore_role {
     STORE_RESTORE_SHARED, /* nodes that restored equal states bootstrap one cluster together */

@@ -13,11 +13,10 @@ static void apply(const struct etcd_reading *reading, const struct etcd_entry *e
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     struct etcd_reading reading;
     struct etcd_wal wal = {0};
-    struct etcd_voters voters = {0};
     etcd_reading_init(&reading);
     CHECK(etcd_wal_read(&wal, bytes_of(data, len), true, &reading.failure) == STATUS_OK ||
           *reading.failure.text);
-    etcd_wal_voters(&wal, 0, &voters);
+    (void)etcd_wal_members(&wal, &(struct etcd_database){0});
     for (size_t i = 0; i < wal.count; i++)
         apply(&reading, &wal.entries[i]);
     apply(&reading, &(struct etcd_entry){.data = bytes_of(data, len)});

@@ -92,7 +92,8 @@ struct settings {
     uint64_t learners_max;        /* 0: no limit */
     /* What is wrong with the bootstrap flags, or empty. It stops only a blank node. */
     char bootstrap_problem[SETTINGS_ERROR_BYTES_MAX];
-    bool is_etcd; /* started as phalanx-etcd */
+    bool is_etcd;                               /* started as phalanx-etcd */
+    char etcd_wal_dir[SETTINGS_PATH_BYTES_MAX]; /* --wal-dir, for the conversion; or empty */
 
     /* Gossip, which runs where addresses have to be found: settings_has_gossip(). */
     char seeds[SETTINGS_LIST_BYTES_MAX];       /* host, host:port, v6 or [v6]:port, with commas */

@@ -20,6 +20,7 @@ struct store_restore {
     uint64_t bumped_family;    /* as it was before the bump; 0: there was none */
     struct node_source source; /* of a stream too */
     size_t voter_count;
+    struct node_conversion conversion;
     char name[NAME_BYTES_MAX];
     char aside[STORE_ASIDE_NAME_BYTES];
     struct store_build build;
@@ -255,19 +256,28 @@ static void digest_of(const struct kv_meta *meta, uint8_t ret_digest[SHA256_BYTE
     sha256_finish(&hash, ret_digest);
 }
 
-#define NOTE_BYTES (SHA256_BYTES + 3 * sizeof(uint64_t))
+#define NOTE_BYTES (SHA256_BYTES + 3 * sizeof(uint64_t) + NODE_CONVERSION_BYTES_MAX)
 
-static struct store_note note_of(enum store_restore_role role, const struct kv_meta *meta,
-                                 uint64_t family, uint8_t memory[NOTE_BYTES]) {
+static struct store_note note_of(const struct store_restore *restore, enum store_restore_role role,
+                                 const struct kv_meta *meta, uint64_t family,
+                                 uint8_t memory[NOTE_BYTES]) {
     struct wire_writer w = wire_writer_of(memory + SHA256_BYTES, NOTE_BYTES - SHA256_BYTES);
     digest_of(meta, memory);
-    if (role != STORE_RESTORE_RELATED)
+    if (role != STORE_RESTORE_RELATED && restore->conversion.count == 0)
         return (struct store_note){bytes_of_text(STORE_RESTORED_NOTE),
                                    bytes_of(memory, SHA256_BYTES)};
     wire_put_u64(&w, family);
     wire_put_u64(&w, meta->applied_term);
     wire_put_u64(&w, meta->applied_index);
-    return (struct store_note){bytes_of_text(STORE_RELATED_NOTE), bytes_of(memory, NOTE_BYTES)};
+    node_conversion_put(&w, &restore->conversion);
+    return (struct store_note){bytes_of_text(STORE_RELATED_NOTE),
+                               bytes_of(memory, SHA256_BYTES + w.len)};
+}
+
+void store_restore_set_conversion(struct store_restore *restore, uint64_t etcd_cluster_id,
+                                  const struct node_conversion *conversion) {
+    restore->source_id = etcd_cluster_id;
+    restore->conversion = *conversion;
 }
 
 void store_restore_set_seal(struct store_restore *restore, uint64_t seal, size_t voter_count) {
@@ -296,7 +306,7 @@ static enum status stage(struct store_restore *restore, enum store_restore_role 
     if (meta->applied_index == 0) /* the members need an entry */
         kv_load_position(machine, 1, 1);
     enum status status = kv_load_configuration(machine, NULL);
-    const struct store_note notes[] = {note_of(role, meta, family, memory[0]),
+    const struct store_note notes[] = {note_of(restore, role, meta, family, memory[0]),
                                        source_note_of(restore, meta, memory[1])};
     if (status == STATUS_OK)
         status = make_head(restore, meta, &head);

@@ -42,14 +42,8 @@ static void set_directory(struct etcd__options *o, const char *name) {
     snprintf(fallback, sizeof fallback, "%s.etcd", name);
     etcd__set(o, SETTING_DATA_DIR, "data-dir", etcd__text(o, "data-dir", fallback));
     const char *directory = etcd__setting(o, SETTING_DATA_DIR);
-    if (!directory || etcd__holds(directory, "log"))
-        return;
-    check_misread_directory(o, directory);
-    if (etcd__has(o, "wal-dir") && etcd__holds(directory, "member/snap/db") &&
-        !etcd__holds(directory, "member/wal"))
-        etcd__refuse(o, "wal-dir",
-                     ": etcd's data is converted together with its WAL: link %s/member/wal to it",
-                     directory);
+    if (directory && !etcd__holds(directory, "log"))
+        check_misread_directory(o, directory);
 }
 
 /* ---- Listeners ----------------------------------------------------------------------------- */

@@ -94,7 +94,7 @@ const struct etcd__flag etcd__flags[] = {
     BUILT_IN("socket-reuse-address", "listeners always set SO_REUSEADDR"),
     BUILT_IN("logger", "the log is always structured"),
 
-    IGNORED("wal-dir", "the Raft log is in the data directory"),
+    IGNORED("wal-dir", "only the conversion reads it; the Raft log is in the data directory"),
     IGNORED("snapshot-count", RETENTION),
     IGNORED("snapshot-catchup-entries", RETENTION),
     IGNORED("snapshot-catch-up-entries", RETENTION),

@@ -40,13 +40,13 @@ static bool join_peer_urls(yaml_document_t *member, char urls[static SETTINGS_LI
     return !w.is_cut;
 }
 
-/* Learners and unstarted members are left out. */
-static bool add_voter(struct settings *settings, yaml_document_t *member) {
+/* Unstarted members are left out. */
+static bool add_member(struct settings *settings, yaml_document_t *member) {
     const char *name = text_of(field_of(member, "name"));
     char urls[SETTINGS_LIST_BYTES_MAX] = "";
     const char *rest = urls;
     struct url first;
-    if (name[0] == '\0' || strcmp(text_of(field_of(member, "isLearner")), "true") == 0)
+    if (name[0] == '\0')
         return true;
     if (settings->peer_count == MEMBERS_MAX || strlen(name) >= NAME_BYTES_MAX ||
         settings__peer_find(settings, name) || !join_peer_urls(member, urls) ||
@@ -71,7 +71,7 @@ static enum status take_member(void *settings, struct bytes id, struct bytes jso
         return STATUS_CORRUPT;
     yaml_parser_set_input_string(&parser, json.data, json.len);
     if (yaml_parser_load(&parser, &member)) {
-        is_taken = add_voter(settings, &member);
+        is_taken = add_member(settings, &member);
         yaml_document_delete(&member);
     }
     yaml_parser_delete(&parser);
@@ -87,7 +87,9 @@ static bool names_a_part_of(const struct settings *given, const struct settings 
     return given->peer_count < stored->peer_count;
 }
 
-static void take_voters(struct settings *settings, const struct etcd_database *database) {
+static void take_members(struct settings *settings, const struct etcd_database *database,
+                         bool is_converting) {
+    size_t voters = node_conversion_count(&database->members, NODE_ETCD_VOTER);
     struct settings stored = *settings;
     struct bolt_bucket bucket;
     stored.peer_count = 0;
@@ -95,22 +97,23 @@ static void take_voters(struct settings *settings, const struct etcd_database *d
         bolt_bucket_find(&database->bolt, "members", &bucket) == STATUS_OK &&
         bolt_bucket_each(&database->bolt, &bucket, take_member, &stored) == STATUS_OK &&
         settings__peer_find(&stored, settings->node_id);
-    if (is_usable && names_a_part_of(settings, &stored)) {
+    bool has_moved = strcmp(stored.advertise_peer_address, settings->advertise_peer_address) != 0;
+    if (is_usable && ((is_converting && !has_moved) || names_a_part_of(settings, &stored))) {
         *settings = stored;
-        settings->bootstrap_expect = settings->peer_count;
+        settings->bootstrap_expect = least(settings->peer_count, voters);
         settings->bootstrap_problem[0] = '\0';
         if (!settings->has_cluster)
             settings__label(settings, settings->cluster);
-    } else if (!is_usable && settings_is_alone(settings)) {
-        settings->bootstrap_expect = database->voters.count;
+    } else if (!is_usable && settings_is_alone(settings) && voters > 1) {
+        settings->bootstrap_expect = voters;
         snprintf(settings->bootstrap_problem, sizeof settings->bootstrap_problem,
                  "the data of etcd has %zu voters: give this member's --name, and all of them in "
                  "--initial-cluster",
-                 database->voters.count);
+                 voters);
     }
 }
 
-void settings_take_stored_members(struct settings *settings) {
+void settings_take_stored_members(struct settings *settings, bool is_converting) {
     char path[PATH_MAX];
     struct mapped_file file = {0};
     struct etcd_database database;
@@ -118,7 +121,7 @@ void settings_take_stored_members(struct settings *settings) {
     snprintf(path, sizeof path, "%s/member/snap/db", settings->data_dir);
     if (!settings_has_gossip(settings) && mapped_file_open(path, &file) == STATUS_OK &&
         etcd_database_open(file.bytes, &database, &failure) == STATUS_OK &&
-        database.voters.count > 1)
-        take_voters(settings, &database);
+        (is_converting || database.members.count > 1))
+        take_members(settings, &database, is_converting);
     mapped_file_close(&file);
 }

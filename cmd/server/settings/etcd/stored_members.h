@@ -5,8 +5,9 @@
 
 #include "server/settings/settings.h"
 
-/* If member/snap/db has several voters, and the settings name only some of them or none, make them
- * the initial members. If they cannot be used, `bootstrap_problem` says why. */
-void settings_take_stored_members(struct settings *settings);
+/* If member/snap/db has several members, and the settings name only some of them or none, make them
+ * the initial members. If they cannot be used, `bootstrap_problem` says why. For a member that
+ * `is_converting` in place, they replace any others, unless its own address has changed. */
+void settings_take_stored_members(struct settings *settings, bool is_converting);
 
 #endif

@@ -252,6 +252,8 @@ static void parse_native(struct etcd__options *o, struct settings *ret_settings,
         return;
     }
     ret_settings->is_etcd = true;
+    snprintf(ret_settings->etcd_wal_dir, sizeof ret_settings->etcd_wal_dir, "%s",
+             etcd__text(o, "wal-dir", ""));
     ret_settings->has_unverified_peers = o->has_unverified_peers;
     memcpy(ret_settings->bootstrap_problem, o->bootstrap_problem, sizeof o->bootstrap_problem);
 }
