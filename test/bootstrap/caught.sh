@@ -23,3 +23,12 @@ for plant in derived_label_is_foreign incomplete_is_absent highest_revision_wins
         exit 1
     fi
 done
+
+for plant in etcd_needs_no_majority learner_proposes blank_member_counts uncommitted_change_counts \
+    doubt_is_ignored uncommitted_entries_count yield_committed_entries \
+    stale_conversion_is_kept any_survivor_wins; do
+    if "$1" --etcd --plant $plant --seeds 1..5000 >/dev/null; then
+        echo "$plant was not caught" >&2
+        exit 1
+    fi
+done

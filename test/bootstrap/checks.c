@@ -1,3 +1,4 @@
+#include "bootstrap/etcd.h"
 #include "bootstrap/story.h"
 
 struct cluster *check_cluster(struct world *w, uint64_t id) {
@@ -33,7 +34,7 @@ static void check_one_cluster(struct world *w) {
     size_t count = 0;
     for (size_t i = 0; i < w->cluster_count; i++)
         count += may_commit(w, &w->clusters[i]);
-    if (count > 1)
+    if (count > 1 && !(w->etcd && w->etcd->has_split))
         verdict_fail(&w->verdict, "two clusters, and each may have a majority");
 }
 
@@ -84,6 +85,8 @@ void check_found(struct world *w, struct machine *m, uint64_t cluster_id,
         return;
     }
     check_members(w, m, check_cluster(w, cluster_id), members);
+    if (w->etcd)
+        etcd_check_clusters(w);
     check_leaves(w, m, cluster_id);
     machine_identity(w, m)->found = cluster_id;
     check_one_cluster(w);
@@ -118,6 +121,8 @@ void check_stop(struct world *w, struct machine *m) {
     LOG(w, "%s stops for reason %d", m->name, (int)reason);
     if (reason == LIFECYCLE_REASON_NEVER_STARTED)
         check_drop(w, m);
+    else if (reason == LIFECYCLE_REASON_SUPERSEDED && w->etcd)
+        etcd_check_superseded(w, m);
     else if (reason == LIFECYCLE_REASON_SUPERSEDED)
         check_superseded(w, m);
     else if (reason != LIFECYCLE_REASON_RESTORED && reason != LIFECYCLE_REASON_RESET_REFUSED &&
@@ -170,6 +175,8 @@ static bool is_settled_in(struct world *w, const struct machine *m, const struct
     const struct lifecycle_status *status = lifecycle_status(m->l);
     raft_id id = machine_identity(w, m)->id;
     bool is_owed_vote = cluster->base.digest != 0 && !w->has_wiped;
+    if (w->etcd)
+        return etcd_is_settled_in(w, m, cluster);
     if (status->is_refusing && w->forced && cluster->base.family == 0 && m->disk.data.digest != 0)
         return m->disk.data.digest != cluster->base.digest ||
                cluster->configuration.count == w->expect;

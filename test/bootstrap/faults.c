@@ -1,4 +1,4 @@
-#include "bootstrap/world.h"
+#include "bootstrap/etcd.h"
 
 static struct machine *any_machine(struct world *w) {
     return &w->machines[sim_random_below(&w->random, w->machine_count)];
@@ -73,6 +73,8 @@ static void pause(struct world *w, struct machine *m) {
 void faults_next(struct world *w) {
     struct machine *m = any_machine(w);
     w->fault_count++;
+    if (w->etcd)
+        etcd_go_on(w);
     if (w->forced && sim_random_percent(&w->random, 20))
         operator_force(w);
     switch (sim_random_below(&w->random, 13)) {
@@ -97,6 +99,8 @@ void faults_next(struct world *w) {
 void faults_end(struct world *w) {
     LOG(w, "no more faults");
     operator_force(w);
+    if (w->etcd)
+        etcd_end(w);
     w->has_faults = false;
     memset(w->is_cut, 0, sizeof w->is_cut);
 }

@@ -141,8 +141,14 @@ struct lifecycle_config machine_config(const struct world *w, const struct machi
                                       .has_set_label = w->has_set_label,
                                       .retry_ms = w->retry_ms};
     memcpy(config.names, w->names, sizeof w->names);
-    if (!w->story)
+    if (!w->story && !w->etcd)
         return config;
+    if (w->etcd) {
+        config.has_backup = config.restores_backup = false;
+        config.joins_existing = true;
+        config.is_alone = m->setup.name_count == 1;
+        config.etcd_member_id = index_of(w, m) + 1;
+    }
     config.expect = m->setup.expect;
     config.name_count = m->setup.name_count;
     for (size_t i = 0; i < config.name_count; i++)

@@ -10,7 +10,7 @@
 struct settings {
     uint64_t first, last;
     bool is_verbose;
-    bool is_story;
+    enum world_kind kind;
     bool goes_on; /* after a failure */
     const char *plant;
 };
@@ -22,11 +22,12 @@ struct totals {
 
 static const struct usage usage = {
     "bootstrap-sim",
-    "usage: bootstrap-sim [--seed N | --seeds A..B] [--story] [--verbose] [--go-on] [--plant "
-    "NAME]\n"
+    "usage: bootstrap-sim [--seed N | --seeds A..B] [--story | --etcd] [--verbose] [--go-on]\n"
+    "                     [--plant NAME]\n"
     "  --seed N      one run: the same seed gives the same run\n"
     "  --seeds A..B  many; stops at the first one that fails\n"
     "  --story       an operator changes, loses and restores a cluster with BACKUP_RESTORE=auto\n"
+    "  --etcd        the members of an etcd cluster convert in place\n"
     "  --verbose     what happens, line by line\n"
     "  --go-on       do not stop at a failure\n"
     "  --plant NAME  with that bug (in bootstrap-sim-planted); `list` names them\n",
@@ -34,13 +35,10 @@ static const struct usage usage = {
 
 static struct settings settings_of(int argc, char **argv) {
     static const struct option options[] = {
-        {"seed", required_argument, NULL, 's'},
-        {"seeds", required_argument, NULL, 'r'},
-        {"verbose", no_argument, NULL, 'v'},
-        {"go-on", no_argument, NULL, 'g'},
-        {"plant", required_argument, NULL, 'p'},
-        {"story", no_argument, NULL, 't'},
-        {NULL, 0, NULL, 0},
+        {"seed", required_argument, NULL, 's'},  {"seeds", required_argument, NULL, 'r'},
+        {"verbose", no_argument, NULL, 'v'},     {"go-on", no_argument, NULL, 'g'},
+        {"plant", required_argument, NULL, 'p'}, {"story", no_argument, NULL, 't'},
+        {"etcd", no_argument, NULL, 'e'},        {NULL, 0, NULL, 0},
     };
     struct settings s = {.first = 1, .last = 100};
     int option;
@@ -49,7 +47,8 @@ static struct settings settings_of(int argc, char **argv) {
         case 's': s.first = s.last = usage_number(&usage, optarg); break;
         case 'r': usage_range(&usage, optarg, &s.first, &s.last); break;
         case 'v': s.is_verbose = true; break;
-        case 't': s.is_story = true; break;
+        case 't': s.kind = WORLD_STORY; break;
+        case 'e': s.kind = WORLD_ETCD; break;
         case 'g': s.goes_on = true; break;
         case 'p': s.plant = optarg; break;
         default: usage_refuse(&usage, "what is that?");
@@ -78,10 +77,11 @@ static void add(struct totals *t, const struct world *w) {
 }
 
 static void report(const struct settings *s, const struct world *w) {
+    static const char *const flags[] = {"", [WORLD_STORY] = " --story", [WORLD_ETCD] = " --etcd"};
     if (w->verdict.has_failed)
         printf("seed %" PRIu64 " FAILED: %s\n  again: bootstrap-sim --seed %" PRIu64 "%s%s%s\n",
-               w->seed, w->verdict.failure, w->seed, s->is_story ? " --story" : "",
-               s->plant ? " --plant " : "", s->plant ? s->plant : "");
+               w->seed, w->verdict.failure, w->seed, flags[s->kind], s->plant ? " --plant " : "",
+               s->plant ? s->plant : "");
     if (s->first == s->last)
         printf("seed %" PRIu64 " digest %016" PRIx64 " simulated %.1f s, %zu faults, %zu "
                "messages, %zu identities\n",
@@ -108,8 +108,8 @@ int main(int argc, char **argv) {
     CHECK(w);
     struct totals totals = {0};
     for (uint64_t seed = s.first; seed <= s.last; seed++) {
-        world_run(w, seed, s.is_story, s.is_verbose);
-        const char *failure = s.is_story ? NULL : duel_run(seed);
+        world_run(w, seed, s.kind, s.is_verbose);
+        const char *failure = s.kind == WORLD_BOOTSTRAP ? duel_run(seed) : NULL;
         if (failure)
             verdict_fail(&w->verdict, "in a duel: %s", failure);
         add(&totals, w);

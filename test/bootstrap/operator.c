@@ -47,8 +47,9 @@ void operator_install(struct world *w, struct machine *m, const struct data *dat
         wire_put_u64(&writer, disk->data.digest);
     if (is_related) {
         wire_put_u64(&writer, disk->data.family);
-        wire_put_u64(&writer, 1);
+        wire_put_u64(&writer, data->term > 0 ? data->term : 1);
         wire_put_u64(&writer, disk->data.index);
+        node_conversion_put(&writer, &data->etcd);
     }
     note->len = writer.len;
     LOG(w, "%s is restored with state %llu", m->name, (unsigned long long)disk->data.digest);

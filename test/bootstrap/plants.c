@@ -47,6 +47,14 @@ static const struct plant plants[] = {
      "a restored cluster starts although its source was restored again"},
     {"blank_nodes_stay_outside", "the nodes that a restored cluster waited for do not vote"},
     {"copy_keeps_its_identity", "two copies of a restored directory have one identity"},
+    {"etcd_needs_no_majority", "a converted member starts while the others still run etcd"},
+    {"learner_proposes", "a learner of etcd with the newest log founds the cluster"},
+    {"blank_member_counts", "a member of etcd that has lost its data counts toward the majority"},
+    {"uncommitted_change_counts", "an uncommitted member change of etcd defines the majority"},
+    {"doubt_is_ignored", "a member that knows etcd's last change to be committed is not asked"},
+    {"uncommitted_entries_count", "a late member of etcd with a longer log never joins"},
+    {"yield_committed_entries", "a member of etcd sets aside what etcd has committed since"},
+    {"stale_conversion_is_kept", "a member that went back to etcd keeps its first conversion"},
 };
 
 bool plant_choose(const char *name) {

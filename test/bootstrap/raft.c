@@ -11,11 +11,22 @@ static struct machine *member(struct world *w, const struct cluster *cluster, si
     return m && runs(w, m, cluster->id) ? m : NULL;
 }
 
-/* Of the members that have started, those that `leader` can talk with, itself included. */
+static size_t count_voters(const struct cluster *cluster) {
+    size_t count = 0;
+    for (size_t i = 0; i < cluster->configuration.count; i++)
+        count += cluster->configuration.members[i].rights != RAFT_LEARNER;
+    return count;
+}
+
+static struct machine *voter(struct world *w, const struct cluster *cluster, size_t i) {
+    return cluster->configuration.members[i].rights != RAFT_LEARNER ? member(w, cluster, i) : NULL;
+}
+
+/* Of the voters that have started, those that `leader` can talk with, itself included. */
 static size_t followers(struct world *w, const struct cluster *cluster, struct machine *leader) {
     size_t count = 0;
     for (size_t i = 0; i < cluster->configuration.count; i++) {
-        struct machine *m = member(w, cluster, i);
+        struct machine *m = voter(w, cluster, i);
         count += m && (m == leader || network_can_talk(w, leader, m));
     }
     return count;
@@ -23,8 +34,8 @@ static size_t followers(struct world *w, const struct cluster *cluster, struct m
 
 static struct machine *leader_of(struct world *w, const struct cluster *cluster) {
     for (size_t i = 0; i < cluster->configuration.count; i++) {
-        struct machine *m = member(w, cluster, i);
-        if (m && 2 * followers(w, cluster, m) > cluster->configuration.count)
+        struct machine *m = voter(w, cluster, i);
+        if (m && 2 * followers(w, cluster, m) > count_voters(cluster))
             return m;
     }
     return NULL;
@@ -91,10 +102,16 @@ static void admit(struct world *w, struct cluster *cluster, const struct machine
                   struct machine *m) {
     struct raft_configuration *members = &cluster->configuration;
     raft_id id = machine_identity(w, m)->id;
-    bool is_restored = members->count < lifecycle_status(leader->l)->lineage.voters_expected &&
-                       m->digest.len > 0 &&
-                       bytes_equal(bytes_of(m->digest.data, m->digest.len),
-                                   bytes_of(leader->digest.data, leader->digest.len));
+    const struct lifecycle_profile profile = {bytes_of(m->digest.data, m->digest.len),
+                                              bytes_of(m->standing.data, m->standing.len)};
+    unsigned roles;
+    bool was_in_etcd = lifecycle_etcd_roles(leader->l, &profile, &roles);
+    bool has_room = was_in_etcd
+                        ? roles & NODE_ETCD_MEMBER
+                        : members->count < lifecycle_status(leader->l)->lineage.voters_expected;
+    bool is_restored =
+        has_room && m->digest.len > 0 &&
+        bytes_equal(profile.digest, bytes_of(leader->digest.data, leader->digest.len));
     if (raft_configuration_find(members, id) ||
         (w->story && (lifecycle_writes(leader->l, w->now_ms) != NODE_WRITES_OPEN ||
                       m->is_retired != leader->is_retired)))
@@ -102,9 +119,11 @@ static void admit(struct world *w, struct cluster *cluster, const struct machine
     bool has_returned = w->story && raft_remove(cluster, m->name);
     if (!is_restored && !has_returned && !m->is_invited)
         return;
-    LOG(w, "%s becomes a voter", m->name);
+    bool is_learner = was_in_etcd && !(roles & NODE_ETCD_VOTER);
+    LOG(w, "%s becomes a %s", m->name, is_learner ? "learner" : "voter");
     m->is_invited = false;
-    members->members[members->count] = (struct raft_member){id, RAFT_VOTER_NEW, ""};
+    members->members[members->count] =
+        (struct raft_member){id, is_learner ? RAFT_LEARNER : RAFT_VOTER_NEW, ""};
     memcpy(members->members[members->count++].name, m->name, sizeof m->name);
     members->index++;
 }
@@ -132,7 +151,7 @@ void raft_round(struct world *w) {
         commit(w, cluster, leader);
         if (leader->l)
             take_in(w, cluster, leader);
-        if (leader->l && w->past >= PAST_LOST)
+        if (leader->l && w->past >= PAST_LOST && !w->etcd)
             archive_upload(w, cluster);
         if (leader->l && w->story)
             story_write(w, cluster);

@@ -1,3 +1,4 @@
+#include "bootstrap/etcd.h"
 #include "bootstrap/story.h"
 
 #include <stdlib.h>
@@ -172,15 +173,27 @@ static void run_bootstrap(struct world *w) {
     run(w);
 }
 
-void world_run(struct world *w, uint64_t seed, bool is_story, bool is_verbose) {
+static void run_etcd(struct world *w) {
+    struct etcd *etcd = calloc(1, sizeof *etcd);
+    CHECK(etcd);
+    choose_weather(w);
+    etcd_begin(w, etcd);
+    run(w);
+    free(etcd);
+    w->etcd = NULL;
+}
+
+void world_run(struct world *w, uint64_t seed, enum world_kind kind, bool is_verbose) {
     memset(w, 0, sizeof *w);
     w->seed = seed;
     w->is_verbose = is_verbose;
     w->random = sim_random_of(seed, SIM_STREAM_NODES);
     w->now_ms = 1;
     w->listing_cost = 1;
-    if (is_story)
+    if (kind == WORLD_STORY)
         run_story(w);
+    else if (kind == WORLD_ETCD)
+        run_etcd(w);
     else
         run_bootstrap(w);
     events_clear(w);

@@ -7,7 +7,8 @@
  * reported by something like gossip, a backup archive, and as much of Raft as matters here: that a
  * cluster commits once a majority of its members has started and can talk.
  *
- * A story (story.h) goes on from there: an operator changes, loses and restores that cluster. */
+ * A story (story.h) goes on from there: an operator changes, loses and restores that cluster.
+ * Or the machines come from etcd (etcd.h). */
 #ifndef PHALANX_BOOTSTRAP_WORLD_H
 #define PHALANX_BOOTSTRAP_WORLD_H
 
@@ -46,6 +47,7 @@ enum past {
     PAST_LOST,      /* all are blank, and the archive has their old cluster */
     PAST_LOST_AUTO, /* the same with BACKUP_RESTORE=auto */
     PAST_STORY,     /* none yet: the operator makes one */
+    PAST_ETCD,      /* they run etcd, and convert its data one by one */
 };
 
 /* What a store holds. */
@@ -58,11 +60,13 @@ struct content {
 struct data {
     uint64_t digest; /* 0: none */
     uint64_t family;
+    raft_term term; /* 0: the first */
     raft_index index;
     struct content content;
     struct node_source source;
     size_t voter_count; /* for an automatic restore */
     bool is_drill;
+    struct node_conversion etcd;
 };
 
 struct note {
@@ -198,6 +202,7 @@ struct world {
     bool has_set_label;
     bool is_archive_of_2_3; /* clusters state no facts, until the operator upgrades */
     struct story *story;    /* NULL: there is none */
+    struct etcd *etcd;      /* likewise */
     struct machine *forced; /* the operator will force it, as the majority is away; or NULL */
     bool needs_operator;    /* a fault has left a state in which waiting is right */
     bool has_wiped;
@@ -238,7 +243,8 @@ struct world {
     } while (0)
 
 /* ---- world.c ---- */
-void world_run(struct world *w, uint64_t seed, bool is_story, bool is_verbose);
+enum world_kind { WORLD_BOOTSTRAP, WORLD_STORY, WORLD_ETCD };
+void world_run(struct world *w, uint64_t seed, enum world_kind kind, bool is_verbose);
 void world_tell_who_waits(struct world *w);
 
 /* ---- events.c ---- */

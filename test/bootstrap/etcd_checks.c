@@ -1,0 +1,60 @@
+#include "bootstrap/etcd.h"
+
+static uint64_t etcd_id_of(const struct world *w, const struct machine *m) {
+    return (uint64_t)(m - w->machines) + 1;
+}
+
+static const struct etcd_log *base_of(const struct world *w, const struct cluster *cluster) {
+    return &w->etcd->converted[cluster->base.digest];
+}
+
+static void check_founders(struct world *w, const struct cluster *cluster) {
+    for (size_t i = 0; i < cluster->first.count; i++) {
+        const char *name = cluster->first.members[i].name;
+        unsigned roles = node_conversion_roles(&cluster->base.etcd, (uint64_t)(*name - 'a' + 1));
+        if (!(roles & NODE_ETCD_MAY_VOTE))
+            verdict_fail(&w->verdict, "%s had no vote in etcd, and founds a cluster", name);
+    }
+}
+
+void etcd_check_clusters(struct world *w) {
+    const struct etcd_log *committed = &w->etcd->committed;
+    for (size_t i = 0; i < w->cluster_count && !w->etcd->has_split; i++) {
+        if (!etcd_log_has(base_of(w, &w->clusters[i]), committed, committed->last))
+            verdict_fail(&w->verdict, "a cluster lacks a write that etcd has acknowledged");
+        check_founders(w, &w->clusters[i]);
+    }
+}
+
+/* Also after a split, when etcd may have acknowledged writes that the cluster lacks. */
+void etcd_check_superseded(struct world *w, const struct machine *m) {
+    const struct etcd_log *own = &w->etcd->converted[m->disk.data.digest];
+    for (size_t i = 0; i < w->cluster_count; i++) {
+        const struct etcd_log *base = base_of(w, &w->clusters[i]);
+        bool is_later = base->entries[base->last].term > m->disk.data.etcd.commit_term;
+        if (etcd_log_has(base, own, m->disk.data.etcd.commit_index) ||
+            (w->etcd->has_split && is_later))
+            return;
+    }
+    verdict_fail(&w->verdict, "%s sets aside committed entries that no cluster has", m->name);
+}
+
+/* A founder whose removal was in doubt may have taken the last place. */
+static bool is_full_of_others(const struct cluster *cluster) {
+    const struct node_conversion *etcd = &cluster->base.etcd;
+    uint64_t founder = (uint64_t)(*cluster->first.members[0].name - 'a' + 1);
+    return !(node_conversion_roles(etcd, founder) & NODE_ETCD_VOTER) &&
+           cluster->configuration.count >= node_conversion_count(etcd, NODE_ETCD_MEMBER);
+}
+
+bool etcd_is_settled_in(struct world *w, const struct machine *m, const struct cluster *cluster) {
+    unsigned roles = node_conversion_roles(&cluster->base.etcd, etcd_id_of(w, m));
+    raft_id id = machine_identity(w, m)->id;
+    const struct raft_member *member = raft_configuration_find(&cluster->configuration, id);
+    if (raft_configuration_find(&cluster->first, id))
+        return lifecycle_status(m->l)->phase == LIFECYCLE_SERVING;
+    if (!member)
+        return !(roles & NODE_ETCD_MEMBER) || is_full_of_others(cluster);
+    return (roles & NODE_ETCD_MEMBER) &&
+           (member->rights != RAFT_LEARNER) == !!(roles & NODE_ETCD_VOTER);
+}
