@@ -107,8 +107,6 @@ def members_killed_under_load_lose_no_acknowledged_write(story):
     new = converted(story, members[0].data_dir, members[2].data_dir)
     found = {item.key: item.mod_revision for item in call(new.client, f"KV/Range {ALL}").kvs}
     expect(acknowledged.items() <= found.items(), len(acknowledged), len(found))
-    expect(members[1].launch(PHALANX).process.wait(60) == 2, "one member must not serve alone")
-    expect(revision_of(members[1].start(PHALANX, "--force-new-cluster").client) > 10**9)
 
 
 @test

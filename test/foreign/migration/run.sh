@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Migrations with real programs, which are installed first:
 #
-#   run.sh etcd [CASE...]    round trips with each release in RELEASES
+#   run.sh etcd [CASE...]    round trips with each release in RELEASES; without CASE, whole clusters too
 #   run.sh kubernetes        a running control plane moves from etcd to Phalanx
 #   run.sh 1.0               data and the CLI of version 1.0.0, which is built from the history
 #   run.sh fixtures          rewrites the archives in test/integration/stored
-#   run.sh bench             converts MEGABYTES (2048) of etcd's data
+#   run.sh bench             converts MEGABYTES (2048) of etcd's data, and a cluster with 500 in place
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$PWD/../../integration PHALANX_ETCD_BIN KUBERNETES_BIN
@@ -27,6 +27,7 @@ case ${1:-} in
             echo "etcd $version"
             PHALANX_ETCD_BIN=$(../tools.sh etcd "$version")
             /usr/bin/python3 etcd_test.py "${@:2}"
+            [ $# -gt 1 ] || /usr/bin/python3 in_place_test.py
         done
         ;;
     kubernetes)

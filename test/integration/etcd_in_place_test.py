@@ -1,0 +1,60 @@
+#!/usr/bin/env python3
+"""Three members of etcd convert in place. `make migration` has the cases that need a running etcd.
+
+The stored member `behind` lacks the key "acknowledged", and only `ahead` has "uncommitted". Their stored
+names and addresses are those of another day, so the flags count."""
+
+import shutil
+
+from support import expect, main, test
+from support.contents import ALL, call
+from support.etcd_member import Member, initial_cluster
+from support.story import ROOT, wait_until
+
+WAITS = "a majority of etcd's voters: 1 of the 2 "
+
+
+def stored_members(story):
+    folder = story.directory / "stored"
+    shutil.unpack_archive(ROOT / "test/integration/stored/etcd-3.7-cluster.tar.xz", folder)
+    members = [Member(story, name) for name in ("ahead", "middle", "behind")]
+    for member in members:
+        (folder / member.name).rename(member.data_dir)
+        member.flags.update(initial_cluster=initial_cluster(*members), initial_cluster_token=member.name)
+    return members
+
+
+def keys_of(member):
+    return {it.key.decode(): it.mod_revision for it in call(member.wait_for_writes().client(), f"KV/Range {ALL}").kvs}
+
+
+@test
+def a_majority_starts_from_its_newest_log_and_a_late_member_joins(story):
+    ahead, middle, behind = stored_members(story)
+    behind.run().wait_for_log(WAITS, 60)
+    middle.run()
+    expect(keys_of(behind)["acknowledged"] == keys_of(middle)["acknowledged"] < 100)
+    expect("uncommitted" not in keys_of(ahead.run()))
+    wait_until(lambda: [it.isLearner for it in ahead.members().values()] == [False] * 3, 60, "three voters")
+    middle.kill()
+    behind.kill()
+    expect("acknowledged" in keys_of(behind.run()))
+
+
+@test
+def a_stale_conversion_is_repeated_and_a_forced_one_is_bumped(story):
+    _, middle, behind = stored_members(story)
+    behind.run().wait_for_log(WAITS, 60)
+    behind.kill()
+    shutil.rmtree(behind.data_dir / "member")
+    (middle.data_dir / "member").rename(behind.data_dir / "member")  # as if etcd had run there again
+    (behind.data_dir / "proxy").unlink()
+    behind.run().wait_for_log(WAITS, 60)
+    expect("converted again" in behind.log(), behind.log())
+    behind.kill()
+    keys = keys_of(behind.run(force_new_cluster="true"))
+    expect("acknowledged" in keys and keys["probe"] > 10**9, keys)
+
+
+if __name__ == "__main__":
+    main()
