@@ -95,38 +95,6 @@ bool cli_parse_lease(const char *text, int64_t *ret_lease) {
 
 /* ---- Setters ------------------------------------------------------------------------------- */
 
-static const char *set_addresses(struct cli_flags *flags, const char *text) {
-    flags->addresses = text;
-    return text[0] != '\0' ? NULL : "host:port[,host:port...]";
-}
-
-static const char *set_context(struct cli_flags *flags, const char *text) {
-    flags->context = text;
-    return text[0] != '\0' ? NULL : "a name";
-}
-
-static const char *set_path(const char **path, const char *text) {
-    *path = text;
-    return text[0] != '\0' ? NULL : "a file";
-}
-
-static const char *set_tls_cert(struct cli_flags *flags, const char *text) {
-    return set_path(&flags->tls_cert, text);
-}
-
-static const char *set_tls_key(struct cli_flags *flags, const char *text) {
-    return set_path(&flags->tls_key, text);
-}
-
-static const char *set_tls_ca(struct cli_flags *flags, const char *text) {
-    return set_path(&flags->tls_ca, text);
-}
-
-static const char *set_tls_name(struct cli_flags *flags, const char *text) {
-    flags->tls_name = text;
-    return text[0] != '\0' ? NULL : "a name";
-}
-
 static const char *set_name(const char **name, const char *text) {
     *name = text;
     return text[0] != '\0' && text[0] != ':' ? NULL : "NAME:PASSWORD, or NAME to be asked";
@@ -162,10 +130,6 @@ static const char *take_number(const char *text, int64_t *ret_number, const char
     return NULL;
 }
 
-static const char *set_prev_revision(struct cli_flags *flags, const char *text) {
-    return take_number(text, &flags->prev_revision, "a revision, or 0: the key must be absent");
-}
-
 static const char *set_request_id(struct cli_flags *flags, const char *text) {
     static const char wanted[] = "CLIENT:SEQUENCE, two numbers from 1, or none";
     if (strcmp(text, "none") == 0) {
@@ -183,30 +147,9 @@ static const char *set_request_id(struct cli_flags *flags, const char *text) {
     return is_valid && flags->client_id != 0 && flags->sequence != 0 ? NULL : wanted;
 }
 
-static const char *set_limit(struct cli_flags *flags, const char *text) {
-    return take_number(text, &flags->limit, "a number of keys, or 0: all");
-}
-
 static const char *set_prefix(struct cli_flags *flags, const char *text) {
     flags->prefix = text;
     return NULL;
-}
-
-static const char *set_is_prefix(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->is_prefix) ? NULL : "true or false";
-}
-
-static const char *set_from(struct cli_flags *flags, const char *text) {
-    return take_number(text, &flags->from, "a revision, or 0: the next one");
-}
-
-static const char *set_exec(struct cli_flags *flags, const char *text) {
-    flags->exec = text;
-    return text[0] != '\0' ? NULL : "a command";
-}
-
-static const char *set_revision(struct cli_flags *flags, const char *text) {
-    return take_number(text, &flags->revision, "a revision, or 0: the newest");
 }
 
 static const char *set_ttl(struct cli_flags *flags, const char *text) {
@@ -226,18 +169,6 @@ static const char *set_lease(struct cli_flags *flags, const char *text) {
                                                 : "a lease, as `phalanx lease list` shows it";
 }
 
-static const char *set_all(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->wants_all) ? NULL : "true or false";
-}
-
-static const char *set_dry_run(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->is_dry_run) ? NULL : "true or false";
-}
-
-static const char *set_keys_only(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->keys_only) ? NULL : "true or false";
-}
-
 static const char *set_encoding(struct cli_flags *flags, const char *text,
                                 enum cli_encoding encoding) {
     bool is_on = false;
@@ -255,51 +186,8 @@ static const char *set_base64(struct cli_flags *flags, const char *text) {
     return set_encoding(flags, text, CLI_BASE64);
 }
 
-static const char *set_source(struct cli_flags *flags, const char *text) {
-    flags->source = text;
-    return text[0] != '\0' ? NULL : "host:port[,host:port...]";
-}
-
 static const char *set_source_user(struct cli_flags *flags, const char *text) {
     return set_name(&flags->source_user, text);
-}
-
-static const char *set_follow(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->follows) ? NULL : "true or false";
-}
-
-static const char *set_merge(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->merges) ? NULL : "true or false";
-}
-
-static const char *set_replace(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->replaces) ? NULL : "true or false";
-}
-
-static const char *set_no_password(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->has_no_password) ? NULL : "true or false";
-}
-
-static const char *set_data_dir(struct cli_flags *flags, const char *text) {
-    flags->data_dir = text;
-    return text[0] != '\0' ? NULL : "a directory";
-}
-
-static const char *set_bump_revision(struct cli_flags *flags, const char *text) {
-    return take_number(text, &flags->bump_revision, "a number of revisions");
-}
-
-static const char *set_wal_dir(struct cli_flags *flags, const char *text) {
-    return set_path(&flags->wal_dir, text);
-}
-
-static const char *set_bundle(struct cli_flags *flags, const char *text) {
-    return set_path(&flags->bundle, text);
-}
-
-static const char *set_directory(struct cli_flags *flags, const char *text) {
-    flags->directory = text;
-    return text[0] != '\0' ? NULL : "a directory";
 }
 
 static const char *parse_past(const char *text, uint64_t *ret_at_ms) {
@@ -317,26 +205,10 @@ static const char *set_before(struct cli_flags *flags, const char *text) {
     return parse_past(text, &flags->before_at_ms);
 }
 
-static const char *set_origin(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->wants_origin) ? NULL : "true or false";
-}
-
 static const char *set_cluster(struct cli_flags *flags, const char *text) {
     flags->cluster_id = strtoull(text, NULL, 16);
     bool is_valid = flags->cluster_id != 0 && text[strspn(text, "0123456789abcdefABCDEF")] == '\0';
     return is_valid ? NULL : "a cluster ID, as `phalanx backup list` shows it";
-}
-
-static const char *set_mark_compacted(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->marks_compacted) ? NULL : "true or false";
-}
-
-static const char *set_no_bump(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->has_no_bump) ? NULL : "true or false";
-}
-
-static const char *set_allow_plaintext(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->allows_plaintext) ? NULL : "true or false";
 }
 
 static const char *set_revisions(struct cli_flags *flags, const char *text) {
@@ -351,156 +223,143 @@ static const char *set_revisions(struct cli_flags *flags, const char *text) {
                                                                                       : wanted;
 }
 
-static const char *set_by(struct cli_flags *flags, const char *text) {
-    flags->by = text;
-    return text[0] != '\0' ? NULL : "a client, as `phalanx undo` lists it";
-}
-
-static const char *set_yes(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->is_confirmed) ? NULL : "true or false";
-}
-
-static const char *set_backup(struct cli_flags *flags, const char *text) {
-    flags->backup_url = text;
-    return text[0] != '\0' ? NULL : "a URL, or none";
-}
-
-static const char *set_strict(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->is_strict) ? NULL : "true or false";
-}
-
-static const char *set_accept_loss(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->accepts_loss) ? NULL : "true or false";
-}
-
-static const char *set_node_id(struct cli_flags *flags, const char *text) {
-    flags->node_id = text;
-    return text[0] != '\0' ? NULL : "a name";
-}
-
-static const char *set_help(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->wants_help) ? NULL : "true or false";
-}
-
-static const char *set_version(struct cli_flags *flags, const char *text) {
-    return parse_bool(text, &flags->wants_version) ? NULL : "true or false";
-}
-
 /* ---- The table ----------------------------------------------------------------------------- */
+
+/* Most flags only store their value in one field. _Generic checks the type of that field. */
+#define FIELD(type, name) \
+    _Generic(((struct cli_flags *)0)->name, type : offsetof(struct cli_flags, name))
+#define SWITCH(name) .kind = VALUE_SWITCH, .offset = FIELD(bool, name), .wanted = "true or false"
+#define TEXT(name, what) .kind = VALUE_TEXT, .offset = FIELD(const char *, name), .wanted = (what)
+#define NUMBER(name, what) .kind = VALUE_NUMBER, .offset = FIELD(int64_t, name), .wanted = (what)
 
 static const struct {
     struct cli_flag_info info;
-    setter *set;
+    enum { VALUE_OTHER, VALUE_SWITCH, VALUE_TEXT, VALUE_NUMBER } kind;
+    size_t offset;      /* in struct cli_flags */
+    const char *wanted; /* what an invalid value should have been */
+    setter *set;        /* for VALUE_OTHER, in place of the last two */
 } table[CLI_FLAG_COUNT] = {
     [CLI_FLAG_ADDR] = {{"addr", "HOST:PORT[,...]", NULL,
                         "servers; https:// requires TLS (PHALANX_ADDR; default " ADDRESS_DEFAULT
                         ")"},
-                       set_addresses},
+                       TEXT(addresses, "host:port[,host:port...]")},
     [CLI_FLAG_CONTEXT] = {{"context", "NAME", NULL,
                            "saved address and credentials (PHALANX_CONTEXT)"},
-                          set_context},
+                          TEXT(context, "a name")},
     [CLI_FLAG_TLS_CERT] = {{"tls-cert", "FILE", NULL, "client certificate, PEM (PHALANX_TLS_CERT)"},
-                           set_tls_cert},
+                           TEXT(tls_cert, "a file")},
     [CLI_FLAG_TLS_KEY] = {{"tls-key", "FILE", NULL, "private key of -tls-cert (PHALANX_TLS_KEY)"},
-                          set_tls_key},
+                          TEXT(tls_key, "a file")},
     [CLI_FLAG_TLS_CA] = {{"tls-ca", "FILE", NULL,
                           "CA bundle that verifies the servers (PHALANX_TLS_CA)"},
-                         set_tls_ca},
+                         TEXT(tls_ca, "a file")},
     [CLI_FLAG_TLS_NAME] = {{"tls-name", "NAME", NULL,
                             "name in the servers' certificates (PHALANX_TLS_NAME; default: host)"},
-                           set_tls_name},
+                           TEXT(tls_name, "a name")},
     [CLI_FLAG_USER] = {{"user", "NAME[:PASSWORD]", NULL,
                         "authenticate as this user (PHALANX_USER, or a token in PHALANX_TOKEN)"},
-                       set_user},
+                       .set = set_user},
     [CLI_FLAG_OUTPUT] = {{"o", "FORMAT", "text json", "output: text (default) or json"},
-                         set_output},
+                         .set = set_output},
     [CLI_FLAG_TIMEOUT] = {{"timeout", "TIME", NULL, "timeout, including retries (5s)"},
-                          set_timeout},
+                          .set = set_timeout},
     [CLI_FLAG_CONSISTENCY] = {{"consistency", "LEVEL", "linearizable stale",
                                "linearizable (default), or stale: read the server's local state"},
-                              set_consistency},
+                              .set = set_consistency},
     [CLI_FLAG_PREV_REVISION] = {{"prev-revision", "N", NULL,
                                  "only if the key was last modified at revision N; 0: is absent"},
-                                set_prev_revision},
+                                NUMBER(prev_revision, "a revision, or 0: the key must be absent")},
     [CLI_FLAG_REQUEST_ID] = {{"request-id", "CLIENT:SEQ", NULL,
                               "request ID that makes a retry of this write idempotent; or none"},
-                             set_request_id},
-    [CLI_FLAG_LIMIT] = {{"limit", "N", NULL, "at most N keys; 0 (default): all"}, set_limit},
-    [CLI_FLAG_PREFIX] = {{"prefix", "P", NULL, "only keys that begin with P"}, set_prefix},
-    [CLI_FLAG_IS_PREFIX] = {{"prefix", NULL, NULL, "all keys that begin with KEY"}, set_is_prefix},
+                             .set = set_request_id},
+    [CLI_FLAG_LIMIT] = {{"limit", "N", NULL, "at most N keys; 0 (default): all"},
+                        NUMBER(limit, "a number of keys, or 0: all")},
+    [CLI_FLAG_PREFIX] = {{"prefix", "P", NULL, "only keys that begin with P"}, .set = set_prefix},
+    [CLI_FLAG_IS_PREFIX] = {{"prefix", NULL, NULL, "all keys that begin with KEY"},
+                            SWITCH(is_prefix)},
     [CLI_FLAG_FROM] = {{"from", "REV", NULL, "start at this revision; 0 (default): the next one"},
-                       set_from},
-    [CLI_FLAG_EXEC] = {{"exec", "CMD", NULL, "run a shell command for each change"}, set_exec},
+                       NUMBER(from, "a revision, or 0: the next one")},
+    [CLI_FLAG_EXEC] = {{"exec", "CMD", NULL, "run a shell command for each change"},
+                       TEXT(exec, "a command")},
     [CLI_FLAG_REV] = {{"rev", "N", NULL, "read at this revision, if it is not compacted"},
-                      set_revision},
-    [CLI_FLAG_TTL] = {{"ttl", "TIME", NULL, "time to live unless renewed, such as 30s"}, set_ttl},
+                      NUMBER(revision, "a revision, or 0: the newest")},
+    [CLI_FLAG_TTL] = {{"ttl", "TIME", NULL, "time to live unless renewed, such as 30s"},
+                      .set = set_ttl},
     [CLI_FLAG_WAIT] = {{"wait", "TIME", NULL, "give up after TIME and exit with 75; 0: at once"},
-                       set_wait},
-    [CLI_FLAG_LEASE] = {{"lease", "ID", NULL, "attach the key to this lease"}, set_lease},
+                       .set = set_wait},
+    [CLI_FLAG_LEASE] = {{"lease", "ID", NULL, "attach the key to this lease"}, .set = set_lease},
     [CLI_FLAG_ALL] = {{"all", NULL, NULL, "status: every node; cert revoke: all of a user's"},
-                      set_all},
-    [CLI_FLAG_KEYS_ONLY] = {{"keys-only", NULL, NULL, "omit the values"}, set_keys_only},
+                      SWITCH(wants_all)},
+    [CLI_FLAG_KEYS_ONLY] = {{"keys-only", NULL, NULL, "omit the values"}, SWITCH(keys_only)},
     [CLI_FLAG_DRY_RUN] = {{"dry-run", NULL, NULL, "list the keys, and change nothing"},
-                          set_dry_run},
-    [CLI_FLAG_HEX] = {{"hex", NULL, NULL, "write keys and values as hexadecimal digits"}, set_hex},
-    [CLI_FLAG_BASE64] = {{"base64", NULL, NULL, "write keys and values as base64"}, set_base64},
-    [CLI_FLAG_SOURCE] = {{"source", "HOST:PORT[,...]", NULL, "the etcd to copy from"}, set_source},
+                          SWITCH(is_dry_run)},
+    [CLI_FLAG_HEX] = {{"hex", NULL, NULL, "write keys and values as hexadecimal digits"},
+                      .set = set_hex},
+    [CLI_FLAG_BASE64] = {{"base64", NULL, NULL, "write keys and values as base64"},
+                         .set = set_base64},
+    [CLI_FLAG_SOURCE] = {{"source", "HOST:PORT[,...]", NULL, "the etcd to copy from"},
+                         TEXT(source, "host:port[,host:port...]")},
     [CLI_FLAG_SOURCE_USER] = {{"source-user", "NAME[:PASSWORD]", NULL,
                                "authenticate to the source as this user"},
-                              set_source_user},
+                              .set = set_source_user},
     [CLI_FLAG_FOLLOW] = {{"follow", NULL, NULL, "keep mirroring the changes of the source"},
-                         set_follow},
-    [CLI_FLAG_MERGE] = {{"merge", NULL, NULL, "keep the cluster's other keys"}, set_merge},
-    [CLI_FLAG_REPLACE] = {{"replace", NULL, NULL, "delete the cluster's other keys"}, set_replace},
+                         SWITCH(follows)},
+    [CLI_FLAG_MERGE] = {{"merge", NULL, NULL, "keep the cluster's other keys"}, SWITCH(merges)},
+    [CLI_FLAG_REPLACE] = {{"replace", NULL, NULL, "delete the cluster's other keys"},
+                          SWITCH(replaces)},
     [CLI_FLAG_NO_PASSWORD] = {{"no-password", NULL, NULL,
                                "the user authenticates with a certificate only"},
-                              set_no_password},
-    [CLI_FLAG_DATA_DIR] = {{"data-dir", "DIR", NULL, "the new data directory"}, set_data_dir},
+                              SWITCH(has_no_password)},
+    [CLI_FLAG_DATA_DIR] = {{"data-dir", "DIR", NULL, "the new data directory"},
+                           TEXT(data_dir, "a directory")},
     [CLI_FLAG_NODE_ID] = {{"node-id", "NAME", NULL,
                            "the new node's name; without it, NODE_ID of its first start"},
-                          set_node_id},
+                          TEXT(node_id, "a name")},
     [CLI_FLAG_BUMP_REVISION] = {{"bump-revision", "N", NULL, "add N to the revision"},
-                                set_bump_revision},
+                                NUMBER(bump_revision, "a number of revisions")},
     [CLI_FLAG_MARK_COMPACTED] = {{"mark-compacted", NULL, NULL,
                                   "compact at the bumped revision, so that watchers list again"},
-                                 set_mark_compacted},
+                                 SWITCH(marks_compacted)},
     [CLI_FLAG_NO_BUMP] = {{"no-bump", NULL, NULL,
                            "keep the revision and the history; revisions may repeat"},
-                          set_no_bump},
+                          SWITCH(has_no_bump)},
     [CLI_FLAG_ACCEPT_LOSS] = {{"accept-loss", NULL, NULL,
                                "continue although acknowledged writes may be missing"},
-                              set_accept_loss},
+                              SWITCH(accepts_loss)},
     [CLI_FLAG_WAL_DIR] = {{"wal-dir", "DIR", NULL, "the WAL of an etcd that ran with --wal-dir"},
-                          set_wal_dir},
+                          TEXT(wal_dir, "a file")},
     [CLI_FLAG_DIR] = {{"dir", "DIR", NULL, "directory for the files; default: the current one"},
-                      set_directory},
-    [CLI_FLAG_REVISION] = {{"revision", "N", NULL, "use the state at this revision"}, set_revision},
+                      TEXT(directory, "a directory")},
+    [CLI_FLAG_REVISION] = {{"revision", "N", NULL, "use the state at this revision"},
+                           NUMBER(revision, "a revision, or 0: the newest")},
     [CLI_FLAG_TIME] = {{"time", "TIME", NULL,
                         "use the state at this time: RFC 3339, or like \"10m ago\""},
-                       set_time},
+                       .set = set_time},
     [CLI_FLAG_BEFORE] = {{"before", "TIME", NULL, "like -time, without the writes of that moment"},
-                         set_before},
+                         .set = set_before},
     [CLI_FLAG_ORIGIN] = {{"origin", NULL, NULL, "show the time, user, client address and cause"},
-                         set_origin},
+                         SWITCH(wants_origin)},
     [CLI_FLAG_REVISIONS] = {{"revisions", "N[-M]", NULL, "undo the deletes of these revisions"},
-                            set_revisions},
-    [CLI_FLAG_BY] = {{"by", "CLIENT", NULL, "only the deletes of this client"}, set_by},
-    [CLI_FLAG_YES] = {{"yes", NULL, NULL, "do not ask for confirmation"}, set_yes},
+                            .set = set_revisions},
+    [CLI_FLAG_BY] = {{"by", "CLIENT", NULL, "only the deletes of this client"},
+                     TEXT(by, "a client, as `phalanx undo` lists it")},
+    [CLI_FLAG_YES] = {{"yes", NULL, NULL, "do not ask for confirmation"}, SWITCH(is_confirmed)},
     [CLI_FLAG_BACKUP] = {{"backup", "URL", NULL, "read compacted history from here, or none"},
-                         set_backup},
+                         TEXT(backup_url, "a URL, or none")},
     [CLI_FLAG_CLUSTER] = {{"cluster", "ID", NULL, "which cluster, if the backup holds several"},
-                          set_cluster},
+                          .set = set_cluster},
     [CLI_FLAG_ALLOW_PLAINTEXT] = {{"allow-plaintext", NULL, NULL,
                                    "read unencrypted objects although a key is set"},
-                                  set_allow_plaintext},
+                                  SWITCH(allows_plaintext)},
     [CLI_FLAG_STRICT] = {{"strict", NULL, NULL,
                           "also exit with 1 for a bad backup, certificate or protection"},
-                         set_strict},
+                         SWITCH(is_strict)},
     [CLI_FLAG_BUNDLE] = {{"bundle", "FILE", NULL,
                           "also write logs, metrics and status to a .tar.gz or .tar file"},
-                         set_bundle},
-    [CLI_FLAG_HELP] = {{"help", NULL, NULL, "print this help"}, set_help},
-    [CLI_FLAG_VERSION] = {{"version", NULL, NULL, "print the program's version"}, set_version},
+                         TEXT(bundle, "a file")},
+    [CLI_FLAG_HELP] = {{"help", NULL, NULL, "print this help"}, SWITCH(wants_help)},
+    [CLI_FLAG_VERSION] = {{"version", NULL, NULL, "print the program's version"},
+                          SWITCH(wants_version)},
 };
 
 const struct cli_flag_info *cli_flag_info(enum cli_flag flag) {
@@ -508,6 +367,15 @@ const struct cli_flag_info *cli_flag_info(enum cli_flag flag) {
 }
 
 const char *cli_flags_set(struct cli_flags *flags, enum cli_flag flag, const char *text) {
+    void *field = (char *)flags + table[flag].offset;
+    switch (table[flag].kind) {
+    case VALUE_SWITCH: return parse_bool(text, field) ? NULL : table[flag].wanted;
+    case VALUE_NUMBER: return take_number(text, field, table[flag].wanted);
+    case VALUE_TEXT:
+        *(const char **)field = text;
+        return text[0] != '\0' ? NULL : table[flag].wanted;
+    case VALUE_OTHER: break;
+    }
     return table[flag].set(flags, text);
 }
 
