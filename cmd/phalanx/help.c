@@ -118,11 +118,9 @@ enum cli_exit cli_run_version(const struct cli_invocation *invocation) {
         about_print_version("phalanx", ' ');
         return CLI_EXIT_OK;
     }
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_text(&json, "version", PHALANX_VERSION);
     json_text(&json, "commit", PHALANX_COMMIT);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
     return CLI_EXIT_OK;
 }

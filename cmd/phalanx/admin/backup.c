@@ -99,8 +99,7 @@ static void print_archive(const struct job *job, bool is_verified) {
     json_u64(&json, "bytes", totals.bytes);
     json_bool(&json, "verified", is_verified);
     put_spans(&json, job->archive);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 static void print_restored(const struct job *job, const struct kv_meta *meta, int64_t bump) {
@@ -117,8 +116,7 @@ static void print_restored(const struct job *job, const struct kv_meta *meta, in
         json_hex(&json, "state_hash", meta->hash);
         if (bump > 0)
             json_i64(&json, "bumped_revision", meta->revision + bump);
-        json_close(&json, '}');
-        putchar('\n');
+        cli_json_end(&json);
         return;
     }
     printf("%s: the first node of a new cluster\n", flags->data_dir);

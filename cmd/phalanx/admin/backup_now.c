@@ -20,12 +20,10 @@ static void print(const struct cli_flags *flags, const struct node_backup_taking
                text_print_size(size, taking->bytes));
         return;
     }
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_u64(&json, "revision", (uint64_t)taking->revision);
     json_u64(&json, "bytes", taking->bytes);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 static enum cli_exit take(void *context, struct cli_caller *caller) {

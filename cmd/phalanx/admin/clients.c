@@ -215,8 +215,7 @@ static void print_json_certificates(struct json *json, const struct survey *s) {
 }
 
 static void print_json(const struct survey *s) {
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_u64(&json, "window_ms", NODE_LOAD_WINDOW_MS);
     json_open(&json, "clients", '[');
     for (size_t i = 0; i < s->count; i++)
@@ -233,8 +232,7 @@ static void print_json(const struct survey *s) {
         json_close(&json, '}');
     }
     json_close(&json, ']');
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 static void print_row(const struct survey *s, const struct client *client, int user_width,

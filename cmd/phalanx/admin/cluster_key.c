@@ -118,8 +118,7 @@ static void print_files(const struct file *files, uint64_t expires_at_s, bool is
     for (size_t i = 0; i < FILE_COUNT; i++)
         json_text(&json, files[i].field, files[i].path);
     json_text(&json, "expires_at", expires);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 static bool read_key(struct cluster_key *ret_key) {

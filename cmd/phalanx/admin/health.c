@@ -31,8 +31,7 @@ static void print_healthy(const struct health *health) {
 static void print(const struct cli_flags *flags, const struct health *health) {
     bool is_healthy = health->end == CLI_EXIT_OK;
     if (flags->is_json) {
-        struct json json = {.w = cli_stdout()};
-        json_open(&json, NULL, '{');
+        struct json json = cli_json_begin();
         json_text(&json, "address", health->address);
         json_bool(&json, "healthy", is_healthy);
         json_u64(&json, "took_ms", health->took_ms);
@@ -44,8 +43,7 @@ static void print(const struct cli_flags *flags, const struct health *health) {
             json_text(&json, "tls_error", health->tls.text);
         if (health->archive.verified_at_ms > 0)
             json_u64(&json, "backup_verified_at_ms", health->archive.verified_at_ms);
-        json_close(&json, '}');
-        putchar('\n');
+        cli_json_end(&json);
     } else if (is_healthy) {
         print_healthy(health);
     }

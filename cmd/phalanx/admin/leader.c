@@ -65,8 +65,7 @@ static void print_json_row(struct json *json, const struct row *row) {
 
 static void print_json(const struct node_report *report, const struct row *rows, size_t count) {
     const struct node_placement *placement = &report->placement;
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_text(&json, "mode", placement_mode_name(placement->wish.mode));
     json_text(&json, "pinned", placement->wish.places);
     if (placement->held != 0)
@@ -81,8 +80,7 @@ static void print_json(const struct node_report *report, const struct row *rows,
     for (size_t i = 0; i < count; i++)
         print_json_row(&json, &rows[i]);
     json_close(&json, ']');
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 /* ---- Text ------------------------------------------------------------------------------------ */

@@ -28,11 +28,9 @@ static enum cli_exit print_token(void *context, struct cli_caller *caller) {
         puts(command->token);
         return end;
     }
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_text(&json, "token", command->token);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
     return end;
 }
 

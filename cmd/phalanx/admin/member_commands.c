@@ -40,13 +40,11 @@ static void find_leader(struct cli_caller *caller, char ret_name[static NAME_BYT
 
 static void print_json(const struct cli_invocation *invocation, enum rpc_change_kind kind,
                        const char *leader) {
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_text(&json, "done", invocation->command->name);
     if (kind == RPC_CHANGE_TRANSFER && leader[0] != '\0')
         json_text(&json, "leader", leader);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 static void print_text(const struct cli_invocation *invocation, enum rpc_change_kind kind,

@@ -45,8 +45,7 @@ static void print_json_member(struct json *json, const struct rpc_member *member
 }
 
 static void print_json(const struct rpc_members *members) {
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_u64(&json, "term", members->term);
     json_u64(&json, "configuration_index", members->configuration_index);
     json_bool(&json, "is_joint", members->is_joint);
@@ -54,8 +53,7 @@ static void print_json(const struct rpc_members *members) {
     for (size_t i = 0; i < members->count; i++)
         print_json_member(&json, &members->members[i]);
     json_close(&json, ']');
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 /* ---- Text ---------------------------------------------------------------------------------- */

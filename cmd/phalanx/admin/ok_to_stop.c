@@ -38,12 +38,10 @@ static enum cli_exit print(const struct question *q) {
         return CLI_EXIT_ERROR;
     }
     if (q->flags->is_json) {
-        struct json json = {.w = cli_stdout()};
-        json_open(&json, NULL, '{');
+        struct json json = cli_json_begin();
         json_bool(&json, "ok_to_stop", q->code == 200);
         json_text(&json, "reason", q->answer);
-        json_close(&json, '}');
-        putchar('\n');
+        cli_json_end(&json);
     } else if (q->code == 200) {
         puts(q->answer);
     } else {

@@ -38,14 +38,12 @@ static void print_json_rule(struct json *json, const struct node_report *report,
 }
 
 static void print_json(const struct node_report *report, enum cli_encoding encoding) {
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_open(&json, "rules", '[');
     for (size_t i = 0; i < report->reads.count; i++)
         print_json_rule(&json, report, &report->reads.rules[i], encoding);
     json_close(&json, ']');
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 /* ---- Text ------------------------------------------------------------------------------------ */

@@ -19,8 +19,7 @@ static const char *const kinds[] = {
 };
 
 static void print_json(const struct recovery_result *result) {
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     cli_snapshot_json(&json, result->path, &result->info);
     if (result->kind != RECOVERY_SNAPSHOT) {
         json_text(&json, "source", kinds[result->kind]);
@@ -34,8 +33,7 @@ static void print_json(const struct recovery_result *result) {
     }
     if (result->bump > 0)
         json_i64(&json, "bumped_revision", result->info.meta.revision + result->bump);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 static void print_text(const struct recovery_result *result) {

@@ -50,11 +50,9 @@ void cli_snapshot_json(struct json *json, const char *path,
 }
 
 static void print_json(const char *path, const struct store_snapshot_info *info) {
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     cli_snapshot_json(&json, path, info);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 void cli_snapshot_print(const struct cli_flags *flags, const char *path,

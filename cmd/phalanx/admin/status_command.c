@@ -39,8 +39,7 @@ static void print_protections(const char *label, uint32_t protections) {
 
 static void print_json(const char *address, const struct answer *answer) {
     const struct node_status *s = &answer->status;
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_text(&json, "address", address);
     json_text(&json, "node_id", s->name);
     json_hex(&json, "identity", s->identity);
@@ -82,8 +81,7 @@ static void print_json(const char *address, const struct answer *answer) {
     put_protections(&json, &answer->protections);
     json_text(&json, "cluster_keys", answer->keys.fingerprints);
     cli_findings_put(&json, &answer->findings);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 static void print_node(const struct answer *answer) {

@@ -57,12 +57,10 @@ static void print_status(const struct order *order, const struct kv_auth_respons
         printf("authentication is %s\n", auth->status.is_enabled ? "enabled" : "not enabled");
         return;
     }
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_bool(&json, "is_enabled", auth->status.is_enabled);
     json_i64(&json, "revision", auth->status.revision);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 enum cli_exit cli_run_auth_status(const struct cli_invocation *invocation) {

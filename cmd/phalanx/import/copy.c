@@ -202,8 +202,7 @@ enum cli_exit cli_copy_run(struct cli_copy *copy, const struct cli_copy_source *
 /* ---- Results --------------------------------------------------------------------------------- */
 
 static void print_json(const struct cli_copy *copy, int64_t revision, const char *left_behind) {
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_u64(&json, "imported", copy->source_count - copy->present_count);
     json_u64(&json, "present", copy->present_count);
     json_u64(&json, "leases", cli_leases_held(&copy->leases));
@@ -211,8 +210,7 @@ static void print_json(const struct cli_copy *copy, int64_t revision, const char
     if (copy->raised_revision > 0)
         json_i64(&json, "raised_revision", copy->raised_revision);
     json_text(&json, "not_carried", left_behind);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 void cli_copy_print_raise(const struct cli_copy *copy) {

@@ -36,8 +36,7 @@ static enum cli_exit print_summary(struct dry_run *run, int64_t revision) {
         json_bool(&run->json, "dry_run", true);
         json_i64(&run->json, "count", run->count);
         json_i64(&run->json, "revision", revision);
-        json_close(&run->json, '}');
-        putchar('\n');
+        cli_json_end(&run->json);
     } else if (run->count > 0) {
         printf("would delete %" PRId64 " keys\n", run->count);
     }

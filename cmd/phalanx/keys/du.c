@@ -29,8 +29,7 @@ static void put_rows(struct json *json, const char *label, const struct kv_usage
 static void print_json(struct bytes prefix, const struct kv_inspected *inspected,
                        enum cli_encoding encoding) {
     const struct kv_usage_report *usage = &inspected->usage;
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     cli_json_bytes(&json, "prefix", prefix, encoding);
     json_i64(&json, "revision", inspected->revision);
     put_sums(&json, &usage->total);
@@ -47,8 +46,7 @@ static void print_json(struct bytes prefix, const struct kv_inspected *inspected
     json_open(&json, "largest_keys", '[');
     put_rows(&json, "key", usage->keys, usage->key_count, encoding);
     json_close(&json, ']');
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 /* ---- Text ------------------------------------------------------------------------------------ */

@@ -119,11 +119,9 @@ static enum cli_exit print_put(const struct cli_invocation *invocation,
         printf("revision %" PRId64 "\n", response->revision);
         return CLI_EXIT_OK;
     }
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_i64(&json, "revision", response->revision);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
     return CLI_EXIT_OK;
 }
 
@@ -187,8 +185,7 @@ enum cli_exit cli_run_put(const struct cli_invocation *invocation) {
 static void print_get_json(const struct cli_flags *flags, const struct kv_request *request,
                            const struct kv_response *response) {
     const struct kv_item *item = &response->item;
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_bool(&json, "found", response->is_found);
     cli_json_bytes(&json, "key", request->key, flags->encoding);
     if (response->is_found) {
@@ -197,8 +194,7 @@ static void print_get_json(const struct cli_flags *flags, const struct kv_reques
         json_i64(&json, "create_revision", item->create_revision);
         json_i64(&json, "version", item->version);
     }
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 static enum cli_exit print_get(const struct cli_invocation *invocation,
@@ -267,12 +263,10 @@ static enum cli_exit print_delete(const struct cli_invocation *invocation,
                                   const struct kv_response *response) {
     (void)request;
     if (invocation->flags->is_json) {
-        struct json json = {.w = cli_stdout()};
-        json_open(&json, NULL, '{');
+        struct json json = cli_json_begin();
         json_bool(&json, "deleted", response->is_found);
         json_i64(&json, "revision", response->revision);
-        json_close(&json, '}');
-        putchar('\n');
+        cli_json_end(&json);
     }
     if (!response->is_found)
         return no_such_key(invocation);
@@ -284,12 +278,10 @@ static enum cli_exit print_delete(const struct cli_invocation *invocation,
 static enum cli_exit print_deleted(const struct cli_invocation *invocation, int64_t count,
                                    int64_t revision) {
     if (invocation->flags->is_json) {
-        struct json json = {.w = cli_stdout()};
-        json_open(&json, NULL, '{');
+        struct json json = cli_json_begin();
         json_i64(&json, "deleted", count);
         json_i64(&json, "revision", revision);
-        json_close(&json, '}');
-        putchar('\n');
+        cli_json_end(&json);
     }
     if (count == 0)
         return no_such_key(invocation);

@@ -64,12 +64,10 @@ static void print_lease(const struct order *order, int64_t lease, int64_t ttl_s,
         printf("lease %" PRIx64 " %s for %" PRId64 " s\n", (uint64_t)lease, became, ttl_s);
         return;
     }
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_hex(&json, "lease", (uint64_t)lease);
     json_i64(&json, "ttl", ttl_s);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 static enum cli_exit grant(void *context, struct cli_caller *caller) {
@@ -147,8 +145,7 @@ enum cli_exit cli_run_lease_list(const struct cli_invocation *invocation) {
 }
 
 static void print_keys_json(const struct cli_flags *flags, const struct kv_response *response) {
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_hex(&json, "lease", (uint64_t)response->lease);
     json_i64(&json, "ttl", response->ttl_s);
     json_i64(&json, "granted_ttl", response->granted_ttl_s);
@@ -159,8 +156,7 @@ static void print_keys_json(const struct cli_flags *flags, const struct kv_respo
         json_close(&json, '}');
     }
     json_close(&json, ']');
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 static enum cli_exit show(void *context, struct cli_caller *caller) {

@@ -166,12 +166,10 @@ static enum cli_exit run_command(struct place *place) {
 /* Until a signal, or the end of the lease: the keeper ends the process then. */
 static enum cli_exit hold(const struct place *place) {
     if (place->invocation->flags->is_json) {
-        struct json json = {.w = cli_stdout()};
-        json_open(&json, NULL, '{');
+        struct json json = cli_json_begin();
         json_text(&json, "key", place->key);
         json_i64(&json, "revision", place->revision);
-        json_close(&json, '}');
-        putchar('\n');
+        cli_json_end(&json);
     } else {
         printf("%s\t%" PRId64 "\n", place->key, place->revision);
     }
@@ -215,8 +213,7 @@ static enum cli_exit run_place(void *context, struct cli_caller *caller) {
 
 static void print_leader(const struct cli_flags *flags, const struct kv_item *leader) {
     if (flags->is_json) {
-        struct json json = {.w = cli_stdout()};
-        json_open(&json, NULL, '{');
+        struct json json = cli_json_begin();
         cli_json_bytes(&json, "key", leader->key, CLI_RAW);
         cli_json_bytes(&json, "value", leader->value, CLI_RAW);
         json_i64(&json, "revision", leader->create_revision);

@@ -39,8 +39,7 @@ static void put_contender(struct json *json, const char *name, const struct kv_c
 }
 
 static void print_json(const struct kv_inspected *inspected, enum cli_encoding encoding) {
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_i64(&json, "revision", inspected->revision);
     json_open(&json, "locks", '[');
     for (size_t i = 0; i < inspected->lock_count; i++) {
@@ -59,8 +58,7 @@ static void print_json(const struct kv_inspected *inspected, enum cli_encoding e
     }
     json_close(&json, ']');
     json_bool(&json, "more", inspected->has_more);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 /* ---- Text ------------------------------------------------------------------------------------ */

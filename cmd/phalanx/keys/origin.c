@@ -101,8 +101,7 @@ static void print_text(const struct cli_flags *flags, const struct kv_event *eve
 static void print_json(const struct cli_flags *flags, const struct kv_event *event,
                        const struct kv_origin *origin) {
     const struct kv_item *item = &event->item;
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_text(&json, "event", event->is_delete ? "delete" : "put");
     cli_json_bytes(&json, "key", item->key, flags->encoding);
     if (!event->is_delete)
@@ -114,8 +113,7 @@ static void print_json(const struct cli_flags *flags, const struct kv_event *eve
     }
     if (origin != NULL)
         cli_origin_json(&json, origin);
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 void cli_print_change(const struct cli_flags *flags, const struct kv_event *event,

@@ -111,8 +111,7 @@ static enum cli_exit print_pages(struct scan *scan) {
         json_bool(&scan->json, "more", scan->has_more);
         if (scan->revision > 0 && scan->revision < INT64_MAX)
             json_i64(&scan->json, "revision", scan->revision);
-        json_close(&scan->json, '}');
-        putchar('\n');
+        cli_json_end(&scan->json);
     }
     return end;
 }

@@ -36,16 +36,14 @@ static void print_json_result(struct json *json, const struct cli_flags *flags,
 }
 
 static void print_json(const struct cli_flags *flags, const struct kv_result *txn) {
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_bool(&json, "succeeded", txn->is_success);
     json_i64(&json, "revision", txn->revision);
     json_open(&json, "responses", '[');
     for (size_t i = 0; i < txn->result_count; i++)
         print_json_result(&json, flags, &txn->results[i]);
     json_close(&json, ']');
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }
 
 static void print_text(const struct cli_flags *flags, const struct kv_result *txn) {

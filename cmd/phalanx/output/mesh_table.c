@@ -188,8 +188,7 @@ static void put_member(struct json *json, const struct node_member *member) {
 }
 
 void cli_mesh_print_json(const struct node_report *report) {
-    struct json json = {.w = cli_stdout()};
-    json_open(&json, NULL, '{');
+    struct json json = cli_json_begin();
     json_text(&json, "cluster", report->label);
     json_u64(&json, "quorum", report->quorum);
     json_u64(&json, "voters_in_reach", report->voters_in_reach);
@@ -199,6 +198,5 @@ void cli_mesh_print_json(const struct node_report *report) {
     for (size_t i = 0; i < report->member_count; i++)
         put_member(&json, &report->members[i]);
     json_close(&json, ']');
-    json_close(&json, '}');
-    putchar('\n');
+    cli_json_end(&json);
 }

@@ -14,6 +14,17 @@ struct text_writer *cli_stdout(void) {
     return &writer;
 }
 
+struct json cli_json_begin(void) {
+    struct json json = {.w = cli_stdout()};
+    json_open(&json, NULL, '{');
+    return json;
+}
+
+void cli_json_end(struct json *json) {
+    json_close(json, '}');
+    putchar('\n');
+}
+
 void cli_json_bytes(struct json *json, const char *name, struct bytes bytes,
                     enum cli_encoding encoding) {
     if (encoding == CLI_RAW && text_is_utf8(bytes)) {

@@ -16,6 +16,10 @@
 /* For json.h: what is written goes to stdout. */
 struct text_writer *cli_stdout(void);
 
+/* Open and close the object that is a command's result, on one line of stdout. */
+struct json cli_json_begin(void);
+void cli_json_end(struct json *json);
+
 /* Any bytes, to a writer of a FILE. As a string called `name` when they are UTF-8, else in base64
  * called `name`_base64. CLI_HEX and CLI_BASE64 always give `name`_hex and `name`_base64. */
 void cli_json_bytes(struct json *json, const char *name, struct bytes bytes,

@@ -250,8 +250,7 @@ static enum cli_exit print_listing(struct listing *l) {
     if (flags->is_json) {
         json_close(&l->json, ']');
         json_bool(&l->json, "more", l->has_more);
-        json_close(&l->json, '}');
-        putchar('\n');
+        cli_json_end(&l->json);
     }
     tell_limits(l);
     /* A user without access to the backup can still undo what the history has. */

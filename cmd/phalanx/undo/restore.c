@@ -266,8 +266,7 @@ static void print_counts(struct undo *u) {
         json_bool(&u->json, "dry_run", !u->writes);
         for (enum fate fate = 0; fate < FATE_COUNT; fate++)
             json_u64(&u->json, fates[fate].name, u->counts[fate]);
-        json_close(&u->json, '}');
-        putchar('\n');
+        cli_json_end(&u->json);
         return;
     }
     printf("%s %" PRIu64 " keys\n", u->writes ? "restored" : "would restore", u->counts[RESTORED]);
