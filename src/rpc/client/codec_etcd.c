@@ -1,8 +1,7 @@
 /* The client half of etcd's API: the inverse of codec_request.c and codec_response.c, without the
  * answers to nested transactions. */
 #include "rpc/client/codec_client.h"
-#include "rpc/codec/codec.h"
-#include "rpc/codec/codec_upb.h"
+#include "rpc/codec/codec_map.h"
 
 #include "etcd/header.upb.h"
 #include "etcd/kv.upb.h"
@@ -10,14 +9,13 @@
 #include "etcd/mvccpb.upb.h"
 #include "etcd/watch.upb.h"
 
-#define NEW(message, arena) etcdserverpb_##message##_new(arena)
+#define NEW(message, arena) rpc__allocated(etcdserverpb_##message##_new(arena))
 #define PARSE(message, body, arena) RPC__PARSE(etcdserverpb_##message, body, arena)
 
 /* ---- Requests: operations -------------------------------------------------------------------- */
 
 static etcdserverpb_RangeRequest *make_range(const struct kv_range *from, upb_Arena *arena) {
     etcdserverpb_RangeRequest *range = NEW(RangeRequest, arena);
-    CHECK(range != NULL);
     etcdserverpb_RangeRequest_set_key(range, rpc__view_of(from->span.key));
     etcdserverpb_RangeRequest_set_range_end(range, rpc__view_of(from->span.end));
     etcdserverpb_RangeRequest_set_revision(range, from->revision);
@@ -35,7 +33,6 @@ static etcdserverpb_RangeRequest *make_range(const struct kv_range *from, upb_Ar
 
 static etcdserverpb_PutRequest *make_put(const struct kv_put *from, upb_Arena *arena) {
     etcdserverpb_PutRequest *put = NEW(PutRequest, arena);
-    CHECK(put != NULL);
     etcdserverpb_PutRequest_set_key(put, rpc__view_of(from->key));
     etcdserverpb_PutRequest_set_value(put, rpc__view_of(from->value));
     etcdserverpb_PutRequest_set_lease(put, from->lease);
@@ -48,7 +45,6 @@ static etcdserverpb_PutRequest *make_put(const struct kv_put *from, upb_Arena *a
 static etcdserverpb_DeleteRangeRequest *make_delete(const struct kv_delete *from,
                                                     upb_Arena *arena) {
     etcdserverpb_DeleteRangeRequest *delete = NEW(DeleteRangeRequest, arena);
-    CHECK(delete != NULL);
     etcdserverpb_DeleteRangeRequest_set_key(delete, rpc__view_of(from->span.key));
     etcdserverpb_DeleteRangeRequest_set_range_end(delete, rpc__view_of(from->span.end));
     etcdserverpb_DeleteRangeRequest_set_prev_kv(delete, from->wants_previous);
@@ -90,7 +86,6 @@ static void fill_op(etcdserverpb_RequestOp *op, const struct kv_op *from, upb_Ar
 
 static etcdserverpb_TxnRequest *make_txn(const struct kv_txn *from, upb_Arena *arena) {
     etcdserverpb_TxnRequest *txn = NEW(TxnRequest, arena);
-    CHECK(txn != NULL);
     for (size_t i = 0; i < from->compare_count; i++)
         fill_compare(etcdserverpb_TxnRequest_add_compare(txn, arena), &from->compares[i]);
     for (size_t i = 0; i < from->success_count; i++)
@@ -114,14 +109,12 @@ static char *encode_txn(const struct kv_txn *from, upb_Arena *arena, size_t *ret
 
 static char *encode_compact(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
     etcdserverpb_CompactionRequest *compact = NEW(CompactionRequest, arena);
-    CHECK(compact != NULL);
     etcdserverpb_CompactionRequest_set_revision(compact, request->revision);
     return etcdserverpb_CompactionRequest_serialize(compact, arena, ret_size);
 }
 
 static char *encode_grant(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
     etcdserverpb_LeaseGrantRequest *grant = NEW(LeaseGrantRequest, arena);
-    CHECK(grant != NULL);
     etcdserverpb_LeaseGrantRequest_set_ID(grant, request->lease);
     etcdserverpb_LeaseGrantRequest_set_TTL(grant, request->ttl_s);
     return etcdserverpb_LeaseGrantRequest_serialize(grant, arena, ret_size);
@@ -129,21 +122,18 @@ static char *encode_grant(const struct kv_request *request, upb_Arena *arena, si
 
 static char *encode_revoke(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
     etcdserverpb_LeaseRevokeRequest *revoke = NEW(LeaseRevokeRequest, arena);
-    CHECK(revoke != NULL);
     etcdserverpb_LeaseRevokeRequest_set_ID(revoke, request->lease);
     return etcdserverpb_LeaseRevokeRequest_serialize(revoke, arena, ret_size);
 }
 
 static char *encode_renew(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
     etcdserverpb_LeaseKeepAliveRequest *renew = NEW(LeaseKeepAliveRequest, arena);
-    CHECK(renew != NULL);
     etcdserverpb_LeaseKeepAliveRequest_set_ID(renew, request->lease);
     return etcdserverpb_LeaseKeepAliveRequest_serialize(renew, arena, ret_size);
 }
 
 static char *encode_read(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
     etcdserverpb_LeaseTimeToLiveRequest *read = NEW(LeaseTimeToLiveRequest, arena);
-    CHECK(read != NULL);
     etcdserverpb_LeaseTimeToLiveRequest_set_ID(read, request->lease);
     etcdserverpb_LeaseTimeToLiveRequest_set_keys(read, request->wants_keys);
     return etcdserverpb_LeaseTimeToLiveRequest_serialize(read, arena, ret_size);
@@ -152,17 +142,10 @@ static char *encode_read(const struct kv_request *request, upb_Arena *arena, siz
 static char *encode_list(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
     (void)request;
     etcdserverpb_LeaseLeasesRequest *list = NEW(LeaseLeasesRequest, arena);
-    CHECK(list != NULL);
     return etcdserverpb_LeaseLeasesRequest_serialize(list, arena, ret_size);
 }
 
 /* ---- Answers --------------------------------------------------------------------------------- */
-
-static void *take(upb_Arena *arena, size_t count, size_t size) {
-    void *memory = upb_Arena_Malloc(arena, (count + 1) * size);
-    CHECK(memory != NULL);
-    return memory;
-}
 
 static int64_t revision_of(const etcdserverpb_ResponseHeader *header) {
     return header != NULL ? etcdserverpb_ResponseHeader_revision(header) : 0;
@@ -190,7 +173,7 @@ static struct kv_item to_item(const mvccpb_KeyValue *from) {
 
 static const struct kv_item *to_items(const mvccpb_KeyValue *const *from, size_t count,
                                       upb_Arena *arena) {
-    struct kv_item *items = take(arena, count, sizeof *items);
+    struct kv_item *items = rpc__array_new(arena, count, sizeof *items);
     for (size_t i = 0; i < count; i++)
         items[i] = to_item(from[i]);
     return items;
@@ -263,7 +246,7 @@ static struct kv_result to_txn(const etcdserverpb_TxnResponse *txn, upb_Arena *a
     };
     const etcdserverpb_ResponseOp *const *ops =
         etcdserverpb_TxnResponse_responses(txn, &result.result_count);
-    struct kv_result *results = take(arena, result.result_count, sizeof *results);
+    struct kv_result *results = rpc__array_new(arena, result.result_count, sizeof *results);
     for (size_t i = 0; i < result.result_count; i++)
         results[i] = to_result(ops[i], arena);
     result.results = results;
@@ -319,7 +302,7 @@ static bool decode_read(struct bytes body, upb_Arena *arena, struct kv_response 
         return false;
     size_t count = 0;
     const upb_StringView *keys = etcdserverpb_LeaseTimeToLiveResponse_keys(lease, &count);
-    struct kv_item *items = take(arena, count, sizeof *items);
+    struct kv_item *items = rpc__array_new(arena, count, sizeof *items);
     for (size_t i = 0; i < count; i++)
         items[i] = (struct kv_item){.key = rpc__bytes_of(keys[i])};
     *ret_response = (struct kv_response){
@@ -339,7 +322,7 @@ static bool decode_list(struct bytes body, upb_Arena *arena, struct kv_response 
     size_t count = 0;
     const etcdserverpb_LeaseStatus *const *from =
         etcdserverpb_LeaseLeasesResponse_leases(list, &count);
-    int64_t *leases = take(arena, count, sizeof *leases);
+    int64_t *leases = rpc__array_new(arena, count, sizeof *leases);
     for (size_t i = 0; i < count; i++)
         leases[i] = etcdserverpb_LeaseStatus_ID(from[i]);
     *ret_response =
@@ -392,10 +375,9 @@ enum status rpc__etcd_client_decode(struct rpc__memory *memory, struct bytes bod
 grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *from, bool is_of_deletes) {
     upb_Arena *arena = upb_Arena_New();
     etcdserverpb_WatchRequest *request = NEW(WatchRequest, arena);
-    CHECK(request != NULL);
     etcdserverpb_WatchCreateRequest *create =
         etcdserverpb_WatchRequest_mutable_create_request(request, arena);
-    uint8_t *memory = take(arena, from->key.len, 1);
+    uint8_t *memory = rpc__array_new(arena, from->key.len, 1);
     struct kv_span span = {.key = from->key};
     if (from->is_prefix)
         span = kv_prefix_span(from->key, memory);
@@ -439,7 +421,7 @@ enum status rpc__etcd_decode_changes(struct rpc__memory *memory, struct bytes bo
         return STATUS_CORRUPT;
     size_t count = 0;
     const mvccpb_Event *const *from = etcdserverpb_WatchResponse_events(response, &count);
-    struct kv_event *events = take(arena, count, sizeof *events);
+    struct kv_event *events = rpc__array_new(arena, count, sizeof *events);
     for (size_t i = 0; i < count; i++)
         events[i] = to_event(from[i]);
     *ret_changes = (struct rpc__etcd_changes){

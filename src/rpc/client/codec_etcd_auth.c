@@ -1,7 +1,6 @@
 /* The client half of etcd's service Auth. */
 #include "rpc/client/codec_client.h"
-#include "rpc/codec/codec.h"
-#include "rpc/codec/codec_upb.h"
+#include "rpc/codec/codec_map.h"
 
 #include "etcd/auth.upb.h"
 #include "etcd/authpb.upb.h"
@@ -9,7 +8,7 @@
 
 #include <string.h>
 
-#define NEW(message, arena) etcdserverpb_##message##_new(arena)
+#define NEW(message, arena) rpc__allocated(etcdserverpb_##message##_new(arena))
 #define PARSE(message, body, arena) RPC__PARSE(etcdserverpb_##message, body, arena)
 
 /* ---- Requests -------------------------------------------------------------------------------- */
@@ -19,7 +18,6 @@
 static char *encode_texts(struct bytes first, struct bytes second, upb_Arena *arena,
                           size_t *ret_size) {
     etcdserverpb_AuthUserGrantRoleRequest *to = NEW(AuthUserGrantRoleRequest, arena);
-    CHECK(to != NULL);
     etcdserverpb_AuthUserGrantRoleRequest_set_user(to, rpc__view_of(first));
     etcdserverpb_AuthUserGrantRoleRequest_set_role(to, rpc__view_of(second));
     return etcdserverpb_AuthUserGrantRoleRequest_serialize(to, arena, ret_size);
@@ -27,7 +25,6 @@ static char *encode_texts(struct bytes first, struct bytes second, upb_Arena *ar
 
 static char *encode_user(const struct kv_auth_request *from, upb_Arena *arena, size_t *ret_size) {
     etcdserverpb_AuthUserAddRequest *to = NEW(AuthUserAddRequest, arena);
-    CHECK(to != NULL);
     etcdserverpb_AuthUserAddRequest_set_name(to, rpc__view_of(from->user));
     etcdserverpb_AuthUserAddRequest_set_password(to, rpc__view_of(from->password));
     authpb_UserAddOptions *options = etcdserverpb_AuthUserAddRequest_mutable_options(to, arena);
@@ -38,7 +35,6 @@ static char *encode_user(const struct kv_auth_request *from, upb_Arena *arena, s
 
 static char *encode_grant(const struct kv_auth_request *from, upb_Arena *arena, size_t *ret_size) {
     etcdserverpb_AuthRoleGrantPermissionRequest *to = NEW(AuthRoleGrantPermissionRequest, arena);
-    CHECK(to != NULL);
     etcdserverpb_AuthRoleGrantPermissionRequest_set_name(to, rpc__view_of(from->role));
     authpb_Permission *permission =
         etcdserverpb_AuthRoleGrantPermissionRequest_mutable_perm(to, arena);
@@ -51,7 +47,6 @@ static char *encode_grant(const struct kv_auth_request *from, upb_Arena *arena, 
 
 static char *encode_revoke(const struct kv_auth_request *from, upb_Arena *arena, size_t *ret_size) {
     etcdserverpb_AuthRoleRevokePermissionRequest *to = NEW(AuthRoleRevokePermissionRequest, arena);
-    CHECK(to != NULL);
     etcdserverpb_AuthRoleRevokePermissionRequest_set_role(to, rpc__view_of(from->role));
     etcdserverpb_AuthRoleRevokePermissionRequest_set_key(to,
                                                          rpc__view_of(from->permission.span.key));
@@ -122,12 +117,6 @@ grpc_slice rpc__etcd_client_encode_login(struct bytes user, struct bytes passwor
 
 /* ---- Answers --------------------------------------------------------------------------------- */
 
-static void *take(upb_Arena *arena, size_t count, size_t size) {
-    void *memory = upb_Arena_Malloc(arena, (count + 1) * size);
-    CHECK(memory != NULL);
-    return memory;
-}
-
 static bool decode_status(struct bytes body, upb_Arena *arena, struct kv_auth_response *auth) {
     const etcdserverpb_AuthStatusResponse *from = PARSE(AuthStatusResponse, body, arena);
     if (from == NULL)
@@ -152,7 +141,8 @@ static bool decode_role(struct bytes body, upb_Arena *arena, struct kv_auth_resp
         return false;
     const authpb_Permission *const *list =
         etcdserverpb_AuthRoleGetResponse_perm(from, &auth->permission_count);
-    struct kv_permission *permissions = take(arena, auth->permission_count, sizeof *permissions);
+    struct kv_permission *permissions =
+        rpc__array_new(arena, auth->permission_count, sizeof *permissions);
     for (size_t i = 0; i < auth->permission_count; i++)
         permissions[i] = to_permission(list[i]);
     auth->permissions = permissions;
@@ -165,7 +155,7 @@ static bool decode_names(struct bytes body, upb_Arena *arena, struct kv_auth_res
     if (from == NULL)
         return false;
     const upb_StringView *list = etcdserverpb_AuthUserListResponse_users(from, &auth->name_count);
-    struct bytes *names = take(arena, auth->name_count, sizeof *names);
+    struct bytes *names = rpc__array_new(arena, auth->name_count, sizeof *names);
     for (size_t i = 0; i < auth->name_count; i++)
         names[i] = rpc__bytes_of(list[i]);
     auth->names = names;

@@ -1,0 +1,18 @@
+/* The unary messages of KVService, mapped to the state machine's requests and responses and back.
+ * `m` has its arena. A decoding parses `body` into a struct of zeros, and an encoding sets
+ * `m->root`. */
+#ifndef PHALANX_RPC_CODEC_KV_H
+#define PHALANX_RPC_CODEC_KV_H
+
+#include "rpc/codec/codec_map.h"
+
+/* `request` has its operation. After a decoding the caller frees `request->changes`. */
+void rpc__map_kv_request(struct rpc__map *m, struct bytes body, struct kv_request *request);
+
+void rpc__map_kv_response(struct rpc__map *m, struct bytes body, enum kv_operation operation,
+                          struct kv_response *response);
+
+/* The same item in scans and watches. */
+void rpc__map_item(struct rpc__map *m, struct phalanx_v1_KeyValue *message, struct kv_item *item);
+
+#endif
