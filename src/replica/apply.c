@@ -86,7 +86,8 @@ static void apply_entry(struct replica *r, const struct raft_entry *entry) {
     }
     if (entry->type == RAFT_ENTRY_COMMAND && kv_command_is_setting(entry->payload)) {
         r->status.setting_index = entry->index;
-        replica__tell_revocations(r);
+        if (bytes_equal(kv_machine_request(r->machine)->key, bytes_of_text(REVOCATIONS_SETTING)))
+            replica__tell_revocations(r);
         replica__rules_load(r);
     }
     r->has_new_users |=
