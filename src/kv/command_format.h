@@ -36,7 +36,11 @@ void kv_command_encode(const struct kv_request *request, uint64_t logged_ms, uin
 
 /* kv_request_spans() of an entry's command. */
 MUST_USE bool kv_command_spans(struct bytes payload, kv_span_visit *visit, void *context);
-/* The lease that an entry's command revokes; 0: none. */
-int64_t kv_command_revoked_lease(struct bytes payload);
+/* The lease that an entry's command grants, and the one that it revokes; 0: none. */
+struct kv_lease_change {
+    int64_t granted;
+    int64_t revoked;
+};
+struct kv_lease_change kv_command_lease_change(struct bytes payload);
 
 #endif

@@ -102,19 +102,15 @@ bool kv_command_spans(struct bytes payload, kv_span_visit *visit, void *context)
 /* About a millisecond. While an entry is paused, the search also passes keys that were deleted. */
 #define LEASE_SEARCH_WORK (2560 * KV_KEY_WORK)
 
-static int64_t lease_of(struct bytes payload, enum kv_operation operation) {
+struct kv_lease_change kv_command_lease_change(struct bytes payload) {
     struct kv_command command;
-    bool is_match = kv__command_decode(payload, &command) == STATUS_OK &&
-                    command.request.operation == operation;
-    return is_match ? command.request.lease : 0;
-}
-
-int64_t kv_command_revoked_lease(struct bytes payload) {
-    return lease_of(payload, KV_LEASE_REVOKE);
-}
-
-int64_t kv_command_granted_lease(struct bytes payload) {
-    return lease_of(payload, KV_LEASE_GRANT);
+    if (kv__command_decode(payload, &command) != STATUS_OK)
+        return (struct kv_lease_change){0};
+    const struct kv_request *request = &command.request;
+    return (struct kv_lease_change){.granted =
+                                        request->operation == KV_LEASE_GRANT ? request->lease : 0,
+                                    .revoked =
+                                        request->operation == KV_LEASE_REVOKE ? request->lease : 0};
 }
 
 struct lease_search {

@@ -4,9 +4,6 @@
 
 #include "kv/kv.h"
 
-/* The lease that an entry's command grants; 0: none. */
-int64_t kv_command_granted_lease(struct bytes payload);
-
 /* The most work that a request's ranges can have with the keys of unapplied entries, which
  * kv_machine_estimate() does not see. `work` is the sum of those entries' own estimates. */
 size_t kv_request_unseen_work(const struct kv_request *request, size_t entry_count,

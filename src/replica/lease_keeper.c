@@ -94,9 +94,10 @@ static void scan_committed(struct replica *r) {
         struct pending_entry *pending = pending_at(&r->pending_log, ++*scanned);
         if (pending->entry.type != RAFT_ENTRY_COMMAND)
             continue;
-        pending->granted_lease = kv_command_granted_lease(pending->entry.payload);
-        int64_t lease = kv_command_revoked_lease(pending->entry.payload);
-        struct lease_timer *timer = lease != 0 ? leases_find(&r->leases, lease) : NULL;
+        struct kv_lease_change change = kv_command_lease_change(pending->entry.payload);
+        pending->granted_lease = change.granted;
+        struct lease_timer *timer =
+            change.revoked != 0 ? leases_find(&r->leases, change.revoked) : NULL;
         if (timer)
             timer->revocation_index = *scanned;
     }

@@ -49,7 +49,7 @@ void local_reads_note(struct local_reads *reads, const struct raft_entry *entry)
     struct note note = {.reads = reads, .index = entry->index};
     if (entry->type != RAFT_ENTRY_COMMAND || kv_command_spans(entry->payload, note_span, &note))
         return;
-    int64_t lease = kv_command_revoked_lease(entry->payload);
+    int64_t lease = kv_command_lease_change(entry->payload).revoked;
     if (lease != 0)
         reads->revoke_index = reads->lease_index[slot_of_lease(lease)] = entry->index;
     else
