@@ -35,7 +35,7 @@ enum status kv_machine_plan_compaction(struct kv_machine *m, int64_t last, uint6
     struct kv_version version, replaced;
     struct kv_place next = {m->meta.compact_revision + 1, 0};
     int64_t freeing = 0, earlier = 0; /* the last two revisions that free something */
-    for (size_t i = 0; i<PLANNED_VERSIONS_MAX && * bytes> 0; i++) {
+    for (size_t i = 0; i < PLANNED_VERSIONS_MAX && *bytes != 0; i++) {
         enum status status = kv__version_seek(m, next, &version);
         if (status == STATUS_NOT_FOUND || (status == STATUS_OK && version.place.revision > last)) {
             *bytes = 0;

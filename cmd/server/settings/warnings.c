@@ -229,7 +229,9 @@ static bool names_every_setting(const struct settings_source *source) {
 
 void settings__warn_of_empty(const struct settings_source *source, const struct settings *s,
                              FILE *out) {
-    for (enum setting_id id = 0; id < SETTING_COUNT && !names_every_setting(source); id++) {
+    if (names_every_setting(source))
+        return;
+    for (enum setting_id id = 0; id < SETTING_COUNT; id++) {
         const struct setting *setting = &settings__table[id];
         bool protects =
             setting->is_pem || strstr(setting->name, "_KEY") || strstr(setting->name, "TLS_");
