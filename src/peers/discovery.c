@@ -385,14 +385,6 @@ void discovery_explain(struct discovery *g, struct text_writer *w) {
                                 w);
 }
 
-bool discovery_needs_seed(const struct discovery *g, size_t expected) {
-    struct gossip_status status;
-    if (!g || g->name_count == 0)
-        return false;
-    gossip_status(g->machine, &status);
-    return status.alive == 0 && status.counts.from_self == 0 && g->name_count + 1 < expected;
-}
-
 uint64_t discovery_refused_total(const struct discovery *g) {
     return g ? g->refused_total : 0;
 }

@@ -85,10 +85,6 @@ bool discovery_stranger(const struct discovery *g, char ret_text[static PEERS_ST
 /* Adds why gossip finds no nodes, as peers_explain() does. */
 void discovery_explain(struct discovery *g, struct text_writer *w);
 
-/* Whether some of the `expected` nodes could run unnoticed: no seed has responded, this node is not
- * a seed itself, and there are too few seeds to name all the others. */
-bool discovery_needs_seed(const struct discovery *g, size_t expected);
-
 /* Nodes refused because gossip's table was full. */
 uint64_t discovery_refused_total(const struct discovery *g);
 
