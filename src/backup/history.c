@@ -2,6 +2,7 @@
  * right after its entry, so no later compaction hides it. */
 #include "backup/deletes.h"
 #include "backup/replay.h"
+#include "base/prefix.h"
 
 #include <inttypes.h>
 
@@ -32,8 +33,7 @@ static bool matches(const struct history *h, const struct kv_event *event) {
     struct bytes key = event->item.key, wanted = h->query->key;
     if (!h->is_of_deletes)
         return bytes_equal(key, wanted);
-    return event->is_delete && event->item.mod_revision <= h->until &&
-           bytes_equal(bytes_of(key.data, least(key.len, wanted.len)), wanted);
+    return event->is_delete && event->item.mod_revision <= h->until && has_prefix(key, wanted);
 }
 
 static enum status tell_matches(struct backup_replay *r, const struct raft_entry *entry,

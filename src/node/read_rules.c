@@ -1,5 +1,6 @@
 #include "node/read_rules.h"
 
+#include "base/prefix.h"
 #include "base/wire.h"
 
 #include <string.h>
@@ -155,10 +156,6 @@ bool read_rules_read(struct bytes data, struct read_rules *ret_rules) {
 
 /* ---- Sets of keys ---------------------------------------------------------------------------- */
 
-static bool begins_with(struct bytes key, struct bytes prefix) {
-    return key.len >= prefix.len && memcmp(key.data, prefix.data, prefix.len) == 0;
-}
-
 static bool is_open(struct bytes end) {
     return end.len == 1 && end.data[0] == 0;
 }
@@ -168,9 +165,9 @@ static bool is_open(struct bytes end) {
 static bool holds_all(struct bytes prefix, struct bytes key, struct bytes end) {
     if (prefix.len == 0)
         return true;
-    if (!begins_with(key, prefix) || is_open(end))
+    if (!has_prefix(key, prefix) || is_open(end))
         return false;
-    if (end.len == 0 || begins_with(end, prefix))
+    if (end.len == 0 || has_prefix(end, prefix))
         return true;
     /* The first key after the prefix's: a byte of it is one more, and the rest is left out. */
     size_t last = prefix.len;
@@ -182,8 +179,8 @@ static bool holds_all(struct bytes prefix, struct bytes key, struct bytes end) {
 
 /* Whether some key of the span begins with `prefix`. */
 static bool meets(struct bytes prefix, struct bytes key, struct bytes end) {
-    if (end.len == 0 || begins_with(key, prefix))
-        return begins_with(key, prefix);
+    if (end.len == 0 || has_prefix(key, prefix))
+        return has_prefix(key, prefix);
     return bytes_compare(key, prefix) < 0 && (is_open(end) || bytes_compare(prefix, end) < 0);
 }
 

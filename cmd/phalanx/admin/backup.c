@@ -1,6 +1,7 @@
 /* backup list, verify, restore, export and history. They need no server. */
 #include "backup/archive.h"
 #include "backup/times.h"
+#include "base/prefix.h"
 #include "phalanx/admin/sources.h"
 #include "phalanx/argument.h"
 #include "phalanx/import/export.h"
@@ -199,7 +200,7 @@ static enum cli_exit print_items(const struct job *job, struct bytes prefix) {
     cli_export_begin(job->flags, kv_machine_meta(machine)->revision, true);
     enum status status = kv_load_next_item(machine, &item);
     for (; status == STATUS_OK; status = kv_load_next_item(machine, &item)) {
-        if (!bytes_equal(bytes_of(item.key.data, least(item.key.len, prefix.len)), prefix))
+        if (!has_prefix(item.key, prefix))
             continue;
         if (cli_export_omits(job->flags, &item))
             omitted_count++;

@@ -1,4 +1,5 @@
 /* Notes: small durable values of other rooms, stored with the log. */
+#include "base/prefix.h"
 #include "store/internal.h"
 
 enum status store__log_note_put(struct store_writer *writer, const struct store_note *note) {
@@ -82,10 +83,6 @@ enum status store_log_note_read(struct store_log *log, struct bytes key, uint8_t
         status = copy(value, memory, capacity, ret_len);
     store__reader_close(&reader);
     return status;
-}
-
-static bool has_prefix(struct bytes key, struct bytes prefix) {
-    return key.len >= prefix.len && bytes_equal(bytes_of(key.data, prefix.len), prefix);
 }
 
 static enum status visit_all(struct store_reader *reader, struct bytes prefix,
