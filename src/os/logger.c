@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "os/clock.h"
 #include "os/log_tail.h"
 
 #include <errno.h>
@@ -168,12 +169,6 @@ size_t log_line(char line[LOG_LINE_BYTES_MAX], enum log_format format,
 
 /* ---- Output -------------------------------------------------------------------------------- */
 
-static uint64_t clock_ms(clockid_t clock) {
-    struct timespec now = {0};
-    (void)clock_gettime(clock, &now); /* these clocks exist on every Linux */
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 /* poll() promises space for PIPE_BUF bytes, but only to one thread. */
 static bool has_room(int fd, int wait_ms) {
     struct pollfd request = {.fd = fd, .events = POLLOUT};
@@ -211,7 +206,7 @@ static bool write_line(enum log_level level, const char *event, const struct log
     uint64_t lost = atomic_exchange_explicit(&lost_lines, 0, memory_order_relaxed);
     const struct log_event row = {
         .level = level,
-        .unix_ms = clock_ms(CLOCK_REALTIME),
+        .unix_ms = clock_unix_ms(),
         .name = event,
         .fields = fields,
         .lost_lines = lost,
@@ -261,5 +256,5 @@ bool log_pace_take_at(struct log_pace *pace, uint64_t now_ms, uint64_t interval_
 }
 
 bool log_pace_take(struct log_pace *pace, uint64_t interval_ms, uint64_t *ret_suppressed) {
-    return log_pace_take_at(pace, clock_ms(CLOCK_MONOTONIC), interval_ms, ret_suppressed);
+    return log_pace_take_at(pace, clock_us() / 1000, interval_ms, ret_suppressed);
 }

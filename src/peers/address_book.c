@@ -104,21 +104,10 @@ static size_t encode(const struct peers_peer *peer, struct handshake_pair pair, 
     wire_put_u8(&w, NOTE_VERSION);
     wire_put_u64(&w, pair.counter);
     wire_put_u64(&w, pair.nonce);
-    wire_put_u8(&w, (uint8_t)strlen(peer->name));
-    wire_put(&w, peer->name, strlen(peer->name));
+    wire_put_text(&w, peer->name);
     wire_put_text(&w, strlen(peer->address) <= UINT8_MAX ? peer->address : "");
     wire_put_u64(&w, peer->noted_held_index);
     return w.len;
-}
-
-static bool get_text(struct wire_reader *r, char *field, size_t capacity) {
-    struct bytes text = wire_get(r, wire_get_u8(r));
-    if (r->has_failed || text.len >= capacity)
-        return false;
-    if (text.len > 0)
-        memcpy(field, text.data, text.len);
-    field[text.len] = '\0';
-    return true;
 }
 
 static enum status load(void *context, struct bytes key, struct bytes value) {
@@ -134,8 +123,9 @@ static enum status load(void *context, struct bytes key, struct bytes value) {
     uint8_t version = wire_get_u8(&r);
     struct handshake_pair pair = {.counter = wire_get_u64(&r)};
     pair.nonce = wire_get_u64(&r);
-    if (version != NOTE_VERSION || !get_text(&r, name, sizeof name) ||
-        !get_text(&r, address, sizeof address) || id == 0 || pair.counter == 0)
+    wire_get_text(&r, name, sizeof name);
+    wire_get_text(&r, address, sizeof address);
+    if (version != NOTE_VERSION || r.has_failed || id == 0 || pair.counter == 0)
         return STATUS_CORRUPT;
     struct peers_peer *peer = peers__peer_meet(peers, id, name, address);
     if (!peer)

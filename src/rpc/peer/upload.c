@@ -67,27 +67,20 @@ static bool take_event(struct rpc_upload *upload, gpr_timespec deadline) {
     return true;
 }
 
-/* Until the batch that sends is through; a receiver that takes nothing is given up. */
-static void wait_until_sent(struct rpc_upload *upload) {
+/* Takes events until `*flag` is `wanted`. A receiver that stalls is given up with `detail`. */
+static void wait_for(struct rpc_upload *upload, const bool *flag, bool wanted, const char *detail) {
     gpr_timespec deadline = rpc__deadline_after(upload->stall_ms);
-    while (upload->is_sending) {
+    while (*flag != wanted) {
         if (take_event(upload, deadline))
             continue;
-        (void)grpc_call_cancel_with_status(upload->call, GRPC_STATUS_DEADLINE_EXCEEDED,
-                                           "the receiver has stalled", NULL);
+        (void)grpc_call_cancel_with_status(upload->call, GRPC_STATUS_DEADLINE_EXCEEDED, detail,
+                                           NULL);
         deadline = gpr_inf_future(GPR_CLOCK_MONOTONIC); /* a cancelled call ends at once */
     }
 }
 
-static void wait_until_ended(struct rpc_upload *upload) {
-    gpr_timespec deadline = rpc__deadline_after(upload->stall_ms);
-    while (!upload->has_ended) {
-        if (take_event(upload, deadline))
-            continue;
-        (void)grpc_call_cancel_with_status(upload->call, GRPC_STATUS_DEADLINE_EXCEEDED,
-                                           "timed out waiting for a response", NULL);
-        deadline = gpr_inf_future(GPR_CLOCK_MONOTONIC);
-    }
+static void wait_until_sent(struct rpc_upload *upload) {
+    wait_for(upload, &upload->is_sending, false, "the receiver has stalled");
 }
 
 /* There is no use in sending any more. */
@@ -214,7 +207,7 @@ void rpc_upload_finish(struct rpc_upload *upload, bool is_whole, struct rpc_outc
     } else if (!is_over(upload)) {
         rpc_upload_cancel(upload);
     }
-    wait_until_ended(upload);
+    wait_for(upload, &upload->has_ended, true, "timed out waiting for a response");
     conclude(upload, ret_outcome, ret_index);
     upload_free(upload);
 }
