@@ -1,7 +1,7 @@
 #include "peers/forwarder.h"
 
 #include "os/logger.h"
-#include "os/thread.h"
+#include "os/worker.h"
 #include "rpc/client/client.h"
 #include "rpc/server/server.h"
 
@@ -41,11 +41,8 @@ struct forwarder {
     struct target targets[MEMBERS_MAX];
     struct rpc_link *unsent;  /* requests wait there for forwarder_flush(); NULL: none do */
     atomic_size_t unanswered; /* requests and calls whose clients wait */
-    pthread_t thread;
-    pthread_mutex_t mutex;
-    pthread_cond_t changed; /* calls are in flight again, or the thread must stop */
-    size_t in_flight;       /* calls; both under the mutex */
-    bool is_stopping;
+    struct worker worker;     /* is woken when calls are in flight again */
+    size_t in_flight;         /* calls; under the worker's mutex */
 };
 
 /* ---- Answers --------------------------------------------------------------------------------- */
@@ -71,12 +68,9 @@ static bool is_to_retry(const struct replica_request *request, const struct rpc_
 
 /* Of the calls that the thread has to wait for. */
 static void count(struct forwarder *f, int more) {
-    CHECK(pthread_mutex_lock(&f->mutex) == 0);
-    bool was_idle = f->in_flight == 0;
+    worker_lock(&f->worker);
     f->in_flight += (size_t)more;
-    CHECK(pthread_mutex_unlock(&f->mutex) == 0);
-    if (was_idle)
-        CHECK(pthread_cond_signal(&f->changed) == 0);
+    worker_unlock_and_wake(&f->worker);
 }
 
 /* What the leader did before it was lost is unknown. Reads are tried again, so they come here only
@@ -164,11 +158,11 @@ static void take_call(struct forwarder *f, const struct rpc_completion *completi
  * this one only polls while calls are in flight; on a leader that is never. False: no call is left,
  * and the thread must stop. */
 static bool await_calls(struct forwarder *f) {
-    CHECK(pthread_mutex_lock(&f->mutex) == 0);
-    while (f->in_flight == 0 && !f->is_stopping)
-        CHECK(pthread_cond_wait(&f->changed, &f->mutex) == 0);
+    worker_lock(&f->worker);
+    while (f->in_flight == 0 && !f->worker.is_stopping)
+        worker_wait(&f->worker);
     bool has_calls = f->in_flight > 0;
-    CHECK(pthread_mutex_unlock(&f->mutex) == 0);
+    worker_unlock(&f->worker);
     return has_calls;
 }
 
@@ -323,9 +317,7 @@ enum status forwarder_new(struct event_queue *event_queue,
         free(f);
         return status;
     }
-    CHECK(pthread_mutex_init(&f->mutex, NULL) == 0);
-    CHECK(pthread_cond_init(&f->changed, NULL) == 0);
-    f->thread = thread_start("forwarder", run, f);
+    worker_start(&f->worker, "forwarder", run, f);
     *ret_forwarder = f;
     return STATUS_OK;
 }
@@ -340,16 +332,10 @@ void forwarder_free(struct forwarder *f) {
     for (size_t i = 0; i < MEMBERS_MAX; i++)
         if (f->targets[i].client)
             rpc_client_cancel(f->targets[i].client);
-    CHECK(pthread_mutex_lock(&f->mutex) == 0);
-    f->is_stopping = true;
-    CHECK(pthread_mutex_unlock(&f->mutex) == 0);
-    CHECK(pthread_cond_signal(&f->changed) == 0);
-    CHECK(pthread_join(f->thread, NULL) == 0);
+    worker_stop(&f->worker);
     for (size_t i = 0; i < MEMBERS_MAX; i++)
         if (f->targets[i].client)
             rpc_client_free(f->targets[i].client);
     rpc_queue_free(f->queue);
-    CHECK(pthread_cond_destroy(&f->changed) == 0);
-    CHECK(pthread_mutex_destroy(&f->mutex) == 0);
     free(f);
 }
