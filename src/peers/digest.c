@@ -3,60 +3,46 @@
 #include "base/check.h"
 #include "base/wire.h"
 
-/* The numbers, in the order of the wire. */
-#define NUMBERS 16
+/* The numbers, in the order of the wire. The round trips come between the first two lists. */
+#define AT(field) \
+    _Generic(((struct node_digest *)0)->field, uint64_t : offsetof(struct node_digest, field))
+#define COUNT(list) (sizeof(list) / sizeof(list)[0])
 
-static void list_numbers(struct node_digest *digest, uint64_t *numbers[NUMBERS]) {
-    uint64_t *all[] = {
-        &digest->term,
-        &digest->leader,
-        &digest->log.first,
-        &digest->log.snapshot,
-        &digest->log.applied,
-        &digest->log.commit,
-        &digest->log.last,
-        &digest->key_count,
-        &digest->log_file_bytes,
-        &digest->state_file_bytes,
-        &digest->memory_bytes,
-        &digest->uptime_ms,
-        &digest->writes_per_1000s,
-        &digest->reads_per_1000s,
-        &digest->commit_p99_us,
-        &digest->sync_p99_us,
-    };
-    _Static_assert(sizeof all / sizeof all[0] == NUMBERS, "all of them");
-    memcpy(numbers, all, sizeof all);
+static const size_t basics[] = {
+    AT(term),
+    AT(leader),
+    AT(log.first),
+    AT(log.snapshot),
+    AT(log.applied),
+    AT(log.commit),
+    AT(log.last),
+    AT(key_count),
+    AT(log_file_bytes),
+    AT(state_file_bytes),
+    AT(memory_bytes),
+    AT(uptime_ms),
+    AT(writes_per_1000s),
+    AT(reads_per_1000s),
+    AT(commit_p99_us),
+    AT(sync_p99_us),
+};
+static const size_t demand[] = {AT(demand.writes_per_1000s), AT(demand.reads_per_1000s),
+                                AT(demand.writes_under_way), AT(demand.reads_under_way)};
+static const size_t resources[] = {
+    AT(resources.cpu_millicores),  AT(resources.disk_free_bytes),    AT(resources.disk_total_bytes),
+    AT(resources.disk_full_in_ms), AT(resources.certificates_end_s), AT(errors_per_1000s),
+};
+
+static void put_numbers(struct wire_writer *w, const struct node_digest *digest, const size_t *list,
+                        size_t count) {
+    for (size_t i = 0; i < count; i++)
+        wire_put_u64(w, *(const uint64_t *)((const char *)digest + list[i]));
 }
 
-static void put_demand(struct wire_writer *w, const struct node_demand *demand) {
-    wire_put_u64(w, demand->writes_per_1000s);
-    wire_put_u64(w, demand->reads_per_1000s);
-    wire_put_u64(w, demand->writes_under_way);
-    wire_put_u64(w, demand->reads_under_way);
-}
-
-static void get_demand(struct wire_reader *r, struct node_demand *demand) {
-    demand->writes_per_1000s = wire_get_u64(r);
-    demand->reads_per_1000s = wire_get_u64(r);
-    demand->writes_under_way = wire_get_u64(r);
-    demand->reads_under_way = wire_get_u64(r);
-}
-
-static void put_resources(struct wire_writer *w, const struct node_resources *resources) {
-    wire_put_u64(w, resources->cpu_millicores);
-    wire_put_u64(w, resources->disk_free_bytes);
-    wire_put_u64(w, resources->disk_total_bytes);
-    wire_put_u64(w, resources->disk_full_in_ms);
-    wire_put_u64(w, resources->certificates_end_s);
-}
-
-static void get_resources(struct wire_reader *r, struct node_resources *resources) {
-    resources->cpu_millicores = wire_get_u64(r);
-    resources->disk_free_bytes = wire_get_u64(r);
-    resources->disk_total_bytes = wire_get_u64(r);
-    resources->disk_full_in_ms = wire_get_u64(r);
-    resources->certificates_end_s = wire_get_u64(r);
+static void get_numbers(struct wire_reader *r, struct node_digest *digest, const size_t *list,
+                        size_t count) {
+    for (size_t i = 0; i < count; i++)
+        *(uint64_t *)((char *)digest + list[i]) = wire_get_u64(r);
 }
 
 #define ARCHIVE_BYTES (1 + 4 * sizeof(uint64_t))
@@ -100,9 +86,6 @@ static void get_archive(struct wire_reader *r, struct node_archive *archive) {
 
 size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t capacity) {
     struct wire_writer w = wire_writer_of(data, capacity);
-    struct node_digest copy = *digest;
-    uint64_t *numbers[NUMBERS];
-    list_numbers(&copy, numbers);
     CHECK(digest->trip_count <= MEMBERS_MAX);
     wire_put_text(&w, digest->version);
     wire_put_text(&w, digest->region);
@@ -110,17 +93,15 @@ size_t digest_encode(const struct node_digest *digest, uint8_t *data, size_t cap
     wire_put_u8(&w, (uint8_t)digest->role);
     wire_put_u8(&w, digest->is_ready);
     wire_put_u8(&w, digest->disk_is_full);
-    for (size_t i = 0; i < NUMBERS; i++)
-        wire_put_u64(&w, *numbers[i]);
+    put_numbers(&w, digest, basics, COUNT(basics));
     wire_put_u8(&w, (uint8_t)digest->trip_count);
     for (size_t i = 0; i < digest->trip_count; i++) {
         wire_put_u64(&w, digest->trips[i].identity);
         wire_put_u64(&w, digest->trips[i].us);
     }
     if (digest->has_demand) {
-        put_demand(&w, &digest->demand);
-        put_resources(&w, &digest->resources);
-        wire_put_u64(&w, digest->errors_per_1000s);
+        put_numbers(&w, digest, demand, COUNT(demand));
+        put_numbers(&w, digest, resources, COUNT(resources));
         if (digest->archive.is_enabled)
             put_archive(&w, &digest->archive);
     }
@@ -145,24 +126,19 @@ enum status digest_decode(struct bytes bytes, struct node_digest *ret_digest) {
     struct wire_reader r = wire_reader_of(bytes);
     struct node_digest digest = {.resources = NODE_RESOURCES_UNKNOWN,
                                  .errors_per_1000s = NODE_UNKNOWN};
-    uint64_t *numbers[NUMBERS];
-    list_numbers(&digest, numbers);
     wire_get_text(&r, digest.version, sizeof digest.version);
     wire_get_text(&r, digest.region, sizeof digest.region);
     wire_get_text(&r, digest.http_address, sizeof digest.http_address);
     uint8_t role = wire_get_u8(&r);
     digest.is_ready = wire_get_u8(&r) != 0;
     digest.disk_is_full = wire_get_u8(&r) != 0;
-    for (size_t i = 0; i < NUMBERS; i++)
-        *numbers[i] = wire_get_u64(&r);
+    get_numbers(&r, &digest, basics, COUNT(basics));
     get_trips(&r, &digest);
     digest.has_demand = !r.has_failed && r.len > 0;
     if (digest.has_demand)
-        get_demand(&r, &digest.demand);
-    if (!r.has_failed && r.len > 0) {
-        get_resources(&r, &digest.resources);
-        digest.errors_per_1000s = wire_get_u64(&r);
-    }
+        get_numbers(&r, &digest, demand, COUNT(demand));
+    if (!r.has_failed && r.len > 0)
+        get_numbers(&r, &digest, resources, COUNT(resources));
     if (r.len >= ARCHIVE_BYTES)
         get_archive(&r, &digest.archive);
     if (r.has_failed || role > NODE_LEARNER)
