@@ -34,11 +34,6 @@ struct survey {
 
 /* ---- Asking ---------------------------------------------------------------------------------- */
 
-static void attempt_members(void *context, struct rpc_client *client, uint64_t timeout_ms,
-                            struct rpc_outcome *ret_outcome) {
-    rpc_client_members(client, timeout_ms, context, ret_outcome);
-}
-
 static void attempt_clients(void *context, struct rpc_client *client, uint64_t timeout_ms,
                             struct rpc_outcome *ret_outcome) {
     struct survey *s = context;
@@ -315,7 +310,7 @@ static bool warn_of_missing(const struct survey *s) {
 
 static enum cli_exit show(void *context, struct cli_caller *caller) {
     struct survey *s = context;
-    enum cli_exit end = cli_caller_read(caller, "clients", true, attempt_members, &s->members);
+    enum cli_exit end = cli_caller_members(caller, "clients", &s->members);
     if (end != CLI_EXIT_OK)
         return end;
     s->clients = calloc(s->members.count * NODE_CLIENT_ROWS_MAX + 1, sizeof *s->clients);

@@ -23,15 +23,10 @@ static void attempt_change(void *context, struct rpc_client *client, uint64_t ti
     rpc_client_change(client, context, timeout_ms, ret_outcome);
 }
 
-static void attempt_members(void *context, struct rpc_client *client, uint64_t timeout_ms,
-                            struct rpc_outcome *ret_outcome) {
-    rpc_client_members(client, timeout_ms, context, ret_outcome);
-}
-
 /* The leader answers itself. If it cannot be asked, leadership was transferred all the same. */
 static void find_leader(struct cli_caller *caller, char ret_name[static NAME_BYTES_MAX]) {
     struct rpc_members members;
-    if (cli_caller_read(caller, "transfer-leader", true, attempt_members, &members) != CLI_EXIT_OK)
+    if (cli_caller_members(caller, "transfer-leader", &members) != CLI_EXIT_OK)
         return;
     for (size_t i = 0; i < members.count; i++)
         if (members.members[i].is_leader)

@@ -132,18 +132,14 @@ static int compare(const void *left, const void *right) {
 
 /* ---- Asking -------------------------------------------------------------------------------- */
 
-static void attempt_members(void *context, struct rpc_client *client, uint64_t timeout_ms,
-                            struct rpc_outcome *ret_outcome) {
-    rpc_client_members(client, timeout_ms, context, ret_outcome);
-}
-
-static enum cli_exit ask(const struct cli_invocation *invocation, struct cli_caller *caller) {
+static enum cli_exit ask(void *context, struct cli_caller *caller) {
+    const struct cli_flags *flags = context;
     struct rpc_members members;
-    enum cli_exit end = cli_caller_read(caller, "members", true, attempt_members, &members);
+    enum cli_exit end = cli_caller_members(caller, "members", &members);
     if (end != CLI_EXIT_OK)
         return end;
     qsort(members.members, members.count, sizeof members.members[0], compare);
-    if (invocation->flags->is_json)
+    if (flags->is_json)
         print_json(&members);
     else
         print_text(&members);
@@ -151,12 +147,6 @@ static enum cli_exit ask(const struct cli_invocation *invocation, struct cli_cal
 }
 
 enum cli_exit cli_run_members(const struct cli_invocation *invocation) {
-    rpc_init();
-    enum cli_exit end = CLI_EXIT_USAGE;
-    struct cli_caller *caller = cli_caller_new(invocation->flags);
-    if (caller != NULL)
-        end = ask(invocation, caller);
-    cli_caller_free(caller);
-    rpc_shutdown();
-    return end;
+    struct cli_flags flags = *invocation->flags;
+    return cli_caller_run(&flags, ask, &flags);
 }

@@ -222,20 +222,17 @@ static enum cli_exit ask_one(const struct cli_invocation *invocation, struct cli
     return end;
 }
 
+static enum cli_exit ask_each(void *invocation, struct cli_caller *caller) {
+    enum cli_exit end = CLI_EXIT_OK;
+    for (size_t i = 0; i < cli_caller_count(caller); i++) {
+        enum cli_exit one = ask_one(invocation, caller, i);
+        end = one == CLI_EXIT_OK ? end : one;
+    }
+    return end;
+}
+
 enum cli_exit cli_run_status(const struct cli_invocation *invocation) {
     if (invocation->flags->wants_all)
         return cli_run_status_all(invocation);
-    rpc_init();
-    enum cli_exit end = CLI_EXIT_USAGE;
-    struct cli_caller *caller = cli_caller_new(invocation->flags);
-    if (caller != NULL) {
-        end = CLI_EXIT_OK;
-        for (size_t i = 0; i < cli_caller_count(caller); i++) {
-            enum cli_exit one = ask_one(invocation, caller, i);
-            end = one == CLI_EXIT_OK ? end : one;
-        }
-    }
-    cli_caller_free(caller);
-    rpc_shutdown();
-    return end;
+    return cli_caller_run(invocation->flags, ask_each, (void *)invocation);
 }

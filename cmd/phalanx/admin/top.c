@@ -33,7 +33,8 @@ static void attempt_report(void *context, struct rpc_client *client, uint64_t ti
     rpc_client_report(client, timeout_ms, context, ret_outcome);
 }
 
-static enum cli_exit show_once(const struct cli_invocation *invocation, struct cli_caller *caller) {
+static enum cli_exit show_once(void *context, struct cli_caller *caller) {
+    const struct cli_invocation *invocation = context;
     static struct node_report report; /* large */
     enum cli_exit end =
         cli_caller_read(caller, invocation->command->name, false, attempt_report, &report);
@@ -69,7 +70,7 @@ static bool wait_for_key(bool has_keys) {
     return ready <= 0 || (read(STDIN_FILENO, &key, 1) == 1 && key != 'q' && key != 'Q');
 }
 
-static enum cli_exit refresh(const struct cli_invocation *invocation, struct cli_caller *caller) {
+static enum cli_exit refresh(void *invocation, struct cli_caller *caller) {
     printf(TO_THE_TOP ERASE_BELOW);
     (void)cli_output_flush();
     enum cli_exit end = show_once(invocation, caller);
@@ -78,8 +79,7 @@ static enum cli_exit refresh(const struct cli_invocation *invocation, struct cli
 }
 
 /* An outage does not end the program, as the user may be watching for it. */
-static enum cli_exit show_until_key(const struct cli_invocation *invocation,
-                                    struct cli_caller *caller) {
+static enum cli_exit show_until_key(void *invocation, struct cli_caller *caller) {
     struct termios before;
     struct sigaction action = {.sa_handler = interrupt};
     static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
@@ -98,22 +98,12 @@ static enum cli_exit show_until_key(const struct cli_invocation *invocation,
 
 /* ---- Commands ------------------------------------------------------------------------------ */
 
-static enum cli_exit run(const struct cli_invocation *invocation, bool may_refresh) {
-    rpc_init();
-    enum cli_exit end = CLI_EXIT_USAGE;
-    struct cli_caller *caller = cli_caller_new(invocation->flags);
-    if (caller != NULL)
-        end = may_refresh && isatty(STDOUT_FILENO) ? show_until_key(invocation, caller)
-                                                   : show_once(invocation, caller);
-    cli_caller_free(caller);
-    rpc_shutdown();
-    return end;
-}
-
 enum cli_exit cli_run_top(const struct cli_invocation *invocation) {
-    return run(invocation, !invocation->flags->is_json);
+    bool refreshes = !invocation->flags->is_json && isatty(STDOUT_FILENO);
+    return cli_caller_run(invocation->flags, refreshes ? show_until_key : show_once,
+                          (void *)invocation);
 }
 
 enum cli_exit cli_run_status_all(const struct cli_invocation *invocation) {
-    return run(invocation, false);
+    return cli_caller_run(invocation->flags, show_once, (void *)invocation);
 }

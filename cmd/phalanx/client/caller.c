@@ -508,6 +508,16 @@ enum cli_exit cli_caller_status(struct cli_caller *caller, const char *command,
     return cli_caller_read(caller, command, true, attempt_status, ret_status);
 }
 
+static void attempt_members(void *members, struct rpc_client *client, uint64_t timeout_ms,
+                            struct rpc_outcome *ret_outcome) {
+    rpc_client_members(client, timeout_ms, members, ret_outcome);
+}
+
+enum cli_exit cli_caller_members(struct cli_caller *caller, const char *command,
+                                 struct rpc_members *ret_members) {
+    return cli_caller_read(caller, command, true, attempt_members, ret_members);
+}
+
 enum cli_exit cli_caller_change(struct cli_caller *caller, const char *command,
                                 cli_attempt *attempt, void *context) {
     struct pursuit p = {.caller = caller, .retry = {.is_write = true}};

@@ -49,9 +49,11 @@ enum cli_exit cli_caller_auth(struct cli_caller *caller, const char *command,
 enum cli_exit cli_caller_read(struct cli_caller *caller, const char *command, bool may_repeat,
                               cli_attempt *attempt, void *context);
 
-/* Likewise for the status of a server. */
+/* Likewise for the status of a server, and for the members. */
 enum cli_exit cli_caller_status(struct cli_caller *caller, const char *command,
                                 struct node_status *ret_status);
+enum cli_exit cli_caller_members(struct cli_caller *caller, const char *command,
+                                 struct rpc_members *ret_members);
 
 /* Likewise for a change of the cluster. It has no request id, so it is repeated only while it has
  * certainly not begun. */

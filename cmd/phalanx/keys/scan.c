@@ -96,7 +96,10 @@ static enum cli_exit read_past(struct scan *scan) {
 }
 
 /* {"items":[…],"more":…} is closed whatever happens; after a failure there is more. */
-static enum cli_exit print_pages(struct scan *scan) {
+static enum cli_exit print_pages(void *context, struct cli_caller *caller) {
+    struct scan *scan = context;
+    scan->caller = caller;
+    cli_progress_init(&scan->progress, "scan", "keys", true);
     bool is_json = scan->invocation->flags->is_json;
     if (is_json) {
         json_open(&scan->json, NULL, '{');
@@ -166,16 +169,7 @@ static enum cli_exit scan_range(const struct cli_invocation *invocation,
         cli_error("scan: %s", wrong);
         return CLI_EXIT_USAGE;
     }
-    rpc_init();
-    enum cli_exit end = CLI_EXIT_USAGE;
-    scan.caller = cli_caller_new(invocation->flags);
-    if (scan.caller != NULL) {
-        cli_progress_init(&scan.progress, "scan", "keys", true);
-        end = print_pages(&scan);
-    }
-    cli_caller_free(scan.caller);
-    rpc_shutdown();
-    return end;
+    return cli_caller_run(invocation->flags, print_pages, &scan);
 }
 
 enum cli_exit cli_run_scan(const struct cli_invocation *invocation) {
