@@ -14,8 +14,7 @@
 
 /* ---- Requests: operations -------------------------------------------------------------------- */
 
-static etcdserverpb_RangeRequest *make_range(const struct kv_range *from, upb_Arena *arena) {
-    etcdserverpb_RangeRequest *range = NEW(RangeRequest, arena);
+static void fill_range(etcdserverpb_RangeRequest *range, const struct kv_range *from) {
     etcdserverpb_RangeRequest_set_key(range, rpc__view_of(from->span.key));
     etcdserverpb_RangeRequest_set_range_end(range, rpc__view_of(from->span.end));
     etcdserverpb_RangeRequest_set_revision(range, from->revision);
@@ -28,27 +27,21 @@ static etcdserverpb_RangeRequest *make_range(const struct kv_range *from, upb_Ar
     etcdserverpb_RangeRequest_set_max_create_revision(range, from->max_create_revision);
     etcdserverpb_RangeRequest_set_keys_only(range, from->is_keys_only);
     etcdserverpb_RangeRequest_set_count_only(range, from->is_count_only);
-    return range;
 }
 
-static etcdserverpb_PutRequest *make_put(const struct kv_put *from, upb_Arena *arena) {
-    etcdserverpb_PutRequest *put = NEW(PutRequest, arena);
+static void fill_put(etcdserverpb_PutRequest *put, const struct kv_put *from) {
     etcdserverpb_PutRequest_set_key(put, rpc__view_of(from->key));
     etcdserverpb_PutRequest_set_value(put, rpc__view_of(from->value));
     etcdserverpb_PutRequest_set_lease(put, from->lease);
     etcdserverpb_PutRequest_set_prev_kv(put, from->wants_previous);
     etcdserverpb_PutRequest_set_ignore_value(put, from->keeps_value);
     etcdserverpb_PutRequest_set_ignore_lease(put, from->keeps_lease);
-    return put;
 }
 
-static etcdserverpb_DeleteRangeRequest *make_delete(const struct kv_delete *from,
-                                                    upb_Arena *arena) {
-    etcdserverpb_DeleteRangeRequest *delete = NEW(DeleteRangeRequest, arena);
+static void fill_delete(etcdserverpb_DeleteRangeRequest *delete, const struct kv_delete *from) {
     etcdserverpb_DeleteRangeRequest_set_key(delete, rpc__view_of(from->span.key));
     etcdserverpb_DeleteRangeRequest_set_range_end(delete, rpc__view_of(from->span.end));
     etcdserverpb_DeleteRangeRequest_set_prev_kv(delete, from->wants_previous);
-    return delete;
 }
 
 static void fill_compare(etcdserverpb_Compare *compare, const struct kv_compare *from) {
@@ -68,81 +61,63 @@ static void fill_compare(etcdserverpb_Compare *compare, const struct kv_compare 
     }
 }
 
-static etcdserverpb_TxnRequest *make_txn(const struct kv_txn *from, upb_Arena *arena);
+static void fill_txn(etcdserverpb_TxnRequest *txn, const struct kv_txn *from, upb_Arena *arena);
+
+#define OP(field) rpc__allocated(etcdserverpb_RequestOp_mutable_request_##field(op, arena))
 
 static void fill_op(etcdserverpb_RequestOp *op, const struct kv_op *from, upb_Arena *arena) {
     CHECK(op != NULL);
     switch (from->kind) {
-    case KV_OP_RANGE:
-        etcdserverpb_RequestOp_set_request_range(op, make_range(&from->range, arena));
-        return;
-    case KV_OP_PUT: etcdserverpb_RequestOp_set_request_put(op, make_put(&from->put, arena)); return;
-    case KV_OP_DELETE:
-        etcdserverpb_RequestOp_set_request_delete_range(op, make_delete(&from->delete, arena));
-        return;
-    case KV_OP_TXN: etcdserverpb_RequestOp_set_request_txn(op, make_txn(&from->txn, arena)); return;
+    case KV_OP_RANGE: fill_range(OP(range), &from->range); return;
+    case KV_OP_PUT: fill_put(OP(put), &from->put); return;
+    case KV_OP_DELETE: fill_delete(OP(delete_range), &from->delete); return;
+    case KV_OP_TXN: fill_txn(OP(txn), &from->txn, arena); return;
     }
 }
 
-static etcdserverpb_TxnRequest *make_txn(const struct kv_txn *from, upb_Arena *arena) {
-    etcdserverpb_TxnRequest *txn = NEW(TxnRequest, arena);
+static void fill_txn(etcdserverpb_TxnRequest *txn, const struct kv_txn *from, upb_Arena *arena) {
     for (size_t i = 0; i < from->compare_count; i++)
         fill_compare(etcdserverpb_TxnRequest_add_compare(txn, arena), &from->compares[i]);
     for (size_t i = 0; i < from->success_count; i++)
         fill_op(etcdserverpb_TxnRequest_add_success(txn, arena), &from->success[i], arena);
     for (size_t i = 0; i < from->failure_count; i++)
         fill_op(etcdserverpb_TxnRequest_add_failure(txn, arena), &from->failure[i], arena);
-    return txn;
 }
 
 /* ---- Requests: messages ---------------------------------------------------------------------- */
 
-static char *encode_range(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
-    etcdserverpb_RangeRequest *range = make_range(&request->range, arena);
-    etcdserverpb_RangeRequest_set_serializable(range, request->is_stale);
-    return etcdserverpb_RangeRequest_serialize(range, arena, ret_size);
-}
+/* Starts the encoding, and evaluates to its empty message. */
+#define BEGIN(type) \
+    rpc__map_set_root(m, &etcdserverpb_##type##_msginit, etcdserverpb_##type##_new(m->arena))
 
-static char *encode_txn(const struct kv_txn *from, upb_Arena *arena, size_t *ret_size) {
-    return etcdserverpb_TxnRequest_serialize(make_txn(from, arena), arena, ret_size);
-}
-
-static char *encode_compact(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
-    etcdserverpb_CompactionRequest *compact = NEW(CompactionRequest, arena);
-    etcdserverpb_CompactionRequest_set_revision(compact, request->revision);
-    return etcdserverpb_CompactionRequest_serialize(compact, arena, ret_size);
-}
-
-static char *encode_grant(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
-    etcdserverpb_LeaseGrantRequest *grant = NEW(LeaseGrantRequest, arena);
-    etcdserverpb_LeaseGrantRequest_set_ID(grant, request->lease);
-    etcdserverpb_LeaseGrantRequest_set_TTL(grant, request->ttl_s);
-    return etcdserverpb_LeaseGrantRequest_serialize(grant, arena, ret_size);
-}
-
-static char *encode_revoke(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
-    etcdserverpb_LeaseRevokeRequest *revoke = NEW(LeaseRevokeRequest, arena);
-    etcdserverpb_LeaseRevokeRequest_set_ID(revoke, request->lease);
-    return etcdserverpb_LeaseRevokeRequest_serialize(revoke, arena, ret_size);
-}
-
-static char *encode_renew(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
-    etcdserverpb_LeaseKeepAliveRequest *renew = NEW(LeaseKeepAliveRequest, arena);
-    etcdserverpb_LeaseKeepAliveRequest_set_ID(renew, request->lease);
-    return etcdserverpb_LeaseKeepAliveRequest_serialize(renew, arena, ret_size);
-}
-
-static char *encode_read(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
-    etcdserverpb_LeaseTimeToLiveRequest *read = NEW(LeaseTimeToLiveRequest, arena);
-    etcdserverpb_LeaseTimeToLiveRequest_set_ID(read, request->lease);
-    etcdserverpb_LeaseTimeToLiveRequest_set_keys(read, request->wants_keys);
-    return etcdserverpb_LeaseTimeToLiveRequest_serialize(read, arena, ret_size);
-}
-
-static char *encode_list(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
-    (void)request;
-    etcdserverpb_LeaseLeasesRequest *list = NEW(LeaseLeasesRequest, arena);
-    return etcdserverpb_LeaseLeasesRequest_serialize(list, arena, ret_size);
+static void make_request(struct rpc__map *m, const struct kv_request *request,
+                         const struct kv_txn *txn) {
+    switch ((int)request->operation) {
+    case KV_TXN: fill_txn(BEGIN(TxnRequest), txn, m->arena); break;
+    case KV_RANGE:
+        fill_range(BEGIN(RangeRequest), &request->range);
+        etcdserverpb_RangeRequest_set_serializable(m->root, request->is_stale);
+        break;
+    case KV_COMPACT:
+        etcdserverpb_CompactionRequest_set_revision(BEGIN(CompactionRequest), request->revision);
+        break;
+    case KV_LEASE_GRANT:
+        etcdserverpb_LeaseGrantRequest_set_ID(BEGIN(LeaseGrantRequest), request->lease);
+        etcdserverpb_LeaseGrantRequest_set_TTL(m->root, request->ttl_s);
+        break;
+    case KV_LEASE_REVOKE:
+        etcdserverpb_LeaseRevokeRequest_set_ID(BEGIN(LeaseRevokeRequest), request->lease);
+        break;
+    case KV_LEASE_RENEW:
+        etcdserverpb_LeaseKeepAliveRequest_set_ID(BEGIN(LeaseKeepAliveRequest), request->lease);
+        break;
+    case KV_LEASE_READ:
+        etcdserverpb_LeaseTimeToLiveRequest_set_ID(BEGIN(LeaseTimeToLiveRequest), request->lease);
+        etcdserverpb_LeaseTimeToLiveRequest_set_keys(m->root, request->wants_keys);
+        break;
+    case KV_LEASE_LIST: (void)BEGIN(LeaseLeasesRequest); break;
+    default: CHECK(!"an operation of etcd's API");
+    }
 }
 
 /* ---- Answers --------------------------------------------------------------------------------- */
@@ -336,31 +311,27 @@ static bool decode_list(struct bytes body, upb_Arena *arena, struct kv_response 
 
 static const struct {
     const char *method;
-    char *(*encode)(const struct kv_request *request, upb_Arena *arena, size_t *ret_size);
     bool (*decode)(struct bytes body, upb_Arena *arena, struct kv_response *ret_response);
 } calls[] = {
-    [KV_TXN] = {"/etcdserverpb.KV/Txn", NULL, decode_txn},
-    [KV_RANGE] = {"/etcdserverpb.KV/Range", encode_range, decode_range},
-    [KV_COMPACT] = {"/etcdserverpb.KV/Compact", encode_compact, decode_compact},
-    [KV_LEASE_GRANT] = {"/etcdserverpb.Lease/LeaseGrant", encode_grant, decode_grant},
-    [KV_LEASE_REVOKE] = {"/etcdserverpb.Lease/LeaseRevoke", encode_revoke, decode_revoke},
+    [KV_TXN] = {"/etcdserverpb.KV/Txn", decode_txn},
+    [KV_RANGE] = {"/etcdserverpb.KV/Range", decode_range},
+    [KV_COMPACT] = {"/etcdserverpb.KV/Compact", decode_compact},
+    [KV_LEASE_GRANT] = {"/etcdserverpb.Lease/LeaseGrant", decode_grant},
+    [KV_LEASE_REVOKE] = {"/etcdserverpb.Lease/LeaseRevoke", decode_revoke},
     /* A stream; with one message it is called like the others. */
-    [KV_LEASE_RENEW] = {"/etcdserverpb.Lease/LeaseKeepAlive", encode_renew, decode_renew},
-    [KV_LEASE_READ] = {"/etcdserverpb.Lease/LeaseTimeToLive", encode_read, decode_read},
-    [KV_LEASE_LIST] = {"/etcdserverpb.Lease/LeaseLeases", encode_list, decode_list},
+    [KV_LEASE_RENEW] = {"/etcdserverpb.Lease/LeaseKeepAlive", decode_renew},
+    [KV_LEASE_READ] = {"/etcdserverpb.Lease/LeaseTimeToLive", decode_read},
+    [KV_LEASE_LIST] = {"/etcdserverpb.Lease/LeaseLeases", decode_list},
 };
 
 grpc_slice rpc__etcd_client_encode(const struct kv_request *request, const struct kv_txn *txn,
                                    const char **ret_method) {
     CHECK(calls[request->operation].method != NULL && (request->operation == KV_TXN) == !!txn);
-    upb_Arena *arena = upb_Arena_New();
-    CHECK(arena != NULL);
-    size_t size = 0;
-    char *data = txn != NULL ? encode_txn(txn, arena, &size)
-                             : calls[request->operation].encode(request, arena, &size);
-    CHECK(data != NULL);
+    struct rpc__map m;
+    (void)rpc__map_start(&m, false);
+    make_request(&m, request, txn);
     *ret_method = calls[request->operation].method;
-    return rpc__slice_of_arena(arena, data, size);
+    return rpc__map_encode(&m);
 }
 
 enum status rpc__etcd_client_decode(struct rpc__memory *memory, struct bytes body,

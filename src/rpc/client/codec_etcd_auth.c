@@ -8,67 +8,72 @@
 
 #include <string.h>
 
-#define NEW(message, arena) rpc__allocated(etcdserverpb_##message##_new(arena))
+#define NEW(type) \
+    rpc__map_set_root(&m, &etcdserverpb_##type##_msginit, \
+                      etcdserverpb_##type##_new(rpc__map_start(&m, false)))
 #define PARSE(message, body, arena) RPC__PARSE(etcdserverpb_##message, body, arena)
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
 /* Requests with one or two texts all have them in the same fields, and those without any are
  * empty. */
-static char *encode_texts(struct bytes first, struct bytes second, upb_Arena *arena,
-                          size_t *ret_size) {
-    etcdserverpb_AuthUserGrantRoleRequest *to = NEW(AuthUserGrantRoleRequest, arena);
+static grpc_slice encode_texts(struct bytes first, struct bytes second) {
+    struct rpc__map m;
+    etcdserverpb_AuthUserGrantRoleRequest *to = NEW(AuthUserGrantRoleRequest);
     etcdserverpb_AuthUserGrantRoleRequest_set_user(to, rpc__view_of(first));
     etcdserverpb_AuthUserGrantRoleRequest_set_role(to, rpc__view_of(second));
-    return etcdserverpb_AuthUserGrantRoleRequest_serialize(to, arena, ret_size);
+    return rpc__map_encode(&m);
 }
 
-static char *encode_user(const struct kv_auth_request *from, upb_Arena *arena, size_t *ret_size) {
-    etcdserverpb_AuthUserAddRequest *to = NEW(AuthUserAddRequest, arena);
+static grpc_slice encode_user(const struct kv_auth_request *from) {
+    struct rpc__map m;
+    etcdserverpb_AuthUserAddRequest *to = NEW(AuthUserAddRequest);
     etcdserverpb_AuthUserAddRequest_set_name(to, rpc__view_of(from->user));
     etcdserverpb_AuthUserAddRequest_set_password(to, rpc__view_of(from->password));
-    authpb_UserAddOptions *options = etcdserverpb_AuthUserAddRequest_mutable_options(to, arena);
+    authpb_UserAddOptions *options = etcdserverpb_AuthUserAddRequest_mutable_options(to, m.arena);
     CHECK(options != NULL);
     authpb_UserAddOptions_set_no_password(options, from->password.len == 0);
-    return etcdserverpb_AuthUserAddRequest_serialize(to, arena, ret_size);
+    return rpc__map_encode(&m);
 }
 
-static char *encode_grant(const struct kv_auth_request *from, upb_Arena *arena, size_t *ret_size) {
-    etcdserverpb_AuthRoleGrantPermissionRequest *to = NEW(AuthRoleGrantPermissionRequest, arena);
+static grpc_slice encode_grant(const struct kv_auth_request *from) {
+    struct rpc__map m;
+    etcdserverpb_AuthRoleGrantPermissionRequest *to = NEW(AuthRoleGrantPermissionRequest);
     etcdserverpb_AuthRoleGrantPermissionRequest_set_name(to, rpc__view_of(from->role));
     authpb_Permission *permission =
-        etcdserverpb_AuthRoleGrantPermissionRequest_mutable_perm(to, arena);
+        etcdserverpb_AuthRoleGrantPermissionRequest_mutable_perm(to, m.arena);
     CHECK(permission != NULL);
     authpb_Permission_set_permType(permission, (int32_t)from->permission.kind);
     authpb_Permission_set_key(permission, rpc__view_of(from->permission.span.key));
     authpb_Permission_set_range_end(permission, rpc__view_of(from->permission.span.end));
-    return etcdserverpb_AuthRoleGrantPermissionRequest_serialize(to, arena, ret_size);
+    return rpc__map_encode(&m);
 }
 
-static char *encode_revoke(const struct kv_auth_request *from, upb_Arena *arena, size_t *ret_size) {
-    etcdserverpb_AuthRoleRevokePermissionRequest *to = NEW(AuthRoleRevokePermissionRequest, arena);
+static grpc_slice encode_revoke(const struct kv_auth_request *from) {
+    struct rpc__map m;
+    etcdserverpb_AuthRoleRevokePermissionRequest *to = NEW(AuthRoleRevokePermissionRequest);
     etcdserverpb_AuthRoleRevokePermissionRequest_set_role(to, rpc__view_of(from->role));
     etcdserverpb_AuthRoleRevokePermissionRequest_set_key(to,
                                                          rpc__view_of(from->permission.span.key));
     etcdserverpb_AuthRoleRevokePermissionRequest_set_range_end(to, rpc__view_of(
                                                                        from->permission.span.end));
-    return etcdserverpb_AuthRoleRevokePermissionRequest_serialize(to, arena, ret_size);
+    return rpc__map_encode(&m);
 }
 
-static char *encode(const struct kv_request *request, upb_Arena *arena, size_t *ret_size) {
+static grpc_slice encode(const struct kv_request *request) {
     const struct kv_auth_request *from = &request->auth;
     bool is_change = request->operation == KV_AUTH_CHANGE;
     if (is_change && from->change == KV_USER_ADD)
-        return encode_user(from, arena, ret_size);
+        return encode_user(from);
     if (is_change && from->change == KV_USER_PASSWORD)
-        return encode_texts(from->user, from->password, arena, ret_size);
+        return encode_texts(from->user, from->password);
     if (is_change && from->change == KV_ROLE_GRANT)
-        return encode_grant(from, arena, ret_size);
+        return encode_grant(from);
     if (is_change && from->change == KV_ROLE_REVOKE)
-        return encode_revoke(from, arena, ret_size);
+        return encode_revoke(from);
     bool has_user = from->user.len > 0;
     return encode_texts(has_user ? from->user : from->role,
-                        has_user ? from->role : (struct bytes){0}, arena, ret_size);
+                        has_user ? from->role : (struct bytes){0});
 }
 
 static const char *method_of(const struct kv_request *request) {
@@ -97,22 +102,12 @@ static const char *method_of(const struct kv_request *request) {
 }
 
 grpc_slice rpc__etcd_client_encode_auth(const struct kv_request *request, const char **ret_method) {
-    upb_Arena *arena = upb_Arena_New();
-    size_t size = 0;
-    CHECK(arena != NULL);
     *ret_method = method_of(request);
-    char *data = encode(request, arena, &size);
-    CHECK(data != NULL);
-    return rpc__slice_of_arena(arena, data, size);
+    return encode(request);
 }
 
 grpc_slice rpc__etcd_client_encode_login(struct bytes user, struct bytes password) {
-    upb_Arena *arena = upb_Arena_New();
-    size_t size = 0;
-    CHECK(arena != NULL);
-    char *data = encode_texts(user, password, arena, &size);
-    CHECK(data != NULL);
-    return rpc__slice_of_arena(arena, data, size);
+    return encode_texts(user, password);
 }
 
 /* ---- Answers --------------------------------------------------------------------------------- */
