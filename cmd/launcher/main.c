@@ -43,7 +43,7 @@ static void find_ca_bundle(void) {
                                         "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"};
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         if (access(paths[i], R_OK) == 0)
-            (void)setenv("SSL_CERT_FILE", paths[i], false); /* a failure trusts nobody */
+            (void)setenv("SSL_CERT_FILE", paths[i], false); /* if this fails, no CA is trusted */
     }
 }
 

@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-/* Our command for the first words, and how many they are. NULL: they are no alias. */
+/* The command that the first words are an alias for, and their count. NULL: no alias. */
 const char *cli_alias_command(const char *const *words, size_t count, size_t *ret_words);
 
 /* Our flag for this name of `len` bytes, both without dashes. NULL: it is no alias. */

@@ -85,7 +85,7 @@ static void warn_if_overridden(const struct cli_flags *flags) {
                   name, variable(name), *chosen ? chosen : "none", name);
 }
 
-/* Whoever uses the folders next reports a failure. */
+/* Errors are ignored here, and reported when the folders are used. */
 static void make_folders(char *path) {
     for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
         *slash = '\0';

@@ -14,8 +14,8 @@
  * False: it cannot be read, and a line on stderr says why. */
 MUST_USE bool cli_context_apply(struct cli_flags *flags);
 
-/* Whether a context has put this NAME=value into the environment, and it may hold a secret. A child
- * process does not get those. It gets PHALANX_CONTEXT, with which a `phalanx` finds them. */
+/* Whether a context has put this NAME=value into the environment, and it may hold a secret. Child
+ * processes get PHALANX_CONTEXT instead of such variables. */
 bool cli_context_owns_secret(const char *entry);
 
 #endif

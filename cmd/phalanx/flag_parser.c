@@ -45,8 +45,8 @@ static bool fail_unknown(struct parser *p, const char *word, const char *name, s
     return fail(p, word, "unknown flag; did you mean -", meant);
 }
 
-/* -prefix has a value, unless a command stands before it that has the prefix as its argument. And
- * -rev is etcdctl's name for the -from of a watch. */
+/* Resolves two ambiguous flags. -prefix takes no value after a command whose argument is the
+ * prefix, and -rev means -from for a watch, as in etcdctl. */
 static enum cli_flag choose_meaning(const struct parser *p, enum cli_flag flag) {
     size_t named = 0;
     const struct cli_command *command = cli_command_find(p->arguments, p->argument_count, &named);
@@ -60,7 +60,7 @@ static const char *name_of(const char *word) {
     return word + (word[1] == '-' ? 2 : 1);
 }
 
-/* One of our flags is never a value: it follows another one when a shell variable was unset. */
+/* A known flag is never taken as a value: that usually means that a shell variable was unset. */
 static bool has_value(const struct parser *p) {
     if (p->next == p->count)
         return false;

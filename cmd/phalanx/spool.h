@@ -1,5 +1,5 @@
 /* A file in the temporary directory that holds values before they are written. On a full store,
- * those very writes cause the compaction of the history that the values came from. */
+ * writing them back compacts the history that they are read from. */
 #ifndef PHALANX_CLI_SPOOL_H
 #define PHALANX_CLI_SPOOL_H
 
@@ -13,10 +13,10 @@ FILE *cli_spool_create(const char *command);
 /* Open the spool that an earlier run has kept under this name. NULL: there is none. */
 FILE *cli_spool_open(const char *name);
 
-/* Write it out and rewind it. False: it is incomplete, and a line on stderr says why. */
+/* Flush and rewind the spool. False: it is incomplete, and a line on stderr says why. */
 bool cli_spool_rewind(FILE *spool, const char *command);
 
-/* Let it outlive this process, under `name` unless that is NULL. False: as above. */
+/* Keep the file after exit, renamed to `name` unless that is NULL. False: stderr says why. */
 bool cli_spool_keep(FILE *spool, const char *command, const char *name);
 
 const char *cli_spool_path(void);

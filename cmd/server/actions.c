@@ -114,8 +114,8 @@ static void label_written(struct callback *event) {
     write->server->has_stored_label = write->job.status == STATUS_OK;
 }
 
-/* A cluster of one follows its settings, so that it can be given others to look for. Once it has
- * met one, its label is final. */
+/* Stores the label for good, once the node has met another member. Until then it follows the
+ * settings, so that a single node can be reconfigured to grow. */
 void server__keep_label(struct server *s) {
     s->has_stored_label = true;
     submit(s, &s->actions.label, run_label, label_written);
@@ -160,7 +160,7 @@ static void advertise(struct server *s, const struct lifecycle_profile *profile)
         peers_send_profile(s->peers);
 }
 
-/* Make the summary what a start would now read from the log's store. */
+/* Updates the summary to what a restart would now read from the log. */
 static void take_first_entry(struct store_log_summary *summary,
                              const struct raft_configuration *members) {
     summary->last_index = summary->first_index;

@@ -167,7 +167,7 @@ enum status archive_job_install(struct archive_job *job, uint64_t seal, size_t v
     return job->status;
 }
 
-/* A seal that stays would keep the old volumes from serving, so its withdrawal gets some time. */
+/* Waits briefly for a seal's withdrawal, as a seal left behind would block the old cluster. */
 bool archive_job_close(struct archive_job *job) {
     uint64_t end_ms = clock_ms() + (job->visit.withdrawn.cluster_id != 0 ? WITHDRAW_MS : 0);
     while (job->server && !job->is_done && clock_ms() < end_ms)

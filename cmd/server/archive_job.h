@@ -1,5 +1,5 @@
-/* Visits the backup archive for the lifecycle, or replays it beside the node's data. Either can
- * take long, so a thread does it while the node responds to its peers and probes. */
+/* Reads and writes the backup archive for the lifecycle, or replays it beside the node's data. Both
+ * can take long, so they run on a thread while the node responds to peers and probes. */
 #ifndef PHALANX_SERVER_ARCHIVE_JOB_H
 #define PHALANX_SERVER_ARCHIVE_JOB_H
 
@@ -17,7 +17,7 @@ struct archive_job {
     pthread_t thread;
     struct callback done;
     _Atomic bool is_done;
-    sem_t decided;                  /* the thread waits for it, once it is done */
+    sem_t decided;                  /* posted when a replay is to be installed or discarded */
     struct backup_archive *archive; /* kept between visits, with its connection and credentials */
     enum status status;
     struct failure failure;
@@ -28,13 +28,13 @@ struct archive_job {
     uint64_t replay_id; /* 0: it is a visit */
     raft_index last_index;
     size_t voter_count;
-    uint64_t seal; /* with which to install the replayed state; 0: discard it */
+    uint64_t seal; /* the seal's rank, to install the replayed state; 0: discard it */
 };
 
 /* The loop then steps LIFECYCLE_EVENT_VISITED. */
 void archive_job_visit(struct archive_job *job, struct server *s, const struct node_visit *visit);
 
-/* The loop then steps LIFECYCLE_EVENT_BACKUP_REPLAYED. One of the next two functions follows. */
+/* The loop then steps LIFECYCLE_EVENT_BACKUP_REPLAYED, and discards or installs the result. */
 void archive_job_replay(struct archive_job *job, struct server *s, uint64_t cluster_id);
 void archive_job_discard(struct archive_job *job);
 /* Put the replayed state in place, once the stores are closed. */

@@ -1,6 +1,6 @@
 /* Audit lines for what this node applies from the Raft log, and for the snapshots that it sends to
- * members. They do not depend on a call, which may be gone, or have arrived at another node. On the
- * thread that runs the replica. */
+ * members. They do not depend on the client's call, which may have ended or gone to another node.
+ * Call these on the thread that runs the replica. */
 #ifndef PHALANX_SERVER_AUDIT_H
 #define PHALANX_SERVER_AUDIT_H
 

@@ -23,8 +23,8 @@ static void note_written(struct callback *done) {
     CONTAINER_OF(done, struct common_format, done)->is_writing = false;
 }
 
-/* Where certainty is not asked for, a member that has not been heard counts as new. If it is not,
- * it stops at the first command that it does not know, and says so. */
+/* A member that has not reported yet is assumed to be upgraded, except for commands that need
+ * certainty. If it is older, it stops at the first command that it cannot read, and logs why. */
 void common_format_update(struct common_format *common, const struct node_report *report,
                           struct replica *replica, struct log_writer *writer) {
     unsigned format = kv_format_of_version(PHALANX_VERSION);

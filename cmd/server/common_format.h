@@ -12,7 +12,7 @@
 #include "runtime/log_writer.h"
 
 struct common_format {
-    uint8_t agreed; /* that all members have reported at one time; 0: none */
+    uint8_t agreed; /* the format that all members were last known to read; 0: none */
     bool is_writing;
     struct log_job job;
     struct callback done;
@@ -25,8 +25,8 @@ MUST_USE enum status common_format_load(struct common_format *common, struct sto
 void common_format_update(struct common_format *common, const struct node_report *report,
                           struct replica *replica, struct log_writer *writer);
 
-/* Before each run of the replica. Reports come once a second, and the writes before the first would
- * have no origin. So until a report has settled the format, the peers' handshakes may. */
+/* Call before each run of the replica. Reports come only once a second, and earlier writes would
+ * have no origin, so the versions in the peers' handshakes count until the first report. */
 void common_format_settle(const struct common_format *common, const struct peers *peers,
                           raft_id self, struct replica *replica);
 

@@ -56,7 +56,7 @@ static void put_interfaces(struct text_writer *w) {
     freeifaddrs(all);
 }
 
-/* Every name by which a client may call this node, since etcdctl cannot be told another. */
+/* All names by which a client may dial this node. etcdctl cannot override the name to verify. */
 static void find_hosts(const struct settings *settings, char ret_hosts[PKI_HOSTS_BYTES_MAX]) {
     struct text_writer w = text_writer_of(ret_hosts, PKI_HOSTS_BYTES_MAX - 1);
     char host[HOST_NAME_MAX + 1] = "";
@@ -103,7 +103,7 @@ static struct settings_tls side_of(const struct settings *settings, enum credent
                                                    : settings_peer_tls(settings);
 }
 
-/* A certificate that has both roles is checked for both, so that both keep the same one. */
+/* A certificate that both serves and dials is checked for both, so both uses reload together. */
 static void describe_roles(const struct credentials *credentials, const struct settings *settings,
                            enum credentials_use use, struct rpc_tls *tls) {
     const struct settings_tls side = side_of(settings, use);

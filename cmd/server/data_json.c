@@ -5,7 +5,7 @@
 /* The replica's thread prints these, and a page of them has to fit one gRPC message. */
 #define SHOWN_VALUE_BYTES_MAX (16 * KIB)
 
-/* The text is for reading. It is ambiguous for binary keys, so links use the digits. */
+/* Writes a key as text and in hex. Links use the hex, as the text is ambiguous for binary keys. */
 static void put_key(struct json *j, struct bytes key, bool is_cut) {
     static const char digits[] = "0123456789abcdef";
     char hex[2 * KEY_BYTES_MAX];

@@ -68,7 +68,7 @@ struct node_keys keyring_read(struct keyring *k) {
 
 /* ---- Reloading ------------------------------------------------------------------------------- */
 
-/* Listeners are opened with or without plaintext, once. */
+/* Why `text` cannot replace the keys, or NULL. Plaintext can be switched only by a restart. */
 static const char *problem_of(const char *text, const char *in_use) {
     struct gossip_keys next, now;
     if (gossip_keys_parse_with_none(text, &next) != STATUS_OK || next.count == 0)
@@ -79,8 +79,8 @@ static const char *problem_of(const char *text, const char *in_use) {
     return keeps_none ? NULL : "adds, moves or removes none, which needs a restart";
 }
 
-/* True: other keys are in use now. A file counts once it has read the same twice, as one that is
- * being written may lack a key. A pipe can be read only at the start. */
+/* Returns true if the keys have changed. A file counts once two reads agree, because a partly
+ * written one may lack a key. Pipes are read only at startup. */
 static bool reload_file(const char *name, const char *path, struct keyring_file *file,
                         char *ret_problem) {
     char text[SETTINGS_KEYS_BYTES_MAX] = "";

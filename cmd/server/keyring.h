@@ -28,9 +28,9 @@ struct keyring {
 struct keyring *keyring_new(const struct settings *settings, const char *hosts);
 void keyring_free(struct keyring *keyring);
 
-/* Once a second, on one thread, while the node holds its data directory. Gives changed keys to
- * those of the `count` credentials that are not NULL. `ret_problem` says why a file is not used, or
- * is left as it is. */
+/* Reloads the key files, and gives changed keys to the `count` credentials, skipping NULLs. Call it
+ * once a second, on one thread, while the node holds its data directory. `ret_problem` is set only
+ * if a file is invalid. */
 void keyring_reload(struct keyring *keyring, struct rpc_credentials *const *credentials,
                     size_t count, char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
 

@@ -14,7 +14,7 @@ static enum status write_note(struct log_job *job, struct store_log *log) {
     return store_log_note_write(log, bytes_of_text(SEPARATE_KEY), bytes_of_text("1"));
 }
 
-/* A note that a full disk has lost is written after the next start. */
+/* Nothing to do: if the disk was full, the next start writes the note again. */
 static void on_noted(struct callback *event) {
     (void)event;
 }

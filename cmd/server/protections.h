@@ -6,10 +6,10 @@
 #include "node/node_report.h"
 #include "server/settings/settings.h"
 
-/* A protection is on only if no listener lets a client or a node go around it. */
+/* A protection counts as on only if no listener lets a client or a node bypass it. */
 struct node_protections protections_of(const struct settings *settings, bool has_authentication);
 
-/* Opens nothing but the data directory's record of its protections.
+/* Compares the settings with the protections that the data directory has recorded.
  *
  * STATUS_INVALID  the node had a cluster key, and would now serve without mutual TLS. */
 MUST_USE enum status protections_check_key(const struct settings *settings,

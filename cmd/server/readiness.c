@@ -10,7 +10,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* A node that has found no leader in so many election timeouts waits for other nodes to start. */
+/* After this many election timeouts without a leader, a node counts as started anyway. */
 #define ALONE_ELECTIONS 3
 
 bool readiness_awaits_promotion(const struct server *s, const struct node_status *status) {

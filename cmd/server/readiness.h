@@ -1,4 +1,4 @@
-/* When a rolling restart may go on to the next node, and telling systemd so. On the loop. */
+/* Decides when a node is ready for a rolling restart to go on, and tells systemd. Loop only. */
 #ifndef PHALANX_SERVER_READINESS_H
 #define PHALANX_SERVER_READINESS_H
 
@@ -9,7 +9,7 @@ struct server;
 /* Whether this node is a learner on its way to voting: it was added as a voter, or replaces one. */
 bool readiness_awaits_promotion(const struct server *s, const struct node_status *status);
 
-/* Send READY=1 to NOTIFY_SOCKET, once in the life of the process, if the time has come. */
+/* Send READY=1 to NOTIFY_SOCKET once per process, as soon as the node counts as started. */
 void readiness_notify(const struct server *s, const struct node_status *status);
 
 #endif

@@ -27,7 +27,7 @@ struct limit {
     uint64_t suppressed; /* since its last line */
 };
 
-/* Two clients never share a limit: the newer one takes the slot over. */
+/* Two clients never share a limit: on a hash collision, the newer client takes over the slot. */
 static struct limit *find_limit(struct limit *slots, uint64_t hash, uint64_t second) {
     struct limit *limit = &slots[mix_bits(hash) % LIMIT_SLOTS];
     if (limit->hash != hash || limit->second != second)
@@ -73,7 +73,7 @@ static void add(struct line *line, const char *key, struct bytes value) {
         line->fields[line->count++] = log_bytes(key, value);
 }
 
-/* The user of a failed action is cut before a password that may follow a colon by mistake. */
+/* If the action failed, the user name is cut at a colon, as a password may follow by mistake. */
 static void add_request(struct line *line, const struct kv_request *request, bool has_failed) {
     static const char *const kinds[] = {
         [KV_READ] = "read", [KV_WRITE] = "write", [KV_READ_WRITE] = "readwrite"};

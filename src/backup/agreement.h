@@ -16,14 +16,14 @@ enum backup_verdict {
 struct backup_agreement {
     enum backup_verdict verdict;      /* about the first member of the report */
     bool has_silent_member;           /* one does not report its settings, as in 2.2 */
-    char base_holder[NAME_BYTES_MAX]; /* another that sees a base at the same URL; empty: none */
+    char base_holder[NAME_BYTES_MAX]; /* a peer that sees a base at this URL; empty: none */
 };
 
 /* Whether `reader` finds and decrypts what `writer` uploads. */
 bool backup__can_read(const struct node_archive *reader, const struct node_archive *writer);
 
-/* The settings that most connected members can read win, and a key always wins against none.
- * `ret_problem` explains a tie or a difference. */
+/* Compares this member's backup settings with the others'. Those that most connected members can
+ * read win, and a key always wins against none. `ret_problem` explains a tie or a difference. */
 struct backup_agreement backup__compare_members(const struct node_report *report,
                                                 struct failure *ret_problem);
 

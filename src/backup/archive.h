@@ -77,7 +77,7 @@ raft_index backup_last_index(const struct backup_archive *archive, uint64_t clus
 MUST_USE enum status backup_label(struct backup_archive *archive, uint64_t cluster_id,
                                   char ret_label[NAME_BYTES_MAX]);
 
-/* What the names of a listed cluster's objects say: all but its heartbeat, and the label of 2.3. */
+/* Describes a listed cluster from its objects' names. Lacks the heartbeat, and a label of 2.3. */
 struct node_archived backup_describe(const struct backup_archive *archive, uint64_t cluster_id);
 
 uint64_t backup_hash_label(const char *label);
@@ -87,11 +87,11 @@ struct backup_survey {
     size_t count;
     uint64_t cost;         /* of the listing: 1 for a small directory, and more for a bucket */
     bool is_missing;       /* the directory does not exist: it is new, or not mounted */
-    bool lacks_own_folder; /* so no heartbeat was written */
+    bool lacks_own_folder; /* no heartbeat was written, as its folder is missing */
 };
 
-/* Do what the lifecycle asks for. It reads even if a write has failed, so `ret_survey` is always
- * set. After a failure it may lack clusters. No listing remains. */
+/* Performs the lifecycle's `visit`. It reads even if a write has failed, so `ret_survey` is always
+ * set, but may lack clusters after a failure. Discards the result of backup_list(). */
 MUST_USE enum status backup_visit(struct backup_archive *archive, const struct node_visit *visit,
                                   struct backup_survey *ret_survey);
 

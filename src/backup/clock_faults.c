@@ -4,7 +4,7 @@
 #include "base/text.h"
 #include "os/clock.h"
 
-/* Beyond them, a clock that went back shows in the names. */
+/* How many segments to search. A larger step back of the clock shows in the objects' names. */
 #define SEARCHED_SEGMENTS 16
 
 struct backup_mark backup__date_of(const struct backup_cursor *cursor) {

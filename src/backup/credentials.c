@@ -13,7 +13,7 @@
 /* Uploads wait for a refresh, so one that is not needed yet gives up after this time. */
 #define EARLY_REFRESH_MS 1000L
 
-/* Both services use the same names. */
+/* Parses a container endpoint's JSON, which has the same field names as the XML of STS. */
 static bool parse_json(struct bytes text, struct backup_s3_document *document) {
     struct json_tokener *tokener = json_tokener_new();
     CHECK(tokener != NULL);
@@ -67,7 +67,7 @@ static enum status ask(struct backup_http *http, const struct backup_issuer *iss
     return status;
 }
 
-/* The lifetime is measured on the issuer's clock. They are refreshed after half of it. */
+/* Stores the credentials, to be refreshed after half their lifetime by the issuer's clock. */
 static enum status take(struct backup_session *session, const struct backup_issuer *issuer,
                         const struct backup_response *response, struct failure *failure) {
     struct backup_credentials credentials = {0};

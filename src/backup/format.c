@@ -34,7 +34,7 @@ static uint64_t take_number(const char **text, int base) {
     return strtoull(*text, NULL, base);
 }
 
-/* A name is valid if it prints as itself. */
+/* A name is valid only if printing the parsed object gives the same name. */
 bool backup__parse_name(const char *name, struct backup_object *ret_object) {
     struct backup_object object = {.cluster_id = strtoull(name, NULL, 16)};
     char printed[BACKUP_NAME_BYTES];
@@ -66,7 +66,7 @@ uint64_t backup__new_id(uint32_t writer) {
 #define TAG_BYTES crypto_aead_xchacha20poly1305_ietf_ABYTES
 #define ENVELOPE_BYTES_MAX ((size_t)256)
 
-/* Tells a wrong key from corruption. */
+/* The key ID lets a reader tell a wrong key from corruption. */
 static void identify_key(const uint8_t *key, uint8_t ret_id[KEY_ID_BYTES]) {
     CHECK(crypto_generichash(ret_id, KEY_ID_BYTES, (const uint8_t *)MAGIC, strlen(MAGIC), key,
                              SHARED_KEY_BYTES) == 0);

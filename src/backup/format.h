@@ -16,9 +16,9 @@ enum backup_kind {
     BACKUP_PART,
     BACKUP_LOG,  /* a small segment, which may be merged */
     BACKUP_PACK, /* a full or merged segment */
-    /* Notes, whose names say it all. 2.2 ignores them. */
-    BACKUP_CLAIM, /* a writer's tag begins; `first` is the term of the entry at its index */
-    BACKUP_VOID,  /* the claim with this name was a copy's, and so are all objects with its tag */
+    /* Notes: empty objects whose names carry the information. 2.2 ignores them. */
+    BACKUP_CLAIM, /* a writer starts to use a tag; `first` is the term of the entry at its index */
+    BACKUP_VOID,  /* a copied cluster wrote this claim: ignore all objects with its tag */
     BACKUP_CLOCK, /* the leader's clock jumped, or was wrong, by `first` milliseconds */
     /* The lineage, since 2.4 (lineage.c). These notes never expire. */
     BACKUP_FACTS,
@@ -72,8 +72,8 @@ uint64_t backup__key_id(const uint8_t key[SHARED_KEY_BYTES]);
 MUST_USE bool backup__seal(const struct backup_keys *keys, const char *name, struct bytes content,
                            struct backup_buffer *ret_sealed);
 
-/* The inverse; overwrites `sealed`. Returns NULL, or what is wrong with the object.
- * `ret_protection` is also set if that is its key. */
+/* Decrypts and decompresses `sealed`, which it overwrites. Returns NULL, or what is wrong with the
+ * object. `ret_protection` is also set if the key is what is wrong. */
 MUST_USE const char *backup__unseal(const struct backup_keys *keys, const char *name,
                                     struct backup_buffer *sealed, struct backup_buffer *ret_content,
                                     enum backup_protection *ret_protection);
@@ -88,7 +88,7 @@ struct backup_mark {
     uint64_t applied_at_ms; /* on clock_ms(); not stored */
 };
 
-/* A smaller disagreement of two clocks is no jump. */
+/* The wall clock counts as having jumped once it differs from clock_ms() by this much. */
 #define BACKUP_CLOCK_JUMP_MS 2000
 
 static inline uint64_t backup__earliest_ms(const struct backup_mark *mark) {

@@ -11,9 +11,9 @@
 #define REQUEST_S 600L
 #define POLL_MS 50
 
-/* The second request starts after this time without progress, plus the store's usual time, plus
- * what a slow link may need for the bytes in the socket. A segment waits a second before, and is
- * due in two. */
+/* The second request starts after this time without progress, plus the store's usual latency, plus
+ * the time that a slow link needs for the body. That leaves about a second of the 2 s that a write
+ * may wait for its upload. */
 #define HEDGE_MS 400
 #define HEDGE_BYTES_PER_MS 4096
 #define HEDGE_AGAIN_MS 10000
@@ -115,7 +115,7 @@ static void start(struct backup_http *http, struct transfer *t,
     CHECK(curl_multi_add_handle(http->multi, curl) == CURLM_OK);
 }
 
-/* Of an upload only what was sent counts, as its response is short. */
+/* The bytes transferred so far. For an upload, only sent bytes count, as its response is short. */
 static curl_off_t count_progress(const struct backup_http *http, bool is_upload) {
     curl_off_t sum = 0;
     for (size_t i = 0; i < 2; i++) {

@@ -45,7 +45,7 @@ MUST_USE enum status backup__write(struct backup_archive *a, const struct backup
 MUST_USE enum status backup__write_note(struct backup_archive *a, const struct backup_object *note);
 MUST_USE enum status backup__remove(struct backup_archive *a, const struct backup_object *object);
 
-/* Whether a status is about one object, and not about the store or this machine. */
+/* Whether a status means that one object is missing or corrupt, and not that the store failed. */
 static inline bool backup__is_fault(enum status status) {
     return status == STATUS_NOT_FOUND || status == STATUS_CORRUPT;
 }
@@ -78,7 +78,7 @@ uint64_t backup__bytes_after(const struct backup_archive *a, const struct backup
 /* ---- Manifests (manifest.c) ----------------------------------------------------------------- */
 
 struct backup_manifest {
-    uint64_t logged_ms; /* the base was taken by this logged time; UINT64_MAX: not known */
+    uint64_t logged_ms; /* upper bound for the base's logged time; UINT64_MAX: unknown */
     uint64_t
         entry_logged_ms; /* and after this one, which a restart cannot take back; 0: not known */
     bool has_label;
@@ -99,7 +99,7 @@ MUST_USE enum status backup__read_manifest(struct backup_archive *a, struct back
 uint64_t backup__seal_of(const struct backup_archive *a, uint64_t cluster_id);
 MUST_USE enum status backup__write_seal(struct backup_archive *a, struct node_seal seal,
                                         bool is_withdrawn);
-/* Write the notes that the cluster's listing lacks to state these facts. */
+/* Write the notes that record `facts`, unless the cluster's listing has them already. */
 MUST_USE enum status backup__state_facts(struct backup_archive *a, uint64_t cluster_id,
                                          const struct node_facts *facts);
 
@@ -108,7 +108,7 @@ MUST_USE enum status backup__state_facts(struct backup_archive *a, uint64_t clus
 struct backup_object backup__part_of(const struct backup_object *base, uint64_t number);
 int64_t backup__revision_of(const struct store_snapshot_info *info);
 
-/* Make it the base of `restore`. The statuses include those of backup__read(). */
+/* Load `base` into `restore`. The statuses include those of backup__read(). */
 MUST_USE enum status backup__load_base(struct backup_archive *a, struct backup_object *base,
                                        struct store_restore *restore);
 MUST_USE enum status backup__check_base(struct backup_archive *a, struct backup_object *base);
@@ -122,8 +122,8 @@ MUST_USE enum status backup__read_back(struct backup_archive *a, struct backup_p
 
 /* ---- Deleting (prune.c) -------------------------------------------------------------------- */
 
-/* Both work on a listing of one cluster, and outdate it. They may be interrupted anywhere. `writer`
- * is the caller's tag. Pruning keeps all that follows the logged time `expired_ms`. */
+/* Both use a listing of one cluster and invalidate it. An interruption at any point is safe.
+ * `writer` is the caller's tag. Pruning keeps all that follows the logged time `expired_ms`. */
 MUST_USE enum status backup__prune(struct backup_archive *a, uint64_t expired_ms, uint32_t writer);
 MUST_USE enum status backup__merge(struct backup_archive *a, uint32_t writer);
 

@@ -15,7 +15,7 @@ struct backup_marks {
     struct backup_mark list[BACKUP_MARKS_MAX];
 };
 
-/* Its index is above all others. */
+/* The mark's index must be higher than those of all earlier marks. */
 void backup__marks_add(struct backup_marks *marks, const struct backup_mark *mark);
 
 /* Forget those up to `index`. The newest always stays. */

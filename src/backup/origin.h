@@ -9,8 +9,8 @@
 enum backup_origin_state {
     BACKUP_ORIGIN_NONE,    /* it has not seen a base of this cluster at this destination */
     BACKUP_ORIGIN_RUNNING, /* or it crashed */
-    BACKUP_ORIGIN_STOPPED, /* so the directory may be moved */
-    BACKUP_ORIGIN_COPY,    /* of a running node, or of one that went on without it */
+    BACKUP_ORIGIN_STOPPED, /* stopped gracefully, so the directory may be moved */
+    BACKUP_ORIGIN_COPY,    /* copied from a running node, or from one that ran on afterward */
 };
 
 struct backup_origin {
@@ -21,7 +21,7 @@ struct backup_origin {
 
 enum backup_origin_state backup__read_origin(const struct backup_origin *origin);
 
-/* A failure is logged: the archive's claims still protect it. */
+/* A failure is only logged, because the claims in the archive also detect a copy. */
 void backup__write_origin(const struct backup_origin *origin, enum backup_origin_state state);
 
 #endif

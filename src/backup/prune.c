@@ -1,16 +1,16 @@
 /* The only code that deletes objects. What replaces them is read back first. */
 #include "backup/internal.h"
 
-/* Of the object that was read last. */
+/* Whether the object that was read last is unencrypted although a key is set. */
 static bool is_unauthenticated(const struct backup_archive *a) {
     return a->keys.count > 0 && a->protection == BACKUP_PLAINTEXT;
 }
 
 /* ---- Retention ----------------------------------------------------------------------------- */
 
-/* The newest base that was taken by the logged time `expired_ms`. That clock never jumps and never
- * runs fast. A base that does not tell its logged time expires with the next one that does. So does
- * one whose time includes an idle period that a restart has taken back. */
+/* Finds the oldest base to keep: the newest one taken by the logged time `expired_ms`. A base
+ * expires together with the next one if it records no logged time, or if its time includes an idle
+ * period that a restart has discarded. */
 static enum status find_oldest(struct backup_archive *a, uint64_t expired_ms,
                                struct backup_object **ret_oldest) {
     for (size_t i = 1; i < a->count && a->objects[i].kind == BACKUP_BASE; i++) {
@@ -39,7 +39,7 @@ static bool is_expired(const struct backup_archive *a, const struct backup_objec
     return object->end.at_ms < oldest->end.at_ms;
 }
 
-/* A void note stays, as the objects that it hides do. So does the lineage. */
+/* Void notes never expire, because the objects that they hide stay. Nor do lineage notes. */
 static bool is_expired_note(const struct backup_object *note, const struct backup_object *oldest,
                             uint32_t writer) {
     bool is_needed = note->kind == BACKUP_VOID || note->kind >= BACKUP_FACTS ||

@@ -45,7 +45,7 @@ static bool is_dated_later(const struct backup_replay *r, const struct backup_ma
     return r->target.at_ms > 0 && mark->point.at_ms > r->target.at_ms;
 }
 
-/* An entry that may be on either side of the target's time matters only if it is a command. */
+/* Whether to stop before `entry` for -time. An inexact date matters only for a command. */
 static bool stops_before(const struct backup_replay *r, const struct raft_entry *entry,
                          const struct backup_mark *date) {
     char time[BACKUP_TIME_BYTES];

@@ -28,18 +28,18 @@ static inline const struct kv_meta *backup__meta_of(const struct backup_replay *
     return kv_machine_meta(store_restore_machine(r->restore));
 }
 
-/* A fault of one object becomes a warning, as others may hold the same. */
+/* Turns a missing or corrupt object into a warning, as another may hold the same entries. */
 enum status backup__tolerate(struct backup_replay *r, enum status status);
 
-/* The target's, or else the only one. */
+/* Selects the target's cluster, or the archive's only cluster if the target names none. */
 MUST_USE enum status backup__choose_cluster(struct backup_replay *r);
 
 MUST_USE enum status backup__start_from(struct backup_replay *r, struct backup_object *base);
 
-/* Up to the target. It may list the archive again. STATUS_NOT_FOUND: there is a gap. */
+/* Applies segments up to the target, and may list again. STATUS_NOT_FOUND: there is a gap. */
 MUST_USE enum status backup__apply_segments(struct backup_replay *r);
 
-/* Every listed span, from its first base. Faults are counted. */
+/* Replays every listed span from its first base, and counts faults in `fault_count`. */
 MUST_USE enum status backup__replay_spans(struct backup_replay *r);
 
 #endif

@@ -40,8 +40,8 @@ struct backup_issuer {
     char session_name[BACKUP_VALUE_BYTES_MAX];
 };
 
-/* The first that the environment names: keys, a web identity, a profile in the shared credentials
- * file, or a container's endpoint. Sets the credentials or the issuer. Uses no network. */
+/* Sets the credentials or their issuer from the first source that the environment names: keys, a
+ * web identity, a profile in the credentials file, or a container's endpoint. Uses no network. */
 MUST_USE enum status backup__read_credentials(const char *region,
                                               struct backup_credentials *ret_credentials,
                                               struct backup_issuer *ret_issuer,

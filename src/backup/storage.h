@@ -11,7 +11,7 @@
 typedef bool backup_name_visit(void *context, const char *name, uint64_t bytes);
 
 struct backup_storage {
-    /* Durable, and complete or absent. */
+    /* Writes an object durably and atomically. */
     enum status (*put)(struct backup_storage *storage, const char *name, struct bytes bytes);
     /* STATUS_NOT_FOUND: no such object. STATUS_CORRUPT: it is too large. */
     enum status (*get)(struct backup_storage *storage, const char *name,
@@ -28,10 +28,10 @@ struct backup_storage {
     bool is_directory;
     uint64_t device;          /* on which a cluster's directory was last seen; 0: none was */
     uint64_t destination;     /* a hash of the path, or of bucket and prefix */
-    bool is_impatient;        /* by the caller: give up early, as it tries again or only tests */
-    bool needs_folder;        /* by the caller: a put does not create a cluster's directory */
-    int64_t clock_ahead_ms;   /* the store's clock, of this machine's, at the last put */
-    atomic_bool is_cancelled; /* by any thread: calls end as soon as they can */
+    bool is_impatient;        /* set by the caller: retry less, for probes and repeated tasks */
+    bool needs_folder;        /* set by the caller: a put must not create a cluster's folder */
+    int64_t clock_ahead_ms;   /* the store's clock minus this machine's, at the last put */
+    atomic_bool is_cancelled; /* set by any thread: calls end as soon as they can */
     bool is_missing;          /* a directory: the last listing found no root */
 };
 

@@ -53,7 +53,7 @@ static void record_base(struct backup_uploader *u, const struct backup_shared *s
     backup__unlock(u);
 }
 
-/* A node that has never seen its mount cannot tell otherwise that it is missing. */
+/* Warns if the archive shares the data directory's device: the only sign of a missing mount. */
 static void warn_of_same_disk(struct backup_uploader *u) {
     struct stat info;
     CHECK(pthread_rwlock_rdlock(&u->node_lock) == 0);
@@ -63,8 +63,8 @@ static void warn_of_same_disk(struct backup_uploader *u) {
     CHECK(pthread_rwlock_unlock(&u->node_lock) == 0);
 }
 
-/* A base that reached the store before the entries that it holds would leave a gap before it: for a
- * moment, or for good if this leader failed then. STATUS_STALE: it is no longer in charge. */
+/* Waits until the segments that a base covers are uploaded. Otherwise the archive would have a gap
+ * before the base, for good if this leader failed. STATUS_STALE: it is no longer in charge. */
 static enum status await_segments(struct backup_uploader *u, raft_index last) {
     struct backup_archive *a = u->bases.archive;
     uint64_t failures_total = backup__look(u).failures_total;
@@ -111,7 +111,7 @@ static enum status take_base(struct backup_uploader *u, const struct backup_shar
 
 /* ---- Upkeep -------------------------------------------------------------------------------- */
 
-/* Nothing can repair the past. A fault after the newest base is left to a verification. */
+/* Logs a corrupt object. Older ones cannot be repaired, and verification handles newer ones. */
 static enum status tolerate(struct backup_uploader *u, const struct backup_shared *seen,
                             enum status status) {
     const struct backup_archive *a = u->bases.archive;
@@ -168,8 +168,8 @@ static enum status verify_base(struct backup_uploader *u, const struct backup_sh
     return STATUS_OK;
 }
 
-/* It goes on where the last one ended, even before the newest base, but not across a known gap or
- * through pruned segments. */
+/* Continues where the last verification ended, even before the newest base, but not across a known
+ * gap or pruned segments. */
 static enum status verify(struct backup_uploader *u, const struct backup_shared *seen) {
     struct backup_archive *a = u->bases.archive;
     struct backup_verified *done = &u->verified;

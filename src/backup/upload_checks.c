@@ -1,4 +1,4 @@
-/* Each member compares the archive with what it believes, and is then admitted or barred. A
+/* Each member compares the archive with its own view of it, to decide whether it may upload. A
  * follower lists only the bases. The leader lists all objects, and finds its position in them. */
 #include "backup/settings.h"
 #include "backup/uploader_internal.h"
@@ -10,10 +10,10 @@
 #define BUCKET_CHECK_MS 10000
 #define BUCKET_IDLE_CHECK_MS 60000
 
-/* A follower reads all names of a directory too, however few it lists. */
+/* A listing reads a whole directory, so the next waits this many times as long as it took. */
 #define REST 10
 
-/* A network file system may show a new file so much later. */
+/* A network file system may take this long to show a new file. */
 #define VISIBLE_AFTER_MS 90000
 
 bool backup__is_check_due(const struct backup_uploader *u, const struct backup_shared *seen) {
@@ -135,7 +135,7 @@ static enum status check_as_follower(struct backup_uploader *u, const struct bac
 
 /* ---- The leader ---------------------------------------------------------------------------- */
 
-/* All members may have replaced a lost key, but that is certain only if all report theirs. */
+/* Checks that the base is readable. A lost key may be replaced only if all members report keys. */
 static enum status check_key(struct backup_uploader *u) {
     struct backup_archive *a = u->bases.archive;
     struct backup_shared now = backup__look(u);
@@ -161,8 +161,8 @@ static enum status check_newest(struct backup_archive *a, bool is_base, uint64_t
     return STATUS_OK;
 }
 
-/* For a leader without a key. A cluster without a base may have been restored from another in this
- * archive, so theirs count too; that lists the archive again. */
+/* Keeps a leader without a key out of an encrypted archive. A cluster without a base may have been
+ * restored from another one, so then all clusters count, which lists the archive again. */
 static enum status check_plaintext(struct backup_archive *a, const struct backup_shared *seen,
                                    bool has_base) {
     enum status status = check_newest(a, true, seen->cluster_id);
@@ -221,7 +221,7 @@ static void continue_span(struct backup_uploader *u, const struct backup_shared 
     backup__unlock(u);
 }
 
-/* A new base holds the flushed entries. The others may be under a key that is gone. */
+/* Takes over a base. If its key or release is outdated, unflushed entries are uploaded again. */
 static void adopt_base(struct backup_uploader *u, const struct backup_manifest *manifest) {
     struct backup_shared *shared = backup__lock(u);
     shared->base_logged_ms = manifest->entry_logged_ms;
@@ -267,7 +267,7 @@ static enum status check_as_leader(struct backup_uploader *u, const struct backu
         status = a->keys.count > 0 ? check_key(u) : check_plaintext(a, seen, base != NULL);
     if (status == STATUS_OK)
         status = check_origin(u, seen, base != NULL);
-    /* A base without its lineage could be taken for another candidate. */
+    /* Upload no base before the lineage is known: a restore could take it for a candidate. */
     if (status == STATUS_OK && !base && !seen->has_facts) {
         u->bases.due_at_ms = clock_ms() + (backup__look(u).has_facts ? 0 : DIRECTORY_CHECK_MS);
         return STATUS_OK;

@@ -31,7 +31,7 @@ enum status backup__claim(struct backup_uploader *u, const struct backup_shared 
 
 enum relation {
     RELATION_ANCESTOR,
-    RELATION_SUSPECT, /* a copy, or a successor of whom this leader has not heard yet */
+    RELATION_SUSPECT, /* a copy, or a newer leader that this one has not heard of yet */
     RELATION_FORK,
 };
 

@@ -64,7 +64,7 @@ static const struct node_member *find_leader(const struct node_report *report) {
 
 static void take_position(struct backup_uploader *u, const struct node_archive *told) {
     struct backup_shared *shared = &u->shared;
-    /* A new leader's last report may be older than what this node knows, and has cut its log to. */
+    /* Never move back: a new leader's report may be older than this node's truncated log. */
     if (told->index > shared->shipped_index)
         shared->shipped_index = told->index;
     shared->is_check_wanted |= !shared->has_position;
@@ -100,7 +100,7 @@ static void follow(struct backup_uploader *u, const struct node_member *leader,
         shared->leader_base_id = BACKUP_ANY_BASE;
         shared->is_check_wanted |= shared->base_id == 0;
     }
-    /* A leader that sees an archive and finds no position in it may know of a copy. */
+    /* A leader that sees the archive but has no position in it may have detected a copy. */
     if (is_compatible && *told->problem && told->index == 0 && told->base_id != 0)
         shared->has_position = false;
     if (shared->is_leader_barred)

@@ -54,8 +54,8 @@ static void compare_clocks(struct backup_uploader *u) {
     u->shared.clock_error_ms = (uint64_t)llabs(ahead_ms);
 }
 
-/* A check may have moved the position meanwhile. A late segment whose upload was quick has waited
- * for something else than a slow store. */
+/* Records an upload; a check may have moved the position meanwhile. A late segment counts against
+ * the store only if the upload itself was slow. */
 static void record_segment(struct backup_uploader *u, const struct backup_object *object,
                            uint64_t began_at_ms) {
     struct backup_shared *shared = backup__lock(u);
@@ -135,8 +135,8 @@ static void work(struct backup_uploader *u) {
     backup__finish(u, &u->segments, status, BACKUP_SHORT_BACKOFF_MS);
 }
 
-/* A member may not upload for two or three reports after its start, or while its settings differ.
- * If it stops then, only the archive can tell it that a leader has uploaded its entries. */
+/* A member may not upload just after its start, or while its settings differ. If it stops then, it
+ * waits until the archive shows that a leader has uploaded its entries. */
 static void await_leader(struct backup_uploader *u) {
     struct backup_archive *a = u->segments.archive;
     const struct backup_shared seen = backup__look(u);

@@ -147,7 +147,7 @@ enum status backup_uploader_new(const struct backup_uploader_config *config,
     return STATUS_OK;
 }
 
-/* A timed join would go by the wall clock. */
+/* Polls, because pthread_timedjoin_np() uses the wall clock, which can jump. */
 static bool join(pthread_t thread, uint64_t wait_ms) {
     for (uint64_t end_ms = clock_ms() + wait_ms; clock_ms() < end_ms;) {
         if (pthread_tryjoin_np(thread, NULL) == 0)
@@ -207,7 +207,7 @@ raft_index backup_uploader_step(struct backup_uploader *uploader, const struct b
     const struct kv_meta *meta = step->meta;
     const struct node_status *status = step->status;
     struct backup_shared *shared = backup__lock(uploader);
-    /* Only the leader that commits an entry knows that nobody has acknowledged it before. */
+    /* The time is exact only on the leader that committed the entry. */
     bool is_exact = shared->leads && shared->term == meta->applied_term;
     bool is_new_role = shared->leads != step->leads;
     if (meta->applied_index > shared->applied_index) {

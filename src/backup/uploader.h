@@ -47,7 +47,7 @@ raft_index backup_uploader_step(struct backup_uploader *uploader, const struct b
 /* Whether a base waits for the state to be flushed, as of the last step. */
 bool backup_uploader_awaits_flush(const struct backup_uploader *uploader);
 
-/* On the leader, from any thread. Ticket 0 asks for a base; another asks how that one fares. */
+/* Any thread, on the leader. Ticket 0 requests a base; any other polls that request's progress. */
 void backup_uploader_take(struct backup_uploader *uploader, uint64_t ticket,
                           struct node_backup_taking *ret_taking);
 

@@ -1,9 +1,9 @@
 /* What the uploader's threads share.
  *
- * A member uploads only while three things hold: the members' settings agree with its own
- * (agreement.h), its own look at the archive has admitted it, and it knows its position there, from
- * a leader or from its own survey (upload_checks.c). A follower keeps all three current, so that as
- * a new leader it uploads at once. */
+ * A member uploads only if its settings agree with the other members' (agreement.h), its own check
+ * of the archive has passed, and it knows how far the archive reaches, from a leader or from its
+ * own listing (upload_checks.c). A follower keeps all three current, so that it can upload as soon
+ * as it becomes the leader. */
 #ifndef PHALANX_BACKUP_UPLOADER_INTERNAL_H
 #define PHALANX_BACKUP_UPLOADER_INTERNAL_H
 
@@ -47,7 +47,7 @@ struct backup_shared {
     raft_index flushed_index;
     raft_index last_index;
     uint64_t logged_ms;
-    uint64_t logged_at_ms; /* since then logged time has run on from `logged_ms` */
+    uint64_t logged_at_ms; /* when `logged_ms` was read, to extrapolate it */
     bool leads;
     bool has_leader;
     bool is_only_member;
@@ -58,7 +58,7 @@ struct backup_shared {
 
     /* From the other members. */
     struct backup_agreement agreement;
-    bool is_leader_barred;   /* it uploads nothing to this member's archive */
+    bool is_leader_barred;   /* the leader does not upload to this member's archive */
     uint64_t leader_base_id; /* 0: it has none */
 
     /* This member's own view of the archive. */
@@ -74,7 +74,7 @@ struct backup_shared {
     raft_index shipped_index;
     uint64_t from_ms; /* the newest span, since 1970; 0: none */
     uint64_t until_ms;
-    uint64_t verified_unix_ms; /* the writes until then were read back */
+    uint64_t verified_unix_ms; /* writes up to this time are verified */
     uint64_t verified_at_ms;   /* 0: not yet */
 
     /* On the leader. */
@@ -84,30 +84,30 @@ struct backup_shared {
     uint64_t bytes_since_base;
     uint64_t unmerged_count;
     uint64_t uploaded_at_ms; /* the last segment */
-    uint64_t late_at_ms;     /* the last segment that came later than promised; 0: none */
+    uint64_t late_at_ms;     /* when a segment last took over 2 s; 0: never */
     uint64_t base_requests;  /* so far */
     uint64_t served_requests;
     raft_index asked_index;       /* that an operator's base must hold */
-    uint64_t unprotected_from_ms; /* since then no base leads to the new segments; 0: one does */
-    uint64_t clock_error_ms;      /* that the archive has no note of; 0: none */
+    uint64_t unprotected_from_ms; /* since then the new segments have had no base; 0: they have */
+    uint64_t clock_error_ms;      /* a clock error still to be noted in the archive; 0: none */
     bool is_store_clock_noted;    /* since the newest base */
     bool is_verification_wanted;
-    bool is_confirmed; /* by an operator: this is no copy, and the folder is the right one */
+    bool is_confirmed; /* an operator has run `backup now`, which overrides the copy checks */
     uint64_t failures_total;
     uint64_t gaps_total;
 };
 
 /* Only for the thread that takes bases. */
 struct backup_checks {
-    raft_term term; /* in which the last one succeeded */
-    bool has_led;   /* with settings that agree */
+    raft_term term; /* of the last successful check */
+    bool has_led;   /* that check ran on a leader whose settings agree */
     uint64_t at_ms;
     uint64_t took_ms;
     raft_index applied_index;
     size_t object_count;
     uint64_t behind_since_ms; /* the leader's base is not visible yet; 0: it is */
     raft_index visible_index; /* uploaded so long ago that a listing must show it */
-    raft_index sampled_index; /* the next such index, once sampled_at_ms is that old */
+    raft_index sampled_index; /* becomes `visible_index` once a listing must show it */
     uint64_t sampled_at_ms;
     bool is_pruning_due;
     bool is_merging_due;
@@ -174,17 +174,17 @@ bool backup__is_late(const struct backup_uploader *u);
 /* Under the mutex: note a jump since the last call. */
 void backup__watch_wall_clock(struct backup_uploader *u);
 
-/* Ask for a base, and continue the segments from what it will hold, or after `index_max` if that is
- * earlier. */
+/* Request a base, and continue the segments after the base's index, or after `index_max` if that is
+ * lower. */
 void backup__start_span(struct backup_uploader *u, raft_index index_max, bool is_gap);
 
-/* Compare the archive with what this member believes, and admit or bar it. On a leader it leaves a
- * listing of the cluster in the archive of `u->bases`. STATUS_STALE: that listing lags. */
+/* Compare the archive with this member's view of it, and allow or forbid uploads. On a leader, the
+ * archive of `u->bases` keeps the cluster's listing. STATUS_STALE: that listing lags. */
 bool backup__is_check_due(const struct backup_uploader *u, const struct backup_shared *seen);
 MUST_USE enum status backup__check(struct backup_uploader *u, const struct backup_shared *seen);
 
-/* For the leader's listing: fail if another cluster with this ID writes there. An established
- * cluster voids that one's objects instead, once it has proof.
+/* Checks the leader's listing for a copy of this cluster that writes to the same archive. Once the
+ * original has proof that the other is the copy, it voids the copy's objects.
  *
  * STATUS_PRECONDITION  this cluster must not upload.
  * STATUS_BUSY          it goes on. */

@@ -22,7 +22,7 @@ static enum status excuse_pruning(struct backup_archive *a, struct backup_object
     return again == STATUS_NOT_FOUND ? STATUS_STALE : status;
 }
 
-/* Its last base before a revision, or else its first. */
+/* The span's last base before `revision`, or else its first base. */
 static struct backup_object *base_of(const struct backup_archive *a, const struct backup_span *span,
                                      int64_t revision) {
     struct backup_object *found = NULL;
@@ -35,7 +35,7 @@ static struct backup_object *base_of(const struct backup_archive *a, const struc
     return found;
 }
 
-/* If pruning overtakes the replay twice, it goes on from the base that will last longest. */
+/* If pruning deletes the replay's base twice, the replay restarts from the newest base. */
 enum status backup__replay_spans(struct backup_replay *r) {
     struct backup_archive *a = r->archive;
     struct backup_span done = {0};

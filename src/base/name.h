@@ -1,4 +1,4 @@
-/* Long node names. Versions before 2.3 take one for corruption, so they must never be sent one. */
+/* Long node names. Versions before 2.3 treat them as corruption, and must never receive one. */
 #ifndef PHALANX_BASE_NAME_H
 #define PHALANX_BASE_NAME_H
 
@@ -14,7 +14,7 @@ static inline bool name_is_long(const char *name) {
     return strlen(name) >= SHORT_NAME_BYTES_MAX;
 }
 
-/* An empty version, which is an unknown one, does not. */
+/* Whether a node of this version accepts long names. False for an empty (unknown) version. */
 static inline bool name_may_be_long_in(const char *version) {
     return strverscmp(version, "2.3") >= 0;
 }

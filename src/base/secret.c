@@ -15,7 +15,7 @@
 
 /* Each of these returns the length of the secret at the start of `text`; 0: there is none. */
 
-/* If its last line was cut off, up to the quote that ends the value. */
+/* A PEM block. If its END line is missing, the secret extends to the closing quote. */
 static size_t pem_len(const char *text) {
     if (strncmp(text, "-----BEGIN", strlen("-----BEGIN")) != 0)
         return 0;

@@ -7,7 +7,7 @@
 
 #include <stdbool.h>
 
-/* A list, with its final zero. */
+/* The longest list, including its final zero. */
 #define URLS_BYTES_MAX ((size_t)2048)
 
 struct url {

@@ -7,7 +7,7 @@
 struct mg_connection;
 struct mg_request_info;
 
-/* The bytes that a client has yet to get. */
+/* The part of a response that is not sent yet. */
 struct http_output {
     uint8_t *data; /* malloc'd */
     size_t len;

@@ -14,23 +14,23 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Beside the streams. One more closes the oldest. */
+/* Limit on parked connections, excluding streams. Beyond it, the oldest is closed. */
 #define PARKED_MAX 64
 
-/* For the whole head of a request, and for any progress of a response. */
+/* The longest wait for a request's whole head, or for any progress of a response. */
 #define SILENCE_MS_MAX 2000
 
 /* Most requests follow their connection within this time, and are never parked. */
 #define FIRST_BYTES_MS 2
 
-/* Between two rounds, and while only streams are parked. */
+/* The polling interval, and the longer one that applies while only streams are parked. */
 #define ROUND_MS 10
 #define STREAM_ROUND_MS 100
 
 struct parked {
     TAILQ_ENTRY(parked) link;
     int fd;
-    struct mg_context *web; /* to which it returns with its request; NULL: it has a response */
+    struct mg_context *web; /* gets the socket back with its request; NULL: sending a response */
     struct http_exchange exchange;
     size_t sent_bytes; /* of the exchange's output */
     uint64_t deadline_ms;
@@ -108,7 +108,7 @@ static void drop(struct http_parking *parking, struct parked *parked) {
     free(parked);
 }
 
-/* False: it need not stay. */
+/* Serves one parked connection. False: it is finished, and can be dropped. */
 static bool attend(const struct http_parking *parking, struct parked *parked) {
     struct http_exchange *exchange = &parked->exchange;
     if (parked->web && has_request(parked->fd)) {

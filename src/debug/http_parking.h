@@ -10,7 +10,7 @@ struct http_parking;
 /* Borrows `config`, for its on_stream(). Never NULL. */
 struct http_parking *http__parking_new(const struct http_server_config *config);
 
-/* Before civetweb stops. Connections that are parked later wait for http__parking_free(). */
+/* Call before civetweb stops. Connections parked later are closed by http__parking_free(). */
 void http__parking_stop(struct http_parking *parking);
 void http__parking_free(struct http_parking *parking);
 

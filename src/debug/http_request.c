@@ -1,4 +1,4 @@
-/* What a request says. */
+/* Accessors for a request's method, path, query and headers. */
 #include "debug/http_exchange.h"
 #include "debug/origin.h"
 

@@ -30,9 +30,9 @@ static void put_date(struct text_writer *w) {
     text_put(w, date);
 }
 
-/* Browsers keep assets, but soon ask whether they have changed: the next release has others of the
- * same names. For some seconds they do not ask, so a page that lost some of its files (load.js)
- * asks for these alone. */
+/* Browsers cache assets for a few seconds and then revalidate them, as the next release reuses
+ * their names. Within those seconds, a page that failed to load some files (load.js) requests only
+ * the missing ones. */
 static void put_caching(const struct http_response *response, struct text_writer *w) {
     if (!response->etag) {
         text_put(w, "Cache-Control: no-store\r\n" BARE_POLICY);

@@ -65,11 +65,11 @@ static void finish(struct mg_connection *connection, struct http_exchange *excha
         http_respond_text(exchange, 503, "too many streams are open\n");
     }
     http__parking_send(parking, connection, exchange);
-    /* Or civetweb would read, for as long as it takes, a body that nobody wants. */
+    /* Otherwise civetweb would read an unwanted request body, without a time limit. */
     mg_disable_connection_keep_alive(connection);
 }
 
-/* Every request, before civetweb looks at it. Any result but 0 tells it that all is done. */
+/* Gets every request before civetweb does. A nonzero result tells civetweb that it is handled. */
 static int on_request(struct mg_connection *connection) {
     struct http_exchange exchange = {.request = mg_get_request_info(connection)};
     if (http__is_allowed(exchange.request))
@@ -89,8 +89,8 @@ static int on_error(struct mg_connection *connection, int code, const char *reas
     return 0;
 }
 
-/* The first reason why it does not start is of interest; what goes wrong with single connections,
- * on the workers' threads, is not. */
+/* Keeps civetweb's first error during startup. Errors of single connections, which arrive on the
+ * workers' threads, are ignored. */
 static int on_message(const struct mg_connection *connection, const char *message) {
     struct http_server *server = server_of(connection);
     if (pthread_equal(pthread_self(), server->starter) && server->reason[0] == '\0')

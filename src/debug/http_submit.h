@@ -9,10 +9,10 @@ struct http_submissions;
 /* Gets the whole response, which is borrowed for the call. */
 typedef void http_done(void *asker, struct bytes response);
 
-/* `on_request` runs on a thread of their own. Never NULL. */
+/* Starts a thread on which `on_request` runs. Never returns NULL. */
 struct http_submissions *http_submissions_new(http_handler *on_request, void *context);
 
-/* After the requests that wait have been served. */
+/* Serves the waiting requests first. */
 void http_submissions_free(struct http_submissions *submissions);
 
 /* `authorization` takes precedence over the header of that name, unless it is NULL. Any thread.

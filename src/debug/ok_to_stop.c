@@ -18,8 +18,8 @@ struct question {
     char answer[2048];
 };
 
-/* NULL: it counts. A full member counts if the subject is full too, so that a quota can be
- * raised. */
+/* Why a member does not count, or NULL. A full member counts if the stopping one is full too, so
+ * that a quota can be raised. */
 static const char *defect_of(const struct question *q, const struct node_member *member) {
     if (!member->is_connected)
         return "is unreachable";
@@ -125,7 +125,7 @@ void debug__http_send_ok_to_stop(struct http_exchange *exchange,
     config->read_report(config->context, &report);
     struct question q = {.report = &report, .age_ms_max = UINT64_MAX};
     int code = judge(&q, &status, name);
-    /* What is known already is enough for a no. */
+    /* A refusal needs no fresh reports. Only a yes waits for them. */
     bool is_open = code == 200 && q.subject->is_voter;
     q.applied_min = status.commit_index;
     if (is_open)

@@ -6,8 +6,8 @@
  *     409  never, because the cluster has fewer than three voters
  *     404  there is no such member
  *
- * A voter gets 200 only by reports that the others sent after the request arrived, because a
- * rolling restart asks right after it has restarted one of them. That takes up to two seconds. */
+ * For a voter, only reports that peers sent after the request arrived count, because a rolling
+ * restart asks right after it has restarted one of them. Waiting for them takes up to 2 s. */
 #ifndef PHALANX_DEBUG_OK_TO_STOP_H
 #define PHALANX_DEBUG_OK_TO_STOP_H
 

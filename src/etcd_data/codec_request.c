@@ -21,7 +21,7 @@ static enum status unsupported(const struct replay *r, const char *why) {
     return FAILURE(r->failure, STATUS_UNSUPPORTED, "%s", why);
 }
 
-/* Limits that etcd does not have: there the request took effect. */
+/* Whether the request hit a limit that etcd does not have, so that it took effect in etcd. */
 static bool is_own_limit(const struct kv_response *response) {
     return response->problem == KV_PROBLEM_TOO_MANY_KEYS ||
            response->problem == KV_PROBLEM_LONG_KEYS ||

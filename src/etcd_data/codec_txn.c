@@ -53,8 +53,8 @@ static int64_t number_of(const etcdserverpb_Compare *from, enum kv_compare_targe
     return 0;
 }
 
-/* etcd takes an unknown relation for one that holds, and an unknown target for an equal one. But a
- * key that is missing has no value that a relation could hold for. */
+/* In etcd, an unknown relation always holds, and an unknown target compares as equal. A value
+ * comparison of a missing key still fails. */
 static struct kv_compare to_compare(const etcdserverpb_Compare *from) {
     int32_t target = etcdserverpb_Compare_target(from);
     int32_t relation = etcdserverpb_Compare_result(from);

@@ -1,4 +1,4 @@
-/* What a node judges of its cluster's place among those in the backup archive. */
+/* Findings about other clusters in the backup archive: seals, rivals and restore candidates. */
 #include "findings/internal.h"
 
 #include <inttypes.h>

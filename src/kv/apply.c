@@ -12,12 +12,12 @@
 #include "kv/times.h"
 #include "kv/txn.h"
 
-/* The sweep of what was compacted takes as many versions as a command adds, so it keeps up with any
- * load. It takes more if members of 2.0 have to do the same, or if disk space is short. */
+/* Each command removes as many compacted versions as it adds, so compaction keeps up with any load.
+ * It removes more while a member runs 2.0, or if disk space is short. */
 #define SWEEP_STEPS_MIN 4
 #define SWEEP_STEPS_IDLE 1000 /* of a command that does nothing else */
 
-/* What an entry takes in the log besides its payload, about. */
+/* The approximate size of an entry in the log, besides its payload. */
 #define ENTRY_OVERHEAD_BYTES 64
 
 /* ---- Writes of one key --------------------------------------------------------------------- */

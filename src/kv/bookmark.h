@@ -20,7 +20,7 @@ MUST_USE static inline enum status kv__bookmark_set(struct kv_bookmark *bookmark
     return bookmark->key.len == key.len ? STATUS_OK : STATUS_NO_MEMORY;
 }
 
-/* The same for where a walk has stopped. STATUS_BUSY: it has more to visit. */
+/* Saves the key at which a walk has stopped. STATUS_BUSY: the walk has more keys to visit. */
 MUST_USE static inline enum status kv__bookmark_next(struct kv_bookmark *bookmark,
                                                      struct bytes next) {
     enum status status = kv__bookmark_set(bookmark, next);

@@ -18,8 +18,7 @@
 /* Keys and values that are put, kept values included. */
 #define KV_BUDGET_WRITTEN_BYTES (32 * MIB)
 
-/* A command without `has_budget` is limited by keys alone. Each that it deletes counts as so
- * many. */
+/* A command without `has_budget` has only a key limit. Each deleted key counts this many times. */
 #define KV_UNBUDGETED_DELETE_KEYS ((size_t)2)
 
 struct kv_cost {

@@ -53,7 +53,7 @@ enum status kv__inspect_author(struct kv_inspector *in, int64_t revision,
     return status;
 }
 
-/* Unlike `cursor->key`, it never lies in the scratch memory. */
+/* The current key. Unlike `cursor->key`, it never points into scratch memory. */
 static struct bytes name_at(const struct kv_key_cursor *cursor) {
     return bytes_of(cursor->cursor.key.data + 1, cursor->cursor.key.len - 1);
 }

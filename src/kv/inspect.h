@@ -46,7 +46,7 @@ struct kv_usage {
 /* A key's folder ends at the first slash after the prefix. A slash that directly follows the prefix
  * ends none, so /a/b is in the folder /a/. */
 struct kv_usage_report {
-    struct kv_usage total;    /* the folders and these two: */
+    struct kv_usage total;    /* the sum of `folders`, `unlisted` and `direct` */
     struct kv_usage unlisted; /* the folders beyond the limit */
     struct kv_usage direct;   /* the keys in no folder */
     uint64_t unlisted_count;
@@ -100,7 +100,7 @@ struct kv_lock {
     struct bytes name;
     uint64_t held_at_ms; /* when the holder got it, since 1970; 0: unknown */
     bool is_single;
-    bool is_held_longer; /* compaction discarded that moment, which was before `held_at_ms` */
+    bool is_held_longer; /* acquired before `held_at_ms`; the exact time is compacted */
     uint64_t waiter_count;
     struct kv_contender *queue; /* the holder, then the first waiters */
     size_t queue_count;
@@ -114,7 +114,7 @@ bool kv_item_is_lock(const struct kv_item *item);
 /* The result. The fields of other kinds are empty. */
 struct kv_inspected {
     int64_t revision;
-    bool has_more; /* than the limit; of usage: the scan is partial */
+    bool has_more; /* the limit left rows out; for usage: the scan is partial */
     struct kv_usage_report usage;
     struct kv_lock *locks;
     size_t lock_count;

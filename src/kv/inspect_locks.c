@@ -31,7 +31,7 @@ struct search {
     size_t limit;
 };
 
-/* Mostly it is the last one, but the keys of a nested lock can lie between those of another. */
+/* Searches from the end: the match is usually last, unless a nested lock's keys lie in between. */
 static bool is_listed(const struct kv_inspected *result, struct bytes name, bool is_single) {
     for (size_t i = result->lock_count; i-- > 0;)
         if (result->locks[i].is_single == is_single && bytes_equal(result->locks[i].name, name))

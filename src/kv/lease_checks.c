@@ -6,8 +6,8 @@
 #include <bsd/sys/tree.h>
 #include <stdlib.h>
 
-/* Some 4 MiB. A renewal that has paused continues from here in every run of the replica, so it is
- * never the least recently used one, even if all requests in progress are such renewals. */
+/* About 4 MiB. A paused renewal uses its entry in every run of the replica, so that entry is never
+ * evicted, even if all requests in progress are such renewals. */
 #define CHECKS_MAX (2 * REQUESTS_MAX)
 
 struct checked {

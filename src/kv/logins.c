@@ -6,7 +6,7 @@
 #include <bsd/sys/tree.h>
 #include <stdlib.h>
 
-/* Beyond this, all are forgotten. The largest rights do not count, so that they always fit. */
+/* Beyond this size, the cache is cleared. Its largest entry is not counted, so that always fits. */
 #define KEPT_BYTES_MAX (4 * MIB)
 
 /* The rights of one list of roles. Only the machine's thread changes `users`. */

@@ -7,7 +7,7 @@
 #include "kv/span_set.h"
 
 struct kv_rights {
-    bool is_admin;   /* then the sets are empty */
+    bool is_admin;   /* has the role root; the sets are then empty */
     uint64_t number; /* as `rights` in struct kv_auth_response */
     struct kv_span_set readable;
     struct kv_span_set writable;

@@ -11,7 +11,7 @@ enum part { PART_NEWEST = 0xfc, PART_OPEN = 0xfd, PART_USER = 0xfe, PART_PAGE = 
 #define USER_REVISIONS INT64_C(65536)
 _Static_assert(USER_REVISIONS < KV_ORIGIN_USER_ID_MAX, "a free ID is always found");
 
-/* Origins follow the sweep in strides, as a search in each command would slow puts. */
+/* Old origins are removed this many revisions at a time, as a search per command slows puts. */
 #define SWEEP_STRIDE 256
 
 /* The most records of a part that one command removes. The next compaction removes the rest. */
@@ -21,7 +21,7 @@ _Static_assert(USER_REVISIONS < KV_ORIGIN_USER_ID_MAX, "a free ID is always foun
 
 #define PREFIX_BYTES ((size_t)2)
 
-/* Not a struct kv_internal_key, which takes longer to clear than a block takes to write. */
+/* A shorter kv_internal_key, because clearing the full one takes longer than writing a block. */
 struct key {
     uint8_t data[PREFIX_BYTES + sizeof(uint64_t) + sizeof(uint32_t)];
     size_t len;

@@ -56,8 +56,8 @@ struct kv_output {
 
 /* Gathers an output's items in one block. Keys are copied; values stay in the pin. */
 struct kv_collector {
-    struct kv_item *items; /* fill the block from its start, */
-    uint8_t *keys;         /* and their keys from its end */
+    struct kv_item *items; /* items fill the block from its start */
+    uint8_t *keys;         /* keys fill it from its end */
     size_t count;
     size_t left_bytes; /* of what was measured */
     bool has_overflowed;

@@ -1,5 +1,5 @@
-/* Counts the keys of a span, from a known count (counts.h) where that is cheaper. STATUS_OVERLOAD
- * says within this file that it is not. */
+/* Counts the keys of a span, starting from a known count (counts.h) where that is cheaper. Within
+ * this file, STATUS_OVERLOAD means that a full count is cheaper. */
 #include "kv/pin_internal.h"
 
 /* A client that spreads its pages over the members skips some on each of them. */

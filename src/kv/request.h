@@ -57,7 +57,7 @@ struct kv_put {
     struct bytes value;
     int64_t lease; /* 0: none */
     bool wants_previous;
-    bool is_alone;    /* the client asked for nothing else; for the order of the checks */
+    bool is_alone;    /* a plain put, not in a txn; affects only the order of checks */
     bool keeps_value; /* of the key, which must exist; `value` is empty */
     bool keeps_lease;
 };
@@ -194,12 +194,12 @@ struct kv_auth_request {
     struct kv_permission permission;
 };
 
-/* How things stand. All members have the same. */
+/* The state of authentication, which is the same on all members. */
 struct kv_auth_status {
     bool is_enabled;
     int64_t revision; /* grows with each change; at least 1 */
-    /* Members sign the tokens of users who have logged in with this key. It is another one each
-     * time authentication is enabled. */
+    /* Members sign the tokens of users who have logged in with this key. The key changes each time
+     * authentication is enabled. */
     uint8_t token_key[KV_TOKEN_KEY_BYTES];
 };
 
@@ -210,8 +210,8 @@ struct kv_auth_response {
     const struct kv_permission *permissions; /* of a role; sorted by key */
     size_t permission_count;
     struct bytes password; /* of a login: the hash; empty: the user has none */
-    /* Of KV_PERMIT: another number once the user's roles permit something else. 0: authentication
-     * is not enabled. */
+    /* For KV_PERMIT: a number that changes whenever the user's permissions change. 0:
+     * authentication is not enabled. */
     uint64_t rights;
 };
 
@@ -313,7 +313,7 @@ struct kv_request {
     bool is_freeing;       /* txn: it has no puts */
     bool may_be_large;     /* txn: kv_txn_may_be_large(); not part of the command */
     bool has_budget;       /* txn: the limits of budget.h apply; needs KV_FORMAT_2_2 */
-    bool sweeps_little;    /* removes no more old versions than it has to; 2.0 does not know this */
+    bool sweeps_little;    /* removes only the required old versions; unknown to 2.0 */
     bool has_origin;       /* `wall_at_ms`, user and `sender` are stored; needs KV_FORMAT_2_3 */
     bool has_lock_origins; /* and kept for the keys of locks (lock_key.h); needs KV_FORMAT_2_4 */
     uint64_t wall_at_ms;   /* of a write: when it was proposed; needs KV_FORMAT_2_2; 0: unset */

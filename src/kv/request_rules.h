@@ -46,7 +46,7 @@ bool kv_request_is_freeing(const struct kv_request *request);
  * of `prefix`; 0: there is no such key, and the prefix reaches to the last key. */
 size_t kv_prefix_end(struct bytes prefix, uint8_t *ret_end);
 
-/* One zero byte. As the end of a span it says that there is none. */
+/* A single zero byte. As the end of a span, it means that the span has no upper bound. */
 static inline struct bytes kv_smallest_key(void) {
     return bytes_of("", 1);
 }

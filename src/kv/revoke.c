@@ -80,7 +80,7 @@ static enum status delete_at(struct kv_revocation *r, struct kv_changes *changes
                              const struct kv_key_cursor *cursor) {
     struct kv_slot slot;
     kv__slot_init(&slot, KV_TABLE_KEY, cursor->key);
-    /* Long keys share the record that the cursor reads. They wait, and so do all after them. */
+    /* Long keys share the cursor's record, so they and all later keys are deleted afterward. */
     if (slot.is_shared || r->keys.count > 0)
         return kv__keys_add(&r->keys, cursor->key);
     slot.record = cursor->cursor.record;
@@ -106,7 +106,7 @@ static enum status walk_slice(struct kv_revocation *r, struct kv_changes *change
     return status;
 }
 
-/* What it finds is borrowed, so it is deleted before the next pause. */
+/* The keys that it finds are borrowed from the state, so it deletes them before the next pause. */
 static enum status search_slice(struct kv_revocation *r, struct kv_changes *changes) {
     struct kv_key_cursor cursor;
     r->keys.count = r->deleted = 0;

@@ -102,8 +102,8 @@ struct kv_room {
     uint64_t bytes;
     uint64_t large_bytes;      /* of the state: bytes in values above some 2,000 bytes */
     uint64_t contiguous_bytes; /* of the state: at the end of its file, for values of any size */
-    uint64_t used_bytes;       /* of the state: its pages that hold records, which count against */
-    uint64_t quota_bytes;      /* the quota in effect; 0: none */
+    uint64_t used_bytes;       /* of the state: bytes in pages that hold records */
+    uint64_t quota_bytes;      /* the limit for `used_bytes`; 0: none */
 };
 
 #endif

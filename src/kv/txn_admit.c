@@ -26,7 +26,7 @@ static enum status check_key(struct kv_plan *plan, const struct kv_put *put) {
     return status;
 }
 
-/* A put by itself looks for its lease first, one in a transaction for its key. */
+/* As in etcd, a plain put checks its lease first, and a put in a transaction its key. */
 static enum status check_put(struct kv_plan *plan, const struct kv_put *put) {
     bool fits = true;
     enum status status = put->is_alone ? check_lease(plan, put) : check_key(plan, put);
@@ -39,8 +39,8 @@ static enum status check_put(struct kv_plan *plan, const struct kv_put *put) {
     return status;
 }
 
-/* Other than in a range by itself, a negative revision counts as an old one. But etcd has -1 for
- * the compacted revision while there is none. */
+/* In a transaction, unlike in a plain range, a negative revision counts as compacted. The exception
+ * is -1 before the first compaction, which etcd uses as its compacted revision. */
 static void check_range(struct kv_plan *plan, const struct kv_range *range) {
     int64_t oldest = plan->m->meta.compact_revision > 0 ? plan->m->meta.compact_revision : -1;
     plan->problem = kv__range_problem(plan->m, range->revision);
@@ -174,8 +174,7 @@ static enum status admit_delete(struct kv_plan *plan, const struct kv_delete *re
     return request->wants_previous ? measure(plan, &range, 1) : STATUS_OK;
 }
 
-/* One range of a read costs no more than by itself, so only the limit of responses applies to
- * it. */
+/* The first range of a read-only transaction is exempt from the budget, like a plain range. */
 static enum status admit_range(struct kv_plan *plan, const struct kv_range *range) {
     bool is_free = plan->is_read && range->span.end.len > 0 && !plan->has_free_range;
     plan->has_free_range |= is_free;

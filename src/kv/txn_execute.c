@@ -10,7 +10,7 @@ static int64_t revision_now(const struct kv_plan *plan) {
 
 /* ---- Reads --------------------------------------------------------------------------------- */
 
-/* What an item borrows from the state is gone after a flush. */
+/* Copies the item, because its borrowed bytes do not survive a flush. */
 static enum status keep_item(struct kv_plan *plan, const struct kv_item *item) {
     struct kv_items *kept = &plan->progress.kept;
     if (kept->count == kept->capacity)

@@ -30,8 +30,8 @@ struct kv_node {
 /* How far a pass has come with one operation. Zeros at first. */
 struct kv_node_progress {
     /* Decide. */
-    size_t compares; /* that hold */
-    bool has_keys;   /* the next one has met some */
+    size_t compares; /* those that have held so far */
+    bool has_keys;   /* the current compare has found keys */
     /* Admit: the items that a range would collect. */
     uint64_t items;
     uint64_t bytes;
@@ -66,8 +66,8 @@ struct kv_plan {
     size_t put_count;
     bool has_deletes;
     bool has_free_range;
-    /* It writes as usual but returns nothing: it was restored and has no client, or it cannot be
-     * refused although its results would not fit in memory. */
+    /* The plan writes as usual but returns no results. Either it was restored and has no client, or
+     * its results would not fit in memory and it is too late to refuse it. */
     bool skips_reads;
 };
 

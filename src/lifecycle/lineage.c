@@ -70,7 +70,7 @@ bool lifecycle__is_silent(const struct node_archived *cluster, const struct node
            cluster->activity.heartbeat == then->heartbeat;
 }
 
-/* A heartbeat that is missing or corrupt has changed too, but shows no life. */
+/* Whether the cluster was active since `then`. A missing or corrupt heartbeat does not count. */
 static bool has_lived(const struct node_archived *cluster, const struct node_activity *then) {
     return cluster && !lifecycle__is_silent(cluster, then) &&
            (cluster->activity.revision > then->revision || cluster->is_heartbeat_valid);

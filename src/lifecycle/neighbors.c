@@ -2,7 +2,7 @@
  * record for a later restore, and what it has to report. */
 #include "lifecycle/internal.h"
 
-/* Surveys follow each other so much faster while the outcome may change at any moment. */
+/* Surveys run this many times as often while their result may change at any moment. */
 #define HURRY 6
 
 /* ---- An empty cluster ------------------------------------------------------------------------ */

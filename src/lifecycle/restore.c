@@ -45,7 +45,7 @@ size_t lifecycle__count_blank(const struct lifecycle *l, bool is_expected_only) 
     return count;
 }
 
-/* An unreachable member is not a lost one: each has to be here, and blank. */
+/* An unreachable member may still have data, so each must be connected and blank. */
 static bool are_all_lost(const struct lifecycle *l) {
     return (lifecycle__count_blank(l, true) >= l->config.expect || PLANTED(unreachable_is_lost)) &&
            has_no_data_in_sight(l);
@@ -148,7 +148,7 @@ void lifecycle__plan_restore(struct lifecycle *l, struct node_visit *visit) {
         visit->scope = NODE_SCOPE_ALL;
 }
 
-/* It changes when the source writes, or a cluster that another node has restored from it. */
+/* A hash that changes when the source, or a cluster restored from it, writes to the archive. */
 static uint64_t pulse_of(const struct lifecycle_survey *survey, uint64_t source_id) {
     uint64_t pulse = 0;
     for (size_t i = 0; i < survey->count; i++) {
@@ -222,7 +222,7 @@ void lifecycle__take_restore_survey(struct lifecycle *l, const struct lifecycle_
                                                .cluster_id = r->source.activity.cluster_id});
 }
 
-/* The archived log has the last word on the voters: 2.2 and 2.3 wrote no facts. */
+/* The replayed configuration decides the number of voters, because 2.2 and 2.3 wrote no facts. */
 void lifecycle__backup_replayed(struct lifecycle *l, const struct lifecycle_replay *replay) {
     struct lifecycle_restore *r = &l->restore;
     CHECK(r->stage == LIFECYCLE_STAGE_REPLAYING);

@@ -84,8 +84,8 @@ void lifecycle__tend_seal(struct lifecycle *l) {
 
 /* ---- Visits ---------------------------------------------------------------------------------- */
 
-/* A member without a leader may be the last one with the data, so it shows itself too. A sealed one
- * objects to a restore that has produced no cluster yet. */
+/* The leader writes heartbeats, and so does a member without a leader, which may be the last with
+ * the data. A sealed one writes them to stop a restore that has produced no cluster yet. */
 static bool writes_heartbeat(const struct lifecycle *l, bool is_checking) {
     const struct lifecycle_check *c = &l->check;
     bool speaks = (c->leads || !c->has_leader) && !l->standing.is_empty;

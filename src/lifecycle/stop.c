@@ -46,8 +46,8 @@ static void become_stopping(struct lifecycle *l, enum lifecycle_reason reason,
     l->exit_status = exit_status;
 }
 
-/* The first reason counts, unless it was a mere request. A restart would not find a moved
- * directory, so that reason overrides the others. */
+/* The first reason for stopping wins, unless it was a requested shutdown. A moved directory
+ * overrides all others, because a restart would not find it. */
 static bool overrides(enum lifecycle_reason reason, enum lifecycle_reason earlier) {
     if (reason == earlier || earlier == LIFECYCLE_REASON_MOVED)
         return false;

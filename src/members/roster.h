@@ -16,7 +16,7 @@
 #define ROSTER_BYTES_MAX (1 + MEMBERS_MAX * (32 + 2 * URLS_BYTES_MAX))
 
 struct roster_entry {
-    uint64_t id;      /* for life */
+    uint64_t id;      /* etcd's member ID, which never changes */
     raft_id identity; /* of its node; until one has joined, of its placeholder (invitation.h) */
     char peer_urls[URLS_BYTES_MAX];
     char client_urls[URLS_BYTES_MAX];
@@ -37,10 +37,10 @@ struct roster_entry *roster_add(struct roster *roster, raft_id id);
  * placeholder share one. */
 void roster_align(struct roster *roster, const struct raft_configuration *configuration);
 
-/* The node `identity` is the member `id` from now on, and loses an entry of its own. */
+/* Makes the node `identity` the member `id`, and removes any other entry of that node. */
 void roster_bind(struct roster *roster, uint64_t id, raft_id identity);
 
-/* Entries that say nothing are left out, so a cluster without URLs stores no bytes. */
+/* Omits entries that have only default values, so a cluster without URLs stores no bytes. */
 struct bytes roster_encode(const struct roster *roster, uint8_t memory[static ROSTER_BYTES_MAX]);
 
 /* False: `value` is no roster of this version, and `roster` is empty. */

@@ -4,7 +4,7 @@
 #include "members/invitation.h"
 #include "os/clock.h"
 
-/* A removed node stops within this time. Until then it must not pass for its successor. */
+/* A removed node stops within this time. Until then, do not mistake it for its replacement. */
 #define REMOVED_STOP_MS 10000
 
 /* ---- Which node was invited ------------------------------------------------------------------ */

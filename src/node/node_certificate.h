@@ -9,11 +9,11 @@
 
 #define NODE_SERIAL_LEN_MAX ((size_t)64)
 
-/* As `issued_at_ms`: a node or the CLI has signed it in memory with the cluster key. Only a
- * rotation ends that access. */
+/* The `issued_at_ms` of a certificate that a node or the CLI signed for itself with the cluster
+ * key. It cannot be revoked; only a key rotation ends that access. */
 #define NODE_ISSUED_BY_KEY_HOLDER UINT64_MAX
 
-/* Longer texts are cut. */
+/* Texts that do not fit their fields are truncated. */
 struct node_certificate {
     char user[KEY_BYTES_MAX + 1];         /* its common name; may be empty */
     char issuer[64 + 1];                  /* the common name of its CA */

@@ -5,7 +5,7 @@
 #include "node/node_certificate.h"
 #include "node/node_report.h"
 
-/* A node tells this many apart, and adds up the lightest of the rest in one row. */
+/* The most clients that a node tracks. Beyond that, the lightest are added up in one row. */
 #define NODE_CLIENT_ROWS_MAX ((size_t)1024)
 
 enum node_measure {
@@ -28,7 +28,7 @@ struct node_client_row {
     uint64_t measures[NODE_MEASURES];
 };
 
-/* A certificate that a client uses now, or was its last within NODE_LOAD_WINDOW_MS. */
+/* A certificate that a client uses now, or last used within NODE_LOAD_WINDOW_MS. */
 struct node_client_certificate {
     struct node_certificate certificate;
     char address[NODE_CLIENT_BYTES_MAX];

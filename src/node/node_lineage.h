@@ -68,7 +68,7 @@ enum node_scope {
     NODE_SCOPE_ALL,
 };
 
-/* What a node does in the archive at one time, in this order. */
+/* What a node writes to and reads from the archive in one visit, in this order. */
 struct node_visit {
     uint64_t cluster_id; /* of the visitor; 0: none */
     struct node_source source;
@@ -96,7 +96,7 @@ struct node_lineage {
     uint64_t successor_id; /* of a sealed cluster, if known */
     uint64_t rival_id;     /* it writes to the same archive with the same label */
     uint64_t candidate_id; /* an automatic restore would choose it, or could not rule it out */
-    /* This cluster began empty, although the archive has that one. */
+    /* An older cluster in the archive, if this one started empty instead of restoring it. */
     uint64_t replaced_id;
     int64_t replaced_revision;
     size_t voters_expected;        /* of a restored cluster that has fewer; otherwise 0 */

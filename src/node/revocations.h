@@ -1,5 +1,5 @@
-/* Certificates that operators have revoked. A list is its revocations one after the other. It is a
- * setting of the whole cluster (KV_SETTING), and a command for it adds one revocation. */
+/* Certificates that operators have revoked. The list is a concatenation of revocations, stored as a
+ * cluster setting (KV_SETTING). Each command for that setting adds one revocation. */
 #ifndef PHALANX_NODE_REVOCATIONS_H
 #define PHALANX_NODE_REVOCATIONS_H
 

@@ -11,7 +11,7 @@
  * False: it cannot be read or is too long, and errno says which. */
 MUST_USE bool key_file_read(const char *path, char *ret_keys, size_t capacity);
 
-/* Whether the file's mode lets every user read it. A warning has the file's setting, then this. */
+/* Whether every user can read the file. The warning is the setting's name and KEY_FILE_EXPOSED. */
 bool key_file_is_exposed(const char *path);
 #define KEY_FILE_EXPOSED "names a file that every user can read: restrict it with chmod 600"
 

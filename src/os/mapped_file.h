@@ -15,8 +15,8 @@ struct mapped_file {
 /* STATUS_NOT_FOUND, STATUS_IO: errno says why. */
 MUST_USE enum status mapped_file_open(const char *path, struct mapped_file *ret_file);
 
-/* Read all of it now. False: the disk cannot, and an access would raise SIGBUS. Linux before 5.14
- * does not tell. */
+/* Read the whole file into memory. False: a read failed, and an access would raise SIGBUS. Linux
+ * before 5.14 does not report such failures. */
 bool mapped_file_load(const struct mapped_file *file);
 
 /* A struct of zeros is fine. Keeps errno. */

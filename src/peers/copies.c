@@ -20,8 +20,7 @@ static bool is_unanswered(const struct peers_link *link, const struct peers_link
                          (election_ms > SILENT_MS_MIN ? election_ms : SILENT_MS_MIN);
 }
 
-/* A connection that a lost machine had dialled would stay open far longer, and hold up its
- * restart. */
+/* Closes a crashed node's old connections, which would otherwise delay its restart. */
 static void end_silent_connections(struct peers_link *link) {
     struct peers_link *earlier;
     while ((earlier = peers__link_open(link->peers, link->handshake.peer)) &&
@@ -49,7 +48,7 @@ static void tell_held(struct peers *peers, raft_id id, raft_index index) {
             peers__link_note(link, bytes_of(bytes, w.len));
 }
 
-/* The leader knows best what a member held last, and may be gone when a copy of that one starts. */
+/* Shares what disconnected members held, as the leader may be gone when a copy of one starts. */
 static void share_held(struct peers *peers) {
     for (size_t i = 0; i < peers->peer_count; i++) {
         struct peers_peer *peer = &peers->peers[i];

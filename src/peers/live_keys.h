@@ -11,7 +11,7 @@ struct live_keys {
     struct gossip_keys keys;
 };
 
-/* NULL has no keys. */
+/* Returns a copy of the keys, or no keys if `live` is NULL. */
 static inline struct gossip_keys live_keys_read(struct live_keys *live) {
     if (live == NULL)
         return (struct gossip_keys){0};

@@ -1,4 +1,4 @@
-/* Reads the facts of a certificate that revocations and operators go by. Verifies nothing. */
+/* Reads the fields of a certificate that revocations and listings need. Verifies nothing. */
 #ifndef PHALANX_PKI_DESCRIBE_H
 #define PHALANX_PKI_DESCRIBE_H
 
@@ -9,8 +9,8 @@ struct x509_st; /* OpenSSL's X509 */
 uint64_t pki_expires_at_s(const struct x509_st *certificate);
 struct node_certificate pki_describe(const struct x509_st *certificate);
 
-/* Describes the first certificate in `pem`. Returns NULL if that is the only one besides those of
- * CAs, and otherwise what is wrong with the text. */
+/* Describes the first certificate in `pem`. Returns NULL if all others in the text are CA
+ * certificates, and otherwise what is wrong with the text. */
 const char *pki_describe_pem(const char *pem, struct node_certificate *ret_certificate);
 
 #endif

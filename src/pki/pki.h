@@ -61,7 +61,7 @@ bool pki_names_issuer(const char *pem, const char *ca_name);
 /* Every node's certificate has this DNS name, and no client's has. */
 #define CLUSTER_KEY_NODE_NAME "phalanx.internal"
 
-/* A refusal shows the issuer of a certificate, and so the setting to compare. */
+/* The CA is named after the setting, so that a refusal which shows the issuer points to it. */
 #define CLUSTER_KEY_CA_NAME "CLUSTER_KEY"
 
 /* The first key signs, and all are trusted. The position of `none` applies to TLS as to gossip. */
@@ -83,8 +83,8 @@ void cluster_key_fingerprints(const struct cluster_key *key,
 
 struct gossip_keys cluster_key_gossip_keys(const struct cluster_key *key);
 
-/* It never expires, because a holder of the key could sign another. It has no common name, which
- * would be a user. `hosts` is as in pki_request, and includes CLUSTER_KEY_NODE_NAME. */
+/* Issues a node's certificate. It never expires, as a holder of the key could sign another, and has
+ * no common name, which would be a user. `hosts` must include CLUSTER_KEY_NODE_NAME. */
 void cluster_key_issue_node(const struct cluster_key *key, const char *hosts,
                             struct pki_identity *ret_identity);
 

@@ -13,7 +13,7 @@
 
 #include "raft/log.h"
 
-/* Every peer is trusted to receive so much within an election timeout. */
+/* Every peer is assumed to receive at least this much within an election timeout. */
 #define CATCH_UP_BYTES_MIN ((uint64_t)(1536 * KIB))
 
 /* Positions in bytes are values of raft_log.appended_bytes. */
@@ -23,7 +23,7 @@ struct raft_catch_up {
     uint64_t begun_at_ms;
     uint64_t done_bytes; /* the goal of the last complete round */
     uint64_t pace_bytes; /* what it receives within an election timeout; 0: no round is complete */
-    bool was_slow;       /* the last round took longer than that, and left it behind */
+    bool was_slow;       /* the last round exceeded the timeout, and the peer still lags */
 };
 
 /* Call it before appends are sent, and when the peer acknowledges entries. */

@@ -35,13 +35,13 @@ uint64_t raft__turn_at_ms(const struct raft *r) {
            voters_before(r) * timeout_ms / TURN_SHARE;
 }
 
-/* Voters that heard the leader later ignore the first request. */
+/* Schedules a second pre-vote, because voters that heard the leader later ignore the first. */
 void raft__turn_taken(struct raft *r) {
     if (r->status.leader != 0)
         r->election_deadline_ms = r->now_ms + r->election_timeout_ms / REPEAT_SHARE + 1;
 }
 
-/* The candidate needs a round trip and a sync before it asks for the vote. */
+/* Delays this node's turn, as the candidate needs a round trip and an fsync before its vote. */
 void raft__turn_yield(struct raft *r, raft_id candidate) {
     uint64_t until_ms = r->now_ms + r->election_timeout_ms / TURN_SHARE;
     if (r->status.leader != 0 && r->status.leader != candidate &&

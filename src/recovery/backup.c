@@ -72,8 +72,8 @@ static enum status apply_backup(struct merge *merge) {
     return STATUS_OK;
 }
 
-/* A deposed leader's last entries were never committed. But its successor has a higher term, and
- * the newest log of a quorum has all that was committed. Otherwise these are two histories. */
+/* Discards a log's conflicting end if it is a deposed leader's: the backup has a higher term, and
+ * the logs are not a quorum's. Otherwise the log and the backup are two different histories. */
 static enum status discard_log(const struct merge *merge) {
     struct recovery *r = merge->recovery;
     const struct store_survivor_info *log = store_survivor_info(merge->survivor);

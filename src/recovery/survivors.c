@@ -76,7 +76,7 @@ static enum status check_quorum(struct recovery *r, const struct survivor *all, 
     return recovery__check_quorum(r, given, voters);
 }
 
-/* A state holds only committed entries, so that of any member serves if the log continues it. */
+/* Finds a valid state. Any member's will do if the log continues it, as all of it is committed. */
 static enum status find_state(struct recovery *r, const struct survivor *all,
                               const struct survivor **ret_base) {
     for (size_t i = 0; i < r->sources->count; i++) {

@@ -18,7 +18,7 @@ const char *replica__disk_refusal(const struct replica *r) {
     return "the disk is nearly full";
 }
 
-/* What may be unflushed right below the quota. With less, each write would wait for a flush. */
+/* The unflushed bytes allowed just below the quota. With less, each write would await a flush. */
 #define BACKLOG_BYTES_MIN (256 * KIB)
 
 /* A record may take twice its size in the state's pages. */

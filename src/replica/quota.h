@@ -1,11 +1,11 @@
-/* The storage quota. Only a flush shows how much of it changes take. So near the quota, flushes
- * come early and writes wait for them, and the state exceeds it by little more than one request. */
+/* The storage quota. Only a flush shows how much space changes take. Near the quota, flushes
+ * therefore come early and writes wait for them, so the state exceeds it by about one request. */
 #ifndef PHALANX_REPLICA_QUOTA_H
 #define PHALANX_REPLICA_QUOTA_H
 
 #include "replica/internal.h"
 
-/* After a start or a snapshot, until the state's space has been checked. */
+/* True after a start or a snapshot installation, until the state's size has been measured. */
 bool replica__quota_is_unknown(const struct replica *r);
 bool replica__is_over_quota(const struct replica *r);
 

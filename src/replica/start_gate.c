@@ -46,8 +46,7 @@ void replica__gate_watch_leader(struct replica *r, bool is_led) {
     gate->is_current |= replica_leads(r);
 }
 
-/* The node asks even if nothing waits: by the time that a backup is needed, the quorum may be
- * lost. */
+/* Requests a read index even if nothing waits, as the quorum may be gone when a backup needs it. */
 bool replica__gate_opens(struct replica *r) {
     struct replica_gate *gate = &r->gate;
     if (gate->index != 0 && kv_machine_meta(r->machine)->applied_index >= gate->index) {

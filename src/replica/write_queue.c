@@ -13,7 +13,7 @@
 /* What one run spends on estimates. */
 #define MEASURING_WORK_MAX (8 * KV_STEP_WORK)
 
-/* The time that it has waited here does not count against the time that it has to be committed. */
+/* Dequeues a request. Its time in the queue does not count against its time to commit. */
 static struct replica_request *take_first(struct replica *r, struct replica_requests *list) {
     struct replica_request *request = TAILQ_FIRST(list);
     uint64_t commit_by_ms = least(r->now_ms + REQUEST_WAIT_MS_MAX, request->deadline_ms);
@@ -53,7 +53,7 @@ static void measure_next(struct replica *r) {
     }
 }
 
-/* They are forwarded or refused like new requests. */
+/* Passes the queued writes on, to be forwarded or refused like new requests. */
 static void give_up(struct replica *r, struct replica_requests *list) {
     while (!TAILQ_EMPTY(list))
         replica__request(r, take_first(r, list));

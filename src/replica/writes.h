@@ -4,9 +4,9 @@
 
 #include "replica/replica.h"
 
-/* NODE_WRITES_OPEN until set. Otherwise the node is not ready, and no lease expires. Held writes
- * wait; a sealed node refuses them, lease renewals and membership changes. Call it on the thread
- * that runs the replica. */
+/* The default is NODE_WRITES_OPEN. In any other mode, the node is not ready and no lease expires.
+ * Held writes wait; a sealed node refuses them, lease renewals and membership changes. Call it on
+ * the thread that runs the replica. */
 void replica_set_writes(struct replica *replica, enum node_writes writes);
 
 #endif

@@ -137,7 +137,7 @@ static enum status copy_state(struct job *job) {
     return job->status;
 }
 
-/* The last holder deletes the old file, which takes time that the loop should not spend. */
+/* Waits to be the old file's last holder, so that the slow deletion does not run on the loop. */
 static void wait_for_readers(struct job *job) {
     wait_for_loop(job);
     uint64_t deadline_ms = clock_ms() + RELEASE_MS;
@@ -145,7 +145,7 @@ static void wait_for_readers(struct job *job) {
         sleep_ms(POLL_MS);
 }
 
-/* Takes the place of a received snapshot, since only one at a time may replace the state. */
+/* Uses the slot for a received snapshot, because only one job at a time may replace the state. */
 static enum status replace_state(struct job *job) {
     struct snapshots *s = job->snapshots;
     while (!snapshots__enter(s, SNAPSHOTS_RECEIVED)) {

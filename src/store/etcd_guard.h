@@ -7,8 +7,8 @@
 
 #include "store/store.h"
 
-/* Creates the empty file `member`. Where etcd's directory has that name, creates `proxy`. Call it
- * once the directory holds our data, which is safe without them, so failures are ignored. */
+/* Creates the empty file `member`, or `proxy` if etcd's directory `member` exists. Call it once the
+ * directory holds our data. Failures are ignored, because our data does not need the files. */
 void store_keep_etcd_out(const struct store_directory *directory);
 
 #endif

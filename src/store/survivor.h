@@ -16,7 +16,7 @@ struct store_survivor_info {
     raft_index first_index;
     raft_index last_index;
     raft_term last_term;
-    bool is_log_corrupt;    /* after last_index; store_survivor_problem() says where */
+    bool is_log_corrupt;    /* beyond last_index; store_survivor_problem() says where */
     uint64_t written_at_ms; /* wall clock, of the log's last write */
 };
 

@@ -41,7 +41,7 @@ static void attempt(void *context, struct rpc_client *client, uint64_t timeout_m
 
 /* ---- Requests of the browser ----------------------------------------------------------------- */
 
-/* Cookies and the like are not the node's business. */
+/* Forwards only the headers that the node needs, and so no cookies. */
 static void put_request(const struct http_exchange *exchange, const char *path,
                         struct text_writer *w) {
     static const char *const headers[] = {"Accept-Encoding", "If-None-Match", "Last-Event-ID"};
@@ -108,7 +108,7 @@ static void print_url(const struct dashboard *dashboard, int port) {
     puts(dashboard->invocation->flags->is_json ? "" : url);
 }
 
-/* Wrong credentials show at once, and not only in the browser. */
+/* Checks the credentials at startup, so that an error shows here and not only in the browser. */
 static enum cli_exit check_access(struct cli_caller *caller) {
     struct fetch fetch = {.request = bytes_of_text("HEAD /health HTTP/1.1\r\n\r\n")};
     cli_caller_expect(caller, RPC_UNIMPLEMENTED);

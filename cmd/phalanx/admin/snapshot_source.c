@@ -9,15 +9,15 @@
 #define ATTEMPT_MS_MIN 500
 #define PAUSE_MS 100
 
-/* How a name that stands for several nodes counts when the timeout is shared. */
+/* When the timeout is divided among addresses, a name with several nodes counts this often. */
 #define NODES_PER_NAME 3
 
 struct search {
     struct cli_flags flags; /* with the timeout of one attempt */
     struct cli_snapshot_source best;
-    const char *asked; /* last, with this outcome: */
+    const char *asked; /* the last address asked, with its outcome below */
     struct rpc_outcome outcome;
-    bool may_improve; /* a failure of this round may pass */
+    bool may_improve; /* a failure in this round may be temporary */
 };
 
 static void note(struct search *search, const struct node_status *status, const char *route) {

@@ -16,7 +16,7 @@ struct cli_sources {
 /* `s` must stay at its address. */
 void cli_sources_init(struct cli_sources *s, const struct cli_invocation *invocation);
 
-/* Reading them has ended with `status`. False: it failed, and a line on stderr says why. */
+/* Reports the `status` of reading the sources. False: it failed, and stderr says why. */
 MUST_USE bool cli_sources_finish(struct cli_sources *s, enum status status);
 
 /* Set `sources.backup`, which the caller closes. False: `failure` names the invalid setting. */

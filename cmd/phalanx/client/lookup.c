@@ -15,7 +15,7 @@
 struct job {
     struct address address;
     struct cli_lookup result;
-    atomic_bool is_left; /* by one of the two threads; the other frees it */
+    atomic_bool is_left; /* set by the first thread to finish; the second frees this */
 };
 
 static void leave(struct job *job) {

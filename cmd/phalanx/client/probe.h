@@ -5,8 +5,8 @@
 #include "phalanx/client/caller.h"
 
 struct cli_probe {
-    bool is_status_only; /* in: leave the read out */
-    bool has_status;     /* out: the server has responded, with: */
+    bool is_status_only; /* in: skip the linearizable read */
+    bool has_status;     /* out: the server responded, and `status` is set */
     struct node_status status;
 };
 
@@ -15,7 +15,7 @@ struct cli_probe {
 void cli_probe_attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
                        struct rpc_outcome *ret_outcome);
 
-/* The exit status for a probe that ended so. */
+/* The exit status for a probe with this outcome. */
 enum cli_exit cli_probe_exit(const struct rpc_outcome *outcome);
 
 #endif

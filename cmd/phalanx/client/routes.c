@@ -8,7 +8,7 @@
 /* How long a connection may take before the next route is tried beside it (RFC 8305). */
 #define STAGGER_MS 200
 
-/* Once all are connecting, each is looked at for so long in turn. */
+/* Once all routes are connecting, each is polled for this long in turn. */
 #define GLANCE_MS 10
 
 /* After every route has failed, the name is resolved again, but not more often. */
@@ -138,7 +138,7 @@ bool cli_routes_give_up(struct cli_routes *routes) {
     return false;
 }
 
-/* One look at each route. False: there is nothing more to wait for. */
+/* Polls each route once. False: a route is connected, or none is still connecting. */
 static bool try_each(struct cli_routes *routes, uint64_t wait_ms, bool takes_given_up) {
     bool is_any_connecting = false;
     for (size_t step = 0; step < routes->count; step++) {

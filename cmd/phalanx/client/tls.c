@@ -28,7 +28,7 @@ static bool read_file(const char *name, char ret_keys[static CLI_KEYS_BYTES_MAX]
     return false;
 }
 
-/* Without what an environment file leaves around the keys. Too long a text becomes invalid. */
+/* Copies the keys without white space and quotes. A text that is too long becomes invalid. */
 static void copy_keys(const char *text, char ret_keys[static CLI_KEYS_BYTES_MAX]) {
     size_t len = 0;
     for (; *text != '\0' && len + 1 < CLI_KEYS_BYTES_MAX; text++)

@@ -47,7 +47,7 @@ static void put_file(gzFile out, const char *folder, const char *name, const cha
     (void)gzfwrite(zeros, 1, -len % BLOCK_BYTES, out);
 }
 
-/* Read rules and the busiest prefixes are names of keys. */
+/* Hides the prefixes of read rules and of hot keys, because they reveal key names. */
 static int hide_prefix(json_object *value, int flags, json_object *parent, const char *name,
                        size_t *index, void *context) {
     (void)flags, (void)parent, (void)index, (void)context;
@@ -65,7 +65,7 @@ static void put_json(gzFile out, const char *folder, const char *name, const cha
     json_object_put(page);
 }
 
-/* Names may be long, or equal. */
+/* Each member's folder has its name, truncated, and its identity, as two names can be equal. */
 static void put_member(gzFile out, const struct doctor_member *m) {
     char folder[72];
     (void)snprintf(folder, sizeof folder, "%.*s-%016" PRIx64 "/",

@@ -28,7 +28,7 @@ static bool has_problem(const struct doctor *d, const char *check, const char *m
 
 /* ---- Connections --------------------------------------------------------------------------- */
 
-/* How `m` sees the other; NULL: not as a member. */
+/* The entry for `other` in the report of `m`; NULL: `m` does not list it as a member. */
 static const struct node_member *view_of(const struct doctor_member *m,
                                          const struct doctor_member *other) {
     for (size_t i = 1; m->report && i < m->report->member_count; i++)
@@ -89,7 +89,7 @@ static bool has_quorum(const struct doctor_member *m) {
     return m->report && *m->status.leader_name && m->report->voters_in_reach >= m->report->quorum;
 }
 
-/* As the member with the most connections sees it. */
+/* Reports a lost quorum from the view of the member with the most connections. */
 static void check_quorum(struct doctor *d) {
     const struct doctor_member *best = NULL;
     for (const struct doctor_member *m = d->members; m < d->members + d->member_count; m++) {

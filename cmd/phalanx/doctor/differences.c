@@ -1,11 +1,11 @@
-/* What only shows beside the other members: versions, settings, protections and clocks. */
+/* Checks that compare the members: versions, settings, protections and clocks. */
 #include "base/text.h"
 #include "phalanx/doctor/doctor.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Beyond the error of the measurement. More affects the times of revisions and restores. */
+/* Tolerated skew, on top of the measurement error. More distorts revision and restore times. */
 #define CLOCK_SKEW_MS 2000
 
 /* These describe a machine, so they may differ. */
@@ -138,7 +138,7 @@ static void compare_settings(struct doctor *d) {
     }
 }
 
-/* These show whether a key or certificate is set, in whichever way. */
+/* Compares protections, which show that a key or certificate is set without revealing it. */
 static void compare_protection(struct doctor *d, enum node_protection protection) {
     char subject[64];
     (void)snprintf(subject, sizeof subject, "%s ", node_protection_name(protection));

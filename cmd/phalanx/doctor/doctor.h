@@ -19,7 +19,7 @@ enum doctor_page {
 
 struct doctor_member {
     uint64_t identity;         /* 0: an address of -addr that has not responded */
-    char name[NAME_BYTES_MAX]; /* empty: likewise */
+    char name[NAME_BYTES_MAX]; /* empty while `identity` is 0 */
     char address[ADDRESS_BYTES_MAX];
     bool was_asked;
     struct rpc_outcome failure; /* of the first request that failed */
@@ -31,11 +31,11 @@ struct doctor_member {
     char *pages[DOCTOR_PAGE_COUNT]; /* NULL: not read. Nodes before 2.3 serve none */
     bool has_clock;
     int64_t clock_ms;        /* its wall clock minus this process's clock_ms() */
-    uint64_t clock_error_ms; /* the most by which that may be wrong */
-    int64_t clock_ahead_ms;  /* of the median of all members; doctor_compare() sets it */
+    uint64_t clock_error_ms; /* the uncertainty of `clock_ms` */
+    int64_t clock_ahead_ms;  /* relative to the members' median; set by doctor_compare() */
 };
 
-/* A note is no fault. */
+/* A note is informational, and does not affect the exit status. */
 enum doctor_severity { DOCTOR_CRITICAL, DOCTOR_WARNING, DOCTOR_NOTE };
 
 struct doctor_problem {
@@ -61,7 +61,7 @@ struct doctor {
 /* Fill `members`, in the order of their names. */
 void doctor_survey(struct doctor *d, struct cli_caller *caller);
 
-/* Fill `problems`. The others do the parts that compare members. */
+/* doctor_check() fills `problems`. It calls the other two, which compare the members. */
 void doctor_check(struct doctor *d);
 void doctor_compare(struct doctor *d);
 void doctor_check_rotation(struct doctor *d);
@@ -76,7 +76,7 @@ const char *doctor_advice(const char *alert);
 /* Write the pages and `result` to the file of -bundle. False: errno says why not. */
 MUST_USE bool doctor_write_bundle(const struct doctor *d, const char *result);
 
-/* Whether it has neither responded nor refused. */
+/* Whether the member was unreachable or timed out, as opposed to refusing the request. */
 static inline bool doctor_is_silent(const struct doctor_member *m) {
     return !m->report &&
            (m->failure.code == RPC_UNAVAILABLE || m->failure.code == RPC_DEADLINE_EXCEEDED);

@@ -9,7 +9,7 @@
 
 struct rotation {
     char lists[LAST_STEP + 1][2 * PKI_FINGERPRINT_BYTES]; /* after each step */
-    bool knows_old_key;                                   /* else the second key is taken for it */
+    bool knows_old_key;                                   /* false: assume the second key is old */
 };
 
 static const char *keys_of(const struct doctor_member *m) {
@@ -44,7 +44,7 @@ static int find_step(const struct doctor *d, const struct rotation *r) {
     return lowest;
 }
 
-/* Whoever holds both keys, as the CLI may, still signs with the old one before step 2. */
+/* Lists clients of the old key. Key holders count only after step 2, as they switch with it. */
 static void name_old_clients(const struct doctor_member *m, const char *old_key, int next_step,
                              struct failure *names, size_t *count) {
     for (size_t i = 0; i < m->clients->certificate_count; i++) {

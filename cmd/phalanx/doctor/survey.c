@@ -50,7 +50,7 @@ static void learn_peers(struct doctor *d, json_object *peers) {
     }
 }
 
-/* For a node without pages. This request may go to the leader, and so may fail. */
+/* Lists the members through a node that serves no pages. This may need a leader, and so fail. */
 static void list_members(struct doctor *d, struct rpc_client *client, uint64_t timeout_ms) {
     struct rpc_members list;
     struct rpc_outcome outcome;
@@ -189,7 +189,7 @@ static void ask_member(struct doctor *d, struct cli_caller *first,
         m->failure = outcome;
 }
 
-/* It belongs to the member with that address, or else stands for itself. */
+/* Records a failure on the member with that address, or in a new entry if no member has it. */
 static void record_failure(struct doctor *d, const char *address,
                            const struct rpc_outcome *outcome) {
     struct doctor_member *m = d->members;

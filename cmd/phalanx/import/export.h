@@ -13,10 +13,10 @@ void cli_export_begin(const struct cli_flags *flags, int64_t revision, bool is_l
 void cli_export_item(const struct cli_flags *flags, const struct kv_item *item, bool is_first);
 /* Whether to leave out a key of the past that an import would revive without its lease. */
 bool cli_export_omits(const struct cli_flags *flags, const struct kv_item *item);
-/* Warns of the keys that were left out so. */
+/* Ends the export, and warns if cli_export_omits() has left out keys. */
 void cli_export_end(const struct cli_flags *flags, uint64_t omitted_count);
 
-/* In place of an export that has not begun. An empty output would be imported without an error. */
+/* Printed if an export fails before it begins, because `import` would accept an empty output. */
 #define CLI_EXPORT_FAILURE "export_failed"
 #define CLI_EXPORT_FAILURE_LINE "{\"" CLI_EXPORT_FAILURE "\":true}\n"
 void cli_export_fail(const struct cli_flags *flags);

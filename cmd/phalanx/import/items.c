@@ -40,7 +40,7 @@ static bool is_quoted(const char *text) {
     return len >= 2 && text[0] == '"' && text[len - 1] == '"';
 }
 
-/* What a spreadsheet or an editor may have added. It may be data too, so it is stored as it is. */
+/* Warns of what a spreadsheet or editor may have added. It may be data, so it is stored anyway. */
 static void warn_of_doubts(struct cli_items *items, const char *key, const char *value) {
     bool is_first = items->batch->sent + items->batch->op_count == 0;
     const struct {
@@ -70,7 +70,7 @@ static void warn_of_doubts(struct cli_items *items, const char *key, const char 
     }
 }
 
-/* In place: a text is never shorter than what it stands for. */
+/* Decodes in place, because the result is never longer than the text. */
 static bool decode(enum cli_encoding encoding, char *text, struct bytes *ret_bytes) {
     uint8_t *data = (uint8_t *)text;
     ret_bytes->data = data;

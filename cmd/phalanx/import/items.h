@@ -7,10 +7,10 @@
 
 #include <stdio.h>
 
-/* Whether `path` is "-", a pipe or a text file, and so none of etcd's files. */
+/* Whether `path` is "-", a pipe or a text file, and not a snapshot or a data directory. */
 bool cli_import_is_text(const char *path);
 
-/* From the file that is the first argument, or from stdin. */
+/* Imports the file that the first argument names, or stdin. */
 enum cli_exit cli_import_text(const struct cli_invocation *invocation);
 
 /* ---- Between items.c and json_items.c ------------------------------------------------------ */

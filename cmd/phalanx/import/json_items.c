@@ -122,8 +122,8 @@ static size_t position_of(struct json_object *item, const char *wanted) {
     return 0;
 }
 
-/* By the shape alone, as any word may look like base64. `export` has the same fields as etcd, but
- * in another order. */
+/* Detects the dialect by the item's fields, because any word can look like base64. `export` has the
+ * same fields as etcd, but in another order. */
 static enum dialect find_dialect(struct reader *r, struct json_object *item) {
     struct json_object *flags = json_object_object_get(item, "flags");
     if (!json_object_is_type(item, json_type_object))

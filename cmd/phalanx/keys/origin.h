@@ -5,8 +5,8 @@
 #include "base/json.h"
 #include "phalanx/client/caller.h"
 
-/* Visit the first events with their origins: as many as one request covers, which `ret_count`
- * says. Origins of a server before 2.3 are unknown. Otherwise as cli_caller_kv(). */
+/* Visits the events with their origins, as many as one request covers; `ret_count` is that number.
+ * Servers before 2.3 give unknown origins. Returns as cli_caller_kv() does. */
 typedef void cli_origin_visit(void *context, const struct kv_event *event,
                               const struct kv_origin *origin);
 enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
@@ -25,7 +25,7 @@ void cli_print_change(const struct cli_flags *flags, const struct kv_event *even
 /* Whether -rev, -time or -before asks for an earlier state. */
 bool cli_reads_past(const struct cli_flags *flags);
 
-/* The revision that they name; 0: none is given. On failure a line on stderr says why. */
+/* The revision that those flags select; 0: none is given. On failure, stderr says why. */
 enum cli_exit cli_revision_find(struct cli_caller *caller, const char *command,
                                 const struct cli_flags *flags, int64_t *ret_revision);
 

@@ -7,7 +7,7 @@
 #include "phalanx/output/encoding.h"
 
 struct cli_words {
-    struct bytes line;    /* what is left of it */
+    struct bytes line;    /* the part that is not parsed yet */
     uint8_t *free_memory; /* for decoded words: each takes its length in the line, and one more */
 };
 

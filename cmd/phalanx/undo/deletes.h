@@ -14,8 +14,8 @@ struct cli_delete {
     int64_t revision;
     uint64_t at_ms;             /* since 1970; 0: unknown */
     const char *client;         /* USER@ADDRESS, ADDRESS, or what ended the lease */
-    bool is_of_lease;           /* the end of the key's lease deleted it */
-    const struct kv_item *item; /* as it was before */
+    bool is_of_lease;           /* deleted because its lease ended */
+    const struct kv_item *item; /* the key's value before the delete */
 };
 
 struct cli_deletes {
@@ -23,7 +23,7 @@ struct cli_deletes {
     const struct cli_flags *flags;
     struct cli_caller *caller;
     struct bytes prefix;
-    /* Sees the deletes of each source in order, and borrows them. False: it wants no more. */
+    /* Called for each delete of a source, in order. Borrows `delete`. False ends the search. */
     bool (*visit)(struct cli_deletes *deletes, const struct cli_delete *delete);
     void (*restart)(struct cli_deletes *deletes); /* a live search begins again; may be NULL */
     /* Results. */
@@ -36,7 +36,7 @@ struct cli_deletes {
     int64_t backup_next;
 };
 
-/* All three as cli_caller_etcd(). The first checks the permission to read, for both sources. */
+/* These return as cli_caller_etcd(). The first checks read permission, also for the backup. */
 enum cli_exit cli_deletes_begin(struct cli_deletes *deletes);
 enum cli_exit cli_deletes_live(struct cli_deletes *deletes, int64_t from);
 /* `cluster_id` 0: the running one. */

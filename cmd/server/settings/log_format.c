@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <strings.h>
 
-/* The parser stops at a wrong argument, so it gets each one alone, and with its successor. */
+/* The parser stops at an invalid argument, so parse each one alone, and then with the next one. */
 static const char *flag_value(const struct settings_source *source) {
     const char *found = NULL;
     for (int at = 1; at < source->argc; at++) {

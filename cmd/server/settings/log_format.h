@@ -4,7 +4,7 @@
 
 #include "server/settings/settings.h"
 
-/* What LOG_FORMAT asks for, however wrong the other arguments and variables are. */
+/* The format that LOG_FORMAT selects, even if other arguments and variables are invalid. */
 enum log_format settings__log_format(const struct settings_source *source);
 
 #endif

@@ -3,7 +3,7 @@
 #include "base/bounds.h"
 #include "base/bytes.h"
 
-/* With more, the replica is the limit. */
+/* More threads gain nothing, because the replica becomes the bottleneck. */
 #define THREADS_MAX 8
 
 /* The threads divide the memory for requests among them, and each has its own heap arena. */

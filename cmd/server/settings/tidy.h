@@ -8,8 +8,8 @@
  * path may contain all of these, so it loses only a line ending. */
 void settings__tidy(char *text, bool is_path);
 
-/* Split an entry of the environment, and return its value; NULL: it has none. The name is without
- * what a line of a file may bring along: a byte order mark, "export", and blanks. */
+/* Split an entry of the environment, and return its value; NULL: it has none. A byte order mark,
+ * "export" and blanks are removed from the name, because environment files can add them. */
 const char *settings__split_variable(const char *entry, struct bytes *ret_name);
 
 #endif

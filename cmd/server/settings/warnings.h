@@ -1,5 +1,4 @@
-/* Mistakes that leave the settings valid, but not what the operator meant. No warning has a
- * value. */
+/* Warnings about valid settings that are probably mistakes. They never print a setting's value. */
 #ifndef PHALANX_SERVER_SETTINGS_WARNINGS_H
 #define PHALANX_SERVER_SETTINGS_WARNINGS_H
 

@@ -53,7 +53,7 @@ void rpc__link_metadata_read(struct rpc_link *link, const grpc_metadata_array *m
     node->auth_revision = (int64_t)wire_get_u64(&r);
     if (ticket.len == RPC__TICKET_LEN)
         memcpy(node->ticket, ticket.data, ticket.len);
-    /* It is sent again, and gRPC accepts characters that it refuses to send. */
+    /* The ticket is sent back, and gRPC refuses to send some characters that it accepts. */
     if (ticket.len != RPC__TICKET_LEN || strspn(node->ticket, "0123456789abcdef") != ticket.len)
         node->ticket[0] = '\0';
 }

@@ -7,12 +7,12 @@
 #include <grpc/byte_buffer.h>
 #include <grpc/slice.h>
 
-/* A received message as one slice, the caller's; takes `body`. */
+/* Takes `body`, and returns the message as one slice, which the caller owns. */
 grpc_slice rpc__message_take(grpc_byte_buffer *body);
-/* Its bytes, valid as long as `slice` stays where it is: short ones lie inside of it. */
+/* The slice's bytes. Short ones are stored inline, so they are valid only until `slice` moves. */
 struct bytes rpc__slice_bytes(const grpc_slice *slice);
-/* A received message as one run of bytes, borrowed from the buffer, or from `joined` when it came
- * in several pieces. `joined` is unreferenced by the caller, whatever it held before is lost. */
+/* The message as contiguous bytes, borrowed from `buffer`, or from `joined` if it arrived in
+ * several pieces. Overwrites `joined`, which the caller must unreference. */
 struct bytes rpc__buffer_bytes(grpc_byte_buffer *buffer, grpc_slice *joined);
 
 #endif

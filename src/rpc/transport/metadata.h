@@ -8,14 +8,14 @@
 
 /* Request metadata of a client: the identity of the member that is to respond, in hex. */
 #define RPC__MEMBER "phalanx-member"
-/* Request metadata of what another node hands on. */
+/* Request metadata that marks a call as forwarded by another node. */
 #define RPC__FORWARDED "phalanx-forwarded"
-/* The same, once authentication is enabled: who sent it (auth_caller_sign). */
+/* On a forwarded call, with authentication enabled: the signed caller (auth_caller_sign). */
 #define RPC__CALLER "phalanx-caller"
-/* The same: proof that the node is a member (server/linked_nodes.h). */
+/* On a forwarded call: proof that the sender is a member (server/linked_nodes.h). */
 #define RPC__TICKET "phalanx-ticket"
-/* Trailing metadata of its answer: the cluster's id, then term and index of the write's entry, in
- * hex. */
+/* Trailing metadata of the response to a forwarded call: the cluster ID, then the term and index of
+ * the write's entry, in hex. */
 #define RPC__APPLIED "phalanx-applied"
 #define RPC__APPLIED_BYTES (3 * 16 + 3)
 

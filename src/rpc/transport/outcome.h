@@ -9,7 +9,7 @@
 /* The trailer of a denied call: its user, as text to append to the error. */
 #define RPC__DENIED_USER "phalanx-denied-bin"
 
-/* What became of a call that has ended. */
+/* Converts the status and trailers of a finished call. */
 void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_outcome);
 
 /* Why a call got no connection or was refused, in an operator's terms. The text stays the same
@@ -17,14 +17,14 @@ void rpc__outcome_fill(const struct rpc__call_end *end, struct rpc_outcome *ret_
 bool rpc__connect_problem(const struct rpc__call_end *end, bool has_tls,
                           char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
 
-/* An outcome of our own making. */
+/* Sets an outcome that was decided locally, not by a server. */
 void rpc__outcome_set(struct rpc_outcome *ret_outcome, enum rpc_code code, bool is_not_applied,
                       const char *detail);
 
-/* Text of another server, cut to fit. */
+/* Sets the detail to another server's message, truncated to fit. */
 void rpc__outcome_set_detail(struct rpc_outcome *ret_outcome, struct bytes detail);
 
-/* The gRPC code that says it to clients. */
+/* The gRPC code that clients get for this status. */
 grpc_status_code rpc__code_of(enum status status);
 
 #endif

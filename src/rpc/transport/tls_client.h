@@ -8,8 +8,8 @@
 /* Begins the status of a call whose server was refused; the verifier's reason follows. */
 #define RPC__SERVER_REFUSED "TLS handshake failed: the certificate there "
 
-/* Has servers verified by `rules` and by the CAs and revocation lists of `context`, and keeps what
- * it needs of both.
+/* Makes `options` verify servers by `rules` and by the CAs and revocation lists of `context`. The
+ * caller may free both afterward.
  *
  * The versions and cipher suites of `context` apply from now on to all outgoing gRPC connections of
  * this process, which has one setting for each. */

@@ -30,8 +30,8 @@ struct connection {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct connection *connections[OPEN_FILES_MAX]; /* by descriptor */
-/* Likewise, and read without the lock: the last version of the revocations that is known to spare
- * the certificate of this client. 0: no revocation can apply. Both outlast the connection. */
+/* Also by descriptor, and read without the lock: the last version of the revocation list that did
+ * not cover the client's certificate; 0: none can apply. Both arrays outlast the connection. */
 static _Atomic uint64_t spared_by[OPEN_FILES_MAX];
 static _Atomic admission_client clients_by_fd[OPEN_FILES_MAX];
 static atomic_size_t connections_end;

@@ -10,7 +10,7 @@
 struct ssl_st;
 struct x509_st;
 
-/* A new connection has this descriptor. */
+/* Drops the entry for a descriptor that a new connection has reused. */
 void rpc__tls_clients_forget(int fd);
 
 /* The handshake is complete. The connection is listed until `ssl` is freed. */
@@ -23,8 +23,8 @@ void rpc__tls_clients_add_expired(struct ssl_st *ssl, struct x509_st *leaf, cons
  * changes with the context. */
 void rpc__tls_clients_check(struct ssl_ctx_st *context, uint64_t generation);
 
-/* The last version of the revocations that is known to spare the client's certificate; 0: none can
- * apply. A call keeps it: if the list changes after its client has gone, it counts as revoked. */
+/* The last version of the revocation list that did not cover the client's certificate; 0: none can
+ * apply. A call keeps this, and counts as revoked if the list changes after its client left. */
 uint64_t rpc__tls_client_spared_by(admission_client client);
 bool rpc__tls_client_is_revoked(admission_client client, uint64_t spared);
 

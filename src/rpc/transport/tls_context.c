@@ -179,8 +179,8 @@ bool rpc__tls_accepts(SSL_CTX *context, X509 *leaf, STACK_OF(X509) * chain,
            X509_V_OK;
 }
 
-/* A full handshake follows a ticket that is ignored. A ticket holds no intermediate certificates,
- * so a client that needs them always gets one. */
+/* Ignoring a ticket causes a full handshake. A ticket holds no intermediate certificates, so a
+ * client that needs them never resumes. */
 static SSL_TICKET_RETURN check_ticket(SSL *ssl, SSL_SESSION *session, const uint8_t *key_name,
                                       size_t len, SSL_TICKET_STATUS status, void *argument) {
     char reason[RPC__REASON_BYTES_MAX];

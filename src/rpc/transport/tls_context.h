@@ -35,15 +35,15 @@ struct ssl_ctx_st *rpc__tls_context_new(const struct rpc_tls *tls,
                                         const struct rpc__tls_files *files,
                                         char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
 
-/* What `context` borrows. */
+/* The rpc_tls that `context` was made from. */
 const struct rpc_tls *rpc__tls_of(const SSL_CTX *context);
 
 /* Whether `context` accepts a client's certificate now. The rest is as in tls_verify.h. */
 bool rpc__tls_accepts(SSL_CTX *context, X509 *leaf, STACK_OF(X509) * chain,
                       char ret_reason[static RPC__REASON_BYTES_MAX], uint64_t *ret_valid_until_s);
 
-/* For the context that makes the connections: it keeps no sessions, and resumes that of a ticket
- * only if its certificate is still valid. */
+/* Configures the context that creates connections: it caches no sessions, and resumes a session
+ * from a ticket only if the client's certificate is still valid. */
 void rpc__tls_check_resumptions(SSL_CTX *context);
 
 /* Gives one of gRPC's connections the versions and cipher suites of `context`, and all curves. */

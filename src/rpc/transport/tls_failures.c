@@ -17,7 +17,7 @@
 #define ADDRESS_TEXT_BYTES 80
 #define REASON_TEXT_BYTES (RPC__REASON_BYTES_MAX + 32)
 
-/* Each pair of host and reason is logged once in this time, and only so many pairs. */
+/* Each pair of host and reason is logged once in QUIET_MS, for at most LOGGED_MAX pairs. */
 #define QUIET_MS 10000
 #define LOGGED_MAX 32
 

@@ -16,8 +16,8 @@ struct x509_store_ctx_st;
 #define RPC__REJECTED_CLIENT RPC__REJECTED " on client endpoint"
 #define RPC__REJECTED_PEER RPC__REJECTED " on peer endpoint"
 
-/* In the ClientHello callback: reports this handshake unless it completes, and else lists it in
- * tls_clients.h. `outcome` is static. False: refuse it, as its socket is not known. */
+/* Call in the ClientHello callback. A failed handshake is then logged with the static text
+ * `outcome`, and a complete one is listed in tls_clients.h. False: unknown socket, so refuse. */
 MUST_USE bool rpc__tls_observe(struct ssl_st *ssl, const char *outcome);
 /* Explains why an observed handshake is about to fail: "the certificate" and `reason`. */
 void rpc__tls_refuse_certificate(struct x509_store_ctx_st *store, const char *reason);

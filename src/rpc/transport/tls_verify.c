@@ -215,8 +215,8 @@ bool rpc__tls_is_revoked_by_cluster(const X509 *certificate) {
 
 /* ---- Chains ---------------------------------------------------------------------------------- */
 
-/* OpenSSL's own check would refuse everybody once the list is outdated, and everybody of a CA that
- * has no list. */
+/* Checks the CRLs directly. OpenSSL's own check would refuse all certificates once a list is
+ * outdated, and all those of a CA that has no list. */
 static bool is_revoked(X509_STORE_CTX *store, X509 *certificate) {
     STACK_OF(X509_CRL) *lists = X509_STORE_CTX_get1_crls(store, X509_get_issuer_name(certificate));
     bool is_found = false;

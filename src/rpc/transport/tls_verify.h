@@ -12,11 +12,11 @@
  * Lists have commas. A rule is off if it is NULL or empty. */
 struct rpc__tls_rules {
     bool is_server;     /* its key usage, if it limits that, includes serverAuth; else clientAuth */
-    bool trusts_any_ca; /* only the first certificate itself is checked */
-    const char *common_names; /* one is its CN */
-    const char *hosts;        /* a SAN is valid for one */
-    const char *node_name;    /* a SAN is exactly this */
-    const char *dialled;      /* it is valid for one, as a server's */
+    bool trusts_any_ca; /* skip the chain, and check only the leaf certificate */
+    const char *common_names; /* the CN must be one of these */
+    const char *hosts;        /* a SAN must match one of these */
+    const char *node_name;    /* a SAN must be exactly this */
+    const char *dialled;      /* it must be valid for one of these, as a server's */
 };
 
 /* Verifies the certificate in `store`, which knows the CAs and the purpose. Returns X509_V_OK, or
@@ -24,8 +24,8 @@ struct rpc__tls_rules {
 int rpc__tls_verify(X509_STORE_CTX *store, const struct rpc__tls_rules *rules,
                     char ret_reason[static RPC__REASON_BYTES_MAX]);
 
-/* Likewise as `context` would in a handshake. `chain` may be NULL. If it is valid, then up to
- * `ret_valid_until_s`. */
+/* Verifies `leaf` as `context` would in a handshake. `chain` may be NULL. On success,
+ * `ret_valid_until_s` is when the result expires. */
 int rpc__tls_verify_chain(SSL_CTX *context, X509 *leaf, STACK_OF(X509) * chain,
                           const struct rpc__tls_rules *rules,
                           char ret_reason[static RPC__REASON_BYTES_MAX],
@@ -35,7 +35,7 @@ int rpc__tls_verify_chain(SSL_CTX *context, X509 *leaf, STACK_OF(X509) * chain,
 int rpc__tls_verify_pem(SSL_CTX *context, const char *chain, const struct rpc__tls_rules *rules,
                         char ret_reason[static RPC__REASON_BYTES_MAX]);
 
-/* By rpc_set_revocations(). The version changes with the list, and is never 0. */
+/* Checks the list from rpc_set_revocations(). Its version changes with it, and is never 0. */
 bool rpc__tls_is_revoked_by_cluster(const X509 *certificate);
 uint64_t rpc__tls_revocations_version(void);
 

@@ -53,9 +53,9 @@ static bool is_valid(const struct store_lookup *lookup, const struct store_page 
     return sum == store__page_sum(bytes);
 }
 
-/* A record that was found has a checksum of its own, so it is enough if the pages on the way were
- * compared in the same second. A key that was not found has none, so each page on the way is
- * compared again. */
+/* A record that was found has its own checksum, so a page that was verified within the same second
+ * is not verified again. Nothing proves that a key is absent, so `is_strict` then verifies every
+ * page on the way. */
 static enum status open_page(struct store_lookup *lookup, uint64_t number, bool is_strict,
                              struct store_page *ret_page) {
     uint32_t second = (uint32_t)(tick_ms() / 1000) + 1;
@@ -171,7 +171,7 @@ enum status store__lookup_get(struct store_lookup *lookup, struct bytes key,
     return status == STATUS_NOT_FOUND ? get(lookup, key, &strict, ret_record) : status;
 }
 
-/* The kernel keeps in memory what was used a short while ago. */
+/* A page that was used within this time is assumed to be in the page cache. */
 #define WARM_S 30
 
 /* Branch pages are few, and nearly always in memory. */

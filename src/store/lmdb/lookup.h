@@ -11,13 +11,13 @@
 /* Large reads fetch the file in pieces of this many pages. */
 #define STORE_EXTENT_PAGES 64
 
-/* More keys than are mostly on their way into the log at a time. */
+/* The size of the prefetch table: more keys than are usually in flight to the log at once. */
 #define STORE_EXPECTED_MAX ((size_t)1024)
 
 /* Scans of different tables that can alternate without seeking. */
 #define STORE_SCANS_MAX 4
 
-/* The leaf where a key belongs that will soon be looked up. */
+/* The leaf page that a prefetch found for a key that will soon be looked up. */
 struct store_expected {
     uint32_t hash; /* of the key */
     uint32_t leaf; /* 0: none */

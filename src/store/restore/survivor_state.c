@@ -1,6 +1,6 @@
-/* The state of a survivor. A start repairs an interrupted flush in the file (state/flush.c). Here
- * the same happens to the records as they pass: versions that are ahead are left out, or the redo
- * journal is merged in. */
+/* Reads a survivor's state. A normal start repairs an interrupted flush in the file
+ * (state/flush.c). Here the repair applies to the records as they are read: versions that are ahead
+ * are left out, or the redo journal is merged in. */
 #include "os/mapped_file.h"
 #include "store/restore/survivor.h"
 #include "store/snapshot/stream.h"

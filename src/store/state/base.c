@@ -82,7 +82,7 @@ static bool fits_cache(struct store_state *state) {
     return atomic_load(&state->env->used_pages) * state->env->page_bytes <= state->cache_bytes;
 }
 
-/* Disks read about this much during the election that follows a start. */
+/* The largest state to read ahead: about what a disk reads during the election after a start. */
 #define WARM_BYTES_MAX (256 * MIB)
 
 void store_state_warm(const struct store_state *state) {

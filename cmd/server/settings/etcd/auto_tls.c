@@ -56,7 +56,7 @@ static bool applies(struct etcd__options *o, const struct side *side, bool has_h
     return !has_own && has_https;
 }
 
-/* etcd would drop these without a word. */
+/* Refuses flags that verify peers, which etcd would silently ignore with --peer-auto-tls. */
 static void refuse_peer_checks(struct etcd__options *o, const char *flag) {
     static const enum setting_id checks[] = {SETTING_PEER_TLS_CA,    SETTING_PEER_TLS_CRL,
                                              SETTING_PEER_TLS_CNS,   SETTING_PEER_TLS_HOSTS,

@@ -6,7 +6,7 @@
 #include <strings.h>
 #include <yaml.h>
 
-/* Mappings that are visited. An alias can make a mapping contain itself. */
+/* The most mappings to visit, because a YAML alias can make a mapping contain itself. */
 #define MAPPINGS_MAX 256
 
 struct reader {
@@ -120,7 +120,7 @@ static void read_merged(struct reader *r, const struct section *section, const y
         read_mapping(r, section, node_at(r, at[-1]));
 }
 
-/* Settings below a key that nothing reads would be lost, unless an alias brings them elsewhere. */
+/* Refuses settings below an unknown key, which would be lost unless an alias uses them. */
 static void check_unread(struct reader *r, const char *name, const yaml_node_pair_t *pair) {
     size_t uses = 0;
     for (const yaml_node_t *node = r->document.nodes.start; node < r->document.nodes.top; node++) {

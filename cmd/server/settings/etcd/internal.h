@@ -42,11 +42,11 @@ struct etcd__options {
     char *values[ETCD__FLAGS_MAX]; /* by position in etcd__flags; NULL: not given */
     size_t lines[ETCD__FLAGS_MAX]; /* in the configuration file; 0: not from there */
     const char *path;              /* of that file, or NULL; borrowed */
-    char written_data_dir[SETTINGS_PATH_BYTES_MAX]; /* its data-dir, even if that means null */
+    char written_data_dir[SETTINGS_PATH_BYTES_MAX]; /* the file's data-dir as written */
 
     struct settings_source native;      /* the arguments after "--", and the environment */
-    char *derived[SETTING_COUNT];       /* NULL: the environment decides */
-    const char *origins[SETTING_COUNT]; /* the flag behind each */
+    char *derived[SETTING_COUNT];       /* NULL: taken from the environment */
+    const char *origins[SETTING_COUNT]; /* the etcd flag that set each */
     char bootstrap_problem[SETTINGS_ERROR_BYTES_MAX];
     bool has_unverified_peers;
 
@@ -95,7 +95,7 @@ int64_t etcd__number(struct etcd__options *o, const char *flag, int64_t fallback
 int64_t etcd__duration_ns(struct etcd__options *o, const char *flag);
 bool etcd__is_on(struct etcd__options *o, const char *flag);
 
-/* Of a number that is not negative. */
+/* Divides, rounding up. `number` must not be negative. */
 static inline int64_t etcd__divide_up(int64_t number, int64_t unit) {
     return number / unit + (number % unit != 0);
 }
@@ -115,7 +115,7 @@ bool etcd__holds(const char *directory, const char *name);
 /* Whether a native switch is given as anything but off. */
 bool etcd__is_switched_on(const struct etcd__options *o, enum setting_id id);
 
-/* In this order. */
+/* The steps of a translation. Call them in this order. */
 void etcd__translate_cluster(struct etcd__options *o);
 void etcd__translate_security(struct etcd__options *o);
 void etcd__translate_advertised(struct etcd__options *o);

@@ -139,7 +139,7 @@ static void take_argument(struct etcd__options *o, const char *name, const char 
         etcd__take(o, name, value ? value : "true", 0);
 }
 
-/* The arguments that a file replaces may include the only one that asks for TLS. */
+/* Drops the flags that a file replaces, with a warning for each that may be a protection. */
 static void replace_by_file(struct etcd__options *o) {
     for (size_t i = 0; etcd__flags[i].name; i++) {
         if (!o->values[i] || o->values[i] == o->path)

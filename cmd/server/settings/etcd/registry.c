@@ -84,7 +84,7 @@ static enum progress read_size(const struct attempt *a, size_t *ret_size) {
     return FAILED;
 }
 
-/* The key follows from the entry, so a repetition keeps this member's position. */
+/* The key is a hash of the entry, so registering again keeps this member's position. */
 static enum progress register_self(const struct attempt *a) {
     char key[KEY_BYTES_MAX], suffix[32];
     struct bytes entry = bytes_of_text(a->config->entry);

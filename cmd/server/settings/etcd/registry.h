@@ -1,5 +1,5 @@
-/* The client of etcd's v3 discovery service: another cluster, in which new members register under
- * a token until as many have done so as its size key says. */
+/* The client of etcd's v3 discovery service. That is another cluster, in which new members register
+ * under a token until their number reaches the token's size key. */
 #ifndef PHALANX_SERVER_SETTINGS_ETCD_REGISTRY_H
 #define PHALANX_SERVER_SETTINGS_ETCD_REGISTRY_H
 
