@@ -64,8 +64,8 @@ def switch(cluster, program):
 def run(story, name, program):
     network.enter()
     cluster = Cluster(story, program=shutil.which("etcd"))
-    # tooz takes one address.
-    application = Application(story, name, cluster.behind_haproxy() if name == "tooz" else cluster.addresses)
+    # tooz takes one address, and Dynamo keeps calling a member that is down. A Service hides that from both.
+    application = Application(story, name, cluster.addresses if name == "milvus" else cluster.behind_haproxy())
     application.survives("the start")
 
     switch(cluster, program)
