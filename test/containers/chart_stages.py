@@ -77,7 +77,8 @@ def scale(release):
         release.expect_voters(3)
         release.upgrade("--set replicas=5")
         release.expect_voters(5)
-    expect(not errors, errors)
+    # A removed member closes its port before the Service has dropped it.
+    expect(all("ConnectionRefused" in error for error in errors), errors)
 
 
 def reinstall(release):

@@ -1,5 +1,6 @@
 """The Helm chart takes over a running etcd with users, in the layout of Bitnami's chart."""
 
+from chart_stages import replace_a_volume
 from release import CHART, REPOSITORY, SMALL, Release, documented, start_node
 from support import expect
 
@@ -34,7 +35,7 @@ def start_etcd(release):
 
 def take_over(release, lease):
     node, address = release.node, release.address()
-    with release.writing("the takeover"):
+    with release.writing("the takeover", timeout=2):
         release.run(documented("Replace Bitnami's etcd"))
         release.run("helm test store")
     release.expect_voters(3)
@@ -82,4 +83,5 @@ def chart_takeover(story):
     refuse_what_would_be_lost(release)
     take_over(release, start_etcd(release))
     operate(release)
+    replace_a_volume(release)
     turn_on_the_key(release)

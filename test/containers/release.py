@@ -40,7 +40,7 @@ def start_node(story):
     node.init()
     for name in (f"{REPOSITORY}:{VERSION}", f"{REPOSITORY}:next", f"docker.io/library/phalanx:{VERSION}"):
         node.tag_phalanx(name)
-    add_volumes(node, range(8))
+    add_volumes(node, range(12))
     return node
 
 
@@ -105,13 +105,13 @@ class Release:
         expect(self.etcdctl("get hello --print-value-only") == "world\n")
 
     @contextlib.contextmanager
-    def writing(self, what):
+    def writing(self, what, timeout=10):
         """Afterward, each acknowledged put is there with its revision. Yields a list that then has the errors."""
         name = f"var/log/writer-{time.monotonic_ns()}"
         log, errors = self.node.folder / name, []
         flags = f"--certificates {self.certificates}" if self.certificates else ""
         flags += f" --login {self.login}" if self.login else ""
-        self.node.run(f"(/usr/bin/python3 test/containers/writer.py {self.url()} /{name}.stop {flags}; "
+        self.node.run(f"(/usr/bin/python3 test/containers/writer.py {self.url()} /{name}.stop {timeout} {flags}; "
                       f"touch /{name}.done) >/{name} 2>&1 &")
 
         def wait_for_a_put():

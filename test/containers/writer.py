@@ -1,6 +1,6 @@
 """Puts keys through etcd's JSON gateway, each on a new connection, until a file appears.
 
-    writer.py URL STOP_FILE [--certificates DIRECTORY] [--login NAME:PASSWORD]
+    writer.py URL STOP_FILE TIMEOUT_S [--certificates DIRECTORY] [--login NAME:PASSWORD]
 
 Prints a JSON line for each put: its key and time, and its revision or its error."""
 
@@ -17,7 +17,7 @@ import urllib.request
 
 def main():
     parser = argparse.ArgumentParser()
-    for name in ("url", "stop_file", "--certificates", "--login"):
+    for name in ("url", "stop_file", "timeout", "--certificates", "--login"):
         parser.add_argument(name)
     options = parser.parse_args()
     context = ssl.create_default_context()
@@ -27,7 +27,7 @@ def main():
 
     def post(path, body, headers):
         request = urllib.request.Request(f"{options.url}/v3/{path}", json.dumps(body).encode(), headers)
-        with urllib.request.urlopen(request, timeout=10, context=context) as response:
+        with urllib.request.urlopen(request, timeout=float(options.timeout), context=context) as response:
             return json.load(response)
 
     headers = {}

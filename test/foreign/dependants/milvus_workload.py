@@ -27,7 +27,8 @@ def find(number):
 server = MilvusServer()
 server.set_base_dir(os.getcwd())
 server.config.extra_configs.update({
-    "etcd.endpoints": ",".join(ADDRESSES), "etcd.use.embed": "false", "common.session.ttl": 30 * SLOWNESS})
+    "etcd.endpoints": ",".join(ADDRESSES), "etcd.use.embed": "false", "common.session.ttl": 30 * SLOWNESS,
+    "common.gracefulStopTimeout": 5})
 start()
 collection = Collection("vectors", SCHEMA)
 collection.create_index("vector", {"index_type": "FLAT", "metric_type": "L2"})
@@ -43,6 +44,7 @@ for count in numbers():
     time.sleep(1)
 
 collection.flush()
+collection.release()  # or the shutdown waits for another node to take it
 connections.remove_connection("default")
 server.server_proc.terminate()
 server.server_proc.wait()

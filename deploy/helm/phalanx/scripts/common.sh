@@ -14,6 +14,11 @@ returns() ( # status port path, of this pod
         read -r -t 20 _ status _ <&3 && [ "$status" = "$1" ]
 ) 2>/dev/null
 
+# Without a leader, /readyz would take 5 s to fail.
+is_serving() {
+    returns 200 8080 /ready && returns 200 2381 /readyz
+}
+
 # Whether DNS works, and does not know this name.
 is_absent() {
     ! getent ahosts "$1." >/dev/null && getent ahosts "kubernetes.default.svc.${HEADLESS#*.svc.}." >/dev/null

@@ -9,7 +9,7 @@ has_served=/tmp/has-served
 # before the new pods are ready. For an existing voter, both commands change nothing.
 join() {
     local said last=
-    while sleep 2 && ! returns 200 2381 /readyz; do
+    while sleep 2 && ! is_serving; do
         said=$(
             export PHALANX_ADDR=$SERVICE:2379
             phalanx member add "$POD_NAME" 2>&1

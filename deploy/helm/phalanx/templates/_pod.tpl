@@ -41,7 +41,8 @@ volumeMounts:
 {{/* Takes the context and a script's name. Scripts are inline, so a pod keeps those of its revision. */}}
 {{- define "phalanx.script" -}}
 {{- $files := (first .).Files -}}
-{{ printf "%s\n%s" ($files.Get "scripts/common.sh") ($files.Get (printf "scripts/%s.sh" (last .))) | toYaml }}
+{{- $text := print ($files.Get "scripts/common.sh") ($files.Get (printf "scripts/%s.sh" (last .))) -}}
+{{ regexReplaceAll "(?m)^ *(#.*)?\n" (replace "\r" "" $text) "" | toYaml }}
 {{- end }}
 
 {{/* Takes the context and a dict of variables. Adds those of the scripts, and extraEnv. */}}
