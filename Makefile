@@ -34,7 +34,6 @@ check: setup ## after an edit: the C tests and a few simulator seeds, with warni
 
 test: build ## before a commit: the linters and the default suite
 	scripts/setup.sh suite
-	scripts/lint.py
 	scripts/test.sh
 
 help: ## list these targets

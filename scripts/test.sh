@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Run the tests of the release build, five at a time, and say at the end what was
+# Run the tests of the release build and the linters, and say at the end what was
 # skipped and why. Arguments go to ctest: scripts/test.sh -R '^unit/'.
 set -euo pipefail
 
@@ -7,8 +7,9 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # A failure must be reproducible. `make soak` and tests started by hand draw fresh seeds.
 export PHALANX_SEED=${PHALANX_SEED:-1}
 status=0
-# Most tests wait for timeouts or the disk, so two would leave even two cores idle.
-ctest --test-dir build --output-on-failure --no-tests=error -j5 "$@" || status=$?
+# test/schedule/CMakeLists.txt explains which tests share the nine slots.
+ctest --test-dir build --output-on-failure --no-tests=error \
+    -j9 --resource-spec-file "$PWD/test/schedule/slots.json" "$@" || status=$?
 
 # A test says "skipped NAME: why"; Python's unittest "NAME ... skipped 'why'".
 awk '/^[0-9]+\/[0-9]+ Testing: / { test = $3 }

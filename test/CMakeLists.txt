@@ -76,6 +76,12 @@ foreach(name layering_test format_test)
   set_tests_properties(style/${name} PROPERTIES LABELS style TIMEOUT 900 SKIP_RETURN_CODE 77)
 endforeach()
 
+# The linters read the generated headers in build/, so the other presets leave them out.
+if(CMAKE_BINARY_DIR STREQUAL ${CMAKE_SOURCE_DIR}/build)
+  add_test(NAME style/lint COMMAND nice ${CMAKE_SOURCE_DIR}/scripts/lint.py)
+  set_tests_properties(style/lint PROPERTIES LABELS lint TIMEOUT 3600)
+endif()
+
 add_executable(engine-example ${CMAKE_SOURCE_DIR}/docs/examples/engine.c)
 target_link_libraries(engine-example PRIVATE phalanx_flags phalanx_raft)
 add_test(NAME docs/engine_example COMMAND engine-example)
@@ -100,14 +106,10 @@ foreach(file IN LISTS files)
     ENVIRONMENT "PHALANX_SERVER=${CMAKE_BINARY_DIR}/bin/phalanx-server;PHALANX_CLI=${CMAKE_BINARY_DIR}/bin/phalanx;PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
-# The longest tests start first, so that none of them runs alone at the end.
-set_tests_properties(integration/mesh_test integration/crash_test integration/discovery_test
-  integration/dashboard_test sim/sim_test PROPERTIES COST 100)
-
 # One round on this build's server. `make stress` runs longer, on a server with sanitizers.
 add_test(NAME stress/api COMMAND ${PHALANX_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/stress/api_stress.py
   --seconds 0 --seed 1)
-set_tests_properties(stress/api PROPERTIES LABELS stress TIMEOUT 900 COST 100
+set_tests_properties(stress/api PROPERTIES LABELS stress TIMEOUT 900
   ENVIRONMENT "PHALANX_SERVER=${CMAKE_BINARY_DIR}/bin/phalanx-server;PHALANX_CLI=${CMAKE_BINARY_DIR}/bin/phalanx;PYTHONDONTWRITEBYTECODE=1")
 
 # test/fuzz/<name>_fuzz.c with its seeds in test/fuzz/corpus/<name>; a short
@@ -138,4 +140,7 @@ if(PHALANX_FUZZ)
       WORKING_DIRECTORY ${CMAKE_BINARY_DIR}/test/fuzz)
     set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT ${timeout})
   endforeach()
+  target_link_options(fuzz_import PRIVATE -Wl,--wrap=cli_batch_add)
 endif()
+
+add_subdirectory(schedule) # last, because it looks at all tests

@@ -1,0 +1,48 @@
+# Decides which tests run together, and which start first. scripts/test.sh passes slots.json to
+# ctest, which gives each kind of test a number of slots:
+#
+#   computing  deterministic work that uses a whole core; a busy machine only makes it slower
+#   waiting    tests that spend nearly all their time waiting for timeouts
+#   mixed      all others: real processes, which use about a quarter of a core
+
+set(computing "^(sim|bootstrap|gossip|planted|model|style|check)/")
+set(waiting backup_upkeep cluster_disk lineage lost_cluster member_lifecycle membership
+  ok_to_stop readiness stream_permissions tokens)
+
+# The long tests, longest first, so that none of them runs alone at the end.
+set(long lint crash mesh planted sim discovery backup backup_upkeep membership dashboard
+  restore_cluster lost_cluster stress cli_cluster cli lineage credentials_table stream_permissions
+  ok_to_stop rebuild undo damage rude_client clients hostile soak docs)
+list(REVERSE long)
+
+function(schedule test)
+  string(REGEX REPLACE "^(integration|style|sim)/|_test$|/api$|/each_bug.*" "" name ${test})
+  list(FIND long ${name} rank)
+  math(EXPR cost "${rank} + 2")
+  if(name STREQUAL lint)
+    set(slots computing:2)
+  elseif(test MATCHES "${computing}")
+    set(slots computing:1)
+  elseif(name IN_LIST waiting)
+    set(slots waiting:1)
+  else()
+    set(slots mixed:1)
+  endif()
+  if(test MATCHES "^(unit|paper|script|mesh)/")
+    set(cost 0) # the short C tests fill the end
+  endif()
+  file(APPEND ${script}
+    "set_tests_properties([[${test}]] PROPERTIES RESOURCE_GROUPS ${slots} COST ${cost})\n")
+endfunction()
+
+# CMake cannot set the properties of another directory's tests, but a script that ctest reads can.
+set(script ${CMAKE_CURRENT_BINARY_DIR}/schedule.cmake)
+file(WRITE ${script} "")
+set_property(DIRECTORY PROPERTY TEST_INCLUDE_FILES ${script})
+get_property(folders DIRECTORY .. PROPERTY SUBDIRECTORIES)
+foreach(folder .. ${folders})
+  get_property(tests DIRECTORY ${folder} PROPERTY TESTS)
+  foreach(test IN LISTS tests)
+    schedule(${test})
+  endforeach()
+endforeach()
