@@ -75,7 +75,7 @@ def main():
     programs = Programs(build / "bin", folder)
     keys = number("BENCH_KEYS", 100000)
     parts = os.environ.get("BENCH_PARTS", "etcd go-client cores bulk consensus throughput footprint cluster "
-                                          "backup large neighbors grpc-io").split()
+                                          "backup large neighbors grpc-io pipeline").split()
     load = os.getloadavg()[0]
     print(f"bench: {os.cpu_count()} processors, load before the start {load:.1f}", flush=True)
     results.add("machine", processors=os.cpu_count(), load=load)
@@ -134,6 +134,16 @@ def main():
                                   numbers("BENCH_VALUES", "100 1000 10000 100000 1000000"))
         if "large" in parts:
             large_state.measure(programs, results, state_mb=number("BENCH_LARGE_MB", 16384))
+        if "pipeline" in parts:
+            import pipelining  # it needs grpcio
+
+            pipelining.measure(programs, results, rounds=number("BENCH_ROUNDS", 5),
+                               seconds=number("BENCH_SECONDS", 3.0), keys=keys)
+        for part in ("large-values", "many-keys"):
+            if part in parts:
+                import large_stores  # it needs grpcio
+
+                large_stores.measure(programs, results, large_stores.STORES[part])
         if "million" in parts:
             million.measure(programs, results, keys=number("BENCH_MANY_KEYS", 1000000))
     except KeyboardInterrupt:

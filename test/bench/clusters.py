@@ -21,7 +21,7 @@ class Member:
     def __init__(self, name, port, folder, launch):
         self.name = name
         self.port = port
-        self._folder = folder
+        self.folder = folder
         self._launch = launch
         self._stack = contextlib.ExitStack()
         self.server = None
@@ -32,7 +32,7 @@ class Member:
 
     def disk_mb(self):
         """What its files take there, whatever their lengths say."""
-        return sum(path.stat().st_blocks for path in self._folder.rglob("*")) * 512 / 2 ** 20
+        return sum(path.stat().st_blocks for path in self.folder.rglob("*")) * 512 / 2 ** 20
 
     def start(self):
         self.server = self._stack.enter_context(self._launch())
@@ -43,7 +43,7 @@ class Member:
 
     def wipe(self):
         """All that it had."""
-        shutil.rmtree(self._folder)
+        shutil.rmtree(self.folder)
 
     def stop(self):
         self._stack.close()
@@ -125,7 +125,7 @@ def etcd(programs, size, timings):
     ports = [free_port() for _ in names]
     peers = {name: f"http://127.0.0.1:{free_port()}" for name in names}
     folder = pathlib.Path(programs.folder) / f"etcd-{ports[0]}"
-    folder.mkdir()
+    folder.mkdir(exist_ok=True)
     tick_ms, election, heartbeat = timings
 
     def launch(name, port):

@@ -19,7 +19,7 @@ KEYS_MAX = 100000
 
 
 class OwnDoor(Door):
-    """By phalanx.v1, which has a stream for many requests."""
+    """By phalanx.v1."""
 
     api = "phalanx"
 
@@ -69,7 +69,7 @@ def measure_size(programs, keys, value_bytes):
                              seconds=GET_SECONDS, **options)
         restarts = [restart_ms(programs, cluster) for _ in range(RESTARTS)]
         return {
-            "puts a second through streams, while it is filled": fill["ops_per_second"],
+            "puts a second, of ascending keys": fill["ops_per_second"],
             "puts a second, of random keys": puts["ops_per_second"],
             "their 99th percentile, ms": puts["p99_us"] / 1000,
             "processor time a put, all nodes, us": puts["server_cpu_us_per_op"],

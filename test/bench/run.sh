@@ -6,7 +6,7 @@
 #   BENCH_VERSIONS=1000000           of keys, when they are compacted
 #   BENCH_LEASE_KEYS=1500000         of the lease that is revoked
 #   BENCH_PARTS="etcd go-client cores bulk consensus throughput footprint cluster backup large neighbors grpc-io
-#                kubernetes"
+#                pipeline kubernetes"
 #                                    what to measure, see below
 #   BENCH_PROGRAMS=DIR               measure the server and CLI in DIR, with this build's load generators
 #   BENCH_SIZES="3 5"                nodes of the clusters
@@ -42,6 +42,11 @@
 #                The last one takes ten minutes. Only when asked for
 #   values       the same with values of BENCH_VALUES="100 1000 10000 100000 1000000" bytes, and at most
 #                1 GB of them. Only when asked for
+#   pipeline     three nodes: puts and gets through KVService.Pipeline beside unary calls
+#   large-values three members with 12 GB each in 3 GB cgroups, beside etcd: throughput, compaction,
+#                defragmentation, power loss and replacement. Needs root, 55 GB of disk and an hour.
+#                Only when asked for
+#   many-keys    the same with ten million keys of 100 bytes. Only when asked for
 #   million      three nodes with a million keys: memory, disk, bytes written, restarts. Not among
 #                those that are measured unasked, as filling etcd takes minutes
 #

@@ -97,7 +97,7 @@ class Server:
     def ask(self, path, request):
         """A method of etcd's API, in JSON."""
         body = json.dumps(request).encode()
-        with urllib.request.urlopen(f"http://{self.address}{path}", body, timeout=120) as answer:
+        with urllib.request.urlopen(f"http://{self.address}{path}", body, timeout=900) as answer:
             return json.load(answer)
 
     def wait_until_open(self):

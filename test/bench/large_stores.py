@@ -1,0 +1,315 @@
+"""Three members with a large store, Phalanx and then etcd: throughput under a memory limit, and
+how long maintenance takes under load. Needs root for the cgroups, and disk for four members."""
+
+import base64
+import contextlib
+import os
+import pathlib
+import random
+import shutil
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor, wait
+from typing import NamedTuple
+
+import grpc
+from beside_etcd import Compaction
+from bulk_work import call, put_all
+from rivals import TIMINGS, Door, follower_of, leader_of, makers, rest, total
+from servers import Programs
+from table import Table, amount
+
+sys.path.append(str(pathlib.Path(__file__).parents[1] / "integration"))
+sys.path.append(str(pathlib.Path(__file__).parents[1] / "large"))
+
+from cgroup import Cgroup
+from support.proto import etcd_kv
+
+WAIT_SECONDS = 900
+IN_FLIGHT = 256
+GET_SECONDS = 10
+BACKGROUND_PUTS_PER_SECOND = 500
+LEASE_SECONDS = 10
+ETCD_FLAGS = ["--quota-backend-bytes", 64 << 30]
+# etcd keeps 15,000 entries in memory and in its WAL. The entries that load the store are large.
+ETCD_LOADING_FLAGS = ["--snapshot-count", 500, "--snapshot-catchup-entries", 500]
+
+
+class Store(NamedTuple):
+    title: str
+    keys: int
+    value_bytes: int
+    limit_mb: int  # of a member, page cache included: a quarter of its files
+    put_seconds: int  # long enough for several flushes
+    stays_limited: bool  # False where etcd cannot run in the limit
+
+
+STORES = {"large-values": Store("12 GB of 4,000-byte values", 3_000_000, 4000, 3000, 20, True),
+          "many-keys": Store("10 million keys, 100-byte values", 10_000_000, 100, 512, 40, False)}
+
+
+class OutOfMemoryError(Exception):
+    pass
+
+
+class Launcher(Programs):
+    """Starts each member in its cgroup, if it has one, and etcd with further flags."""
+
+    def __init__(self, bin_folder, folder):
+        super().__init__(bin_folder, folder)
+        self.cgroups = {}
+        self.etcd_flags = []
+
+    def running(self, name, command, *arguments, **options):
+        flags = [*ETCD_FLAGS, *self.etcd_flags] if command[0] == "etcd" else []
+        under = self.cgroups[name].under if name in self.cgroups else ()
+        return super().running(name, [*under, *command, *flags], *arguments, **options)
+
+
+def retry(attempt, what):
+    """Until `attempt` returns something without a connection or HTTP error."""
+    deadline = time.monotonic() + WAIT_SECONDS
+    while time.monotonic() < deadline:
+        with contextlib.suppress(OSError):
+            if result := attempt():
+                return result
+        time.sleep(0.2)
+    raise RuntimeError(f"timed out: {what}")
+
+
+def status_of(member):
+    return member.server.ask("/v3/maintenance/status", {})
+
+
+def wait_for_get(launcher, member):
+    def attempt():
+        if any(cgroup.oom_kills() for cgroup in launcher.cgroups.values()):
+            raise OutOfMemoryError
+        if member.server.process.poll() is not None:
+            raise RuntimeError(f"{member.name} has exited")
+        return member.server.ask("/v3/kv/range", {"key": base64.b64encode(b"key").decode()})
+
+    retry(attempt, f"a linearizable get from {member.name}")
+
+
+def evict(member):
+    """Drops its files from the page cache."""
+    for path in filter(pathlib.Path.is_file, member.folder.rglob("*")):
+        with path.open("rb") as file:
+            os.fsync(file.fileno())
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def fill(launcher, cluster, store):
+    launcher.etcd_flags = ETCD_LOADING_FLAGS
+    with cluster, grpc.insecure_channel(leader_of(cluster).address) as channel:
+        put_all(channel, range(store.keys), value=random.Random(1).randbytes(store.value_bytes))
+        rest(cluster)
+    launcher.etcd_flags = []
+
+
+@contextlib.contextmanager
+def started(launcher, cluster, limit_mb):
+    """With a limit, the cache starts empty: a page counts for the cgroup that reads it first."""
+    with contextlib.ExitStack() as stack:
+        stack.callback(launcher.cgroups.clear)
+        for member in cluster.members if limit_mb else ():
+            evict(member)
+            launcher.cgroups[member.name] = Cgroup(member.name, limit_mb << 20)
+            stack.callback(launcher.cgroups[member.name].remove)
+        stack.enter_context(cluster)
+        for member in cluster.members:
+            wait_for_get(launcher, member)
+        yield
+
+
+# ---- Throughput ---------------------------------------------------------------------------------
+
+def take_throughput(launcher, cluster, store):
+    def load(op, seconds, warmup):
+        return launcher.load(leader_of(cluster), op, IN_FLIGHT, connections=4, keys=store.keys, seconds=seconds,
+                             warmup=warmup, seed=1 + warmup, **{"value-bytes": store.value_bytes})
+
+    gets = load("get", GET_SECONDS, warmup=GET_SECONDS)
+    written, memory_mb = total(cluster, "dirtied_bytes"), 0
+    with ThreadPoolExecutor(1) as pool:
+        running = pool.submit(load, "put", store.put_seconds, warmup=0)
+        while wait([running], timeout=0.5).not_done:
+            memory_mb = max(memory_mb, *(member.server.memory_mb() for member in cluster.members))
+    puts = running.result()
+    return {"puts/s": puts["ops_per_second"],
+            "put latency, p99 (ms)": puts["p99_us"] / 1e3,
+            "disk writes per put, all members (KB)": (total(cluster, "dirtied_bytes") - written) / puts["ok"] / 1e3,
+            "gets/s": gets["ops_per_second"],
+            "get latency, p99 (ms)": gets["p99_us"] / 1e3,
+            "peak anonymous memory of a member (MB)": memory_mb}
+
+
+# ---- Maintenance --------------------------------------------------------------------------------
+
+class LeaderDoor(Door):
+    """Usable while another member is down."""
+
+    cpu_us = Door.own_cpu_us
+
+
+class Background:
+    """Puts at a fixed rate and one lease's renewals, through the leader."""
+
+    def __init__(self, launcher, cluster, store):
+        self.leader = cluster.wait_for_leader()
+        self.term = int(status_of(self.leader)["raftTerm"])
+        self.lease = {"ID": self.leader.server.ask("/v3/lease/grant", {"TTL": LEASE_SECONDS})["ID"]}
+        self.lines = []
+        self.stopping = threading.Event()
+        self.pool = ThreadPoolExecutor(2)
+        self.tasks = [self.pool.submit(self._put, launcher, LeaderDoor(cluster, self.leader), store),
+                      self.pool.submit(self._renew)]
+
+    def _put(self, launcher, door, store):
+        while not self.stopping.is_set():
+            self.lines.append(launcher.load(door, "put", IN_FLIGHT, keys=store.keys, seconds=2, warmup=0,
+                                            rate=BACKGROUND_PUTS_PER_SECOND, seed=1000 + len(self.lines),
+                                            **{"value-bytes": store.value_bytes}))
+
+    def _renew(self):
+        while not self.stopping.wait(LEASE_SECONDS / 3):
+            with contextlib.suppress(OSError):  # a lost lease shows at the end
+                self.leader.server.ask("/v3/lease/keepalive", self.lease)
+
+    def stop(self):
+        self.stopping.set()
+        self.pool.shutdown()
+
+    def results(self):
+        for task in self.tasks:
+            task.result()
+        is_alive = int(self.leader.server.ask("/v3/lease/timetolive", self.lease).get("TTL", 0)) > 0
+        return {"slowest put during these (ms)": max(line["max_us"] for line in self.lines) / 1e3,
+                "failed puts": sum(line["calls"] - line["ok"] for line in self.lines),
+                "elections": int(status_of(self.leader)["raftTerm"]) - self.term,
+                "lost leases": int(not is_alive)}
+
+
+def delete_a_tenth(cluster, store):
+    with grpc.insecure_channel(leader_of(cluster).address) as channel:
+        for first in range(0, store.keys, 10_000):
+            request = etcd_kv.DeleteRangeRequest(key=b"key-%012d" % first, range_end=b"key-%012d" % (first + 1000))
+            call(channel, "KV/DeleteRange", request.SerializeToString())
+
+
+def compact(_, cluster):
+    compaction = Compaction(cluster.wait_for_leader().server)
+    compaction.run()
+    return compaction.seconds
+
+
+def defragment(_, cluster):
+    follower, began = follower_of(cluster).member, time.monotonic()
+    follower.server.ask("/v3/maintenance/defragment", {})
+    return time.monotonic() - began
+
+
+def lose_power(launcher, cluster):
+    """A reboot empties the page cache, and invalidates the page checksums that Phalanx saves."""
+    follower = follower_of(cluster).member
+    follower.kill()
+    for path in follower.folder.rglob("sums.journal"):
+        path.unlink()
+    evict(follower)
+    began = time.monotonic()
+    follower.start()
+    wait_for_get(launcher, follower)
+    return time.monotonic() - began
+
+
+def replace_in_etcd(leader, name):
+    old = next(member for member in leader.ask("/v3/cluster/member/list", {})["members"] if member["name"] == name)
+    retry(lambda: leader.ask("/v3/cluster/member/remove", {"ID": old["ID"]}), "member remove")
+    retry(lambda: leader.ask("/v3/cluster/member/add", {"peerURLs": old["peerURLs"]}), "member add")
+
+
+def replace(launcher, cluster):
+    leader, follower = cluster.wait_for_leader(), follower_of(cluster).member
+    follower.kill()
+    follower.wipe()
+    if cluster.kind == "etcd":
+        replace_in_etcd(leader.server, follower.name)
+        launcher.etcd_flags = ["--initial-cluster-state", "existing"]
+    index, began = int(status_of(leader)["raftIndex"]), time.monotonic()
+    follower.start()
+    wait_for_get(launcher, follower)
+    retry(lambda: int(status_of(follower).get("raftAppliedIndex", 0)) >= index, "the new member's catch-up")
+    return time.monotonic() - began
+
+
+MAINTENANCE = {"compaction after deleting a tenth (s)": compact,
+               "defragmentation of a follower (s)": defragment,
+               "start after power loss, to first get (s)": lose_power,
+               "member replacement, to first get (s)": replace}
+
+
+def take_maintenance(launcher, cluster, store):
+    delete_a_tenth(cluster, store)
+    background = Background(launcher, cluster, store)
+    rows = {}
+    try:
+        for title, operation in MAINTENANCE.items():
+            rows[title] = operation(launcher, cluster)
+            print(f"bench: {cluster.kind}: {title}: {rows[title]:.1f}", flush=True)
+    finally:
+        background.stop()
+    return rows | background.results()
+
+
+# ---- The table ----------------------------------------------------------------------------------
+
+def take(launcher, cluster, store):
+    """Of a filled, stopped cluster. Yields groups of rows."""
+    yield {"disk use of a member (GB)": cluster.members[0].disk_mb() * 2 ** 20 / 1e9}
+    with started(launcher, cluster, store.limit_mb if store.stays_limited else None):
+        yield take_throughput(launcher, cluster, store)
+        yield take_maintenance(launcher, cluster, store)
+
+
+def take_limited(launcher, cluster, store):
+    titles = ("puts/s", "gets/s", "peak anonymous memory of a member (MB)")
+    try:
+        with started(launcher, cluster, store.limit_mb):
+            rows = take_throughput(launcher, cluster, store)
+    except OutOfMemoryError:
+        rows = dict.fromkeys(titles)
+    return {f"in {store.limit_mb} MB: {title}": rows[title] for title in titles}
+
+
+def cell(value):
+    if value is None:
+        return "out of memory"
+    return f"{value:,}" if isinstance(value, int) else amount(value)
+
+
+def publish(store, columns):
+    """`columns`: by system, ours first, the value of each row."""
+    table = Table(store.title, *["Phalanx", "etcd", "ratio"][:2 * len(columns) - 1])
+    for title in columns["phalanx"]:
+        ours, *others = (column[title] for column in columns.values())
+        table.add(title, *map(cell, (ours, *others)),
+                  *(f"{ours / other:.2f}" if ours and other else "" for other in others))
+    table.publish()
+
+
+def measure(programs, results, store):
+    columns = {}
+    for make in makers():
+        launcher = Launcher(programs.bin, programs.folder / "large-store")
+        launcher.folder.mkdir()
+        cluster = make(launcher, 3, TIMINGS)
+        print(f"bench: {cluster.kind}: {store.title}", flush=True)
+        fill(launcher, cluster, store)
+        limited = {} if store.stays_limited else take_limited(launcher, cluster, store)
+        columns[cluster.kind] = {title: value for rows in take(launcher, cluster, store)
+                                 for title, value in rows.items()} | limited
+        results.add("large-store", store=store.title, system=cluster.kind, **columns[cluster.kind])
+        shutil.rmtree(launcher.folder)
+    publish(store, columns)
