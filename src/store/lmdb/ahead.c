@@ -39,14 +39,30 @@ static void expect_next_leaf(struct store_ahead *ahead) {
     }
 }
 
-void store__ahead_begin(struct store_ahead *ahead, struct store_reader *reader) {
+/* Descends to the leaf where `key` belongs. The scan reads that one itself. */
+static void seek(struct store_ahead *ahead, struct bytes key) {
+    struct store_node node = {.child = ahead->pages.main.root};
+    while (ahead->depth + 1 < ahead->pages.main.depth) {
+        descend(ahead, node.child);
+        if (ahead->depth == 0)
+            return;
+        const struct store_page *page = &ahead->way[ahead->depth - 1].page;
+        size_t *next = &ahead->way[ahead->depth - 1].next;
+        if (store__page_count_before(&ahead->pages, page, key, true, next) != STATUS_OK ||
+            store__page_node(&ahead->pages, page, *next - 1, &node) != STATUS_OK) {
+            ahead->depth = 0;
+            return;
+        }
+    }
+}
+
+void store__ahead_begin(struct store_ahead *ahead, struct store_reader *reader, struct bytes key) {
     *ahead = (struct store_ahead){.env = reader->env};
     const uint8_t *map = store__env_map(reader);
     struct bytes file = bytes_of(map, store__env_file_len(reader->env));
-    if (!map || store__pages_open_at(file, mdb_txn_id(reader->txn), &ahead->pages) != STATUS_OK ||
-        ahead->pages.main.depth < 2)
+    if (!map || store__pages_open_at(file, mdb_txn_id(reader->txn), &ahead->pages) != STATUS_OK)
         return;
-    descend(ahead, ahead->pages.main.root);
+    seek(ahead, key);
     for (int i = 0; i < LEAVES_AHEAD; i++)
         expect_next_leaf(ahead);
 }

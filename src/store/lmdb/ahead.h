@@ -21,10 +21,10 @@ struct store_ahead {
     uint64_t window_end; /* the page after those requested for the values that follow it */
 };
 
-/* The scan begins with the first key. `reader` stays open until the end of the scan. */
-void store__ahead_begin(struct store_ahead *ahead, struct store_reader *reader);
+/* The scan begins at `key`. `reader` stays open until the end of the scan. */
+void store__ahead_begin(struct store_ahead *ahead, struct store_reader *reader, struct bytes key);
 
-/* The scan is at this record. One that begins at another key sets only `env`, and has only large
+/* The scan is at this record. A short scan need not begin: it sets only `env`, and has only large
  * values read ahead. */
 void store__ahead_follow(struct store_ahead *ahead, struct bytes key, struct bytes record);
 

@@ -77,7 +77,7 @@ enum status store_snapshot_each(struct store_snapshot *snapshot, kv_record_visit
     uint64_t records = 0;
     uint64_t hash = 0;
     static const uint8_t first[] = {KV_TABLE_META + 1}; /* the meta record is before it */
-    store__ahead_begin(&ahead, reader);
+    store__ahead_begin(&ahead, reader, bytes_of(first, sizeof first));
     enum status status = store__reader_seek(reader, bytes_of(first, sizeof first), &key, &record);
     while (status == STATUS_OK) {
         if (is_too_much(snapshot))

@@ -64,10 +64,11 @@ enum status store__copy_extend(struct store_copy *copy, struct store_reader *sou
                                size_t bytes_max, bool *ret_is_complete) {
     struct bytes key;
     struct bytes record;
-    struct store_ahead ahead = {.env = source->env};
+    struct store_ahead ahead;
     size_t bytes = 0;
     if (copy->status != STATUS_OK)
         return copy->status;
+    store__ahead_begin(&ahead, source, next_key(copy));
     enum status status = store__reader_seek(source, next_key(copy), &key, &record);
     while (status == STATUS_OK && bytes < bytes_max) {
         bytes += key.len + record.len;
