@@ -305,10 +305,13 @@ static struct raft_config engine_config(const struct server *s, const struct raf
     return restart_config(&s->summary, &s->meta, runs, run_count, s->silence_ms, &timing);
 }
 
+/* With millions of keys, the memtable grows to this multiple of STATE_OVERLAY_MB. */
+#define GROWTH_FACTOR 4
+
 /* Two memtables of this size may exist: one that is written, and an immutable one being flushed. */
-static size_t table_bytes(const struct settings *settings) {
+static size_t table_bytes(const struct settings *settings, unsigned factor) {
     uint64_t part = admission_parts((size_t)settings->memory_bytes, ADMISSION_MEMTABLE_PARTS);
-    return (size_t)(settings->state_overlay_bytes < part ? settings->state_overlay_bytes : part);
+    return (size_t)least(factor * settings->state_overlay_bytes, part);
 }
 
 /* Budget for entries that are not yet applied; while they are written to the log, they are in
@@ -327,7 +330,8 @@ static enum status make_readers(struct server *s) {
                                           .states = s->states,
                                           .call_of = server__call_of,
                                           .retained_bytes_max =
-                                              2 * table_bytes(s->settings) + 16 * MIB};
+                                              2 * table_bytes(s->settings, GROWTH_FACTOR) +
+                                              16 * MIB};
     return readers_new(&config, &s->readers);
 }
 
@@ -340,7 +344,9 @@ static struct replica_config replica_config(struct server *s, const struct raft_
         .machine = {.base = store_state_base(s->replica_state->store),
                     .meta = s->meta,
                     .generation = s->summary.state_generation,
-                    .memtable_bytes = table_bytes(settings),
+                    .memtable_bytes = table_bytes(settings, 1),
+                    .growth_bytes_max =
+                        table_bytes(settings, GROWTH_FACTOR) - table_bytes(settings, 1),
                     .flush_seed = s->summary.identity.id},
         .unapplied_bytes = unapplied_bytes(settings),
         .identity = s->summary.identity,

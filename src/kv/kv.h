@@ -25,6 +25,7 @@ struct kv_flush {
     struct kv_meta meta;
     const struct kv_memtable *memtable; /* immutable; kv_memtable_each() visits its records */
     size_t bytes;                       /* of its keys and records */
+    size_t growth_bytes;                /* wanted for the next memtables: see kv_machine_grow() */
 };
 
 struct kv_machine_config {
@@ -33,7 +34,9 @@ struct kv_machine_config {
     uint64_t generation;   /* of the state behind the base */
     size_t memtable_bytes; /* flush when the active memtable reaches this size, */
     uint64_t flush_seed;   /* or up to a third earlier, at random; 0: never earlier */
-    size_t step_work; /* after which a large entry pauses; 0: entries are applied in one call */
+    size_t
+        growth_bytes_max; /* by which the memtable may exceed `memtable_bytes` in a large store */
+    size_t step_work;     /* after which a large entry pauses; 0: entries are applied in one call */
 };
 
 /* Work is counted in bytes of records read and written, plus a fixed cost for each. This much
@@ -209,6 +212,10 @@ bool kv_machine_has_room(const struct kv_machine *m);
 /* True when no flush is under way and the active memtable is full, or small but made from much more
  * log than it holds: a start would have to apply all of that log again. */
 bool kv_machine_wants_flush(const struct kv_machine *m);
+
+/* From now on the memtable may exceed its configured size by `bytes`: what the last flush asked
+ * for, if the disk has the reserves for it, or else 0. */
+void kv_machine_grow(struct kv_machine *m, size_t bytes);
 
 /* Bytes in memory that are not flushed yet. */
 size_t kv_machine_unflushed_bytes(const struct kv_machine *m);

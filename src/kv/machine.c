@@ -36,6 +36,7 @@ enum status kv_machine_new(const struct kv_machine_config *config,
     if (PLANTED(repeat_revision) && m->meta.revision > 1)
         m->meta.revision--;
     m->memtable_bytes = config->memtable_bytes;
+    m->growth_bytes_max = config->growth_bytes_max;
     m->flush_seed = config->flush_seed;
     m->frozen_index = config->meta.applied_index;
     m->flush.generation = config->generation;
@@ -176,6 +177,27 @@ bool kv_machine_wants_flush(const struct kv_machine *m) {
            (!m->is_paused && (is_flush_due(m) || is_log_long(m) || is_sweep_long(m)));
 }
 
+/* Above this many keys, few puts of a flush share a page of the key index, so each flush rewrites
+ * most of it. The memtable then grows with the keys. With large values, the same memory would hold
+ * too few puts to help. */
+#define GROWTH_KEYS_MIN 500000
+#define GROWTH_ITEM_BYTES_MAX KIB
+
+static size_t wanted_growth(const struct kv_machine *m) {
+    uint64_t keys = m->meta.key_count;
+    if (keys <= GROWTH_KEYS_MIN || m->meta.key_value_bytes / keys > GROWTH_ITEM_BYTES_MAX)
+        return 0;
+    uint64_t configured = m->memtable_bytes - m->growth_bytes;
+    return (size_t)least(configured * (keys - GROWTH_KEYS_MIN) / GROWTH_KEYS_MIN,
+                         m->growth_bytes_max);
+}
+
+void kv_machine_grow(struct kv_machine *m, size_t bytes) {
+    CHECK(bytes <= m->growth_bytes_max);
+    m->memtable_bytes += bytes - m->growth_bytes;
+    m->growth_bytes = bytes;
+}
+
 const struct kv_flush *kv_machine_freeze(struct kv_machine *m) {
     CHECK(!m->view.frozen);
     struct kv_memtable *fresh;
@@ -196,6 +218,7 @@ const struct kv_flush *kv_machine_freeze(struct kv_machine *m) {
         .meta = m->meta,
         .memtable = m->view.frozen,
         .bytes = kv__memtable_bytes(m->view.frozen),
+        .growth_bytes = wanted_growth(m),
     };
     m->flush.meta.is_partial = m->is_flush_partial = m->is_paused;
     return &m->flush;

@@ -20,7 +20,9 @@ struct kv_machine {
     struct kv_view view;
     struct kv_meta meta;
     struct kv_auth_status auth; /* revision 0: not read yet */
-    size_t memtable_bytes;
+    size_t memtable_bytes;      /* with `growth_bytes` */
+    size_t growth_bytes;
+    size_t growth_bytes_max;
     uint64_t flush_seed;
     raft_index frozen_index;              /* applied index when the last memtable was frozen */
     uint64_t unflushed_log_bytes;         /* log bytes of the entries applied since then */

@@ -266,6 +266,7 @@ void replica__flush_done(struct replica *r, struct replica_flush *flush) {
         r->ports->state.flush(r->ports->state.context, flush);
         return;
     }
+    kv_machine_grow(r->machine, flush->growth_bytes);
     r->is_flushing = false;
     r->has_freed_pages = has_records;
     r->flushed_index = index;

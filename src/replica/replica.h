@@ -161,6 +161,7 @@ struct replica_flush {
     bool has_room;      /* the next flush fits if it is no larger than `room` */
     struct kv_room room;
     uint64_t file_bytes;
+    size_t growth_bytes; /* once it is done: for kv_machine_grow() */
 };
 
 struct replica_room {

@@ -73,6 +73,8 @@ static void write_flush(struct state_writer *w, struct replica_flush *flush) {
         log_error("state flush failed", log_status("status", flush->status));
         _exit(server_exit_of(flush->status));
     }
+    if (flush->is_done)
+        flush->growth_bytes = store_state_grow_reserves(held->store, flush->flush->growth_bytes);
     flush->has_room = store_state_has_room(held->store);
     flush->room = store_state_room(held->store);
     flush->file_bytes = store_state_file_bytes(held->store);

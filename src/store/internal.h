@@ -32,6 +32,7 @@ struct store_state {
     struct store_journal journal;
     uint64_t bytes_max;   /* with more in use, there is no space for clients */
     uint64_t slice_pages; /* about the most pages that one transaction changes */
+    size_t growth_bytes;  /* of flushes, for which the reserves are larger than configured */
     struct store_flush_walk walk;
     struct store_copy *copy; /* during a defragmentation; else NULL */
 

@@ -341,12 +341,16 @@ void store_state_warm(const struct store_state *state);
 MUST_USE enum status store_state_flush(struct store_state *state, const struct kv_flush *flush,
                                        bool *ret_is_done);
 
+/* Sizes the reserves for flushes that are `bytes` larger than configured, and returns `bytes`. If
+ * disk space is not plentiful, it returns to the configured reserves, and returns 0. */
+size_t store_state_grow_reserves(struct store_state *state, size_t bytes);
+
 /* Disk space of the state. store_state_has_room() says whether the reserves are allocated, and no
- * more is in use than there may be. It allocates them again when the disk has space. All from any
- * thread. */
+ * more is in use than there may be. It allocates them again when the disk has space. All from the
+ * thread that flushes. */
 bool store_state_has_room(struct store_state *state);
 struct kv_room store_state_room(struct store_state *state);
-uint64_t store_state_file_bytes(struct store_state *state);
+uint64_t store_state_file_bytes(struct store_state *state); /* also from other threads */
 /* The pages that were ever written, and those that hold records now. From any thread. */
 void store_state_size(struct store_state *state, uint64_t *ret_bytes, uint64_t *ret_used_bytes);
 

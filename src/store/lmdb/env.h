@@ -29,12 +29,12 @@ struct store_env {
     struct MDB_env *mdb;
     unsigned dbi;
     size_t page_bytes;
-    size_t node_bytes_max;  /* a larger record gets overflow pages */
-    size_t map_bytes;       /* that the system allows; an older, larger file gets a larger map */
-    uint64_t reserve_bytes; /* allocated beyond the pages in use */
-    _Atomic uint64_t used_pages;   /* of the file; the writing thread sets it */
-    _Atomic uint64_t record_pages; /* leaf and overflow pages */
-    _Atomic uint64_t live_pages;   /* with the branch pages and the two meta pages */
+    size_t node_bytes_max; /* a larger record gets overflow pages */
+    size_t map_bytes;      /* that the system allows; an older, larger file gets a larger map */
+    _Atomic uint64_t reserve_bytes; /* allocated beyond the pages in use */
+    _Atomic uint64_t used_pages;    /* of the file; the writing thread sets it */
+    _Atomic uint64_t record_pages;  /* leaf and overflow pages */
+    _Atomic uint64_t live_pages;    /* with the branch pages and the two meta pages */
     struct store_reserve reserve;
     /* While the disk is full: pages that could be reused if no old read transaction were open. */
     _Atomic uint64_t held_pages;

@@ -99,6 +99,7 @@ void store_defragment_free(struct store_defragment *d) {
 static enum status prepare_target(struct store_defragment *d) {
     struct store_state *target = d->copy.target;
     target->env->reserve_bytes = d->source->env->reserve_bytes;
+    target->growth_bytes = d->source->growth_bytes;
     enum status status = store__env_end_draft(target->env);
     if (status == STATUS_OK)
         status = store__reader_open(target->env, &target->view);

@@ -1,6 +1,7 @@
 #include "os/clock.h"
 #include "os/logger.h"
 #include "store/internal.h"
+#include "store/lmdb/ahead.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -58,8 +59,11 @@ static enum status count_record(void *context, struct bytes key, struct bytes re
 static enum status count_again(struct store_reader *reader, struct content *ret_content) {
     struct bytes key, record;
     struct content content = {0};
+    struct store_ahead ahead;
+    store__ahead_begin(&ahead, reader, (struct bytes){0});
     enum status status = store__reader_seek(reader, (struct bytes){0}, &key, &record);
     while (status == STATUS_OK) {
+        store__ahead_follow(&ahead, key, record);
         status = count_record(&content, key, record);
         if (status == STATUS_OK)
             status = store__reader_next(reader, &key, &record);
@@ -301,6 +305,21 @@ bool store_state_has_room(struct store_state *state) {
     return used_bytes(state) <= state->bytes_max &&
            store__env_make_room(state->env, &demand, false) == STATUS_OK &&
            store__journal_has_room(&state->journal);
+}
+
+/* The state's reserve holds two flushes, and the journal one. Neither file shrinks. */
+static void size_reserves(struct store_state *state, size_t growth_bytes) {
+    uint64_t change = (uint64_t)growth_bytes - state->growth_bytes; /* wraps if negative */
+    state->env->reserve_bytes += 2 * change;
+    state->journal.reserve_bytes += change;
+    state->growth_bytes = growth_bytes;
+}
+
+size_t store_state_grow_reserves(struct store_state *state, size_t bytes) {
+    size_reserves(state, bytes);
+    if (bytes > 0 && (store__env_room(state->env).bytes > 0 || !store_state_has_room(state)))
+        size_reserves(state, 0);
+    return state->growth_bytes;
 }
 
 struct kv_room store_state_room(struct store_state *state) {

@@ -834,6 +834,36 @@ static size_t fill_until_due(struct applier *r) {
     return kv_machine_unflushed_bytes(r->machine);
 }
 
+/* What a flush asks for in a store with that many keys of that size. */
+static size_t growth_with(struct applier *r, uint64_t keys, uint64_t item_bytes) {
+    struct kv_meta *meta = &r->machine->meta;
+    put_sized(r, "a", 1);
+    meta->key_count = keys;
+    meta->key_value_bytes = keys * item_bytes;
+    applier_freeze(r);
+    size_t bytes = r->flush->growth_bytes;
+    applier_store(r);
+    applier_finish(r);
+    return bytes;
+}
+
+static void memtable_grows_with_many_small_keys_up_to_its_limit(void **state) {
+    struct applier *r = *state;
+    r->config.growth_bytes_max = 3 * MIB;
+    restart_with(r, MIB);
+    assert_int_equal(growth_with(r, 100000, 100), 0);
+    assert_int_equal(growth_with(r, 1000000, 100), MIB);
+    assert_int_equal(growth_with(r, 10000000, 100), 3 * MIB);
+    assert_int_equal(growth_with(r, 10000000, 4000), 0);
+
+    kv_machine_grow(r->machine, 3 * MIB);
+    assert_int_equal(growth_with(r, 1000000, 100), MIB); /* growth does not compound */
+    assert_in_range(fill_until_due(r), 4 * MIB, 4 * MIB + 20 * KIB);
+    applier_flush(r);
+    kv_machine_grow(r->machine, 0);
+    assert_in_range(fill_until_due(r), MIB, MIB + 20 * KIB);
+}
+
 static void members_flush_at_different_moments(void **state) {
     struct applier *r = *state;
     size_t sizes[2];
@@ -938,6 +968,7 @@ int main(void) {
         TEST(entries_are_applied_one_after_the_other),
         TEST(it_is_dirty_from_the_first_entry_to_the_freeze),
         TEST(at_the_tables_budget_it_wants_a_flush_and_takes_no_more),
+        TEST(memtable_grows_with_many_small_keys_up_to_its_limit),
         TEST(members_flush_at_different_moments),
         TEST(a_long_log_that_changed_little_wants_a_flush),
         TEST(what_changes_nothing_fills_no_budget),

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mount.h>
 
 #include <cmocka.h>
 
@@ -339,6 +340,28 @@ static void full_disk_still_takes_a_flush_from_the_reserve(void **state) {
     state_close(&f);
 }
 
+static void reserves_grow_only_while_disk_space_is_plentiful(void **state) {
+    struct state_fixture f = {0};
+    static uint8_t large[5 * MIB];
+    if (!temporary_mount(*state, 1100 * MIB)) {
+        print_message("skipped: no permission to mount a tmpfs\n");
+        skip();
+    }
+    f.options.reserve_bytes = MIB;
+    state_open(&f, *state);
+    assert_int_equal(store_state_grow_reserves(f.state, 64 * MIB), 0);
+    assert_in_range(store_state_file_bytes(f.state), MIB, 3 * MIB);
+    assert_int_equal(store_state_grow_reserves(f.state, 6 * MIB), 6 * MIB);
+
+    const struct temporary *t = *state;
+    assert_int_equal(mount(NULL, t->path, NULL, MS_REMOUNT, "size=32m"), 0);
+    temporary_fill(t, 0);
+    state_put(&f, "large", bytes_of(large, sizeof large));
+    assert_int_equal(state_try_flush(&f), STATUS_OK);
+    assert_int_equal(store_state_grow_reserves(f.state, 6 * MIB), 0);
+    state_close(&f);
+}
+
 static void flush_beyond_the_reserve_changes_nothing_and_may_be_tried_again(void **state) {
     struct state_fixture f = {0};
     struct bytes body;
@@ -421,6 +444,7 @@ int main(void) {
         TEST(missing_meta_or_record_is_refused),
         TEST(shortened_file_is_refused_instead_of_read),
         TEST(full_disk_still_takes_a_flush_from_the_reserve),
+        TEST(reserves_grow_only_while_disk_space_is_plentiful),
         TEST(flush_beyond_the_reserve_changes_nothing_and_may_be_tried_again),
         TEST(full_disk_takes_any_number_of_flushes_that_replace),
         TEST(full_disk_takes_large_values_where_others_were_deleted),
