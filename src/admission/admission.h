@@ -1,69 +1,124 @@
-/* The ledger of a node's memory: who holds how much of each class in shares.h. Pure.
+/* The owner of a node's memory: who holds how much of each class in shares.h, who waits for more,
+ * and who is evicted. Pure.
  *
- * A path checks before it spends, takes in the name of a client, and gives back what it took. What
- * does not fit waits in a fair queue (queue.h); requests wait at a gate (gate.h).
+ * Everything that a client causes is held by a reservation in that client's name:
  *
- * Any thread, without a lock. Checking and taking are separate steps, so each thread can exceed a
- * limit by one item. */
+ *   empty -- reserve -----------------> holding -- await_client --> holding, and can be evicted
+ *     +----- wait --> waiting -- next -----^
+ *
+ * admission_release() empties it from any state. Requests wait at a gate instead (gate.h).
+ *
+ * Any thread; one at a time for each reservation, except where a function says otherwise. Only
+ * waiting and eviction take a lock, so each thread can exceed a limit by one item. */
 #ifndef PHALANX_ADMISSION_H
 #define PHALANX_ADMISSION_H
 
+#include "admission/queue.h"
 #include "admission/shares.h"
 #include "base/check.h"
-#include "base/status.h"
 #include "node/node_report.h"
 
-/* A client is a connection. The low bits of its number select its account; the others tell it from
- * earlier connections with that account. Other nodes and the server itself share account 0. */
-typedef uint32_t admission_client;
-#define ADMISSION_ACCOUNTS OPEN_FILES_MAX
+#include <stdatomic.h>
 
-static inline size_t admission_account(admission_client client) {
-    return client % ADMISSION_ACCOUNTS;
-}
+/* A client that has made no progress for this long has stalled. */
+#define ADMISSION_STALL_MS 3000
 
 struct admission;
 
-/* With one reference. Memory that may outlive the creator holds another. */
+/* With one reference. A reservation that may outlive the creator needs another. */
 struct admission *admission_new(size_t memory_bytes);
 void admission_ref(struct admission *admission);
 void admission_unref(struct admission *admission);
 
-/* Whether the client may take `bytes` more. An empty class accepts one item of any size, so that
- * every class makes progress; lists and the standing classes are excepted.
- *
- * STATUS_OVERLOAD  this client has its share; others may go first.
- * STATUS_BUSY      the class or the pool is full. */
-MUST_USE enum status admission_check(const struct admission *admission, enum admission_class class,
-                                     admission_client client, size_t bytes);
-/* The same for the class as a whole. */
+/* ---- Reservations ---------------------------------------------------------------------------- */
+
+enum admission_verdict { ADMISSION_KEPT, ADMISSION_STALLED, ADMISSION_DISPLACED };
+
+struct admission_reservation {
+    struct admission *admission;
+    struct admission_entry entry; /* its client, and its place while it waits */
+    enum admission_class class;   /* may be changed while it is empty */
+    void *owner;                  /* for the caller of admission_next() */
+    /* Read-only for the owner. */
+    atomic_size_t bytes;
+    size_t wanted_bytes; /* 0: it does not wait */
+    /* Private. */
+    bool has_waited;
+    bool awaits_client;
+    uint64_t waits_since_ms;
+    _Atomic uint64_t progress_at_ms;
+    _Atomic enum admission_verdict verdict;
+    TAILQ_ENTRY(admission_reservation) link;
+};
+
+void admission_reservation_init(struct admission_reservation *r, struct admission *admission,
+                                enum admission_class class, admission_client client);
+
+/* Grows it to `bytes` if the class's rule allows that now. It overtakes those that wait only where
+ * that cannot starve them. False: it is unchanged, and stalled holders have been evicted. */
+MUST_USE bool admission_reserve(struct admission_reservation *r, size_t bytes, uint64_t now_ms);
+
+/* For the response to a write, which cannot wait. It becomes a list, and may fill the whole pool.
+ * Beyond that it evicts stalled lists, then those of clients that hold more than its own would.
+ * False: that is not enough. */
+MUST_USE bool admission_reserve_by_force(struct admission_reservation *r, size_t bytes,
+                                         uint64_t now_ms);
+
+/* Gives up what it holds, and waits for `bytes`. Clients take turns. */
+void admission_wait(struct admission_reservation *r, size_t bytes, uint64_t now_ms);
+/* Grants the reservation whose turn it is, and returns it. NULL: none waits or fits. Other threads
+ * free memory too, so repeat it every few milliseconds. One thread serves a class. */
+struct admission_reservation *admission_next(struct admission *admission,
+                                             enum admission_class class, uint64_t now_ms);
+bool admission_has_waiting(const struct admission *admission, enum admission_class class);
+
+/* For memory that exists already, whatever the limits say. */
+void admission_resize(struct admission_reservation *r, size_t bytes);
+/* Returns up to `bytes`. Several threads may do this at once. */
+void admission_shrink_by(struct admission_reservation *r, size_t bytes);
+void admission_release(struct admission_reservation *r);
+
+/* ---- Eviction -------------------------------------------------------------------------------- */
+
+/* From `since_ms` on, only the client keeps this memory in use: it has to read or to send. Calling
+ * it again changes nothing. A reservation of 0 bytes stands for memory that clients share. */
+void admission_await_client(struct admission_reservation *r, uint64_t since_ms);
+void admission_stop_awaiting(struct admission_reservation *r);
+/* The client has kept up until `at_ms`. Several threads may do this at once. */
+void admission_note_progress(struct admission_reservation *r, uint64_t at_ms);
+
+/* True once for each eviction: end the call that holds this memory. */
+MUST_USE bool admission_take_eviction(struct admission_reservation *r, uint64_t now_ms);
+/* Rises when a reservation does not fit. The owners of reservations then look for evictions. */
+uint64_t admission_shortages(const struct admission *admission);
+
+/* ---- Questions ------------------------------------------------------------------------------- */
+
+enum admission_level {
+    ADMISSION_CALM,
+    ADMISSION_A_THIRD_USED,
+    ADMISSION_CONGESTED, /* half is used, or other classes have the pool */
+    ADMISSION_NEARLY_FULL,
+};
+enum admission_level admission_level(const struct admission *admission, enum admission_class class);
+
+/* Whether the class as a whole has `bytes` free. An empty class accepts one item of any size, so
+ * that it makes progress; lists and the long-lived classes are excepted. */
 bool admission_has_room(const struct admission *admission, enum admission_class class,
                         size_t bytes);
 
-void admission_take(struct admission *admission, enum admission_class class,
-                    admission_client client, size_t bytes);
-void admission_give_back(struct admission *admission, enum admission_class class,
-                         admission_client client, size_t bytes);
-
-/* A list of this size waits: other classes borrow only what leaves room for it. 0: none waits. */
-void admission_await_list(struct admission *admission, size_t bytes);
-
-/* Somebody waits for `bytes` of this class. This counts a shortage for it and, if the pool is the
- * cause, for the classes that borrow. While the count of a class rises, its owner evicts clients
- * that hold memory and do not read. */
-void admission_note_shortage(struct admission *admission, enum admission_class class, size_t bytes);
-uint64_t admission_shortages(const struct admission *admission, enum admission_class class);
-
-size_t admission_used(const struct admission *admission, enum admission_class class);
-size_t admission_used_by(const struct admission *admission, enum admission_class class,
-                         admission_client client);
-size_t admission_used_total(const struct admission *admission);
-
-/* The class's maximum, and the part of it that the standing classes leave at present. */
+/* The class's maximum, and the part of it that the long-lived classes leave at present. */
 size_t admission_maximum(const struct admission *admission, enum admission_class class);
 size_t admission_limit(const struct admission *admission, enum admission_class class);
 
-/* For metrics. */
+/* Whether a client is receiving several MiB of pages right now. */
+bool admission_is_receiving_pages(const struct admission *admission, admission_client client,
+                                  uint64_t now_ms);
+
+/* ---- Metrics --------------------------------------------------------------------------------- */
+
+size_t admission_used(const struct admission *admission, enum admission_class class);
+size_t admission_used_total(const struct admission *admission);
 void admission_count_wait(struct admission *admission, enum admission_class class,
                           uint64_t wait_ms);
 void admission_count_refusal(struct admission *admission, enum admission_class class);

@@ -1,5 +1,6 @@
 #include "admission/gate.h"
 
+#include "admission/ledger.h"
 #include "base/container.h"
 #include "base/mix.h"
 
@@ -9,6 +10,8 @@
 
 /* After a bulk message, this many small ones restore the client's prediction. */
 #define DOUBT_MAX 8
+
+#define FEW_REQUESTS 64
 
 void admission_gate_init(struct admission_gate *gate, struct admission *admission,
                          size_t gate_count) {
@@ -74,12 +77,12 @@ static void take(struct admission_gate *gate, struct admission_ticket *ticket,
                               ? expected
                               : ticket->message_bytes + ADMISSION_REQUEST_BYTES;
     *held_in(gate, class) += ticket->taken_bytes;
-    admission_take(gate->admission, class, ticket->entry.client, ticket->taken_bytes);
+    admission__take(gate->admission, class, ticket->entry.client, ticket->taken_bytes);
 }
 
 static void give_back(struct admission_gate *gate, const struct admission_ticket *ticket) {
     *held_in(gate, ticket->class) -= ticket->taken_bytes;
-    admission_give_back(gate->admission, ticket->class, ticket->entry.client, ticket->taken_bytes);
+    admission__give_back(gate->admission, ticket->class, ticket->entry.client, ticket->taken_bytes);
 }
 
 static bool is_empty(const struct admission_gate *gate, enum admission_lane lane) {
@@ -206,4 +209,10 @@ void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *
     else if (ticket->place == ADMISSION_ADMITTED)
         give_back(gate, ticket);
     ticket->place = ADMISSION_OUTSIDE;
+}
+
+bool admission_has_few_requests(const struct admission *admission, admission_client client) {
+    return admission__used_by(admission, ADMISSION_SMALL_REQUESTS, client) +
+               admission__used_by(admission, ADMISSION_BULK_REQUESTS, client) <=
+           FEW_REQUESTS * ADMISSION_REQUEST_BYTES;
 }

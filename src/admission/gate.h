@@ -14,7 +14,7 @@
 #ifndef PHALANX_ADMISSION_GATE_H
 #define PHALANX_ADMISSION_GATE_H
 
-#include "admission/queue.h"
+#include "admission/admission.h"
 
 /* A small message fits the smallest HTTP/2 window, so it is in memory before it is asked for. */
 #define ADMISSION_SMALL_BYTES_MAX (64 * KIB)
@@ -87,5 +87,8 @@ void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket 
 void admission_gate_demote(struct admission_gate *gate, struct admission_ticket *ticket);
 /* For a ticket in any place. */
 void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *ticket);
+
+/* Whether a client has only a few small requests in flight, at all gates together. */
+bool admission_has_few_requests(const struct admission *admission, admission_client client);
 
 #endif

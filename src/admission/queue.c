@@ -9,8 +9,8 @@ static size_t bucket_of(admission_client client) {
     return client % ADMISSION_QUEUE_BUCKETS;
 }
 
-static struct admission_entry *find_oldest(const struct admission_queue *queue,
-                                           admission_client client) {
+struct admission_entry *admission_queue_find(const struct admission_queue *queue,
+                                             admission_client client) {
     struct admission_entry *entry;
     LIST_FOREACH (entry, &queue->buckets[bucket_of(client)], bucket)
         if (entry->client == client)
@@ -25,7 +25,7 @@ static void become_oldest(struct admission_queue *queue, struct admission_entry 
 }
 
 void admission_queue_add(struct admission_queue *queue, struct admission_entry *entry) {
-    struct admission_entry *oldest = find_oldest(queue, entry->client);
+    struct admission_entry *oldest = admission_queue_find(queue, entry->client);
     if (oldest == NULL) {
         entry->older = entry->newer = entry;
         become_oldest(queue, entry);

@@ -2,9 +2,19 @@
 #ifndef PHALANX_ADMISSION_QUEUE_H
 #define PHALANX_ADMISSION_QUEUE_H
 
-#include "admission/admission.h"
+#include "base/bounds.h"
 
+#include <stdbool.h>
 #include <sys/queue.h>
+
+/* A client is a connection. The low bits of its number select its account; the others tell it from
+ * earlier connections with that account. Other nodes and the server itself share account 0. */
+typedef uint32_t admission_client;
+#define ADMISSION_ACCOUNTS OPEN_FILES_MAX
+
+static inline size_t admission_account(admission_client client) {
+    return client % ADMISSION_ACCOUNTS;
+}
 
 #define ADMISSION_QUEUE_BUCKETS 128
 
@@ -27,6 +37,10 @@ void admission_queue_init(struct admission_queue *queue);
 void admission_queue_add(struct admission_queue *queue, struct admission_entry *entry);
 /* If it was its client's oldest entry, that client goes to the back. */
 void admission_queue_remove(struct admission_queue *queue, struct admission_entry *entry);
+
+/* The oldest entry of a client, or NULL. */
+struct admission_entry *admission_queue_find(const struct admission_queue *queue,
+                                             admission_client client);
 
 /* The oldest entry of the client whose turn it is, and that of the client after it; or NULL. */
 static inline struct admission_entry *admission_queue_first(const struct admission_queue *queue) {

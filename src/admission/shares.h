@@ -18,26 +18,33 @@
 #define ADMISSION_UNAPPLIED_PARTS 8
 
 #define ADMISSION_POOL_PARTS 52
-/* What the standing classes may borrow together. The rest keeps responses moving. */
-#define ADMISSION_STANDING_PARTS 44
+/* What the long-lived classes may borrow together. The rest keeps responses moving. */
+#define ADMISSION_LONG_LIVED_PARTS 44
 
 /* How a class is divided among clients. */
 enum admission_rule {
     /* First come, first served, or by a queue in front of the class. */
     ADMISSION_IN_TURN,
+    /* For memory that exists before it is counted: any item, until the maximum is exceeded. */
+    ADMISSION_UNTIL_FULL,
+    /* The same, but the last eighth is for clients that hold little. */
+    ADMISSION_FEW_FIRST,
     /* A client gets half of the class, or one item of any size. */
     ADMISSION_HALF_EACH,
     /* Held for as long as a client likes. The last eighth is for clients that hold little. These
      * classes never wait for the others, which give way as their responses leave. */
-    ADMISSION_STANDING,
+    ADMISSION_LONG_LIVED,
 };
 
 /* X(identifier, label in metrics, reserve, maximum, ceiling in bytes, rule) */
 // clang-format off
 #define ADMISSION_CLASS_TABLE(X) \
-    X(CONNECTIONS,    "connections",    2, 40, SIZE_MAX,            STANDING) \
-    X(STREAMS,        "streams",        1, 28, SIZE_MAX,            STANDING) \
-    X(HTTP_CALLS,     "http_calls",     0, 14, SIZE_MAX,            STANDING) \
+    X(CONNECTIONS,    "connections",    2, 40, SIZE_MAX,            LONG_LIVED) \
+    X(STREAMS,        "streams",        1, 28, SIZE_MAX,            LONG_LIVED) \
+    X(WATCHERS,       "watchers",       0, 16, SIZE_MAX,            LONG_LIVED) \
+    X(HTTP_CALLS,     "http_calls",     0, 14, SIZE_MAX,            LONG_LIVED) \
+    /* What gRPC and the server keep for each call, from its arrival until its response is sent. */ \
+    X(CALLS,          "calls",          0, 40, SIZE_MAX,            FEW_FIRST) \
     /* Requests, from before they are received until they have their responses: gate.h. */ \
     X(SMALL_REQUESTS, "small_requests", 2,  2, SIZE_MAX,            IN_TURN) \
     X(BULK_REQUESTS,  "bulk_requests",  5,  5, SIZE_MAX,            IN_TURN) \
@@ -46,10 +53,10 @@ enum admission_rule {
     /* Bulk messages that wait there because their stream had been silent. */ \
     X(ARRIVED,        "stream_messages", 0, 16, SIZE_MAX,           IN_TURN) \
     /* Small HTTP bodies and the first pieces of large ones, and large ones as a whole. */ \
-    X(HTTP_BODIES,    "http_bodies",    1,  8, SIZE_MAX,            IN_TURN) \
+    X(HTTP_BODIES,    "http_bodies",    1,  8, SIZE_MAX,            UNTIL_FULL) \
     X(HTTP_UPLOADS,   "http_uploads",   0,  6, SIZE_MAX,            IN_TURN) \
     /* Unsent responses and stream messages that belong to no class below. */ \
-    X(RESPONSES,      "responses",      2, 12, REPLY_BYTES_MAX,     IN_TURN) \
+    X(RESPONSES,      "responses",      2, 12, REPLY_BYTES_MAX,     UNTIL_FULL) \
     /* Encoded watch events, counted once however many watchers get them. */ \
     X(EVENTS,         "watch_events",   2, 24, SIZE_MAX,            HALF_EACH) \
     /* Responses that reader threads build: up to ADMISSION_PAGE_BYTES_MAX, and larger ones. */ \
@@ -65,6 +72,7 @@ enum admission_rule {
 /* The fixed costs. Those of connections are measured on idle ones; see docs/sizing.md. */
 #define ADMISSION_CONNECTION_BYTES (20 * KIB)
 #define ADMISSION_TLS_CONNECTION_BYTES (84 * KIB)
+#define ADMISSION_CALL_BYTES (12 * KIB)
 #define ADMISSION_STREAM_BYTES (16 * KIB)
 #define ADMISSION_HTTP_CALL_BYTES (8 * KIB)
 

@@ -19,7 +19,7 @@
 /* Of a request stream, on their way to the server. */
 #define PENDING_BYTES_MAX (16 * KIB)
 
-/* A sender that falls GATEWAY__STALL_MS behind this rate has stalled. */
+/* A sender that falls ADMISSION_STALL_MS behind this rate has stalled. */
 #define SLOWEST_BYTES_PER_MS 64
 
 static size_t bytes_max(const struct gateway__request *request) {
@@ -31,7 +31,7 @@ static size_t held_bytes(const struct gateway__request *request) {
 }
 
 static bool is_waiting(const struct gateway__request *request) {
-    return request->upload.pool != NULL && !request->upload.is_granted;
+    return request->upload_memory.wanted_bytes > 0;
 }
 
 /* ---- The ledger ------------------------------------------------------------------------------ */
@@ -51,43 +51,41 @@ static bool is_large(const struct gateway__request *request) {
 }
 
 static void update_upload(struct gateway__request *request) {
-    struct gateway__budget *budget = &request->gateway->budget;
-    struct gateway__claim *upload = &request->upload;
+    struct admission_reservation *upload = &request->upload_memory;
     size_t held = held_bytes(request);
-    if (!is_large(request) || (request->is_body_complete && !upload->is_granted)) {
-        gateway__budget_release(budget, upload);
+    if (!is_large(request) || (request->is_body_complete && upload->bytes == 0)) {
+        admission_release(upload);
+        request->body_kept_up_at_ms = 0;
         return;
     }
-    if (!gateway__budget_claim(budget, upload, expected_bytes(request), GATEWAY__UPLOADS,
-                               request->gateway->now_ms))
+    if (!gateway__reserve(request, upload, ADMISSION_HTTP_UPLOADS, expected_bytes(request)))
         return;
     if (request->is_body_complete || held > upload->bytes)
-        gateway__budget_resize(budget, upload, held);
-    if (request->is_body_complete)
-        upload->blocked_at_ms = 0; /* it waits for the server */
-    else if (upload->blocked_at_ms == 0)
-        upload->blocked_at_ms = request->gateway->now_ms;
+        admission_resize(upload, held);
+    if (request->is_body_complete) {
+        admission_stop_awaiting(upload); /* it waits for the server */
+    } else if (request->body_kept_up_at_ms == 0) {
+        request->body_kept_up_at_ms = request->gateway->now_ms;
+        admission_await_client(upload, request->gateway->now_ms);
+    }
 }
 
 void gateway__body_charge(struct gateway__request *request) {
-    struct admission *admission = request->gateway->admission;
-    admission_client client = request->connection->client;
     update_upload(request);
-    admission_give_back(admission, ADMISSION_HTTP_BODIES, client, request->charged_bytes);
-    request->charged_bytes = request->upload.is_granted ? 0 : held_bytes(request);
-    admission_take(admission, ADMISSION_HTTP_BODIES, client, request->charged_bytes);
+    admission_resize(&request->body_memory,
+                     request->upload_memory.bytes > 0 ? 0 : held_bytes(request));
 }
 
 /* Large bodies that wait leave some room for small ones. */
-static bool has_room(const struct gateway__request *request, size_t len) {
-    const struct admission *admission = request->gateway->admission;
-    size_t bytes = request->charged_bytes + len;
-    size_t maximum = admission_maximum(admission, ADMISSION_HTTP_BODIES);
+static bool has_room(struct gateway__request *request, size_t len) {
+    size_t bytes = request->body_memory.bytes + len;
     bool is_small =
         bytes <= ADMISSION_SMALL_BYTES_MAX && request->announced_bytes <= ADMISSION_SMALL_BYTES_MAX;
-    return request->upload.is_granted || bytes <= TINY_BYTES_MAX ||
-           admission_used(admission, ADMISSION_HTTP_BODIES) + len <=
-               (is_small ? maximum : maximum / 8 * 7);
+    if (request->upload_memory.bytes > 0 || bytes <= TINY_BYTES_MAX)
+        return true;
+    return is_small ? admission_reserve(&request->body_memory, bytes, request->gateway->now_ms)
+                    : admission_level(request->gateway->admission, ADMISSION_HTTP_BODIES) <
+                          ADMISSION_NEARLY_FULL;
 }
 
 /* ---- Receiving ------------------------------------------------------------------------------- */
@@ -114,7 +112,6 @@ static void refuse(struct gateway__request *request, const char *reason) {
 }
 
 void gateway__body_evict(struct gateway__request *request) {
-    admission_count_refusal(request->gateway->admission, ADMISSION_HTTP_UPLOADS);
     log_every(10000, LOG_LEVEL_WARN,
               "refused an HTTP request whose body arrives too slowly, because others need its "
               "memory",
@@ -124,7 +121,6 @@ void gateway__body_evict(struct gateway__request *request) {
 
 void gateway__request_put_body(struct gateway__request *request, struct bytes data) {
     const struct gateway__call *call = &request->call;
-    struct gateway__claim *upload = &request->upload;
     gateway__request_schedule(request);
     if (request->response.is_complete || call->has_ended || call->is_out_complete)
         return;
@@ -135,9 +131,12 @@ void gateway__request_put_body(struct gateway__request *request, struct bytes da
         refuse(request, GATEWAY__TOO_MANY);
     } else {
         gateway__buffer_put(&request->body, data);
-        if (upload->blocked_at_ms != 0)
-            upload->blocked_at_ms = least(upload->blocked_at_ms + data.len / SLOWEST_BYTES_PER_MS,
-                                          request->gateway->now_ms);
+        if (request->body_kept_up_at_ms != 0) {
+            request->body_kept_up_at_ms =
+                least(request->body_kept_up_at_ms + data.len / SLOWEST_BYTES_PER_MS,
+                      request->gateway->now_ms);
+            admission_note_progress(&request->upload_memory, request->body_kept_up_at_ms);
+        }
         gateway__body_charge(request);
     }
 }

@@ -106,8 +106,7 @@ static void serve_variables(struct gateway__request *request) {
 static void serve_metrics(struct gateway__request *request) {
     struct gateway *gateway = request->gateway;
     size_t len = 0;
-    if (!gateway__budget_claim(&gateway->budget, &request->claim, METRICS_BYTES, GATEWAY__PAGES,
-                               gateway->now_ms))
+    if (!gateway__reserve(request, &request->response_memory, ADMISSION_HTTP_PAGES, METRICS_BYTES))
         return;
     char *text = gateway->config.print_metrics(gateway->config.context, &len);
     if (text == NULL) {
@@ -115,7 +114,7 @@ static void serve_metrics(struct gateway__request *request) {
         return;
     }
     gateway__buffer_adopt(&request->response.body, text, len);
-    request->claim.blocked_at_ms = gateway->now_ms;
+    gateway__await_reader(request);
     gateway__respond(request, 200, "text/plain; version=0.0.4; charset=utf-8");
 }
 
@@ -183,13 +182,14 @@ static void parse_target(struct gateway__request *request) {
     gateway__fields_add_query(&request->query, query);
 }
 
-static bool has_memory(const struct gateway__request *request) {
-    struct admission *admission = request->gateway->admission;
-    enum status status = admission_check(admission, ADMISSION_HTTP_CALLS,
-                                         request->connection->client, ADMISSION_HTTP_CALL_BYTES);
-    if (status != STATUS_OK)
-        admission_count_refusal(admission, ADMISSION_HTTP_CALLS);
-    return status == STATUS_OK;
+/* The request was counted when its first header arrived, without a look at the limit. */
+static bool has_memory(struct gateway__request *request) {
+    admission_release(&request->own_memory);
+    if (admission_reserve(&request->own_memory, ADMISSION_HTTP_CALL_BYTES,
+                          request->gateway->now_ms))
+        return true;
+    admission_count_refusal(request->gateway->admission, ADMISSION_HTTP_CALLS);
+    return false;
 }
 
 void gateway__dispatch(struct gateway__request *request) {

@@ -3,7 +3,7 @@
  *   connection.c, tls.c              sockets
  *   http1.c, http2.c, websocket.c    protocols: turn bytes into requests, and responses into bytes
  *   request.c, dispatch.c            a request, and the choice of its handler
- *   body.c, budget.c                 the memory of bodies and responses
+ *   body.c                           the memory of request bodies
  *   methods.c, relay.c, health.c     handlers: JSON, gRPC, probes; tunnel.c for the debug pages
  *   call.c                           calls of the gRPC server
  *
@@ -13,7 +13,7 @@
 #ifndef PHALANX_GATEWAY_INTERNAL_H
 #define PHALANX_GATEWAY_INTERNAL_H
 
-#include "gateway/budget.h"
+#include "admission/admission.h"
 #include "gateway/gateway.h"
 
 #include <pthread.h>
@@ -52,9 +52,8 @@ struct gateway {
     LIST_HEAD(, gateway__connection) connections;
     atomic_size_t client_count; /* the connections that have a listener; any thread reads it */
     LIST_HEAD(, gateway__backend) backends;
-    bool has_waiting_claims;
+    bool has_waiting_requests;
     bool is_dismissing; /* clients are told to send no further request on their connections */
-    struct gateway__budget budget;
 
     pthread_mutex_t lock; /* over these: */
     struct gateway__arrivals arrivals;

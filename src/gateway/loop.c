@@ -102,17 +102,27 @@ static void for_each_connection(struct gateway *gateway,
 }
 
 static void sweep(struct gateway *gateway) {
-    struct gateway__claim *claim;
     for_each_connection(gateway, gateway__connection_check_timeouts);
-    while ((claim = gateway__budget_find_stalled(&gateway->budget, gateway->now_ms)) != NULL)
-        gateway__claim_evict(claim);
     gateway->sweep_at_ms = gateway->now_ms + SWEEP_MS;
+}
+
+/* Resumes the requests whose memory is granted now. */
+static void resume_waiting(struct gateway *gateway) {
+    static const enum admission_class classes[] = {ADMISSION_HTTP_PAGES, ADMISSION_HTTP_LISTS,
+                                                   ADMISSION_HTTP_UPLOADS};
+    struct admission_reservation *granted;
+    gateway->has_waiting_requests = false;
+    for (size_t i = 0; i < sizeof classes / sizeof classes[0]; i++) {
+        while ((granted = admission_next(gateway->admission, classes[i], gateway->now_ms)) != NULL)
+            gateway__request_schedule(granted->owner);
+        gateway->has_waiting_requests |= admission_has_waiting(gateway->admission, classes[i]);
+    }
 }
 
 static int wait_ms(const struct gateway *gateway) {
     if (!TAILQ_EMPTY(&gateway->tasks))
         return 0;
-    if (gateway->has_waiting_claims || gateway->is_dismissing)
+    if (gateway->has_waiting_requests || gateway->is_dismissing)
         return RETRY_MS;
     return gateway->client_count > 0 ? SWEEP_MS : -1;
 }
@@ -131,7 +141,7 @@ static void run_once(struct gateway *gateway) {
     run_tasks(gateway);
     if (gateway->now_ms >= gateway->sweep_at_ms)
         sweep(gateway);
-    gateway->has_waiting_claims = gateway__budget_run(&gateway->budget, gateway->now_ms);
+    resume_waiting(gateway);
 }
 
 static void drain_if_silent(struct gateway__connection *connection) {
@@ -161,16 +171,11 @@ static void *run(void *argument) {
 
 /* ---- Start and stop -------------------------------------------------------------------------- */
 
-static void on_grant(struct gateway__claim *claim) {
-    gateway__request_schedule(gateway__request_of_claim(claim));
-}
-
 struct gateway *gateway_new(const struct gateway_config *config) {
     struct gateway *gateway = calloc(1, sizeof *gateway);
     CHECK(gateway != NULL);
     gateway->config = *config;
     gateway->admission = rpc_server_admission(config->server);
-    gateway__budget_init(&gateway->budget, gateway->admission, on_grant);
     gateway->json = rpc_json_new();
     TAILQ_INIT(&gateway->tasks);
     STAILQ_INIT(&gateway->arrivals);

@@ -2,7 +2,6 @@
 #include "gateway/request.h"
 #include "gateway/routes.h"
 #include "gateway/tls.h"
-#include "os/clock.h"
 #include "rpc/server/in_process.h"
 
 #include <stdlib.h>
@@ -120,8 +119,9 @@ static struct bytes message_in(const struct gateway__buffer *buffer, size_t len)
 
 /* The body has all of a message's text. */
 static void offer_text(struct gateway__request *request) {
-    gateway__budget_resize(&request->gateway->budget, &request->claim, request->response.body.len);
-    request->claim.blocked_at_ms = clock_ms();
+    if (request->response_memory.bytes > 0)
+        admission_resize(&request->response_memory, request->response.body.len);
+    gateway__await_reader(request);
     if (request->method.answers_many && request->response.status == 0)
         gateway__begin_stream(request, 200, GATEWAY__JSON);
 }
@@ -177,7 +177,7 @@ static void print_step(struct gateway__request *request) {
     while (status == STATUS_BUSY && output->len < end)
         status = rpc_json_printer_step(request->printer);
     if (!request->method.answers_many)
-        request->claim.blocked_at_ms = clock_ms();
+        gateway__await_reader(request);
     if (status == STATUS_BUSY) {
         if (request->method.answers_many)
             gateway__request_schedule(request);
@@ -200,10 +200,9 @@ static void print_step(struct gateway__request *request) {
 
 static bool claim_memory(struct gateway__request *request, size_t len) {
     bool is_text_held = request->method.answers_many || len <= WHOLE_BYTES_MAX;
-    return gateway__budget_claim(&request->gateway->budget, &request->claim,
-                                 is_text_held ? JSON_FACTOR * len : len + len / 2,
-                                 len > PAGE_BYTES_MAX ? GATEWAY__LISTS : GATEWAY__PAGES,
-                                 request->gateway->now_ms);
+    return gateway__reserve(request, &request->response_memory,
+                            len > PAGE_BYTES_MAX ? ADMISSION_HTTP_LISTS : ADMISSION_HTTP_PAGES,
+                            is_text_held ? JSON_FACTOR * len : len + len / 2);
 }
 
 static void receive_message(struct gateway__request *request) {
@@ -229,7 +228,7 @@ static void end_stream(struct gateway__request *request) {
         gateway__buffer_put_text(&request->response.body, "}\n");
     }
     request->response.is_complete = true;
-    gateway__budget_release(&request->gateway->budget, &request->claim);
+    admission_release(&request->response_memory);
 }
 
 static void end_unary(struct gateway__request *request) {
@@ -244,7 +243,7 @@ static void end_unary(struct gateway__request *request) {
         return;
     }
     gateway__buffer_clear(&request->response.body);
-    gateway__budget_release(&request->gateway->budget, &request->claim);
+    admission_release(&request->response_memory);
     gateway__respond_error(request, code, detail);
 }
 

@@ -32,6 +32,13 @@ static void run(struct gateway__task *task) {
     gateway__connection_schedule(connection);
 }
 
+static void init_memory(struct gateway__request *request, struct admission_reservation *memory,
+                        enum admission_class class) {
+    admission_reservation_init(memory, request->gateway->admission, class,
+                               request->connection->client);
+    memory->owner = request;
+}
+
 struct gateway__request *gateway__request_new(struct gateway__connection *connection) {
     struct gateway__request *request = calloc(1, sizeof *request);
     CHECK(request != NULL);
@@ -40,19 +47,20 @@ struct gateway__request *gateway__request_new(struct gateway__connection *connec
     request->connection = connection;
     gateway__body_begin(request);
     LIST_INSERT_HEAD(&connection->requests, request, link);
-    request->claim.entry.client = request->upload.entry.client = connection->client;
-    admission_take(request->gateway->admission, ADMISSION_HTTP_CALLS, connection->client,
-                   ADMISSION_HTTP_CALL_BYTES);
+    init_memory(request, &request->own_memory, ADMISSION_HTTP_CALLS);
+    init_memory(request, &request->body_memory, ADMISSION_HTTP_BODIES);
+    init_memory(request, &request->upload_memory, ADMISSION_HTTP_UPLOADS);
+    init_memory(request, &request->response_memory, ADMISSION_HTTP_PAGES);
+    admission_resize(&request->own_memory, ADMISSION_HTTP_CALL_BYTES);
     return request;
 }
 
 void gateway__request_free(struct gateway__request *request) {
     end_input(request);
-    gateway__budget_release(&request->gateway->budget, &request->claim);
+    admission_release(&request->response_memory);
     gateway__unschedule(request->gateway, &request->task);
     LIST_REMOVE(request, link);
-    admission_give_back(request->gateway->admission, ADMISSION_HTTP_CALLS,
-                        request->connection->client, ADMISSION_HTTP_CALL_BYTES);
+    admission_release(&request->own_memory);
     gateway__stop_printing(request);
     gateway__buffer_clear(&request->headers);
     gateway__buffer_clear(&request->query);
@@ -72,37 +80,34 @@ static void abort_request(struct gateway__request *request) {
     request->handler = NULL;
     gateway__stop_printing(request);
     gateway__request_schedule(request);
-    gateway__budget_release(&request->gateway->budget, &request->claim);
+    admission_release(&request->response_memory);
 }
 
 void gateway__request_check_timeout(struct gateway__request *request) {
     if (gateway__body_is_overdue(request))
         abort_request(request);
-}
-
-struct gateway__request *gateway__request_of_claim(struct gateway__claim *claim) {
-    return claim->pool->class == ADMISSION_HTTP_UPLOADS
-               ? CONTAINER_OF(claim, struct gateway__request, upload)
-               : CONTAINER_OF(claim, struct gateway__request, claim);
-}
-
-void gateway__claim_evict(struct gateway__claim *claim) {
-    struct gateway__request *request = gateway__request_of_claim(claim);
-    if (request->connection->task.is_scheduled && request->stream_id == 0) {
-        /* The delay may be this thread's: look again when the connection has had its turn. */
-        claim->blocked_at_ms = request->gateway->now_ms - GATEWAY__STALL_MS + 1;
+    /* The delay may be this thread's: look again when the connection has had its turn. */
+    if (request->connection->task.is_scheduled && request->stream_id == 0)
         return;
-    }
-    if (claim == &request->upload) {
+    if (admission_take_eviction(&request->upload_memory, request->gateway->now_ms))
         gateway__body_evict(request);
+    if (!admission_take_eviction(&request->response_memory, request->gateway->now_ms))
         return;
-    }
-    admission_count_refusal(request->gateway->admission, request->claim.pool->class);
     log_every(
         10000, LOG_LEVEL_WARN,
         "an HTTP client is not reading its response; its request was cancelled to free memory",
         log_text("client", request->connection->host), log_text("path", request->path));
     abort_request(request);
+}
+
+bool gateway__reserve(struct gateway__request *request, struct admission_reservation *memory,
+                      enum admission_class class, size_t bytes) {
+    if (memory->bytes == 0 && memory->wanted_bytes == 0) {
+        memory->class = class;
+        if (!admission_reserve(memory, bytes, request->gateway->now_ms))
+            admission_wait(memory, bytes, request->gateway->now_ms);
+    }
+    return memory->wanted_bytes == 0;
 }
 
 /* ---- The request ----------------------------------------------------------------------------- */
@@ -117,14 +122,19 @@ bool gateway__has_verb(const struct gateway__request *request, const char *verb)
 
 /* ---- The response ---------------------------------------------------------------------------- */
 
+void gateway__await_reader(struct gateway__request *request) {
+    if (request->response_memory.bytes > 0)
+        admission_await_client(&request->response_memory, clock_ms());
+}
+
 void gateway__request_on_sent(struct gateway__request *request) {
-    if (request->response.body.len > 0) {
-        request->claim.blocked_at_ms = clock_ms();
+    if (request->response_memory.bytes > 0)
+        admission_note_progress(&request->response_memory, clock_ms());
+    if (request->response.body.len > 0)
         return;
-    }
-    request->claim.blocked_at_ms = 0;
+    admission_stop_awaiting(&request->response_memory);
     if (request->printer == NULL)
-        gateway__budget_release(&request->gateway->budget, &request->claim);
+        admission_release(&request->response_memory);
     gateway__request_schedule(request);
 }
 

@@ -44,16 +44,19 @@ struct gateway__request {
     struct gateway__buffer query;
     struct gateway__buffer body;
     bool is_body_complete;
-    uint64_t body_due_at_ms;      /* UINT64_MAX: the body is a stream */
-    size_t announced_bytes;       /* of the body, or of a stream's present message; 0: not known */
-    size_t charged_bytes;         /* of ADMISSION_HTTP_BODIES */
-    struct gateway__claim upload; /* for a large body */
+    uint64_t body_due_at_ms;     /* UINT64_MAX: the body is a stream */
+    size_t announced_bytes;      /* of the body, or of a stream's present message; 0: not known */
+    uint64_t body_kept_up_at_ms; /* of a large body: until when it has arrived fast enough */
 
     /* Runs after each change, until the response is complete. */
     void (*handler)(struct gateway__request *request);
     struct gateway__call call;
     struct gateway__response response;
-    struct gateway__claim claim;
+
+    struct admission_reservation own_memory;
+    struct admission_reservation body_memory;   /* a small body, or the start of a large one */
+    struct admission_reservation upload_memory; /* all of a large body */
+    struct admission_reservation response_memory;
 
     /* methods.c */
     const char *method_path;
@@ -86,10 +89,8 @@ void gateway__request_on_sent(struct gateway__request *request);
 /* ---- For the loop ---------------------------------------------------------------------------- */
 
 void gateway__request_schedule(struct gateway__request *request);
+/* Ends it if its body is overdue, or its memory was taken away. */
 void gateway__request_check_timeout(struct gateway__request *request);
-struct gateway__request *gateway__request_of_claim(struct gateway__claim *claim);
-/* It is stalled. Afterwards it is not. */
-void gateway__claim_evict(struct gateway__claim *claim);
 
 /* ---- body.c, for request.c ------------------------------------------------------------------- */
 
@@ -101,6 +102,13 @@ bool gateway__body_is_overdue(struct gateway__request *request);
 void gateway__body_evict(struct gateway__request *request);
 
 /* ---- For handlers ---------------------------------------------------------------------------- */
+
+/* Whether the request has this memory. If not, it waits and is scheduled once it has; asking again
+ * keeps its place, its class and its size. */
+bool gateway__reserve(struct gateway__request *request, struct admission_reservation *memory,
+                      enum admission_class class, size_t bytes);
+/* The response has text that its client has to read. */
+void gateway__await_reader(struct gateway__request *request);
 
 /* `name` is in lower case. NULL: there is no such header. */
 const char *gateway__header(const struct gateway__request *request, const char *name);

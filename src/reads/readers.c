@@ -18,9 +18,8 @@
 #define EXPIRE_MS 100
 #define STOP_MS 2000
 
-/* There is one queue for each pool of memory, and one for reads that have not run yet. */
-#define NEW_READS RPC_REPLY_POOLS
-#define QUEUES (RPC_REPLY_POOLS + 1)
+/* Reads that have not run yet, that have their memory now, and that still wait for it. */
+enum { NEW_READS, GRANTED_READS, WAITING_READS, QUEUES };
 
 struct read {
     struct admission_entry entry;
@@ -45,6 +44,7 @@ struct reader {
 struct readers {
     struct readers_config config;
     struct replica *replica;
+    struct admission *admission; /* once a read has waited for memory */
     struct reader threads[THREADS];
     struct admission_queue queues[QUEUES];
     size_t next_queue;
@@ -67,6 +67,22 @@ static void enqueue(struct readers *readers, size_t queue, struct read *read) {
 static void dequeue(struct readers *readers, size_t queue, struct read *read) {
     admission_queue_remove(&readers->queues[queue], &read->entry);
     readers->waiting--;
+}
+
+static void wait_for_memory(struct readers *readers, struct read *read) {
+    read->reply.memory->owner = read;
+    readers->admission = read->reply.memory->admission;
+    admission_wait(read->reply.memory, read->reply.needed_bytes, clock_ms());
+    enqueue(readers, WAITING_READS, read);
+}
+
+static void take_granted(struct readers *readers, enum admission_class class, uint64_t now_ms) {
+    struct admission_reservation *memory;
+    while (admission_queue_first(&readers->queues[WAITING_READS]) != NULL &&
+           (memory = admission_next(readers->admission, class, now_ms)) != NULL) {
+        dequeue(readers, WAITING_READS, memory->owner);
+        enqueue(readers, GRANTED_READS, memory->owner);
+    }
 }
 
 static void read_free(struct read *read) {
@@ -120,7 +136,7 @@ static void on_done(struct callback *event) {
     if (reader->read->is_inspection || reader->has_responded)
         read_free(reader->read);
     else
-        enqueue(readers, reader->read->reply.pool, reader->read);
+        wait_for_memory(readers, reader->read);
     reader->read = NULL;
     readers->running--;
     readers->run_at_ms = 0;
@@ -205,26 +221,23 @@ static bool has_its_threads(const struct readers *readers, admission_client clie
     return count >= THREADS / 2;
 }
 
-/* A client that has its share is passed over. One that waits for a full pool is not, or smaller
- * responses could starve it. */
 static struct read *choose(struct readers *readers, size_t queue, uint64_t now_ms) {
     for (struct admission_entry *entry = admission_queue_first(&readers->queues[queue]);
          entry != NULL; entry = admission_queue_next(entry)) {
         struct read *read = CONTAINER_OF(entry, struct read, entry);
-        if (has_its_threads(readers, read->entry.client) ||
-            (queue == NEW_READS && rpc_large_reply_yields(&read->reply, now_ms)))
-            continue;
-        enum status status = queue == NEW_READS ? STATUS_OK : rpc_large_reply_reserve(&read->reply);
-        if (status != STATUS_OVERLOAD)
-            return status == STATUS_OK ? read : NULL;
+        if (!has_its_threads(readers, read->entry.client) &&
+            (queue != NEW_READS || !rpc_large_reply_yields(&read->reply, now_ms)))
+            return read;
     }
     return NULL;
 }
 
 static void start_all(struct readers *readers, struct state_ref *state, uint64_t now_ms) {
     size_t misses = 0;
-    while (misses < QUEUES && can_start(readers)) {
-        size_t queue = readers->next_queue++ % QUEUES;
+    take_granted(readers, ADMISSION_LISTS, now_ms);
+    take_granted(readers, ADMISSION_PAGES, now_ms);
+    while (misses < WAITING_READS && can_start(readers)) {
+        size_t queue = readers->next_queue++ % WAITING_READS;
         struct read *read = choose(readers, queue, now_ms);
         misses = read == NULL ? misses + 1 : 0;
         if (read == NULL)

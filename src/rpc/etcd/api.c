@@ -143,5 +143,5 @@ void rpc__etcd_maintenance_on_call(struct rpc_call *call) {
     answer.code = error.code;
     answer.detail = error.detail;
     answer.has_body = error.code == GRPC_STATUS_OK;
-    rpc__call_answer(call, &answer);
+    rpc__call_respond(call, &answer);
 }

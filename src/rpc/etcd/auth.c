@@ -2,7 +2,6 @@
  * of the passwords; all else is a request as any other. */
 #include "rpc/etcd/codec_auth.h"
 #include "rpc/server/caller.h"
-#include "rpc/server/in_process.h"
 
 #include <grpc/byte_buffer.h>
 #include <stdio.h>
@@ -36,9 +35,8 @@ static struct work *work_new(struct rpc_call *call) {
     CHECK(work != NULL);
     work->call = call;
     work->password.is_wanted = is_wanted;
-    if (rpc__in_process_metadata(call, RPC_CLIENT_HOST, work->password.peer,
-                                 AUTH_PEER_BYTES_MAX - 1) == 0)
-        rpc__peer_of(call->grpc, work->password.peer);
+    _Static_assert(AUTH_PEER_BYTES_MAX >= NODE_CLIENT_BYTES_MAX, "an address fits");
+    rpc__call_address(call, work->password.peer);
     rpc__server_hold(call->queue->server);
     return work;
 }
@@ -122,7 +120,7 @@ static const struct rpc__error no_password = {
 static const struct rpc__error no_key = {GRPC_STATUS_UNAVAILABLE, "etcdserver: no leader"};
 
 static void answer_error(struct rpc_call *call, const struct rpc__error *error) {
-    rpc__call_return(call, &(struct rpc__answer){.code = error->code, .detail = error->detail});
+    rpc__call_respond(call, &(struct rpc__answer){.code = error->code, .detail = error->detail});
 }
 
 static void answer_token(const struct work *work) {
@@ -135,11 +133,11 @@ static void answer_token(const struct work *work) {
         answer_error(work->call, &no_key);
         return;
     }
-    rpc__call_return(work->call,
-                     &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                           .has_body = true,
-                                           .body = rpc__etcd_token_encode(&member, &work->response,
-                                                                          token)});
+    rpc__call_respond(work->call,
+                      &(struct rpc__answer){.code = GRPC_STATUS_OK,
+                                            .has_body = true,
+                                            .body = rpc__etcd_token_encode(&member, &work->response,
+                                                                           token)});
 }
 
 static void on_compared(struct auth_password *password) {

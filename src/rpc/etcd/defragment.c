@@ -24,5 +24,5 @@ void rpc_reply_defragment(struct rpc_call *call, enum status status) {
     struct rpc__answer answer = {.has_body = true, .body = grpc_empty_slice()};
     if (status != STATUS_OK)
         answer = (struct rpc__answer){.code = rpc__code_of(status), .detail = detail_of(status)};
-    rpc__call_return(call, &answer);
+    rpc__call_respond(call, &answer);
 }

@@ -16,7 +16,6 @@ struct keep_alive {
     bool has_heard_all;
     bool is_draining;
     bool is_forwarded;
-    struct rpc__caller *caller;
 };
 
 static void go_on(struct rpc__stream *stream, struct keep_alive *keep_alive) {
@@ -44,12 +43,10 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
 
 static void on_message(struct rpc__stream *stream, grpc_slice message) {
     struct keep_alive *keep_alive = rpc__stream_user(stream);
-    struct rpc_call *call = rpc__call_inside(rpc__stream_queue(stream), rpc__stream_route(stream),
-                                             keep_alive->caller, message, on_answer, stream);
-    call->client = rpc__stream_client(stream);
+    struct rpc_call *call =
+        rpc__stream_call(stream, rpc__stream_route(stream), message, on_answer, stream);
     call->is_forwarded = keep_alive->is_forwarded;
     keep_alive->renewals++;
-    rpc__stream_ref(stream);
     rpc__call_begin_pipelined(call);
     go_on(stream, keep_alive);
 }
@@ -66,35 +63,21 @@ static void on_drain(struct rpc__stream *stream) {
     go_on(stream, keep_alive);
 }
 
-static void on_over(struct rpc__stream *stream) {
-    rpc__stream_unref(stream);
-}
-
-static void on_free(struct rpc__stream *stream) {
-    rpc__caller_unref(((struct keep_alive *)rpc__stream_user(stream))->caller);
-}
-
 static const struct rpc__stream_kind kind = {
     .user_bytes = sizeof(struct keep_alive),
     .queue_bytes_max = QUEUE_BYTES_MAX,
+    .may_need_leader = true,
     .on_message = on_message,
     .on_half_close = on_half_close,
     .on_drain = on_drain,
-    .on_over = on_over,
-    .on_free = on_free,
+    .on_over = rpc__stream_unref,
 };
 
 void rpc__etcd_keep_alive_on_call(struct rpc_call *call) {
-    bool needs_leader = rpc__call_needs_leader(call);
-    if (rpc__refuse_stream(call) || (needs_leader && rpc__refuse_if_leaderless(call)))
-        return;
     bool is_forwarded = rpc_call_is_forwarded(call);
-    struct rpc__caller *caller = rpc__caller_ref(call->caller);
     struct rpc__stream *stream = rpc__stream_open(call, &kind);
-    struct keep_alive *keep_alive = rpc__stream_user(stream);
-    keep_alive->is_forwarded = is_forwarded;
-    keep_alive->caller = caller;
-    if (needs_leader)
-        rpc__stream_need_leader(stream);
+    if (stream == NULL)
+        return;
+    ((struct keep_alive *)rpc__stream_user(stream))->is_forwarded = is_forwarded;
     rpc__stream_receive(stream);
 }

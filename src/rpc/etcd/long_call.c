@@ -78,12 +78,9 @@ void rpc__long_call_ask(struct rpc__long_call *call, const struct kv_request *re
     call->is_busy = true;
     call->then = then;
     call->operation = request->operation;
-    rpc__stream_ref(call->stream);
     struct rpc__route *route = rpc__route_find(call->queue->server, bytes_of_text(path));
-    struct rpc_call *inside =
-        rpc__call_inside(call->queue, route, call->watch.caller, message, on_answer, call);
+    struct rpc_call *inside = rpc__stream_call(call->stream, route, message, on_answer, call);
     grpc_slice_unref(message);
-    inside->client = rpc__stream_client(call->stream);
     rpc__call_begin_pipelined(inside);
 }
 
@@ -143,22 +140,17 @@ struct rpc__long_call *rpc__long_call_open(struct rpc_call *from,
                                            rpc__long_go_on *go_on) {
     struct rpc__queue *queue = from->queue;
     const struct rpc__method *method = from->method;
-    bool needs_leader = rpc__call_needs_leader(from);
-    if (rpc__refuse_stream(from) || (needs_leader && rpc__refuse_if_leaderless(from)))
-        return NULL;
     rpc__sender_find(from);
-    struct rpc__caller *caller = rpc__caller_ref(from->caller);
     struct rpc__stream *stream = rpc__stream_open(from, kind);
+    if (stream == NULL)
+        return NULL;
     struct rpc__long_call *call = rpc__stream_user(stream);
-    call->watch.caller = caller;
     call->stream = stream;
     call->queue = queue;
     call->method = method;
     call->go_on = go_on;
     call->pause.run = on_pause_over;
     rpc__server_hold(queue->server); /* requests may follow the end of the stream */
-    if (needs_leader)
-        rpc__stream_need_leader(stream);
     return call;
 }
 
@@ -176,7 +168,6 @@ void rpc__long_call_close(struct rpc__long_call *call) {
     struct rpc_server *server = call->queue->server;
     CHECK(call->is_over && !call->is_busy);
     rpc__timer_clear(&call->pause);
-    rpc__caller_unref(call->watch.caller);
     rpc__stream_unref(call->stream);
     rpc__server_release(server);
 }

@@ -61,6 +61,7 @@ static const struct rpc__stream_kind kind = {
     .user_bytes = sizeof(struct observation),
     .queue_bytes_max = QUEUE_BYTES_MAX,
     .on_room = rpc__long_call_on_wake,
+    .may_need_leader = true,
     .on_wake = rpc__long_call_on_wake,
     .on_users_changed = rpc__long_call_on_users_changed,
     .on_over = rpc__long_call_on_over,

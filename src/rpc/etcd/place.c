@@ -306,6 +306,7 @@ static void on_free(struct rpc__stream *stream) {
 
 static const struct rpc__stream_kind kind = {
     .user_bytes = sizeof(struct place),
+    .may_need_leader = true,
     .on_wake = rpc__long_call_on_wake,
     .on_users_changed = rpc__long_call_on_users_changed,
     .on_over = rpc__long_call_on_over,

@@ -24,8 +24,7 @@
 enum { PREFIX, ITEMS, SUMMARY, PIECES };
 
 struct listing {
-    struct rpc__origin origin;
-    struct rpc__caller *caller;
+    struct rpc__stream *stream;
     struct kv_request request; /* for the next page */
     uint8_t *span_memory;
     int64_t items_left;
@@ -54,17 +53,15 @@ static void set_span(struct listing *l, struct kv_span span, bool is_after) {
 }
 
 static void ask_for_page(struct listing *l) {
-    struct rpc__queue *queue = rpc__stream_queue(l->origin.stream);
+    struct rpc__queue *queue = rpc__stream_queue(l->stream);
     const char *path;
     if (l->request.range.limit > l->items_left)
         l->request.range.limit = l->items_left;
     grpc_slice message = rpc__etcd_client_encode(&l->request, NULL, &path);
     struct rpc__route *route = rpc__route_find(queue->server, bytes_of_text(path));
-    struct rpc_call *call = rpc__call_inside(queue, route, l->caller, message, on_page, l);
+    struct rpc_call *call = rpc__stream_call(l->stream, route, message, on_page, l);
     grpc_slice_unref(message);
-    call->origin = &l->origin;
-    call->client = rpc__stream_client(l->origin.stream);
-    rpc__stream_ref(l->origin.stream);
+    call->origin = rpc__stream_origin(l->stream);
     rpc__call_begin_pipelined(call);
 }
 
@@ -138,15 +135,14 @@ static void advance(struct listing *l, const struct rpc__etcd_page *page) {
     size_t items = page->response.result.item_count;
     if (range->revision <= 0)
         range->revision = l->summary.revision;
-    l->request.is_stale =
-        rpc__etcd_revision(rpc__stream_server(l->origin.stream)) >= l->summary.revision;
+    l->request.is_stale = rpc__etcd_revision(rpc__stream_server(l->stream)) >= l->summary.revision;
     range->limit = (int64_t)least(16 * items, PAGE_BYTES * items / page->items.len + 1);
-    l->origin.skips_count = true;
+    rpc__stream_origin(l->stream)->skips_count = true;
     set_span(l, (struct kv_span){page->last_key, range->span.end}, true);
 }
 
 static void take_page(struct listing *l, const grpc_slice *body) {
-    struct rpc__stream *stream = l->origin.stream;
+    struct rpc__stream *stream = l->stream;
     struct rpc__etcd_page page;
     if (!rpc__etcd_page_parse(rpc__slice_bytes(body), &page)) {
         rpc__stream_end(stream, GRPC_STATUS_INTERNAL, "the leader's response is malformed");
@@ -166,16 +162,15 @@ static void take_page(struct listing *l, const grpc_slice *body) {
 static void on_page(void *asker, const struct rpc__answer *answer) {
     struct listing *l = asker;
     if (!answer->has_body) {
-        rpc__stream_end(l->origin.stream, answer->code, answer->detail);
+        rpc__stream_end(l->stream, answer->code, answer->detail);
     } else {
         if (!l->is_over)
             take_page(l, &answer->body);
         grpc_slice_unref(answer->body);
     }
-    rpc__stream_unref(l->origin.stream);
+    rpc__stream_unref(l->stream);
 }
 
-/* A page refers to its stream, through its grant. */
 static void on_over(struct rpc__stream *stream) {
     struct listing *l = rpc__stream_user(stream);
     l->is_over = true;
@@ -190,7 +185,6 @@ static void on_drain(struct rpc__stream *stream) {
 static void on_free(struct rpc__stream *stream) {
     struct listing *l = rpc__stream_user(stream);
     free(l->span_memory);
-    rpc__caller_unref(l->caller);
 }
 
 static const struct rpc__stream_kind kind = {
@@ -223,20 +217,21 @@ void rpc__etcd_range_stream_on_call(struct rpc_call *call) {
         rpc__call_refuse(call, error.code, error.detail);
         return;
     }
-    if (rpc__refuse_stream(call))
-        return;
     bool is_paged = kv_range_is_in_key_order(range);
-    struct listing first = {.origin = {.page_bytes = is_paged ? PAGE_BYTES : SIZE_MAX},
-                            .caller = rpc__caller_ref(call->caller),
-                            .request = call->request,
+    struct listing first = {.request = call->request,
                             .items_left = range->limit > 0 ? range->limit : INT64_MAX,
                             .has_limit = range->limit > 0 || range->is_count_only};
     set_span(&first, range->span, false);
     if (is_paged)
         first.request.range.limit = FIRST_LIMIT;
-    first.origin.skips_count = !first.has_limit;
-    first.origin.stream = rpc__stream_open(call, &kind);
-    struct listing *l = rpc__stream_user(first.origin.stream);
+    first.stream = rpc__stream_open(call, &kind);
+    if (first.stream == NULL) {
+        free(first.span_memory);
+        return;
+    }
+    rpc__stream_origin(first.stream)->page_bytes = is_paged ? PAGE_BYTES : SIZE_MAX;
+    rpc__stream_origin(first.stream)->skips_count = !first.has_limit;
+    struct listing *l = rpc__stream_user(first.stream);
     *l = first;
     ask_for_page(l);
 }

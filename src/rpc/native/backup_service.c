@@ -26,7 +26,7 @@ void rpc__backup_on_call(struct rpc_call *call) {
                                                               : "only the leader uploads a base");
         return;
     }
-    rpc__call_answer(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                                 .has_body = true,
-                                                 .body = rpc__taking_encode(&taking)});
+    rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
+                                                  .has_body = true,
+                                                  .body = rpc__taking_encode(&taking)});
 }

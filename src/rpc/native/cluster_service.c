@@ -25,8 +25,9 @@ void rpc__status_on_call(struct rpc_call *call) {
     uint8_t data[RPC__STATUS_BYTES_MAX];
     size_t len = rpc__status_encode(&status, data);
     grpc_slice body = grpc_slice_from_copied_buffer((const char *)data, len);
-    rpc__call_answer(call,
-                     &(struct rpc__answer){.code = GRPC_STATUS_OK, .has_body = true, .body = body});
+    rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
+                                                  .has_body = true,
+                                                  .body = body});
 }
 
 void rpc__clients_on_call(struct rpc_call *call) {
@@ -42,9 +43,9 @@ void rpc__clients_on_call(struct rpc_call *call) {
     rpc__tls_clients_read(clients);
     grpc_slice body = rpc__clients_encode(clients);
     free(clients);
-    rpc__call_return_bounded(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                                         .has_body = true,
-                                                         .body = body});
+    rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
+                                                  .has_body = true,
+                                                  .body = body});
 }
 
 static void send_report(struct rpc_call *call, const struct node_viewer *viewer) {
@@ -63,9 +64,9 @@ static void send_report(struct rpc_call *call, const struct node_viewer *viewer)
     handlers->on_report(handlers->context, &report);
     if (viewer != NULL && viewer->is_limited)
         report.reads = viewer->reads;
-    rpc__call_answer(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                                 .has_body = true,
-                                                 .body = codec->encode_report(&report)});
+    rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
+                                                  .has_body = true,
+                                                  .body = codec->encode_report(&report)});
 }
 
 /* GetReport, and others that ask for a part of the same. Only the read rules name keys. */

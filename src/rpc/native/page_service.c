@@ -36,9 +36,8 @@ void rpc__page_on_call(struct rpc_call *call) {
 
 void rpc_reply_page(struct rpc_call *call, struct bytes response) {
     struct rpc_server *server = call->queue->server;
-    rpc__call_return_bounded(call,
-                             &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                                   .has_body = true,
-                                                   .body = rpc__page_response_encode(response)});
+    rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
+                                                  .has_body = true,
+                                                  .body = rpc__page_response_encode(response)});
     rpc__server_release(server);
 }

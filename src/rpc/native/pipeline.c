@@ -4,7 +4,6 @@
 #include "rpc/codec/codec_pipeline.h"
 #include "rpc/native/service.h"
 #include "rpc/server/caller.h"
-#include "rpc/server/reply_buffer.h"
 #include "rpc/server/stream.h"
 
 #include <stdlib.h>
@@ -21,13 +20,10 @@
 
 struct pipeline {
     struct rpc__stream *stream;
-    struct rpc__origin origin;
-    struct rpc__caller *caller;
     grpc_slice message;           /* its requests are being begun */
     struct rpc__pipelined *parts; /* of `message`; NULL: there is none */
     struct rpc__route *route;     /* of the message's previous request, or NULL */
     size_t unanswered;
-    size_t largest_bytes; /* queued at once so far; one response may have any size */
     bool has_heard_all;
     bool is_draining;
     bool is_over;                /* its call is gone, and no further request begins */
@@ -69,20 +65,6 @@ static void send_responses(struct pipeline *pipeline) {
     grpc_slice_buffer_reset_and_unref(&pipeline->responses);
 }
 
-/* Responses count against the server's memory once they are queued, and large reads are refused
- * beyond it. Writes cannot be, so a client that does not take their responses loses its stream. */
-static void send_early(struct pipeline *pipeline) {
-    size_t bytes_max =
-        2 * admission_maximum(rpc__stream_admission(pipeline->stream), ADMISSION_RESPONSES);
-    size_t backlog = rpc__stream_backlog(pipeline->stream);
-    if (backlog > bytes_max + pipeline->largest_bytes)
-        rpc__stream_cancel(pipeline->stream, GRPC_STATUS_RESOURCE_EXHAUSTED,
-                           "too many responses wait for the client");
-    if (pipeline->responses.length > pipeline->largest_bytes)
-        pipeline->largest_bytes = pipeline->responses.length;
-    send_responses(pipeline);
-}
-
 static void on_answer(void *asker, const struct rpc__answer *answer) {
     struct question *question = asker;
     struct pipeline *pipeline = question->pipeline;
@@ -96,13 +78,15 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
     if (answer->detail != NULL)
         response.detail = bytes_of_text(answer->detail);
     grpc_slice encoded = rpc__pipeline_response_encode(&response);
-    if (answer->is_granted)
-        encoded = rpc__reply_copy_keeping(encoded, answer->body);
-    else if (answer->has_body)
+    if (answer->has_body)
         grpc_slice_unref(answer->body);
+    if (answer->charge != NULL) { /* the copy takes the place of the body */
+        admission_resize(&answer->charge->memory, GRPC_SLICE_LENGTH(encoded));
+        encoded = rpc__charge_slice(answer->charge, encoded);
+    }
     grpc_slice_buffer_add(&pipeline->responses, encoded);
     if (pipeline->responses.length >= MESSAGE_BYTES_ENOUGH)
-        send_early(pipeline);
+        send_responses(pipeline);
     free(question);
     pipeline->unanswered--;
     go_on_later(pipeline);
@@ -118,13 +102,11 @@ static void begin(struct pipeline *pipeline, const struct rpc__pipelined_request
     if (request->method.len > 0 || pipeline->route == NULL)
         pipeline->route = rpc__route_find(rpc__stream_server(pipeline->stream), request->method);
     grpc_slice message = rpc__slice_part(&pipeline->message, request->message);
-    rpc__stream_ref(pipeline->stream);
     pipeline->unanswered++;
-    struct rpc_call *call = rpc__call_inside(rpc__stream_queue(pipeline->stream), pipeline->route,
-                                             pipeline->caller, message, on_answer, question);
+    struct rpc_call *call =
+        rpc__stream_call(pipeline->stream, pipeline->route, message, on_answer, question);
     grpc_slice_unref(message);
-    call->origin = &pipeline->origin;
-    call->client = rpc__stream_client(pipeline->stream);
+    call->origin = rpc__stream_origin(pipeline->stream);
     call->deadline =
         rpc__deadline_after(request->timeout_ms > 0 ? request->timeout_ms : TIMEOUT_MS);
     rpc__receive_part(call, request->message.len);
@@ -208,7 +190,6 @@ static void on_free(struct rpc__stream *stream) {
         grpc_slice_unref(pipeline->message);
     rpc__pipelined_free(pipeline->parts);
     grpc_slice_buffer_destroy(&pipeline->responses);
-    rpc__caller_unref(pipeline->caller);
 }
 
 static const struct rpc__stream_kind kind = {
@@ -223,15 +204,12 @@ static const struct rpc__stream_kind kind = {
 };
 
 void rpc__pipeline_on_call(struct rpc_call *call) {
-    if (rpc__refuse_stream(call))
-        return;
     rpc__sender_find(call);
-    struct rpc__caller *caller = rpc__caller_ref(call->caller);
     struct rpc__stream *stream = rpc__stream_open(call, &kind);
+    if (stream == NULL)
+        return;
     struct pipeline *pipeline = rpc__stream_user(stream);
     pipeline->stream = stream;
-    pipeline->origin = (struct rpc__origin){.stream = stream};
-    pipeline->caller = caller;
     pipeline->go_on.run = go_on;
     grpc_slice_buffer_init(&pipeline->responses);
     rpc__stream_receive(stream);

@@ -27,9 +27,7 @@ static void on_verdict(void *asker, const struct rpc__answer *answer) {
     } else if (viewer->is_limited && ++search->rule < all->count) {
         uint8_t end[KEY_BYTES_MAX];
         const struct read_rule *rule = &all->rules[search->rule].rule;
-        struct kv_span span = {.key = bytes_of(rule->prefix, rule->prefix_len)};
-        size_t len = kv_prefix_end(span.key, end);
-        span.end = len > 0 ? bytes_of(end, len) : kv_smallest_key();
+        const struct kv_span span = kv_prefix_span(bytes_of(rule->prefix, rule->prefix_len), end);
         rpc__ask_right(call->queue, call->route->service, call->caller, KV_RIGHT_READ, &span,
                        on_verdict, search);
         return;

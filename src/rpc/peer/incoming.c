@@ -70,6 +70,7 @@ static void on_free(struct rpc__stream *stream) {
 
 static const struct rpc__stream_kind installing = {
     .user_bytes = sizeof(struct rpc_incoming),
+    .is_admitted = true,
     .on_message = on_message,
     .on_half_close = on_half_close,
     .on_drain = on_drain,

@@ -31,6 +31,8 @@ struct rpc_link *rpc__link_new(struct rpc__queue *queue, grpc_call *grpc) {
     link->queue = queue;
     link->grpc = grpc;
     link->refs = 1;
+    admission_reservation_init(&link->answers_memory, link->server->admission, ADMISSION_RESPONSES,
+                               0);
     link->sent.run = on_sent;
     link->received.run = on_received;
     link->closed.run = on_closed;

@@ -117,7 +117,8 @@ struct rpc_link {
     size_t held_bytes;
     struct rpc__out_queue out[RPC__ANSWERS + 1];
     bool has_answers_turn;
-    bool is_long_due;             /* the last packet left all long frames waiting */
+    bool is_long_due; /* the last packet left all long frames waiting */
+    struct admission_reservation answers_memory;
     size_t sending_answers_bytes; /* of what is being sent; in the ledger until then */
     struct rpc__asked_list asked[RPC__ASKED_BUCKETS];
     size_t asked_count;

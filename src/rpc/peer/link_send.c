@@ -47,7 +47,7 @@ enum status rpc__link_put(struct rpc_link *link, struct rpc__out_frame *frame,
     queue->count++;
     queue->bytes += bytes;
     if (kind == RPC__ANSWERS)
-        admission_take(link->server->admission, ADMISSION_RESPONSES, 0, bytes);
+        admission_resize(&link->answers_memory, link->answers_memory.bytes + bytes);
     return STATUS_OK;
 }
 
@@ -173,8 +173,7 @@ void rpc_link_take_traffic(struct rpc_link *link, struct node_traffic *traffic) 
 
 void rpc__link_answers_away(struct rpc_link *link) {
     if (link->sending_answers_bytes > 0)
-        admission_give_back(link->server->admission, ADMISSION_RESPONSES, 0,
-                            link->sending_answers_bytes);
+        admission_shrink_by(&link->answers_memory, link->sending_answers_bytes);
     link->sending_answers_bytes = 0;
 }
 

@@ -1,9 +1,6 @@
 #include "rpc/server/audit.h"
 
 #include "rpc/server/caller.h"
-#include "rpc/server/in_process.h"
-#include "rpc/server/stream_state.h"
-#include "rpc/transport/credentials.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,40 +16,22 @@ struct change_texts {
 
 /* ---- Who ------------------------------------------------------------------------------------- */
 
-/* gRPC's "ipv6:%5B::1%5D" becomes "::1". */
-static const char *ip_of(char *peer) {
-    char *ip = strncmp(peer, "ipv", strlen("ipv")) == 0 ? peer + strlen("ipv4:") : peer;
-    if (ip[0] == '[' || strncmp(ip, "%5B", strlen("%5B")) == 0) {
-        ip += ip[0] == '[' ? 1 : strlen("%5B");
-        ip[strcspn(ip, "]%")] = '\0';
-    }
-    return ip;
-}
-
-static void find_client(const struct rpc_call *call, char peer[static RPC__PEER_BYTES_MAX],
-                        struct auth_audit *audit) {
-    size_t len = rpc__in_process_metadata(call, RPC_CLIENT_HOST, peer, RPC__PEER_BYTES_MAX - 1);
-    peer[len] = '\0';
-    if (len == 0)
-        rpc__peer_of(call->grpc, peer);
-    audit->from = ip_of(peer);
-    audit->via = len > 0 ? "http" : rpc_call_is_forwarded(call) ? "forwarded" : "grpc";
+/* Before authentication is enabled, a client certificate still says who called. */
+static void find_client(const struct rpc_call *call, char address[static NODE_CLIENT_BYTES_MAX],
+                        uint8_t name[static NAME_BYTES_MAX], struct auth_audit *audit) {
+    bool is_forwarded = rpc_call_is_forwarded(call);
+    rpc__call_address(call, address);
+    audit->from = address;
+    audit->via = call->endpoint->is_in_process ? "http" : is_forwarded ? "forwarded" : "grpc";
     audit->by = rpc__caller_of(call->caller).user;
+    if (audit->by.len == 0 && !is_forwarded)
+        audit->by = bytes_of(name, rpc__call_certificate_name(call, name, NAME_BYTES_MAX));
 }
 
-static void find_stream_client(const struct rpc__stream *stream, struct auth_audit *audit) {
+static void find_stream_client(const struct rpc__origin *stream, struct auth_audit *audit) {
     audit->by = stream->identity.user;
     audit->from = stream->identity.address;
     audit->via = stream->via;
-}
-
-/* Before authentication is enabled, a client certificate still says who called. */
-static struct bytes name_in_certificate(const struct rpc_call *call,
-                                        uint8_t name[static NAME_BYTES_MAX]) {
-    size_t len = rpc__in_process_metadata(call, RPC_CLIENT_NAME, name, NAME_BYTES_MAX);
-    if (len == 0 && call->grpc != NULL && !rpc_call_is_forwarded(call))
-        len = rpc__credentials_common_name(call->grpc, name, NAME_BYTES_MAX);
-    return bytes_of(name, len);
 }
 
 /* ---- What ------------------------------------------------------------------------------------ */
@@ -60,6 +39,10 @@ static struct bytes name_in_certificate(const struct rpc_call *call,
 static struct bytes print_id(raft_id id, char text[static ID_BYTES_MAX]) {
     int len = snprintf(text, ID_BYTES_MAX, "%016" PRIx64, id);
     return bytes_of(text, id != 0 ? (size_t)len : 0);
+}
+
+static bool is_change_of_members(const struct rpc__method *method) {
+    return (method->flags & RPC__AUDITED) && (method->flags & RPC__FORWARDED_AS_CALL);
 }
 
 static void describe_members(struct rpc_call *call, struct change_texts *texts,
@@ -124,7 +107,7 @@ static bool is_in_doubt(const struct rpc__answer *answer) {
 }
 
 static void write_line(struct rpc_call *call, const struct rpc__answer *answer) {
-    char peer[RPC__PEER_BYTES_MAX];
+    char address[NODE_CLIENT_BYTES_MAX];
     uint8_t name[NAME_BYTES_MAX];
     struct change_texts texts = {0};
     const char *path = call->method->path;
@@ -134,12 +117,10 @@ static void write_line(struct rpc_call *call, const struct rpc__answer *answer) 
         audit.is_refused = !is_in_doubt(answer);
     }
     if (call->origin != NULL)
-        find_stream_client(call->origin->stream, &audit);
+        find_stream_client(call->origin, &audit);
     else
-        find_client(call, peer, &audit);
-    if (audit.by.len == 0)
-        audit.by = name_in_certificate(call, name);
-    if (call->method->on_call == rpc__change_on_call)
+        find_client(call, address, name, &audit);
+    if (is_change_of_members(call->method))
         describe_members(call, &texts, &audit);
     else if (call->has_request)
         audit.request = &call->request;
@@ -151,10 +132,11 @@ void rpc__audit(struct rpc_call *call, const struct rpc__answer *answer) {
         write_line(call, answer);
 }
 
-void rpc__stream_audit_denial(const struct rpc__stream *stream, const struct rpc__answer *answer) {
-    if (!is_denial(stream->route, answer))
+void rpc__audit_denial(const struct rpc__origin *stream, const struct rpc__route *route,
+                       const struct rpc__answer *answer) {
+    if (!is_denial(route, answer))
         return;
-    struct auth_audit audit = {.action = strrchr(stream->route->method->path, '/') + 1,
+    struct auth_audit audit = {.action = strrchr(route->method->path, '/') + 1,
                                .reason = answer->detail,
                                .is_refused = true};
     find_stream_client(stream, &audit);

@@ -4,6 +4,9 @@
 #include "rpc/server/caller.h"
 #include "rpc/server/denial.h"
 #include "rpc/server/in_process.h"
+#include "rpc/server/large_reply.h"
+#include "rpc/server/reply_buffer.h"
+#include "rpc/transport/credentials.h"
 #include "rpc/transport/grpc_release.h"
 
 #include <grpc/byte_buffer_reader.h>
@@ -12,6 +15,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* The response to a write takes the usual path below this size, unless many responses wait. */
+#define LARGE_WRITE_BYTES_MIN MIB
 
 /* A call's life:
  *
@@ -56,8 +62,8 @@ static void on_arrival(struct rpc__event *event, bool is_ok) {
     }
     rpc__call_arm(call->queue, call->endpoint);
     call->has_arrived = true;
-    atomic_fetch_add_explicit(&call->queue->server->open_calls, 1, memory_order_relaxed);
-    atomic_store_explicit(&call->queue->server->called_at_ms, clock_ms(), memory_order_relaxed);
+    atomic_fetch_add_explicit(&call->queue->open_calls, 1, memory_order_relaxed);
+    atomic_store_explicit(&call->queue->called_at_ms, clock_ms(), memory_order_relaxed);
     call->route = rpc__route_find(call->queue->server, rpc__slice_bytes(&call->details.method));
     call->method = call->route->method;
     call->deadline = call->details.deadline;
@@ -93,14 +99,28 @@ static void join_pieces(struct rpc_call *call) {
     grpc_slice_unref(whole);
 }
 
-/* gRPC says "ipv4:10.0.0.1:4321". Each connection has another port. */
-void rpc__peer_of(grpc_call *grpc, char ret_peer[static RPC__PEER_BYTES_MAX]) {
-    char *peer = grpc != NULL ? grpc_call_get_peer(grpc) : NULL;
-    char *port = peer != NULL ? strrchr(peer, ':') : NULL;
-    if (port != NULL)
-        *port = '\0';
-    snprintf(ret_peer, RPC__PEER_BYTES_MAX, "%s", peer != NULL ? peer : "");
+/* gRPC says "ipv4:10.0.0.1:4321", "ipv6:%5B::1%5D:4321" or "unix:PATH". Older releases have plain
+ * brackets. */
+void rpc__call_address(const struct rpc_call *call,
+                       char ret_address[static NODE_CLIENT_BYTES_MAX]) {
+    size_t len =
+        rpc__in_process_metadata(call, RPC_CLIENT_HOST, ret_address, NODE_CLIENT_BYTES_MAX - 1);
+    char *peer = len == 0 && call->grpc != NULL ? grpc_call_get_peer(call->grpc) : NULL;
+    ret_address[len] = '\0';
+    if (peer != NULL && strrchr(peer, ':') != NULL) {
+        const char *host = strncmp(peer, "ipv", 3) == 0 ? peer + strlen("ipv4:") : peer;
+        host += strncmp(host, "%5B", 3) == 0 ? 3 : *host == '[';
+        *strrchr(peer, ':') = '\0';
+        snprintf(ret_address, NODE_CLIENT_BYTES_MAX, "%s", host);
+    }
+    ret_address[strcspn(ret_address, "%]")] = '\0';
     gpr_free(peer);
+}
+
+size_t rpc__call_certificate_name(const struct rpc_call *call, uint8_t *name, size_t capacity) {
+    if (call->endpoint == NULL || call->endpoint->is_in_process)
+        return rpc__in_process_metadata(call, RPC_CLIENT_NAME, name, capacity);
+    return rpc__credentials_common_name(call->grpc, name, capacity);
 }
 
 bool rpc__call_body(struct rpc_call *call, struct bytes *ret_body) {
@@ -199,7 +219,7 @@ static void end(struct rpc_call *call) {
     to_phase(call, RPC__PHASE_ANSWERED, RPC__PHASE_OPEN);
     if (call->is_counted)
         atomic_fetch_sub_explicit(&server->in_flight, 1, memory_order_relaxed);
-    admission_give_back(server->admission, ADMISSION_RESPONSES, call->client, call->reply_bytes);
+    admission_release(&call->memory);
     call->is_away = true;
     if (!call->is_receiving)
         rpc__queue_give_back(call->queue, call);
@@ -260,9 +280,18 @@ static void release_request(struct rpc_call *call) {
     call->has_request = false;
 }
 
+/* The response to a JSON request may queue in the gateway, which evicts stalled clients itself. */
+static void watch_for_stall(struct rpc_call *call) {
+    grpc_call *grpc = call->origin != NULL ? call->origin->grpc : call->grpc;
+    if (call->charge != NULL && grpc != NULL && !rpc__call_is_json(call))
+        rpc__charge_watch(call->charge, grpc);
+}
+
 /* All in one batch. */
-void rpc__call_send(struct rpc_call *call, const struct rpc__answer *answer) {
+void rpc__call_send(struct rpc_call *call) {
+    const struct rpc__answer *answer = &call->answer;
     rpc__use_end(call, answer);
+    watch_for_stall(call);
     if (call->on_answer != NULL) {
         call->on_answer(call->asker, answer);
         end(call);
@@ -283,38 +312,118 @@ void rpc__call_send(struct rpc_call *call, const struct rpc__answer *answer) {
     release_request(call);
 }
 
-void rpc__call_answer(struct rpc_call *call, const struct rpc__answer *answer) {
-    to_phase(call, RPC__PHASE_OPEN, RPC__PHASE_ANSWERED);
-    if (!rpc__timeout_delay(call, answer) && !rpc__response_hold(call, answer))
-        rpc__call_send(call, answer);
+size_t rpc__appended_bytes(const struct rpc_call *call, const struct kv_result *results) {
+    struct wire_writer counter = wire_counter();
+    if (call->method->appender != NULL && results != NULL)
+        call->method->appender->put_results(&counter, results);
+    return counter.len;
 }
 
-void rpc__call_return(struct rpc_call *call, const struct rpc__answer *answer) {
-    if (rpc__queue_is_own(call->queue) && !call->queue->is_pausing) {
-        rpc__call_answer(call, answer);
-        return;
+static bool is_write(const struct rpc_call *call) {
+    return call->has_request && kv_request_is_write(&call->request);
+}
+
+bool rpc_call_is_congested(const struct rpc_call *call) {
+    return admission_level(call->queue->server->admission, ADMISSION_RESPONSES) >=
+           ADMISSION_CONGESTED;
+}
+
+bool rpc__is_large_write(const struct rpc_call *call, size_t bytes) {
+    return bytes > REPLY_SMALL_BYTES_MAX && is_write(call) &&
+           (bytes >= LARGE_WRITE_BYTES_MIN || rpc_call_is_congested(call));
+}
+
+void rpc__answer_take_buffer(struct rpc_call *call, struct rpc__answer *answer,
+                             struct rpc__reply_buffer *buffer) {
+    answer->has_body = true;
+    answer->charge = call->charge = rpc__charge_ref(buffer->charge);
+    answer->body =
+        rpc__reply_buffer_take(buffer,
+                               call->grpc != NULL ? &call->reply.data.raw.slice_buffer : NULL);
+}
+
+/* The write has taken effect and its results are only borrowed, so its response cannot wait for
+ * memory as that of a read does. */
+static void charge_large_write(struct rpc_call *call, struct rpc__answer *answer, size_t bytes) {
+    struct rpc__charge *charge =
+        rpc__charge_new(call->queue->server->admission, ADMISSION_LISTS, call->client);
+    struct rpc__reply_buffer buffer = {0};
+    const grpc_slice head = answer->body;
+    charge->is_of_write = true;
+    bool is_reserved = admission_reserve_by_force(&charge->memory, bytes, clock_ms());
+    rpc__charges_cancel_evicted();
+    if (is_reserved)
+        buffer = rpc__reply_buffer_new(charge, bytes);
+    if (buffer.writer.data != NULL) {
+        wire_put(&buffer.writer, GRPC_SLICE_START_PTR(head), GRPC_SLICE_LENGTH(head));
+        if (answer->results != NULL)
+            call->method->appender->put_results(&buffer.writer, answer->results);
+        rpc__answer_take_buffer(call, answer, &buffer);
+    } else {
+        *answer =
+            (struct rpc__answer){.code = GRPC_STATUS_ABORTED, .detail = RPC__RESPONSE_DROPPED};
     }
+    grpc_slice_unref(head);
+    rpc__charge_unref(charge);
+}
+
+/* Only a response that is not small, to a request that has changed nothing, can be refused. */
+static void charge_encoded(struct rpc_call *call, struct rpc__answer *answer, size_t bytes) {
+    struct admission *admission = call->queue->server->admission;
+    admission_reservation_init(&call->memory, admission, ADMISSION_RESPONSES, call->client);
+    if (bytes <= REPLY_SMALL_BYTES_MAX || is_write(call) || (call->method->flags & RPC__AUDITED))
+        admission_resize(&call->memory, bytes);
+    if (bytes == call->memory.bytes || admission_reserve(&call->memory, bytes, clock_ms()))
+        return;
+    admission_count_refusal(admission, ADMISSION_RESPONSES);
+    grpc_slice_unref(answer->body);
+    struct rpc__error error =
+        rpc__api(call)->error_of(call->method, STATUS_OVERLOAD, KV_PROBLEM_NONE,
+                                 "too many responses are waiting for slow clients");
+    *answer =
+        (struct rpc__answer){.code = error.code, .detail = error.detail, .is_not_applied = true};
+}
+
+/* A link sends a copy of a large read's response, which outlasts its charge. */
+static void charge_body(struct rpc_call *call, struct rpc__answer *answer) {
+    size_t bytes = GRPC_SLICE_LENGTH(answer->body) + rpc__appended_bytes(call, answer->results);
+    if (answer->results != NULL || rpc__is_large_write(call, bytes))
+        charge_large_write(call, answer, bytes);
+    else if (answer->charge == NULL || (call->grpc == NULL && call->origin == NULL))
+        charge_encoded(call, answer, bytes);
+}
+
+void rpc__call_respond(struct rpc_call *call, const struct rpc__answer *answer) {
     call->answer = *answer;
+    if (answer->has_body)
+        charge_body(call, &call->answer);
+    if (call->answer.detail != NULL)
+        call->answer.detail = rpc__call_keep_detail(call, call->answer.detail);
     to_phase(call, RPC__PHASE_OPEN, RPC__PHASE_RETURNED);
-    rpc__queue_return(call->queue, call);
+    if (rpc__queue_is_own(call->queue) && !call->queue->is_pausing)
+        rpc__call_answer_returned(call);
+    else
+        rpc__queue_return(call->queue, call);
 }
 
 void rpc__call_answer_returned(struct rpc_call *call) {
     to_phase(call, RPC__PHASE_RETURNED, RPC__PHASE_ANSWERED);
-    if (!rpc__timeout_delay(call, &call->answer) && !rpc__response_hold(call, &call->answer))
-        rpc__call_send(call, &call->answer);
+    if (!rpc__timeout_delay(call) && !rpc__response_hold(call))
+        rpc__call_send(call);
 }
 
 const char *rpc__call_keep_detail(struct rpc_call *call, const char *detail) {
-    CHECK(call->detail == NULL);
-    call->detail = strdup(detail);
-    CHECK(call->detail != NULL);
-    return call->detail;
+    char *copy = strdup(detail);
+    CHECK(copy != NULL);
+    free(call->detail);
+    call->detail = copy;
+    return copy;
 }
 
 void rpc__call_refuse(struct rpc_call *call, grpc_status_code code, const char *detail) {
-    rpc__call_answer(call,
-                     &(struct rpc__answer){.code = code, .detail = detail, .is_not_applied = true});
+    rpc__call_respond(call, &(struct rpc__answer){.code = code,
+                                                  .detail = detail,
+                                                  .is_not_applied = true});
 }
 
 void rpc__call_refuse_status(struct rpc_call *call, enum status status, const char *detail) {
@@ -331,10 +440,10 @@ bool rpc__refuse_if_draining(struct rpc_call *call) {
 }
 
 bool rpc__call_agent_is(const struct rpc_call *call, const char *prefix) {
-    for (size_t i = 0; i < call->metadata.count; i++) {
-        const grpc_metadata *entry = &call->metadata.metadata[i];
-        if (grpc_slice_str_cmp(entry->key, "user-agent") == 0)
-            return grpc_slice_buf_start_eq(entry->value, prefix, strlen(prefix));
-    }
-    return false;
+    struct bytes agent = rpc__metadata_find(&call->metadata, "user-agent");
+    return agent.len >= strlen(prefix) && memcmp(agent.data, prefix, strlen(prefix)) == 0;
+}
+
+bool rpc__call_needs_leader(const struct rpc_call *call) {
+    return bytes_equal(rpc__metadata_find(&call->metadata, "hasleader"), bytes_of_text("true"));
 }

@@ -72,20 +72,16 @@ struct claims {
     bool is_gateway;
 };
 
-static struct bytes bytes_in(const grpc_slice *slice) {
-    return bytes_of(GRPC_SLICE_START_PTR(*slice), GRPC_SLICE_LENGTH(*slice));
-}
-
 static struct claims read_claims(const struct rpc_call *call) {
     struct claims claims = {0};
     for (size_t i = 0; i < call->metadata.count; i++) {
         const grpc_metadata *entry = &call->metadata.metadata[i];
         if (grpc_slice_str_cmp(entry->key, "token") == 0)
-            claims.token = bytes_in(&entry->value);
+            claims.token = rpc__slice_bytes(&entry->value);
         else if (grpc_slice_str_cmp(entry->key, "authorization") == 0)
-            claims.authorization = bytes_in(&entry->value);
+            claims.authorization = rpc__slice_bytes(&entry->value);
         else if (grpc_slice_str_cmp(entry->key, RPC__CALLER) == 0)
-            claims.member = bytes_in(&entry->value);
+            claims.member = rpc__slice_bytes(&entry->value);
         else if (grpc_slice_str_cmp(entry->key, RPC__FORWARDED) == 0)
             claims.is_forwarded = true;
         else if (grpc_slice_str_cmp(entry->key, GATEWAY) == 0)
@@ -100,15 +96,11 @@ static struct bytes token_of(const struct claims *claims) {
     return token;
 }
 
-static size_t copy_common_name(const struct rpc_call *call, struct auth_login *login) {
-    size_t len = rpc__in_process_metadata(call, RPC_CLIENT_NAME, login->user, sizeof login->user);
-    return len > 0 ? len
-                   : rpc__credentials_common_name(call->grpc, login->user, sizeof login->user);
-}
-
 static void take_certificate(const struct rpc_call *call, const struct claims *claims,
                              struct auth_login *login) {
-    size_t len = claims->is_forwarded || claims->is_gateway ? 0 : copy_common_name(call, login);
+    size_t len = claims->is_forwarded || claims->is_gateway
+                     ? 0
+                     : rpc__call_certificate_name(call, login->user, sizeof login->user);
     login->caller = (struct kv_caller){.user = bytes_of(login->user, len)};
 }
 
@@ -218,8 +210,8 @@ void rpc__right_on_response(struct rpc_call *call, const struct kv_response *res
     if (response->status == STATUS_OK || response->problem != KV_PROBLEM_NONE)
         atomic_store(&call->queue->server->knows_users, true);
     if (response->status == STATUS_OK)
-        rpc__call_return(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                                     .rights = response->auth.rights});
+        rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
+                                                      .rights = response->auth.rights});
     else
         rpc__kv_reply(call, response);
 }

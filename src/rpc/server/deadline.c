@@ -37,7 +37,7 @@ static void on_delay_over(struct rpc__timer *timer) {
     struct rpc_call *call = CONTAINER_OF(timer, struct rpc_call, delay);
     rpc__timer_clear(timer);
     LIST_REMOVE(call, delay_link);
-    rpc__call_send(call, &call->answer);
+    rpc__call_send(call);
 }
 
 static bool is_direct(const struct rpc_call *call) {
@@ -46,7 +46,8 @@ static bool is_direct(const struct rpc_call *call) {
 
 /* Programs for etcd expect the error of their own clock at their deadline, such as Go's
  * context.DeadlineExceeded. This node and the leader have each kept RETURN_MS_MAX of that time. */
-bool rpc__timeout_delay(struct rpc_call *call, const struct rpc__answer *answer) {
+bool rpc__timeout_delay(struct rpc_call *call) {
+    const struct rpc__answer *answer = &call->answer;
     const char *text = answer->detail != NULL ? rpc__api(call)->delayed_timeout : NULL;
     if (text == NULL || strcmp(answer->detail, text) != 0 || !is_direct(call))
         return false;
@@ -56,8 +57,6 @@ bool rpc__timeout_delay(struct rpc_call *call, const struct rpc__answer *answer)
     int64_t left_ms = rpc__ms_until(call->deadline);
     if (left_ms > 3 * RETURN_MS_MAX || left_ms <= -RETURN_MS_MAX)
         return false;
-    call->answer = *answer;
-    call->answer.detail = text; /* the given one may not last */
     call->delay.run = on_delay_over;
     LIST_INSERT_HEAD(&call->queue->delayed, call, delay_link);
     rpc__timer_set(call->queue, &call->delay, (uint64_t)(left_ms + RETURN_MS_MAX));

@@ -26,8 +26,6 @@ const char *rpc__denial_detail(struct rpc_call *call, struct rpc__error error) {
     struct text_writer w = text_writer_of(text, sizeof text - 1);
     text_put(&w, error.detail);
     put_user(&w, call->caller);
-    free(call->detail); /* of an attempt to forward it */
-    call->detail = NULL;
     return rpc__call_keep_detail(call, text);
 }
 

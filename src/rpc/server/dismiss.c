@@ -16,12 +16,11 @@
 /* Clients that do not wait for their responses never become quiet. */
 #define HOLD_MS_MAX 500
 
-bool rpc__response_hold(struct rpc_call *call, const struct rpc__answer *answer) {
+bool rpc__response_hold(struct rpc_call *call) {
     if (!atomic_load_explicit(&call->queue->server->is_holding, memory_order_relaxed) ||
-        call->endpoint == NULL || call->endpoint->is_in_process || answer->detail != NULL ||
+        call->endpoint == NULL || call->endpoint->is_in_process || call->answer.detail != NULL ||
         rpc__ms_until(call->deadline) < 2 * HOLD_MS_MAX)
         return false;
-    call->answer = *answer;
     LIST_INSERT_HEAD(&call->queue->delayed, call, delay_link);
     return true;
 }
@@ -35,7 +34,10 @@ void rpc__dismiss_streams(struct rpc_server *server) {
 
 static bool is_quiet(const struct rpc_server *server) {
     uint64_t now_ms = clock_ms();
-    uint64_t called_at_ms = atomic_load(&server->called_at_ms);
+    uint64_t called_at_ms = 0;
+    for (unsigned i = 0; i < server->queue_count; i++)
+        if (server->queues[i].called_at_ms > called_at_ms)
+            called_at_ms = server->queues[i].called_at_ms;
     uint64_t held_ms = now_ms - server->held_at_ms;
     return held_ms >= HOLD_MS_MAX || now_ms >= called_at_ms + IDLE_MS ||
            (held_ms >= RPC__QUIET_MS && now_ms >= called_at_ms + RPC__QUIET_MS);
@@ -54,6 +56,8 @@ bool rpc_server_dismiss(struct rpc_server *server) {
                 rpc__endpoint_shut_down(&server->endpoints[i]);
         rpc__dismiss_streams(server);
     }
-    return atomic_load(&server->is_holding) || atomic_load(&server->open_calls) > 0 ||
-           atomic_load(&server->streams) > 0;
+    bool has_calls = false;
+    for (unsigned i = 0; i < server->queue_count; i++)
+        has_calls |= atomic_load(&server->queues[i].open_calls) > 0;
+    return atomic_load(&server->is_holding) || has_calls || atomic_load(&server->streams) > 0;
 }

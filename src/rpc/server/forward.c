@@ -4,13 +4,7 @@
 #include "rpc/server/caller.h"
 
 bool rpc_call_is_forwarded(const struct rpc_call *call) {
-    if (call->is_forwarded)
-        return true;
-    for (size_t i = 0; i < call->metadata.count; i++) {
-        if (grpc_slice_str_cmp(call->metadata.metadata[i].key, RPC__FORWARDED) == 0)
-            return true;
-    }
-    return false;
+    return call->is_forwarded || rpc__metadata_find(&call->metadata, RPC__FORWARDED).data != NULL;
 }
 
 /* The call may be answered before the message is away. */
@@ -61,7 +55,7 @@ void rpc_keep_forwarded(struct rpc_call *call, const struct rpc_completion *comp
 
 void rpc_reply_kept(struct rpc_call *call) {
     const struct rpc__answer answer = call->answer;
-    rpc__call_return_bounded(call, &answer);
+    rpc__call_respond(call, &answer);
 }
 
 void rpc_reply_forwarded(struct rpc_call *call, const struct rpc_completion *completion) {

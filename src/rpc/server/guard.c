@@ -11,7 +11,6 @@
 #include "os/clock.h"
 #include "os/cpu_timer.h"
 #include "rpc/server/internal.h"
-#include "rpc/server/reply_budget.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -143,7 +142,9 @@ static size_t allowance(struct rpc__guard *guard) {
  * exactly, so they need less of a margin. */
 static bool is_too_much(const struct rpc__guard *guard, size_t bytes) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
-    bytes -= least(bytes, rpc__budget_used(server->budget) / 3);
+    size_t response_bytes = admission_used(server->admission, ADMISSION_PAGES) +
+                            admission_used(server->admission, ADMISSION_LISTS);
+    bytes -= least(bytes, response_bytes / 3);
     return bytes / 3 > server->memory_bytes / 4;
 }
 
@@ -206,12 +207,12 @@ static void tick(struct rpc__guard *guard) {
  * it. */
 static void report_shortages(struct rpc__guard *guard) {
     struct rpc_server *server = CONTAINER_OF(guard, struct rpc_server, guard);
-    uint64_t shortages = admission_shortages(server->admission, ADMISSION_RESPONSES) +
-                         admission_shortages(server->admission, ADMISSION_EVENTS);
+    uint64_t shortages = admission_shortages(server->admission);
     if (shortages == guard->seen_shortages)
         return;
     guard->seen_shortages = shortages;
     guard->ticks = 0;
+    rpc__charges_cancel_evicted();
     for (unsigned i = 0; i < server->queue_count; i++)
         if (!atomic_exchange(&server->queues[i].is_shortage_posted, true))
             rpc__queue_post(&server->queues[i], &server->queues[i].shortage);

@@ -35,6 +35,8 @@
 #include "base/container.h"
 #include "base/heavy_hitters.h"
 #include "os/worker.h"
+#include "rpc/server/charge.h"
+#include "rpc/server/clients.h"
 #include "rpc/server/linked_nodes.h"
 #include "rpc/server/server.h"
 #include "rpc/server/service.h"
@@ -60,9 +62,6 @@
 
 /* Snapshots that clients read at a time. */
 #define RPC__SNAPSHOTS_MAX 4
-
-/* A client that has received nothing for this long has stalled. */
-#define RPC__STALL_MS 3000
 
 /* At a stop, a client that has sent nothing for this long has finished its requests. */
 #define RPC__QUIET_MS 100
@@ -147,13 +146,14 @@ struct rpc__queue {
     LIST_HEAD(, rpc__stream) streams; /* those open; the thread's own */
     LIST_HEAD(, rpc_call) delayed;    /* delayed or held responses; likewise */
     struct rpc__job drain;
-    struct rpc__timers timers; /* the thread's own */
-    unsigned unsettled;        /* events since the last on_pause() */
-    uint64_t pause_at_us;      /* the latest time for the next; 0: there were no events */
-    bool is_pausing;           /* on_pause() runs, and `returned` is sent after it */
-    struct rpc__job shortage;  /* memory is short: rpc__streams_relieve() */
+    _Atomic uint64_t called_at_ms; /* when its newest call arrived */
+    atomic_size_t open_calls;      /* arrived, and neither ended nor turned into a stream */
+    struct rpc__timers timers;     /* the thread's own */
+    unsigned unsettled;            /* events since the last on_pause() */
+    uint64_t pause_at_us;          /* the latest time for the next; 0: there were no events */
+    bool is_pausing;               /* on_pause() runs, and `returned` is sent after it */
+    struct rpc__job shortage;      /* memory is short: rpc__streams_relieve() */
     atomic_bool is_shortage_posted;
-    uint64_t seen_shortages[2];   /* by then, of responses and of watch events */
     struct rpc__timer leaderless; /* while there are streams that need a leader */
     struct rpc__job users_job;    /* users or roles have changed, */
     atomic_bool is_users_job_posted;
@@ -280,8 +280,6 @@ struct rpc_server {
     atomic_bool is_holding;
     atomic_bool is_dismissed;
     atomic_bool is_draining;
-    _Atomic uint64_t called_at_ms; /* when the newest call arrived */
-    atomic_size_t open_calls;      /* arrived, and neither ended nor turned into a stream */
     unsigned queue_count;
     struct rpc__queue queues[RPC__THREADS_MAX];
     struct rpc__registration services[RPC__REGISTRATIONS_MAX];
@@ -291,8 +289,7 @@ struct rpc_server {
 
     atomic_size_t in_flight; /* KV requests accepted and not yet answered; at most REQUESTS_MAX */
     struct admission *admission;
-    struct rpc__budget *budget; /* of large responses */
-    atomic_size_t streams;      /* open ones, of stream.h */
+    atomic_size_t streams; /* open ones, of stream.h */
     struct rpc__demand demand;
     struct rpc__load load;
     atomic_int snapshots; /* open streams of them */
@@ -324,7 +321,7 @@ void rpc__endpoint_shut_down(struct rpc__endpoint *endpoint);
 /* dismiss.c. Releases the held responses, and tells streams to end. May be repeated. */
 void rpc__dismiss_streams(struct rpc_server *server);
 /* True: the response is sent after the GOAWAY, by rpc__timeouts_drain(). Queue's thread. */
-MUST_USE bool rpc__response_hold(struct rpc_call *call, const struct rpc__answer *answer);
+MUST_USE bool rpc__response_hold(struct rpc_call *call);
 
 /* A reference of the caller's own. */
 grpc_slice rpc__leader_ref(struct rpc_server *server);
@@ -412,6 +409,9 @@ MUST_USE bool rpc__receive_forwarded(struct rpc_call *call, rpc__handler *on_adm
 /* Run a stream's turn once there is memory for its next message: at once, or later. */
 void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
                     admission_client client);
+/* For a message that has arrived after its turn was over. True: it is admitted at once.
+ * Otherwise the turn runs again later. */
+MUST_USE bool rpc__turn_take_again(struct rpc__turn *turn);
 /* The message is here. */
 void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes);
 /* It needs no memory any more, and waits for none. May be repeated. */
@@ -431,11 +431,13 @@ enum rpc__phase {
 /* What goes back to the caller of a unary method. */
 struct rpc__answer {
     grpc_status_code code;
-    const char *detail; /* static, or copied before rpc__call_answer() returns; NULL when OK */
+    const char *detail; /* borrowed; NULL when OK */
     bool is_not_applied;
     bool has_body;
-    bool is_granted; /* the body counts in the budget until it is freed */
     grpc_slice body; /* taken over */
+    /* Of a large write: the method's appender adds these to the body. Borrowed; usually NULL. */
+    const struct kv_result *results;
+    struct rpc__charge *charge; /* for a call inside the server: what its body counts in, or NULL */
     /* Of a write that another node forwarded: its entry, and the cluster whose log has it. */
     raft_index index; /* 0: none */
     raft_term term;
@@ -449,8 +451,11 @@ typedef void rpc__on_answer(void *asker, const struct rpc__answer *answer);
 
 /* The stream for which calls inside the server are made. */
 struct rpc__origin {
-    struct rpc__stream *stream;
-    size_t page_bytes; /* these two as in struct kv_request */
+    struct rpc__identity identity;
+    const char *via;                        /* the way in, for the audit log */
+    grpc_call *grpc;                        /* NULL: the stream is over */
+    const struct admission_ticket *message; /* the place of its present message at the gate */
+    size_t page_bytes;                      /* these two as in struct kv_request */
     bool skips_count;
 };
 
@@ -463,9 +468,10 @@ struct rpc_call {
     const struct rpc__method *method; /* the route's */
     _Atomic enum rpc__phase phase;
     bool is_counted;         /* in server->in_flight */
-    bool has_arrived;        /* it counts in server->open_calls */
+    bool has_arrived;        /* it counts in queue->open_calls */
     admission_client client; /* in whose name it takes memory */
-    size_t reply_bytes;      /* that it holds of ADMISSION_RESPONSES */
+    /* Its message while it is forwarded and waits at the gate, then a small response. */
+    struct admission_reservation memory;
 
     grpc_call *grpc;
     gpr_timespec begun; /* when it had arrived with its message, on GPR_CLOCK_MONOTONIC */
@@ -484,9 +490,9 @@ struct rpc_call {
     struct rpc__answer answer; /* while it is on its way to the queue, or delayed */
     struct rpc__timer delay;   /* of rpc__timeout_delay() */
     LIST_ENTRY(rpc_call) delay_link;
-    char *detail;             /* what answer.detail may point to; or NULL */
-    grpc_byte_buffer reply;   /* swapped into gRPC when the answer starts */
-    struct rpc__grant *grant; /* of a large response; else NULL */
+    char *detail;               /* what answer.detail may point to; or NULL */
+    grpc_byte_buffer reply;     /* swapped into gRPC when the answer starts */
+    struct rpc__charge *charge; /* of a large response; else NULL */
     int cancelled;
     atomic_bool awaits_close; /* after rpc__call_await_close(); `received` is then its event */
     atomic_bool is_closed;    /* that event has come */
@@ -532,14 +538,21 @@ int32_t rpc__ms_until(gpr_timespec deadline);
 uint64_t rpc__call_wait_ms(const struct rpc_call *call);
 /* True: the answer is its API's `delayed_timeout`, and goes to rpc__call_send() just after the
  * caller's deadline, or when the queue drains. Queue's thread. */
-MUST_USE bool rpc__timeout_delay(struct rpc_call *call, const struct rpc__answer *answer);
+MUST_USE bool rpc__timeout_delay(struct rpc_call *call);
 void rpc__timeouts_drain(struct rpc__queue *queue);
-void rpc__call_send(struct rpc_call *call, const struct rpc__answer *answer);
+void rpc__call_send(struct rpc_call *call);
 
-/* Queue's thread. */
-void rpc__call_answer(struct rpc_call *call, const struct rpc__answer *answer);
-/* The same from any thread; `detail` must be static. */
-void rpc__call_return(struct rpc_call *call, const struct rpc__answer *answer);
+/* Ends the call with this answer. A body counts against its client's memory until it is sent. If
+ * there is none for it, the client gets an error instead. Any thread. */
+void rpc__call_respond(struct rpc_call *call, const struct rpc__answer *answer);
+/* Whether a write's response of this size should leave its results to `rpc__answer.results`. */
+bool rpc__is_large_write(const struct rpc_call *call, size_t bytes);
+/* The size of what the method's appender makes of `results`. 0: it has none, or they are NULL. */
+size_t rpc__appended_bytes(const struct rpc_call *call, const struct kv_result *results);
+/* Makes a full buffer the body of `answer`. */
+struct rpc__reply_buffer;
+void rpc__answer_take_buffer(struct rpc_call *call, struct rpc__answer *answer,
+                             struct rpc__reply_buffer *buffer);
 /* For the queue: send the answer that rpc__call_return() left. */
 void rpc__call_answer_returned(struct rpc_call *call);
 /* The room's own refusal: not applied, for certain. */
@@ -574,10 +587,6 @@ const char *rpc__call_keep_detail(struct rpc_call *call, const char *detail);
  * for calls that take long. On the thread that owns the call. */
 void rpc__call_await_close(struct rpc_call *call);
 
-/* A KV answer's body counts among those that wait for their callers; too many: it is replaced by
- * RESOURCE_EXHAUSTED. Any thread. */
-void rpc__call_return_bounded(struct rpc_call *call, const struct rpc__answer *answer);
-
 /* Count the call among those in flight; RESOURCE_EXHAUSTED when there are too many; false: it may
  * go on. */
 bool rpc__refuse_if_crowded(struct rpc_call *call);
@@ -585,14 +594,10 @@ bool rpc__refuse_if_crowded(struct rpc_call *call);
 /* UNAVAILABLE while the server stops; false: it does not. */
 bool rpc__refuse_if_draining(struct rpc_call *call);
 
-/* leaderless.c: whether the client insists on a leader. UNAVAILABLE when there is none; false:
- * there is one. */
+/* Whether the client insists on a leader, and whether there is none. */
 bool rpc__call_needs_leader(const struct rpc_call *call);
 bool rpc__is_leaderless(struct rpc_server *server);
-bool rpc__refuse_if_leaderless(struct rpc_call *call);
 void rpc__leader_changed(struct rpc_server *server, bool is_known);
-/* Queue's thread: it has streams that need a leader. */
-void rpc__leader_watch(struct rpc__queue *queue);
 
 /* Take gRPC's call out, to go on as a stream; the call object is free again. Queue's thread. */
 grpc_call *rpc__call_detach(struct rpc_call *call);
@@ -607,10 +612,10 @@ grpc_op rpc__ending_init(struct rpc__ending *ending, struct rpc_server *server,
                          const struct rpc__answer *answer, bool names_leader);
 void rpc__ending_close(struct rpc__ending *ending);
 
-/* The address of who sends a call, without the port: "ipv4:10.0.0.1". Empty for NULL, which
- * calls inside the server have. */
-#define RPC__PEER_BYTES_MAX ((size_t)64)
-void rpc__peer_of(grpc_call *grpc, char ret_peer[static RPC__PEER_BYTES_MAX]);
+/* The IP address of the client, also behind the gateway. Empty for a call inside the server. */
+void rpc__call_address(const struct rpc_call *call, char ret_address[static NODE_CLIENT_BYTES_MAX]);
+/* Copies the common name of the client's certificate, and returns its length. 0: it has none. */
+size_t rpc__call_certificate_name(const struct rpc_call *call, uint8_t *name, size_t capacity);
 
 /* Start a batch on a call; a refusal would be our own mistake. */
 void rpc__batch_start(grpc_call *call, const grpc_op *ops, size_t count, struct rpc__event *event);

@@ -1,23 +1,17 @@
 /* Requests that the state machine answers, of both APIs. */
 #include "rpc/server/caller.h"
 #include "rpc/server/denial.h"
-#include "rpc/server/large_reply.h"
-#include "rpc/server/write_reply.h"
 
 /* How long the first permission checks wait for the node to catch up, or to give up on a leader. */
 #define FIRST_PERMIT_MS 30000
 
 /* While others fill REQUESTS_MAX, this many more are accepted from clients with few in flight. */
 #define EXTRA_REQUESTS (REQUESTS_MAX / 8)
-#define FEW_REQUESTS 64
 
 /* Renewals count as few also when a busy follower forwards them. */
 static bool is_one_of_few(const struct rpc_call *call) {
-    const struct admission *admission = call->queue->server->admission;
     return call->method->shape == RPC__BIDI_STREAM ||
-           admission_used_by(admission, ADMISSION_SMALL_REQUESTS, call->client) +
-                   admission_used_by(admission, ADMISSION_BULK_REQUESTS, call->client) <=
-               FEW_REQUESTS * ADMISSION_REQUEST_BYTES;
+           admission_has_few_requests(call->queue->server->admission, call->client);
 }
 
 /* Count the call among those in flight, unless there are too many. */
@@ -99,47 +93,6 @@ void *rpc_call_user(struct rpc_call *call) {
     return call->user;
 }
 
-/* Whether there is room for one more answer to wait for its caller, who may never take it. An
- * answer may have any size, so the last one may go beyond the bound. A write that took effect is
- * not refused here: write_reply.h bounds its answer. */
-static bool reserve_reply(struct rpc_call *call, size_t bytes) {
-    struct admission *admission = call->queue->server->admission;
-    if (bytes > REPLY_SMALL_BYTES_MAX && !kv_request_is_write(&call->request) &&
-        admission_used(admission, ADMISSION_RESPONSES) >
-            admission_maximum(admission, ADMISSION_RESPONSES)) {
-        admission_count_refusal(admission, ADMISSION_RESPONSES);
-        admission_note_shortage(admission, ADMISSION_RESPONSES, bytes);
-        return false;
-    }
-    admission_take(admission, ADMISSION_RESPONSES, call->client, bytes);
-    call->reply_bytes = bytes;
-    return true;
-}
-
-static bool is_large_write(const struct rpc_call *call, size_t bytes) {
-    return bytes > REPLY_SMALL_BYTES_MAX && call->has_request &&
-           kv_request_is_write(&call->request) &&
-           (bytes >= RPC__WRITE_REPLY_BYTES_MIN || rpc_call_is_congested(call));
-}
-
-void rpc__call_return_bounded(struct rpc_call *call, const struct rpc__answer *answer) {
-    if (answer->has_body && is_large_write(call, GRPC_SLICE_LENGTH(answer->body))) {
-        rpc__write_reply_send(call, *answer, NULL);
-        return;
-    }
-    if (!answer->has_body || reserve_reply(call, GRPC_SLICE_LENGTH(answer->body))) {
-        rpc__call_return(call, answer);
-        return;
-    }
-    grpc_slice_unref(answer->body);
-    struct rpc__error error =
-        rpc__api(call)->error_of(call->method, STATUS_OVERLOAD, KV_PROBLEM_NONE,
-                                 "too many responses are waiting for slow clients");
-    rpc__call_return(call, &(struct rpc__answer){.code = error.code,
-                                                 .detail = error.detail,
-                                                 .is_not_applied = true});
-}
-
 void rpc_reply(struct rpc_call *call, const struct kv_response *response) {
     call->is_for_leader = call->is_for_leader && !response->is_local;
     /* A read may have waited for the very entry that ends its login. */
@@ -168,7 +121,7 @@ void rpc__kv_reply(struct rpc_call *call, const struct kv_response *response) {
     const struct rpc__api *api = rpc__api(call);
     struct rpc__answer answer = {.is_not_applied = response->is_not_applied};
     bool is_appended = response->status == STATUS_OK &&
-                       is_large_write(call, rpc__appended_bytes(call, &response->result));
+                       rpc__is_large_write(call, rpc__appended_bytes(call, &response->result));
     struct rpc__error error =
         response->status == STATUS_OK
             ? (is_appended ? encode_head : api->encode)(call, response, &answer.body)
@@ -180,9 +133,7 @@ void rpc__kv_reply(struct rpc_call *call, const struct kv_response *response) {
         answer.index = rpc_call_is_forwarded(call) ? response->index : 0;
         answer.term = response->term;
         answer.cluster_id = response->cluster_id;
+        answer.results = is_appended ? &response->result : NULL;
     }
-    if (answer.has_body && is_appended)
-        rpc__write_reply_send(call, answer, &response->result);
-    else
-        rpc__call_return_bounded(call, &answer);
+    rpc__call_respond(call, &answer);
 }

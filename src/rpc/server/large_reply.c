@@ -46,25 +46,21 @@ static bool is_relayed(const struct rpc_call *call) {
     return call->endpoint->is_in_process || rpc_call_is_forwarded(call);
 }
 
-bool rpc_call_is_congested(const struct rpc_call *call) {
-    const struct admission *admission = call->queue->server->admission;
-    return admission_used(admission, ADMISSION_RESPONSES) >
-               admission_maximum(admission, ADMISSION_RESPONSES) / 2 ||
-           !admission_has_room(admission, ADMISSION_RESPONSES, 0);
-}
-
 void rpc_large_reply_init(struct rpc_large_reply *reply, struct rpc_call *call, bool is_local) {
     int32_t left_ms = rpc__ms_until(call->deadline);
     uint64_t wait_ms = least(left_ms > 0 ? (uint64_t)left_ms : 0, WAIT_MS_MAX);
     call->is_for_leader = call->is_for_leader && !is_local;
     rpc__call_await_close(call);
+    struct rpc__charge *charge =
+        rpc__charge_new(call->queue->server->admission, ADMISSION_PAGES, call->client);
     *reply = (struct rpc_large_reply){
         .call = call,
         .client = call->client,
         .deadline_at_ms = clock_ms() + wait_ms,
         /* A stream has one page under way at a time. */
         .yields_until_ms = call->grpc != NULL ? clock_ms() + least(wait_ms / 4, YIELD_MS_MAX) : 0,
-        .grant = rpc__grant_new(call->queue->server->budget, call->client),
+        .memory = &charge->memory,
+        .charge = charge,
         .copies = is_relayed(call) ? RELAYED_COPIES : 1,
     };
 }
@@ -74,15 +70,12 @@ bool rpc_large_reply_is_wanted(const struct rpc_large_reply *reply, uint64_t now
 }
 
 bool rpc_large_reply_yields(const struct rpc_large_reply *reply, uint64_t now_ms) {
-    return now_ms < reply->yields_until_ms && rpc__grant_client_is_busy(reply->grant, now_ms);
+    return now_ms < reply->yields_until_ms &&
+           admission_is_receiving_pages(reply->memory->admission, reply->client, now_ms);
 }
 
 void rpc_large_reply_close(struct rpc_large_reply *reply) {
-    rpc__grant_unref(reply->grant, 0);
-}
-
-enum status rpc_large_reply_reserve(struct rpc_large_reply *reply) {
-    return rpc__grant_grow(reply->grant, reply->needed_bytes, true);
+    rpc__charge_unref(reply->charge);
 }
 
 /* ---- Memory ---------------------------------------------------------------------------------- */
@@ -110,19 +103,30 @@ static enum status refuse_too_large(struct building *b, size_t bytes, size_t lim
     return STATUS_ABORTED;
 }
 
+/* Pages and lists are separate classes, so that a long list never delays a page. */
+static void choose_class(struct admission_reservation *memory, size_t bytes) {
+    enum admission_class class =
+        bytes > ADMISSION_PAGE_BYTES_MAX ? ADMISSION_LISTS : ADMISSION_PAGES;
+    if (bytes > memory->bytes && class != memory->class) {
+        admission_release(memory);
+        memory->class = class;
+    }
+}
+
 static enum status reserve(struct building *b, size_t response_bytes) {
     struct rpc_large_reply *reply = b->reply;
-    size_t grant_max = rpc__budget_limit(reply->call->queue->server->budget);
-    size_t limit = least(grant_max / reply->copies, RESPONSE_BYTES_MAX);
+    size_t list_max = admission_limit(reply->memory->admission, ADMISSION_LISTS);
+    size_t bytes_max = list_max > ADMISSION_PAGE_BYTES_MAX ? list_max : ADMISSION_PAGE_BYTES_MAX;
+    size_t limit = least(bytes_max / reply->copies, RESPONSE_BYTES_MAX);
     size_t bytes = response_bytes + b->held_bytes;
     if (bytes > least(limit + EXCESS_BYTES_MAX, RESPONSE_BYTES_MAX))
         return refuse_too_large(b, bytes, limit);
-    bytes = least(bytes * reply->copies, grant_max);
-    if (bytes <= REPLY_SMALL_BYTES_MAX ||
-        rpc__grant_grow(reply->grant, bytes, reply->needed_bytes > 0) == STATUS_OK)
+    bytes = least(bytes * reply->copies, bytes_max);
+    choose_class(reply->memory, bytes);
+    if (bytes <= REPLY_SMALL_BYTES_MAX || admission_reserve(reply->memory, bytes, clock_ms()))
         return STATUS_OK;
-    reply->needed_bytes = least(bytes + bytes / MARGIN_PART, grant_max);
-    reply->pool = reply->needed_bytes > ADMISSION_PAGE_BYTES_MAX;
+    reply->needed_bytes = least(bytes + bytes / MARGIN_PART, bytes_max);
+    choose_class(reply->memory, reply->needed_bytes);
     return STATUS_BUSY;
 }
 
@@ -136,8 +140,7 @@ static enum status open_buffer(struct building *b, const struct kv_response *res
     struct bytes bytes = rpc__slice_bytes(&head);
     enum status status = reserve(b, bytes.len + more_bytes);
     if (status == STATUS_OK) {
-        size_t granted_bytes = rpc__budget_used(b->reply->call->queue->server->budget);
-        b->buffer = rpc__reply_buffer_new(bytes.len + more_bytes, granted_bytes);
+        b->buffer = rpc__reply_buffer_new(b->reply->charge, bytes.len + more_bytes);
         wire_put(&b->buffer.writer, bytes.data, bytes.len);
         status = b->buffer.writer.data != NULL ? STATUS_OK : STATUS_NO_MEMORY;
     }
@@ -212,11 +215,10 @@ static enum status complete(struct building *b, struct kv_response *response) {
 static void send_buffer(struct building *b) {
     struct rpc_call *call = b->reply->call;
     struct rpc__answer answer = {0};
-    rpc__grant_shrink(b->reply->grant, b->buffer.writer.len * b->reply->copies);
-    if (rpc__reply_buffer_attach(&b->buffer, b->reply->grant, call, &answer))
-        rpc__call_return(call, &answer);
-    else
-        rpc__call_return_bounded(call, &answer);
+    struct admission_reservation *memory = b->reply->memory;
+    admission_resize(memory, least(memory->bytes, b->buffer.writer.len * b->reply->copies));
+    rpc__answer_take_buffer(call, &answer, &b->buffer);
+    rpc__call_respond(call, &answer);
 }
 
 static void send_error(struct building *b, const struct kv_response *response) {
@@ -228,8 +230,8 @@ static void send_error(struct building *b, const struct kv_response *response) {
                               "this node's state is corrupt");
     else if (error.code == GRPC_STATUS_OK)
         error = api->error_of(call->method, response->status, response->problem, response->detail);
-    rpc__call_return(call, &(struct rpc__answer){.code = error.code,
-                                                 .detail = rpc__denial_detail(call, error)});
+    rpc__call_respond(call, &(struct rpc__answer){.code = error.code,
+                                                  .detail = rpc__denial_detail(call, error)});
 }
 
 bool rpc_large_reply_run(struct rpc_large_reply *reply, struct kv_pin *pin,
@@ -255,7 +257,7 @@ bool rpc_large_reply_run(struct rpc_large_reply *reply, struct kv_pin *pin,
     if (response.status == STATUS_OK)
         send_buffer(&b);
     else if (response.status == STATUS_BUSY)
-        rpc__grant_shrink(reply->grant, 0);
+        admission_release(reply->memory);
     else
         send_error(&b, &response);
     rpc__reply_buffer_free(&b.buffer);

@@ -1,5 +1,5 @@
 /* The response to a read too large for the replica's thread. It is measured, gets its memory
- * from a budget, and is then encoded from a pin straight into the buffer that gRPC sends. One
+ * from the ledger, and is then encoded from a pin straight into the buffer that gRPC sends. One
  * thread at a time. */
 #ifndef PHALANX_RPC_SERVER_LARGE_REPLY_H
 #define PHALANX_RPC_SERVER_LARGE_REPLY_H
@@ -10,19 +10,17 @@
 
 #include <stdatomic.h>
 
-/* Pages and lists, which wait in separate queues. */
-#define RPC_REPLY_POOLS 2
-
 struct rpc_large_reply {
     struct rpc_call *call;
     admission_client client;
     uint64_t deadline_at_ms; /* on clock_ms() */
-    unsigned pool;           /* in which it waits for memory */
+    /* After a run that lacked memory: wait with this reservation for so many bytes. */
+    struct admission_reservation *memory;
+    size_t needed_bytes;
     /* Private. */
     uint64_t yields_until_ms;
-    struct rpc__grant *grant;
-    size_t copies;       /* of the response that exist on its way to the client */
-    size_t needed_bytes; /* 0: it has not had to wait */
+    struct rpc__charge *charge;
+    size_t copies; /* of the response that exist on its way to the client */
 };
 
 /* Whether so many responses wait for their clients that only one of at most REPLY_SMALL_BYTES_MAX
@@ -41,14 +39,8 @@ bool rpc_large_reply_is_wanted(const struct rpc_large_reply *reply, uint64_t now
 bool rpc_large_reply_yields(const struct rpc_large_reply *reply, uint64_t now_ms);
 
 /* Reads the pin and responds, with an error if it is no longer wanted or `is_stopping` is set.
- * False: memory is short. Free the pin, reserve the memory, and run it again with a new one. */
+ * False: memory is short. Free the pin, wait for the memory, and run it again with a new one. */
 MUST_USE bool rpc_large_reply_run(struct rpc_large_reply *reply, struct kv_pin *pin,
                                   const atomic_bool *is_stopping);
-
-/* Reserves what the last run lacked. Try again every few milliseconds after:
- *
- * STATUS_OVERLOAD  this client has its share of the pool; others may go first.
- * STATUS_BUSY      the pool is full. */
-MUST_USE enum status rpc_large_reply_reserve(struct rpc_large_reply *reply);
 
 #endif

@@ -4,9 +4,7 @@
 #include "base/mix.h"
 #include "os/clock.h"
 #include "rpc/server/caller.h"
-#include "rpc/server/in_process.h"
 #include "rpc/server/prefixes.h"
-#include "rpc/server/stream.h"
 
 #include <stdlib.h>
 
@@ -29,7 +27,6 @@ _Static_assert(NODE_LOAD_WINDOW_MS == HITTERS_WINDOW_MS, "one window");
 
 /* A key in load->failures: the method, the code, then the reason. */
 #define REASON_AT 2
-_Static_assert(RPC__PEER_BYTES_MAX <= NODE_CLIENT_BYTES_MAX, "an address has room");
 _Static_assert(NODE_METHODS_MAX <= UINT8_MAX, "a method is one byte");
 _Static_assert(REASON_AT + NODE_REASON_BYTES_MAX <= HITTER_KEY_BYTES_MAX, "a reason has room");
 
@@ -161,25 +158,12 @@ void rpc__load_message(struct rpc__queue *queue, const struct rpc__identity *who
 
 /* ---- Clients ------------------------------------------------------------------------------- */
 
-/* "ipv4:10.0.0.1" becomes "10.0.0.1", "ipv6:%5B::1%5D" becomes "::1". */
-static void print_address(const char *peer, char ret_address[static NODE_CLIENT_BYTES_MAX]) {
-    const char *from = strncmp(peer, "ipv", 3) == 0 ? peer + strlen("ipv4:") : peer;
-    from += strncmp(from, "%5B", 3) == 0 ? 3 : *from == '[';
-    size_t len = strcspn(from, "%]");
-    memcpy(ret_address, from, len);
-    ret_address[len] = '\0';
-}
-
 struct rpc__identity rpc__identity_of(const struct rpc_call *call) {
     struct rpc__identity who = {.user = rpc__caller_of(call->caller).user};
-    char peer[RPC__PEER_BYTES_MAX] = "";
-    if (call->origin != NULL && call->origin->stream != NULL)
-        return *rpc__stream_identity(call->origin->stream);
-    if (call->method->access == RPC__FOR_NODES || rpc_call_is_forwarded(call))
-        return who;
-    if (rpc__in_process_metadata(call, RPC_CLIENT_HOST, peer, sizeof peer - 1) == 0)
-        rpc__peer_of(call->grpc, peer);
-    print_address(peer, who.address);
+    if (call->origin != NULL)
+        return call->origin->identity;
+    if (call->method->access != RPC__FOR_NODES && !rpc_call_is_forwarded(call))
+        rpc__call_address(call, who.address);
     return who;
 }
 

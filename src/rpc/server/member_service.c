@@ -88,7 +88,7 @@ void rpc_reply_members(struct rpc_call *call, const struct rpc_members *members)
     answer.code = error.code;
     answer.detail = error.detail;
     answer.has_body = error.code == GRPC_STATUS_OK;
-    rpc__call_return(call, &answer);
+    rpc__call_respond(call, &answer);
 }
 
 bool rpc_call_wants_members(const struct rpc_call *call) {
@@ -107,7 +107,7 @@ void rpc_reply_status(struct rpc_call *call, enum status status, bool is_not_app
             rpc__api(call)->error_of(call->method, status, KV_PROBLEM_NONE, detail);
         answer.code = error.code;
         answer.is_not_applied = is_not_applied;
-        answer.detail = rpc__call_keep_detail(call, error.detail);
+        answer.detail = error.detail;
     }
-    rpc__call_return(call, &answer);
+    rpc__call_respond(call, &answer);
 }

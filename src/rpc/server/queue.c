@@ -1,7 +1,6 @@
 #include "os/clock.h"
 #include "os/thread.h"
 #include "rpc/server/caller.h"
-#include "rpc/server/reply_budget.h"
 #include "rpc/server/stream.h"
 
 #include <grpc/support/time.h>
@@ -37,10 +36,9 @@ static void call_free(struct rpc_call *call) {
 
 /* What one use of a call left behind. */
 static void call_clear(struct rpc_call *call) {
-    if (call->grant != NULL) {
-        rpc__grant_watch_call(call->grant, NULL);
-        rpc__grant_unref(call->grant, 0);
-    }
+    if (call->charge != NULL && call->grpc != NULL)
+        rpc__charge_forget(call->charge);
+    rpc__charge_unref(call->charge);
     if (call->payload != NULL)
         grpc_byte_buffer_destroy(call->payload);
     if (call->grpc != NULL)
@@ -61,7 +59,7 @@ static void call_clear(struct rpc_call *call) {
     call->endpoint = NULL;
     call->on_answer = NULL;
     call->origin = NULL;
-    call->grant = NULL;
+    call->charge = NULL;
     call->is_forwarded = false;
     call->is_pipelined = false;
     call->is_for_leader = false;
@@ -73,7 +71,6 @@ static void call_clear(struct rpc_call *call) {
     atomic_store_explicit(&call->is_closed, false, memory_order_relaxed);
     call->grpc = NULL;
     call->is_counted = false;
-    call->reply_bytes = 0;
     call->message_bytes = 0;
     call->client = 0;
     call->spared_by = 0;
@@ -92,7 +89,7 @@ struct rpc_call *rpc__queue_take(struct rpc__queue *queue) {
 
 void rpc__queue_give_back(struct rpc__queue *queue, struct rpc_call *call) {
     if (call->has_arrived)
-        atomic_fetch_sub_explicit(&queue->server->open_calls, 1, memory_order_relaxed);
+        atomic_fetch_sub_explicit(&queue->open_calls, 1, memory_order_relaxed);
     call->has_arrived = false;
     call_clear(call);
     rpc__receipt_leave(queue, &call->receipt);

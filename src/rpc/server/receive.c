@@ -10,12 +10,11 @@
 #include "os/clock.h"
 #include "rpc/server/caller.h"
 #include "rpc/server/in_process.h"
-#include "rpc/server/stream_state.h"
 
 #define TICK_MS 50
 #define LATE_TICKS 2
 #define LATE_BULK_TICKS 15 /* for a message that may be large */
-#define REFUSAL_TICKS 60
+#define REFUSAL_TICKS (ADMISSION_STALL_MS / TICK_MS)
 
 static struct admission *admission_of(const struct rpc__queue *queue) {
     return queue->server->admission;
@@ -146,17 +145,15 @@ static void give_up(struct rpc_call *call) {
 
 void rpc__receive_part(struct rpc_call *call, size_t bytes) {
     struct admission_ticket *ticket = &call->receipt.ticket;
-    const struct rpc__stream *stream = call->origin != NULL ? call->origin->stream : NULL;
     call->message_bytes = bytes;
     describe(&call->receipt, call->queue->server, call->route, call->client, bytes);
     admission_gate_enter_part(&call->queue->receipts.gate, ticket,
-                              stream != NULL ? &stream->turn.receipt.ticket : ticket);
+                              call->origin != NULL ? call->origin->message : ticket);
 }
 
 static void begin_forwarded(struct rpc__receipt *receipt) {
     struct rpc_call *call = CONTAINER_OF(receipt, struct rpc_call, receipt);
-    admission_give_back(admission_of(call->queue), ADMISSION_FORWARDED, call->client,
-                        call->message_bytes);
+    admission_release(&call->memory);
     call->begun = gpr_now(GPR_CLOCK_MONOTONIC);
     call->on_admitted(call);
 }
@@ -165,12 +162,13 @@ static void begin_forwarded(struct rpc__receipt *receipt) {
 bool rpc__receive_forwarded(struct rpc_call *call, rpc__handler *on_admitted) {
     struct admission *admission = admission_of(call->queue);
     size_t bytes = call->message_bytes;
-    if (bytes > ADMISSION_SMALL_BYTES_MAX &&
-        !admission_has_room(admission, ADMISSION_FORWARDED, bytes)) {
+    admission_reservation_init(&call->memory, admission, ADMISSION_FORWARDED, call->client);
+    if (bytes <= ADMISSION_SMALL_BYTES_MAX) {
+        admission_resize(&call->memory, bytes);
+    } else if (!admission_reserve(&call->memory, bytes, clock_ms())) {
         admission_count_refusal(admission, ADMISSION_FORWARDED);
         return false;
     }
-    admission_take(admission, ADMISSION_FORWARDED, call->client, bytes);
     call->on_admitted = on_admitted;
     enter_call(call, bytes, begin_forwarded);
     return true;

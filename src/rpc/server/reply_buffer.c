@@ -1,7 +1,5 @@
 #include "rpc/server/reply_buffer.h"
 
-#include "rpc/server/in_process.h"
-
 #include <stdlib.h>
 #include <sys/mman.h>
 
@@ -12,13 +10,6 @@
  * arenas of other threads, so it would keep the memory of a burst. */
 #define HEAP_BYTES_MAX (4 * MIB)
 #define MAPPED_BYTES_MIN (16 * KIB)
-
-struct piece {
-    uint8_t *data;
-    size_t len;
-    bool is_mapped;
-    struct rpc__grant *grant;
-};
 
 static size_t round_up(size_t bytes) {
     return (bytes + PIECE_BYTES - 1) / PIECE_BYTES * PIECE_BYTES;
@@ -38,88 +29,42 @@ static uint8_t *map_aligned(size_t bytes) {
     return map + before;
 }
 
-static void release(uint8_t *data, size_t len, bool is_mapped) {
-    if (is_mapped)
-        (void)munmap(data, round_up(len)); /* as it was mapped */
-    else
-        free(data);
+static void unmap(void *data, size_t len) {
+    (void)munmap(data, round_up(len)); /* as it was mapped */
 }
 
-struct rpc__reply_buffer rpc__reply_buffer_new(size_t bytes, size_t granted_bytes) {
-    bool is_mapped = bytes >= MAPPED_BYTES_MIN && granted_bytes > HEAP_BYTES_MAX;
+struct rpc__reply_buffer rpc__reply_buffer_new(struct rpc__charge *charge, size_t bytes) {
+    const struct admission *admission = charge->memory.admission;
+    size_t all_bytes =
+        admission_used(admission, ADMISSION_PAGES) + admission_used(admission, ADMISSION_LISTS);
+    bool is_mapped = bytes >= MAPPED_BYTES_MIN && all_bytes > HEAP_BYTES_MAX;
     void *data = is_mapped ? map_aligned(bytes) : malloc(bytes + 1);
-    return (struct rpc__reply_buffer){wire_writer_of(data, bytes), is_mapped};
+    return (struct rpc__reply_buffer){wire_writer_of(data, bytes), charge, is_mapped};
 }
 
 void rpc__reply_buffer_free(struct rpc__reply_buffer *buffer) {
-    if (buffer->writer.data != NULL)
-        release(buffer->writer.data, buffer->writer.capacity, buffer->is_mapped);
+    if (buffer->is_mapped && buffer->writer.data != NULL)
+        unmap(buffer->writer.data, buffer->writer.capacity);
+    else
+        free(buffer->writer.data);
     *buffer = (struct rpc__reply_buffer){0};
 }
 
-static void on_sent(void *context) {
-    struct piece *piece = context;
-    rpc__take_over(piece);
-    release(piece->data, piece->len, piece->is_mapped);
-    rpc__grant_unref(piece->grant, piece->len);
-    free(piece);
+static grpc_slice slice_of(const struct rpc__reply_buffer *buffer, uint8_t *data, size_t len) {
+    return rpc__charge_slice(buffer->charge, buffer->is_mapped
+                                                 ? grpc_slice_new_with_len(data, len, unmap)
+                                                 : grpc_slice_new(data, len, free));
 }
 
-static grpc_slice slice_of(struct piece from, size_t len) {
-    struct piece *piece = malloc(sizeof *piece);
-    CHECK(piece != NULL);
-    *piece = from;
-    piece->len = len;
-    rpc__grant_ref(piece->grant);
-    rpc__hand_over(piece);
-    return grpc_slice_new_with_user_data(piece->data, len, on_sent, piece);
-}
-
-/* Returns the last slice, and adds the others to `leading`. If that is NULL, there is only one. */
-static grpc_slice take_slices(struct rpc__reply_buffer *buffer, struct rpc__grant *grant,
-                              grpc_slice_buffer *leading) {
-    struct piece rest = {buffer->writer.data, buffer->writer.len, buffer->is_mapped, grant};
-    CHECK(rest.len == buffer->writer.capacity);
+grpc_slice rpc__reply_buffer_take(struct rpc__reply_buffer *buffer, grpc_slice_buffer *leading) {
+    uint8_t *data = buffer->writer.data;
+    size_t len = buffer->writer.len;
+    CHECK(len == buffer->writer.capacity);
+    for (; leading != NULL && buffer->is_mapped && len > PIECE_BYTES; len -= PIECE_BYTES) {
+        grpc_slice_buffer_add(leading, slice_of(buffer, data, PIECE_BYTES));
+        data += PIECE_BYTES;
+    }
+    grpc_slice last = slice_of(buffer, data, len);
     *buffer = (struct rpc__reply_buffer){0};
-    while (leading != NULL && rest.is_mapped && rest.len > PIECE_BYTES) {
-        grpc_slice_buffer_add(leading, slice_of(rest, PIECE_BYTES));
-        rest.data += PIECE_BYTES;
-        rest.len -= PIECE_BYTES;
-    }
-    return slice_of(rest, rest.len);
-}
-
-bool rpc__reply_buffer_attach(struct rpc__reply_buffer *buffer, struct rpc__grant *grant,
-                              struct rpc_call *call, struct rpc__answer *answer) {
-    grpc_slice_buffer *leading = call->grpc != NULL ? &call->reply.data.raw.slice_buffer : NULL;
-    answer->has_body = answer->is_granted = true;
-    answer->body = take_slices(buffer, grant, leading);
-    if (call->grpc != NULL) {
-        if (rpc__call_is_json(call))
-            rpc__grant_mark_json(grant);
-        call->grant = grant;
-        rpc__grant_ref(grant);
-        rpc__grant_watch_call(grant, call->grpc);
-    } else if (call->origin != NULL) {
-        rpc__grant_watch_stream(grant, call->origin->stream);
-    }
-    return call->grpc != NULL || call->origin != NULL;
-}
-
-static void on_copy_sent(void *context) {
-    grpc_slice *both = context;
-    rpc__take_over(both);
-    grpc_slice_unref(both[0]);
-    grpc_slice_unref(both[1]);
-    free(both);
-}
-
-grpc_slice rpc__reply_copy_keeping(grpc_slice copy, grpc_slice original) {
-    grpc_slice *both = malloc(2 * sizeof *both);
-    CHECK(both != NULL);
-    both[0] = copy;
-    both[1] = original;
-    rpc__hand_over(both);
-    return grpc_slice_new_with_user_data(GRPC_SLICE_START_PTR(both[0]), GRPC_SLICE_LENGTH(both[0]),
-                                         on_copy_sent, both);
+    return last;
 }

@@ -7,11 +7,10 @@
 
 /* A caller that takes nothing for this long is given up: what it holds open, such as a read
  * transaction, costs others. */
-#define STALL_MS_MAX 60000
+#define UNREAD_MS_MAX 60000
 
 struct rpc_stream {
     struct rpc__blocking blocking;
-    struct rpc__caller *caller;
     const struct rpc__api *api;
     uint64_t spared_by; /* the call's */
     bool may_be_of_1_0;
@@ -29,22 +28,21 @@ static void on_verdict(void *asker, const struct rpc__answer *answer) {
 }
 
 static void on_users_changed(struct rpc__stream *stream) {
-    const struct rpc_stream *saved = rpc__stream_user(stream);
     if (rpc__stream_permit_if_open(stream))
         return;
     rpc__stream_ref(stream);
-    rpc__ask_right(rpc__stream_queue(stream), rpc__stream_route(stream)->service, saved->caller,
-                   KV_RIGHT_ADMIN, NULL, on_verdict, stream);
+    rpc__ask_right(rpc__stream_queue(stream), rpc__stream_route(stream)->service,
+                   rpc__stream_caller(stream), KV_RIGHT_ADMIN, NULL, on_verdict, stream);
 }
 
 static void on_free(struct rpc__stream *stream) {
-    rpc__caller_unref(((struct rpc_stream *)rpc__stream_user(stream))->caller);
     atomic_fetch_sub(&rpc__stream_server(stream)->snapshots, 1);
     rpc__blocking_on_free(stream);
 }
 
 static const struct rpc__stream_kind saving = {
     .user_bytes = sizeof(struct rpc_stream),
+    .is_admitted = true,
     .on_room = rpc__blocking_on_room,
     .on_users_changed = on_users_changed,
     .on_over = rpc__blocking_on_over,
@@ -53,15 +51,14 @@ static const struct rpc__stream_kind saving = {
 
 static struct rpc_stream *stream_new(struct rpc_call *call) {
     const struct rpc__api *api = rpc__api(call);
-    struct rpc__caller *caller = rpc__caller_ref(call->caller);
     bool may_be_of_1_0 = rpc__call_agent_is(call, "grpc-c/");
     uint64_t spared_by = call->spared_by;
     struct rpc__stream *stream = rpc__stream_open(call, &saving);
+    CHECK(stream != NULL); /* its call was admitted */
     struct rpc_stream *saved = rpc__stream_user(stream);
     saved->api = api;
     saved->spared_by = spared_by;
     saved->may_be_of_1_0 = may_be_of_1_0;
-    saved->caller = caller;
     rpc__blocking_init(&saved->blocking, stream);
     rpc__stream_ref(stream); /* the writer's */
     return saved;
@@ -91,7 +88,7 @@ void rpc__snapshot_on_call(struct rpc_call *call) {
 /* Whether the client has taken nothing for too long, or holds up what the writer does besides. */
 static bool has_to_go(struct rpc__blocking *blocking, uint64_t waited_ms) {
     const struct rpc_stream *stream = CONTAINER_OF(blocking, struct rpc_stream, blocking);
-    return waited_ms >= STALL_MS_MAX ||
+    return waited_ms >= UNREAD_MS_MAX ||
            (stream->is_in_the_way && stream->is_in_the_way(stream->context));
 }
 

@@ -3,9 +3,6 @@
 #include "base/wire.h"
 #include "rpc/server/caller.h"
 #include "rpc/server/in_process.h"
-#include "rpc/transport/credentials.h"
-
-#include <grpc/support/alloc.h>
 
 /* The name shares the memory of the login's user, which takes precedence. */
 static void set_sender(struct rpc_call *call, struct ip address, struct bytes name) {
@@ -17,35 +14,11 @@ static void set_sender(struct rpc_call *call, struct ip address, struct bytes na
     caller->sender.name = bytes_of(caller->login.user, name.len);
 }
 
-/* gRPC says "ipv4:10.0.0.1:4321" or "ipv6:%5B::1%5D:4321". Older releases have plain brackets. */
-static struct ip address_of_peer(grpc_call *grpc) {
-    struct ip address = {0};
-    char *peer = grpc_call_get_peer(grpc);
-    if (peer != NULL && strncmp(peer, "ipv", strlen("ipv")) == 0) {
-        char *host = peer + strlen("ipv4:");
-        bool is_v6 = peer[strlen("ipv")] == '6';
-        if (is_v6)
-            host += host[0] == '[' ? 1 : strlen("%5B");
-        host[strcspn(host, is_v6 ? "]%" : ":")] = '\0';
-        address = ip_parse(host);
-    }
-    gpr_free(peer);
-    return address;
-}
-
-static struct ip address_of_http_client(const struct rpc_call *call) {
-    char host[RPC__PEER_BYTES_MAX] = "";
-    (void)rpc__in_process_metadata(call, RPC_CLIENT_HOST, host, sizeof host - 1); /* or empty */
-    host[strcspn(host, "%")] = '\0';
-    return ip_parse(host);
-}
-
 static size_t copy_certificate_name(const struct rpc_call *call,
                                     uint8_t ret_name[static KEY_BYTES_MAX]) {
-    if (!call->endpoint->is_in_process)
-        return rpc__credentials_common_name(call->grpc, ret_name, KEY_BYTES_MAX);
-    const char *key = rpc__call_is_json(call) ? RPC_JSON_CLIENT_NAME : RPC_CLIENT_NAME;
-    return rpc__in_process_metadata(call, key, ret_name, KEY_BYTES_MAX);
+    return rpc__call_is_json(call)
+               ? rpc__in_process_metadata(call, RPC_JSON_CLIENT_NAME, ret_name, KEY_BYTES_MAX)
+               : rpc__call_certificate_name(call, ret_name, KEY_BYTES_MAX);
 }
 
 static bool is_from_member(const struct rpc_call *call) {
@@ -63,9 +36,9 @@ void rpc__sender_find(struct rpc_call *call) {
         return;
     }
     bool has_user = rpc__caller_of(call->caller).user.len > 0;
-    set_sender(call,
-               call->endpoint->is_in_process ? address_of_http_client(call)
-                                             : address_of_peer(call->grpc),
+    char address[NODE_CLIENT_BYTES_MAX];
+    rpc__call_address(call, address);
+    set_sender(call, ip_parse(address),
                bytes_of(name, has_user ? 0 : copy_certificate_name(call, name)));
 }
 

@@ -1,6 +1,6 @@
+#include "os/clock.h"
 #include "rpc/server/adopt.h"
 #include "rpc/server/internal.h"
-#include "rpc/server/reply_budget.h"
 #include "rpc/transport/grpc_release.h"
 
 #include <grpc/support/log.h>
@@ -64,7 +64,6 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     pthread_cond_init(&server->stop_changed, NULL);
     rpc__load_init(&server->load);
     server->admission = admission_new(server->memory_bytes);
-    server->budget = rpc__budget_new(server->admission, server->memory_bytes);
 }
 
 enum status rpc_server_new(const struct rpc_server_config *config, struct rpc_server **ret_server) {
@@ -246,7 +245,6 @@ void rpc_server_free(struct rpc_server *server) {
     CHECK(atomic_load(&server->in_flight) == 0);
     rpc__services_close(server);
     rpc__load_close(&server->load);
-    rpc__budget_free(server->budget);
     admission_unref(server->admission);
     grpc_slice_unref(server->leader);
     pthread_cond_destroy(&server->stop_changed);
@@ -254,4 +252,16 @@ void rpc_server_free(struct rpc_server *server) {
     pthread_mutex_destroy(&server->leader_lock);
     rpc__linked_nodes_close(&server->linked_nodes);
     free(server);
+}
+
+bool rpc__is_leaderless(struct rpc_server *server) {
+    return atomic_load(&server->leaderless_since_ms) != 0;
+}
+
+void rpc__leader_changed(struct rpc_server *server, bool is_known) {
+    uint64_t none = 0;
+    if (is_known)
+        atomic_store(&server->leaderless_since_ms, 0);
+    else
+        atomic_compare_exchange_strong(&server->leaderless_since_ms, &none, clock_ms());
 }

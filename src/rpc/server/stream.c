@@ -1,6 +1,7 @@
 #include "rpc/server/stream_state.h"
 
 #include "os/clock.h"
+#include "rpc/server/audit.h"
 #include "rpc/server/caller.h"
 
 #include <grpc/byte_buffer.h>
@@ -8,6 +9,7 @@
 #include <string.h>
 
 #define LATE "Deadline Exceeded"
+#define NO_LEADER "etcdserver: no leader"
 
 /* ---- Messages ------------------------------------------------------------------------------ */
 
@@ -15,13 +17,30 @@ void rpc__stream_count_message(struct rpc__stream *stream, _Atomic uint64_t *cou
                                grpc_byte_buffer *body) {
     size_t bytes = grpc_byte_buffer_length(body);
     atomic_fetch_add_explicit(count, bytes, memory_order_relaxed);
-    rpc__load_message(stream->queue, &stream->identity, bytes);
+    rpc__load_message(stream->queue, &stream->origin.identity, bytes);
 }
 
 /* ---- Its client ---------------------------------------------------------------------------- */
 
-const struct rpc__identity *rpc__stream_identity(const struct rpc__stream *stream) {
-    return &stream->identity;
+struct rpc__origin *rpc__stream_origin(struct rpc__stream *stream) {
+    return &stream->origin;
+}
+
+struct rpc__caller *rpc__stream_caller(const struct rpc__stream *stream) {
+    return stream->caller;
+}
+
+void rpc__stream_audit_denial(const struct rpc__stream *stream, const struct rpc__answer *answer) {
+    rpc__audit_denial(&stream->origin, stream->route, answer);
+}
+
+struct rpc_call *rpc__stream_call(struct rpc__stream *stream, struct rpc__route *route,
+                                  grpc_slice message, rpc__on_answer *on_answer, void *asker) {
+    struct rpc_call *call =
+        rpc__call_inside(stream->queue, route, stream->caller, message, on_answer, asker);
+    call->client = stream->client;
+    rpc__stream_ref(stream);
+    return call;
 }
 
 void rpc__stream_count_watch(struct rpc__stream *stream, enum watch_answer_kind kind) {
@@ -38,11 +57,13 @@ void rpc__stream_count_watch(struct rpc__stream *stream, enum watch_answer_kind 
 
 static void identify(struct rpc__stream *stream, const struct rpc_call *call) {
     stream->caller = rpc__caller_ref(call->caller);
-    stream->identity = rpc__identity_of(call);
-    stream->via = call->endpoint->is_in_process ? "http" : "grpc";
-    if (stream->identity.address[0] != '\0')
-        stream->row = rpc__clients_open_stream(call->queue->server->load.clients, &stream->identity,
-                                               clock_ms());
+    stream->origin = (struct rpc__origin){.identity = rpc__identity_of(call),
+                                          .via = call->endpoint->is_in_process ? "http" : "grpc",
+                                          .grpc = call->grpc,
+                                          .message = &stream->turn.receipt.ticket};
+    if (stream->origin.identity.address[0] != '\0')
+        stream->row = rpc__clients_open_stream(call->queue->server->load.clients,
+                                               &stream->origin.identity, clock_ms());
 }
 
 /* ---- Waking the thread --------------------------------------------------------------------- */
@@ -106,8 +127,9 @@ static void come_down(struct rpc__stream *stream) {
                    is_ended ? stream->end_detail : NULL);
     if (stream->row != NULL)
         rpc__clients_close_stream(server->load.clients, stream->row, stream->watch_count);
-    admission_give_back(stream->admission, ADMISSION_STREAMS, stream->client,
-                        ADMISSION_STREAM_BYTES);
+    admission_release(&stream->own_memory);
+    rpc__charges_forget_call(stream->grpc);
+    stream->origin.grpc = NULL;
     LIST_REMOVE(stream, place);
     stream->kind->on_over(stream);
     grpc_call_unref(stream->grpc);
@@ -246,7 +268,7 @@ static void end_late(struct rpc__timer *timer) {
     struct rpc__stream *stream = CONTAINER_OF(timer, struct rpc__stream, deadline);
     rpc__stream_end(stream, GRPC_STATUS_DEADLINE_EXCEEDED, LATE);
     timer->run = cancel_late;
-    rpc__timer_set(stream->queue, timer, RPC__STALL_MS);
+    rpc__timer_set(stream->queue, timer, ADMISSION_STALL_MS);
 }
 
 /* gRPC does not enforce deadlines here (endpoint.c). A unary call that waits, such as Lock, is
@@ -263,25 +285,64 @@ static void set_deadline(struct rpc__stream *stream, gpr_timespec deadline) {
         rpc__timer_set(stream->queue, &stream->deadline, left_ms > 0 ? (uint64_t)left_ms + 1 : 0);
 }
 
+/* Clients of etcd's API may insist on a leader. Without one their streams are refused, or end after
+ * a while, and they look for a node that has one. */
+static void end_leaderless(struct rpc__timer *timer) {
+    struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, leaderless);
+    uint64_t since_ms = atomic_load(&queue->server->leaderless_since_ms);
+    bool is_to_end = since_ms != 0 && clock_ms() - since_ms >= queue->server->leaderless_ms;
+    bool has_any = false;
+    struct rpc__stream *stream;
+    LIST_FOREACH (stream, &queue->streams, place) {
+        has_any = has_any || stream->needs_leader;
+        if (is_to_end && stream->needs_leader)
+            rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, NO_LEADER);
+    }
+    if (has_any)
+        rpc__timer_set(queue, timer, queue->server->leaderless_ms / 4 + 1);
+}
+
+/* False: the call was refused. */
+static bool admit(struct rpc__stream *stream, struct rpc_call *call) {
+    struct rpc_server *server = call->queue->server;
+    struct admission *admission = server->admission;
+    if (!stream->kind->is_admitted && rpc__refuse_if_draining(call))
+        return false;
+    if (stream->needs_leader && rpc__is_leaderless(server)) {
+        rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, NO_LEADER);
+        return false;
+    }
+    admission_reservation_init(&stream->own_memory, admission, ADMISSION_STREAMS, call->client);
+    admission_reservation_init(&stream->body_memory, admission, ADMISSION_ARRIVED, call->client);
+    admission_reservation_init(&stream->out_memory, admission, ADMISSION_RESPONSES, call->client);
+    admission_reservation_init(&stream->events_memory, admission, ADMISSION_EVENTS, call->client);
+    if (stream->kind->is_admitted)
+        admission_resize(&stream->own_memory, ADMISSION_STREAM_BYTES);
+    if (admission_reserve(&stream->own_memory, ADMISSION_STREAM_BYTES, clock_ms()))
+        return true;
+    admission_count_refusal(admission, ADMISSION_STREAMS);
+    rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many streams are open");
+    return false;
+}
+
 struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__stream_kind *kind) {
     struct rpc__queue *queue = call->queue;
-    struct rpc__route *route = call->route;
-    uint64_t users_version = call->users_version;
-    admission_client client = call->client;
-    gpr_timespec deadline = call->deadline;
     struct rpc__stream *stream = calloc(1, sizeof *stream + kind->user_bytes);
     CHECK(stream != NULL); /* gRPC itself ends the process when memory is gone */
-    identify(stream, call);
-    stream->grpc = rpc__call_detach(call);
     stream->kind = kind;
+    stream->needs_leader = kind->may_need_leader && rpc__call_needs_leader(call);
+    if (!admit(stream, call)) {
+        free(stream);
+        return NULL;
+    }
+    identify(stream, call);
     stream->server = queue->server;
     stream->queue = queue;
-    stream->route = route;
-    stream->told_version = stream->permitted_version = users_version;
+    stream->route = call->route;
+    stream->told_version = stream->permitted_version = call->users_version;
     stream->admission = queue->server->admission;
-    stream->client = client;
+    stream->client = call->client;
     admission_ref(stream->admission);
-    admission_take(stream->admission, ADMISSION_STREAMS, client, ADMISSION_STREAM_BYTES);
     stream->refs = 2;
     stream->sent.run = on_sent;
     stream->received.run = on_received;
@@ -294,21 +355,13 @@ struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__st
     LIST_INSERT_HEAD(&queue->streams, stream, place);
     atomic_fetch_add(&queue->server->streams, 1);
     rpc__server_hold(queue->server);
-    set_deadline(stream, deadline);
+    set_deadline(stream, call->deadline);
+    queue->leaderless.run = end_leaderless;
+    if (stream->needs_leader && queue->server->leaderless_ms > 0 && !queue->leaderless.is_set)
+        rpc__timer_set(queue, &queue->leaderless, queue->server->leaderless_ms / 4 + 1);
+    stream->grpc = rpc__call_detach(call);
     start(stream);
     return stream;
-}
-
-bool rpc__refuse_stream(struct rpc_call *call) {
-    struct admission *admission = call->queue->server->admission;
-    if (rpc__refuse_if_draining(call))
-        return true;
-    if (admission_check(admission, ADMISSION_STREAMS, call->client, ADMISSION_STREAM_BYTES) ==
-        STATUS_OK)
-        return false;
-    admission_count_refusal(admission, ADMISSION_STREAMS);
-    rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many streams are open");
-    return true;
 }
 
 void rpc__streams_drain(struct rpc__queue *queue) {
@@ -321,22 +374,6 @@ void rpc__streams_tell_users_changed(struct rpc__queue *queue) {
     struct rpc__stream *stream;
     LIST_FOREACH (stream, &queue->streams, place)
         tell_users_changed(stream);
-}
-
-void rpc__stream_need_leader(struct rpc__stream *stream) {
-    stream->needs_leader = true;
-    rpc__leader_watch(stream->queue);
-}
-
-bool rpc__streams_end_leaderless(struct rpc__queue *queue, bool is_to_end, const char *detail) {
-    struct rpc__stream *stream;
-    bool has_any = false;
-    LIST_FOREACH (stream, &queue->streams, place) {
-        has_any = has_any || stream->needs_leader;
-        if (is_to_end && stream->needs_leader)
-            rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, detail);
-    }
-    return has_any;
 }
 
 /* ---- The owner's --------------------------------------------------------------------------- */

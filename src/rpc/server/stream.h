@@ -38,6 +38,8 @@ struct rpc__stream_kind {
     size_t queue_bytes_max;
     /* Its pieces of more than RPC__SHARED_BYTES_MIN are watch events, and counted already. */
     bool has_shared_pieces;
+    bool is_admitted;     /* by its service, which allows only a few: it is never refused here */
+    bool may_need_leader; /* its client may insist on one, as rpc__call_needs_leader() tells */
 
     /* The message that rpc__stream_receive() asked for, in one piece. Borrowed for the call; a
      * handler that keeps it longer takes a reference of the slice. */
@@ -63,17 +65,21 @@ struct rpc__stream_kind {
     void (*on_free)(struct rpc__stream *stream);
 };
 
-/* Refuse a call that would become a stream: the server is stopping, or its memory has no room for
- * more of them. False: it may be opened. */
-bool rpc__refuse_stream(struct rpc_call *call);
-
 /* Make a stream of a call that has arrived, on its queue's thread. The call object is free again;
  * whatever is needed of its message and metadata was read before. Handlers are called once this
- * function has returned. Receives nothing before it is asked to. */
-struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__stream_kind *kind);
+ * function has returned. Receives nothing before it is asked to.
+ *
+ * NULL: the call was refused, because the server is stopping, or lacks memory or a leader. */
+MUST_USE struct rpc__stream *rpc__stream_open(struct rpc_call *call,
+                                              const struct rpc__stream_kind *kind);
 
 /* Its client, for as long as the stream lives. */
-const struct rpc__identity *rpc__stream_identity(const struct rpc__stream *stream);
+struct rpc__origin *rpc__stream_origin(struct rpc__stream *stream);
+struct rpc__caller *rpc__stream_caller(const struct rpc__stream *stream);
+/* As rpc__call_inside(), for the stream's client. Takes a reference to the stream, which
+ * `on_answer` gives back. On the stream's thread. */
+struct rpc_call *rpc__stream_call(struct rpc__stream *stream, struct rpc__route *route,
+                                  grpc_slice message, rpc__on_answer *on_answer, void *asker);
 /* A response of this kind was queued: counts the client's watches. */
 void rpc__stream_count_watch(struct rpc__stream *stream, enum watch_answer_kind kind);
 /* Writes an audit line if this response to a request on the stream is a denial. In handlers. */
@@ -145,11 +151,6 @@ void rpc__stream_wake(struct rpc__stream *stream);
 
 /* Valid in on_over(): the client went away, before this server had ended the stream. */
 bool rpc__stream_was_left(struct rpc__stream *stream);
-
-/* The stream's client insists on a leader: leaderless.c. Right after rpc__stream_open(). */
-void rpc__stream_need_leader(struct rpc__stream *stream);
-/* For leaderless.c: end those of the queue. False: there are none. */
-bool rpc__streams_end_leaderless(struct rpc__queue *queue, bool is_to_end, const char *detail);
 
 /* For the queue, whose server is stopping. */
 void rpc__streams_drain(struct rpc__queue *queue);

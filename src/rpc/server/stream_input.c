@@ -1,6 +1,8 @@
 /* A stream's incoming messages: one at a time, each admitted before its owner gets it. */
 #include "rpc/server/stream_state.h"
 
+#include "os/clock.h"
+
 #include <grpc/byte_buffer.h>
 
 void rpc__stream_receive(struct rpc__stream *stream) {
@@ -45,8 +47,7 @@ static void drop_body(struct rpc__stream *stream) {
 
 static void stop_waiting(struct rpc__stream *stream) {
     stream->is_receiving = false;
-    admission_give_back(stream->admission, ADMISSION_ARRIVED, stream->client,
-                        stream->body != NULL ? grpc_byte_buffer_length(stream->body) : 0);
+    admission_release(&stream->body_memory);
 }
 
 /* A stream that was silent has lost its place at the gate, so a bulk message waits for another. */
@@ -63,15 +64,15 @@ static void handle_message(struct rpc__stream *stream) {
                      receipt->ticket.place == ADMISSION_ADMITTED ||
                      stream->route->method->access == RPC__FOR_NODES;
     stream->is_over_limit =
-        !has_place && !admission_has_room(stream->admission, ADMISSION_ARRIVED, bytes);
+        !has_place && !admission_reserve(&stream->body_memory, bytes, clock_ms());
     if (stream->is_over_limit)
         admission_count_refusal(stream->admission, ADMISSION_ARRIVED);
     if (has_place || stream->is_over_limit || rpc__turn_take_again(&stream->turn)) {
+        admission_release(&stream->body_memory);
         deliver(stream);
-        return;
+    } else {
+        stream->is_receiving = true;
     }
-    stream->is_receiving = true;
-    admission_take(stream->admission, ADMISSION_ARRIVED, stream->client, bytes);
 }
 
 static void handle_half_close(struct rpc__stream *stream) {

@@ -8,9 +8,6 @@
 #include <grpc/byte_buffer.h>
 #include <stdlib.h>
 
-/* Streams with a backlog leave the rest of their class to calls. */
-#define BACKLOG_PART 3
-
 /* Progress within a message is not visible, so a client gets a millisecond for so many bytes. */
 #define SLOWEST_BYTES_PER_MS KIB
 
@@ -84,8 +81,7 @@ static void message_free(struct out_message *message) {
 static void give_back(struct rpc__stream *stream, size_t bytes, size_t shared_bytes) {
     stream->out_bytes -= bytes;
     stream->out_shared_bytes -= shared_bytes;
-    admission_give_back(stream->admission, ADMISSION_RESPONSES, stream->client,
-                        bytes - shared_bytes);
+    admission_resize(&stream->out_memory, stream->out_bytes - stream->out_shared_bytes);
 }
 
 /* With the lock. */
@@ -106,13 +102,12 @@ bool rpc__stream_has_room(const struct rpc__stream *stream) {
     return stream->out_bytes <= stream->kind->queue_bytes_max / 2;
 }
 
-/* With the lock. What nobody takes is bounded for all streams and answers together. */
+/* With the lock. Streams with a backlog leave most of their class to calls. */
 static bool is_full(struct rpc__stream *stream) {
     if (stream->out_bytes > 0 && stream->out_bytes >= stream->kind->queue_bytes_max)
         return true;
     return stream->out_bytes > ADMISSION_STREAM_BYTES &&
-           admission_used(stream->admission, ADMISSION_RESPONSES) >
-               admission_maximum(stream->admission, ADMISSION_RESPONSES) / BACKLOG_PART;
+           admission_level(stream->admission, ADMISSION_RESPONSES) >= ADMISSION_A_THIRD_USED;
 }
 
 /* With the lock. */
@@ -126,10 +121,9 @@ static bool has_wanted_memory(struct rpc__stream *stream) {
     size_t bytes = stream->wanted_bytes;
     if (bytes == 0)
         return true;
-    if (admission_check(stream->admission, ADMISSION_EVENTS, stream->client, bytes) != STATUS_OK) {
-        admission_note_shortage(stream->admission, ADMISSION_EVENTS, bytes);
+    if (!admission_reserve(&stream->events_memory, bytes, clock_ms()))
         return false;
-    }
+    admission_resize(&stream->events_memory, 0); /* each piece is charged once it is encoded */
     if (stream->waits_since_ms != 0)
         admission_count_wait(stream->admission, ADMISSION_EVENTS,
                              clock_ms() - stream->waits_since_ms);
@@ -186,8 +180,7 @@ static enum status queue_message(struct rpc__stream *stream, struct out_message 
     STAILQ_INSERT_TAIL(&stream->out, message, next);
     stream->out_bytes += message->bytes;
     stream->out_shared_bytes += message->shared_bytes;
-    admission_take(stream->admission, ADMISSION_RESPONSES, stream->client,
-                   message->bytes - message->shared_bytes);
+    admission_resize(&stream->out_memory, stream->out_bytes - stream->out_shared_bytes);
     return STATUS_OK;
 }
 
@@ -273,49 +266,46 @@ void rpc__stream_sent(struct rpc__stream *stream) {
     stream->is_sending = false;
     pthread_mutex_lock(&stream->lock);
     give_back(stream, stream->sending_bytes, stream->sending_shared_bytes);
+    admission_stop_awaiting(&stream->out_memory);
+    admission_stop_awaiting(&stream->events_memory);
     pthread_mutex_unlock(&stream->lock);
     stream->sending_bytes = stream->sending_shared_bytes = 0;
-    stream->stalled_since_ms = 0;
 }
 
 /* ---- Shortages ------------------------------------------------------------------------------- */
 
+/* With the lock. Timing each message would slow down every stream, so a stream's wait for its client
+ * begins with the first shortage that finds it sending. */
+static bool is_evicted(struct rpc__stream *stream, struct admission_reservation *memory,
+                       size_t held_bytes, uint64_t now_ms) {
+    if (held_bytes <= ADMISSION_STREAM_BYTES || !stream->is_sending || stream->is_cancelling)
+        return false;
+    admission_await_client(memory, now_ms + stream->sending_bytes / SLOWEST_BYTES_PER_MS);
+    return admission_take_eviction(memory, now_ms);
+}
+
 /* Clients open another stream, and a watch resumes after its last event. */
-static void evict_if_stalled(struct rpc__stream *stream, enum admission_class class) {
-    uint64_t now_ms = clock_ms();
+static void cancel_if_evicted(struct rpc__stream *stream, uint64_t now_ms) {
     pthread_mutex_lock(&stream->lock);
-    size_t held_bytes = class == ADMISSION_EVENTS ? stream->out_shared_bytes
-                                                  : stream->out_bytes - stream->out_shared_bytes;
-    bool is_holder = held_bytes > ADMISSION_STREAM_BYTES && !stream->is_cancelling;
+    size_t held_bytes = stream->out_bytes;
+    bool is_to_end = is_evicted(stream, &stream->out_memory, stream->out_memory.bytes, now_ms) ||
+                     is_evicted(stream, &stream->events_memory, stream->out_shared_bytes, now_ms);
     pthread_mutex_unlock(&stream->lock);
-    if (!is_holder || !stream->is_sending)
+    if (!is_to_end)
         return;
-    if (stream->stalled_since_ms == 0)
-        stream->stalled_since_ms = now_ms;
-    if (now_ms - stream->stalled_since_ms <
-        RPC__STALL_MS + stream->sending_bytes / SLOWEST_BYTES_PER_MS)
-        return;
-    char peer[RPC__PEER_BYTES_MAX];
-    rpc__peer_of(stream->grpc, peer);
     log_every(10000, LOG_LEVEL_WARN,
               "ended a stream whose client does not read, because others need its memory",
-              log_text("client", peer), log_u64("held_bytes", held_bytes));
-    admission_count_refusal(stream->admission, class);
+              log_text("client", stream->origin.identity.address),
+              log_u64("held_bytes", held_bytes));
     rpc__stream_cancel(stream, GRPC_STATUS_UNAVAILABLE,
                        "the client does not read this stream, and others need its memory");
 }
 
 void rpc__streams_relieve(struct rpc__queue *queue) {
-    static const enum admission_class classes[] = {ADMISSION_RESPONSES, ADMISSION_EVENTS};
+    uint64_t now_ms = clock_ms();
     struct rpc__stream *stream;
-    for (size_t i = 0; i < sizeof classes / sizeof classes[0]; i++) {
-        uint64_t shortages = admission_shortages(queue->server->admission, classes[i]);
-        if (shortages == queue->seen_shortages[i])
-            continue;
-        queue->seen_shortages[i] = shortages;
-        LIST_FOREACH (stream, &queue->streams, place)
-            evict_if_stalled(stream, classes[i]);
-    }
+    LIST_FOREACH (stream, &queue->streams, place)
+        cancel_if_evicted(stream, now_ms);
     LIST_FOREACH (stream, &queue->streams, place)
         if (!stream->is_closed)
             rpc__stream_tell_room(stream);

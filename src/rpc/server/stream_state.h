@@ -11,12 +11,12 @@ struct rpc__stream {
     struct rpc__queue *queue;  /* likewise */
     struct rpc__route *route;  /* likewise */
     struct rpc__caller *caller;
-    struct rpc__identity identity;
-    const char *via;             /* the way in, for the audit log */
+    struct rpc__origin origin;
     struct rpc__client_row *row; /* until it is down; NULL: it is no client's */
     struct admission *admission;
     admission_client client;
     grpc_call *grpc;
+    struct admission_reservation own_memory;
     atomic_uint refs; /* the room's, and the owner's */
 
     /* The thread's own. */
@@ -30,7 +30,7 @@ struct rpc__stream {
     int cancelled;          /* written by gRPC */
     size_t sending_bytes;
     size_t sending_shared_bytes;
-    uint64_t stalled_since_ms; /* when a shortage first found it sending; 0: none has */
+    struct admission_reservation body_memory; /* while `body` waits at the gate */
     bool is_sending;
     bool is_receiving;  /* or waits for its turn */
     bool is_over_limit; /* its last message */
@@ -38,8 +38,8 @@ struct rpc__stream {
     bool has_sent_end;
     bool was_cancelled;
     bool is_closed;
-    bool is_handled; /* one of its events is: afterwards the thread looks for what is due */
-    bool needs_leader;
+    bool is_handled;       /* one of its events is: afterwards the thread looks for what is due */
+    bool needs_leader;     /* its client insists on one */
     uint64_t told_version; /* of the users, at the last on_users_changed() */
 
     pthread_mutex_t lock;
@@ -59,16 +59,14 @@ struct rpc__stream {
     unsigned held_count;       /* messages that gRPC was last allowed to keep back */
     size_t out_bytes;          /* with what is being sent */
     size_t out_shared_bytes;
-    size_t wanted_bytes; /* of watch events; 0: it waits for none */
+    struct admission_reservation out_memory;    /* for the bytes that are not shared */
+    struct admission_reservation events_memory; /* stands for the shared ones, and holds nothing */
+    size_t wanted_bytes;                        /* of watch events; 0: it waits for none */
     uint64_t waits_since_ms;
     int64_t watch_count;
 
     max_align_t user[]; /* kind->user_bytes */
 };
-
-/* receive.c. For a message that has arrived after its turn was over. True: it is admitted at once.
- * Otherwise the turn runs again later. */
-MUST_USE bool rpc__turn_take_again(struct rpc__turn *turn);
 
 /* stream.c */
 void rpc__stream_unlock_and_post(struct rpc__stream *stream);

@@ -92,27 +92,24 @@ static void on_over(struct rpc__stream *stream) {
     watch->handlers->on_over(watch->client);
 }
 
-static void on_free(struct rpc__stream *stream) {
-    rpc__caller_unref(((struct rpc_watch *)rpc__stream_user(stream))->caller);
-}
-
 static const struct rpc__stream_kind kind = {
     .user_bytes = sizeof(struct rpc_watch),
     .queue_bytes_max = QUEUE_BYTES_MAX,
     .has_shared_pieces = true,
+    .may_need_leader = true,
     .on_message = on_message,
     .on_half_close = on_half_close,
     .on_room = on_room,
     .on_wake = on_wake,
     .on_users_changed = on_users_changed,
     .on_over = on_over,
-    .on_free = on_free,
 };
 
 void rpc__watch_begin(struct rpc_watch *watch, struct rpc__stream *stream,
                       const struct rpc__watch_api *api) {
     struct rpc_server *server = rpc__stream_server(stream);
     watch->stream = stream;
+    watch->caller = rpc__stream_caller(stream);
     watch->api = api;
     watch->handlers = &server->handlers.watches;
     watch->cluster_id = atomic_load(&server->cluster_id);
@@ -121,24 +118,19 @@ void rpc__watch_begin(struct rpc_watch *watch, struct rpc__stream *stream,
 }
 
 void rpc__watch_open(struct rpc_call *call, const struct rpc__watch_api *api) {
-    bool needs_leader = rpc__call_needs_leader(call);
-    if (rpc__refuse_stream(call) || (needs_leader && rpc__refuse_if_leaderless(call)))
-        return;
     if (call->queue->server->handlers.watches.on_open == NULL) {
         rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, "this server has no watches");
         return;
     }
     bool is_http = rpc__call_agent_is(call, RPC_JSON_USER_AGENT);
-    struct rpc__caller *caller = rpc__caller_ref(call->caller);
     struct rpc__stream *stream = rpc__stream_open(call, &kind);
+    if (stream == NULL)
+        return;
     struct rpc_watch *watch = rpc__stream_user(stream);
-    watch->caller = caller;
     watch->is_early = !rpc__has_auth(rpc__stream_server(stream)) &&
                       !rpc__is_open_to_all(rpc__stream_server(stream));
     watch->is_http = is_http;
     rpc__watch_begin(watch, stream, api);
-    if (needs_leader)
-        rpc__stream_need_leader(stream);
     receive_next(watch);
 }
 
@@ -299,35 +291,17 @@ static size_t measure_piece(const struct watch_answer *answer, size_t from) {
     return end - from;
 }
 
-struct charged_piece {
-    grpc_slice piece;
-    struct admission *admission;
-    admission_client client;
-};
-
-static void on_piece_sent(void *context) {
-    struct charged_piece *charged = context;
-    rpc__take_over(charged);
-    admission_give_back(charged->admission, ADMISSION_EVENTS, charged->client,
-                        GRPC_SLICE_LENGTH(charged->piece));
-    admission_unref(charged->admission);
-    grpc_slice_unref(charged->piece);
-    free(charged);
-}
-
 /* Counts a large piece for the first stream that gets it, until the last one has sent it. */
 static grpc_slice charge(const struct rpc__stream *stream, grpc_slice piece) {
     size_t len = GRPC_SLICE_LENGTH(piece);
     if (len <= RPC__SHARED_BYTES_MIN)
         return piece;
-    struct charged_piece *charged = malloc(sizeof *charged);
-    CHECK(charged != NULL);
-    *charged =
-        (struct charged_piece){piece, rpc__stream_admission(stream), rpc__stream_client(stream)};
-    admission_ref(charged->admission);
-    admission_take(charged->admission, ADMISSION_EVENTS, charged->client, len);
-    rpc__hand_over(charged);
-    return grpc_slice_new_with_user_data(GRPC_SLICE_START_PTR(piece), len, on_piece_sent, charged);
+    struct rpc__charge *charge = rpc__charge_new(rpc__stream_admission(stream), ADMISSION_EVENTS,
+                                                 rpc__stream_client(stream));
+    admission_resize(&charge->memory, len);
+    piece = rpc__charge_slice(charge, piece);
+    rpc__charge_unref(charge);
+    return piece;
 }
 
 /* One that has collected parts could wait for itself; it sends them as fragments instead. */

@@ -25,14 +25,14 @@ struct rpc__watch_parts {
 /* Lies beside its stream. */
 struct rpc_watch {
     struct rpc__stream *stream;
-    struct rpc__caller *caller;
-    bool is_receiving; /* the next message */
-    bool is_asking;    /* whether the client may watch what it wishes; no message is received */
-    bool has_changed;  /* meanwhile, users or roles have */
-    bool is_watching;  /* it may watch something, */
-    uint64_t rights;   /* by what its roles permitted then, as in kv_auth_response */
-    bool is_early;     /* its caller was identified before this node knew the users */
-    bool is_over;      /* `client` is gone */
+    struct rpc__caller *caller; /* the stream's */
+    bool is_receiving;          /* the next message */
+    bool is_asking;   /* whether the client may watch what it wishes; no message is received */
+    bool has_changed; /* meanwhile, users or roles have */
+    bool is_watching; /* it may watch something, */
+    uint64_t rights;  /* by what its roles permitted then, as in kv_auth_response */
+    bool is_early;    /* its caller was identified before this node knew the users */
+    bool is_over;     /* `client` is gone */
     const struct rpc__watch_api *api;
     const struct rpc_watch_handlers *handlers;
     struct watch_client *client;

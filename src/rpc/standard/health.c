@@ -65,8 +65,9 @@ void rpc__health_on_check(struct rpc_call *call) {
     enum rpc__health_status status = status_now(server);
     pthread_mutex_unlock(&rpc__standard_of(server)->health.lock);
     grpc_slice body = encode(status);
-    rpc__call_answer(call,
-                     &(struct rpc__answer){.code = GRPC_STATUS_OK, .has_body = true, .body = body});
+    rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
+                                                  .has_body = true,
+                                                  .body = body});
 }
 
 /* ---- Watch --------------------------------------------------------------------------------- */
@@ -122,9 +123,9 @@ void rpc__health_on_watch(struct rpc_call *call) {
                          "the body is not a HealthCheckRequest");
         return;
     }
-    if (rpc__refuse_stream(call))
-        return;
     struct rpc__stream *stream = rpc__stream_open(call, &watching);
+    if (stream == NULL)
+        return;
     struct rpc__watch *watch = rpc__stream_user(stream);
     watch->stream = stream;
     watch->is_known = is_known;

@@ -22,6 +22,7 @@ static const struct rpc__stream_kind questions = {
 };
 
 void rpc__reflection_on_call(struct rpc_call *call) {
-    if (!rpc__refuse_stream(call))
-        rpc__stream_receive(rpc__stream_open(call, &questions));
+    struct rpc__stream *stream = rpc__stream_open(call, &questions);
+    if (stream != NULL)
+        rpc__stream_receive(stream);
 }

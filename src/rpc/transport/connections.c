@@ -61,9 +61,8 @@ static struct connection {
     int64_t debt_bytes;
     /* Under `charge_lock`: the socket that holds memory, which may have been closed since. */
     uint64_t charged_cookie;
-    struct admission *admission; /* NULL: none does */
-    size_t charged_bytes;
-    LIST_ENTRY(connection) hello_link; /* under `hello_lock` */
+    struct admission_reservation memory; /* empty: none does */
+    LIST_ENTRY(connection) hello_link;   /* under `hello_lock` */
 } connections[OPEN_FILES_MAX];
 
 /* Each descriptor that has had a ClientHello, by the last one. */
@@ -253,13 +252,11 @@ bool rpc__connection_end(struct rpc__socket socket) {
 
 /* With the lock. */
 static void uncharge(size_t index) {
-    struct admission *admission = connections[index].admission;
-    if (admission == NULL)
+    struct admission_reservation *memory = &connections[index].memory;
+    if (memory->bytes == 0)
         return;
-    admission_give_back(admission, ADMISSION_CONNECTIONS, (admission_client)index,
-                        connections[index].charged_bytes);
-    admission_unref(admission);
-    connections[index].admission = NULL;
+    admission_release(memory);
+    admission_unref(memory->admission);
     atomic_fetch_sub(&open_count, 1);
 }
 
@@ -273,7 +270,7 @@ void rpc__connections_sweep(void) {
     size_t end = atomic_load(&connections_end);
     for (size_t i = 0; i < end; i++) {
         pthread_mutex_lock(&charge_lock);
-        if (connections[i].admission != NULL && cookie_of((int)i) != connections[i].charged_cookie)
+        if (connections[i].memory.bytes > 0 && cookie_of((int)i) != connections[i].charged_cookie)
             uncharge(i);
         pthread_mutex_unlock(&charge_lock);
     }
@@ -461,12 +458,12 @@ bool rpc__connection_admit(struct admission *admission, int fd, bool has_tls) {
         return false;
     }
     admission_ref(admission);
-    admission_take(admission, ADMISSION_CONNECTIONS, (admission_client)index, bytes);
     atomic_fetch_add(&open_count, 1);
     pthread_mutex_lock(&charge_lock);
     connections[index].charged_cookie = cookie_of(fd);
-    connections[index].admission = admission;
-    connections[index].charged_bytes = bytes;
+    admission_reservation_init(&connections[index].memory, admission, ADMISSION_CONNECTIONS,
+                               (admission_client)index);
+    admission_resize(&connections[index].memory, bytes);
     pthread_mutex_unlock(&charge_lock);
     return true;
 }

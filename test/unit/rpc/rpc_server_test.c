@@ -827,13 +827,15 @@ static void a_watch_of_nobody_says_so(void **state) {
 static void as_many_watches_as_there_is_memory_for(void **state) {
     (void)state;
     size_t others = admission_limit(server->admission, ADMISSION_STREAMS) - ADMISSION_STREAM_BYTES;
-    admission_take(server->admission, ADMISSION_STREAMS, 0, others);
+    struct admission_reservation other_streams;
+    admission_reservation_init(&other_streams, server->admission, ADMISSION_STREAMS, 0);
+    admission_resize(&other_streams, others);
     struct raw_stream *watch = open_watch("");
     (void)read_watch(watch);
     struct raw_outcome outcome;
     raw_stream_finish(open_watch(""), &outcome);
     assert_int_equal(outcome.code, GRPC_STATUS_RESOURCE_EXHAUSTED);
-    admission_give_back(server->admission, ADMISSION_STREAMS, 0, others);
+    admission_release(&other_streams);
     close_watch(watch);
 }
 

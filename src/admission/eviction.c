@@ -1,0 +1,158 @@
+/* Who loses memory. While somebody lacks memory, the holders whose clients have stalled are
+ * evicted, the oldest first, until they cover what is lacking. This file only decides: the owner of
+ * a reservation ends its call. */
+#include "admission/ledger.h"
+
+#include "base/bytes.h"
+#include "base/plant.h"
+
+/* After an eviction, its owner gets this long to free the memory before others are evicted. */
+#define SETTLE_MS 100
+
+/* A connection sends its responses largely in order. While a client receives some, the others get
+ * the time that all of them take at this rate. */
+#define SLOWEST_BYTES_PER_MS KIB
+
+/* A client is receiving pages if it has more than so much left, and has just received some. */
+#define RECEIVING_BYTES (8 * MIB)
+#define RECEIVING_MS 50
+
+static uint64_t client_progress_at_ms(const struct admission *admission, admission_client client) {
+    return admission->accounts[admission_account(client)].progress_at_ms;
+}
+
+static bool has_stalled(const struct admission_reservation *r, uint64_t now_ms) {
+    const struct admission *admission = r->admission;
+    uint64_t due_at_ms = r->progress_at_ms + ADMISSION_STALL_MS;
+    if (now_ms < client_progress_at_ms(admission, r->entry.client) + ADMISSION_STALL_MS)
+        due_at_ms +=
+            admission__used_by(admission, r->class, r->entry.client) / SLOWEST_BYTES_PER_MS;
+    return now_ms >= due_at_ms && !PLANTED(stalled_are_kept);
+}
+
+/* ---- Holders --------------------------------------------------------------------------------- */
+
+void admission_await_client(struct admission_reservation *r, uint64_t since_ms) {
+    if (r->awaits_client)
+        return;
+    r->awaits_client = true;
+    r->progress_at_ms = since_ms;
+    pthread_mutex_lock(&r->admission->lock);
+    TAILQ_INSERT_TAIL(&r->admission->awaiting, r, link);
+    pthread_mutex_unlock(&r->admission->lock);
+}
+
+void admission_stop_awaiting(struct admission_reservation *r) {
+    if (!r->awaits_client)
+        return;
+    pthread_mutex_lock(&r->admission->lock);
+    TAILQ_REMOVE(&r->admission->awaiting, r, link);
+    pthread_mutex_unlock(&r->admission->lock);
+    r->awaits_client = false;
+    r->verdict = ADMISSION_KEPT;
+}
+
+void admission_note_progress(struct admission_reservation *r, uint64_t at_ms) {
+    if (!PLANTED(progress_is_ignored))
+        r->progress_at_ms = at_ms;
+    r->admission->accounts[admission_account(r->entry.client)].progress_at_ms = at_ms;
+}
+
+bool admission_take_eviction(struct admission_reservation *r, uint64_t now_ms) {
+    enum admission_verdict verdict = ADMISSION_STALLED;
+    if (r->verdict == ADMISSION_STALLED && !has_stalled(r, now_ms)) /* any more */
+        atomic_compare_exchange_strong(&r->verdict, &verdict, ADMISSION_KEPT);
+    if (r->verdict == ADMISSION_KEPT)
+        return false;
+    admission_stop_awaiting(r);
+    admission_count_refusal(r->admission, r->class);
+    return true;
+}
+
+bool admission_is_receiving_pages(const struct admission *admission, admission_client client,
+                                  uint64_t now_ms) {
+    return now_ms < client_progress_at_ms(admission, client) + RECEIVING_MS &&
+           admission__used_by(admission, ADMISSION_PAGES, client) > RECEIVING_BYTES;
+}
+
+/* ---- Victims; these with the lock ------------------------------------------------------------ */
+
+/* Returns what is still lacking. With `includes_borrowers`, any class that uses the pool pays. */
+static size_t evict_stalled(struct admission *admission, enum admission_class class,
+                            bool includes_borrowers, size_t lacking_bytes, uint64_t now_ms) {
+    for (struct admission_reservation *r = TAILQ_FIRST(&admission->awaiting);
+         r != NULL && lacking_bytes > 0; r = TAILQ_NEXT(r, link)) {
+        bool is_in_the_way = r->class == class || PLANTED(any_class_is_evicted) ||
+                             (includes_borrowers && admission__borrowed(admission, r->class) > 0);
+        if (!is_in_the_way || r->verdict != ADMISSION_KEPT || !has_stalled(r, now_ms))
+            continue;
+        r->verdict = ADMISSION_STALLED;
+        lacking_bytes = admission__excess(lacking_bytes, r->bytes);
+    }
+    return lacking_bytes;
+}
+
+/* The newest list of the client that holds the most, if that is more than `most_bytes`. */
+static struct admission_reservation *find_heaviest(struct admission *admission, size_t most_bytes) {
+    struct admission_reservation *heaviest = NULL;
+    struct admission_reservation *r;
+    TAILQ_FOREACH_REVERSE(r, &admission->awaiting, admission__holders, link) {
+        size_t held = admission__used_by(admission, ADMISSION_LISTS, r->entry.client);
+        if (r->class == ADMISSION_LISTS && r->verdict == ADMISSION_KEPT && r->bytes > 0 &&
+            held > most_bytes) {
+            most_bytes = held;
+            heaviest = r;
+        }
+    }
+    return heaviest;
+}
+
+/* ---- Shortages ------------------------------------------------------------------------------- */
+
+uint64_t admission_shortages(const struct admission *admission) {
+    return admission->shortages;
+}
+
+void admission__relieve(struct admission *admission, enum admission_class class, size_t bytes,
+                        uint64_t now_ms) {
+    struct admission__class *ledger = &admission->classes[class];
+    if (ledger->rule == ADMISSION_LONG_LIVED) /* nobody is evicted from these, or for them */
+        return;
+    if (now_ms >= ledger->evict_at_ms) {
+        size_t wanted = ledger->used_bytes + bytes;
+        size_t waiting = ledger->waiting_bytes;
+        bool is_pool_short = wanted > admission__limit_now(admission, class) &&
+                             wanted <= admission_limit(admission, class);
+        pthread_mutex_lock(&admission->lock);
+        ledger->evict_at_ms = now_ms + SETTLE_MS;
+        (void)evict_stalled(admission, class, is_pool_short, bytes > waiting ? bytes : waiting,
+                            now_ms); /* who still lacks memory asks again */
+        pthread_mutex_unlock(&admission->lock);
+    }
+    admission->shortages++;
+}
+
+bool admission_reserve_by_force(struct admission_reservation *r, size_t bytes, uint64_t now_ms) {
+    struct admission *admission = r->admission;
+    struct admission_reservation *victim;
+    CHECK(r->bytes == 0 && r->wanted_bytes == 0);
+    r->class = ADMISSION_LISTS;
+    pthread_mutex_lock(&admission->lock);
+    /* Copies of such responses wait on streams and links, and nothing else bounds those. */
+    size_t used = admission_used(admission, ADMISSION_LISTS) +
+                  admission__excess(admission_used(admission, ADMISSION_RESPONSES),
+                                    admission_maximum(admission, ADMISSION_RESPONSES));
+    size_t own = admission__used_by(admission, ADMISSION_LISTS, r->entry.client) + bytes;
+    size_t lacking = least(used, admission__excess(used + bytes, admission->pool_bytes));
+    lacking = evict_stalled(admission, ADMISSION_LISTS, false, lacking, now_ms);
+    while (lacking > 0 && (victim = find_heaviest(admission, own)) != NULL) {
+        victim->verdict = ADMISSION_DISPLACED;
+        lacking = admission__excess(lacking, victim->bytes);
+    }
+    if (lacking == 0)
+        admission_resize(r, bytes);
+    else
+        admission_count_refusal(admission, ADMISSION_LISTS);
+    pthread_mutex_unlock(&admission->lock);
+    return lacking == 0;
+}

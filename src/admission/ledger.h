@@ -1,0 +1,63 @@
+/* What the files of the module share: admission.c counts, reservation.c grants, eviction.c takes
+ * away. */
+#ifndef PHALANX_ADMISSION_LEDGER_H
+#define PHALANX_ADMISSION_LEDGER_H
+
+#include "admission/admission.h"
+
+#include <pthread.h>
+
+struct admission__class {
+    enum admission_rule rule;
+    size_t reserve_bytes;
+    size_t maximum_bytes;
+    atomic_size_t used_bytes;
+    _Atomic uint64_t waits_total;
+    _Atomic uint64_t wait_ms_total;
+    _Atomic uint64_t refused_total;
+    /* Written under the lock. */
+    atomic_size_t waiting_bytes;
+    atomic_size_t awaited_bytes; /* by the waiter whose turn it is; newcomers leave them free */
+    _Atomic uint64_t evict_at_ms;
+    struct admission_queue waiting;
+};
+
+struct admission__account {
+    atomic_size_t bytes[ADMISSION_CLASSES];
+    _Atomic uint64_t progress_at_ms;
+};
+
+struct admission {
+    atomic_size_t refs;
+    size_t pool_bytes;
+    size_t long_lived_bytes_max;
+    _Atomic uint64_t shortages;
+    pthread_mutex_t lock;
+    TAILQ_HEAD(admission__holders, admission_reservation) awaiting; /* the oldest first */
+    struct admission__class classes[ADMISSION_CLASSES];
+    /* Only the pages of accounts in use become resident. */
+    struct admission__account accounts[ADMISSION_ACCOUNTS];
+};
+
+static inline size_t admission__excess(size_t bytes, size_t limit) {
+    return bytes > limit ? bytes - limit : 0;
+}
+
+void admission__take(struct admission *admission, enum admission_class class,
+                     admission_client client, size_t bytes);
+void admission__give_back(struct admission *admission, enum admission_class class,
+                          admission_client client, size_t bytes);
+size_t admission__used_by(const struct admission *admission, enum admission_class class,
+                          admission_client client);
+size_t admission__borrowed(const struct admission *admission, enum admission_class class);
+/* The limit of a class beside all other borrowers, and the list that waits. */
+size_t admission__limit_now(const struct admission *admission, enum admission_class class);
+/* Whether an item that holds `held_bytes` of the class can grow to `bytes`. */
+bool admission__fits(const struct admission *admission, enum admission_class class,
+                     size_t held_bytes, size_t bytes);
+
+/* Somebody lacks `bytes` of this class. Without the lock. */
+void admission__relieve(struct admission *admission, enum admission_class class, size_t bytes,
+                        uint64_t now_ms);
+
+#endif

@@ -1,0 +1,161 @@
+/* Who gets memory, and in which order. */
+#include "admission/ledger.h"
+
+#include "base/bytes.h"
+#include "base/container.h"
+#include "base/plant.h"
+
+/* A client that holds no more of a class may use its last eighth. */
+#define LITTLE_BYTES (256 * KIB)
+
+void admission_reservation_init(struct admission_reservation *r, struct admission *admission,
+                                enum admission_class class, admission_client client) {
+    *r = (struct admission_reservation){.admission = admission,
+                                        .entry.client = client,
+                                        .class = class};
+}
+
+void admission_resize(struct admission_reservation *r, size_t bytes) {
+    size_t held = atomic_load_explicit(&r->bytes, memory_order_relaxed);
+    atomic_store_explicit(&r->bytes, bytes, memory_order_relaxed);
+    if (bytes > held)
+        admission__take(r->admission, r->class, r->entry.client, bytes - held);
+    else if (bytes < held)
+        admission__give_back(r->admission, r->class, r->entry.client, held - bytes);
+}
+
+void admission_shrink_by(struct admission_reservation *r, size_t bytes) {
+    size_t held = atomic_load(&r->bytes);
+    while (!atomic_compare_exchange_weak(&r->bytes, &held, admission__excess(held, bytes)))
+        ;
+    admission__give_back(r->admission, r->class, r->entry.client, least(held, bytes));
+}
+
+/* ---- The rules of the classes ---------------------------------------------------------------- */
+
+static bool is_within_share(const struct admission_reservation *r, size_t bytes) {
+    const struct admission *admission = r->admission;
+    size_t own = admission__used_by(admission, r->class, r->entry.client);
+    size_t more = bytes - r->bytes;
+    switch (admission->classes[r->class].rule) {
+    case ADMISSION_IN_TURN:
+    case ADMISSION_UNTIL_FULL: break;
+    case ADMISSION_HALF_EACH:
+        return own == r->bytes || own + more <= admission_limit(admission, r->class) / 2 ||
+               PLANTED(client_takes_whole_class);
+    case ADMISSION_FEW_FIRST:
+    case ADMISSION_LONG_LIVED:
+        return own + more <= LITTLE_BYTES || admission_used(admission, r->class) + more <=
+                                                 admission_limit(admission, r->class) / 8 * 7;
+    }
+    return true;
+}
+
+static bool fits(const struct admission_reservation *r, size_t bytes) {
+    const struct admission__class *class = &r->admission->classes[r->class];
+    if (class->rule == ADMISSION_UNTIL_FULL || class->rule == ADMISSION_FEW_FIRST)
+        return class->used_bytes <= class->maximum_bytes;
+    return admission__fits(r->admission, r->class, r->bytes, bytes);
+}
+
+/* A newcomer goes behind those of its client, and leaves room for the one whose turn it is. */
+static bool may_overtake(const struct admission_reservation *r, size_t bytes) {
+    struct admission__class *class = &r->admission->classes[r->class];
+    if (r->has_waited || class->waiting_bytes == 0 || PLANTED(newcomer_overtakes))
+        return true;
+    pthread_mutex_lock(&r->admission->lock);
+    bool is_behind = admission_queue_find(&class->waiting, r->entry.client) != NULL;
+    pthread_mutex_unlock(&r->admission->lock);
+    return !is_behind && fits(r, bytes + class->awaited_bytes);
+}
+
+bool admission_reserve(struct admission_reservation *r, size_t bytes, uint64_t now_ms) {
+    CHECK(r->wanted_bytes == 0);
+    if (bytes <= r->bytes)
+        return true;
+    if (is_within_share(r, bytes) && fits(r, bytes) && may_overtake(r, bytes)) {
+        admission_resize(r, bytes);
+        return true;
+    }
+    admission__relieve(r->admission, r->class, bytes - r->bytes, now_ms);
+    return false;
+}
+
+/* ---- Waiting --------------------------------------------------------------------------------- */
+
+void admission_wait(struct admission_reservation *r, size_t bytes, uint64_t now_ms) {
+    struct admission__class *class = &r->admission->classes[r->class];
+    CHECK(bytes > 0);
+    admission_release(r);
+    r->wanted_bytes = bytes;
+    r->waits_since_ms = now_ms;
+    pthread_mutex_lock(&r->admission->lock);
+    admission_queue_add(&class->waiting, &r->entry);
+    class->waiting_bytes += bytes;
+    pthread_mutex_unlock(&r->admission->lock);
+}
+
+bool admission_has_waiting(const struct admission *admission, enum admission_class class) {
+    return admission->classes[class].waiting_bytes > 0;
+}
+
+/* With the lock. The next call of admission_next() finds out whose turn it is. */
+static void stop_waiting(struct admission_reservation *r) {
+    struct admission__class *class = &r->admission->classes[r->class];
+    admission_queue_remove(&class->waiting, &r->entry);
+    class->waiting_bytes -= r->wanted_bytes;
+    if (!PLANTED(departed_waiter_is_awaited))
+        class->awaited_bytes = 0;
+    r->wanted_bytes = 0;
+}
+
+/* With the lock. A client that has its share is passed over. One that waits for a full class is
+ * not, or smaller items could starve it. */
+static struct admission_reservation *grant(struct admission *admission,
+                                           enum admission_class class) {
+    for (struct admission_entry *entry = admission_queue_first(&admission->classes[class].waiting);
+         entry != NULL; entry = admission_queue_next(entry)) {
+        struct admission_reservation *r = CONTAINER_OF(entry, struct admission_reservation, entry);
+        size_t bytes = r->wanted_bytes;
+        if (class == ADMISSION_LISTS) /* the limit may have fallen, and its owner will notice */
+            bytes = least(bytes, admission_limit(admission, class));
+        if (!is_within_share(r, bytes))
+            continue;
+        if (!fits(r, bytes)) {
+            admission->classes[class].awaited_bytes = bytes;
+            return NULL;
+        }
+        stop_waiting(r);
+        admission_resize(r, bytes);
+        return r;
+    }
+    admission->classes[class].awaited_bytes = 0;
+    return NULL;
+}
+
+struct admission_reservation *admission_next(struct admission *admission,
+                                             enum admission_class class, uint64_t now_ms) {
+    if (!admission_has_waiting(admission, class))
+        return NULL;
+    pthread_mutex_lock(&admission->lock);
+    struct admission_reservation *r = grant(admission, class);
+    pthread_mutex_unlock(&admission->lock);
+    if (r == NULL) {
+        admission__relieve(admission, class, admission->classes[class].awaited_bytes, now_ms);
+        return NULL;
+    }
+    r->has_waited = true;
+    admission_count_wait(admission, class, now_ms - least(now_ms, r->waits_since_ms));
+    return r;
+}
+
+void admission_release(struct admission_reservation *r) {
+    if (r->wanted_bytes > 0) {
+        pthread_mutex_lock(&r->admission->lock);
+        stop_waiting(r);
+        pthread_mutex_unlock(&r->admission->lock);
+    }
+    admission_stop_awaiting(r);
+    admission_resize(r, 0);
+    r->has_waited = false;
+}

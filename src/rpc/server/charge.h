@@ -1,0 +1,43 @@
+/* Ties encoded bytes to their reservation until gRPC has sent them. Any thread. */
+#ifndef PHALANX_RPC_SERVER_CHARGE_H
+#define PHALANX_RPC_SERVER_CHARGE_H
+
+#include "admission/admission.h"
+
+#include <grpc/grpc.h>
+
+/* Goes with ABORTED. Clients retry UNAVAILABLE and RESOURCE_EXHAUSTED, which would repeat a
+ * write. */
+#define RPC__RESPONSE_DROPPED \
+    "the request was executed, but its response was dropped: unsent responses exceed half of " \
+    "MEMORY_MB"
+
+struct rpc__charge {
+    struct admission_reservation memory; /* the creator's, until it makes the first slice */
+    bool is_of_write;
+    /* Private. */
+    atomic_uint refs;
+    grpc_call *grpc; /* NULL: it is not watched */
+    LIST_ENTRY(rpc__charge) link;
+};
+
+/* Empty, with one reference. The last reference releases the memory. NULL is fine to unref. */
+struct rpc__charge *rpc__charge_new(struct admission *admission, enum admission_class class,
+                                    admission_client client);
+struct rpc__charge *rpc__charge_ref(struct rpc__charge *charge);
+void rpc__charge_unref(struct rpc__charge *charge);
+
+/* Takes `slice`, and returns one with the same bytes. When that is freed, its length goes back to
+ * the ledger, and the client has made progress. */
+grpc_slice rpc__charge_slice(struct rpc__charge *charge, grpc_slice slice);
+
+/* The bytes are on their way on this call, which is cancelled if they are evicted. The call is
+ * borrowed until one of the next two functions. */
+void rpc__charge_watch(struct rpc__charge *charge, grpc_call *grpc);
+void rpc__charge_forget(struct rpc__charge *charge);
+void rpc__charges_forget_call(const grpc_call *grpc);
+
+/* Cancels the calls whose charges were evicted. */
+void rpc__charges_cancel_evicted(void);
+
+#endif
