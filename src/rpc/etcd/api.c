@@ -1,6 +1,7 @@
 /* etcd's API as the calls of this server see it. */
 #include "rpc/etcd/codec_auth.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/send.h"
 
 static struct rpc__etcd_member member_of(struct rpc_server *server) {
     return (struct rpc__etcd_member){atomic_load(&server->cluster_id),

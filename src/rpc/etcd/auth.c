@@ -2,6 +2,7 @@
  * of the passwords; all else is a request as any other. */
 #include "rpc/etcd/codec_auth.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/send.h"
 
 #include <grpc/byte_buffer.h>
 #include <stdio.h>

@@ -1,5 +1,6 @@
 /* Maintenance/Defragment. It acts on the node that receives it. */
 #include "rpc/etcd/service.h"
+#include "rpc/server/send.h"
 
 void rpc__etcd_defragment_on_call(struct rpc_call *call) {
     const struct rpc_snapshot_handlers *handlers = &call->queue->server->handlers.snapshots;

@@ -4,6 +4,7 @@
  * Each message becomes a call inside the server. So a follower forwards it to the leader, where it
  * arrives as a stream with one message. */
 #include "rpc/etcd/codec.h"
+#include "rpc/server/authorize.h"
 #include "rpc/server/caller.h"
 #include "rpc/server/stream.h"
 

@@ -3,7 +3,9 @@
 #include "rpc/client/codec_client.h"
 #include "rpc/etcd/codec.h"
 #include "rpc/etcd/codec_watch.h"
+#include "rpc/server/authorize.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/method.h"
 
 /* Between a failure that passes and the next attempt. */
 #define PAUSE_MS 250

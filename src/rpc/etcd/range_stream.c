@@ -9,7 +9,10 @@
 #include "rpc/codec/codec.h"
 #include "rpc/etcd/codec.h"
 #include "rpc/etcd/range_wire.h"
+#include "rpc/server/authorize.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/method.h"
+#include "rpc/server/send.h"
 #include "rpc/server/stream.h"
 
 #include <stdlib.h>

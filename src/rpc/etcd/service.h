@@ -2,7 +2,7 @@
 #ifndef PHALANX_RPC_ETCD_SERVICE_H
 #define PHALANX_RPC_ETCD_SERVICE_H
 
-#include "rpc/server/internal.h"
+#include "rpc/server/call.h"
 
 extern const struct rpc_service rpc__etcd_service;
 extern const struct rpc__api rpc__etcd_api;

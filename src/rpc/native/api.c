@@ -5,7 +5,7 @@
 #include "rpc/codec/codec_revision.h"
 #include "rpc/codec/codec_revocation.h"
 #include "rpc/native/service.h"
-#include "rpc/server/internal.h"
+#include "rpc/server/call.h"
 #include "rpc/transport/credentials.h"
 
 #include <stdlib.h>

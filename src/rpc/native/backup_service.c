@@ -2,7 +2,7 @@
 #include "rpc/native/service.h"
 
 #include "rpc/codec/codec_backup.h"
-#include "rpc/server/internal.h"
+#include "rpc/server/send.h"
 
 void rpc__backup_on_call(struct rpc_call *call) {
     const struct rpc_handlers *handlers = &call->queue->server->handlers;

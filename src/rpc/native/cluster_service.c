@@ -5,6 +5,7 @@
 #include "rpc/native/service.h"
 #include "rpc/native/viewer.h"
 #include "rpc/server/load.h"
+#include "rpc/server/send.h"
 #include "rpc/transport/tls_clients.h"
 
 #include <stdlib.h>

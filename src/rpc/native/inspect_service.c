@@ -1,7 +1,7 @@
 #include "rpc/native/inspect_service.h"
 
 #include "rpc/codec/codec_inspect.h"
-#include "rpc/server/internal.h"
+#include "rpc/server/call.h"
 
 #include <stdlib.h>
 

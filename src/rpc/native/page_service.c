@@ -3,6 +3,7 @@
 #include "rpc/native/service.h"
 #include "rpc/native/viewer.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/send.h"
 
 static void hand_over(struct rpc_call *call, const struct node_viewer *viewer) {
     struct rpc_server *server = call->queue->server;

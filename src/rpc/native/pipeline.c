@@ -3,8 +3,12 @@
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_pipeline.h"
 #include "rpc/native/service.h"
+#include "rpc/server/authorize.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/method.h"
+#include "rpc/server/send.h"
 #include "rpc/server/stream.h"
+#include "rpc/server/use.h"
 
 #include <stdlib.h>
 

@@ -2,6 +2,8 @@
 
 #include "rpc/server/caller.h"
 #include "rpc/server/load.h"
+#include "rpc/server/permit.h"
+#include "rpc/server/send.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,8 @@
 /* RaftService.Exchange: links that other nodes dial. */
 #include "rpc/peer/link.h"
+#include "rpc/server/finish.h"
+#include "rpc/server/send.h"
+#include "rpc/transport/connections.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,6 +2,7 @@
 #include "rpc/peer/codec_install.h"
 #include "rpc/peer/service.h"
 #include "rpc/server/blocking.h"
+#include "rpc/server/send.h"
 
 /* A sender that opens the stream and says nothing is given up. */
 #define HEAD_MS_MAX 10000

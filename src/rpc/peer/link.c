@@ -1,4 +1,5 @@
 #include "rpc/peer/link.h"
+#include "rpc/server/send.h"
 
 #include <grpc/support/alloc.h>
 #include <stdio.h>

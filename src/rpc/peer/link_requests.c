@@ -10,7 +10,13 @@
 #include "base/mix.h"
 #include "os/clock.h"
 #include "rpc/client/client.h"
+#include "rpc/server/authorize.h"
+#include "rpc/server/endpoint.h"
+#include "rpc/server/method.h"
+#include "rpc/server/receive.h"
+#include "rpc/server/send.h"
 #include "rpc/server/stream.h"
+#include "rpc/server/use.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 #ifndef PHALANX_RPC_PEER_SERVICE_H
 #define PHALANX_RPC_PEER_SERVICE_H
 
-#include "rpc/server/internal.h"
+#include "rpc/server/call.h"
 
 /* Snapshots that arrive at a time. */
 #define RPC__INSTALLS_MAX 4

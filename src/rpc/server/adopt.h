@@ -2,7 +2,7 @@
 #ifndef PHALANX_RPC_ADOPT_H
 #define PHALANX_RPC_ADOPT_H
 
-#include "rpc/server/internal.h"
+#include "rpc/server/call.h"
 
 /* For gRPC's server when it is made, and once it is. */
 grpc_arg rpc__adoption_arg(struct rpc__shard *shard);

@@ -2,7 +2,7 @@
 #ifndef PHALANX_RPC_SERVER_AUDIT_H
 #define PHALANX_RPC_SERVER_AUDIT_H
 
-#include "rpc/server/internal.h"
+#include "rpc/server/call.h"
 
 /* Logs a call that is being answered, if its method is RPC__AUDITED or its caller lacks a login or
  * a permission. The call still has its message. Queue's thread. */

@@ -1,13 +1,9 @@
-/* Who sends a call, and whether it may. Private to the room.
- *
- * The state machine checks each request that it answers. For all other methods their row
- * (service.h) says what they need, and the machine is asked before the method runs. So nothing is
- * decided here. */
+/* Who sends a call. Private to the module. */
 #ifndef PHALANX_RPC_CALLER_H
 #define PHALANX_RPC_CALLER_H
 
 #include "auth/auth.h"
-#include "rpc/server/internal.h"
+#include "rpc/server/call.h"
 #include "rpc/server/sender.h"
 
 /* A user, known by a token, a certificate, or another member's word. Shared by a stream and what is
@@ -27,18 +23,11 @@ struct rpc__caller *rpc__caller_ref(struct rpc__caller *caller);
 void rpc__caller_unref(struct rpc__caller *caller);
 struct kv_caller rpc__caller_of(const struct rpc__caller *caller);
 
-/* A call has arrived with its message: find out who sends it, and run its method, or refuse it.
- * Queue's thread. */
-void rpc__call_begin(struct rpc_call *call);
-
-/* The same for a request that came over a link. `caller` is what the other member says of who sent
- * it: rpc__caller_sign(). */
-void rpc__call_begin_forwarded(struct rpc_call *call, struct bytes caller);
-/* The same for one that came over a client's stream, whose caller is known. */
-void rpc__call_begin_pipelined(struct rpc_call *call);
-
 /* Whether callers have to be asked for at all. */
 bool rpc__has_auth(const struct rpc_server *server);
+
+/* Whether another member reports an `auth enable` that this node has yet to apply. */
+bool rpc__has_missed_auth(struct rpc_server *server);
 
 /* Whether authentication is known to be disabled. A node that has not caught up since its start
  * cannot tell: it asks the state machine, which waits for that. */
@@ -50,18 +39,6 @@ const struct kv_response *rpc__stale_read_refusal(const struct rpc_call *call);
 
 /* Whether the call needs its caller's login, and that has ended since its check. Any thread. */
 bool rpc__call_has_lost_login(const struct rpc_call *call);
-
-/* Ask the state machine whether the caller has a right. `on_verdict` gets an answer with
- * GRPC_STATUS_OK, or the refusal in the words of `service`. `span` is for KV_RIGHT_READ,
- * and is copied; else NULL. Queue's thread. */
-void rpc__ask_right(struct rpc__queue *queue, const struct rpc_service *service,
-                    struct rpc__caller *caller, enum kv_right right, const struct kv_span *span,
-                    rpc__on_answer *on_verdict, void *asker);
-
-rpc__responder rpc__right_on_response;
-
-/* For the queue's start. */
-void rpc__users_init(struct rpc__queue *queue);
 
 /* What the node that a call is forwarded to is told of its caller; the text's owner is the caller
  * of this function. False: authentication is not enabled. */

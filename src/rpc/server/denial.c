@@ -9,8 +9,6 @@
 #define NAME_TEXT_BYTES_MAX 160
 #define DETAIL_BYTES_MAX 256
 
-#define TRAILERS_MAX (sizeof(((struct rpc__ending *)NULL)->trailer) / sizeof(grpc_metadata))
-
 static void put_user(struct text_writer *w, const struct rpc__caller *caller) {
     struct bytes user = rpc__caller_of(caller).user;
     text_put(w, " (user \"");
@@ -31,7 +29,7 @@ const char *rpc__denial_detail(struct rpc_call *call, struct rpc__error error) {
 
 void rpc__denial_add_trailer(grpc_op *op, const struct rpc__caller *caller) {
     size_t *count = &op->data.send_status_from_server.trailing_metadata_count;
-    if (rpc__caller_of(caller).user.len == 0 || *count == TRAILERS_MAX)
+    if (rpc__caller_of(caller).user.len == 0 || *count == RPC__TRAILERS_MAX)
         return;
     char text[DETAIL_BYTES_MAX];
     struct text_writer w = text_writer_of(text, sizeof text);

@@ -2,7 +2,7 @@
 #ifndef PHALANX_RPC_SERVER_DENIAL_H
 #define PHALANX_RPC_SERVER_DENIAL_H
 
-#include "rpc/server/internal.h"
+#include "rpc/server/call.h"
 
 /* The error's text; with the user, if it is a denial of the native API. Lives as long as the
  * call. */

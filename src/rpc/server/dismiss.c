@@ -6,23 +6,24 @@
  * gRPC sends GOAWAY only when its server shuts down, and from then on cancels every new call, also
  * one that was sent before the GOAWAY reached its client. A client that waits for a response sends
  * no such call. So the server shuts down once all clients wait, or have nothing to ask. */
+#include "rpc/server/dismiss.h"
 #include "os/clock.h"
 #include "rpc/server/adopt.h"
-#include "rpc/server/internal.h"
+#include "rpc/server/endpoint.h"
+#include "rpc/server/send.h"
+#include "rpc/server/streams.h"
 
 /* Clients that have not called for so long are not expected to call during the stop. */
 #define IDLE_MS 2000
 
-/* Clients that do not wait for their responses never become quiet. */
-#define HOLD_MS_MAX 500
+static void on_drain(struct rpc__job *job) {
+    struct rpc__queue *queue = CONTAINER_OF(job, struct rpc__queue, drain);
+    rpc__delayed_drain(queue);
+    rpc__streams_drain(queue);
+}
 
-bool rpc__response_hold(struct rpc_call *call) {
-    if (!atomic_load_explicit(&call->queue->server->is_holding, memory_order_relaxed) ||
-        call->endpoint == NULL || call->endpoint->is_in_process || call->answer.detail != NULL ||
-        rpc__ms_until(call->deadline) < 2 * HOLD_MS_MAX)
-        return false;
-    LIST_INSERT_HEAD(&call->queue->delayed, call, delay_link);
-    return true;
+void rpc__dismiss_init(struct rpc__queue *queue) {
+    queue->drain.run = on_drain;
 }
 
 void rpc__dismiss_streams(struct rpc_server *server) {
@@ -39,7 +40,7 @@ static bool is_quiet(const struct rpc_server *server) {
         if (server->queues[i].called_at_ms > called_at_ms)
             called_at_ms = server->queues[i].called_at_ms;
     uint64_t held_ms = now_ms - server->held_at_ms;
-    return held_ms >= HOLD_MS_MAX || now_ms >= called_at_ms + IDLE_MS ||
+    return held_ms >= RPC__HOLD_MS_MAX || now_ms >= called_at_ms + IDLE_MS ||
            (held_ms >= RPC__QUIET_MS && now_ms >= called_at_ms + RPC__QUIET_MS);
 }
 

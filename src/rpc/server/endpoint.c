@@ -1,8 +1,10 @@
-/* Listeners, and which credentials and services each of their connections gets. */
+#include "rpc/server/endpoint.h"
+
 #include "rpc/server/adopt.h"
-#include "rpc/server/internal.h"
+#include "rpc/transport/connections.h"
 #include "rpc/transport/credentials.h"
 #include "rpc/transport/grpc_release.h"
+#include "rpc/transport/hand_over.h"
 #include "rpc/transport/listener.h"
 #include "rpc/transport/tls_failures.h"
 
@@ -282,4 +284,23 @@ int rpc_server_listener_port(const struct rpc_server *server, size_t listener) {
 
 int rpc_server_port(const struct rpc_server *server) {
     return rpc_server_listener_port(server, 0);
+}
+
+static void on_stopped(struct rpc__event *event, bool is_ok) {
+    (void)is_ok; /* there is no other way to stop */
+    struct rpc_server *server = CONTAINER_OF(event, struct rpc__shard, stopped)->queue->server;
+    pthread_mutex_lock(&server->stop_lock);
+    server->stopped_count++;
+    pthread_cond_signal(&server->stop_changed);
+    pthread_mutex_unlock(&server->stop_lock);
+}
+
+void rpc__endpoint_shut_down(struct rpc__endpoint *endpoint) {
+    for (unsigned i = 0; i < endpoint->server->queue_count && !endpoint->is_shut_down; i++) {
+        struct rpc__shard *shard = &endpoint->shards[i];
+        shard->stopped.run = on_stopped;
+        rpc__hand_over(&shard->stopped);
+        grpc_server_shutdown_and_notify(shard->grpc, shard->queue->cq, &shard->stopped);
+    }
+    endpoint->is_shut_down = true;
 }

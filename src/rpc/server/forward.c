@@ -2,10 +2,7 @@
  * comes back, neither of them looked into. */
 #include "rpc/client/client_internal.h"
 #include "rpc/server/caller.h"
-
-bool rpc_call_is_forwarded(const struct rpc_call *call) {
-    return call->is_forwarded || rpc__metadata_find(&call->metadata, RPC__FORWARDED).data != NULL;
-}
+#include "rpc/server/send.h"
 
 /* The call may be answered before the message is away. */
 enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call, const char *ticket,

@@ -10,7 +10,8 @@
  * malloc no longer need. */
 #include "os/clock.h"
 #include "os/cpu_timer.h"
-#include "rpc/server/internal.h"
+#include "rpc/server/call.h"
+#include "rpc/transport/connections.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

@@ -1,6 +1,7 @@
 #include "rpc/server/in_process.h"
 
-#include "rpc/server/internal.h"
+#include "rpc/server/call.h"
+#include "rpc/transport/connections.h"
 
 bool rpc__call_is_json(const struct rpc_call *call) {
     return call->endpoint != NULL && call->endpoint->is_in_process &&

@@ -1,6 +1,8 @@
 /* Requests that the state machine answers, of both APIs. */
 #include "rpc/server/caller.h"
 #include "rpc/server/denial.h"
+#include "rpc/server/response_memory.h"
+#include "rpc/server/send.h"
 
 /* How long the first permission checks wait for the node to catch up, or to give up on a leader. */
 #define FIRST_PERMIT_MS 30000

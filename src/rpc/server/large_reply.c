@@ -4,7 +4,10 @@
 #include "os/clock.h"
 #include "rpc/server/caller.h"
 #include "rpc/server/denial.h"
+#include "rpc/server/finish.h"
 #include "rpc/server/reply_buffer.h"
+#include "rpc/server/response_memory.h"
+#include "rpc/server/send.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 /* What both APIs have about members: changes of them, and the list. */
 #include "rpc/codec/codec.h"
-#include "rpc/server/internal.h"
+#include "rpc/server/send.h"
 
 #include <stdlib.h>
 

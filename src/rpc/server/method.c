@@ -1,5 +1,7 @@
-/* Registers services, and finds their methods by path. */
-#include "rpc/server/caller.h"
+#include "rpc/server/method.h"
+
+#include "rpc/server/permit.h"
+#include "rpc/server/send.h"
 
 #include <stdio.h>
 
@@ -43,10 +45,6 @@ static const struct rpc__method unknown_method = {.access = RPC__FOR_ALL,
                                                   .flags = RPC__RECEIVES_ITSELF};
 static const struct rpc_service no_service = {.api = &rpc__plain_api};
 
-static const struct rpc__method permit_method = {.access = RPC__BY_REQUEST,
-                                                 .bytes_max = RPC__SMALL,
-                                                 .on_response = rpc__right_on_response};
-
 static struct rpc__route *add_route(struct rpc_server *server, const struct rpc_service *service,
                                     const struct rpc__method *method) {
     CHECK(server->route_count < NODE_METHODS_MAX);
@@ -77,7 +75,7 @@ static void add_service(struct rpc_server *server, const struct rpc_service *ser
         if (route->bytes_max == RPC__LARGE)
             route->bytes_max = config->request_bytes_max + ENCODING_BYTES;
     }
-    add_route(server, service, &permit_method);
+    add_route(server, service, &rpc__permit_method);
 }
 
 void rpc__services_open(struct rpc_server *server, const struct rpc_server_config *config) {
@@ -111,16 +109,4 @@ struct rpc__route *rpc__route_find(struct rpc_server *server, struct bytes path)
         if (bytes_equal(server->routes[i].path, path))
             return &server->routes[i];
     return &server->routes[0];
-}
-
-struct rpc__route *rpc__route_of_permit(struct rpc_server *server,
-                                        const struct rpc_service *service) {
-    for (size_t i = 0; i < server->route_count; i++)
-        if (server->routes[i].service == service && server->routes[i].method == &permit_method)
-            return &server->routes[i];
-    CHECK(!"the service is registered");
-}
-
-const struct rpc__api *rpc__api(const struct rpc_call *call) {
-    return call->route->service->api;
 }

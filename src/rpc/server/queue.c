@@ -1,107 +1,16 @@
+#include "rpc/server/queue.h"
+
 #include "os/clock.h"
 #include "os/thread.h"
-#include "rpc/server/caller.h"
-#include "rpc/server/stream.h"
+#include "rpc/server/state.h"
+#include "rpc/transport/hand_over.h"
 
 #include <grpc/support/time.h>
 #include <sched.h>
-#include <stdlib.h>
-#include <string.h>
 
 /* While more events come, requests gather for this long before the replica sees them. They then
  * share its step, an append to each follower and a sync of each log. */
 #define GATHER_US_MAX 2000
-
-/* Calls that each of several queues awaits on an endpoint. With one, the thread that reads a burst
- * would wake the queue's thread for each call. A single queue gains nothing, and gRPC as Debian
- * builds it scans all that a queue awaits at each event. */
-#define AWAITED_CALLS 64
-
-static struct rpc_call *call_new(struct rpc__queue *queue) {
-    struct rpc_call *call = calloc(1, sizeof *call + queue->server->user_bytes);
-    CHECK(call != NULL); /* gRPC itself ends the process when memory is gone */
-    call->queue = queue;
-    grpc_metadata_array_init(&call->metadata);
-    grpc_call_details_init(&call->details);
-    call->reply.type = GRPC_BB_RAW;
-    call->reply.data.raw.compression = GRPC_COMPRESS_NONE;
-    grpc_slice_buffer_init(&call->reply.data.raw.slice_buffer);
-    return call;
-}
-
-static void call_free(struct rpc_call *call) {
-    grpc_slice_buffer_destroy(&call->reply.data.raw.slice_buffer);
-    free(call);
-}
-
-/* What one use of a call left behind. */
-static void call_clear(struct rpc_call *call) {
-    if (call->charge != NULL && call->grpc != NULL)
-        rpc__charge_forget(call->charge);
-    rpc__charge_unref(call->charge);
-    if (call->payload != NULL)
-        grpc_byte_buffer_destroy(call->payload);
-    if (call->grpc != NULL)
-        grpc_call_unref(call->grpc);
-    if (call->on_answer == NULL) {
-        grpc_call_details_destroy(&call->details);
-        grpc_call_details_init(&call->details);
-    }
-    grpc_metadata_array_destroy(&call->metadata);
-    grpc_metadata_array_init(&call->metadata);
-    grpc_slice_buffer_reset_and_unref(&call->reply.data.raw.slice_buffer);
-    free(call->detail);
-    free(call->request_memory);
-    rpc__caller_unref(call->caller);
-    call->detail = NULL;
-    call->request_memory = NULL;
-    call->caller = NULL;
-    call->endpoint = NULL;
-    call->on_answer = NULL;
-    call->origin = NULL;
-    call->charge = NULL;
-    call->is_forwarded = false;
-    call->is_pipelined = false;
-    call->is_for_leader = false;
-    call->has_request = false;
-    call->payload = NULL;
-    call->is_given_up = false;
-    call->is_away = false;
-    atomic_store_explicit(&call->awaits_close, false, memory_order_relaxed);
-    atomic_store_explicit(&call->is_closed, false, memory_order_relaxed);
-    call->grpc = NULL;
-    call->is_counted = false;
-    call->message_bytes = 0;
-    call->client = 0;
-    call->spared_by = 0;
-}
-
-struct rpc_call *rpc__queue_take(struct rpc__queue *queue) {
-    struct rpc_call *call = queue->free_calls;
-    if (call == NULL)
-        return call_new(queue);
-    queue->free_calls = call->next;
-    queue->free_count--;
-    if (queue->server->user_bytes > 0)
-        memset(call->user, 0, queue->server->user_bytes);
-    return call;
-}
-
-void rpc__queue_give_back(struct rpc__queue *queue, struct rpc_call *call) {
-    if (call->has_arrived)
-        atomic_fetch_sub_explicit(&queue->open_calls, 1, memory_order_relaxed);
-    call->has_arrived = false;
-    call_clear(call);
-    rpc__receipt_leave(queue, &call->receipt);
-    atomic_store_explicit(&call->phase, RPC__PHASE_FREE, memory_order_relaxed);
-    if (queue->free_count >= RPC__FREE_CALLS_MAX) {
-        call_free(call);
-        return;
-    }
-    call->next = queue->free_calls;
-    queue->free_calls = call;
-    queue->free_count++;
-}
 
 /* ---- From other threads ----------------------------------------------------------------------
  *
@@ -120,41 +29,40 @@ static void leave(struct rpc__queue *queue, bool is_first) {
     atomic_fetch_sub_explicit(&queue->visitors, 1, memory_order_release);
 }
 
-void rpc__queue_return(struct rpc__queue *queue, struct rpc_call *call) {
-    enter(queue);
-    struct rpc_call *top = atomic_load_explicit(&queue->returned, memory_order_relaxed);
+/* Returns whether the list was empty. */
+static bool push(_Atomic(struct rpc__job *) *list, struct rpc__job *job) {
+    struct rpc__job *top = atomic_load_explicit(list, memory_order_relaxed);
     do {
-        call->next = top;
-    } while (!atomic_compare_exchange_weak_explicit(&queue->returned, &top, call,
-                                                    memory_order_release, memory_order_relaxed));
-    leave(queue, top == NULL && !(rpc__queue_is_own(queue) && queue->is_pausing));
+        job->next = top;
+    } while (!atomic_compare_exchange_weak_explicit(list, &top, job, memory_order_release,
+                                                    memory_order_relaxed));
+    return top == NULL;
+}
+
+void rpc__queue_return(struct rpc__queue *queue, struct rpc__job *job) {
+    enter(queue);
+    leave(queue, push(&queue->returned, job) && !(rpc__queue_is_own(queue) && queue->is_pausing));
 }
 
 void rpc__queue_post(struct rpc__queue *queue, struct rpc__job *job) {
     enter(queue);
-    struct rpc__job *top = atomic_load_explicit(&queue->jobs, memory_order_relaxed);
-    do {
-        job->next = top;
-    } while (!atomic_compare_exchange_weak_explicit(&queue->jobs, &top, job, memory_order_release,
-                                                    memory_order_relaxed));
-    leave(queue, top == NULL);
+    leave(queue, push(&queue->jobs, job));
 }
 
-/* The same calls, the oldest first. */
-static struct rpc_call *reverse(struct rpc_call *list) {
-    struct rpc_call *reversed = NULL;
+/* Empties the list, and returns its jobs, the oldest first. */
+static struct rpc__job *take_all(_Atomic(struct rpc__job *) *from) {
+    struct rpc__job *list = atomic_exchange_explicit(from, NULL, memory_order_acquire);
+    struct rpc__job *reversed = NULL;
     while (list != NULL) {
-        struct rpc_call *call = list;
-        list = call->next;
-        call->next = reversed;
-        reversed = call;
+        struct rpc__job *job = list;
+        list = job->next;
+        job->next = reversed;
+        reversed = job;
     }
     return reversed;
 }
 
-/* In no particular order. */
-static void run_jobs(struct rpc__queue *queue) {
-    struct rpc__job *list = atomic_exchange_explicit(&queue->jobs, NULL, memory_order_acquire);
+static void run_jobs(struct rpc__job *list) {
     while (list != NULL) {
         struct rpc__job *job = list;
         list = job->next;
@@ -163,23 +71,17 @@ static void run_jobs(struct rpc__queue *queue) {
 }
 
 static void send_returned(struct rpc__queue *queue) {
-    struct rpc_call *list =
-        reverse(atomic_exchange_explicit(&queue->returned, NULL, memory_order_acquire));
+    struct rpc__job *list = take_all(&queue->returned);
     if (list != NULL && list->next != NULL)
         rpc__burst_open(&queue->burst);
-    while (list != NULL) {
-        struct rpc_call *call = list;
-        list = call->next;
-        queue->unsettled += call->on_answer != NULL; /* its asker may make the next request */
-        rpc__call_answer_returned(call);
-    }
+    run_jobs(list);
     rpc__burst_close(&queue->burst);
 }
 
 static void on_woken(struct rpc__event *event, bool is_ok) {
     (void)is_ok; /* an empty batch cannot fail */
     struct rpc__queue *queue = CONTAINER_OF(event, struct rpc__queue, woken);
-    run_jobs(queue);
+    run_jobs(take_all(&queue->jobs));
     send_returned(queue);
 }
 
@@ -321,37 +223,17 @@ static void *run(void *argument) {
     return NULL;
 }
 
-static void on_drain(struct rpc__job *job) {
-    struct rpc__queue *queue = CONTAINER_OF(job, struct rpc__queue, drain);
-    rpc__timeouts_drain(queue);
-    rpc__streams_drain(queue);
-}
-
-static void on_shortage(struct rpc__job *job) {
-    struct rpc__queue *queue = CONTAINER_OF(job, struct rpc__queue, shortage);
-    atomic_store(&queue->is_shortage_posted, false);
-    rpc__streams_relieve(queue);
-}
-
 void rpc__queue_init(struct rpc__queue *queue, struct rpc_server *server) {
     queue->server = server;
     queue->cq = grpc_completion_queue_create_for_next(NULL);
     queue->woken.run = on_woken;
-    queue->drain.run = on_drain;
-    queue->shortage.run = on_shortage;
-    rpc__users_init(queue);
     RB_INIT(&queue->timers);
     LIST_INIT(&queue->streams);
     LIST_INIT(&queue->delayed);
     queue->waker = waker_new(queue->cq);
-    rpc__receipts_init(queue);
 }
 
 void rpc__queue_start(struct rpc__queue *queue) {
-    unsigned count = queue->server->queue_count > 1 ? AWAITED_CALLS : 1;
-    for (size_t i = 0; i < queue->server->endpoint_count; i++)
-        for (unsigned j = 0; j < count; j++)
-            rpc__call_arm(queue, &queue->server->endpoints[i]);
     queue->thread = thread_start("grpc", run, queue);
 }
 
@@ -365,9 +247,4 @@ void rpc__queue_close(struct rpc__queue *queue, bool is_started) {
     else
         (void)run(queue);
     grpc_completion_queue_destroy(queue->cq);
-    while (queue->free_calls != NULL) {
-        struct rpc_call *call = queue->free_calls;
-        queue->free_calls = call->next;
-        call_free(call);
-    }
 }

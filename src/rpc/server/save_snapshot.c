@@ -3,6 +3,8 @@
 #include "rpc/server/audit.h"
 #include "rpc/server/blocking.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/permit.h"
+#include "rpc/server/send.h"
 #include "rpc/transport/tls_clients.h"
 
 /* A caller that takes nothing for this long is given up: what it holds open, such as a read

@@ -1,6 +1,13 @@
 #include "os/clock.h"
+#include "rpc/server/accept.h"
 #include "rpc/server/adopt.h"
-#include "rpc/server/internal.h"
+#include "rpc/server/dismiss.h"
+#include "rpc/server/endpoint.h"
+#include "rpc/server/finish.h"
+#include "rpc/server/load.h"
+#include "rpc/server/method.h"
+#include "rpc/server/streams.h"
+#include "rpc/transport/connections.h"
 #include "rpc/transport/grpc_release.h"
 
 #include <grpc/support/log.h>
@@ -30,15 +37,6 @@ static void start_shard(struct rpc__shard *shard) {
     grpc_server_start(shard->grpc);
 }
 
-static void on_stopped(struct rpc__event *event, bool is_ok) {
-    (void)is_ok; /* there is no other way to stop */
-    struct rpc_server *server = CONTAINER_OF(event, struct rpc__shard, stopped)->queue->server;
-    pthread_mutex_lock(&server->stop_lock);
-    server->stopped_count++;
-    pthread_cond_signal(&server->stop_changed);
-    pthread_mutex_unlock(&server->stop_lock);
-}
-
 static void init_fields(struct rpc_server *server, const struct rpc_server_config *config) {
     server->handlers = config->handlers;
     server->auth = config->auth;
@@ -46,7 +44,7 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     server->message_user_bytes = config->message_user_bytes;
     server->leaderless_ms = config->leaderless_ms;
     server->slow_request_us = config->slow_request_us > 0 ? config->slow_request_us : UINT64_MAX;
-    rpc__leader_changed(server, false);
+    server->leaderless_since_ms = clock_ms();
     server->queue_count = config->threads;
     server->memory_bytes = config->memory_bytes > 0 ? config->memory_bytes : MEMORY_BYTES_UNKNOWN;
     server->leader = grpc_empty_slice();
@@ -78,8 +76,12 @@ enum status rpc_server_new(const struct rpc_server_config *config, struct rpc_se
     init_fields(server, config);
     rpc__connections_bound(server->admission);
     rpc__services_open(server, config);
-    for (unsigned i = 0; i < server->queue_count; i++)
+    for (unsigned i = 0; i < server->queue_count; i++) {
         rpc__queue_init(&server->queues[i], server);
+        rpc__receipts_init(&server->queues[i]);
+        rpc__streams_init(&server->queues[i]);
+        rpc__dismiss_init(&server->queues[i]);
+    }
     rpc__endpoints_open(server, config);
     *ret_server = server;
     return STATUS_OK;
@@ -94,56 +96,13 @@ void rpc_server_start(struct rpc_server *server) {
     CHECK(!server->is_started);
     server->is_started = true;
     for_each_shard(server, start_shard);
-    for (unsigned i = 0; i < server->queue_count; i++)
+    for (unsigned i = 0; i < server->queue_count; i++) {
+        rpc__accept_start(&server->queues[i]);
         rpc__queue_start(&server->queues[i]);
+    }
     rpc__adoption_check(&server->endpoints[0].shards[0]);
     rpc__guard_start(&server->guard);
     rpc__ports_start(server);
-}
-
-struct admission *rpc_server_admission(const struct rpc_server *server) {
-    return server->admission;
-}
-
-/* ---- The leader's address ------------------------------------------------------------------ */
-
-grpc_slice rpc__leader_ref(struct rpc_server *server) {
-    pthread_mutex_lock(&server->leader_lock);
-    grpc_slice leader = grpc_slice_ref(server->leader);
-    pthread_mutex_unlock(&server->leader_lock);
-    return leader;
-}
-
-void rpc_server_set_leader(struct rpc_server *server, const char *address) {
-    grpc_slice leader = grpc_slice_from_copied_string(address);
-    pthread_mutex_lock(&server->leader_lock);
-    grpc_slice old = server->leader;
-    server->leader = leader;
-    pthread_mutex_unlock(&server->leader_lock);
-    grpc_slice_unref(old);
-    rpc__leader_changed(server, address[0] != '\0');
-}
-
-void rpc_server_set_member(struct rpc_server *server, uint64_t cluster_id, raft_id id,
-                           bool is_learner) {
-    atomic_store(&server->is_learner, is_learner);
-    atomic_store(&server->cluster_id, cluster_id);
-    atomic_store(&server->member_id, id);
-}
-
-/* ---- Streams ------------------------------------------------------------------------------- */
-
-void rpc__server_hold(struct rpc_server *server) {
-    pthread_mutex_lock(&server->stop_lock);
-    server->stream_count++;
-    pthread_mutex_unlock(&server->stop_lock);
-}
-
-void rpc__server_release(struct rpc_server *server) {
-    pthread_mutex_lock(&server->stop_lock);
-    server->stream_count--;
-    pthread_cond_signal(&server->stop_changed);
-    pthread_mutex_unlock(&server->stop_lock);
 }
 
 /* ---- Stop ---------------------------------------------------------------------------------- */
@@ -198,16 +157,6 @@ static void wait_until_stopped(struct rpc_server *server) {
     pthread_mutex_unlock(&server->stop_lock);
 }
 
-void rpc__endpoint_shut_down(struct rpc__endpoint *endpoint) {
-    for (unsigned i = 0; i < endpoint->server->queue_count && !endpoint->is_shut_down; i++) {
-        struct rpc__shard *shard = &endpoint->shards[i];
-        shard->stopped.run = on_stopped;
-        rpc__hand_over(&shard->stopped);
-        grpc_server_shutdown_and_notify(shard->grpc, shard->queue->cq, &shard->stopped);
-    }
-    endpoint->is_shut_down = true;
-}
-
 static void cancel_calls(struct rpc__shard *shard) {
     grpc_server_cancel_all_calls(shard->grpc);
 }
@@ -240,8 +189,10 @@ void rpc_server_free(struct rpc_server *server) {
     }
     for_each_shard(server, free_shard);
     grpc_resource_quota_unref(server->quota);
-    for (unsigned i = 0; i < server->queue_count; i++)
+    for (unsigned i = 0; i < server->queue_count; i++) {
         rpc__queue_close(&server->queues[i], server->is_started);
+        rpc__calls_free(&server->queues[i]);
+    }
     CHECK(atomic_load(&server->in_flight) == 0);
     rpc__services_close(server);
     rpc__load_close(&server->load);
@@ -252,16 +203,4 @@ void rpc_server_free(struct rpc_server *server) {
     pthread_mutex_destroy(&server->leader_lock);
     rpc__linked_nodes_close(&server->linked_nodes);
     free(server);
-}
-
-bool rpc__is_leaderless(struct rpc_server *server) {
-    return atomic_load(&server->leaderless_since_ms) != 0;
-}
-
-void rpc__leader_changed(struct rpc_server *server, bool is_known) {
-    uint64_t none = 0;
-    if (is_known)
-        atomic_store(&server->leaderless_since_ms, 0);
-    else
-        atomic_compare_exchange_strong(&server->leaderless_since_ms, &none, clock_ms());
 }

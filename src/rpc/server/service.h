@@ -1,6 +1,6 @@
 /* What a service gives the server: a table of methods, and how its API encodes messages and errors.
  *
- * A method is one row. Every request goes through its row in caller.c, whether it arrived as a
+ * A method is one row. Every request goes through its row in authorize.c, whether it arrived as a
  * call, on a stream, in a Pipeline, over HTTP or from another node. */
 #ifndef PHALANX_RPC_SERVER_SERVICE_H
 #define PHALANX_RPC_SERVER_SERVICE_H
@@ -82,6 +82,11 @@ static inline bool rpc__method_has_body(const struct rpc__method *method) {
     return method->shape <= RPC__SERVER_STREAM && !(method->flags & RPC__RECEIVES_ITSELF);
 }
 
+/* "phalanx.v1.KVService/Put" */
+static inline const char *rpc__method_name(const struct rpc__method *method) {
+    return method->path ? method->path + 1 : "unknown";
+}
+
 /* What a client gets instead of a response. The text is static. */
 struct rpc__error {
     grpc_status_code code;
@@ -138,6 +143,10 @@ void *rpc__service_state(const struct rpc_server *server, const struct rpc_servi
 struct rpc__error rpc__plain_error_of(const struct rpc__method *method, enum status status,
                                       enum kv_problem problem, const char *detail);
 extern const struct rpc__api rpc__plain_api;
+
+/* Count the call among those in flight; RESOURCE_EXHAUSTED when there are too many; false: it may
+ * go on. */
+bool rpc__refuse_if_crowded(struct rpc_call *call);
 
 /* Decodes a request and hands it to the state machine. */
 void rpc__kv_on_call(struct rpc_call *call);

@@ -3,13 +3,15 @@
 #include "os/clock.h"
 #include "rpc/server/audit.h"
 #include "rpc/server/caller.h"
+#include "rpc/server/finish.h"
+#include "rpc/server/send.h"
+#include "rpc/server/use.h"
 
 #include <grpc/byte_buffer.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define LATE "Deadline Exceeded"
-#define NO_LEADER "etcdserver: no leader"
 
 /* ---- Messages ------------------------------------------------------------------------------ */
 
@@ -140,7 +142,7 @@ static void come_down(struct rpc__stream *stream) {
 
 /* ---- What is due --------------------------------------------------------------------------- */
 
-static void tell_users_changed(struct rpc__stream *stream) {
+void rpc__stream_tell_users_changed(struct rpc__stream *stream) {
     uint64_t version = atomic_load(&stream->server->users_version);
     if (stream->kind->on_users_changed == NULL || stream->told_version == version)
         return;
@@ -177,7 +179,7 @@ static void go_on(struct rpc__stream *stream) {
         return;
     }
     if (!stream->is_closed) {
-        tell_users_changed(stream);
+        rpc__stream_tell_users_changed(stream);
         rpc__stream_tell_room(stream);
         wake_if_due(stream);
         cancel_if_due(stream);
@@ -247,7 +249,7 @@ static void start(struct rpc__stream *stream) {
     rpc__batch_start(stream->grpc, &begin, 1, &stream->sent);
 }
 
-static void drain(struct rpc__stream *stream) {
+void rpc__stream_drain(struct rpc__stream *stream) {
     if (stream->kind->on_drain != NULL)
         stream->kind->on_drain(stream);
     else
@@ -255,7 +257,7 @@ static void drain(struct rpc__stream *stream) {
 }
 
 static void drain_late(struct rpc__timer *timer) {
-    drain(CONTAINER_OF(timer, struct rpc__stream, deadline));
+    rpc__stream_drain(CONTAINER_OF(timer, struct rpc__stream, deadline));
 }
 
 static void cancel_late(struct rpc__timer *timer) {
@@ -285,23 +287,6 @@ static void set_deadline(struct rpc__stream *stream, gpr_timespec deadline) {
         rpc__timer_set(stream->queue, &stream->deadline, left_ms > 0 ? (uint64_t)left_ms + 1 : 0);
 }
 
-/* Clients of etcd's API may insist on a leader. Without one their streams are refused, or end after
- * a while, and they look for a node that has one. */
-static void end_leaderless(struct rpc__timer *timer) {
-    struct rpc__queue *queue = CONTAINER_OF(timer, struct rpc__queue, leaderless);
-    uint64_t since_ms = atomic_load(&queue->server->leaderless_since_ms);
-    bool is_to_end = since_ms != 0 && clock_ms() - since_ms >= queue->server->leaderless_ms;
-    bool has_any = false;
-    struct rpc__stream *stream;
-    LIST_FOREACH (stream, &queue->streams, place) {
-        has_any = has_any || stream->needs_leader;
-        if (is_to_end && stream->needs_leader)
-            rpc__stream_end(stream, GRPC_STATUS_UNAVAILABLE, NO_LEADER);
-    }
-    if (has_any)
-        rpc__timer_set(queue, timer, queue->server->leaderless_ms / 4 + 1);
-}
-
 /* False: the call was refused. */
 static bool admit(struct rpc__stream *stream, struct rpc_call *call) {
     struct rpc_server *server = call->queue->server;
@@ -309,7 +294,7 @@ static bool admit(struct rpc__stream *stream, struct rpc_call *call) {
     if (!stream->kind->is_admitted && rpc__refuse_if_draining(call))
         return false;
     if (stream->needs_leader && rpc__is_leaderless(server)) {
-        rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, NO_LEADER);
+        rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, RPC__NO_LEADER);
         return false;
     }
     admission_reservation_init(&stream->own_memory, admission, ADMISSION_STREAMS, call->client);
@@ -356,24 +341,11 @@ struct rpc__stream *rpc__stream_open(struct rpc_call *call, const struct rpc__st
     atomic_fetch_add(&queue->server->streams, 1);
     rpc__server_hold(queue->server);
     set_deadline(stream, call->deadline);
-    queue->leaderless.run = end_leaderless;
     if (stream->needs_leader && queue->server->leaderless_ms > 0 && !queue->leaderless.is_set)
         rpc__timer_set(queue, &queue->leaderless, queue->server->leaderless_ms / 4 + 1);
     stream->grpc = rpc__call_detach(call);
     start(stream);
     return stream;
-}
-
-void rpc__streams_drain(struct rpc__queue *queue) {
-    struct rpc__stream *stream;
-    LIST_FOREACH (stream, &queue->streams, place)
-        drain(stream); /* it leaves the list with a later event */
-}
-
-void rpc__streams_tell_users_changed(struct rpc__queue *queue) {
-    struct rpc__stream *stream;
-    LIST_FOREACH (stream, &queue->streams, place)
-        tell_users_changed(stream);
 }
 
 /* ---- The owner's --------------------------------------------------------------------------- */

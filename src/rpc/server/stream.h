@@ -152,11 +152,4 @@ void rpc__stream_wake(struct rpc__stream *stream);
 /* Valid in on_over(): the client went away, before this server had ended the stream. */
 bool rpc__stream_was_left(struct rpc__stream *stream);
 
-/* For the queue, whose server is stopping. */
-void rpc__streams_drain(struct rpc__queue *queue);
-/* The same when memory is short: ends stalled streams, and lets those that wait try again. */
-void rpc__streams_relieve(struct rpc__queue *queue);
-/* The same when users or roles have changed. */
-void rpc__streams_tell_users_changed(struct rpc__queue *queue);
-
 #endif

@@ -4,6 +4,7 @@
 #include "os/clock.h"
 #include "os/logger.h"
 #include "rpc/server/denial.h"
+#include "rpc/server/send.h"
 
 #include <grpc/byte_buffer.h>
 #include <stdlib.h>
@@ -285,7 +286,7 @@ static bool is_evicted(struct rpc__stream *stream, struct admission_reservation 
 }
 
 /* Clients open another stream, and a watch resumes after its last event. */
-static void cancel_if_evicted(struct rpc__stream *stream, uint64_t now_ms) {
+void rpc__stream_cancel_if_evicted(struct rpc__stream *stream, uint64_t now_ms) {
     pthread_mutex_lock(&stream->lock);
     size_t held_bytes = stream->out_bytes;
     bool is_to_end = is_evicted(stream, &stream->out_memory, stream->out_memory.bytes, now_ms) ||
@@ -299,14 +300,4 @@ static void cancel_if_evicted(struct rpc__stream *stream, uint64_t now_ms) {
               log_u64("held_bytes", held_bytes));
     rpc__stream_cancel(stream, GRPC_STATUS_UNAVAILABLE,
                        "the client does not read this stream, and others need its memory");
-}
-
-void rpc__streams_relieve(struct rpc__queue *queue) {
-    uint64_t now_ms = clock_ms();
-    struct rpc__stream *stream;
-    LIST_FOREACH (stream, &queue->streams, place)
-        cancel_if_evicted(stream, now_ms);
-    LIST_FOREACH (stream, &queue->streams, place)
-        if (!stream->is_closed)
-            rpc__stream_tell_room(stream);
 }

@@ -5,6 +5,8 @@
 #include "rpc/server/packer.h"
 #include "rpc/server/stream.h"
 
+#define RPC__NO_LEADER "etcdserver: no leader"
+
 struct rpc__stream {
     const struct rpc__stream_kind *kind;
     struct rpc_server *server; /* until it is down */
@@ -70,6 +72,8 @@ struct rpc__stream {
 
 /* stream.c */
 void rpc__stream_unlock_and_post(struct rpc__stream *stream);
+void rpc__stream_drain(struct rpc__stream *stream);
+void rpc__stream_tell_users_changed(struct rpc__stream *stream);
 bool rpc__stream_is_ending(struct rpc__stream *stream);
 void rpc__stream_count_message(struct rpc__stream *stream, _Atomic uint64_t *count,
                                grpc_byte_buffer *body);
@@ -85,6 +89,7 @@ void rpc__stream_stop_receiving(struct rpc__stream *stream);
 void rpc__stream_drop_messages(struct rpc__stream *stream);
 bool rpc__stream_has_room(const struct rpc__stream *stream);
 void rpc__stream_tell_room(struct rpc__stream *stream);
+void rpc__stream_cancel_if_evicted(struct rpc__stream *stream, uint64_t now_ms);
 void rpc__stream_send_next(struct rpc__stream *stream);
 void rpc__stream_sent(struct rpc__stream *stream);
 

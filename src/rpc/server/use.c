@@ -1,6 +1,7 @@
 /* How often each method is called, how it ends, and how many bytes it takes both ways. And how long
  * it takes from its arrival to its answer: not of streams, which last as long as their caller
  * likes, but of each request on one that is answered like a call. */
+#include "rpc/server/use.h"
 #include "os/logger.h"
 #include "rpc/server/audit.h"
 #include "rpc/server/load.h"
@@ -28,8 +29,6 @@ void rpc__use_count(struct rpc_call *call) {
 void rpc__use_begin(struct rpc_call *call) {
     struct rpc__use *use = &call->route->use;
     call->begun = gpr_now(GPR_CLOCK_MONOTONIC);
-    if (is_inside(call))
-        return;
     add(&use->started, 1);
     add(&use->received_bytes, call->message_bytes);
 }
@@ -84,11 +83,6 @@ void rpc__use_ended(struct rpc_server *server, struct rpc__route *route, grpc_st
     add(&route->use.codes[code], 1);
     if (code != GRPC_STATUS_OK && code != GRPC_STATUS_CANCELLED)
         rpc__load_failed(server, route, code, detail);
-}
-
-const char *rpc__method_name(const struct rpc__method *method) {
-    const char *path = method->path;
-    return path ? path + 1 : "unknown";
 }
 
 static const char *const shape_names[] = {

@@ -2,6 +2,8 @@
 
 #include "rpc/server/caller.h"
 #include "rpc/server/in_process.h"
+#include "rpc/server/permit.h"
+#include "rpc/server/send.h"
 #include "rpc/server/watch_encoding.h"
 
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 /* grpc.health.v1.Health: whether this node serves, asked once or watched. */
+#include "rpc/server/send.h"
 #include "rpc/server/stream.h"
 #include "rpc/standard/codec_health.h"
 #include "rpc/standard/service.h"

@@ -2,7 +2,7 @@
 #ifndef PHALANX_RPC_STANDARD_SERVICE_H
 #define PHALANX_RPC_STANDARD_SERVICE_H
 
-#include "rpc/server/internal.h"
+#include "rpc/server/call.h"
 
 extern const struct rpc_service rpc__standard_service;
 

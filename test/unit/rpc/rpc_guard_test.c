@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "rpc/server/internal.h"
+#include "rpc/server/call.h"
 
 /* A server that has 30 MB for a while. */
 static struct rpc__guard given_a_calm_server(uint64_t message_bytes) {

@@ -11,7 +11,7 @@
 #include "grpc/reflection/v1/reflection.upb.h"
 #include "phalanx/v1/cluster.upb.h"
 #include "phalanx/v1/kv.upb.h"
-#include "rpc/server/internal.h"
+#include "rpc/server/call.h"
 #include "rpc/server/server.h"
 #include "rpc/services.h"
 #include "support/raw_call.h"
@@ -846,10 +846,12 @@ static void watches_of_keys_need_memory_too(void **state) {
     size_t all = admission_limit(server->admission, ADMISSION_STREAMS);
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         struct raw_outcome outcome;
-        admission_take(server->admission, ADMISSION_STREAMS, 0, all);
+        struct admission_reservation other_streams;
+        admission_reservation_init(&other_streams, server->admission, ADMISSION_STREAMS, 0);
+        admission_resize(&other_streams, all);
         raw_stream_finish(raw_stream_open(client, paths[i]), &outcome);
         assert_int_equal(outcome.code, GRPC_STATUS_RESOURCE_EXHAUSTED);
-        admission_give_back(server->admission, ADMISSION_STREAMS, 0, all);
+        admission_release(&other_streams);
         raw_stream_finish(raw_stream_open(client, paths[i]), &outcome);
         assert_int_equal(outcome.code, GRPC_STATUS_UNIMPLEMENTED);
     }

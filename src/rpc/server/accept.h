@@ -1,0 +1,10 @@
+/* Stage 1: a call arrives, and finds its method and its client. Then receive.h. */
+#ifndef PHALANX_RPC_SERVER_ACCEPT_H
+#define PHALANX_RPC_SERVER_ACCEPT_H
+
+#include "rpc/server/queue.h"
+
+/* Awaits calls on all endpoints, before the queue's thread starts. */
+void rpc__accept_start(struct rpc__queue *queue);
+
+#endif

@@ -1,0 +1,175 @@
+/* A call, which passes these stages in order. Each calls only those after it.
+ *
+ *   1 accept.h     it arrives
+ *   2 receive.h    its message waits for memory, and is received
+ *   3 authorize.h  who sends it, and whether that is allowed
+ *   4 service.h    its method's handler runs, or makes a stream of it (stream.h)
+ *   5 send.h       the response is charged and sent; use.h and audit.h observe it
+ *   6 finish.h     it gives back what it holds
+ *
+ * A request that comes over a stream or from another node is a call inside the server. It begins
+ * at stage 2 or 3, and its response goes to a function. A call is handed between threads by
+ * `phase`. */
+#ifndef PHALANX_RPC_SERVER_CALL_H
+#define PHALANX_RPC_SERVER_CALL_H
+
+#include "rpc/server/charge.h"
+#include "rpc/server/state.h"
+#include "rpc/transport/buffer.h"
+#include "rpc/transport/metadata.h"
+#include "rpc/transport/outcome.h"
+
+/* Who may touch a call. Stored by whoever hands it on, loaded by whoever takes it over. */
+enum rpc__phase {
+    RPC__PHASE_FREE,
+    RPC__PHASE_ARMED,    /* gRPC has it until a call arrives */
+    RPC__PHASE_OPEN,     /* here or with the holder, who owes an answer */
+    RPC__PHASE_RETURNED, /* on its way to its queue's thread, with the answer */
+    RPC__PHASE_ANSWERED, /* gRPC has it until the answer is away */
+};
+
+#define RPC__TRAILERS_MAX 3
+
+/* What goes back to the caller of a unary method. */
+struct rpc__answer {
+    grpc_status_code code;
+    const char *detail; /* borrowed; NULL when OK */
+    bool is_not_applied;
+    bool has_body;
+    grpc_slice body; /* taken over */
+    /* Of a large write: the method's appender adds these to the body. Borrowed; usually NULL. */
+    const struct kv_result *results;
+    struct rpc__charge *charge; /* for a call inside the server: what its body counts in, or NULL */
+    /* Of a write that another node forwarded: its entry, and the cluster whose log has it. */
+    raft_index index; /* 0: none */
+    raft_term term;
+    uint64_t cluster_id;
+    uint64_t rights;        /* of rpc__ask_right(): as in kv_auth_response */
+    uint64_t users_version; /* likewise: the decision is at least this current */
+};
+
+/* Takes an answer, with its body. Queue's thread. */
+typedef void rpc__on_answer(void *asker, const struct rpc__answer *answer);
+
+/* The stream for which calls inside the server are made. */
+struct rpc__origin {
+    struct rpc__identity identity;
+    const char *via;                        /* the way in, for the audit log */
+    grpc_call *grpc;                        /* NULL: the stream is over */
+    const struct admission_ticket *message; /* the place of its present message at the gate */
+    size_t page_bytes;                      /* these two as in struct kv_request */
+    bool skips_count;
+};
+
+struct rpc_call {
+    struct rpc__event event; /* its arrival, then its answer being away */
+    struct rpc__queue *queue;
+    struct rpc_call *next;          /* in its queue's free list */
+    struct rpc__job returned;       /* sends its answer */
+    struct rpc__endpoint *endpoint; /* NULL: it is a call inside the server */
+    struct rpc__route *route;
+    const struct rpc__method *method; /* the route's */
+    _Atomic enum rpc__phase phase;
+    bool is_counted;         /* in server->in_flight */
+    bool has_arrived;        /* it counts in queue->open_calls */
+    admission_client client; /* in whose name it takes memory */
+    /* Its message while it is forwarded and waits at the gate, then a small response. */
+    struct admission_reservation memory;
+
+    grpc_call *grpc;
+    gpr_timespec begun; /* when it had arrived with its message, on GPR_CLOCK_MONOTONIC */
+    gpr_timespec deadline;
+    grpc_metadata_array metadata;
+    grpc_call_details details;
+    struct rpc__receipt receipt; /* until it is answered */
+    rpc__handler *on_admitted;   /* of a forwarded call that waits */
+    struct rpc__event received;
+    bool is_receiving;         /* gRPC has `received` */
+    bool is_given_up;          /* it was answered without its message */
+    bool is_away;              /* so is that answer */
+    grpc_byte_buffer *payload; /* NULL: no message came */
+    size_t message_bytes;
+
+    struct rpc__answer answer; /* while it is on its way to the queue, or delayed */
+    struct rpc__timer delay;   /* of rpc__timeout_delay() */
+    LIST_ENTRY(rpc_call) delay_link;
+    char *detail;               /* what answer.detail may point to; or NULL */
+    grpc_byte_buffer reply;     /* swapped into gRPC when the answer starts */
+    struct rpc__charge *charge; /* of a large response; else NULL */
+    int cancelled;
+    atomic_bool awaits_close; /* after rpc__call_await_close(); `received` is then its event */
+    atomic_bool is_closed;    /* that event has come */
+
+    struct rpc__caller *caller; /* NULL: nobody has logged in */
+    uint64_t users_version;     /* the server's, before the caller was checked */
+    uint64_t spared_by;         /* rpc__tls_client_spared_by() when it began */
+    rpc__on_answer *on_answer;  /* of a call inside the server; else NULL */
+    void *asker;
+    const struct rpc__origin *origin; /* of such a call; may be NULL */
+    bool is_forwarded;                /* such a call, by a stream of another node */
+    bool is_pipelined;                /* such a call, which counts like one that came alone */
+
+    bool is_for_leader;        /* it counts in the server's demand */
+    bool has_request;          /* the next field is this call's */
+    struct kv_request request; /* points into the body, or into: */
+    void *request_memory;      /* malloc'd; or NULL */
+    max_align_t user[];        /* server->user_bytes */
+};
+
+/* gRPC's own hand-over between threads would do; the phase also catches a call that is answered
+ * twice, and lets the race detector see the hand-over. */
+static inline void rpc__call_to_phase(struct rpc_call *call, enum rpc__phase from,
+                                      enum rpc__phase to) {
+    enum rpc__phase was = atomic_exchange_explicit(&call->phase, to, memory_order_acq_rel);
+    CHECK(was == from);
+}
+
+static inline const struct rpc__api *rpc__api(const struct rpc_call *call) {
+    return call->route->service->api;
+}
+
+static inline grpc_op rpc__call_close_op(struct rpc_call *call) {
+    return (grpc_op){.op = GRPC_OP_RECV_CLOSE_ON_SERVER,
+                     .data.recv_close_on_server.cancelled = &call->cancelled};
+}
+
+/* A free call object of the queue. */
+struct rpc_call *rpc__call_new(struct rpc__queue *queue);
+
+/* A call inside the server, for a question that came in another way: over a stream. It is like one
+ * that has just arrived from `caller` with this message, but `on_answer` gets its answer. Takes
+ * references of its own to both. Queue's thread. */
+struct rpc_call *rpc__call_inside(struct rpc__queue *queue, struct rpc__route *route,
+                                  struct rpc__caller *caller, grpc_slice message,
+                                  rpc__on_answer *on_answer, void *asker);
+
+/* The message that came with the call; false: there was none. Valid until it is answered. */
+bool rpc__call_body(struct rpc_call *call, struct bytes *ret_body);
+
+/* Whether the caller's user agent begins with `prefix`. */
+bool rpc__call_agent_is(const struct rpc_call *call, const char *prefix);
+/* A reference to it, which may outlive the call; empty: there was none. */
+grpc_slice rpc__call_message_ref(struct rpc_call *call);
+
+/* Of the caller's time, kept for the answer to get there: whether nothing was applied is told by it
+ * only, not by the caller's own clock. */
+#define RPC__RETURN_MS_MAX 100
+
+/* Negative once the deadline has passed; INT32_MAX if there is none. */
+int32_t rpc__ms_until(gpr_timespec deadline);
+/* Milliseconds after which an answer still reaches the caller in time, at most REQUEST_WAIT_MS_MAX;
+ * 0: its deadline has passed. */
+uint64_t rpc__call_wait_ms(const struct rpc_call *call);
+
+/* A copy that lives as long as this use of the call. */
+const char *rpc__call_keep_detail(struct rpc_call *call, const char *detail);
+
+/* Whether the client insists on a leader. */
+bool rpc__call_needs_leader(const struct rpc_call *call);
+
+/* The IP address of the client, also behind the gateway. Empty for a call inside the server. */
+void rpc__call_address(const struct rpc_call *call, char ret_address[static NODE_CLIENT_BYTES_MAX]);
+/* Copies the common name of the client's certificate, and returns its length. 0: it has none. */
+size_t rpc__call_certificate_name(const struct rpc_call *call, uint8_t *name, size_t capacity);
+
+#endif

@@ -1,0 +1,128 @@
+#include "rpc/server/finish.h"
+
+#include "rpc/server/caller.h"
+#include "rpc/transport/hand_over.h"
+
+#include <stdlib.h>
+
+/* Call objects that a queue keeps for later; more are given back to the heap. */
+#define RPC__FREE_CALLS_MAX ((size_t)1024)
+
+static void call_free(struct rpc_call *call) {
+    grpc_slice_buffer_destroy(&call->reply.data.raw.slice_buffer);
+    free(call);
+}
+
+/* What one use of a call left behind. */
+static void call_clear(struct rpc_call *call) {
+    if (call->charge != NULL && call->grpc != NULL)
+        rpc__charge_forget(call->charge);
+    rpc__charge_unref(call->charge);
+    if (call->payload != NULL)
+        grpc_byte_buffer_destroy(call->payload);
+    if (call->grpc != NULL)
+        grpc_call_unref(call->grpc);
+    if (call->on_answer == NULL) {
+        grpc_call_details_destroy(&call->details);
+        grpc_call_details_init(&call->details);
+    }
+    grpc_metadata_array_destroy(&call->metadata);
+    grpc_metadata_array_init(&call->metadata);
+    grpc_slice_buffer_reset_and_unref(&call->reply.data.raw.slice_buffer);
+    free(call->detail);
+    free(call->request_memory);
+    rpc__caller_unref(call->caller);
+    call->detail = NULL;
+    call->request_memory = NULL;
+    call->caller = NULL;
+    call->endpoint = NULL;
+    call->on_answer = NULL;
+    call->origin = NULL;
+    call->charge = NULL;
+    call->is_forwarded = false;
+    call->is_pipelined = false;
+    call->is_for_leader = false;
+    call->has_request = false;
+    call->payload = NULL;
+    call->is_given_up = false;
+    call->is_away = false;
+    atomic_store_explicit(&call->awaits_close, false, memory_order_relaxed);
+    atomic_store_explicit(&call->is_closed, false, memory_order_relaxed);
+    call->grpc = NULL;
+    call->is_counted = false;
+    call->message_bytes = 0;
+    call->client = 0;
+    call->spared_by = 0;
+}
+
+void rpc__call_recycle(struct rpc_call *call) {
+    struct rpc__queue *queue = call->queue;
+    if (call->has_arrived)
+        atomic_fetch_sub_explicit(&queue->open_calls, 1, memory_order_relaxed);
+    call->has_arrived = false;
+    call_clear(call);
+    rpc__receipt_leave(queue, &call->receipt);
+    atomic_store_explicit(&call->phase, RPC__PHASE_FREE, memory_order_relaxed);
+    if (queue->free_count >= RPC__FREE_CALLS_MAX) {
+        call_free(call);
+        return;
+    }
+    call->next = queue->free_calls;
+    queue->free_calls = call;
+    queue->free_count++;
+}
+
+void rpc__call_finish(struct rpc_call *call) {
+    struct rpc_server *server = call->queue->server;
+    rpc__call_to_phase(call, RPC__PHASE_ANSWERED, RPC__PHASE_OPEN);
+    if (call->is_counted)
+        atomic_fetch_sub_explicit(&server->in_flight, 1, memory_order_relaxed);
+    admission_release(&call->memory);
+    call->is_away = true;
+    if (!call->is_receiving)
+        rpc__call_recycle(call);
+}
+
+void rpc__call_stop_receiving(struct rpc_call *call) {
+    call->is_receiving = false;
+    if (call->is_away)
+        rpc__call_recycle(call);
+}
+
+static void on_close(struct rpc__event *event, bool is_ok) {
+    struct rpc_call *call = CONTAINER_OF(event, struct rpc_call, received);
+    (void)is_ok; /* before the answer, only a cancellation closes a call */
+    CHECK(atomic_load(&call->awaits_close));
+    atomic_store(&call->is_closed, true);
+    rpc__call_stop_receiving(call);
+}
+
+void rpc__call_await_close(struct rpc_call *call) {
+    if (call->grpc == NULL || atomic_load(&call->awaits_close))
+        return;
+    const grpc_op op = rpc__call_close_op(call);
+    call->is_receiving = true;
+    call->received.run = on_close;
+    atomic_store(&call->awaits_close, true);
+    rpc__batch_start(call->grpc, &op, 1, &call->received);
+}
+
+grpc_call *rpc__call_detach(struct rpc_call *call) {
+    grpc_call *grpc = call->grpc;
+    call->grpc = NULL;
+    rpc__call_recycle(call);
+    return grpc;
+}
+
+void rpc__calls_free(struct rpc__queue *queue) {
+    while (queue->free_calls != NULL) {
+        struct rpc_call *call = queue->free_calls;
+        queue->free_calls = call->next;
+        call_free(call);
+    }
+}
+
+void rpc__batch_start(grpc_call *call, const grpc_op *ops, size_t count, struct rpc__event *event) {
+    rpc__hand_over(event);
+    CHECK(grpc_call_start_batch(call, ops, count, event, NULL) == GRPC_CALL_OK);
+}

@@ -1,0 +1,45 @@
+/* The memory guard: a thread that watches what gRPC allocates, and returns free memory. */
+#ifndef PHALANX_RPC_SERVER_GUARD_H
+#define PHALANX_RPC_SERVER_GUARD_H
+
+#include "os/worker.h"
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct rpc__heap {
+    size_t resident_bytes;  /* of the process */
+    size_t allocated_bytes; /* these two as malloc counts them */
+    size_t free_bytes;
+};
+
+/* Zeroed at first. The memory's fields are its thread's. */
+struct rpc__guard {
+    struct worker worker;
+    int statm;                   /* open on /proc/self/statm; -1: nothing can be watched */
+    size_t last_bytes;           /* at the last tick */
+    size_t calm_bytes;           /* what was usual lately; 0: unknown */
+    uint64_t calm_message_bytes; /* messages that had arrived by then */
+    struct rpc__heap trimmed;    /* after the last trim */
+    uint64_t trim_at_ms;
+    uint64_t sweep_at_ms;
+    uint64_t seen_shortages;
+    unsigned ticks;     /* without growth */
+    bool is_suspicious; /* the last tick marked what the connections had received */
+};
+
+/* Around the time in which a server answers. */
+void rpc__guard_start(struct rpc__guard *guard);
+void rpc__guard_stop(struct rpc__guard *guard);
+
+/* Its judgement, without a clock. First it notes what memory there is, and how many bytes of
+ * messages have come; returns by how much there is more than the last time, 0 for a little. Then it
+ * tells how much is neither usual nor explained by these messages. */
+size_t rpc__guard_note(struct rpc__guard *guard, size_t bytes, uint64_t message_bytes);
+size_t rpc__guard_unexplained(const struct rpc__guard *guard, uint64_t message_bytes);
+bool rpc__guard_is_worth_a_trim(const struct rpc__heap *trimmed, const struct rpc__heap *now,
+                                size_t worth_bytes);
+/* Whether a connection's undelivered traffic is to blame for a lack of memory. */
+bool rpc__guard_is_guilty(uint64_t debt_bytes, size_t unexplained_bytes, size_t ledger_bytes);
+
+#endif

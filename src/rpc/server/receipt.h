@@ -1,0 +1,60 @@
+/* The places of messages at a queue's gate (admission/gate.h). All on the queue's thread. */
+#ifndef PHALANX_RPC_SERVER_RECEIPT_H
+#define PHALANX_RPC_SERVER_RECEIPT_H
+
+#include "admission/gate.h"
+#include "rpc/server/queue.h"
+
+struct rpc_call;
+struct rpc__route;
+
+/* A message's place at the gate. */
+struct rpc__receipt {
+    struct admission_ticket ticket;
+    void (*on_admitted)(struct rpc__receipt *receipt);
+    uint64_t waits_since_ms;
+    uint64_t waited_ms;            /* once it is admitted */
+    LIST_ENTRY(rpc__receipt) link; /* while it is timed */
+    bool is_timed;                 /* it holds memory for a sender that may be slow */
+    /* Its sender has stalled while others wait. NULL: it is a stream's, which may be silent. */
+    void (*on_stalled)(struct rpc__receipt *receipt);
+    unsigned ticks;
+};
+
+/* A stream's, to receive its next message. */
+struct rpc__turn {
+    struct rpc__receipt receipt;
+    struct rpc__queue *queue;
+    void (*run)(struct rpc__turn *turn); /* starts to receive, and returns */
+};
+
+/* The queue's thread's. */
+struct rpc__receipts {
+    LIST_HEAD(, rpc__receipt) timed;
+    struct rpc__timer tick;
+    struct rpc__job admit;
+    bool is_admitting; /* `admit` is due or running */
+    struct admission_gate gate;
+};
+
+void rpc__receipts_init(struct rpc__queue *queue);
+/* For a call's message of this size, which may be ADMISSION_SIZE_UNKNOWN. `on_admitted` follows, at
+ * once or later. */
+void rpc__receipt_enter(struct rpc_call *call, size_t bytes,
+                        void (*on_admitted)(struct rpc__receipt *receipt));
+/* Count the message of a call inside the server; with an origin, it is part of that stream's. */
+void rpc__receive_part(struct rpc_call *call, size_t bytes);
+/* Whether it holds memory for a sender that may be slow. */
+void rpc__receipt_set_timed(struct rpc__queue *queue, struct rpc__receipt *receipt, bool is_timed);
+/* Run a stream's turn once there is memory for its next message: at once, or later. */
+void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
+                    admission_client client);
+/* For a message that has arrived after its turn was over. True: it is admitted at once.
+ * Otherwise the turn runs again later. */
+MUST_USE bool rpc__turn_take_again(struct rpc__turn *turn);
+/* The message is here. */
+void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes);
+/* It needs no memory any more, and waits for none. May be repeated. */
+void rpc__receipt_leave(struct rpc__queue *queue, struct rpc__receipt *receipt);
+
+#endif

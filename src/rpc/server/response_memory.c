@@ -1,0 +1,88 @@
+#include "rpc/server/response_memory.h"
+
+#include "os/clock.h"
+#include "rpc/server/large_reply.h"
+
+/* The response to a write takes the usual path below this size, unless many responses wait. */
+#define LARGE_WRITE_BYTES_MIN MIB
+
+size_t rpc__appended_bytes(const struct rpc_call *call, const struct kv_result *results) {
+    struct wire_writer counter = wire_counter();
+    if (call->method->appender != NULL && results != NULL)
+        call->method->appender->put_results(&counter, results);
+    return counter.len;
+}
+
+static bool is_write(const struct rpc_call *call) {
+    return call->has_request && kv_request_is_write(&call->request);
+}
+
+bool rpc_call_is_congested(const struct rpc_call *call) {
+    return admission_level(call->queue->server->admission, ADMISSION_RESPONSES) >=
+           ADMISSION_CONGESTED;
+}
+
+bool rpc__is_large_write(const struct rpc_call *call, size_t bytes) {
+    return bytes > REPLY_SMALL_BYTES_MAX && is_write(call) &&
+           (bytes >= LARGE_WRITE_BYTES_MIN || rpc_call_is_congested(call));
+}
+
+void rpc__answer_take_buffer(struct rpc_call *call, struct rpc__answer *answer,
+                             struct rpc__reply_buffer *buffer) {
+    answer->has_body = true;
+    answer->charge = call->charge = rpc__charge_ref(buffer->charge);
+    answer->body =
+        rpc__reply_buffer_take(buffer,
+                               call->grpc != NULL ? &call->reply.data.raw.slice_buffer : NULL);
+}
+
+/* The write has taken effect and its results are only borrowed, so its response cannot wait for
+ * memory as that of a read does. */
+static void charge_large_write(struct rpc_call *call, struct rpc__answer *answer, size_t bytes) {
+    struct rpc__charge *charge =
+        rpc__charge_new(call->queue->server->admission, ADMISSION_LISTS, call->client);
+    struct rpc__reply_buffer buffer = {0};
+    const grpc_slice head = answer->body;
+    charge->is_of_write = true;
+    bool is_reserved = admission_reserve_by_force(&charge->memory, bytes, clock_ms());
+    rpc__charges_cancel_evicted();
+    if (is_reserved)
+        buffer = rpc__reply_buffer_new(charge, bytes);
+    if (buffer.writer.data != NULL) {
+        wire_put(&buffer.writer, GRPC_SLICE_START_PTR(head), GRPC_SLICE_LENGTH(head));
+        if (answer->results != NULL)
+            call->method->appender->put_results(&buffer.writer, answer->results);
+        rpc__answer_take_buffer(call, answer, &buffer);
+    } else {
+        *answer =
+            (struct rpc__answer){.code = GRPC_STATUS_ABORTED, .detail = RPC__RESPONSE_DROPPED};
+    }
+    grpc_slice_unref(head);
+    rpc__charge_unref(charge);
+}
+
+/* Only a response that is not small, to a request that has changed nothing, can be refused. */
+static void charge_encoded(struct rpc_call *call, struct rpc__answer *answer, size_t bytes) {
+    struct admission *admission = call->queue->server->admission;
+    admission_reservation_init(&call->memory, admission, ADMISSION_RESPONSES, call->client);
+    if (bytes <= REPLY_SMALL_BYTES_MAX || is_write(call) || (call->method->flags & RPC__AUDITED))
+        admission_resize(&call->memory, bytes);
+    if (bytes == call->memory.bytes || admission_reserve(&call->memory, bytes, clock_ms()))
+        return;
+    admission_count_refusal(admission, ADMISSION_RESPONSES);
+    grpc_slice_unref(answer->body);
+    struct rpc__error error =
+        rpc__api(call)->error_of(call->method, STATUS_OVERLOAD, KV_PROBLEM_NONE,
+                                 "too many responses are waiting for slow clients");
+    *answer =
+        (struct rpc__answer){.code = error.code, .detail = error.detail, .is_not_applied = true};
+}
+
+/* A link sends a copy of a large read's response, which outlasts its charge. */
+void rpc__answer_charge(struct rpc_call *call, struct rpc__answer *answer) {
+    size_t bytes = GRPC_SLICE_LENGTH(answer->body) + rpc__appended_bytes(call, answer->results);
+    if (answer->results != NULL || rpc__is_large_write(call, bytes))
+        charge_large_write(call, answer, bytes);
+    else if (answer->charge == NULL || (call->grpc == NULL && call->origin == NULL))
+        charge_encoded(call, answer, bytes);
+}

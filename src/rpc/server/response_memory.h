@@ -1,0 +1,18 @@
+/* Which memory a response counts in. Any thread. */
+#ifndef PHALANX_RPC_SERVER_RESPONSE_MEMORY_H
+#define PHALANX_RPC_SERVER_RESPONSE_MEMORY_H
+
+#include "rpc/server/call.h"
+#include "rpc/server/reply_buffer.h"
+
+/* Whether a write's response of this size should leave its results to `rpc__answer.results`. */
+bool rpc__is_large_write(const struct rpc_call *call, size_t bytes);
+/* The size of what the method's appender makes of `results`. 0: it has none, or they are NULL. */
+size_t rpc__appended_bytes(const struct rpc_call *call, const struct kv_result *results);
+/* Makes a full buffer the body of `answer`. */
+void rpc__answer_take_buffer(struct rpc_call *call, struct rpc__answer *answer,
+                             struct rpc__reply_buffer *buffer);
+/* Charges the body to the call's client, or replaces the answer by an error. */
+void rpc__answer_charge(struct rpc_call *call, struct rpc__answer *answer);
+
+#endif

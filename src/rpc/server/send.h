@@ -1,0 +1,31 @@
+/* Stage 5: the one way in which a call gets its response. Then finish.h. */
+#ifndef PHALANX_RPC_SERVER_SEND_H
+#define PHALANX_RPC_SERVER_SEND_H
+
+#include "rpc/server/call.h"
+
+/* Ends the call with this answer. A body counts against its client's memory until it is sent. If
+ * there is none for it, the client gets an error instead. Any thread. */
+void rpc__call_respond(struct rpc_call *call, const struct rpc__answer *answer);
+/* The server's own refusal: not applied, for certain. */
+void rpc__call_refuse(struct rpc_call *call, grpc_status_code code, const char *detail);
+/* The same in the words of the call's API. */
+void rpc__call_refuse_status(struct rpc_call *call, enum status status, const char *detail);
+
+/* UNAVAILABLE while the server stops; false: it does not. */
+bool rpc__refuse_if_draining(struct rpc_call *call);
+
+/* Sends the responses that were delayed or held back. Queue's thread. */
+void rpc__delayed_drain(struct rpc__queue *queue);
+
+/* The op that ends a call, and what it borrows until its batch has started. Clients of our own API
+ * are always told who leads. So is who fails by etcd's API, as it may be our command line. */
+struct rpc__ending {
+    grpc_metadata trailer[RPC__TRAILERS_MAX];
+    grpc_slice detail;
+};
+grpc_op rpc__ending_init(struct rpc__ending *ending, struct rpc_server *server,
+                         const struct rpc__answer *answer, bool names_leader);
+void rpc__ending_close(struct rpc__ending *ending);
+
+#endif

@@ -1,0 +1,210 @@
+/* The data of a server and of its queues, which all stages of a call share. */
+#ifndef PHALANX_RPC_SERVER_STATE_H
+#define PHALANX_RPC_SERVER_STATE_H
+
+#include "base/container.h"
+#include "base/heavy_hitters.h"
+#include "rpc/server/clients.h"
+#include "rpc/server/guard.h"
+#include "rpc/server/linked_nodes.h"
+#include "rpc/server/receipt.h"
+#include "rpc/server/service.h"
+#include "rpc/transport/burst.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+/* Completion-queue threads. */
+#define RPC__THREADS_MAX 16
+
+/* Snapshots that clients read at a time. */
+#define RPC__SNAPSHOTS_MAX 4
+
+/* At a stop, a client that has sent nothing for this long has finished its requests. */
+#define RPC__QUIET_MS 100
+
+/* At a stop, clients that do not wait for their responses never become quiet. */
+#define RPC__HOLD_MS_MAX 500
+
+/* Which calls and messages of a queue load.c looks at. */
+struct rpc__sampling {
+    uint64_t random;
+    uint64_t passed;  /* since the last one that was looked at */
+    uint64_t gap;     /* the next one is so many further */
+    uint64_t gap_max; /* 0: each is looked at */
+    uint64_t last_ms;
+};
+
+struct rpc__queue {
+    struct rpc_server *server;
+    grpc_completion_queue *cq;
+    pthread_t thread;
+    struct rpc_call *free_calls;
+    size_t free_count;
+
+    /* Answers that other threads hand back, the newest first. Whoever finds it empty wakes the
+     * queue. */
+    _Atomic(struct rpc__job *) returned;
+    struct rpc__event woken;
+    grpc_call *waker; /* goes nowhere: an empty batch on it is an event */
+
+    _Atomic(struct rpc__job *) jobs;  /* what other threads ask for, likewise */
+    atomic_uint visitors;             /* threads that are handing something over */
+    struct rpc__job *later;           /* to be run after the present event; the thread's own */
+    LIST_HEAD(, rpc__stream) streams; /* those open; the thread's own */
+    LIST_HEAD(, rpc_call) delayed;    /* delayed or held responses; likewise */
+    struct rpc__job drain;
+    _Atomic uint64_t called_at_ms; /* when its newest call arrived */
+    atomic_size_t open_calls;      /* arrived, and neither ended nor turned into a stream */
+    struct rpc__timers timers;     /* the thread's own */
+    unsigned unsettled;            /* events since the last on_pause() */
+    uint64_t pause_at_us;          /* the latest time for the next; 0: there were no events */
+    bool is_pausing;               /* on_pause() runs, and `returned` is sent after it */
+    struct rpc__job shortage;      /* memory is short */
+    atomic_bool is_shortage_posted;
+    struct rpc__timer leaderless; /* while there are streams that need a leader */
+    struct rpc__job users_job;    /* users or roles have changed, */
+    atomic_bool is_users_job_posted;
+    struct rpc__timer users_changed; /* which the streams are told for many changes at once */
+    struct rpc__sampling sampling;
+    struct rpc__burst burst;
+    struct rpc__receipts receipts;
+};
+
+/* Counted by whichever queue's thread answers. */
+struct rpc__use {
+    _Atomic uint64_t started;
+    _Atomic uint64_t codes[NODE_CODES];
+    _Atomic uint64_t received_bytes;
+    _Atomic uint64_t sent_bytes;
+    struct durations durations;
+};
+
+/* A method as one server has registered it. */
+struct rpc__route {
+    const struct rpc__method *method;
+    const struct rpc_service *service;
+    struct bytes path; /* empty: it cannot be called by name */
+    size_t bytes_max;  /* of one message */
+    struct rpc__use use;
+};
+
+#define RPC__REGISTRATIONS_MAX 8
+
+struct rpc__registration {
+    const struct rpc_service *service;
+    void *state; /* from its open() */
+};
+
+/* Requests that only the leader can answer, of this node's own clients. By whether they write. */
+struct rpc__demand {
+    _Atomic uint64_t counts[2];
+    _Atomic uint64_t taken_us[2]; /* all together */
+};
+
+/* What load.c remembers. */
+struct rpc__load {
+    pthread_mutex_t lock;
+    uint64_t begun_ms;
+    struct heavy_hitters failures;    /* by method, code and reason */
+    struct heavy_hitters prefixes[2]; /* by whether they are written */
+    struct rpc__clients *clients;
+};
+
+/* The gRPC server of one endpoint for one queue. A server with several queues would give each call
+ * to any of them, and wake a thread for almost every call. */
+struct rpc__shard {
+    struct rpc__queue *queue;
+    grpc_server *grpc;
+    struct taker *taker;       /* gRPC's: adopt.c */
+    struct rpc__event stopped; /* every call and connection is gone */
+};
+
+/* One scheme of one listener. gRPC does not tell on which port a call arrived, so each endpoint has
+ * its own gRPC servers: this is how a call knows which credentials have verified it. */
+struct rpc__endpoint {
+    struct rpc_server *server;
+    struct rpc_credentials *credentials;
+    const struct rpc_service *const *services;
+    bool is_in_process; /* the gateway's; it serves every method that is not for nodes */
+    bool is_shut_down;
+    atomic_uint connection_count;               /* since the start */
+    struct rpc__shard shards[RPC__THREADS_MAX]; /* by the index of their queue */
+};
+
+/* A listener, with the endpoints that get its connections. */
+struct rpc__port {
+    struct rpc_server *server;
+    struct rpc__listener *listener;
+    struct rpc_http_handlers http;
+    bool has_scheme[2]; /* these two by whether the connection has TLS */
+    struct rpc__endpoint *endpoints[2];
+    struct rpc__endpoint *upgrade; /* takes precedence during an upgrade; or NULL */
+};
+
+struct rpc_server {
+    struct rpc_handlers handlers;
+    struct auth *auth;              /* NULL: nobody logs in here */
+    _Atomic uint64_t users_version; /* counts rpc_server_users_changed() */
+    atomic_bool was_serving;        /* it has been ready since the start */
+    atomic_bool knows_users;        /* the state machine has decided a permission since the start */
+    size_t user_bytes;
+    size_t message_user_bytes;
+    size_t memory_bytes; /* of the process, for all that it does */
+    size_t streams_max;
+    uint64_t slow_request_us;
+    grpc_resource_quota *quota;
+    struct rpc__port ports[RPC_LISTENERS_MAX];
+    size_t port_count;
+    struct rpc__endpoint endpoints[1 + 3 * RPC_LISTENERS_MAX]; /* the in-process one first */
+    size_t endpoint_count;
+    struct rpc_credentials *dial_credentials;
+    struct rpc_credentials *upgrade_credentials;
+    atomic_bool is_upgrading;
+    struct rpc__linked_nodes linked_nodes;
+    bool is_started;
+    uint64_t held_at_ms; /* when rpc_server_dismiss() began; 0: it has not */
+    atomic_bool is_holding;
+    atomic_bool is_dismissed;
+    atomic_bool is_draining;
+    unsigned queue_count;
+    struct rpc__queue queues[RPC__THREADS_MAX];
+    struct rpc__registration services[RPC__REGISTRATIONS_MAX];
+    size_t service_count;
+    struct rpc__route routes[NODE_METHODS_MAX]; /* the first is that of unknown paths */
+    size_t route_count;
+
+    atomic_size_t in_flight; /* KV requests accepted and not yet answered; at most REQUESTS_MAX */
+    struct admission *admission;
+    atomic_size_t streams; /* open ones, of stream.h */
+    struct rpc__demand demand;
+    struct rpc__load load;
+    atomic_int snapshots; /* open streams of them */
+
+    _Atomic uint64_t cluster_id; /* of this node, once known */
+    _Atomic raft_id member_id;
+    atomic_bool is_learner;
+    uint64_t leaderless_ms;               /* as configured */
+    _Atomic uint64_t leaderless_since_ms; /* on clock_ms(); 0: a leader is known */
+    pthread_mutex_t leader_lock;          /* held for an instant only */
+    grpc_slice leader;                    /* host:port, or empty */
+
+    struct rpc__guard guard; /* while is_started */
+    pthread_mutex_t stop_lock;
+    pthread_cond_t stop_changed;
+    size_t stopped_count; /* of the shards */
+    size_t stream_count;  /* whose events may start further batches */
+    size_t fence_count;   /* on their way */
+};
+
+/* Around the life of a stream that answers its events by batches: the queues stay until the last
+ * has released the server, as its last touch of it. */
+void rpc__server_hold(struct rpc_server *server);
+void rpc__server_release(struct rpc_server *server);
+
+/* A reference of the caller's own. */
+grpc_slice rpc__leader_ref(struct rpc_server *server);
+
+bool rpc__is_leaderless(struct rpc_server *server);
+
+#endif
