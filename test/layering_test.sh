@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Reads the #include lines and checks that the rooms keep to their doors.
+# Reads the #include lines and checks that the rooms keep to their doors. call_flow.py then checks
+# the direction of the calls inside src/rpc/server.
 #
 # Of the rows of one kind, the first whose FILES fit decides (`only`: HEADERS).
 # A pattern ending in /** takes in folders below; otherwise * stops at a slash.
@@ -25,7 +26,7 @@ doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
     src/peers/forwarder.h src/peers/live_keys.h src/peers/proof.h src/members/members.h
     src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
-    src/pki/*.h src/admission/*.h src/lifecycle/lifecycle.h
+    src/pki/*.h src/admission/admission.h src/admission/shares.h src/lifecycle/lifecycle.h
     src/debug/debug.h src/debug/http_server.h src/etcd_data/bolt/bolt.h src/etcd_data/database.h src/etcd_data/wal.h"
 
 pure='assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h stdlib.h
@@ -84,6 +85,7 @@ own    | src/backup/**        | $common src/runtime/state_ref.h src/store/restor
 own    | cmd/server/**        | $doors cmd/server/**                  | a program enters rooms by their doors
 own    | cmd/phalanx/**       | $doors cmd/phalanx/**                 | a program enters rooms by their doors
 own    | test/unit/**         | **                                    |
+own    | test/admission/**    | src/base/*.h src/admission/admission.h | the simulation has a model of its own
 own    | test/fuzz/**         | **                                    |
 own    | test/sim/**          | src/** test/**                        | the simulator runs the real thing, inside as well
 own    | test/bootstrap/duel.c | $doors src/bootstrap/internal.h test/** | an adversary tells messages apart
@@ -91,6 +93,7 @@ own    | test/bench/**        | $doors src/rpc/transport/grpc_release.h cmd/** t
 own    | test/foreign/robustness/** | $doors src/kv/*.h               | it decodes commands, and wraps a function of kv
 own    | test/**              | $doors cmd/** test/**                 | of tests, only some see private headers
 
+never  | src/rpc/** src/gateway/** src/reads/** src/watch/** | src/admission/ledger.h | memory is held by reservations, not by counters
 never  | src/raft/**          | src/os/**                             | raft does not log; its caller decides
 never  | src/replica/**       | src/os/**                             | a replica has no log, clock or process
 never  | src/kv/**            | src/os/**                             | nor has the data model
@@ -106,7 +109,7 @@ system | src/kv/**            | $pure endian.h sys/mman.h             | the data
 system | src/watch/**         | $pure                                 | watches are pure: no clock, I/O, thread or socket
 system | src/bootstrap/**     | $pure                                 | bootstrap is pure: no clock, I/O, thread or socket
 system | src/lifecycle/**     | $pure stdio.h                         | the lifecycle is pure: no clock, I/O, thread or socket
-system | src/admission/**     | $pure stdatomic.h                     | admission is pure, and takes no lock
+system | src/admission/**     | $pure stdatomic.h pthread.h           | admission is pure but for its lock
 system | src/members/autopilot.* src/members/placement.* src/members/placement_cost.* src/members/distance.* | $pure      | the autopilot and the placement are pure
 system | src/findings/**      | $pure stdio.h inttypes.h              | findings are judged without a clock or a disk
 system | src/series/**        | $pure                                 | series are pure: no clock, I/O, thread or socket
@@ -274,3 +277,5 @@ if [ -n "$broken" ]; then
     echo "$broken"
     exit 1
 fi
+
+python3 test/call_flow.py
