@@ -1,7 +1,6 @@
 #include "rpc/server/finish.h"
 
 #include "rpc/server/caller.h"
-#include "rpc/transport/hand_over.h"
 
 #include <stdlib.h>
 
@@ -122,7 +121,3 @@ void rpc__calls_free(struct rpc__queue *queue) {
     }
 }
 
-void rpc__batch_start(grpc_call *call, const grpc_op *ops, size_t count, struct rpc__event *event) {
-    rpc__hand_over(event);
-    CHECK(grpc_call_start_batch(call, ops, count, event, NULL) == GRPC_CALL_OK);
-}

@@ -12,6 +12,11 @@
  * share its step, an append to each follower and a sync of each log. */
 #define GATHER_US_MAX 2000
 
+void rpc__batch_start(grpc_call *call, const grpc_op *ops, size_t count, struct rpc__event *event) {
+    rpc__hand_over(event);
+    CHECK(grpc_call_start_batch(call, ops, count, event, NULL) == GRPC_CALL_OK);
+}
+
 /* ---- From other threads ----------------------------------------------------------------------
  *
  * As soon as something is in a list, the queue's thread may take it, woken by somebody else. All of

@@ -44,7 +44,7 @@ struct watch_client; /* the same for the owner of the handlers */
 /* All on completion-queue threads, those of one stream on one thread: hand over and return. */
 struct rpc_watch_handlers {
     void *context;
-    struct watch_client *(*on_open)(void *context, struct rpc_watch *watch); /* NULL: no watches */
+    struct watch_client *(*on_open)(void *context, struct rpc_watch *watch);
     /* As the functions of watch.h; `wish` is borrowed for the call. */
     void (*on_create)(struct watch_client *client, const struct watch_wish *wish);
     void (*on_cancel)(struct watch_client *client, int64_t id);

@@ -120,10 +120,6 @@ void rpc__watch_begin(struct rpc_watch *watch, struct rpc__stream *stream,
 }
 
 void rpc__watch_open(struct rpc_call *call, const struct rpc__watch_api *api) {
-    if (call->queue->server->handlers.watches.on_open == NULL) {
-        rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, "this server has no watches");
-        return;
-    }
     bool is_http = rpc__call_agent_is(call, RPC_JSON_USER_AGENT);
     struct rpc__stream *stream = rpc__stream_open(call, &kind);
     if (stream == NULL)

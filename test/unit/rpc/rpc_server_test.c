@@ -174,6 +174,17 @@ static void tell_status(void *context, struct node_status *ret_status) {
 static struct rpc_server *server;
 static struct raw_client *client;
 
+/* Every watch of keys ends as soon as it has opened. */
+static struct watch_client *take_watch(void *context, struct rpc_watch *watch) {
+    (void)context;
+    rpc_watch_fail(watch, STATUS_UNAVAILABLE);
+    return (struct watch_client *)watch;
+}
+
+static void release_watch(struct watch_client *watcher) {
+    rpc_watch_release((struct rpc_watch *)watcher);
+}
+
 static struct rpc_server_config config_of(const char *address) {
     return (struct rpc_server_config){
         .listeners = {{.address = address, .services = rpc_all_services}},
@@ -181,6 +192,7 @@ static struct rpc_server_config config_of(const char *address) {
         .user_bytes = sizeof(struct user),
         .handlers = {.on_request = take_request,
                      .snapshots.on_save = take_stream,
+                     .watches = {.on_open = take_watch, .on_over = release_watch},
                      .on_status = tell_status},
     };
 }
@@ -839,7 +851,6 @@ static void as_many_watches_as_there_is_memory_for(void **state) {
     close_watch(watch);
 }
 
-/* This server has no watches, and says so where it has the memory. */
 static void watches_of_keys_need_memory_too(void **state) {
     (void)state;
     static const char *const paths[] = {"/phalanx.v1.KVService/Watch", "/etcdserverpb.Watch/Watch"};
@@ -853,7 +864,7 @@ static void watches_of_keys_need_memory_too(void **state) {
         assert_int_equal(outcome.code, GRPC_STATUS_RESOURCE_EXHAUSTED);
         admission_release(&other_streams);
         raw_stream_finish(raw_stream_open(client, paths[i]), &outcome);
-        assert_int_equal(outcome.code, GRPC_STATUS_UNIMPLEMENTED);
+        assert_int_equal(outcome.code, GRPC_STATUS_UNAVAILABLE);
     }
 }
 
