@@ -53,6 +53,9 @@ static bool is_within_share(const struct admission_reservation *r, size_t bytes)
 
 static bool fits(const struct admission_reservation *r, size_t bytes) {
     const struct admission__class *class = &r->admission->classes[r->class];
+    if (class->rule == ADMISSION_FEW_FIRST &&
+        admission__used_by(r->admission, r->class, r->entry.client) == 0)
+        return true;
     if (class->rule == ADMISSION_UNTIL_FULL || class->rule == ADMISSION_FEW_FIRST)
         return class->used_bytes <= class->maximum_bytes;
     return admission__fits(r->admission, r->class, r->bytes, bytes);

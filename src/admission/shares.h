@@ -27,7 +27,7 @@ enum admission_rule {
     ADMISSION_IN_TURN,
     /* For memory that exists before it is counted: any item, until the maximum is exceeded. */
     ADMISSION_UNTIL_FULL,
-    /* The same, but the last eighth is for clients that hold little. */
+    /* The same, but the last eighth is for clients that hold little, and each gets one item. */
     ADMISSION_FEW_FIRST,
     /* A client gets half of the class, or one item of any size. */
     ADMISSION_HALF_EACH,

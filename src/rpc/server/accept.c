@@ -47,6 +47,7 @@ static void on_arrival(struct rpc__event *event, bool is_ok) {
 
 static void arm(struct rpc__queue *queue, struct rpc__endpoint *endpoint) {
     struct rpc_call *call = rpc__call_new(queue);
+    grpc_call_details_init(&call->details);
     call->endpoint = endpoint;
     call->event.run = on_arrival;
     rpc__call_to_phase(call, RPC__PHASE_FREE, RPC__PHASE_ARMED);

@@ -10,26 +10,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static struct rpc_call *call_new(struct rpc__queue *queue) {
-    struct rpc_call *call = calloc(1, sizeof *call + queue->server->user_bytes);
-    CHECK(call != NULL); /* gRPC itself ends the process when memory is gone */
-    call->queue = queue;
-    grpc_metadata_array_init(&call->metadata);
-    grpc_call_details_init(&call->details);
-    call->reply.type = GRPC_BB_RAW;
-    call->reply.data.raw.compression = GRPC_COMPRESS_NONE;
-    grpc_slice_buffer_init(&call->reply.data.raw.slice_buffer);
-    return call;
-}
-
 struct rpc_call *rpc__call_new(struct rpc__queue *queue) {
-    struct rpc_call *call = queue->free_calls;
-    if (call == NULL)
-        return call_new(queue);
-    queue->free_calls = call->next;
-    queue->free_count--;
-    if (queue->server->user_bytes > 0)
-        memset(call->user, 0, queue->server->user_bytes);
+    size_t bytes = sizeof(struct rpc_call) + queue->server->user_bytes;
+    struct rpc_call *call = LIST_FIRST(&queue->free_calls);
+    if (call != NULL) {
+        LIST_REMOVE(call, place);
+        queue->free_count--;
+    } else {
+        call = malloc(bytes);
+        CHECK(call != NULL); /* gRPC itself ends the process when memory is gone */
+    }
+    memset(call, 0, bytes);
+    call->queue = queue;
+    call->reply.type = GRPC_BB_RAW;
+    grpc_slice_buffer_init(&call->reply.data.raw.slice_buffer);
     return call;
 }
 
@@ -128,4 +122,13 @@ bool rpc__call_needs_leader(const struct rpc_call *call) {
 
 bool rpc_call_is_forwarded(const struct rpc_call *call) {
     return call->is_forwarded || rpc__metadata_find(&call->metadata, RPC__FORWARDED).data != NULL;
+}
+
+size_t rpc__call_metadata_bytes(const struct rpc_call *call) {
+    size_t bytes = 0;
+    for (const grpc_metadata *entry = call->metadata.metadata;
+         entry < call->metadata.metadata + call->metadata.count; entry++)
+        bytes +=
+            2 * sizeof *entry + GRPC_SLICE_LENGTH(entry->key) + GRPC_SLICE_LENGTH(entry->value);
+    return bytes;
 }

@@ -64,15 +64,16 @@ struct rpc__origin {
 struct rpc_call {
     struct rpc__event event; /* its arrival, then its answer being away */
     struct rpc__queue *queue;
-    struct rpc_call *next;          /* in its queue's free list */
+    LIST_ENTRY(rpc_call) place;     /* in its queue's list of delayed, sending or free calls */
     struct rpc__job returned;       /* sends its answer */
     struct rpc__endpoint *endpoint; /* NULL: it is a call inside the server */
     struct rpc__route *route;
     const struct rpc__method *method; /* the route's */
     _Atomic enum rpc__phase phase;
-    bool is_counted;         /* in server->in_flight */
-    bool has_arrived;        /* it counts in queue->open_calls */
-    admission_client client; /* in whose name it takes memory */
+    bool is_counted;                         /* in server->in_flight */
+    bool has_arrived;                        /* it counts in queue->open_calls */
+    admission_client client;                 /* in whose name it takes memory */
+    struct admission_reservation own_memory; /* unless it is a call inside the server */
     /* Its message while it is forwarded and waits at the gate, then a small response. */
     struct admission_reservation memory;
 
@@ -90,9 +91,8 @@ struct rpc_call {
     grpc_byte_buffer *payload; /* NULL: no message came */
     size_t message_bytes;
 
-    struct rpc__answer answer; /* while it is on its way to the queue, or delayed */
-    struct rpc__timer delay;   /* of rpc__timeout_delay() */
-    LIST_ENTRY(rpc_call) delay_link;
+    struct rpc__answer answer;  /* while it is on its way to the queue, or delayed */
+    struct rpc__timer delay;    /* while a timeout is delayed */
     char *detail;               /* what answer.detail may point to; or NULL */
     grpc_byte_buffer reply;     /* swapped into gRPC when the answer starts */
     struct rpc__charge *charge; /* of a large response; else NULL */
@@ -109,6 +109,7 @@ struct rpc_call {
     bool is_forwarded;                /* such a call, by a stream of another node */
     bool is_pipelined;                /* such a call, which counts like one that came alone */
 
+    bool is_write;             /* known once its answer is being sent */
     bool is_for_leader;        /* it counts in the server's demand */
     bool has_request;          /* the next field is this call's */
     struct kv_request request; /* points into the body, or into: */
@@ -163,6 +164,9 @@ uint64_t rpc__call_wait_ms(const struct rpc_call *call);
 
 /* A copy that lives as long as this use of the call. */
 const char *rpc__call_keep_detail(struct rpc_call *call, const char *detail);
+
+/* What gRPC keeps of its metadata for as long as it lives. */
+size_t rpc__call_metadata_bytes(const struct rpc_call *call);
 
 /* Whether the client insists on a leader. */
 bool rpc__call_needs_leader(const struct rpc_call *call);

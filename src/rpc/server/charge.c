@@ -116,13 +116,17 @@ static grpc_call *take_evicted(bool *ret_is_of_write) {
     return grpc;
 }
 
+void rpc__cancel_unread(grpc_call *grpc, bool is_of_write) {
+    (void)grpc_call_cancel_with_status(grpc,
+                                       is_of_write ? GRPC_STATUS_ABORTED
+                                                   : GRPC_STATUS_RESOURCE_EXHAUSTED,
+                                       is_of_write ? RPC__RESPONSE_DROPPED : STALLED,
+                                       NULL); /* or it is over already */
+}
+
 /* Without the lock: cancelling may free slices. */
 void rpc__charges_cancel_evicted(void) {
     bool is_of_write = false;
     for (grpc_call *grpc; (grpc = take_evicted(&is_of_write)) != NULL; grpc_call_unref(grpc))
-        (void)grpc_call_cancel_with_status(grpc,
-                                           is_of_write ? GRPC_STATUS_ABORTED
-                                                       : GRPC_STATUS_RESOURCE_EXHAUSTED,
-                                           is_of_write ? RPC__RESPONSE_DROPPED : STALLED,
-                                           NULL); /* or it is over already */
+        rpc__cancel_unread(grpc, is_of_write);
 }

@@ -39,5 +39,7 @@ void rpc__charges_forget_call(const grpc_call *grpc);
 
 /* Cancels the calls whose charges were evicted. */
 void rpc__charges_cancel_evicted(void);
+/* Cancels a call whose client does not read its response. */
+void rpc__cancel_unread(grpc_call *grpc, bool is_of_write);
 
 #endif

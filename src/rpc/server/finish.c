@@ -5,15 +5,9 @@
 #include <stdlib.h>
 
 /* Call objects that a queue keeps for later; more are given back to the heap. */
-#define RPC__FREE_CALLS_MAX ((size_t)1024)
+#define FREE_CALLS_MAX ((size_t)1024)
 
-static void call_free(struct rpc_call *call) {
-    grpc_slice_buffer_destroy(&call->reply.data.raw.slice_buffer);
-    free(call);
-}
-
-/* What one use of a call left behind. */
-static void call_clear(struct rpc_call *call) {
+static void release(struct rpc_call *call) {
     if (call->charge != NULL && call->grpc != NULL)
         rpc__charge_forget(call->charge);
     rpc__charge_unref(call->charge);
@@ -21,53 +15,28 @@ static void call_clear(struct rpc_call *call) {
         grpc_byte_buffer_destroy(call->payload);
     if (call->grpc != NULL)
         grpc_call_unref(call->grpc);
-    if (call->on_answer == NULL) {
+    if (call->on_answer == NULL)
         grpc_call_details_destroy(&call->details);
-        grpc_call_details_init(&call->details);
-    }
     grpc_metadata_array_destroy(&call->metadata);
-    grpc_metadata_array_init(&call->metadata);
-    grpc_slice_buffer_reset_and_unref(&call->reply.data.raw.slice_buffer);
+    grpc_slice_buffer_destroy(&call->reply.data.raw.slice_buffer);
     free(call->detail);
     free(call->request_memory);
     rpc__caller_unref(call->caller);
-    call->detail = NULL;
-    call->request_memory = NULL;
-    call->caller = NULL;
-    call->endpoint = NULL;
-    call->on_answer = NULL;
-    call->origin = NULL;
-    call->charge = NULL;
-    call->is_forwarded = false;
-    call->is_pipelined = false;
-    call->is_for_leader = false;
-    call->has_request = false;
-    call->payload = NULL;
-    call->is_given_up = false;
-    call->is_away = false;
-    atomic_store_explicit(&call->awaits_close, false, memory_order_relaxed);
-    atomic_store_explicit(&call->is_closed, false, memory_order_relaxed);
-    call->grpc = NULL;
-    call->is_counted = false;
-    call->message_bytes = 0;
-    call->client = 0;
-    call->spared_by = 0;
+    rpc__receipt_leave(call->queue, &call->receipt);
+    admission_release(&call->own_memory);
 }
 
 void rpc__call_recycle(struct rpc_call *call) {
     struct rpc__queue *queue = call->queue;
     if (call->has_arrived)
         atomic_fetch_sub_explicit(&queue->open_calls, 1, memory_order_relaxed);
-    call->has_arrived = false;
-    call_clear(call);
-    rpc__receipt_leave(queue, &call->receipt);
-    atomic_store_explicit(&call->phase, RPC__PHASE_FREE, memory_order_relaxed);
-    if (queue->free_count >= RPC__FREE_CALLS_MAX) {
-        call_free(call);
+    release(call);
+    if (queue->free_count >= FREE_CALLS_MAX) {
+        free(call);
         return;
     }
-    call->next = queue->free_calls;
-    queue->free_calls = call;
+    atomic_store_explicit(&call->phase, RPC__PHASE_FREE, memory_order_relaxed);
+    LIST_INSERT_HEAD(&queue->free_calls, call, place);
     queue->free_count++;
 }
 
@@ -114,10 +83,8 @@ grpc_call *rpc__call_detach(struct rpc_call *call) {
 }
 
 void rpc__calls_free(struct rpc__queue *queue) {
-    while (queue->free_calls != NULL) {
-        struct rpc_call *call = queue->free_calls;
-        queue->free_calls = call->next;
-        call_free(call);
+    for (struct rpc_call *call = LIST_FIRST(&queue->free_calls), *next; call != NULL; call = next) {
+        next = LIST_NEXT(call, place);
+        free(call);
     }
 }
-

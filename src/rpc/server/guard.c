@@ -36,9 +36,8 @@
 #endif
 
 /* Growth above what was usual lately that is looked into: what ten thousand calls take that have
- * arrived and that we do not know of yet; and for each that we do, what is kept for it. */
+ * arrived and that we do not know of yet. */
 #define SUSPICIOUS_BYTES (128 * MIB)
-#define REQUEST_BYTES (32 * KIB)
 
 /* A message is kept so many times at most: by gRPC, for the log, in the memtable, and while that is
  * flushed. When the disk is slow, most of it comes long after the message itself. */
@@ -135,8 +134,7 @@ static uint64_t message_bytes(const struct rpc__guard *guard) {
 
 static size_t allowance(struct rpc__guard *guard) {
     struct rpc_server *server = CONTAINER_OF(guard, struct rpc_server, guard);
-    return SUSPICIOUS_BYTES + REQUEST_BYTES * atomic_load(&server->in_flight) +
-           admission_used_total(server->admission);
+    return SUSPICIOUS_BYTES + admission_used_total(server->admission);
 }
 
 /* What the bounds of everything else have let through, whoever sent it. Large responses are counted

@@ -43,14 +43,32 @@ static void start_receiving(struct rpc__receipt *receipt) {
     rpc__batch_start(call->grpc, &op, 1, &call->received);
 }
 
+/* Calls of other nodes are never refused. */
+static bool reserve_call(struct rpc_call *call) {
+    struct admission *admission = call->queue->server->admission;
+    size_t bytes = ADMISSION_CALL_BYTES + rpc__call_metadata_bytes(call);
+    admission_reservation_init(&call->own_memory, admission, ADMISSION_CALLS, call->client);
+    if (call->method->access != RPC__FOR_NODES &&
+        admission_reserve(&call->own_memory, bytes, call->queue->called_at_ms))
+        return true;
+    admission_resize(&call->own_memory, bytes); /* until its refusal is sent */
+    return call->method->access == RPC__FOR_NODES;
+}
+
 void rpc__receive(struct rpc_call *call) {
+    bool is_admitted = reserve_call(call);
     call->receipt.on_stalled = give_up;
-    if (rpc__method_has_body(call->method)) {
+    if (is_admitted && rpc__method_has_body(call->method)) {
         rpc__receipt_enter(call, ADMISSION_SIZE_UNKNOWN, start_receiving);
         return;
     }
     rpc__use_begin(call);
-    rpc__call_begin(call);
+    if (is_admitted) {
+        rpc__call_begin(call);
+        return;
+    }
+    admission_count_refusal(call->queue->server->admission, ADMISSION_CALLS);
+    rpc__call_refuse_status(call, STATUS_OVERLOAD, "too many calls are open: raise MEMORY_MB");
 }
 
 static void begin_forwarded(struct rpc__receipt *receipt) {

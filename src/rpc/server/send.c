@@ -56,7 +56,9 @@ void rpc__ending_close(struct rpc__ending *ending) {
 
 static void on_away(struct rpc__event *event, bool is_ok) {
     (void)is_ok; /* a caller that is gone gets no other treatment */
-    rpc__call_finish(CONTAINER_OF(event, struct rpc_call, event));
+    struct rpc_call *call = CONTAINER_OF(event, struct rpc_call, event);
+    LIST_REMOVE(call, place);
+    rpc__call_finish(call);
 }
 
 static size_t answer_ops(struct rpc_call *call, const struct rpc__answer *answer, grpc_op *ops) {
@@ -109,6 +111,8 @@ static void send_now(struct rpc_call *call) {
     if (answer->code == GRPC_STATUS_PERMISSION_DENIED && !rpc_call_is_forwarded(call))
         rpc__denial_add_trailer(&ops[count - 1], call->caller);
     call->event.run = on_away;
+    call->is_write = call->has_request && kv_request_is_write(&call->request);
+    LIST_INSERT_HEAD(&call->queue->sending, call, place);
     if (call->client != 0 && !call->endpoint->is_in_process)
         rpc__burst_join(&call->queue->burst, (int)admission_account(call->client));
     rpc__batch_start(call->grpc, ops, count, &call->event);
@@ -116,12 +120,28 @@ static void send_now(struct rpc_call *call) {
     release_request(call);
 }
 
+/* As for a stream, the wait for the client begins with the first shortage that finds it sending.
+ * A large response is watched through its charge. */
+void rpc__calls_cancel_evicted(struct rpc__queue *queue, uint64_t now_ms) {
+    struct rpc_call *call;
+    LIST_FOREACH (call, &queue->sending, place) {
+        if (call->charge != NULL || rpc__call_is_json(call))
+            continue;
+        admission_await_client(&call->own_memory, now_ms);
+        if (call->memory.bytes > REPLY_SMALL_BYTES_MAX)
+            admission_await_client(&call->memory, now_ms);
+        if (admission_take_eviction(&call->own_memory, now_ms) ||
+            admission_take_eviction(&call->memory, now_ms))
+            rpc__cancel_unread(call->grpc, call->is_write);
+    }
+}
+
 /* ---- Responses that wait --------------------------------------------------------------------- */
 
 static void on_delay_over(struct rpc__timer *timer) {
     struct rpc_call *call = CONTAINER_OF(timer, struct rpc_call, delay);
     rpc__timer_clear(timer);
-    LIST_REMOVE(call, delay_link);
+    LIST_REMOVE(call, place);
     send_now(call);
 }
 
@@ -130,7 +150,7 @@ static bool is_direct(const struct rpc_call *call) {
 }
 
 /* Programs for etcd expect the error of their own clock at their deadline, such as Go's
- * context.DeadlineExceeded. This node and the leader have each kept RPC__RETURN_MS_MAX of that time. */
+ * context.DeadlineExceeded. This node and the leader have each kept a part of that time. */
 static bool delay_timeout(struct rpc_call *call) {
     const struct rpc__answer *answer = &call->answer;
     const char *text = answer->detail != NULL ? rpc__api(call)->delayed_timeout : NULL;
@@ -143,7 +163,7 @@ static bool delay_timeout(struct rpc_call *call) {
     if (left_ms > 3 * RPC__RETURN_MS_MAX || left_ms <= -RPC__RETURN_MS_MAX)
         return false;
     call->delay.run = on_delay_over;
-    LIST_INSERT_HEAD(&call->queue->delayed, call, delay_link);
+    LIST_INSERT_HEAD(&call->queue->delayed, call, place);
     rpc__timer_set(call->queue, &call->delay, (uint64_t)(left_ms + RPC__RETURN_MS_MAX));
     return true;
 }
@@ -159,7 +179,7 @@ static bool hold(struct rpc_call *call) {
         call->endpoint == NULL || call->endpoint->is_in_process || call->answer.detail != NULL ||
         rpc__ms_until(call->deadline) < 2 * RPC__HOLD_MS_MAX)
         return false;
-    LIST_INSERT_HEAD(&call->queue->delayed, call, delay_link);
+    LIST_INSERT_HEAD(&call->queue->delayed, call, place);
     return true;
 }
 

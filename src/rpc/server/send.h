@@ -15,6 +15,8 @@ void rpc__call_refuse_status(struct rpc_call *call, enum status status, const ch
 /* UNAVAILABLE while the server stops; false: it does not. */
 bool rpc__refuse_if_draining(struct rpc_call *call);
 
+/* When memory is short: cancels calls whose responses are not read. Queue's thread. */
+void rpc__calls_cancel_evicted(struct rpc__queue *queue, uint64_t now_ms);
 /* Sends the responses that were delayed or held back. Queue's thread. */
 void rpc__delayed_drain(struct rpc__queue *queue);
 

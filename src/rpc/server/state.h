@@ -39,7 +39,7 @@ struct rpc__queue {
     struct rpc_server *server;
     grpc_completion_queue *cq;
     pthread_t thread;
-    struct rpc_call *free_calls;
+    LIST_HEAD(, rpc_call) free_calls;
     size_t free_count;
 
     /* Answers that other threads hand back, the newest first. Whoever finds it empty wakes the
@@ -53,6 +53,7 @@ struct rpc__queue {
     struct rpc__job *later;           /* to be run after the present event; the thread's own */
     LIST_HEAD(, rpc__stream) streams; /* those open; the thread's own */
     LIST_HEAD(, rpc_call) delayed;    /* delayed or held responses; likewise */
+    LIST_HEAD(, rpc_call) sending;    /* whose responses gRPC has; likewise */
     struct rpc__job drain;
     _Atomic uint64_t called_at_ms; /* when its newest call arrived */
     atomic_size_t open_calls;      /* arrived, and neither ended nor turned into a stream */

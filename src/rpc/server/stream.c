@@ -301,9 +301,12 @@ static bool admit(struct rpc__stream *stream, struct rpc_call *call) {
     admission_reservation_init(&stream->body_memory, admission, ADMISSION_ARRIVED, call->client);
     admission_reservation_init(&stream->out_memory, admission, ADMISSION_RESPONSES, call->client);
     admission_reservation_init(&stream->events_memory, admission, ADMISSION_EVENTS, call->client);
+    /* The fixed cost includes the usual metadata. */
+    size_t metadata_bytes = rpc__call_metadata_bytes(call);
+    size_t bytes = ADMISSION_STREAM_BYTES + (metadata_bytes > KIB ? metadata_bytes : 0);
     if (stream->kind->is_admitted)
-        admission_resize(&stream->own_memory, ADMISSION_STREAM_BYTES);
-    if (admission_reserve(&stream->own_memory, ADMISSION_STREAM_BYTES, clock_ms()))
+        admission_resize(&stream->own_memory, bytes);
+    if (admission_reserve(&stream->own_memory, bytes, clock_ms()))
         return true;
     admission_count_refusal(admission, ADMISSION_STREAMS);
     rpc__call_refuse(call, GRPC_STATUS_RESOURCE_EXHAUSTED, "too many streams are open");

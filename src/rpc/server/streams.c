@@ -1,6 +1,7 @@
 #include "rpc/server/streams.h"
 
 #include "os/clock.h"
+#include "rpc/server/send.h"
 #include "rpc/server/stream_state.h"
 
 /* Changes of users and roles come in groups. */
@@ -62,6 +63,7 @@ static void on_shortage(struct rpc__job *job) {
         if (!stream->is_closed)
             rpc__stream_tell_room(stream);
     }
+    rpc__calls_cancel_evicted(queue, now_ms);
 }
 
 void rpc__streams_init(struct rpc__queue *queue) {
