@@ -57,6 +57,7 @@ add_subdirectory(sim)
 add_subdirectory(bootstrap)
 add_subdirectory(mesh)
 add_subdirectory(gossip)
+add_subdirectory(admission)
 add_subdirectory(planted)
 add_subdirectory(foreign/robustness EXCLUDE_FROM_ALL)
 
