@@ -286,18 +286,23 @@ int rpc_server_port(const struct rpc_server *server) {
     return rpc_server_listener_port(server, 0);
 }
 
+static void on_fence(struct rpc__job *job) {
+    rpc__server_release(CONTAINER_OF(job, struct rpc__shard, fence)->queue->server);
+}
+
 static void on_stopped(struct rpc__event *event, bool is_ok) {
     (void)is_ok; /* there is no other way to stop */
-    struct rpc_server *server = CONTAINER_OF(event, struct rpc__shard, stopped)->queue->server;
-    pthread_mutex_lock(&server->stop_lock);
-    server->stopped_count++;
-    pthread_cond_signal(&server->stop_changed);
-    pthread_mutex_unlock(&server->stop_lock);
+    struct rpc__shard *shard = CONTAINER_OF(event, struct rpc__shard, stopped);
+    /* A call that arrived before may still be in the queue, so the release goes behind it. */
+    shard->fence.run = on_fence;
+    if (shard->queue->server->is_started)
+        rpc__queue_post(shard->queue, &shard->fence);
 }
 
 void rpc__endpoint_shut_down(struct rpc__endpoint *endpoint) {
     for (unsigned i = 0; i < endpoint->server->queue_count && !endpoint->is_shut_down; i++) {
         struct rpc__shard *shard = &endpoint->shards[i];
+        rpc__server_hold(endpoint->server);
         shard->stopped.run = on_stopped;
         rpc__hand_over(&shard->stopped);
         grpc_server_shutdown_and_notify(shard->grpc, shard->queue->cq, &shard->stopped);

@@ -123,36 +123,9 @@ static void wait_until_sent(struct rpc_server *server) {
     }
 }
 
-/* Marks a place in a queue's order: what was in it before has been run. */
-struct fence {
-    struct rpc__job job;
-    struct rpc_server *server;
-};
-
-static void on_fence(struct rpc__job *job) {
-    struct rpc_server *server = CONTAINER_OF(job, struct fence, job)->server;
+static void wait_until_released(struct rpc_server *server) {
     pthread_mutex_lock(&server->stop_lock);
-    server->fence_count--;
-    pthread_cond_signal(&server->stop_changed);
-    pthread_mutex_unlock(&server->stop_lock);
-}
-
-/* gRPC has stopped when the connections are gone. A call that arrived before may still be met in a
- * queue, and so may the last events of a stream, which start batches: first those, then the queues'
- * end. */
-static void wait_until_stopped(struct rpc_server *server) {
-    struct fence fences[RPC__THREADS_MAX];
-    pthread_mutex_lock(&server->stop_lock);
-    while (server->stopped_count < server->endpoint_count * server->queue_count)
-        pthread_cond_wait(&server->stop_changed, &server->stop_lock);
-    server->fence_count = server->queue_count;
-    pthread_mutex_unlock(&server->stop_lock);
-    for (unsigned i = 0; i < server->queue_count; i++) {
-        fences[i] = (struct fence){.job.run = on_fence, .server = server};
-        rpc__queue_post(&server->queues[i], &fences[i].job);
-    }
-    pthread_mutex_lock(&server->stop_lock);
-    while (server->fence_count > 0 || server->stream_count > 0)
+    while (server->hold_count > 0)
         pthread_cond_wait(&server->stop_changed, &server->stop_lock);
     pthread_mutex_unlock(&server->stop_lock);
 }
@@ -184,7 +157,7 @@ void rpc_server_free(struct rpc_server *server) {
     rpc__adoption_stop(server);
     stop_endpoints(server);
     if (server->is_started) {
-        wait_until_stopped(server);
+        wait_until_released(server);
         rpc__guard_stop(&server->guard);
     }
     for_each_shard(server, free_shard);

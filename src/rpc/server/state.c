@@ -48,13 +48,13 @@ void rpc_server_set_member(struct rpc_server *server, uint64_t cluster_id, raft_
 
 void rpc__server_hold(struct rpc_server *server) {
     pthread_mutex_lock(&server->stop_lock);
-    server->stream_count++;
+    server->hold_count++;
     pthread_mutex_unlock(&server->stop_lock);
 }
 
 void rpc__server_release(struct rpc_server *server) {
     pthread_mutex_lock(&server->stop_lock);
-    server->stream_count--;
+    server->hold_count--;
     pthread_cond_signal(&server->stop_changed);
     pthread_mutex_unlock(&server->stop_lock);
 }

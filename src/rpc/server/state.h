@@ -119,6 +119,7 @@ struct rpc__shard {
     grpc_server *grpc;
     struct taker *taker;       /* gRPC's: adopt.c */
     struct rpc__event stopped; /* every call and connection is gone */
+    struct rpc__job fence;
 };
 
 /* One scheme of one listener. gRPC does not tell on which port a call arrived, so each endpoint has
@@ -193,13 +194,11 @@ struct rpc_server {
     struct rpc__guard guard; /* while is_started */
     pthread_mutex_t stop_lock;
     pthread_cond_t stop_changed;
-    size_t stopped_count; /* of the shards */
-    size_t stream_count;  /* whose events may start further batches */
-    size_t fence_count;   /* on their way */
+    size_t hold_count; /* rpc__server_hold() */
 };
 
-/* Around the life of a stream that answers its events by batches: the queues stay until the last
- * has released the server, as its last touch of it. */
+/* Around the life of anything whose events may start further batches, such as a stream. The queues
+ * stay until the last has released the server, as its last touch of it. */
 void rpc__server_hold(struct rpc_server *server);
 void rpc__server_release(struct rpc_server *server);
 
