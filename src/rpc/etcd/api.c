@@ -69,15 +69,13 @@ static struct rpc__error encode(const struct rpc_call *call, const struct kv_res
 static struct rpc__error encode_members(struct rpc_call *call, const struct rpc_members *members,
                                         grpc_slice *ret_body) {
     struct rpc__etcd_member member = member_of(call->queue->server);
-    struct bytes body;
-    CHECK(rpc__call_body(call, &body)); /* else it had not come so far */
-    return rpc__etcd_encode_members(call->method, body, &member, members, ret_body);
+    return rpc__etcd_encode_members(call->method, rpc__call_body(call), &member, members, ret_body);
 }
 
 static void relay(const struct rpc_call *call, const struct rpc_outcome *outcome,
                   struct rpc__answer *answer) {
     struct rpc__error error = {answer->code, answer->detail};
-    if (answer->has_body) {
+    if (answer->code == GRPC_STATUS_OK) {
         grpc_slice body = answer->body;
         answer->body =
             rpc__etcd_readdress(bytes_of(GRPC_SLICE_START_PTR(body), GRPC_SLICE_LENGTH(body)),
@@ -137,12 +135,10 @@ void rpc__etcd_move_leader_on_call(struct rpc_call *call) {
 void rpc__etcd_maintenance_on_call(struct rpc_call *call) {
     struct node_status status;
     struct rpc__answer answer = {0};
-    struct bytes body = {0};
     read_status(call, &status);
-    (void)rpc__call_body(call, &body); /* none is as good as an empty one */
-    struct rpc__error error = rpc__etcd_maintain(call->method, body, &status, &answer.body);
+    struct rpc__error error =
+        rpc__etcd_maintain(call->method, rpc__call_body(call), &status, &answer.body);
     answer.code = error.code;
     answer.detail = error.detail;
-    answer.has_body = error.code == GRPC_STATUS_OK;
     rpc__call_respond(call, &answer);
 }

@@ -52,9 +52,7 @@ static void work_free(struct work *work, struct rpc_server *server) {
 
 /* From here on the request has no password any more, whoever it is forwarded to. */
 static void go_on(struct rpc_call *call, const char *hash) {
-    struct bytes body;
-    CHECK(rpc__call_body(call, &body));
-    grpc_slice message = rpc__etcd_password_replace(call->method, body, hash);
+    grpc_slice message = rpc__etcd_password_replace(call->method, rpc__call_body(call), hash);
     grpc_byte_buffer_destroy(call->payload);
     call->payload = grpc_raw_byte_buffer_create(&message, 1);
     grpc_slice_unref(message);
@@ -86,9 +84,9 @@ static void hash(struct rpc_call *call, struct work *work) {
 }
 
 void rpc__etcd_password_on_call(struct rpc_call *call) {
-    struct bytes body;
-    if (call->queue->server->auth == NULL || !rpc__call_body(call, &body)) {
-        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the request has no body");
+    struct bytes body = rpc__call_body(call);
+    if (call->queue->server->auth == NULL) {
+        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "this server has no users");
         return;
     }
     if (rpc_call_is_forwarded(call)) { /* it was hashed there */
@@ -120,10 +118,6 @@ static const struct rpc__error no_password = {
 /* The first leader of a restored cluster chooses the signing key. */
 static const struct rpc__error no_key = {GRPC_STATUS_UNAVAILABLE, "etcdserver: no leader"};
 
-static void answer_error(struct rpc_call *call, const struct rpc__error *error) {
-    rpc__call_respond(call, &(struct rpc__answer){.code = error->code, .detail = error->detail});
-}
-
 static void answer_token(const struct work *work) {
     struct rpc_server *server = work->call->queue->server;
     const struct rpc__etcd_member member = {.cluster_id = atomic_load(&server->cluster_id),
@@ -131,25 +125,21 @@ static void answer_token(const struct work *work) {
     char token[AUTH_TOKEN_BYTES_MAX];
     if (!auth_token_make(server->auth, bytes_of(work->user, work->user_len), work->revision,
                          token)) {
-        answer_error(work->call, &no_key);
+        rpc__call_fail(work->call, no_key);
         return;
     }
-    rpc__call_respond(work->call,
-                      &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                            .has_body = true,
-                                            .body = rpc__etcd_token_encode(&member, &work->response,
-                                                                           token)});
+    rpc__call_respond_with(work->call, rpc__etcd_token_encode(&member, &work->response, token));
 }
 
 static void on_compared(struct auth_password *password) {
     struct work *work = CONTAINER_OF(password, struct work, password);
     struct rpc_server *server = work->call->queue->server;
     if (password->is_skipped)
-        answer_error(work->call, &too_late);
+        rpc__call_fail(work->call, too_late);
     else if (password->is_right)
         answer_token(work);
     else
-        answer_error(work->call, work->has_password ? &wrong : &no_password);
+        rpc__call_fail(work->call, work->has_password ? wrong : no_password);
     work_free(work, server);
 }
 
@@ -168,7 +158,7 @@ static void take_user(struct work *work, const struct kv_response *response) {
 }
 
 void rpc__etcd_login_on_response(struct rpc_call *call, const struct kv_response *response) {
-    struct bytes body;
+    struct bytes body = rpc__call_body(call);
     bool has_password;
     if (response->status != STATUS_OK && response->problem != KV_PROBLEM_USER_NOT_FOUND) {
         rpc__kv_reply(call, response);
@@ -176,17 +166,16 @@ void rpc__etcd_login_on_response(struct rpc_call *call, const struct kv_response
     }
     struct work *work = work_new(call);
     take_user(work, response);
-    CHECK(rpc__call_body(call, &body));
     work->password.is_comparison = true;
     work->password.done = on_compared;
     if (!rpc__etcd_password_read(call->queue->server->auth, call->method, body, &work->password,
                                  &has_password)) {
         work_free(work, call->queue->server);
-        answer_error(call, &wrong);
+        rpc__call_fail(call, wrong);
     } else if (auth_password_post(call->queue->server->auth, &work->password) != STATUS_OK) {
         work_free(work, call->queue->server);
         struct rpc__error error =
             rpc__etcd_error_of(call->method, STATUS_OVERLOAD, KV_PROBLEM_NONE, NULL);
-        answer_error(call, &error);
+        rpc__call_fail(call, error);
     }
 }

@@ -22,8 +22,8 @@ static const char *detail_of(enum status status) {
 }
 
 void rpc_reply_defragment(struct rpc_call *call, enum status status) {
-    struct rpc__answer answer = {.has_body = true, .body = grpc_empty_slice()};
-    if (status != STATUS_OK)
-        answer = (struct rpc__answer){.code = rpc__code_of(status), .detail = detail_of(status)};
-    rpc__call_respond(call, &answer);
+    if (status == STATUS_OK)
+        rpc__call_respond_with(call, grpc_empty_slice());
+    else
+        rpc__call_fail(call, (struct rpc__error){rpc__code_of(status), detail_of(status)});
 }

@@ -34,7 +34,7 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
     struct keep_alive *keep_alive = rpc__stream_user(stream);
     keep_alive->renewals--;
     rpc__stream_audit_denial(stream, answer);
-    if (answer->has_body)
+    if (answer->code == GRPC_STATUS_OK)
         rpc__stream_respond(stream, answer->body);
     else
         rpc__stream_end(stream, answer->code, answer->detail);

@@ -62,7 +62,7 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
     bool may_fail = call->may_fail;
     call->may_fail = false;
     call->is_busy = false;
-    if (answer->has_body) {
+    if (answer->code == GRPC_STATUS_OK) {
         hear(call, answer->body);
         grpc_slice_unref(answer->body);
     } else {

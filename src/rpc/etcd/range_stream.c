@@ -164,13 +164,11 @@ static void take_page(struct listing *l, const grpc_slice *body) {
 
 static void on_page(void *asker, const struct rpc__answer *answer) {
     struct listing *l = asker;
-    if (!answer->has_body) {
+    if (answer->code != GRPC_STATUS_OK)
         rpc__stream_end(l->stream, answer->code, answer->detail);
-    } else {
-        if (!l->is_over)
-            take_page(l, &answer->body);
-        grpc_slice_unref(answer->body);
-    }
+    else if (!l->is_over)
+        take_page(l, &answer->body);
+    grpc_slice_unref(answer->body);
     rpc__stream_unref(l->stream);
 }
 
@@ -200,9 +198,7 @@ static const struct rpc__stream_kind kind = {
 
 static struct rpc__error decode(struct rpc_call *call) {
     const struct kv_range *range = &call->request.range;
-    struct bytes body = {0};
-    (void)rpc__call_body(call, &body); /* none is refused like an empty one */
-    struct rpc__error error = rpc__api(call)->decode(call, body);
+    struct rpc__error error = rpc__api(call)->decode(call, rpc__call_body(call));
     if (error.code == GRPC_STATUS_OK && range->order != KV_SORT_NONE &&
         !kv_range_is_in_key_order(range))
         return (struct rpc__error){GRPC_STATUS_UNIMPLEMENTED,

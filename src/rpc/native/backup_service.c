@@ -7,9 +7,8 @@
 void rpc__backup_on_call(struct rpc_call *call) {
     const struct rpc_handlers *handlers = &call->queue->server->handlers;
     struct node_backup_taking taking = {0};
-    struct bytes body;
     uint64_t ticket = 0;
-    if (!rpc__call_body(call, &body) || !rpc__ticket_decode(body, &ticket)) {
+    if (!rpc__ticket_decode(rpc__call_body(call), &ticket)) {
         rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the body is not a TakeBackupRequest");
         return;
     }
@@ -26,7 +25,5 @@ void rpc__backup_on_call(struct rpc_call *call) {
                                                               : "only the leader uploads a base");
         return;
     }
-    rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                                  .has_body = true,
-                                                  .body = rpc__taking_encode(&taking)});
+    rpc__call_respond_with(call, rpc__taking_encode(&taking));
 }

@@ -10,33 +10,22 @@
 
 #include <stdlib.h>
 
-static bool has_empty_message(struct rpc_call *call) {
-    struct bytes body;
-    return rpc__call_body(call, &body) && rpc__decode_empty(body);
-}
-
 void rpc__status_on_call(struct rpc_call *call) {
     const struct rpc_handlers *handlers = &call->queue->server->handlers;
-    if (!has_empty_message(call)) {
-        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the body is not a StatusRequest");
+    if (rpc__refuse_unless_empty(call))
         return;
-    }
     struct node_status status = {0};
     handlers->on_status(handlers->context, &status);
     uint8_t data[RPC__STATUS_BYTES_MAX];
     size_t len = rpc__status_encode(&status, data);
     grpc_slice body = grpc_slice_from_copied_buffer((const char *)data, len);
-    rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                                  .has_body = true,
-                                                  .body = body});
+    rpc__call_respond_with(call, body);
 }
 
 void rpc__clients_on_call(struct rpc_call *call) {
     struct rpc_server *server = call->queue->server;
-    if (!has_empty_message(call)) {
-        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the body is not a GetClientsRequest");
+    if (rpc__refuse_unless_empty(call))
         return;
-    }
     struct node_status status = {0};
     server->handlers.on_status(server->handlers.context, &status);
     struct node_clients *clients = rpc__clients_read(server->load.clients, clock_ms());
@@ -44,19 +33,14 @@ void rpc__clients_on_call(struct rpc_call *call) {
     rpc__tls_clients_read(clients);
     grpc_slice body = rpc__clients_encode(clients);
     free(clients);
-    rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                                  .has_body = true,
-                                                  .body = body});
+    rpc__call_respond_with(call, body);
 }
 
 static void send_report(struct rpc_call *call, const struct node_viewer *viewer) {
     const struct rpc__native_codec *codec = call->method->codec;
     const struct rpc_handlers *handlers = &call->queue->server->handlers;
-    if (!has_empty_message(call)) {
-        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT,
-                         "the body is not the method's request");
+    if (rpc__refuse_unless_empty(call))
         return;
-    }
     if (!handlers->on_report) {
         rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, "this server makes no reports");
         return;
@@ -65,9 +49,7 @@ static void send_report(struct rpc_call *call, const struct node_viewer *viewer)
     handlers->on_report(handlers->context, &report);
     if (viewer != NULL && viewer->is_limited)
         report.reads = viewer->reads;
-    rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                                  .has_body = true,
-                                                  .body = codec->encode_report(&report)});
+    rpc__call_respond_with(call, codec->encode_report(&report));
 }
 
 /* GetReport, and others that ask for a part of the same. Only the read rules name keys. */

@@ -8,12 +8,12 @@
 static void hand_over(struct rpc_call *call, const struct node_viewer *viewer) {
     struct rpc_server *server = call->queue->server;
     char authorization[sizeof AUTH_CALLER_SCHEME + AUTH_TOKEN_BYTES_MAX] = AUTH_CALLER_SCHEME;
-    struct bytes body, request;
+    struct bytes request;
     if (!server->handlers.on_page) {
         rpc__call_refuse(call, GRPC_STATUS_UNIMPLEMENTED, "this server has no dashboard");
         return;
     }
-    if (!rpc__call_body(call, &body) || !rpc__page_request_decode(body, &request)) {
+    if (!rpc__page_request_decode(rpc__call_body(call), &request)) {
         rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the body is not a GetPageRequest");
         return;
     }
@@ -37,8 +37,6 @@ void rpc__page_on_call(struct rpc_call *call) {
 
 void rpc_reply_page(struct rpc_call *call, struct bytes response) {
     struct rpc_server *server = call->queue->server;
-    rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                                  .has_body = true,
-                                                  .body = rpc__page_response_encode(response)});
+    rpc__call_respond_with(call, rpc__page_response_encode(response));
     rpc__server_release(server);
 }

@@ -76,14 +76,12 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
         .id = question->id,
         .code = (uint32_t)answer->code,
         .is_not_applied = answer->is_not_applied,
+        .message = rpc__slice_bytes(&answer->body),
     };
-    if (answer->has_body)
-        response.message = rpc__slice_bytes(&answer->body);
     if (answer->detail != NULL)
         response.detail = bytes_of_text(answer->detail);
     grpc_slice encoded = rpc__pipeline_response_encode(&response);
-    if (answer->has_body)
-        grpc_slice_unref(answer->body);
+    grpc_slice_unref(answer->body);
     if (answer->charge != NULL) { /* the copy takes the place of the body */
         admission_resize(&answer->charge->memory, GRPC_SLICE_LENGTH(encoded));
         encoded = rpc__charge_slice(answer->charge, encoded);

@@ -49,10 +49,10 @@ static grpc_slice encode_request(struct rpc_call *call, uint64_t id, uint64_t ti
     struct rpc__pipelined_request request = {
         .id = id,
         .method = bytes_of_text(call->method->path),
+        .message = rpc__call_body(call),
         .timeout_ms = timeout_ms,
         .sender = rpc__sender_encode(call, sender),
     };
-    CHECK(rpc__call_body(call, &request.message));
     if (rpc__caller_sign(call, caller))
         request.caller = bytes_of_text(caller);
     return rpc__request_frame_encode(&request);
@@ -266,10 +266,8 @@ static void on_answer(void *asker, const struct rpc__answer *answer) {
     };
     if (answer->detail != NULL)
         forwarded.detail = bytes_of_text(answer->detail);
-    put_pieces(question->link, &forwarded,
-               answer->has_body ? rpc__slice_bytes(&answer->body) : bytes_of(NULL, 0));
-    if (answer->has_body)
-        grpc_slice_unref(answer->body);
+    put_pieces(question->link, &forwarded, rpc__slice_bytes(&answer->body));
+    grpc_slice_unref(answer->body);
     rpc__link_unref(question->link);
     free(question);
 }

@@ -5,7 +5,6 @@
 #include "rpc/server/in_process.h"
 #include "rpc/transport/credentials.h"
 
-#include <grpc/byte_buffer_reader.h>
 #include <grpc/support/alloc.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,17 +24,6 @@ struct rpc_call *rpc__call_new(struct rpc__queue *queue) {
     call->reply.type = GRPC_BB_RAW;
     grpc_slice_buffer_init(&call->reply.data.raw.slice_buffer);
     return call;
-}
-
-/* A message that came in several pieces becomes one, and the pieces go. */
-static void join_pieces(struct rpc_call *call) {
-    grpc_byte_buffer_reader reader;
-    CHECK(grpc_byte_buffer_reader_init(&reader, call->payload) != 0);
-    grpc_slice whole = grpc_byte_buffer_reader_readall(&reader);
-    grpc_byte_buffer_reader_destroy(&reader);
-    grpc_byte_buffer_destroy(call->payload);
-    call->payload = grpc_raw_byte_buffer_create(&whole, 1);
-    grpc_slice_unref(whole);
 }
 
 /* gRPC says "ipv4:10.0.0.1:4321", "ipv6:%5B::1%5D:4321" or "unix:PATH". Older releases have plain
@@ -62,21 +50,22 @@ size_t rpc__call_certificate_name(const struct rpc_call *call, uint8_t *name, si
     return rpc__credentials_common_name(call->grpc, name, capacity);
 }
 
-bool rpc__call_body(struct rpc_call *call, struct bytes *ret_body) {
-    if (call->payload == NULL)
-        return false;
-    if (call->payload->data.raw.slice_buffer.count != 1)
-        join_pieces(call);
-    const grpc_slice *body = &call->payload->data.raw.slice_buffer.slices[0];
-    *ret_body = bytes_of(GRPC_SLICE_START_PTR(*body), GRPC_SLICE_LENGTH(*body));
-    return true;
+/* A message that came in several pieces becomes one, and the pieces go. */
+static const grpc_slice *message_of(struct rpc_call *call) {
+    if (call->payload->data.raw.slice_buffer.count != 1) {
+        grpc_slice whole = rpc__message_take(call->payload);
+        call->payload = grpc_raw_byte_buffer_create(&whole, 1);
+        grpc_slice_unref(whole);
+    }
+    return &call->payload->data.raw.slice_buffer.slices[0];
+}
+
+struct bytes rpc__call_body(struct rpc_call *call) {
+    return call->payload != NULL ? rpc__slice_bytes(message_of(call)) : bytes_of(NULL, 0);
 }
 
 grpc_slice rpc__call_message_ref(struct rpc_call *call) {
-    struct bytes body;
-    if (!rpc__call_body(call, &body))
-        return grpc_empty_slice();
-    return grpc_slice_ref(call->payload->data.raw.slice_buffer.slices[0]);
+    return grpc_slice_ref(*message_of(call));
 }
 
 void *rpc_call_context(const struct rpc_call *call) {

@@ -35,8 +35,7 @@ struct rpc__answer {
     grpc_status_code code;
     const char *detail; /* borrowed; NULL when OK */
     bool is_not_applied;
-    bool has_body;
-    grpc_slice body; /* taken over */
+    grpc_slice body; /* taken over; empty unless the code is OK */
     /* Of a large write: the method's appender adds these to the body. Borrowed; usually NULL. */
     const struct kv_result *results;
     struct rpc__charge *charge; /* for a call inside the server: what its body counts in, or NULL */
@@ -144,13 +143,13 @@ struct rpc_call *rpc__call_inside(struct rpc__queue *queue, struct rpc__route *r
                                   struct rpc__caller *caller, grpc_slice message,
                                   rpc__on_answer *on_answer, void *asker);
 
-/* The message that came with the call; false: there was none. Valid until it is answered. */
-bool rpc__call_body(struct rpc_call *call, struct bytes *ret_body);
+/* The message that came with the call. Valid until it is answered. */
+struct bytes rpc__call_body(struct rpc_call *call);
+/* A reference to it, which may outlive the call. */
+grpc_slice rpc__call_message_ref(struct rpc_call *call);
 
 /* Whether the caller's user agent begins with `prefix`. */
 bool rpc__call_agent_is(const struct rpc_call *call, const char *prefix);
-/* A reference to it, which may outlive the call; empty: there was none. */
-grpc_slice rpc__call_message_ref(struct rpc_call *call);
 
 /* Of the caller's time, kept for the answer to get there: whether nothing was applied is told by it
  * only, not by the caller's own clock. */

@@ -39,7 +39,6 @@ void rpc_keep_forwarded(struct rpc_call *call, const struct rpc_completion *comp
                                              : GRPC_STATUS_UNKNOWN,
                                  .is_not_applied = outcome->is_not_applied};
     if (outcome->code == RPC_OK) {
-        answer.has_body = true;
         answer.body = grpc_slice_from_copied_buffer((const char *)completion->body.data,
                                                     completion->body.len);
     } else {

@@ -12,15 +12,11 @@ size_t rpc__in_process_metadata(const struct rpc_call *call, const char *key, vo
                                 size_t capacity) {
     if (call->endpoint == NULL || !call->endpoint->is_in_process)
         return 0;
-    for (size_t i = 0; i < call->metadata.count; i++) {
-        const grpc_metadata *entry = &call->metadata.metadata[i];
-        size_t len = GRPC_SLICE_LENGTH(entry->value);
-        if (grpc_slice_str_cmp(entry->key, key) == 0 && len <= capacity) {
-            memcpy(value, GRPC_SLICE_START_PTR(entry->value), len);
-            return len;
-        }
-    }
-    return 0;
+    struct bytes found = rpc__metadata_find(&call->metadata, key);
+    if (found.len == 0 || found.len > capacity)
+        return 0;
+    memcpy(value, found.data, found.len);
+    return found.len;
 }
 
 admission_client rpc_client_of_socket(int fd) {

@@ -40,12 +40,7 @@ bool rpc__refuse_if_crowded(struct rpc_call *call) {
 void rpc__kv_on_call(struct rpc_call *call) {
     if (rpc__refuse_if_crowded(call) || rpc__refuse_if_draining(call))
         return;
-    struct bytes body;
-    if (!rpc__call_body(call, &body)) {
-        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the request has no body");
-        return;
-    }
-    struct rpc__error error = rpc__api(call)->decode(call, body);
+    struct rpc__error error = rpc__api(call)->decode(call, rpc__call_body(call));
     if (error.code != GRPC_STATUS_OK)
         rpc__call_refuse(call, error.code, error.detail);
     else
@@ -130,8 +125,7 @@ void rpc__kv_reply(struct rpc_call *call, const struct kv_response *response) {
             : api->error_of(call->method, response->status, response->problem, response->detail);
     answer.code = error.code;
     answer.detail = rpc__denial_detail(call, error);
-    answer.has_body = error.code == GRPC_STATUS_OK;
-    if (answer.has_body) {
+    if (error.code == GRPC_STATUS_OK) {
         answer.index = rpc_call_is_forwarded(call) ? response->index : 0;
         answer.term = response->term;
         answer.cluster_id = response->cluster_id;

@@ -233,8 +233,8 @@ static void send_error(struct building *b, const struct kv_response *response) {
                               "this node's state is corrupt");
     else if (error.code == GRPC_STATUS_OK)
         error = api->error_of(call->method, response->status, response->problem, response->detail);
-    rpc__call_respond(call, &(struct rpc__answer){.code = error.code,
-                                                  .detail = rpc__denial_detail(call, error)});
+    error.detail = rpc__denial_detail(call, error);
+    rpc__call_fail(call, error);
 }
 
 bool rpc_large_reply_run(struct rpc_large_reply *reply, struct kv_pin *pin,

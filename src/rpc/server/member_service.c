@@ -1,5 +1,4 @@
 /* What both APIs have about members: changes of them, and the list. */
-#include "rpc/codec/codec.h"
 #include "rpc/server/send.h"
 
 #include <stdlib.h>
@@ -24,13 +23,9 @@ void rpc__change_on_call(struct rpc_call *call) {
     const struct rpc_handlers *handlers = &call->queue->server->handlers;
     if (!is_welcome(call, handlers->members.on_change != NULL))
         return;
-    struct bytes body;
     struct rpc_change change;
-    if (!rpc__call_body(call, &body)) {
-        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the request has no body");
-        return;
-    }
-    struct rpc__error error = rpc__api(call)->decode_change(call->method, body, &change);
+    struct rpc__error error =
+        rpc__api(call)->decode_change(call->method, rpc__call_body(call), &change);
     if (error.code != GRPC_STATUS_OK) {
         rpc__call_refuse(call, error.code, error.detail);
         return;
@@ -45,14 +40,8 @@ void rpc__change_on_call(struct rpc_call *call) {
 
 void rpc__members_on_call(struct rpc_call *call) {
     const struct rpc_handlers *handlers = &call->queue->server->handlers;
-    if (!is_welcome(call, handlers->members.on_list != NULL))
+    if (!is_welcome(call, handlers->members.on_list != NULL) || rpc__refuse_unless_empty(call))
         return;
-    struct bytes body;
-    if (!rpc__call_body(call, &body) || !rpc__decode_empty(body)) {
-        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT,
-                         "the body is not a ListMembersRequest");
-        return;
-    }
     enum status status =
         handlers->members.on_list(handlers->members.context, call, rpc__call_wait_ms(call));
     if (status != STATUS_OK)
@@ -87,7 +76,6 @@ void rpc_reply_members(struct rpc_call *call, const struct rpc_members *members)
     struct rpc__error error = rpc__api(call)->encode_members(call, members, &answer.body);
     answer.code = error.code;
     answer.detail = error.detail;
-    answer.has_body = error.code == GRPC_STATUS_OK;
     rpc__call_respond(call, &answer);
 }
 
@@ -100,8 +88,6 @@ void rpc_reply_status(struct rpc_call *call, enum status status, bool is_not_app
     struct rpc__answer answer = {.code = GRPC_STATUS_OK};
     if (status == STATUS_OK) {
         CHECK(!rpc_call_wants_members(call));
-        answer.has_body = true; /* without fields */
-        answer.body = grpc_empty_slice();
     } else {
         struct rpc__error error =
             rpc__api(call)->error_of(call->method, status, KV_PROBLEM_NONE, detail);

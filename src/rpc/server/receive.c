@@ -21,7 +21,7 @@ static void give_up(struct rpc__receipt *receipt) {
 }
 
 static void on_message(struct rpc__event *event, bool is_ok) {
-    (void)is_ok; /* without a message the method says so */
+    (void)is_ok; /* then there is no message */
     struct rpc_call *call = CONTAINER_OF(event, struct rpc_call, received);
     bool is_given_up = call->is_given_up;
     rpc__call_stop_receiving(call);
@@ -31,7 +31,10 @@ static void on_message(struct rpc__event *event, bool is_ok) {
     rpc__receipt_set_timed(call->queue, &call->receipt, false);
     rpc__receipt_arrive(call->queue, &call->receipt, call->message_bytes);
     rpc__use_begin(call);
-    rpc__call_begin(call);
+    if (call->payload != NULL)
+        rpc__call_begin(call);
+    else
+        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the request has no body");
 }
 
 static void start_receiving(struct rpc__receipt *receipt) {

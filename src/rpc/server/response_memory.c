@@ -29,7 +29,6 @@ bool rpc__is_large_write(const struct rpc_call *call, size_t bytes) {
 
 void rpc__answer_take_buffer(struct rpc_call *call, struct rpc__answer *answer,
                              struct rpc__reply_buffer *buffer) {
-    answer->has_body = true;
     answer->charge = call->charge = rpc__charge_ref(buffer->charge);
     answer->body =
         rpc__reply_buffer_take(buffer,

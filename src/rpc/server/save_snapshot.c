@@ -1,5 +1,4 @@
 /* Streams a snapshot to a client. */
-#include "rpc/codec/codec.h"
 #include "rpc/server/audit.h"
 #include "rpc/server/blocking.h"
 #include "rpc/server/caller.h"
@@ -69,13 +68,7 @@ static struct rpc_stream *stream_new(struct rpc_call *call) {
 void rpc__snapshot_on_call(struct rpc_call *call) {
     struct rpc_server *server = call->queue->server;
     const struct rpc_handlers *handlers = &server->handlers;
-    struct bytes body;
-    if (!rpc__call_body(call, &body) || !rpc__decode_empty(body)) {
-        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT,
-                         "the body is not a SaveSnapshotRequest");
-        return;
-    }
-    if (rpc__refuse_if_draining(call))
+    if (rpc__refuse_unless_empty(call) || rpc__refuse_if_draining(call))
         return;
     if (atomic_fetch_add(&server->snapshots, 1) >= RPC__SNAPSHOTS_MAX) {
         atomic_fetch_sub(&server->snapshots, 1);

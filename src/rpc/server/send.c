@@ -1,5 +1,6 @@
 #include "rpc/server/send.h"
 
+#include "rpc/codec/codec.h"
 #include "rpc/server/denial.h"
 #include "rpc/server/finish.h"
 #include "rpc/server/in_process.h"
@@ -64,7 +65,7 @@ static void on_away(struct rpc__event *event, bool is_ok) {
 static size_t answer_ops(struct rpc_call *call, const struct rpc__answer *answer, grpc_op *ops) {
     size_t count = 0;
     ops[count++] = (grpc_op){.op = GRPC_OP_SEND_INITIAL_METADATA};
-    if (answer->has_body) {
+    if (answer->code == GRPC_STATUS_OK) {
         grpc_slice_buffer_add(&call->reply.data.raw.slice_buffer, answer->body);
         ops[count++] =
             (grpc_op){.op = GRPC_OP_SEND_MESSAGE, .data.send_message.send_message = &call->reply};
@@ -197,7 +198,7 @@ static void on_returned(struct rpc__job *job) {
  * sending and receiving for everybody, on the loop. The queue is also woken only once for many. */
 void rpc__call_respond(struct rpc_call *call, const struct rpc__answer *answer) {
     call->answer = *answer;
-    if (answer->has_body)
+    if (answer->code == GRPC_STATUS_OK)
         rpc__answer_charge(call, &call->answer);
     if (call->answer.detail != NULL)
         call->answer.detail = rpc__call_keep_detail(call, call->answer.detail);
@@ -207,6 +208,14 @@ void rpc__call_respond(struct rpc_call *call, const struct rpc__answer *answer) 
         on_returned(&call->returned);
     else
         rpc__queue_return(call->queue, &call->returned);
+}
+
+void rpc__call_respond_with(struct rpc_call *call, grpc_slice body) {
+    rpc__call_respond(call, &(struct rpc__answer){.body = body});
+}
+
+void rpc__call_fail(struct rpc_call *call, struct rpc__error error) {
+    rpc__call_respond(call, &(struct rpc__answer){.code = error.code, .detail = error.detail});
 }
 
 void rpc__call_refuse(struct rpc_call *call, grpc_status_code code, const char *detail) {
@@ -225,5 +234,12 @@ bool rpc__refuse_if_draining(struct rpc_call *call) {
     if (!atomic_load_explicit(&call->queue->server->is_draining, memory_order_relaxed))
         return false;
     rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, rpc__api(call)->stopping);
+    return true;
+}
+
+bool rpc__refuse_unless_empty(struct rpc_call *call) {
+    if (rpc__decode_empty(rpc__call_body(call)))
+        return false;
+    rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the body is not the method's request");
     return true;
 }

@@ -7,6 +7,9 @@
 /* Ends the call with this answer. A body counts against its client's memory until it is sent. If
  * there is none for it, the client gets an error instead. Any thread. */
 void rpc__call_respond(struct rpc_call *call, const struct rpc__answer *answer);
+/* The same with only a body, or only an error. */
+void rpc__call_respond_with(struct rpc_call *call, grpc_slice body);
+void rpc__call_fail(struct rpc_call *call, struct rpc__error error);
 /* The server's own refusal: not applied, for certain. */
 void rpc__call_refuse(struct rpc_call *call, grpc_status_code code, const char *detail);
 /* The same in the words of the call's API. */
@@ -14,6 +17,9 @@ void rpc__call_refuse_status(struct rpc_call *call, enum status status, const ch
 
 /* UNAVAILABLE while the server stops; false: it does not. */
 bool rpc__refuse_if_draining(struct rpc_call *call);
+
+/* For a method whose request has no fields. False: the message is one. */
+bool rpc__refuse_unless_empty(struct rpc_call *call);
 
 /* When memory is short: cancels calls whose responses are not read. Queue's thread. */
 void rpc__calls_cancel_evicted(struct rpc__queue *queue, uint64_t now_ms);

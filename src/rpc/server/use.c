@@ -65,7 +65,7 @@ void rpc__use_end(struct rpc_call *call, const struct rpc__answer *answer) {
     durations_add(&use->durations, us);
     if (call->is_for_leader)
         count_demand(call, us);
-    size_t sent_bytes = answer->has_body ? GRPC_SLICE_LENGTH(answer->body) : 0;
+    size_t sent_bytes = GRPC_SLICE_LENGTH(answer->body);
     sent_bytes += call->reply.data.raw.slice_buffer.length; /* the first pieces of a large one */
     rpc__load_call(call, call->message_bytes + sent_bytes, us + 1000 * call->receipt.waited_ms);
     if (is_inside(call))

@@ -25,12 +25,14 @@ static bool is_service_known(struct bytes name) {
     return false;
 }
 
-/* False: no HealthCheckRequest. */
+/* False: the call was refused. */
 static bool decode(struct rpc_call *call, bool *ret_is_known) {
-    struct bytes body;
     struct bytes service;
-    if (!rpc__call_body(call, &body) || !rpc__health_decode(body, &service))
+    if (!rpc__health_decode(rpc__call_body(call), &service)) {
+        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT,
+                         "the body is not a HealthCheckRequest");
         return false;
+    }
     *ret_is_known = is_service_known(service);
     return true;
 }
@@ -52,11 +54,8 @@ static enum rpc__health_status status_now(const struct rpc_server *server) {
 
 void rpc__health_on_check(struct rpc_call *call) {
     bool is_known = false;
-    if (!decode(call, &is_known)) {
-        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT,
-                         "the body is not a HealthCheckRequest");
+    if (!decode(call, &is_known))
         return;
-    }
     if (!is_known) {
         rpc__call_refuse(call, GRPC_STATUS_NOT_FOUND, "unknown service");
         return;
@@ -66,9 +65,7 @@ void rpc__health_on_check(struct rpc_call *call) {
     enum rpc__health_status status = status_now(server);
     pthread_mutex_unlock(&rpc__standard_of(server)->health.lock);
     grpc_slice body = encode(status);
-    rpc__call_respond(call, &(struct rpc__answer){.code = GRPC_STATUS_OK,
-                                                  .has_body = true,
-                                                  .body = body});
+    rpc__call_respond_with(call, body);
 }
 
 /* ---- Watch --------------------------------------------------------------------------------- */
@@ -119,11 +116,8 @@ static const struct rpc__stream_kind watching = {
 void rpc__health_on_watch(struct rpc_call *call) {
     struct rpc__health *health = &rpc__standard_of(call->queue->server)->health;
     bool is_known = false;
-    if (!decode(call, &is_known)) {
-        rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT,
-                         "the body is not a HealthCheckRequest");
+    if (!decode(call, &is_known))
         return;
-    }
     struct rpc__stream *stream = rpc__stream_open(call, &watching);
     if (stream == NULL)
         return;
