@@ -163,6 +163,11 @@ soak: build ## long runs: API stress, crashes, power loss, corruption, misbehavi
 	/usr/bin/python3 test/integration/bootstrap_soak.py
 	/usr/bin/python3 test/integration/soak.py --runs 20 --seconds 300
 	/usr/bin/python3 test/integration/soak.py --holders --runs 10 --seconds 300
+	$(MAKE) soak-steady
+
+soak-steady: programs ## two hours of constant load; fails if memory, disk use or descriptors keep growing
+	scripts/setup.sh test
+	/usr/bin/python3 test/bench/steady.py --minutes $(or $(MINUTES),120)
 
 large-entries: programs ## delete millions of keys on three nodes in 512 MB cgroups; needs root
 	scripts/setup.sh test
