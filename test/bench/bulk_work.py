@@ -25,6 +25,8 @@ TIMEOUT_S = 300
 TXN_PUTS = 128  # etcd's limit
 WATCHERS, WATCHED_PUTS, WATCH_ROUNDS = 10000, 20, 3
 INFLIGHT, LOAD_SECONDS = 256, 2
+# In one short load, the calls in flight are more than 1% of all, so one stall decides its p99.
+LOADS_BEFORE = 3
 LEASE = 1
 
 
@@ -92,16 +94,17 @@ def take_compaction(programs, cluster, keys, versions):
     with grpc.insecure_channel(leader.address) as channel:
         put_all(channel, numbers, value=b"v" * 256)
     rest(cluster)
-    before = put()
+    before = [put() for _ in range(LOADS_BEFORE)]
     compaction = Compaction(leader.member.server)
     compaction.start()
     during = [put()]
     while compaction.is_alive():
         during.append(put())
     return {f"duration with {versions:,} old versions, under load (s)": compaction.seconds,
-            "put latency before, p99 (ms)": before["p99_us"] / 1e3,
+            "put latency before, p99 (ms)": median(line["p99_us"] for line in before) / 1e3,
+            "slowest put before (ms)": max(line["max_us"] for line in before) / 1e3,
             "put latency meanwhile, p99 (ms)": median(line["p99_us"] for line in during) / 1e3,
-            "put throughput before (puts/s)": before["ops_per_second"],
+            "put throughput before (puts/s)": median(line["ops_per_second"] for line in before),
             "put throughput meanwhile (puts/s)": median(line["ops_per_second"] for line in during)}
 
 

@@ -8,11 +8,13 @@ import pathlib
 import random
 import shutil
 import sys
+import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from typing import NamedTuple
 
+import clusters
 import grpc
 from beside_etcd import Compaction
 from bulk_work import call, put_all
@@ -40,13 +42,19 @@ class Store(NamedTuple):
     title: str
     keys: int
     value_bytes: int
-    limit_mb: int  # of a member, page cache included: a quarter of its files
+    limit_mb: int  # of a member, page cache included: at most a quarter of its files
     put_seconds: int  # long enough for several flushes
     stays_limited: bool  # False where etcd cannot run in the limit
 
 
-STORES = {"large-values": Store("12 GB of 4,000-byte values", 3_000_000, 4000, 3000, 20, True),
-          "many-keys": Store("10 million keys, 100-byte values", 10_000_000, 100, 512, 40, False)}
+LARGE_VALUES_MB = int(os.environ.get("BENCH_LARGE_VALUES_MB", "12000"))
+STORES = {"large-values": Store("4,000-byte values", LARGE_VALUES_MB * 250, 4000, LARGE_VALUES_MB // 4, 20, True),
+          "many-keys": Store("100-byte values", 10_000_000, 100, 512, 40, False)}
+FEWER_KEYS = (100_000, 1_000_000)
+
+PUTS, GETS = "puts/s", "gets/s"
+WRITTEN = "disk writes per put, all members (KB)"
+MEMORY = "peak anonymous memory of a member (MB)"
 
 
 class OutOfMemoryError(Exception):
@@ -102,9 +110,11 @@ def evict(member):
 
 
 def fill(launcher, cluster, store):
+    """Ends with a compaction, since a store in use has had one: Phalanx visits only newer versions."""
     launcher.etcd_flags = ETCD_LOADING_FLAGS
     with cluster, grpc.insecure_channel(leader_of(cluster).address) as channel:
         put_all(channel, range(store.keys), value=random.Random(1).randbytes(store.value_bytes))
+        compact(launcher, cluster)
         rest(cluster)
     launcher.etcd_flags = []
 
@@ -138,12 +148,12 @@ def take_throughput(launcher, cluster, store):
         while wait([running], timeout=0.5).not_done:
             memory_mb = max(memory_mb, *(member.server.memory_mb() for member in cluster.members))
     puts = running.result()
-    return {"puts/s": puts["ops_per_second"],
+    return {PUTS: puts["ops_per_second"],
             "put latency, p99 (ms)": puts["p99_us"] / 1e3,
-            "disk writes per put, all members (KB)": (total(cluster, "dirtied_bytes") - written) / puts["ok"] / 1e3,
-            "gets/s": gets["ops_per_second"],
+            WRITTEN: (total(cluster, "dirtied_bytes") - written) / puts["ok"] / 1e3,
+            GETS: gets["ops_per_second"],
             "get latency, p99 (ms)": gets["p99_us"] / 1e3,
-            "peak anonymous memory of a member (MB)": memory_mb}
+            MEMORY: memory_mb}
 
 
 # ---- Maintenance --------------------------------------------------------------------------------
@@ -266,15 +276,15 @@ def take_maintenance(launcher, cluster, store):
 # ---- The table ----------------------------------------------------------------------------------
 
 def take(launcher, cluster, store):
-    """Of a filled, stopped cluster. Yields groups of rows."""
-    yield {"disk use of a member (GB)": cluster.members[0].disk_mb() * 2 ** 20 / 1e9}
+    """Measures a filled, stopped cluster. Yields groups of rows."""
+    yield {"keys": store.keys, "disk use of a member (GB)": cluster.members[0].disk_mb() * 2 ** 20 / 1e9}
     with started(launcher, cluster, store.limit_mb if store.stays_limited else None):
         yield take_throughput(launcher, cluster, store)
         yield take_maintenance(launcher, cluster, store)
 
 
 def take_limited(launcher, cluster, store):
-    titles = ("puts/s", "gets/s", "peak anonymous memory of a member (MB)")
+    titles = (PUTS, GETS, MEMORY)
     try:
         with started(launcher, cluster, store.limit_mb):
             rows = take_throughput(launcher, cluster, store)
@@ -295,7 +305,25 @@ def publish(store, columns):
     for title in columns["phalanx"]:
         ours, *others = (column[title] for column in columns.values())
         table.add(title, *map(cell, (ours, *others)),
-                  *(f"{ours / other:.2f}" if ours and other else "" for other in others))
+                  *(f"{ours / other:.2f}" if ours and other and title != "keys" else "" for other in others))
+    table.publish()
+
+
+def take_fewer_keys(programs, store):
+    with tempfile.TemporaryDirectory(dir=programs.folder) as folder:
+        launcher = Launcher(programs.bin, pathlib.Path(folder))
+        cluster = clusters.phalanx(launcher, 3, TIMINGS)
+        fill(launcher, cluster, store)
+        with started(launcher, cluster, None):
+            return take_throughput(launcher, cluster, store)
+
+
+def publish_growth(columns):
+    """`columns`: by key count, the smallest first, Phalanx's value of each row."""
+    (fewest, base), *others = columns.items()
+    table = Table(f"relative to {fewest:,} keys", *(f"{keys:,} keys" for keys, _ in others))
+    for title in (PUTS, GETS, WRITTEN, MEMORY):
+        table.add(title.partition(" (")[0], *(amount(column[title] / base[title]) for _, column in others))
     table.publish()
 
 
@@ -313,3 +341,6 @@ def measure(programs, results, store):
         results.add("large-store", store=store.title, system=cluster.kind, **columns[cluster.kind])
         shutil.rmtree(launcher.folder)
     publish(store, columns)
+    if store is STORES["many-keys"]:
+        fewer = {keys: take_fewer_keys(programs, store._replace(keys=keys)) for keys in FEWER_KEYS}
+        publish_growth(fewer | {store.keys: columns["phalanx"]})

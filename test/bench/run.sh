@@ -43,10 +43,10 @@
 #   values       the same with values of BENCH_VALUES="100 1000 10000 100000 1000000" bytes, and at most
 #                1 GB of them. Only when asked for
 #   pipeline     three nodes: puts and gets through KVService.Pipeline beside unary calls
-#   large-values three members with 12 GB each in 3 GB cgroups, beside etcd: throughput, compaction,
-#                defragmentation, power loss and replacement. Needs root, 55 GB of disk and an hour.
-#                Only when asked for
-#   many-keys    the same with ten million keys of 100 bytes. Only when asked for
+#   large-values three members with BENCH_LARGE_VALUES_MB=12000 each, and a quarter of that as memory,
+#                beside etcd: throughput, compaction, defragmentation, power loss and replacement.
+#                Needs root, 4.5 times that much disk, and an hour. Only when asked for
+#   many-keys    the same with ten million keys of 100 bytes, and ours with fewer. Only when asked for
 #   million      three nodes with a million keys: memory, disk, bytes written, restarts. Not among
 #                those that are measured unasked, as filling etcd takes minutes
 #
