@@ -113,7 +113,7 @@ def sample_of(member):
 
 def run(options, folder):
     settings = {"HISTORY_MINUTES": str(HISTORY_MINUTES), "MEMORY_MB": "512",
-                "BACKUP_URL": (folder / "backup").as_uri()}
+                "BACKUP_URL": (folder / "backup").as_uri(), "BACKUP_VERIFY_EVERY": "10m"}
     (folder / "backup").mkdir()
     with clusters.phalanx(Programs(options.bin, folder), 3, TIMINGS, settings) as cluster, \
             options.samples.open("w", buffering=1) as samples:
