@@ -79,15 +79,16 @@ static size_t memory_bytes(const struct rpc__guard *guard) {
     return (size_t)(resident - shared) * (size_t)sysconf(_SC_PAGESIZE);
 }
 
-static bool is_to_blame(size_t grown_bytes, uint64_t received_bytes) {
-    return grown_bytes / SUSPICIOUS_FACTOR > received_bytes &&
-           grown_bytes / POSSIBLE_FACTOR <= received_bytes;
+bool rpc__guard_is_to_blame(size_t grown_bytes, uint64_t own_bytes, uint64_t all_bytes) {
+    return grown_bytes / SUSPICIOUS_FACTOR > all_bytes &&
+           grown_bytes / POSSIBLE_FACTOR <= own_bytes;
 }
 
 static void suspect(struct rpc__guard *guard, size_t grown_bytes) {
     struct rpc__debtor debtor = rpc__connections_mark();
     /* The first mark only tells where the next one starts from. */
-    if (guard->is_suspicious && is_to_blame(grown_bytes, debtor.received_bytes))
+    if (guard->is_suspicious &&
+        rpc__guard_is_to_blame(grown_bytes, debtor.received_bytes, debtor.all_received_bytes))
         rpc__connection_shed(debtor.index);
     guard->is_suspicious = true;
 }
@@ -132,9 +133,16 @@ static uint64_t message_bytes(const struct rpc__guard *guard) {
     return bytes;
 }
 
-static size_t allowance(struct rpc__guard *guard) {
-    struct rpc_server *server = CONTAINER_OF(guard, struct rpc_server, guard);
-    return SUSPICIOUS_BYTES + admission_used_total(server->admission);
+/* What the ledger explains. Requests count there before they have arrived, and a flood consists of
+ * calls, so of these two only the calls that have delivered their message count. */
+static size_t allowance(const struct rpc__guard *guard) {
+    const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
+    size_t bytes = SUSPICIOUS_BYTES + 2 * ADMISSION_CALL_BYTES * atomic_load(&server->in_flight);
+    for (enum admission_class class = 0; class < (enum admission_class)ADMISSION_CLASSES; class ++)
+        if (class != ADMISSION_CALLS && class != ADMISSION_SMALL_REQUESTS &&
+            class != ADMISSION_BULK_REQUESTS)
+            bytes += admission_used(server->admission, class);
+    return bytes;
 }
 
 /* What the bounds of everything else have let through, whoever sent it. Large responses are counted

@@ -39,6 +39,8 @@ size_t rpc__guard_note(struct rpc__guard *guard, size_t bytes, uint64_t message_
 size_t rpc__guard_unexplained(const struct rpc__guard *guard, uint64_t message_bytes);
 bool rpc__guard_is_worth_a_trim(const struct rpc__heap *trimmed, const struct rpc__heap *now,
                                 size_t worth_bytes);
+/* Whether a growth comes from a connection, by what it and all connections have sent meanwhile. */
+bool rpc__guard_is_to_blame(size_t grown_bytes, uint64_t own_bytes, uint64_t all_bytes);
 /* Whether a connection's undelivered traffic is to blame for a lack of memory. */
 bool rpc__guard_is_guilty(uint64_t debt_bytes, size_t unexplained_bytes, size_t ledger_bytes);
 

@@ -317,8 +317,9 @@ struct rpc__debtor rpc__connections_mark(void) {
             continue;
         uint64_t bytes = atomic_load(&links_by_port[remote_port(fd)]) > 0 ? 0 : mark(i, fd);
         close(fd);
+        uint64_t all_bytes = most.all_received_bytes += bytes;
         if (bytes > 0 && connections[i].debt_bytes > (int64_t)most.debt_bytes)
-            most = (struct rpc__debtor){i, (uint64_t)connections[i].debt_bytes, bytes};
+            most = (struct rpc__debtor){i, (uint64_t)connections[i].debt_bytes, bytes, all_bytes};
     }
     return most;
 }

@@ -47,8 +47,9 @@ bool rpc__connection_end(struct rpc__socket socket);
 
 struct rpc__debtor {
     size_t index;
-    uint64_t debt_bytes;     /* sent beyond its delivered messages; 0: there is no debtor */
-    uint64_t received_bytes; /* since the last mark */
+    uint64_t debt_bytes;         /* sent beyond its delivered messages; 0: there is no debtor */
+    uint64_t received_bytes;     /* since the last mark */
+    uint64_t all_received_bytes; /* the same of all clients together */
 };
 /* Of the clients that have sent anything since the last call, the one with the highest debt. The
  * guard's thread. */
