@@ -91,7 +91,7 @@ fuzz_packages=(
 )
 
 browser_packages=(
-    chromium
+    chromium-headless-shell
 )
 
 model_packages=(

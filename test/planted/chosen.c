@@ -4,7 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+static const char *chosen;
+
+__attribute__((constructor)) static void choose(void) {
+    chosen = getenv("PHALANX_PLANT");
+}
+
 bool plant_is(const char *name) {
-    const char *chosen = getenv("PHALANX_PLANT");
     return chosen && strcmp(chosen, name) == 0;
 }

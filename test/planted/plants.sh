@@ -11,6 +11,7 @@ build=$(realpath "$1")
 seeds=${2:-0}
 for_seeds_alone=' forget_answers snapshot_forgets copy_keeps_its_identity '
 missed=0
+ulimit -c 0
 cd "$(dirname "${BASH_SOURCE[0]}")/.." # where the stories of test/script are
 
 programs_of() { # pattern of a plant
@@ -22,23 +23,25 @@ programs_of() { # pattern of a plant
 check_without_plants() { # program...
     local program
     for program in "$@"; do
-        if ! PHALANX_PLANT='' timeout 300 "$program" >/dev/null 2>&1; then
+        if ! CMOCKA_TEST_ABORT=1 PHALANX_PLANT='' timeout 300 "$program" >/dev/null 2>&1; then
             echo "$program fails without a planted bug" >&2
             exit 1
         fi
     done
 }
 
-# Of what a failed test has printed, where it failed first.
+# Of what a failed test has printed, the broken rule, or else the case that was running.
 first_failure() {
-    grep -aoE '\[  FAILED  \] .*|broken: [^(]*|CHECK failed: .*|^script/.*:[0-9]+$' |
-        sed -n 's/^\[  FAILED  \] //; 1p'
+    grep -aoE '\[ RUN      \] .*|\[  FAILED  \] .*|broken: [^(]*|CHECK failed: .*|^script/.*:[0-9]+$' |
+        awk '{ last = $0 } !/^\[ RUN/ { exit } END { sub(/^\[[A-Z ]*\] /, "", last); print last }'
 }
 
+# The program stops at its first failure, as the remaining cases would add nothing.
 by_test() { # plant
     local program out
     program=$(programs_of "$1")
-    if [ -n "$program" ] && ! out=$( (PHALANX_PLANT=$1 timeout 300 "$program") 2>&1); then
+    if [ -n "$program" ] &&
+        ! out=$( (CMOCKA_TEST_ABORT=1 PHALANX_PLANT=$1 timeout 300 "$program"; exit) 2>&1); then
         printf '%s: %s' "$(basename "$program")" "$(first_failure <<<"$out" || true)"
     fi
 }

@@ -2,12 +2,12 @@
 # ctest, which gives each kind of test a number of slots:
 #
 #   computing  deterministic work that uses a whole core; a busy machine only makes it slower
-#   waiting    tests that spend nearly all their time waiting for timeouts
+#   waiting    tests that spend most of their time waiting for timeouts
 #   mixed      all others: real processes, which use about a quarter of a core
 
 set(computing "^(sim|bootstrap|gossip|planted|model|style|check)/")
-set(waiting backup_upkeep cluster_disk lineage lost_cluster member_lifecycle membership
-  ok_to_stop readiness stream_permissions tokens)
+set(waiting backup_upkeep cluster_disk copies lineage lost_cluster member_lifecycle membership
+  mesh_view ok_to_stop partition readiness rebuild restore_cluster stream_permissions tokens)
 
 # The long tests, longest first, so that none of them runs alone at the end.
 set(long lint crash mesh planted sim discovery backup backup_upkeep membership dashboard

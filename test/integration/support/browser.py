@@ -11,9 +11,10 @@ import subprocess
 import time
 
 from support.server import DIE_WITH_THE_TEST, group_is_gone
-from support.story import expect, patient, require, wait_until
+from support.story import expect, patient, pause_after, require, wait_until
 
-NAMES = ("chromium", "chromium-browser", "google-chrome")
+# The first needs a third of the CPU time of a complete browser.
+NAMES = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome")
 
 # No sandbox: containers forbid what it needs, and the only page is ours. No zygote and no crash
 # handler: then every process ends with the first one.
@@ -150,14 +151,15 @@ class Browser:
 
     def wait(self, expression, what, seconds=30):
         """Until the expression is true, which is returned."""
-        end = time.monotonic() + patient(seconds)
+        began = time.monotonic()
+        end = began + patient(seconds)
         while True:
             value = self.evaluate(expression)
             if value:
                 return value
             expect(time.monotonic() < end, f"not within {seconds} s: {what}: the page says:",
                    self.text("body"), "complaints:", self.complaints)
-            time.sleep(0.02)
+            pause_after(time.monotonic() - began)
 
     def resize(self, width, height=900):
         self._call("Emulation.setDeviceMetricsOverride",

@@ -5,7 +5,7 @@ A node has a `name` (its NODE_ID), an `address`, `is_up()`, `ask_status()` and `
 import time
 
 from support.proto import cluster as messages
-from support.story import expect, patient
+from support.story import expect, patient, pause_after
 
 LIMIT_S = 60
 
@@ -40,7 +40,7 @@ class Group:
             took = time.monotonic() - began
             if took > seconds and took > patient(seconds):
                 raise AssertionError(f"not within {took:.0f} s: {what}: {_show(statuses)}")
-            time.sleep(0.02)
+            pause_after(max(took, 0.2))
 
     def find_leader(self, statuses):
         """Its name, if most nodes of these statuses follow it."""
