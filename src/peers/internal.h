@@ -2,6 +2,7 @@
  *
  *   peers.c         the door: dialling, sending
  *   connection.c    one connection, from its first hello to its end
+ *   notes.c         notes that a connection carries beside Raft messages
  *   copies.c        the inquiry of a start, probes, and what members have held
  *   ping.c          digests and round trips
  *   told.c          findings
@@ -181,6 +182,9 @@ struct peers_link *peers__link_open(const struct peers *peers, raft_id id);
 struct peers_link *peers__link_seen(const struct peers *peers, raft_id id);
 void peers__links_pump(struct peers *peers);
 void peers__lost_tend(struct peers *peers); /* report those that did not come back */
+
+/* notes.c */
+void peers__take_note(struct peers_link *link, struct bytes bytes);
 void peers__link_note(struct peers_link *link, struct bytes bytes); /* if there is room */
 void peers__link_note_u64(struct peers_link *link, enum peers_note note, uint64_t value);
 /* Tell the other side what it needs to know: invite a blank node, send the members' identities, and
