@@ -6,7 +6,6 @@
  *   actions.c            perform the actions of the lifecycle
  *   archive_job.c        visit or replay the backup for the lifecycle, on a thread
  *   listen.c             open the ports
- *   listener_upgrade.c   keeps the ports open to 2.1 during a rolling upgrade
  *   credentials.c        TLS for the ports, and for connections to peers
  *   ports.c              carry out what the replica asks for; pass on what peers and gossip report
  *   handlers.c           calls of clients and nodes, on gRPC's threads
@@ -82,16 +81,9 @@ struct actions {
     struct archive_job replay;
 };
 
-struct listener_upgrade {
-    bool is_running;
-    struct log_job job; /* records its end */
-    struct callback done;
-};
-
 struct server {
     const struct settings *settings;
     const struct credentials *credentials;
-    struct listener_upgrade listener_upgrade;
     struct store_directory *directory;
     struct store_log *log;
     struct state_refs *states;
@@ -209,10 +201,6 @@ MUST_USE enum status server__listen(struct server *s);
 void server__make_profile(struct server *s); /* once the ports are open */
 const char *server__peer_address(const struct server *s);
 void server__fill_etcd_member(const struct server *s, struct node_status *status);
-
-/* listener_upgrade.c */
-MUST_USE enum status listener_upgrade_begin(struct server *s); /* before the log writer starts */
-void listener_upgrade_tend(struct server *s);                  /* once a second */
 
 /* ports.c */
 struct replica_ports server__ports(struct server *s);

@@ -44,8 +44,6 @@ static struct rpc_listener_config listener_config(const struct server *s,
 static enum status bind_rpc(struct server *s) {
     struct rpc_server_config config = {
         .dial_credentials = s->credentials->of[CREDENTIALS_DIAL],
-        .is_upgrading = s->listener_upgrade.is_running,
-        .upgrade_credentials = s->credentials->of[CREDENTIALS_CLIENTS],
         .streams_max = (size_t)s->settings->grpc_streams_max,
         .threads = (unsigned)s->settings->grpc_threads,
         .memory_bytes = (size_t)s->settings->memory_bytes,
@@ -213,9 +211,7 @@ static void find_addresses(struct server *s) {
 }
 
 enum status server__listen(struct server *s) {
-    enum status status = listener_upgrade_begin(s);
-    if (status == STATUS_OK)
-        status = bind_rpc(s);
+    enum status status = bind_rpc(s);
     if (status == STATUS_OK)
         status = bind_debug(s);
     if (status != STATUS_OK)

@@ -202,7 +202,6 @@ static void tend(struct server *s) {
     tell_whom_to_trust(s);
     discovery_tell(s->discovery, peers_label(s->peers));
     server__tend_lifecycle(s);
-    listener_upgrade_tend(s);
     look_for_damage(s);
 }
 

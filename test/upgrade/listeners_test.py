@@ -1,18 +1,17 @@
-"""phalanx-etcd 2.1 ignored the peer TLS flags. Its clusters upgrade one node at a time with the
-same flags, and those take effect once the last node is upgraded."""
+"""phalanx-etcd 2.1 ignored the peer TLS flags. They take effect when its cluster is upgraded, which
+therefore stops all members."""
 
 import os
 import pathlib
 
 from support import expect, main, test
-from support.client import Client
+from support.client import Client, insist
 from support.etcd_member import PROGRAM, initial_cluster
 from support.scene import ask
 from support.separate_cas import Certificates, act_as_peer, address_of
 from support.story import SERVER, wait_until
 
 PREVIOUS = pathlib.Path(os.environ["PHALANX_PREVIOUS"])
-SEPARATE = "peer and client listeners are separate"
 
 
 def expect_service(tls, members):
@@ -34,60 +33,65 @@ def start_previous(tls, has_peer_tls):
     return members
 
 
-def upgrade(member):
-    expect(member.terminate() == 0)
-    member.program = PROGRAM
-    member.settings["PHALANX_SERVER"] = os.path.abspath(SERVER)
-    member.run()
+def upgrade(*members):
+    for member in members:
+        expect(member.terminate() == 0)
+    for member in members:
+        member.program = PROGRAM
+        member.settings["PHALANX_SERVER"] = os.path.abspath(SERVER)
+        member.run()
+
+
+def put(tls, member, key):
+    insist(lambda: tls.connect(member.client_url, tls.user).put(key, "kept", timeout=30))
+
+
+def expect_keys(tls, members, *keys):
+    for member in members:
+        client = tls.connect(member.client_url, tls.user)
+        expect(all(client.get(key, timeout=30).value == b"kept" for key in keys), member.name)
 
 
 def expect_separate(tls, members):
+    expect_service(tls, members)
     for member in members:
-        member.wait_for_log(SEPARATE, 60)
         expect(act_as_peer(tls.connect(member.client_url, tls.server)) == "PERMISSION_DENIED")
         expect(act_as_peer(tls.connect(member.peer_url, tls.server)) == "UNAVAILABLE")
-    expect_service(tls, members)
 
 
-def roll(tls, has_peer_tls):
+def upgrade_all(tls, has_peer_tls):
     members = start_previous(tls, has_peer_tls)
-    for member in members:
-        upgrade(member)
-        expect_service(tls, members)
+    put(tls, members[0], "before")
+    upgrade(*members)
     expect_separate(tls, members)
-    for member in members:
-        expect(member.terminate() == 0)
-    members[0].run().wait_for_log("serving")
-    expect(act_as_peer(tls.connect(members[0].client_url, tls.server)) == "PERMISSION_DENIED")
-    members[1].run()
-    expect_service(tls, members[:2])
+    expect_keys(tls, members, "before")
     return members[0]
 
 
 @test
 def peers_move_to_their_own_ca(story):
     tls = Certificates(story)
-    expect(act_as_peer(tls.connect(roll(tls, True).peer_url, tls.peer)) == "accepted")
+    expect(act_as_peer(tls.connect(upgrade_all(tls, True).peer_url, tls.peer)) == "accepted")
 
 
 @test
 def peers_move_to_the_scheme_of_their_urls(story):
-    member = roll(Certificates(story), False)
+    member = upgrade_all(Certificates(story), False)
     expect(act_as_peer(Client(address_of(member.peer_url))) == "accepted")
 
 
 @test
-def a_node_that_missed_the_end_of_the_upgrade_rejoins(story):
+def a_member_that_is_upgraded_alone_says_why_it_waits_and_loses_nothing(story):
     tls = Certificates(story)
     members = a, b, c = start_previous(tls, True)
-    for member in (a, b):
-        upgrade(member)
-        expect_service(tls, members)
-    expect(a.terminate() == 0)
-    upgrade(c)
-    b.wait_for_log(SEPARATE, 60)
-    a.run()
+    put(tls, a, "before")
+    upgrade(a)
+    a.wait_for_log("cannot connect to a peer.*certificate", 60)
+    expect_service(tls, [b, c])
+    put(tls, b, "meanwhile")
+    upgrade(b, c)
     expect_separate(tls, members)
+    expect_keys(tls, members, "before", "meanwhile")
 
 
 if __name__ == "__main__":

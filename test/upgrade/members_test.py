@@ -25,19 +25,12 @@ def ids_of(member):
     return {name: one.ID for name, one in member.members().items()}
 
 
-def has_switched(member):
-    return "peer and client listeners are separate" in member.log(everything=True)
-
-
 def upgrade(member, members, **flags):
     before = ids_of(member)
     expect(member.terminate() == 0)
     member.program = PROGRAM
     member.settings["PHALANX_SERVER"] = os.path.abspath(SERVER)
     member.run(**flags)
-    if IS_FROM_2_1 and member.credentials and all(one.program == PROGRAM for one in members):
-        # Members switch to the peer certificates within a second of each other (docs/upgrades.md).
-        wait_until(lambda: all(has_switched(one) for one in members), 60, "that all use the peer certificates")
     for one in members:
         expect(ids_of(one.wait_for_writes()) == before, one.name, "lists other IDs")
         expect(one.etcd_status().header.member_id == before[one.name])
@@ -91,6 +84,8 @@ def large_requests_wait_for_the_last_member(story):
 
 
 def upgrade_with_tls(story, client_authority, peer_authority):
+    if IS_FROM_2_1:
+        raise Skip("with TLS, all members of 2.1 stop for an upgrade: see listeners_test.py")
     members = bootstrap(*(previous(story, name).use_tls(client_authority, peer_authority) for name in "abc"))
     for member in members + members:  # the second round restarts an upgraded cluster
         upgrade(member, members)

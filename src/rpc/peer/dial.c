@@ -187,16 +187,6 @@ static bool has_failed(const struct rpc_dial *dial) {
            GRPC_CHANNEL_TRANSIENT_FAILURE;
 }
 
-/* During an upgrade the peer may have finished it already, so the two credentials take turns. */
-static struct rpc_credentials *next_credentials(const struct rpc_dial *dial) {
-    struct rpc_credentials *preferred = rpc_server_dial_credentials(dial->server);
-    if (!atomic_load(&dial->server->is_upgrading))
-        return preferred;
-    if (dial->link == NULL || !has_failed(dial))
-        return dial->credentials;
-    return dial->credentials == preferred ? dial->server->dial_credentials : preferred;
-}
-
 /* The peer closes a connection once its certificate has expired, or its CA is no longer trusted.
  * The peer's own certificate is verified only in a handshake. False: the link is still in use. */
 static bool retire_if_outdated(struct rpc_dial *dial) {
@@ -222,11 +212,9 @@ static void on_timer(struct rpc__timer *timer) {
         rpc__timer_set(dial->queue, timer, CREDENTIALS_MS);
         return;
     }
-    struct rpc_credentials *next = next_credentials(dial);
-    if (next != dial->credentials || rpc__credentials_generation(next) != dial->generation) {
+    if (rpc__credentials_generation(dial->credentials) != dial->generation) {
         char address[ADDRESS_BYTES_MAX];
         memcpy(address, dial->channel_address, sizeof address);
-        dial->credentials = next;
         move(dial, address);
         return;
     }
