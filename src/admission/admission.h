@@ -42,9 +42,9 @@ struct admission_reservation {
     /* Read-only for the owner. */
     atomic_size_t bytes;
     size_t wanted_bytes; /* 0: it does not wait */
+    atomic_bool awaits_client;
     /* Private. */
     bool has_waited;
-    bool awaits_client;
     uint64_t waits_since_ms;
     _Atomic uint64_t progress_at_ms;
     _Atomic enum admission_verdict verdict;

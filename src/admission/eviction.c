@@ -21,12 +21,15 @@ static uint64_t client_progress_at_ms(const struct admission *admission, admissi
     return admission->accounts[admission_account(client)].progress_at_ms;
 }
 
+/* The classes of responses are the last ones in shares.h. */
 static bool has_stalled(const struct admission_reservation *r, uint64_t now_ms) {
     const struct admission *admission = r->admission;
     uint64_t due_at_ms = r->progress_at_ms + ADMISSION_STALL_MS;
     if (now_ms < client_progress_at_ms(admission, r->entry.client) + ADMISSION_STALL_MS)
-        due_at_ms +=
-            admission__used_by(admission, r->class, r->entry.client) / SLOWEST_BYTES_PER_MS;
+        for (enum admission_class class = ADMISSION_RESPONSES; class <= ADMISSION_HTTP_LISTS;
+             class ++)
+            due_at_ms +=
+                admission__used_by(admission, class, r->entry.client) / SLOWEST_BYTES_PER_MS;
     return now_ms >= due_at_ms && !PLANTED(stalled_are_kept);
 }
 
@@ -77,14 +80,27 @@ bool admission_is_receiving_pages(const struct admission *admission, admission_c
 
 /* ---- Victims; these with the lock ------------------------------------------------------------ */
 
-/* Returns what is still lacking. With `includes_borrowers`, any class that uses the pool pays. */
-static size_t evict_stalled(struct admission *admission, enum admission_class class,
-                            bool includes_borrowers, size_t lacking_bytes, uint64_t now_ms) {
+enum lack {
+    LACKS_SHARE, /* the class has room, and each client that waits is in its own way */
+    LACKS_CLASS,
+    LACKS_POOL,
+};
+
+static bool is_in_the_way(const struct admission_reservation *r, enum admission_class class,
+                          enum lack lack) {
+    const struct admission_queue *waiting = &r->admission->classes[class].waiting;
+    if (r->class == class || PLANTED(any_class_is_evicted))
+        return lack != LACKS_SHARE || admission_queue_find(waiting, r->entry.client) != NULL;
+    return lack == LACKS_POOL && admission__borrowed(r->admission, r->class) > 0;
+}
+
+/* Returns what is still lacking. */
+static size_t evict_stalled(struct admission *admission, enum admission_class class, enum lack lack,
+                            size_t lacking_bytes, uint64_t now_ms) {
     for (struct admission_reservation *r = TAILQ_FIRST(&admission->awaiting);
          r != NULL && lacking_bytes > 0; r = TAILQ_NEXT(r, link)) {
-        bool is_in_the_way = r->class == class || PLANTED(any_class_is_evicted) ||
-                             (includes_borrowers && admission__borrowed(admission, r->class) > 0);
-        if (!is_in_the_way || r->verdict != ADMISSION_KEPT || !has_stalled(r, now_ms))
+        if (!is_in_the_way(r, class, lack) || r->verdict != ADMISSION_KEPT ||
+            !has_stalled(r, now_ms))
             continue;
         r->verdict = ADMISSION_STALLED;
         lacking_bytes = admission__excess(lacking_bytes, r->bytes);
@@ -123,9 +139,10 @@ void admission__relieve(struct admission *admission, enum admission_class class,
         size_t waiting = ledger->waiting_bytes;
         bool is_pool_short = wanted > admission__limit_now(admission, class) &&
                              wanted <= admission_limit(admission, class);
+        enum lack lack = bytes == 0 ? LACKS_SHARE : is_pool_short ? LACKS_POOL : LACKS_CLASS;
         pthread_mutex_lock(&admission->lock);
         ledger->evict_at_ms = now_ms + SETTLE_MS;
-        (void)evict_stalled(admission, class, is_pool_short, bytes > waiting ? bytes : waiting,
+        (void)evict_stalled(admission, class, lack, bytes > waiting ? bytes : waiting,
                             now_ms); /* who still lacks memory asks again */
         pthread_mutex_unlock(&admission->lock);
     }
@@ -138,13 +155,13 @@ bool admission_reserve_by_force(struct admission_reservation *r, size_t bytes, u
     CHECK(r->bytes == 0 && r->wanted_bytes == 0);
     r->class = ADMISSION_LISTS;
     pthread_mutex_lock(&admission->lock);
-    /* Copies of such responses wait on streams and links, and nothing else bounds those. */
+    /* Copies of such responses wait on the links to other nodes, and nothing else bounds those. */
     size_t used = admission_used(admission, ADMISSION_LISTS) +
-                  admission__excess(admission_used(admission, ADMISSION_RESPONSES),
+                  admission__excess(admission__used_by(admission, ADMISSION_RESPONSES, 0),
                                     admission_maximum(admission, ADMISSION_RESPONSES));
     size_t own = admission__used_by(admission, ADMISSION_LISTS, r->entry.client) + bytes;
     size_t lacking = least(used, admission__excess(used + bytes, admission->pool_bytes));
-    lacking = evict_stalled(admission, ADMISSION_LISTS, false, lacking, now_ms);
+    lacking = evict_stalled(admission, ADMISSION_LISTS, LACKS_CLASS, lacking, now_ms);
     while (lacking > 0 && (victim = find_heaviest(admission, own)) != NULL) {
         victim->verdict = ADMISSION_DISPLACED;
         lacking = admission__excess(lacking, victim->bytes);

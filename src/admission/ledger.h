@@ -56,7 +56,7 @@ size_t admission__limit_now(const struct admission *admission, enum admission_cl
 bool admission__fits(const struct admission *admission, enum admission_class class,
                      size_t held_bytes, size_t bytes);
 
-/* Somebody lacks `bytes` of this class. Without the lock. */
+/* Somebody lacks `bytes` of this class. 0: all who wait have their share. Without the lock. */
 void admission__relieve(struct admission *admission, enum admission_class class, size_t bytes,
                         uint64_t now_ms);
 

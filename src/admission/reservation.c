@@ -80,7 +80,11 @@ bool admission_reserve(struct admission_reservation *r, size_t bytes, uint64_t n
         admission_resize(r, bytes);
         return true;
     }
-    admission__relieve(r->admission, r->class, bytes - r->bytes, now_ms);
+    /* Pages and lists go on to wait. Watch events are shared, so others may keep a client's. */
+    bool is_queued =
+        r->admission->classes[r->class].rule == ADMISSION_HALF_EACH && r->class != ADMISSION_EVENTS;
+    if (!is_queued)
+        admission__relieve(r->admission, r->class, bytes - r->bytes, now_ms);
     return false;
 }
 

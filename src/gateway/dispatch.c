@@ -188,6 +188,7 @@ static bool has_memory(struct gateway__request *request) {
     if (admission_reserve(&request->own_memory, ADMISSION_HTTP_CALL_BYTES,
                           request->gateway->now_ms))
         return true;
+    admission_resize(&request->own_memory, ADMISSION_HTTP_CALL_BYTES); /* until it is reset */
     admission_count_refusal(request->gateway->admission, ADMISSION_HTTP_CALLS);
     return false;
 }

@@ -48,7 +48,7 @@ static void on_sent(void *context) {
     size_t len = GRPC_SLICE_LENGTH(piece->slice);
     grpc_slice_unref(piece->slice);
     admission_shrink_by(&piece->charge->memory, len);
-    if (piece->charge->memory.class != ADMISSION_EVENTS) /* these may be for other clients */
+    if (piece->charge->memory.awaits_client) /* and was not evicted */
         admission_note_progress(&piece->charge->memory, clock_ms());
     rpc__charge_unref(piece->charge);
     free(piece);

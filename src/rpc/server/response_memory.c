@@ -17,6 +17,10 @@ static bool is_write(const struct rpc_call *call) {
     return call->has_request && kv_request_is_write(&call->request);
 }
 
+bool rpc__call_may_have_changed(const struct rpc_call *call) {
+    return is_write(call) || (call->method->flags & RPC__AUDITED);
+}
+
 bool rpc_call_is_congested(const struct rpc_call *call) {
     return admission_level(call->queue->server->admission, ADMISSION_RESPONSES) >=
            ADMISSION_CONGESTED;
@@ -64,7 +68,7 @@ static void charge_large_write(struct rpc_call *call, struct rpc__answer *answer
 static void charge_encoded(struct rpc_call *call, struct rpc__answer *answer, size_t bytes) {
     struct admission *admission = call->queue->server->admission;
     admission_reservation_init(&call->memory, admission, ADMISSION_RESPONSES, call->client);
-    if (bytes <= REPLY_SMALL_BYTES_MAX || is_write(call) || (call->method->flags & RPC__AUDITED))
+    if (bytes <= REPLY_SMALL_BYTES_MAX || rpc__call_may_have_changed(call))
         admission_resize(&call->memory, bytes);
     if (bytes == call->memory.bytes || admission_reserve(&call->memory, bytes, clock_ms()))
         return;

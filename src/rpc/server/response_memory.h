@@ -5,6 +5,8 @@
 #include "rpc/server/call.h"
 #include "rpc/server/reply_buffer.h"
 
+/* Whether its client must not be told to repeat it: it is a write, or changes the cluster. */
+bool rpc__call_may_have_changed(const struct rpc_call *call);
 /* Whether a write's response of this size should leave its results to `rpc__answer.results`. */
 bool rpc__is_large_write(const struct rpc_call *call, size_t bytes);
 /* The size of what the method's appender makes of `results`. 0: it has none, or they are NULL. */

@@ -1,5 +1,6 @@
 #include "rpc/server/send.h"
 
+#include "os/clock.h"
 #include "rpc/codec/codec.h"
 #include "rpc/server/denial.h"
 #include "rpc/server/finish.h"
@@ -56,8 +57,9 @@ void rpc__ending_close(struct rpc__ending *ending) {
 /* ---- Sending --------------------------------------------------------------------------------- */
 
 static void on_away(struct rpc__event *event, bool is_ok) {
-    (void)is_ok; /* a caller that is gone gets no other treatment */
     struct rpc_call *call = CONTAINER_OF(event, struct rpc_call, event);
+    if (is_ok && !call->cancelled && call->own_memory.awaits_client)
+        admission_note_progress(&call->own_memory, clock_ms());
     LIST_REMOVE(call, place);
     rpc__call_finish(call);
 }
@@ -112,7 +114,7 @@ static void send_now(struct rpc_call *call) {
     if (answer->code == GRPC_STATUS_PERMISSION_DENIED && !rpc_call_is_forwarded(call))
         rpc__denial_add_trailer(&ops[count - 1], call->caller);
     call->event.run = on_away;
-    call->is_write = call->has_request && kv_request_is_write(&call->request);
+    call->is_write = rpc__call_may_have_changed(call);
     LIST_INSERT_HEAD(&call->queue->sending, call, place);
     if (call->client != 0 && !call->endpoint->is_in_process)
         rpc__burst_join(&call->queue->burst, (int)admission_account(call->client));

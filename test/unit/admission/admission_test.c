@@ -168,6 +168,39 @@ static void a_response_may_wait_behind_others_that_its_client_receives(void **st
     assert_false(admission_take_eviction(ahead, later_ms + 14000));
 }
 
+static void a_page_may_wait_behind_a_list_that_its_client_receives(void **state) {
+    (void)state;
+    const uint64_t later_ms = NOW_MS + 3 * ADMISSION_STALL_MS;
+    struct admission_reservation *page = given_unread(ADMISSION_PAGES, ANN, MIB);
+    admission_note_progress(given_unread(ADMISSION_LISTS, ANN, 20 * MIB), later_ms);
+    given(ADMISSION_PAGES, BOB, 25 * MIB);
+    waits(ADMISSION_PAGES, EVE, 8 * MIB);
+    assert_null(admission_next(admission, ADMISSION_PAGES, later_ms));
+    assert_false(admission_take_eviction(page, later_ms));
+}
+
+static void a_client_that_has_its_share_evicts_only_itself(void **state) {
+    (void)state;
+    const uint64_t stalled_ms = NOW_MS + ADMISSION_STALL_MS;
+    struct admission_reservation *other = given_unread(ADMISSION_PAGES, BOB, MIB);
+    struct admission_reservation *own = given_unread(ADMISSION_PAGES, ANN, 14 * MIB);
+    struct admission_reservation *next = given(ADMISSION_PAGES, ANN, 0);
+    assert_false(admission_reserve(next, 2 * MIB, stalled_ms));
+    admission_wait(next, 2 * MIB, stalled_ms);
+    assert_null(admission_next(admission, ADMISSION_PAGES, stalled_ms));
+    assert_false(admission_take_eviction(other, stalled_ms));
+    assert_true(admission_take_eviction(own, stalled_ms));
+}
+
+static void a_response_that_a_stream_has_queued_counts_once_against_writes(void **state) {
+    (void)state;
+    given(ADMISSION_LISTS, ANN, 40 * MIB);
+    given(ADMISSION_RESPONSES, ANN, 40 * MIB);
+    assert_true(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
+    given(ADMISSION_RESPONSES, 0, 40 * MIB); /* the copies on links are counted nowhere else */
+    assert_false(admission_reserve_by_force(given(ADMISSION_LISTS, ANN, 0), MIB, NOW_MS));
+}
+
 static void a_write_displaces_only_a_client_that_holds_more(void **state) {
     (void)state;
     struct admission_reservation *list = given_unread(ADMISSION_LISTS, ANN, 30 * MIB);
@@ -212,6 +245,9 @@ int main(void) {
         TEST(a_small_item_does_not_overtake_one_that_waits),
         TEST(stalled_clients_are_evicted_only_while_and_as_far_as_others_wait),
         TEST(a_response_may_wait_behind_others_that_its_client_receives),
+        TEST(a_page_may_wait_behind_a_list_that_its_client_receives),
+        TEST(a_client_that_has_its_share_evicts_only_itself),
+        TEST(a_response_that_a_stream_has_queued_counts_once_against_writes),
         TEST(a_write_displaces_only_a_client_that_holds_more),
         TEST(a_client_is_receiving_only_while_it_takes_a_backlog),
         TEST(idle_connections_leave_room_for_streams),
