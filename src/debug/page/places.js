@@ -4,7 +4,8 @@
 import { ASPECT, isKnownRegion, project } from './world.js';
 
 const MAP_WIDTH_MIN = 560;
-const MARGIN = 14;
+const MARGIN = 18;
+const TRACE_DOTS = 64;
 const CHARACTER = { width: 7.9, height: 14 };
 
 function isOnMap(nodes, width) {
@@ -62,9 +63,10 @@ export function curve(from, to, onMap) {
 
 const overlaps = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
 
-// Takes for each label the first of its wanted places where nothing is yet.
+// Gives each label a free place among those it wants: the first that the fewest edges cross.
 export function createShelf({ width, height }) {
   const taken = [];
+  const traces = [];
 
   function boxOf({ x, y }, length, lines) {
     const halfWidth = (length * CHARACTER.width) / 2;
@@ -77,23 +79,30 @@ export function createShelf({ width, height }) {
       !taken.some((other) => overlaps(box, other));
   }
 
+  const crossings = (box) => traces.filter((dots) => dots.some((dot) => overlaps(box, dot))).length;
+
   return {
+    // Records an edge as a row of dots. `at` maps 0..1 to its points.
+    trace(at) {
+      traces.push(Array.from({ length: TRACE_DOTS }, (_, i) => boxOf(at(i / TRACE_DOTS), 0, 0)));
+    },
     block({ x, y }, radius) {
       taken.push({ left: x - radius, right: x + radius, top: y - radius, bottom: y + radius });
     },
     // The middle of where a text of `length` characters fits, or null.
     find(places, length, lines = 1) {
-      const place = places.find((point) => isFree(boxOf(point, length, lines)));
+      const [place] = places.filter((point) => isFree(boxOf(point, length, lines)))
+        .sort((a, b) => crossings(boxOf(a, length, lines)) - crossings(boxOf(b, length, lines)));
       if (!place) return null;
-      taken.push(boxOf(place, length, lines));
+      taken.push(boxOf(place, length + 2, lines)); // with a gap to the next label
       return place;
     },
   };
 }
 
-// Beside, below and above a node, outwards first: the middle of a label, how its text is anchored,
+// The places around a node, outwards first: the middle of a label, how its text is anchored,
 // and where, seen from the node.
-export function placesAround({ x, y }, length, { onMap, width, height }) {
+export function placesAround({ x, y }, length, { onMap, width, height, points }) {
   const dx = MARGIN + (length * CHARACTER.width) / 2;
   const dy = MARGIN + CHARACTER.height + 2;
   const right = { x: x + dx, y, anchor: 'start', textX: MARGIN };
@@ -101,6 +110,9 @@ export function placesAround({ x, y }, length, { onMap, width, height }) {
   const below = { x, y: y + dy, anchor: 'middle', textX: 0 };
   const above = { x, y: y - dy, anchor: 'middle', textX: 0 };
   const vertical = y < height / 2 ? [above, below] : [below, above];
-  const horizontal = x < width / 2 ? [left, right] : [right, left];
-  return onMap ? [...horizontal, ...vertical] : [...vertical, ...horizontal];
+  // Beside a close neighbor, the label goes to the far side, or it would seem to name that neighbor.
+  const neighbor = [...points.values()].find((other) => other.x !== x && Math.hypot(other.x - x, other.y - y) < dx);
+  const horizontal = x < (neighbor?.x ?? width / 2) ? [left, right] : [right, left];
+  const diagonal = vertical.flatMap((end) => horizontal.map((side) => ({ ...side, y: end.y })));
+  return onMap ? [...horizontal, ...diagonal, ...vertical] : [...vertical, ...horizontal];
 }

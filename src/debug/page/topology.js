@@ -58,8 +58,7 @@ function createEdge() {
   return drawing('g', {},
     drawing('title'),
     drawing('path', { class: 'line' }),
-    drawing('path', { class: 'pulse', pathLength: 100 }),
-    drawing('text', { class: 'rtt', 'text-anchor': 'middle' }));
+    drawing('path', { class: 'pulse', pathLength: 100 }));
 }
 
 // Pulses run from the leader to a node whose log has grown since the last status.
@@ -85,12 +84,12 @@ function updateEdge(group, edge, layout, before) {
   setAttributes(pulse, { d: path });
 }
 
-function labelEdge(group, edge, layout, shelf) {
+function labelEdge(label, edge, layout, shelf) {
   const [from, to] = [edge.a, edge.b].map((node) => layout.points.get(node.identity));
   const text = edge.link === 'ok' ? number(edge.rttMs) : '';
-  const spots = [0.5, 0.4, 0.6, 0.3, 0.7].map(curve(from, to, layout.onMap).at);
+  const spots = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8].map(curve(from, to, layout.onMap).at);
   const spot = text ? shelf.find(spots, text.length + 1) : null;
-  const label = group.lastChild;
+  setAttributes(label, { class: edge.isLeaders ? 'rtt is-leaders' : 'rtt' });
   setText(label, spot ? text : '');
   if (spot) setAttributes(label, { x: spot.x.toFixed(1), y: (spot.y + 4).toFixed(1) });
 }
@@ -119,8 +118,9 @@ export function createTopology() {
   const box = byId('topology');
   const land = drawing('path', { class: 'land' });
   const edgeLayer = drawing('g');
+  const labelLayer = drawing('g'); // above all edges, so that none is drawn through a number
   const nodeLayer = drawing('g');
-  const picture = drawing('svg', { role: 'img' }, land, edgeLayer, nodeLayer);
+  const picture = drawing('svg', { role: 'img' }, land, edgeLayer, labelLayer, nodeLayer);
   let shown = null;
   let before = new Map();
   let landWidth = 0;
@@ -136,7 +136,10 @@ export function createTopology() {
     const { nodes, edges } = shown;
     const layout = layOut(nodes, Math.max(box.clientWidth, 280));
     const shelf = createShelf(layout);
-    layout.points.forEach((point) => shelf.block(point, RADIUS + 3));
+    layout.points.forEach((point) => shelf.block(point, RADIUS + 6));
+    edges.forEach(({ a, b }) => {
+      shelf.trace(curve(layout.points.get(a.identity), layout.points.get(b.identity), layout.onMap).at);
+    });
     setAttributes(picture, {
       viewBox: `0 0 ${layout.width} ${layout.height}`, height: layout.height, 'aria-label': describe(shown),
     });
@@ -145,9 +148,8 @@ export function createTopology() {
       (group, node) => updateNode(group, node, layout, shelf));
     keep(edgeLayer, edges, (edge) => edge.key, createEdge,
       (group, edge) => updateEdge(group, edge, layout, before));
-    const groups = [...edgeLayer.children].map((group, i) => [group, edges[i]]);
-    groups.sort(([, a], [, b]) => b.isLeaders - a.isLeaders)
-      .forEach(([group, edge]) => labelEdge(group, edge, layout, shelf));
+    keep(labelLayer, [...edges].sort((a, b) => b.isLeaders - a.isLeaders), (edge) => edge.key,
+      () => drawing('text', { 'text-anchor': 'middle' }), (label, edge) => labelEdge(label, edge, layout, shelf));
   }
 
   box.append(picture);
