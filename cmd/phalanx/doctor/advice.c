@@ -29,7 +29,7 @@ static const char *const advice[][2] = {
     {"RefusedRequests", "throttle the client that sends most, or look for a lack of space"},
     {"Elections", "look for a slow disk, link or machine, or raise ELECTION on every member"},
     {"LateReader", "check its disk and network, or exclude it with `phalanx reads set`"},
-    {"ConnectionsRefused", "find the client that holds the connections, or raise `ulimit -n`"},
+    {"ConnectionsRefused", "find the client responsible, or raise MEMORY_MB or `ulimit -n`"},
     {"CertificateFiles", "fix the file that its log names, before the node restarts"},
     {"KeyOptional", "remove `none` from CLUSTER_KEY or GOSSIP_KEY on every member"},
     {"ProtectionDropped", "restore the setting; if the change is intended, delete the file "
