@@ -35,7 +35,7 @@ struct lifecycle_config server__lifecycle_config(const struct settings *settings
 
 /* ---- What it publishes ----------------------------------------------------------------------- */
 
-/* A node that knows its cluster's members, and has another label, would wait for ever. */
+/* Adds a hint about a peer with another label, for which this node would otherwise wait forever. */
 static void add_stranger(const struct server *s, char text[static LIFECYCLE_TEXT_BYTES_MAX]) {
     char stranger[PEERS_STRANGER_BYTES_MAX];
     size_t len = strlen(text);

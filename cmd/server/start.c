@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The debug pages are there already, and ask how much damage it has found. */
+/* The debug server is already running, and reads the scrubber's corruption count. */
 static enum status start_scrubber(struct server *s) {
     struct scrubber *scrubber;
     enum status status = scrubber_new(s->log, s->states, s->settings->scrub_per_second,

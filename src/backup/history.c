@@ -16,7 +16,7 @@ struct history {
     int64_t missing; /* 0: none is missing yet */
 };
 
-/* `entry` NULL: the change is in a base. A command of 2.2 has a time, which the state has not. */
+/* `entry` is NULL for a change in a base. For 2.2, only the command has a time, not the state. */
 static enum status tell(struct backup_replay *r, const struct raft_entry *entry,
                         const struct kv_event *event) {
     const struct backup_history_query *query = ((struct history *)r->context)->query;
@@ -81,7 +81,7 @@ static enum status search(struct backup_replay *r, const struct raft_entry *entr
     return status;
 }
 
-/* Of the revisions before its compaction, a base has only the last version of each key. */
+/* Searches before a base's compaction, where it has only the last version of each key. */
 static enum status search_compacted(struct backup_replay *r) {
     struct history *h = r->context;
     int64_t compact_revision = backup__meta_of(r)->compact_revision;
@@ -107,7 +107,7 @@ static enum status search_compacted(struct backup_replay *r) {
     return is_new ? tell(r, NULL, &event) : STATUS_OK;
 }
 
-/* Of the revision at which it is compacted, a base lacks the deleted values. */
+/* Skips the revision at which a base is compacted, because its deleted values are gone. */
 static enum status skip_compacted(struct backup_replay *r) {
     struct history *h = r->context;
     int64_t readable = backup__meta_of(r)->compact_revision + 1;

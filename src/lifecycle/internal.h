@@ -50,7 +50,7 @@ struct lifecycle_stored {
 };
 
 /* Where a restored state came from. States of one family differ by their revision bump, or are
- * survivors of one cluster. A cluster starts from the one whose log went furthest. */
+ * survivors of one cluster. A cluster starts from the state with the newest log. */
 struct lifecycle_origin {
     uint64_t family; /* 0: none, so only an equal digest fits */
     raft_term term;
@@ -101,11 +101,11 @@ struct lifecycle_verdict {
 
 struct lifecycle_archive {
     bool is_visiting;
-    bool is_wanted; /* a visit is, at due_at_ms */
+    bool is_wanted; /* a visit is scheduled for due_at_ms */
     uint64_t due_at_ms;
-    struct node_visit visit; /* the newest, */
+    struct node_visit visit; /* the newest visit */
     uint64_t began_at_ms;
-    char problem[LIFECYCLE_TEXT_BYTES_MAX / 2]; /* and why it failed; empty: it did not */
+    char problem[LIFECYCLE_TEXT_BYTES_MAX / 2]; /* why it failed; empty: it did not */
 };
 
 enum lifecycle_fit {
@@ -134,7 +134,7 @@ enum lifecycle_hindrance {
     LIFECYCLE_HINDRANCE_RUNNING,    /* the source writes */
     LIFECYCLE_HINDRANCE_LABEL,      /* LIFECYCLE_FIT_DOUBTFUL */
     LIFECYCLE_HINDRANCE_INCOMPLETE, /* the source has no usable base */
-    LIFECYCLE_HINDRANCE_VOTERS,     /* it had more of them than there are blank nodes */
+    LIFECYCLE_HINDRANCE_VOTERS,     /* it had more voters than there are blank nodes */
     LIFECYCLE_HINDRANCE_EARLY,      /* it has not been silent for long enough */
     LIFECYCLE_HINDRANCE_RESTORER,   /* another node is to restore it */
 };
@@ -148,7 +148,7 @@ struct lifecycle_restore {
     uint64_t other_id; /* a second candidate */
     size_t voter_count;
     uint64_t pulse;
-    uint64_t changed_at_ms; /* since then the results are the same */
+    uint64_t changed_at_ms; /* when the results last changed */
     bool is_written;        /* they have changed between two surveys */
     bool is_quiet;
     uint64_t began_at_ms;  /* the replay */
@@ -175,7 +175,7 @@ struct lifecycle_check {
     uint64_t looked_at_ms; /* the last visit that looked for a seal */
     uint64_t beat_at_ms;   /* the last visit that wrote a heartbeat */
     uint64_t survey_at_ms; /* when the whole archive is listed next */
-    uint64_t met_until_ms; /* so long a successor that has connected overrules the archive */
+    uint64_t met_until_ms; /* until then, a connected successor overrules the archive */
     bool is_contested;     /* it writes heartbeats also without BACKUP_RESTORE=auto */
     bool may_object;       /* it has a seal, and no successor is known */
     bool has_neighbors;    /* they were listed since this node leads */
@@ -298,21 +298,21 @@ const struct node_archived *lifecycle__archived(const struct lifecycle_survey *s
 /* It changes whenever the cluster uploads an entry or a heartbeat. */
 uint64_t lifecycle__pulse(const struct node_archived *cluster);
 bool lifecycle__is_silent(const struct node_archived *cluster, const struct node_activity *then);
-/* Whether its folder has neither data nor facts. */
+/* Whether the cluster's folder has neither data nor facts, but at most a heartbeat. */
 bool lifecycle__is_trace(const struct node_archived *cluster);
 enum lifecycle_fit lifecycle__fit(const struct lifecycle *l, const struct lifecycle_survey *survey,
                                   const struct node_archived *cluster);
-/* NULL: none. One from an automatic restore goes first. */
+/* The cluster that has replaced this one, preferring an automatic restore; NULL: none. */
 const struct node_archived *lifecycle__successor(const struct lifecycle *l,
                                                  const struct lifecycle_survey *survey,
                                                  uint64_t cluster_id);
-/* Without the cluster `except_id` and those that came after it; 0: of all. */
+/* Chooses the cluster to restore, ignoring `except_id` and its successors unless that is 0. */
 struct lifecycle_choice lifecycle__choose(const struct lifecycle *l,
                                           const struct lifecycle_survey *survey,
                                           uint64_t except_id);
 
 /* ---- restore.c ---- */
-/* With this node, and each name once. */
+/* Counts the blank nodes, including this one. Nodes with the same name count once. */
 size_t lifecycle__count_blank(const struct lifecycle *l, bool is_expected_only);
 void lifecycle__leave_if_empty(struct lifecycle *l);
 /* Whether a blank node must not create an empty cluster, now or at all. */

@@ -41,7 +41,7 @@ static enum status make_bootstrap(struct lifecycle *l) {
     return bootstrap_new(&config, &l->bootstrap);
 }
 
-/* A cluster that is given up gets no replica: it must not acknowledge what is about to be lost. */
+/* Abandons the bootstrap. No replica starts, as it could acknowledge writes that would be lost. */
 static void reset(struct lifecycle *l) {
     const struct bootstrap_event event = {.kind = BOOTSTRAP_EVENT_RESET};
     if (lifecycle__tell_bootstrap(l, event) != STATUS_OK)
@@ -121,7 +121,7 @@ void lifecycle__cluster_stored(struct lifecycle *l, bool is_done) {
     start_replica(l);
 }
 
-/* What the cluster that this node joins has started from. NULL: no member says so. */
+/* The restored state that the cluster being joined started from. NULL: no member reports one. */
 static const struct lifecycle_standing *base_of_cluster(const struct lifecycle *l) {
     for (size_t i = 0; i < l->peer_count; i++)
         if (l->peers[i].cluster_id == l->join_id && l->peers[i].standing.is_restored)
@@ -171,7 +171,7 @@ static void decide(struct lifecycle *l, const struct bootstrap_decision *decisio
 }
 
 void lifecycle__take_bootstrap(struct lifecycle *l, const struct bootstrap_ready *ready) {
-    /* A later record forgets the drop, which a crash before the set-aside has to repeat. */
+    /* Keep the record of the drop, so that a crash before the data is set aside repeats it. */
     if (ready->has_record && !l->has_dropped) {
         l->record_number = ready->record.number;
         lifecycle__write_note(l, LIFECYCLE_NOTE_BOOTSTRAP, ready->record.bytes);

@@ -51,7 +51,7 @@
 /* The digest of a restored state. */
 #define LIFECYCLE_DIGEST_BYTES ((size_t)32)
 
-/* What else a node advertises, in an encoding of this module. */
+/* The size of a standing: what a node advertises besides the digest, encoded by restored.c. */
 #define LIFECYCLE_STANDING_BYTES ((size_t)58 + NODE_CONVERSION_BYTES_MAX)
 
 #define LIFECYCLE_NOTE_BYTES_MAX BOOTSTRAP_RECORD_BYTES_MAX
@@ -75,7 +75,7 @@ enum lifecycle_reason {
     LIFECYCLE_REASON_REQUESTED,
     LIFECYCLE_REASON_MOVED,         /* the data directory is no longer at its path */
     LIFECYCLE_REASON_ROLLED_BACK,   /* members have confirmed that the directory is an old copy */
-    LIFECYCLE_REASON_COPY,          /* the directory is a copy, and the original counts */
+    LIFECYCLE_REASON_COPY,          /* the directory is a copy, and the original stays */
     LIFECYCLE_REASON_CORRUPT_STATE, /* found by a read or a scrub: the next start repairs it */
     LIFECYCLE_REASON_CORRUPT_ENTRY, /* the same, but the replica cannot continue */
     /* The lifecycle finds these. */
@@ -183,7 +183,7 @@ struct lifecycle_replay {
 };
 
 enum lifecycle_event_kind {
-    /* OPENING. The first and the last come unasked; the others complete an action. */
+    /* OPENING. The caller sends the first and the last by itself; the others complete an action. */
     LIFECYCLE_EVENT_DIRECTORY_OPENED,
     LIFECYCLE_EVENT_LOG_OPENED,
     LIFECYCLE_EVENT_STATE_OPENED,
@@ -199,8 +199,8 @@ enum lifecycle_event_kind {
     LIFECYCLE_EVENT_NOTE_WRITTEN,
     LIFECYCLE_EVENT_CLUSTER_STORED,
 
-    /* The replica has applied a configuration. STATUS_STALE: it is the cluster of one that a
-     * restore wrote into the state, and the caller must ignore it too. */
+    /* The replica has applied a configuration. STATUS_STALE: it is the single-member configuration
+     * that a restore wrote, and the caller must ignore it too. */
     LIFECYCLE_EVENT_CONFIGURATION,
     LIFECYCLE_EVENT_OUTSIDE, /* a peer's configuration at `index` does not have this node */
     LIFECYCLE_EVENT_REMOVED, /* a peer's configuration at `index` has removed this node */
@@ -337,7 +337,7 @@ struct lifecycle_status {
     raft_index outside_index; /* of the configuration that removed it; 0: none did */
     struct node_lineage lineage;
     struct node_facts facts;   /* for the archive, once `may_upload` is set */
-    bool may_upload;           /* a cluster that is not in the archive yet may begin there */
+    bool may_upload;           /* a cluster that is not in the archive yet may start uploading */
     uint64_t corruption_count; /* stores that this start has found corrupt */
 };
 

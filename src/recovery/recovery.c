@@ -74,7 +74,7 @@ static enum status read_sources(struct recovery *r) {
     return status == STATUS_OK ? describe(r) : status;
 }
 
-/* A failure without a text is one of the place that was written to. */
+/* A failure that has no text yet comes from writing the target, not from reading the sources. */
 static enum status finish(struct recovery *r, enum status status,
                           struct recovery_result *ret_result) {
     store_restore_free(r->restore);

@@ -12,7 +12,7 @@
 #define CHECKPOINT_LEASES_MAX 1024
 #define CHECKPOINT_PAUSE_MS 20
 
-/* More would delay a transfer. The leases that end first are included. */
+/* The most checkpoint entries before a transfer. Leases that expire first are included first. */
 #define TRANSFER_ENTRIES_MAX 64
 
 /* Checkpoints are in logged time, which a new leader continues from the last command. While there
@@ -113,7 +113,7 @@ static bool is_being_granted(struct replica *r, int64_t lease) {
 /* Clients give a lease up when its renewals get no response for its TTL. So a renewal waits for no
  * entry but the grant or revocation of its own lease, which a faster member may have applied
  * already. No write that a ready leader has not applied is acknowledged, so its state is new enough
- * for the permission check and the revision. That is not so for a leader that is not ready yet. */
+ * for the permission check and the revision. A leader that is not ready yet must wait. */
 bool replica__renewal_overtakes(struct replica *r, const struct replica_request *request) {
     if (request->request->operation != KV_LEASE_RENEW || !replica_leads(r))
         return false;
@@ -270,8 +270,8 @@ void replica__leases_keep(struct replica *r) {
     checkpoint_due(r);
 }
 
-/* While there are leases, a run is due at every heartbeat, since a long gap between runs does not
- * count for them. */
+/* While there are leases, the replica must run at every heartbeat, because a longer gap between
+ * runs counts as a pause, which extends them. */
 uint64_t replica__leases_deadline_ms(const struct replica *r) {
     const struct lease_timer *timer = leases_first(&r->leases);
     if (!timer || !keeps_leases(r))

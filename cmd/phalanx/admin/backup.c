@@ -24,7 +24,7 @@ struct job {
 
 /* ---- Output -------------------------------------------------------------------------------- */
 
-/* Empty: not known. A failure to read it does not make the names less true. */
+/* The cluster's label, or empty if it cannot be read. The listing is still valid without it. */
 static const char *label_of(struct backup_archive *archive, const struct backup_span *span,
                             char label[NAME_BYTES_MAX]) {
     return backup_label(archive, span->cluster_id, label) == STATUS_OK ? label : "";
@@ -41,7 +41,7 @@ static void print_lineage(FILE *out, const struct backup_archive *archive, uint6
         (void)fputs("  sealed by an automatic restore\n", out);
 }
 
-/* After a failure the store is not asked for labels. */
+/* Prints the restorable spans. On stderr, after a failure, it reads no labels from the store. */
 static void print_spans(FILE *out, struct backup_archive *archive) {
     char memory[NAME_BYTES_MAX];
     char from[BACKUP_TIME_BYTES];

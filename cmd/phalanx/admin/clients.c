@@ -24,7 +24,7 @@ struct survey {
     struct cli_flags flags; /* for asking one member */
     struct rpc_members members;
     bool is_counted[MEMBERS_MAX];
-    struct rpc_outcome failures[MEMBERS_MAX]; /* of those that are not */
+    struct rpc_outcome failures[MEMBERS_MAX]; /* of members that are not counted */
     struct node_clients response;
     struct client *clients;
     size_t count;
@@ -147,7 +147,7 @@ static int by_share(const void *left, const void *right) {
     return order != 0 ? order : by_name(&a->sum, &b->sum);
 }
 
-/* A few watches or messages must not outweigh a flood, so each total has a floor. */
+/* Sorts by share of the load. Each total has a floor, so a few watches cannot outrank a flood. */
 static void sort(struct survey *s) {
     uint64_t totals[NODE_MEASURES] = {
         [NODE_CALLS] = 1000,       [NODE_MESSAGES] = 10000, [NODE_BYTES] = 10 * MIB,

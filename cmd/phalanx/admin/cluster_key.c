@@ -16,7 +16,7 @@
 
 #define TTL_S_DEFAULT ((uint64_t)365 * 86400)
 
-/* The shell creates the file of `keygen > FILE` with the umask. One with contents may be in use. */
+/* `keygen > FILE` gets the umask. Restrict the file only if it is empty, and so not yet in use. */
 static void protect_output(void) {
     struct stat info;
     if (fstat(STDOUT_FILENO, &info) != 0 || !S_ISREG(info.st_mode) || !(info.st_mode & S_IROTH))
@@ -56,7 +56,7 @@ static bool is_of_cluster_key(const char *path) {
     return is_so;
 }
 
-/* Only what this command has written may be replaced. */
+/* Builds the paths, and refuses to replace files that this command did not write. */
 static bool find_paths(struct file *files, const char *directory) {
     for (size_t i = 0; i < FILE_COUNT; i++) {
         struct file *file = &files[i];

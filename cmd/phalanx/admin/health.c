@@ -56,14 +56,13 @@ static void print(const struct cli_flags *flags, const struct health *health) {
         cli_error("health: %s is unhealthy: %s", health->address, health->problem);
 }
 
-/* Not for an invalid token, which is refused on arrival. */
+/* Whether a read was denied. An invalid token does not count: it is refused before the read. */
 static bool is_denied(const struct rpc_outcome *outcome) {
     return outcome->code == RPC_PERMISSION_DENIED ||
            (outcome->code == RPC_UNAUTHENTICATED && strstr(outcome->detail, "log in first"));
 }
 
-/* A read's permissions are checked after the quorum has confirmed it, so a denial is proof
- * enough. */
+/* A denied read also proves a quorum, because permissions are checked after the read index. */
 static void attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
                     struct rpc_outcome *ret_outcome) {
     const struct kv_request get = {.operation = KV_GET, .key = bytes_of_text("health")};

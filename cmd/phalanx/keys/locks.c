@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* The details of a holder are not worth a longer delay. */
+/* The longest wait for the details of a lock's holder. */
 #define REPORT_MS_MAX 1000
 
 /* ---- JSON ------------------------------------------------------------------------------------ */

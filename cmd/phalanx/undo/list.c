@@ -11,7 +11,7 @@
 
 #define GROUPS_USUAL ((size_t)50)
 
-/* One revision that deleted several keys, a run of single deletes, or all that leases took. */
+/* One revision that deleted several keys, a run of single deletes, or all deletes by leases. */
 struct group {
     int64_t first, last; /* revisions */
     uint64_t first_at_ms, last_at_ms;
@@ -101,7 +101,7 @@ static void restart(struct cli_deletes *deletes) {
 
 /* ---- Printing -------------------------------------------------------------------------------- */
 
-/* For a shell. */
+/* Prints a word, quoted for a shell if needed. */
 static void put_word(FILE *out, struct bytes word) {
     bool is_plain = word.len > 0;
     for (size_t i = 0; i < word.len; i++)
@@ -112,7 +112,7 @@ static void put_word(FILE *out, struct bytes word) {
     (void)fputs(is_plain ? "" : "'", out);
 }
 
-/* It has to reach the same cluster and backup, as the same user. The caller frees it. */
+/* The command that undoes a group, with the same cluster, backup and user. The caller frees it. */
 static char *command_of(const struct cli_deletes *d, const struct group *group) {
     const struct cli_flags *f = d->flags;
     const struct {
@@ -187,7 +187,7 @@ static void print_groups(struct listing *l) {
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
-/* Whether a run may have begun before the compaction. Then it is printed with its beginning. */
+/* Whether a run may have begun before the compaction, so that its start is in the backup. */
 static bool has_cut_run(struct listing *l) {
     for (size_t i = 0; i < l->groups.count; i++) {
         const struct group *group = &l->groups.list[i];

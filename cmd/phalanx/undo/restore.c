@@ -41,7 +41,7 @@ struct record {
     uint32_t is_later;  /* the key was created after the first chosen revision */
 };
 
-/* Only such keys can have been deleted twice, so only they take memory. */
+/* A key created after the first chosen revision. Only those can be deleted twice in the spool. */
 struct later {
     uint64_t key_hash;
     int64_t revision;
@@ -113,7 +113,7 @@ static void restart(struct cli_deletes *deletes) {
         CHECK(ftruncate(fileno(u->spool), 0) == 0);
 }
 
-/* The history goes first, as a compaction may come at any time. */
+/* Reads the live history before the backup, because a compaction can discard it at any time. */
 static enum cli_exit save_all(struct undo *u) {
     struct cli_deletes *d = &u->deletes;
     int64_t first = d->flags->first_revision > 2 ? d->flags->first_revision : 2; /* 1 is empty */
@@ -225,7 +225,7 @@ static int compare_laters(const void *first, const void *second) {
     return (a->revision > b->revision) - (a->revision < b->revision);
 }
 
-/* Equal: the entry is a later delete of the wanted key. */
+/* For bsearch(): an entry matches if it is a later delete of the wanted key. */
 static int find_later(const void *wanted, const void *entry) {
     const struct later *a = wanted, *b = entry;
     return a->key_hash == b->key_hash ? a->revision >= b->revision : compare_laters(a, b);

@@ -147,7 +147,7 @@ static bool begins_with(struct bytes name, const char *prefix) {
     return name.len >= strlen(prefix) && memcmp(name.data, prefix, strlen(prefix)) == 0;
 }
 
-/* etcd's variables in its mode, and those of the CLI beside a node that has TLS in some way. */
+/* Whether a variable belongs to etcd's mode or to the CLI's TLS, and so is not a typo. */
 static bool is_of_another(struct bytes name, const struct settings *s) {
     bool is_for_tls = begins_with(name, "PHALANX_TLS_") || begins_with(name, "PHALANX_CLUSTER_KEY");
     return (s->is_etcd && begins_with(name, "ETCD_")) || (is_for_tls && settings_has_tls(s));

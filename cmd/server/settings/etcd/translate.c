@@ -158,7 +158,7 @@ static int64_t lenient_value(struct etcd__options *o, const char *flag) {
     return 0;
 }
 
-/* 0 disables it, which gRPC calls INT32_MAX. */
+/* etcd disables keepalives with 0, and gRPC with INT32_MAX. */
 static void set_keepalive(struct etcd__options *o, enum setting_id id, const char *flag) {
     int64_t ns = 0;
     bool is_off = etcd__parse_flag_duration(o, etcd__text(o, flag, "1s"), &ns) && ns <= 0;
