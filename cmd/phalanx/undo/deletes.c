@@ -5,6 +5,7 @@
 #include "phalanx/admin/sources.h"
 #include "phalanx/keys/origin.h"
 #include "phalanx/output/output.h"
+#include "phalanx/undo/backup_url.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -111,23 +112,6 @@ enum cli_exit cli_deletes_live(struct cli_deletes *d, int64_t from) {
 
 /* ---- The backup ------------------------------------------------------------------------------ */
 
-/* The URL stays empty if the server has none, or does not show it to this user. */
-static void ask_url(void *url, struct rpc_client *client, uint64_t timeout_ms,
-                    struct rpc_outcome *ret_outcome) {
-    static const char field[] = "\"backup\":{\"url\":\""; /* a URL needs no escapes */
-    struct bytes response;
-    rpc_client_page(client, bytes_of_text("GET /debug/status HTTP/1.1\r\n\r\n"), timeout_ms,
-                    &response, ret_outcome);
-    const char *at = ret_outcome->code == RPC_OK
-                         ? memmem(response.data, response.len, field, strlen(field))
-                         : NULL;
-    if (at == NULL)
-        return;
-    at += strlen(field);
-    const char *end = memchr(at, '"', response.len - (size_t)(at - (const char *)response.data));
-    (void)snprintf(url, BACKUP_URL_BYTES_MAX, "%.*s", end ? (int)(end - at) : 0, at);
-}
-
 /* A compaction may be a second ahead of the upload. */
 static enum status list_backup(const struct cli_deletes *d, uint64_t cluster_id,
                                struct backup_archive *archive) {
@@ -145,7 +129,8 @@ enum cli_exit cli_deletes_archived(struct cli_deletes *d, uint64_t cluster_id, i
     char told_url[BACKUP_URL_BYTES_MAX] = "";
     const char *url = d->flags->backup_url ? d->flags->backup_url : getenv("BACKUP_URL");
     if (!url || !*url) {
-        enum cli_exit end = cli_caller_read(d->caller, d->command, true, ask_url, told_url);
+        enum cli_exit end =
+            cli_caller_read(d->caller, d->command, true, cli_backup_url_ask, told_url);
         if (end != CLI_EXIT_OK)
             return end;
         url = told_url;

@@ -1,0 +1,13 @@
+/* Reads a server's BACKUP_URL from its status page. */
+#ifndef PHALANX_CLI_UNDO_BACKUP_URL_H
+#define PHALANX_CLI_UNDO_BACKUP_URL_H
+
+#include "backup/archive.h"
+#include "rpc/client/client.h"
+
+/* A cli_attempt. `url` has BACKUP_URL_BYTES_MAX bytes. It is empty if the server has none, or does
+ * not show it to this user. */
+void cli_backup_url_ask(void *url, struct rpc_client *client, uint64_t timeout_ms,
+                        struct rpc_outcome *ret_outcome);
+
+#endif
