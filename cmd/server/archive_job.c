@@ -3,6 +3,7 @@
 #include "os/clock.h"
 #include "os/logger.h"
 #include "os/thread.h"
+#include "raft/tolerance.h"
 #include "recovery/recovery.h"
 #include "server/internal.h"
 #include "server/settings/backup.h"
@@ -62,9 +63,7 @@ static enum status replay(struct archive_job *job, struct store_restore **ret_re
     if (status != STATUS_OK && status != STATUS_NOT_FOUND)
         return status;
     job->last_index = kv_machine_meta(machine)->applied_index;
-    job->voter_count = 0;
-    for (size_t i = 0; i < members.count; i++)
-        job->voter_count += members.members[i].rights != RAFT_LEARNER;
+    job->voter_count = tolerance_count_voters(&members);
     log_info("replayed the backup", log_hex("cluster_id", job->replay_id),
              log_i64("old_revision", revision), log_i64("revision", revision + bump));
     return store_restore_bump(*ret_restore, bump);

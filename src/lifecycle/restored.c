@@ -1,6 +1,7 @@
 /* What a restored node stores and advertises: its state, until its cluster has all its voters, and
  * its source for good. */
 #include "lifecycle/internal.h"
+#include "raft/tolerance.h"
 
 #include <stdio.h>
 
@@ -167,13 +168,6 @@ bool lifecycle__is_left_behind(const struct lifecycle *l, const struct raft_conf
            applied->index + 1 == l->first_index && applied->index != newest->index;
 }
 
-static size_t count_voters(const struct raft_configuration *members) {
-    size_t voters = 0;
-    for (size_t i = 0; i < members->count; i++)
-        voters += members->members[i].rights != RAFT_LEARNER;
-    return voters;
-}
-
 static size_t count_expected(const struct lifecycle *l) {
     if (l->standing.etcd.count > 0)
         return node_conversion_count(&l->standing.etcd, NODE_ETCD_VOTER);
@@ -182,7 +176,7 @@ static size_t count_expected(const struct lifecycle *l) {
 
 /* Otherwise a later restore of the same data would join this cluster, and so be undone. */
 void lifecycle__follow_restored(struct lifecycle *l, const struct raft_configuration *applied) {
-    if (!l->standing.is_restored || count_voters(applied) < count_expected(l) ||
+    if (!l->standing.is_restored || tolerance_count_voters(applied) < count_expected(l) ||
         applied->count < node_conversion_count(&l->standing.etcd, NODE_ETCD_MEMBER))
         return;
     lifecycle__write_note(l, note_of(&l->standing), (struct bytes){0});
@@ -254,10 +248,11 @@ void lifecycle__tend_standing(struct lifecycle *l) {
     advertise(l);
     bool is_incomplete =
         l->has_replica && l->standing.is_restored &&
-        (l->standing.etcd.count == 0 || count_voters(&l->members) < count_expected(l));
+        (l->standing.etcd.count == 0 || tolerance_count_voters(&l->members) < count_expected(l));
     lineage->voters_expected = is_incomplete ? count_expected(l) : 0;
     (void)snprintf(lineage->outsider, sizeof lineage->outsider, "%s",
                    is_incomplete ? find_outsider(l) : "");
     l->status.facts.source = l->standing.source;
-    l->status.facts.voter_count = is_incomplete ? count_expected(l) : count_voters(&l->members);
+    l->status.facts.voter_count =
+        is_incomplete ? count_expected(l) : tolerance_count_voters(&l->members);
 }

@@ -30,3 +30,10 @@ struct tolerance tolerance_of(const struct raft_configuration *members,
     struct tolerance old = of_half(members, RAFT_VOTER_OLD, is_in_reach, context);
     return slack(&old) < slack(&next) ? old : next;
 }
+
+size_t tolerance_count_voters(const struct raft_configuration *members) {
+    size_t voters = 0;
+    for (size_t i = 0; i < members->count; i++)
+        voters += members->members[i].rights != RAFT_LEARNER;
+    return voters;
+}

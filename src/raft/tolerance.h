@@ -15,4 +15,7 @@ struct tolerance tolerance_of(const struct raft_configuration *members,
                               bool (*is_in_reach)(const void *context, raft_id id),
                               const void *context);
 
+/* For a joint configuration: those of both halves. */
+size_t tolerance_count_voters(const struct raft_configuration *members);
+
 #endif
