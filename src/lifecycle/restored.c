@@ -1,6 +1,7 @@
 /* What a restored node stores and advertises: its state, until its cluster has all its voters, and
  * its source for good. */
 #include "lifecycle/internal.h"
+#include "node/node_source.h"
 #include "raft/tolerance.h"
 
 #include <stdio.h>
@@ -25,20 +26,6 @@ static struct lifecycle_origin get_origin(struct wire_reader *r) {
     return r->has_failed ? (struct lifecycle_origin){0} : origin;
 }
 
-static void put_source(struct wire_writer *w, const struct lifecycle_standing *standing) {
-    wire_put_u64(w, standing->source.cluster_id);
-    wire_put_u64(w, (uint64_t)standing->source.revision);
-    wire_put_u64(w, standing->source.seal);
-    wire_put_u8(w, (uint8_t)standing->voter_count);
-}
-
-static void get_source(struct wire_reader *r, struct lifecycle_standing *standing) {
-    standing->source.cluster_id = wire_get_u64(r);
-    standing->source.revision = (int64_t)wire_get_u64(r);
-    standing->source.seal = wire_get_u64(r);
-    standing->voter_count = wire_get_u8(r);
-}
-
 static void take_digest(struct lifecycle_standing *standing, struct bytes digest) {
     standing->is_restored = digest.len == sizeof standing->digest;
     if (standing->is_restored)
@@ -55,7 +42,7 @@ struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile 
                                           .restores_backup = flags & FLAG_RESTORES_BACKUP,
                                           .is_empty = flags & FLAG_IS_EMPTY,
                                           .is_sealed = flags & FLAG_IS_SEALED};
-    get_source(&r, &standing);
+    standing.voter_count = node_source_get(&r, &standing.source);
     standing.etcd_member_id = wire_get_u64(&r);
     standing.etcd = node_conversion_get(&r);
     take_digest(&standing, profile->digest);
@@ -71,7 +58,7 @@ static void advertise(struct lifecycle *l) {
                               (own->is_empty ? FLAG_IS_EMPTY : 0) |
                               (own->is_sealed ? FLAG_IS_SEALED : 0)));
     put_origin(&w, &own->origin);
-    put_source(&w, own);
+    node_source_put(&w, &own->source, own->voter_count);
     wire_put_u64(&w, own->etcd_member_id);
     node_conversion_put(&w, &own->etcd);
     CHECK(!w.has_failed);
@@ -130,7 +117,7 @@ static void read_standing(struct lifecycle *l) {
     l->standing.etcd_member_id = l->config.etcd_member_id;
     l->config.is_alone &= l->config.etcd_member_id == 0; /* the other members know its address */
     r = wire_reader_of(lifecycle__note(l, LIFECYCLE_NOTE_SOURCE));
-    get_source(&r, &l->standing);
+    l->standing.voter_count = node_source_get(&r, &l->standing.source);
     l->standing.can_witness =
         !l->standing.is_restored && (!l->is_given_up || PLANTED(witness_after_giving_up));
     l->standing.restores_backup =
@@ -193,7 +180,7 @@ static void adopt_source(struct lifecycle *l, const struct lifecycle_standing *o
         return;
     l->standing.source = other->source;
     l->standing.voter_count = other->voter_count;
-    put_source(&w, &l->standing);
+    node_source_put(&w, &l->standing.source, l->standing.voter_count);
     lifecycle__write_note(l, LIFECYCLE_NOTE_SOURCE, bytes_of(memory, w.len));
 }
 

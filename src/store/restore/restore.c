@@ -4,6 +4,7 @@
 #include "base/sha256.h"
 #include "base/wire.h"
 #include "node/node_lineage.h"
+#include "node/node_source.h"
 #include "store/restore/staging.h"
 #include "store/restore/survivor.h"
 #include "store/state/build.h"
@@ -287,12 +288,11 @@ void store_restore_set_seal(struct store_restore *restore, uint64_t seal, size_t
 
 static struct store_note source_note_of(const struct store_restore *restore,
                                         const struct kv_meta *meta, uint8_t memory[NOTE_BYTES]) {
-    const struct node_source *source = &restore->source;
+    struct node_source source = restore->source;
     struct wire_writer w = wire_writer_of(memory, NOTE_BYTES);
-    wire_put_u64(&w, source->cluster_id);
-    wire_put_u64(&w, (uint64_t)(restore->bumped_family != 0 ? source->revision : meta->revision));
-    wire_put_u64(&w, source->seal);
-    wire_put_u8(&w, (uint8_t)restore->voter_count);
+    if (restore->bumped_family == 0)
+        source.revision = meta->revision;
+    node_source_put(&w, &source, restore->voter_count);
     return (struct store_note){bytes_of_text(STORE_SOURCE_NOTE), bytes_of(memory, w.len)};
 }
 
