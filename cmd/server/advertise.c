@@ -25,6 +25,13 @@ void server__fill_etcd_member(const struct server *s, struct node_status *status
         s->settings->joins_existing && !lifecycle_status(s->lifecycle)->has_been_member;
     status->member_id = is_joining ? 0 : members_etcd_id(s->members, status->identity);
     status->leader_member_id = members_etcd_id(s->members, status->leader);
+    const struct lifecycle_profile own = {
+        .standing = {s->profile.standing, s->profile.standing_len}};
+    unsigned roles =
+        0; /* a voter of a converted cluster is a learner only until it has caught up */
+    if (status->role == NODE_LEARNER)
+        (void)lifecycle_etcd_roles(s->lifecycle, &own, &roles);
     status->is_etcd_learner = status->role == NODE_LEARNER && !is_joining &&
+                              !(roles & NODE_ETCD_VOTER) &&
                               !members_is_to_vote(s->members, status->identity);
 }

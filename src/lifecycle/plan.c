@@ -53,8 +53,7 @@ static bool are_related(const struct lifecycle_standing *a, const struct lifecyc
     return lifecycle__covers(a, b) || lifecycle__covers(b, a);
 }
 
-/* NULL: no restored node is connected, or two have unrelated data. A node of rank 0 returns itself
- * if there is no other. */
+/* NULL: no restored node is connected, or two have unrelated data. Only `self` may have rank 0. */
 static const struct lifecycle_known *find_proposer(struct lifecycle *l,
                                                    const struct lifecycle_known *self) {
     const struct lifecycle_known *best = self->standing.is_restored ? self : NULL;
@@ -135,7 +134,14 @@ static int compare_members(const void *left, const void *right) {
     return (a->id > b->id) - (a->id < b->id);
 }
 
-static void name_missing(struct lifecycle *l, const struct raft_configuration *members) {
+/* False: they are no majority, and the verdict names a missing node. */
+static bool gather_restored(struct lifecycle *l, const struct lifecycle_known *self,
+                            struct raft_configuration *members) {
+    add_member(members, self, RAFT_VOTER_NEW);
+    add_peers(l, RAFT_VOTER_NEW, members);
+    add_peers(l, RAFT_LEARNER, members);
+    if (2 * members->count > l->config.expect || PLANTED(alone_in_silence))
+        return true;
     hinder(l, LIFECYCLE_OBSTACLE_MINORITY, "");
     l->verdict.count = members->count;
     for (size_t i = l->config.name_count; i-- > 0;)
@@ -147,20 +153,10 @@ static void name_missing(struct lifecycle *l, const struct raft_configuration *m
             !has_name(members, peer->name))
             hinder(l, LIFECYCLE_OBSTACLE_UNFIT, peer->name);
     }
-}
-
-static bool gather_restored(struct lifecycle *l, const struct lifecycle_known *self,
-                            struct raft_configuration *members) {
-    add_member(members, self, RAFT_VOTER_NEW);
-    add_peers(l, RAFT_VOTER_NEW, members);
-    add_peers(l, RAFT_LEARNER, members);
-    if (2 * members->count > l->config.expect || PLANTED(alone_in_silence))
-        return true;
-    name_missing(l, members);
     return false;
 }
 
-/* Bootstrap wants the proposer to have the smallest identity among the first voters. */
+/* The same for etcd. Bootstrap wants the proposer to be the first voter by identity. */
 static bool gather_converted(struct lifecycle *l, const struct lifecycle_known *self,
                              const struct lifecycle_known *proposer,
                              struct raft_configuration *members) {
@@ -178,12 +174,10 @@ static bool gather_converted(struct lifecycle *l, const struct lifecycle_known *
         add_member(members, node, is_voter || node == proposer ? RAFT_VOTER_NEW : RAFT_LEARNER);
         node_conversion_set(&present, node->standing.etcd_member_id, roles);
     }
-    enum node_etcd_role role =
-        PLANTED(uncommitted_change_counts) ? NODE_ETCD_VOTER : NODE_ETCD_ELECTOR;
+    unsigned role = PLANTED(uncommitted_change_counts) ? NODE_ETCD_VOTER : NODE_ETCD_ELECTOR;
     l->verdict.count = node_conversion_count(&present, role);
     l->verdict.needed = node_conversion_count(&newest->etcd, role) / 2 + 1;
-    if ((l->verdict.count >= l->verdict.needed || PLANTED(etcd_needs_no_majority)) &&
-        rank_of(newest) > 0)
+    if ((l->verdict.count >= l->verdict.needed && rank_of(newest) > 0) || PLANTED(etcd_minority))
         return true;
     hinder(l, LIFECYCLE_OBSTACLE_ETCD, "");
     for (size_t i = l->config.name_count; i-- > 0;)
@@ -204,10 +198,8 @@ static void plan_as_restored(struct lifecycle *l, const struct lifecycle_known *
                        : gather_restored(l, self, &members)))
         return;
     qsort(members.members, members.count, sizeof *members.members, compare_members);
-    l->propose_at_ms =
-        propose_at_ms != 0
-            ? propose_at_ms
-            : lifecycle__after(l, l->now_ms, is_converted ? LATE_ETCD_RETRIES : LATE_RETRIES);
+    uint64_t late = is_converted ? LATE_ETCD_RETRIES : LATE_RETRIES;
+    l->propose_at_ms = propose_at_ms != 0 ? propose_at_ms : lifecycle__after(l, l->now_ms, late);
     if (proposer != self)
         hinder(l, LIFECYCLE_OBSTACLE_PROPOSER, proposer->name);
     else if (members.count < expect && l->now_ms < l->propose_at_ms)

@@ -32,9 +32,8 @@ static bool is_snapshot(const struct etcd_member *member) {
     return member->wal_file_count == 0 || (!wal->has_requests && wal->snapshot.term == 1);
 }
 
-static struct recovery_etcd_member identity_of(const struct etcd_wal *wal) {
-    return (struct recovery_etcd_member){wal->cluster_id, wal->member_id, wal->last_term,
-                                         wal->last_index};
+static struct recovery_etcd_member identity_of(const struct etcd_wal *w) {
+    return (struct recovery_etcd_member){w->cluster_id, w->member_id, w->last_term, w->last_index};
 }
 
 enum status recovery__identify_etcd(struct recovery *r) {

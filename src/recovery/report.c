@@ -26,8 +26,9 @@ enum status recovery__loss(struct recovery *r, enum status status, bool is_accep
                            const char *way_out) {
     r->result.is_complete = false;
     if (!is_accepted && !r->sources->accepts_loss)
-        return FAILURE(r->failure, status, "%s. %s, or pass -accept-loss", r->failure->text,
-                       way_out);
+        return FAILURE(r->failure, status, "%s. %s, or %s", r->failure->text, way_out,
+                       r->sources->is_in_place ? "join the others with --rejoin"
+                                               : "pass -accept-loss");
     recovery__warn(r, "%s", r->failure->text);
     *r->failure->text = '\0';
     return STATUS_OK;

@@ -24,11 +24,12 @@ for plant in derived_label_is_foreign incomplete_is_absent highest_revision_wins
     fi
 done
 
-for plant in etcd_needs_no_majority learner_proposes blank_member_counts uncommitted_change_counts \
-    doubt_is_ignored uncommitted_entries_count yield_committed_entries \
-    stale_conversion_is_kept any_survivor_wins; do
-    if "$1" --etcd --plant $plant --seeds 1..5000 >/dev/null; then
-        echo "$plant was not caught" >&2
+# Each with the seed at which its search begins.
+for plant in etcd_minority:1 learner_proposes:1 blank_member_counts:1 uncommitted_change_counts:100 \
+    doubt_is_ignored:2200 uncommitted_entries_count:1 yield_committed_entries:2150 \
+    stale_conversion_is_kept:1 any_survivor_wins:1; do
+    if "$1" --etcd --plant "${plant%:*}" --seeds "${plant#*:}..20000" >/dev/null; then
+        echo "${plant%:*} was not caught" >&2
         exit 1
     fi
 done

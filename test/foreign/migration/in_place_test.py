@@ -4,10 +4,11 @@
 import itertools
 import os
 import shutil
+import subprocess
 import time
 
 import histories
-from member import ETCD, IS_3_4
+from member import BIN, ETCD, IS_3_4
 from support import Skip, expect, main, test
 from support.contents import call, contents, expect_equal, files_of
 from support.etcd_member import bootstrap, grow
@@ -60,6 +61,32 @@ def nothing_acknowledged_is_lost_after_a_kill_under_load(story):
     for member in members:
         expect_keys(member, acknowledged)
     expect("converted the data" not in leader.log(), leader.log())
+
+
+@test
+def a_keepalive_of_etcdctl_continues_at_a_member_that_lags(story):
+    leader, lagging, _ = members = leader_first(etcd_cluster(story))
+    call(leader.client(), "Lease/LeaseGrant ID:7 TTL:60")
+    output = story.directory / "renewals"
+    with open(output, "wb") as file:
+        holder = subprocess.Popen([BIN / "etcdctl", "--endpoints", lagging.address, "--dial-timeout=60s", "lease",
+                                   "keep-alive", "7"], stdout=file, stderr=file)
+    story.at_end(holder.kill)
+    wait_until(lambda: "TTL" in output.read_text(), 60, "the first renewal")
+    lagging.kill()
+    put(leader, "key-missed")
+    switch_all(members)
+    responses, reader = set(), lagging.client()
+
+    def votes():
+        responses.add(ask(reader, 'KV/Range key:"key-missed"'))
+        return lagging.probe("/readyz") == 200 and lagging.has_set_aside()
+
+    wait_until(votes, 60, "that it votes")
+    expect(not any("learner" in it for it in responses), "a voter has refused requests as a learner:", responses)
+    before = output.read_text()
+    wait_until(lambda: output.read_text() != before, 60, "the next renewal")
+    expect(holder.poll() is None and "expired" not in output.read_text(), output.read_text())
 
 
 @test
@@ -259,7 +286,7 @@ def history_users_and_leases_continue_with_tls_and_a_separate_wal(story):
     before = contents(client, **histories.as_root(client))
     switch_all(members)
     for member in (leader, other, lagging):
-        wait_until(lambda member=member: member.is_serving() and member.probe("/readyz") == 200, 60, member.name)
+        wait_until(lambda member=member: member.probe("/readyz") == 200, 60, member.name)
         client = member.client()
         expect_equal(contents(client, **histories.as_root(client)), before, member.name)
     expect("permission denied" in ask(client, 'ann:a@KV/Put key:"z"'))

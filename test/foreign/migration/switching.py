@@ -36,7 +36,11 @@ class Member(etcd_member.Member):
         return self.run()
 
     def probe(self, path):
-        return request(self.metrics_port, path)[0]
+        """None: the port is closed."""
+        try:
+            return request(self.metrics_port, path)[0]
+        except OSError:
+            return None
 
     def expect_waiting(self, connected, needed):
         """It stays so for longer than a majority would need to start."""
@@ -58,7 +62,7 @@ def add(story, members, name, is_learner=False, **flags):
     new = Member(story, name, **flags)
     new.etcd_id = members[0].member("Add", peerURLs=new.peer_urls(), isLearner=is_learner).member.ID
     new.join(*members)
-    wait_until(lambda: name in members[0].members(), 60, f"that {name} has started")
+    new.wait_for_log("ready to serve client requests", 60)
     return new
 
 
