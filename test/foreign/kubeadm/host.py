@@ -34,7 +34,8 @@ def make_bridge():
 
 
 class Host:
-    def __init__(self, story, number):
+    def __init__(self, story, number, is_patched):
+        self.is_patched = is_patched
         self.name, self.ip = f"cp{number}", f"{SUBNET}.{number}"
         self.root = story.directory / self.name
         self.data_dir = self.root / "var/lib/etcd"
@@ -99,7 +100,11 @@ class Host:
             return
         if not (manifest := self.manifest(pod)):
             return
-        command = manifest["spec"]["containers"][0]["command"]
+        container = manifest["spec"]["containers"][0]
+        command = container["command"]
+        if "/phalanx:" in container["image"]:
+            expect(command[0] == "etcd", command)
+            command[0] = "phalanx-etcd"  # which is the image's etcd
         with open(self.root / f"{pod}.log", "ab") as log:
             self._pods[pod] = subprocess.Popen(
                 [*self._inside, *DIE_WITH_THE_TEST, *command],
@@ -116,6 +121,9 @@ class Host:
     def start(self, pod):
         with self._lock:
             self._held.discard(pod)
+
+    def pid(self, pod):
+        return self._pods[pod].pid
 
     def has_exited(self, pod):
         return self._pods[pod].poll() is not None

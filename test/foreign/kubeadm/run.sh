@@ -19,6 +19,7 @@ if [ "$only" != etcd ]; then
     unset ETCD_CONTROL
     /usr/bin/python3 test/foreign/kubeadm/runbook_test.py
     /usr/bin/python3 test/foreign/kubeadm/kubeadm_test.py
+    /usr/bin/python3 test/foreign/kubeadm/switch_test.py
 fi
 if [ "$only" != phalanx ]; then
     echo "kubeadm: on etcd"
