@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Converts a large snapshot of etcd, then lets a new member fetch the same data. Keys are random.
+"""Converts a large snapshot of etcd, then lets a new member fetch the same data. Then measures how
+long writes pause when three members convert in place. Keys are random.
 
 SNAPSHOT names a file to keep the snapshot in, for later runs."""
 
@@ -11,8 +12,9 @@ import shutil
 import subprocess
 import time
 
-from member import ETCD, PHALANX, Member, cluster
+from member import ETCD, PHALANX, Member, cluster, start_all
 from support import expect, main, test
+from support.client import Client
 from support.contents import call
 from support.proto import etcd_kv
 from support.scene import ask
@@ -20,17 +22,18 @@ from support.story import CLI, wait_until
 
 MEGABYTES = int(os.environ.get("MEGABYTES", "2048"))
 VALUE_BYTES = int(os.environ.get("VALUE_BYTES", "1900"))
+PAUSE_MEGABYTES, PAUSE_S_MAX = 500, 5
 PUTS_AT_ONCE = min(500, 10**6 // VALUE_BYTES)
 
 
-def make_snapshot(story):
+def make_snapshot(story, megabytes):
     etcd = Member(story, "old").start(ETCD, f"--quota-backend-bytes={2**36}", "--unsafe-no-fsync",
                                       "--max-txn-ops=500", "--snapshot-count=100",
                                       "--snapshot-catchup-entries=10", "--log-level=error")
     txn = etcd_kv.TxnRequest()
     for _ in range(PUTS_AT_ONCE):
         txn.success.add().request_put.value = story.random.randbytes(VALUE_BYTES)
-    for _ in range(MEGABYTES * 2**20 // (VALUE_BYTES * PUTS_AT_ONCE)):
+    for _ in range(megabytes * 2**20 // (VALUE_BYTES * PUTS_AT_ONCE)):
         for op in txn.success:
             op.request_put.key = b"/registry/pods/%016x" % story.random.getrandbits(64)
         etcd.client.call("etcdserverpb.KV/Txn", txn, etcd_kv.TxnResponse, timeout=120)
@@ -72,7 +75,7 @@ def join(first, second):
 def converting_takes_at_most_twice_as_long_as_joining(story):
     path = pathlib.Path(os.environ.get("SNAPSHOT", story.directory / "etcd.db"))
     if not path.exists():
-        shutil.move(make_snapshot(story), path)
+        shutil.move(make_snapshot(story, MEGABYTES), path)
     first, second = cluster(story, "ab")
     converted_s, peak_mb, shown = convert(path, first.data_dir)
     first.cluster = f"a={first.peer_url}"
@@ -81,6 +84,39 @@ def converting_takes_at_most_twice_as_long_as_joining(story):
               f"new member {joined_s:.1f} s, ratio {converted_s / joined_s:.2f}")
     expect(converted_s <= 2 * joined_s and peak_mb < 128)
     expect("[###" in shown, "no progress bar:", shown)
+
+
+def cpu_seconds(process):
+    fields = pathlib.Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+@test
+def writes_pause_briefly_when_a_cluster_converts_in_place(story):
+    """The members share one machine and one disk. One lags, so it has to fetch the state."""
+    path = make_snapshot(story, PAUSE_MEGABYTES)
+    members = start_all([member.restore_with_etcdutl(path) for member in cluster(story)])
+    members[2].kill()
+    last = call(members[0].wait_until_ready().client, 'KV/Put key:"last"').header.revision
+    os.sync()
+    began = time.monotonic()
+    for member in members:
+        member.kill()
+    for member in members:
+        member.launch(PHALANX)
+
+    def write():
+        client = Client(members[0].address)  # without the backoff of an older connection
+        said = ask(client, 'KV/Put key:"next"')
+        client.close()
+        return said if said.startswith("header") else time.sleep(0.05)
+
+    said = wait_until(write, 600, "a write")
+    pause_s = time.monotonic() - began
+    story.say(f"{PAUSE_MEGABYTES} MiB: writes paused for {pause_s:.1f} s, with {cpu_seconds(members[0].process):.1f} s "
+              f"of CPU on one member and a load average of {os.getloadavg()[0]:.1f}")
+    expect(int(said.split()[3]) == last + 1, said)
+    expect(pause_s < PAUSE_S_MAX)
 
 
 if __name__ == "__main__":
