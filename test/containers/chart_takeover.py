@@ -1,14 +1,22 @@
 """The Helm chart takes over a running etcd with users, in the layout of Bitnami's chart."""
 
+import json
+
 from chart_stages import replace_a_volume
 from release import CHART, REPOSITORY, SMALL, Release, documented, start_node
 from support import expect
+from support.tls import Authority
 
 TAKEOVER = "--set takeover.statefulSet=store-etcd"
 
 
 def install_etcd(release, flags):
     release.run(f"helm install store test/containers/etcd_chart --set image={release.node.images['etcd']} {flags}")
+
+
+def remove(release):
+    release.run("helm uninstall store --wait --cascade foreground; kubectl delete pod,pvc --all; "
+                "kubectl delete secret,networkpolicy -l app.kubernetes.io/instance=store")
 
 
 def refuse_what_would_be_lost(release):
@@ -18,7 +26,7 @@ def refuse_what_would_be_lost(release):
     release.expect_refusal("--set plaintext=true", "with an empty one")
     done = release.attempt(f"helm install other {CHART} --set takeover.statefulSet=misspelled")
     expect("nothing to take over" in done.stderr, done)
-    release.run("helm uninstall store --wait --cascade foreground; kubectl delete pvc --all")
+    remove(release)
 
 
 def start_etcd(release):
@@ -78,6 +86,31 @@ def turn_on_the_key(release):
     release.run("helm test store")
 
 
+def keep_the_certificates(node):
+    """etcd requires client certificates of the operator's CA."""
+    release = Release(node, "store", "store-etcd")
+    own = Authority(node.folder, "ca").issue("shop", "DNS:store-etcd", "DNS:store-etcd.default.svc.cluster.local",
+                                             "DNS:*.store-etcd-headless.default.svc.cluster.local")
+    release.certificates = "/opt/own"
+    node.run(f"mkdir /opt/own; cd /opt/own; cp {own.ca} ca.pem; cp {own.cert} shop.pem; cp {own.key} shop.key; "
+             "kubectl create secret generic own --from-file .")
+    variables = {"ETCD_CERT_FILE": "/own/shop.pem", "ETCD_KEY_FILE": "/own/shop.key",
+                 "ETCD_TRUSTED_CA_FILE": "/own/ca.pem", "ETCD_CLIENT_CERT_AUTH": "true"}
+    node.run("cat >/opt/own.json", json.dumps({
+        "extraEnv": [{"name": name, "value": value} for name, value in variables.items()],
+        "extraVolumes": [{"name": "own", "secret": {"secretName": "own"}}],
+        "extraVolumeMounts": [{"name": "own", "mountPath": "/own"}]}))
+    install_etcd(release, "-f /opt/own.json --set tls=true --wait --timeout 15m")
+    release.resolve()
+    release.etcdctl("put hello world")
+    node.kubectl("annotate secret/store-etcd networkpolicy/store-etcd helm.sh/resource-policy=keep")
+    release.expect_refusal(f"{TAKEOVER} --set plaintext=true", "ETCD_CERT_FILE", "ETCD_TRUSTED_CA_FILE")
+    with release.writing("the takeover with TLS", timeout=2):
+        release.run(f"helm upgrade store {CHART} {TAKEOVER} -f /opt/own.json --wait --timeout 15m; helm test store")
+    release.expect_voters(3)
+    expect(release.attempt(f"etcdctl --endpoints {release.url()} --cacert /opt/own/ca.pem get hello").returncode != 0)
+
+
 def chart_takeover(story):
     release = Release(start_node(story), "store", "store-etcd")
     refuse_what_would_be_lost(release)
@@ -85,3 +118,5 @@ def chart_takeover(story):
     operate(release)
     replace_a_volume(release)
     turn_on_the_key(release)
+    remove(release)
+    keep_the_certificates(release.node)

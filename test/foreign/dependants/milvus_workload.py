@@ -27,8 +27,8 @@ def find(number):
 server = MilvusServer()
 server.set_base_dir(os.getcwd())
 server.config.extra_configs.update({
-    "etcd.endpoints": ",".join(ADDRESSES), "etcd.use.embed": "false", "common.session.ttl": 30 * SLOWNESS,
-    "common.gracefulStopTimeout": 5})
+    "etcd.endpoints": ",".join(ADDRESSES), "etcd.use.embed": "false", "common.gracefulStopTimeout": 5,
+    "common.session.ttl": 30 * min(SLOWNESS, 2)})  # the restart waits until the old session has expired
 start()
 collection = Collection("vectors", SCHEMA)
 collection.create_index("vector", {"index_type": "FLAT", "metric_type": "L2"})

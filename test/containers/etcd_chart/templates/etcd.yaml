@@ -1,6 +1,7 @@
 {{- $name := printf "%s-etcd" .Release.Name }}
 {{- $domain := printf "%s-headless.%s.svc.cluster.local" $name .Release.Namespace }}
 {{- $labels := dict "app.kubernetes.io/name" "etcd" "app.kubernetes.io/instance" .Release.Name "app.kubernetes.io/component" "etcd" | toJson }}
+{{- $scheme := .Values.tls | default false | ternary "https" "http" }}
 {{- range list "" "-headless" }}
 apiVersion: v1
 kind: Service
@@ -54,10 +55,11 @@ spec:
             - {name: ETCD_NAME, value: $(MY_POD_NAME)}
             - {name: ETCD_DATA_DIR, value: /bitnami/etcd/data}
             - {name: ETCD_ROOT_PASSWORD, valueFrom: {secretKeyRef: {name: {{ $name }}, key: etcd-root-password}}}
-            - {name: ETCD_LISTEN_CLIENT_URLS, value: "http://0.0.0.0:2379"}
+            - {name: ETCD_LISTEN_CLIENT_URLS, value: "{{ $scheme }}://0.0.0.0:2379"}
+            - {name: ETCD_LISTEN_METRICS_URLS, value: "http://0.0.0.0:9090"}
             - {name: ETCD_LISTEN_PEER_URLS, value: "http://0.0.0.0:2380"}
             - name: ETCD_ADVERTISE_CLIENT_URLS
-              value: http://$(MY_POD_NAME).{{ $domain }}:2379,http://{{ $name }}.{{ .Release.Namespace }}.svc.cluster.local:2379
+              value: {{ $scheme }}://$(MY_POD_NAME).{{ $domain }}:2379,{{ $scheme }}://{{ $name }}.{{ .Release.Namespace }}.svc.cluster.local:2379
             - {name: ETCD_INITIAL_ADVERTISE_PEER_URLS, value: "http://$(MY_POD_NAME).{{ $domain }}:2380"}
             - {name: ETCD_INITIAL_CLUSTER_TOKEN, value: etcd-cluster-k8s}
             - name: ETCD_INITIAL_CLUSTER
@@ -66,13 +68,21 @@ spec:
             {{- with .Values.quota }}
             - {name: ETCD_QUOTA_BACKEND_BYTES, value: {{ quote . }}}
             {{- end }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
           {{- if .Values.preStop }}
           lifecycle: {preStop: {exec: {command: [/opt/bitnami/scripts/etcd/prestop.sh]}}}
           {{- end }}
           ports: [{name: client, containerPort: 2379}, {name: peer, containerPort: 2380}]
-          readinessProbe: {httpGet: {path: /readyz, port: client}, periodSeconds: 2, timeoutSeconds: 5}
+          readinessProbe: {httpGet: {path: /readyz, port: 9090}, periodSeconds: 2, timeoutSeconds: 5}
           resources: {requests: {cpu: 100m}}
-          volumeMounts: [{name: data, mountPath: /bitnami/etcd}]
+          volumeMounts:
+            - {name: data, mountPath: /bitnami/etcd}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+      volumes: {{ .Values.extraVolumes | default list | toJson }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
