@@ -1,8 +1,11 @@
 """A standalone Milvus with its metadata in the store. Each step changes that metadata, and inserts and finds a vector.
-At the end Milvus restarts, and so reads all of it again."""
+At the end Milvus is killed and restarted, and so reads all of it again."""
 
+import contextlib
+import json
 import os
 import time
+import urllib.request
 
 from milvus import MilvusServer
 from pymilvus import Collection, CollectionSchema, DataType, FieldSchema, connections
@@ -18,6 +21,15 @@ def start():
     connections.connect(host="127.0.0.1", port=server.listen_port)
 
 
+def sessions():
+    """The leased keys, from any member that is running."""
+    for address in ADDRESSES:
+        request = b'{"key": "AA==", "range_end": "AA=="}'
+        with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{address}/v3/kv/range", request) as response:
+            return [item for item in json.load(response)["kvs"] if "lease" in item]
+    raise AssertionError("no member responds")
+
+
 def find(number):
     hits = collection.search([[number, 0]], "vector", {"metric_type": "L2"}, limit=1, consistency_level="Strong",
                              timeout=TIMEOUT)
@@ -27,8 +39,8 @@ def find(number):
 server = MilvusServer()
 server.set_base_dir(os.getcwd())
 server.config.extra_configs.update({
-    "etcd.endpoints": ",".join(ADDRESSES), "etcd.use.embed": "false", "common.gracefulStopTimeout": 5,
-    "common.session.ttl": 30 * min(SLOWNESS, 2)})  # the restart waits until the old session has expired
+    "etcd.endpoints": ",".join(ADDRESSES), "etcd.use.embed": "false",
+    "common.session.ttl": 30 * min(SLOWNESS, 2)})
 start()
 collection = Collection("vectors", SCHEMA)
 collection.create_index("vector", {"index_type": "FLAT", "metric_type": "L2"})
@@ -44,11 +56,11 @@ for count in numbers():
     time.sleep(1)
 
 collection.flush()
-collection.release()  # or the shutdown waits for another node to take it
 connections.remove_connection("default")
-server.server_proc.terminate()
-server.server_proc.wait()
+server.server_proc.kill()
 server.stop()
+while sessions():  # the new Milvus would call the old one's components, and fail
+    time.sleep(1)
 start()
 collection = Collection("vectors")
 collection.load()
