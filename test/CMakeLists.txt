@@ -142,6 +142,13 @@ if(PHALANX_FUZZ)
     set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT ${timeout})
   endforeach()
   target_link_options(fuzz_import PRIVATE -Wl,--wrap=cli_batch_add)
+else()
+  # Other builds only compile them, so that a changed interface is noticed at once.
+  file(GLOB files CONFIGURE_DEPENDS fuzz/*_fuzz.c)
+  add_library(fuzz-objects OBJECT ${files})
+  phalanx_include(fuzz-objects PRIVATE src cmd test)
+  target_link_libraries(fuzz-objects PRIVATE phalanx_flags phalanx_version phalanx_proto upb)
+  add_dependencies(check-programs fuzz-objects)
 endif()
 
 add_subdirectory(schedule) # last, because it looks at all tests
