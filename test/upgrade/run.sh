@@ -51,7 +51,7 @@ use_version_before 2.3.0
 /usr/bin/python3 test/upgrade/upgrade_test.py origins_begin_once_all_members_are_upgraded \
     the_previous_version_keeps_origins_or_refuses_them
 
-# The server still has the code that takes over clusters of 2.1.
+# Clusters of 2.1 still upgrade directly: with TLS, all members stop for that.
 use_version_before 2.2.0
 /usr/bin/python3 test/upgrade/members_test.py
 /usr/bin/python3 test/upgrade/listeners_test.py
