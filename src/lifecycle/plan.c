@@ -6,9 +6,8 @@
  * another state of its family, are witnesses. Any two majorities share a node, and bootstrap lets
  * that node help with one cluster only.
  *
- * Members of etcd that have converted their own data need a majority of etcd's voters instead, and
- * none with a newer log. So etcd could have elected the proposer, which has every acknowledged write
- * (thesis 3.6.1), and the members that still run etcd can commit nothing. */
+ * Converted members of etcd need a majority of its voters instead, none with a newer log. So etcd
+ * could have elected the proposer (thesis 3.6.1), and what still runs etcd can commit nothing. */
 #include "lifecycle/internal.h"
 
 #include <stdio.h>
@@ -17,7 +16,7 @@
 /* How long a majority waits for the remaining nodes, in multiples of retry_ms. One of those may
  * have newer data. */
 #define LATE_RETRIES 25
-/* The same for members of etcd. A majority has every acknowledged write, and clients are waiting. */
+/* The same for members of etcd. Their majority has every acknowledged write. */
 #define LATE_ETCD_RETRIES 5
 
 static void hinder(struct lifecycle *l, enum lifecycle_obstacle obstacle, const char *name) {
