@@ -4,6 +4,7 @@
 The stored member `behind` lacks the key "acknowledged", and only `ahead` has "uncommitted". Their stored
 names and addresses are those of another day, so the flags count."""
 
+import re
 import shutil
 
 from support import expect, main, test
@@ -54,6 +55,15 @@ def a_stale_conversion_is_repeated_and_a_forced_one_is_bumped(story):
     behind.kill()
     keys = keys_of(behind.run(force_new_cluster="true"))
     expect("acknowledged" in keys and keys["probe"] > 10**9, keys)
+
+
+@test
+def promotions_count_that_etcd_3_5_has_recorded_only_for_raft(story):
+    behind = stored_members(story)[2]
+    database = behind.data_dir / "member/snap/db"
+    database.write_bytes(re.sub(rb'"clientURLs":\[.*?\]', lambda it: b'"isLearner":true'.ljust(len(it[0])),
+                                database.read_bytes()))
+    behind.run().wait_for_log(WAITS, 60)
 
 
 if __name__ == "__main__":
