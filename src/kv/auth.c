@@ -201,26 +201,24 @@ enum status kv__role_save(struct kv_machine *m, struct bytes name, const struct 
 
 /* ---- Names --------------------------------------------------------------------------------- */
 
-/* The names of a table, sorted. They outlive changes of the table if they are copied. */
-static enum status names_of(struct kv_machine *m, enum kv_table table, struct arena *arena,
-                            const struct bytes **ret_names, size_t *ret_count) {
-    struct kv_internal_key from = key_of(table, (struct bytes){0});
-    struct bytes *names = NULL;
-    size_t count = 0;
-    size_t capacity = 0;
+enum status kv__auth_each_name(struct kv_machine *m, enum kv_auth_read_kind list,
+                               kv_key_visit *visit, void *context) {
+    const uint8_t table = list == KV_AUTH_USERS ? KV_TABLE_USER : KV_TABLE_ROLE;
     struct kv_cursor cursor;
-    enum status status = kv__cursor_seek(&cursor, &m->view, kv__internal_key(&from));
+    enum status status = kv__cursor_seek(&cursor, &m->view, bytes_of(&table, 1));
     while (status == STATUS_OK && cursor.key.data[0] == table) {
-        if (count == capacity && !(names = arena_grow(arena, names, sizeof *names, &capacity)))
-            return STATUS_NO_MEMORY;
-        names[count] = arena_copy(arena, bytes_of(cursor.key.data + 1, cursor.key.len - 1));
-        if (!names[count++].data)
-            return STATUS_NO_MEMORY;
-        status = kv__cursor_next(&cursor);
+        status = visit(context, bytes_of(cursor.key.data + 1, cursor.key.len - 1));
+        if (status == STATUS_OK)
+            status = kv__cursor_next(&cursor);
     }
-    *ret_names = names;
-    *ret_count = count;
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
+/* The copy outlives changes of the table. */
+static enum status copy_name(void *context, struct bytes name) {
+    struct kv_keys *names = context;
+    name = arena_copy(names->memory, name);
+    return name.data ? kv__keys_add(names, name) : STATUS_NO_MEMORY;
 }
 
 /* ---- Changes ------------------------------------------------------------------------------- */
@@ -360,16 +358,15 @@ static enum status add_role(struct kv_machine *m, const struct kv_auth_request *
 
 static enum status take_from_users(struct kv_machine *m, struct bytes role,
                                    struct kv_response *response) {
-    const struct bytes *names;
-    size_t count;
-    enum status status = names_of(m, KV_TABLE_USER, &m->scratch, &names, &count);
-    for (size_t i = 0; status == STATUS_OK && i < count; i++) {
+    struct kv_keys names = {.memory = &m->scratch};
+    enum status status = kv__auth_each_name(m, KV_AUTH_USERS, copy_name, &names);
+    for (size_t i = 0; status == STATUS_OK && i < names.count; i++) {
         struct kv_user user;
-        status = kv__user_find(m, names[i], &user);
+        status = kv__user_find(m, names.keys[i], &user);
         if (status != STATUS_OK || !kv__user_has_role(&user, role))
             continue;
         remove_role(&user, role);
-        status = kv__user_save(m, names[i], &user, response);
+        status = kv__user_save(m, names.keys[i], &user, response);
     }
     return status;
 }
@@ -492,9 +489,13 @@ static enum status read_role(struct kv_machine *m, struct bytes name,
     return STATUS_OK;
 }
 
-static enum status read_names(struct kv_machine *m, enum kv_table table,
+static enum status read_names(struct kv_machine *m, enum kv_auth_read_kind list,
                               struct kv_auth_response *auth) {
-    return names_of(m, table, &m->results, &auth->names, &auth->name_count);
+    struct kv_keys names = {.memory = &m->results};
+    enum status status = kv__auth_each_name(m, list, copy_name, &names);
+    auth->names = names.keys;
+    auth->name_count = names.count;
+    return status;
 }
 
 void kv__auth_read(struct kv_machine *m, const struct kv_auth_request *read,
@@ -504,9 +505,9 @@ void kv__auth_read(struct kv_machine *m, const struct kv_auth_request *read,
     switch (read->read) {
     case KV_AUTH_STATUS: return;
     case KV_AUTH_USER: status = read_user(m, read->user, response); break;
-    case KV_AUTH_USERS: status = read_names(m, KV_TABLE_USER, &response->auth); break;
     case KV_AUTH_ROLE: status = read_role(m, read->role, response); break;
-    case KV_AUTH_ROLES: status = read_names(m, KV_TABLE_ROLE, &response->auth); break;
+    case KV_AUTH_USERS:
+    case KV_AUTH_ROLES: status = read_names(m, read->read, &response->auth); break;
     case KV_AUTH_LOGIN:
         status = m->auth.is_enabled ? read_user(m, read->user, response)
                                     : refuse(response, KV_PROBLEM_AUTH_DISABLED);

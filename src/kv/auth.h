@@ -11,7 +11,7 @@
 #ifndef PHALANX_KV_AUTH_H
 #define PHALANX_KV_AUTH_H
 
-#include "kv/machine.h"
+#include "kv/lease.h"
 
 /* Each request of a user reads the user's record and those of its roles. */
 #define KV_AUTH_RECORD_BYTES_MAX (64 * KIB)
@@ -49,6 +49,10 @@ MUST_USE enum status kv__user_save(struct kv_machine *m, struct bytes name,
                                    const struct kv_user *user, struct kv_response *response);
 MUST_USE enum status kv__role_save(struct kv_machine *m, struct bytes name,
                                    const struct kv_role *role, struct kv_response *response);
+
+/* Visits the names of KV_AUTH_USERS or KV_AUTH_ROLES in order. */
+MUST_USE enum status kv__auth_each_name(struct kv_machine *m, enum kv_auth_read_kind list,
+                                        kv_key_visit *visit, void *context);
 
 bool kv__user_has_role(const struct kv_user *user, struct bytes role);
 

@@ -230,19 +230,24 @@ enum status kv_machine_leases(struct kv_machine *m, kv_lease_visit *visit, void 
 }
 
 struct ids {
+    struct arena *memory;
     int64_t *ids;
     size_t count;
+    size_t capacity;
 };
 
 static enum status add_id(void *context, const struct kv_lease *lease) {
     struct ids *ids = context;
+    if (ids->count == ids->capacity &&
+        !(ids->ids = arena_grow(ids->memory, ids->ids, sizeof *ids->ids, &ids->capacity)))
+        return STATUS_NO_MEMORY;
     ids->ids[ids->count++] = lease->id;
     return STATUS_OK;
 }
 
 static enum status read_all(struct kv_machine *m, struct kv_response *response) {
-    struct ids ids = {.ids = arena_take(&m->results, (m->meta.lease_count + 1) * sizeof *ids.ids)};
-    enum status status = ids.ids ? kv_machine_leases(m, add_id, &ids) : STATUS_NO_MEMORY;
+    struct ids ids = {.memory = &m->results};
+    enum status status = kv_machine_leases(m, add_id, &ids);
     response->leases = ids.ids;
     response->lease_count = ids.count;
     return status;

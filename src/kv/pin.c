@@ -8,13 +8,19 @@
 
 /* ---- On the machine's thread ----------------------------------------------------------------- */
 
+static bool lists_names(const struct kv_request *request) {
+    enum kv_auth_read_kind read = request->auth.read;
+    return request->operation == KV_LEASE_LIST ||
+           (request->operation == KV_LEASE_READ && request->wants_keys) ||
+           (request->operation == KV_AUTH_READ && (read == KV_AUTH_USERS || read == KV_AUTH_ROLES));
+}
+
 /* Reads whose cost depends on the data, and that have no side effect. */
 static bool may_be_large(const struct kv_request *request) {
     enum kv_operation operation = request->operation;
     return operation == KV_GET || operation == KV_SCAN || operation == KV_RANGE ||
-           operation == KV_READ_TXN || operation == KV_HASH || operation == KV_LEASE_LIST ||
-           operation == KV_ORIGINS || operation == KV_REVISION_AT ||
-           (operation == KV_LEASE_READ && request->wants_keys);
+           operation == KV_READ_TXN || operation == KV_HASH || operation == KV_ORIGINS ||
+           operation == KV_REVISION_AT || lists_names(request);
 }
 
 bool kv_machine_try_read(struct kv_machine *m, const struct kv_request *request, size_t work_max,
@@ -132,9 +138,10 @@ static enum status hash(struct kv_pin *pin, struct kv_response *response) {
     return status;
 }
 
-static bool is_valid_range(struct kv_machine *m, const struct kv_request *request) {
+static bool is_valid_list(struct kv_machine *m, const struct kv_request *request) {
     struct kv_response refusal = {0};
-    return (request->operation == KV_RANGE || request->operation == KV_HASH) &&
+    return (request->operation == KV_RANGE || request->operation == KV_HASH ||
+            lists_names(request)) &&
            kv__range_problem(m, request->range.revision) == KV_PROBLEM_NONE &&
            kv__permission_check(m, request, &refusal) == STATUS_OK &&
            refusal.problem == KV_PROBLEM_NONE;
@@ -146,15 +153,15 @@ void kv_pin_read(struct kv_pin *pin, const struct kv_output *output,
     enum kv_operation operation = pin->request->operation;
     struct kv_response response = {.revision = m->meta.revision, .term = m->meta.applied_term};
     pin->output = output;
-    if (!is_valid_range(m, pin->request))
+    if (!is_valid_list(m, pin->request))
         kv_machine_read(m, pin->request, &response);
     else if (operation == KV_HASH)
         response.status = hash(pin, &response);
-    else
+    else if (operation == KV_RANGE)
         response.status = kv__pin_list(pin, &response);
+    else
+        response.status = kv__pin_names(pin, &response);
     if (pin->failure != STATUS_OK)
         response.status = pin->failure;
-    if (operation == KV_LEASE_READ)
-        response.ttl_s = pin->ttl_s;
     *ret_response = response;
 }

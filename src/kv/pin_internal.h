@@ -30,6 +30,9 @@ MUST_USE enum status kv__pin_walk(struct kv_pin *pin, struct kv_walk *walk, kv_i
 /* Sends the request's range to the output, and fills `response->result`. */
 MUST_USE enum status kv__pin_list(struct kv_pin *pin, struct kv_response *response);
 
+/* The same for the keys of a lease, and for all leases, users or roles. */
+MUST_USE enum status kv__pin_names(struct kv_pin *pin, struct kv_response *response);
+
 /* The `read_range` of a pin's machine. STATUS_ABORTED: the status is in `failure`, because
  * STATUS_BUSY means something else to a transaction. */
 kv_range_reader kv__pin_range;

@@ -28,6 +28,9 @@ enum {
     OP_DELETE = BYTES(3),
     OP_TXN = BYTES(4),
     STREAM_RANGE = BYTES(1),
+    LEASE_KEY = BYTES(5),
+    LIST_ITEM = BYTES(2), /* of leases, users and roles */
+    LEASE_ID = NUMBER(1),
 };
 
 static const struct {
@@ -133,6 +136,25 @@ static void put_results(struct wire_writer *w, const struct kv_result *txn) {
 
 const struct rpc__appender rpc__etcd_appender = {item_bytes, put_item, put_results, 0};
 const struct rpc__appender rpc__etcd_delete_appender = {item_bytes, put_item, put_only_result, 1};
+
+static size_t name_bytes(const struct kv_item *item) {
+    return field_bytes(item->key.len + number_bytes(item->lease));
+}
+
+static void put_lease_key(struct wire_writer *w, const struct kv_item *item) {
+    put_string(w, LEASE_KEY, item->key);
+}
+
+/* It has either a name or a lease. */
+static void put_listed(struct wire_writer *w, const struct kv_item *item) {
+    put_number(w, LIST_ITEM, (int64_t)(item->key.len + number_bytes(item->lease)));
+    wire_put(w, item->key.data, item->key.len);
+    put_number(w, LEASE_ID, item->lease);
+}
+
+const struct rpc__appender rpc__etcd_lease_key_appender = {name_bytes, put_lease_key, put_results,
+                                                           0};
+const struct rpc__appender rpc__etcd_list_appender = {name_bytes, put_listed, put_results, 0};
 
 grpc_slice rpc__etcd_page_prefix(size_t bytes) {
     char prefix[1 + WIRE_VARINT_BYTES_MAX];

@@ -1,9 +1,13 @@
-/* Large range responses on the wire. upb encodes and decodes only whole messages, which takes three
+/* Large ranges and lists on the wire. upb encodes and decodes only whole messages, which takes three
  * times their size in memory. */
 #ifndef PHALANX_RPC_ETCD_RANGE_WIRE_H
 #define PHALANX_RPC_ETCD_RANGE_WIRE_H
 
 #include "rpc/etcd/service.h"
+
+/* For LeaseTimeToLive, and for the lists of leases, users and roles. */
+extern const struct rpc__appender rpc__etcd_lease_key_appender;
+extern const struct rpc__appender rpc__etcd_list_appender;
 
 /* What a stream needs to know of a RangeResponse. Borrows from it. */
 struct rpc__etcd_page {

@@ -1,5 +1,7 @@
 #include "rpc/etcd/service.h"
 
+#include "rpc/etcd/range_wire.h"
+
 #include <stdlib.h>
 
 #define TXN_OPS_DEFAULT 128
@@ -43,10 +45,12 @@ static const struct rpc__method methods[] = {
     {"/etcdserverpb.Lease/LeaseTimeToLive", RPC__UNARY, RPC__BY_REQUEST, RPC__LARGE,
      .on_call = rpc__kv_on_call, .flags = RPC__PIPELINED,
      .codec =
-         CODEC(.decode = rpc__etcd_decode_time_to_live, .encode = rpc__etcd_encode_time_to_live)},
+         CODEC(.decode = rpc__etcd_decode_time_to_live, .encode = rpc__etcd_encode_time_to_live),
+     .appender = &rpc__etcd_lease_key_appender},
     {"/etcdserverpb.Lease/LeaseLeases", RPC__UNARY, RPC__BY_REQUEST, RPC__LARGE,
      .on_call = rpc__kv_on_call, .flags = RPC__PIPELINED,
-     .codec = CODEC(.decode = rpc__etcd_decode_leases, .encode = rpc__etcd_encode_leases)},
+     .codec = CODEC(.decode = rpc__etcd_decode_leases, .encode = rpc__etcd_encode_leases),
+     .appender = &rpc__etcd_list_appender},
     {"/etcdserverpb.Cluster/MemberList", RPC__UNARY, RPC__FOR_USERS, RPC__SMALL,
      .on_call = rpc__members_on_call, .flags = RPC__FORWARDED_AS_CALL | RPC__LISTS_MEMBERS},
     {"/etcdserverpb.Cluster/MemberAdd", RPC__UNARY, RPC__FOR_ROOT, RPC__SMALL,
@@ -142,7 +146,8 @@ static const struct rpc__method methods[] = {
      .codec = CODEC(.decode_auth = rpc__etcd_decode_user_get, .encode = rpc__etcd_encode_names)},
     {"/etcdserverpb.Auth/UserList", RPC__UNARY, RPC__BY_REQUEST, RPC__SMALL,
      .on_call = rpc__kv_on_call, .flags = RPC__PIPELINED,
-     .codec = CODEC(.decode_auth = rpc__etcd_decode_user_list, .encode = rpc__etcd_encode_names)},
+     .codec = CODEC(.decode_auth = rpc__etcd_decode_user_list, .encode = rpc__etcd_encode_names),
+     .appender = &rpc__etcd_list_appender},
     {"/etcdserverpb.Auth/UserDelete", RPC__UNARY, RPC__BY_REQUEST, RPC__SMALL,
      .on_call = rpc__kv_on_call, .flags = RPC__PIPELINED | RPC__AUDITED,
      .codec = CODEC(.decode_auth = rpc__etcd_decode_user_delete, .encode = rpc__etcd_encode_names)},
@@ -161,7 +166,8 @@ static const struct rpc__method methods[] = {
          CODEC(.decode_auth = rpc__etcd_decode_role_get, .encode = rpc__etcd_encode_permissions)},
     {"/etcdserverpb.Auth/RoleList", RPC__UNARY, RPC__BY_REQUEST, RPC__SMALL,
      .on_call = rpc__kv_on_call, .flags = RPC__PIPELINED,
-     .codec = CODEC(.decode_auth = rpc__etcd_decode_role_list, .encode = rpc__etcd_encode_names)},
+     .codec = CODEC(.decode_auth = rpc__etcd_decode_role_list, .encode = rpc__etcd_encode_names),
+     .appender = &rpc__etcd_list_appender},
     {"/etcdserverpb.Auth/RoleDelete", RPC__UNARY, RPC__BY_REQUEST, RPC__SMALL,
      .on_call = rpc__kv_on_call, .flags = RPC__PIPELINED | RPC__AUDITED,
      .codec = CODEC(.decode_auth = rpc__etcd_decode_role_delete, .encode = rpc__etcd_encode_names)},

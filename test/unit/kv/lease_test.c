@@ -2,6 +2,7 @@
 #include "kv/lease.h"
 
 #include "support/operations.h"
+#include "support/pin_reader.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -176,6 +177,44 @@ static void compaction_leaves_leases_alone(void **state) {
     assert_false(applier_get(r, "a").is_found);
 }
 
+/* ---- On a pin ------------------------------------------------------------------------------ */
+
+/* What a pin passes to its output, while a later write changes the state. */
+static const char *listed_on_a_pin(struct applier *r, struct kv_request request) {
+    static char text[256];
+    struct kv_pin *pin;
+    struct arena memory = {0};
+    assert_int_equal(kv_pin_new(r->machine, &request, &pin), STATUS_OK);
+    kv_pin_set_ttl(pin, 9);
+    put_with(r, "later", LEASE);
+    struct kv_response response = pin_read_all(pin, &memory);
+    assert_int_equal(response.status, STATUS_OK);
+    snprintf(text, sizeof text, "%d/%d", (int)response.ttl_s, (int)response.granted_ttl_s);
+    for (size_t i = 0; i < response.result.item_count; i++) {
+        const struct kv_item *item = &response.result.items[i];
+        snprintf(text + strlen(text), sizeof text - strlen(text), " %.*s%d", (int)item->key.len,
+                 item->key.len > 0 ? (const char *)item->key.data : "", (int)item->lease);
+    }
+    kv_pin_free(r->machine, pin);
+    arena_close(&memory);
+    return text;
+}
+
+static void a_pin_passes_sorted_keys_and_leases_to_its_output(void **state) {
+    struct applier *r = *state;
+    struct kv_request keys = {.operation = KV_LEASE_READ, .lease = LEASE, .wants_keys = true};
+    applier_grant(r, LEASE, 60);
+    applier_grant(r, 2, 60);
+    put_with(r, "b", LEASE);
+    applier_flush(r);
+    put_with(r, "a", LEASE);
+    assert_string_equal(listed_on_a_pin(r, keys), "9/60 a0 b0");
+    keys.lease = 2;
+    assert_string_equal(listed_on_a_pin(r, keys), "9/60");
+    assert_string_equal(listed_on_a_pin(r, (struct kv_request){.operation = KV_LEASE_LIST}),
+                        "0/0 2 7");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, applier_setup, applier_teardown)
 
 int main(void) {
@@ -190,6 +229,7 @@ int main(void) {
         TEST(a_lease_without_keys_goes_without_a_revision),
         TEST(an_expiry_ends_only_the_lease_that_it_means),
         TEST(compaction_leaves_leases_alone),
+        TEST(a_pin_passes_sorted_keys_and_leases_to_its_output),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
