@@ -28,6 +28,7 @@ struct watcher {
     int64_t start;              /* as the client asked; 0: from the next revision on */
     struct kv_positions unsent; /* streaming: its events in revision `next` */
     uint32_t sent_count;        /* streaming: of those events */
+    uint32_t span_bytes;        /* as it was charged */
     bool is_read;  /* behind, scanning: the history that is being delivered is for it */
     bool is_quiet; /* behind: the last read had no event for it */
     bool wants_fragments;
@@ -140,6 +141,8 @@ MUST_USE bool watch__send(struct watch_stream *stream, const struct watch_answer
 /* The same for a streaming watcher, which owns its stream while the answer `has_more`. */
 bool watch__can_send_part(const struct watcher *watcher);
 MUST_USE bool watch__send_part(const struct watcher *watcher, const struct watch_answer *answer);
+
+void watch__note_freed(const struct watch_stream *stream, size_t bytes);
 
 void watch__streams_handle_requests(struct watch_engine *engine);
 void watch__streams_tell_progress(struct watch_engine *engine);

@@ -21,9 +21,17 @@ bool watch__send(struct watch_stream *stream, const struct watch_answer *answer)
     return !stream->is_blocked;
 }
 
-/* The words are etcd's, which clients compare. */
+void watch__note_freed(const struct watch_stream *stream, size_t bytes) {
+    const struct watch_ports *ports = &stream->engine->config.ports;
+    if (ports->freed != NULL)
+        ports->freed(ports->context, stream->user, bytes);
+}
+
+/* The words are etcd's where it has any, because clients compare them. */
 static const char *refusal_of(struct watch_stream *stream, const struct watch_wish *wish) {
     struct bytes end = wish->span.end;
+    if (wish->lacks_memory)
+        return WATCH_LACKS_MEMORY_TEXT;
     if (wish->from < 0)
         return "etcdserver: mvcc: required revision has been compacted";
     bool has_end = end.len > 0 && !kv_span_is_open(&wish->span);
@@ -57,11 +65,14 @@ static void expect_progress_answers(struct watch_stream *stream) {
 static bool create(struct watch_stream *stream, const struct watch_wish *wish) {
     int64_t newest = stream->engine->newest;
     const char *refusal = refusal_of(stream, wish);
-    if (refusal != NULL)
-        return watch__send(stream, &(struct watch_answer){.kind = WATCH_REFUSED,
-                                                          .id = WATCH_NO_ID,
-                                                          .revision = newest,
-                                                          .reason = refusal});
+    if (refusal != NULL) {
+        bool is_sent = watch__send(stream, &(struct watch_answer){.kind = WATCH_REFUSED,
+                                                                  .id = WATCH_NO_ID,
+                                                                  .revision = newest,
+                                                                  .reason = refusal});
+        watch__note_freed(stream, is_sent ? watch_wish_bytes(wish) : 0);
+        return is_sent;
+    }
     int64_t id = wish->id != 0 ? wish->id : choose_id(stream);
     if (!watch__send(stream,
                      &(struct watch_answer){.kind = WATCH_CREATED, .id = id, .revision = newest}))

@@ -38,7 +38,19 @@ struct watch_wish {
     bool drops_deletes;
     bool wants_progress;  /* a progress answer from time to time, while there are no events */
     bool wants_fragments; /* handed on with its events */
+    bool lacks_memory;    /* the client may hold no more: refuse it, in its turn. It has no span */
 };
+
+#define WATCH_LACKS_MEMORY_TEXT \
+    "too many watchers: cancel some, use shorter keys, or raise the server's MEMORY_MB"
+
+/* What a watcher takes beside its span. */
+#define WATCH_WATCHER_BYTES ((size_t)448)
+
+/* The memory that a wish holds, from watch_stream_create() until the port `freed` returns it. */
+static inline size_t watch_wish_bytes(const struct watch_wish *wish) {
+    return wish->lacks_memory ? 0 : WATCH_WATCHER_BYTES + wish->span.key.len + wish->span.end.len;
+}
 
 enum watch_answer_kind {
     WATCH_CREATED,
@@ -115,6 +127,9 @@ struct watch_ports {
     void (*delivered)(void *context);
     /* One more request of this stream was handled. NULL: nobody counts them. */
     void (*handled)(void *context, void *user);
+    /* The stream holds so much less of watch_wish_bytes(). Unhandled requests of a stream that
+     * fails or closes are not reported. May be NULL. */
+    void (*freed)(void *context, void *user, size_t bytes);
     /* The changes cannot be read: the stream is to end. It has no watchers any more. */
     void (*fail)(void *context, void *user, enum status status);
 };

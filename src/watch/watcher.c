@@ -3,6 +3,9 @@
 
 #include <stdlib.h>
 
+_Static_assert(sizeof(struct watcher) + sizeof(struct interest) + 64 <= WATCH_WATCHER_BYTES,
+               "with the headers of malloc, and a share of the buckets");
+
 static int watch__compare_ids(const struct watcher *a, const struct watcher *b) {
     return (a->id > b->id) - (a->id < b->id);
 }
@@ -99,6 +102,7 @@ void watch__watcher_new(struct watch_stream *stream, const struct watch_wish *wi
         .id = id,
         .next = next,
         .start = wish->from,
+        .span_bytes = (uint32_t)(wish->span.key.len + wish->span.end.len),
         .wants_fragments = wish->wants_fragments,
         .wants_progress = wish->wants_progress,
         .is_idle = true,
@@ -122,11 +126,13 @@ void watch__watcher_end(struct watcher *watcher) {
     watch__interest_drop(&engine->interests, watcher->interest);
     watcher->interest = NULL;
     watcher->place = WATCH_ENDED;
+    watch__note_freed(stream, watcher->span_bytes);
 }
 
 void watch__watcher_free(struct watcher *watcher) {
     if (watcher->place != WATCH_ENDED)
         watch__watcher_end(watcher);
     RB_REMOVE(watchers_by_id, &watcher->stream->watchers, watcher);
+    watch__note_freed(watcher->stream, WATCH_WATCHER_BYTES);
     free(watcher);
 }

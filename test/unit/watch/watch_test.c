@@ -19,6 +19,7 @@ struct client {
     char heard[512];
     size_t room; /* answers that it takes before it blocks */
     size_t handled;
+    size_t freed_bytes;
     enum status failed;
     uint64_t content;
     bool has_previous;
@@ -74,6 +75,11 @@ static void count_handled(void *context, void *user) {
     ((struct client *)user)->handled++;
 }
 
+static void count_freed(void *context, void *user, size_t bytes) {
+    (void)context;
+    ((struct client *)user)->freed_bytes += bytes;
+}
+
 static void note_failure(void *context, void *user, enum status status) {
     (void)context;
     ((struct client *)user)->failed = status;
@@ -88,6 +94,7 @@ static int start(void **state) {
     (void)state;
     f = fixture_new(&(struct watch_ports){.send = hear_answer,
                                           .handled = count_handled,
+                                          .freed = count_freed,
                                           .fail = note_failure},
                     1000);
     enter(&client);
@@ -248,6 +255,35 @@ static void ends_a_watcher_whose_past_was_compacted(void **state) {
     expect(&client, " +0@6 x0@4 +1@6 1:+a,+a,+a");
     watch_stream_ask_progress(client.stream);
     expect(&client, " =-1@6");
+}
+
+static void reports_the_memory_of_watchers_that_are_gone(void **state) {
+    (void)state;
+    for (int i = 0; i < 5; i++)
+        fixture_put(f, "a");
+    f->compact_revision = 4;
+    watch_settled(&client, "compacted", "", 3);
+    assert_int_equal(client.freed_bytes, strlen("compacted"));
+    watch_settled(&client, "a", "b", 0);
+    client.room = 0;
+    watch_settled(&client, "z", "refused", 0);
+    watch_stream_cancel(client.stream, 0);
+    watch_stream_cancel(client.stream, 1);
+    fixture_settle(f);
+    assert_int_equal(client.freed_bytes, strlen("compacted"));
+    client.room = SIZE_MAX;
+    watch_stream_unblock(client.stream);
+    fixture_settle(f);
+    assert_int_equal(client.freed_bytes, 3 * WATCH_WATCHER_BYTES + strlen("compactedabzrefused"));
+}
+
+static void refuses_a_watcher_without_memory_in_its_turn(void **state) {
+    (void)state;
+    watch(&client, "a", "", 0);
+    watch_stream_create(client.stream, &(struct watch_wish){.lacks_memory = true});
+    watch(&client, "b", "", 0);
+    expect(&client, " +0@1 !" WATCH_LACKS_MEMORY_TEXT " +1@1");
+    assert_int_equal(client.freed_bytes, 0);
 }
 
 static void the_id_of_an_ended_watcher_is_free_once_it_is_cancelled(void **state) {
@@ -487,6 +523,8 @@ int main(void) {
         WATCH_TEST(never_divides_a_revision),
         WATCH_TEST(ends_a_watcher_whose_past_was_compacted),
         WATCH_TEST(the_id_of_an_ended_watcher_is_free_once_it_is_cancelled),
+        WATCH_TEST(reports_the_memory_of_watchers_that_are_gone),
+        WATCH_TEST(refuses_a_watcher_without_memory_in_its_turn),
         WATCH_TEST(chooses_ids_that_are_free),
         WATCH_TEST(refuses_what_makes_no_sense),
         WATCH_TEST(cancels_in_the_order_of_requests),
