@@ -7,6 +7,26 @@
 
 #include <stdlib.h>
 
+/* realloc() and free() in one, as upb wants it. */
+static void *take_memory(upb_alloc *alloc, void *old, size_t old_size, size_t size) {
+    struct rpc__parser *parser = (struct rpc__parser *)alloc;
+    if (size == 0) {
+        free(old);
+        return NULL;
+    }
+    size_t more = size > old_size ? size - old_size : 0;
+    if (more > parser->left_bytes)
+        return NULL;
+    parser->left_bytes -= more;
+    return realloc(old, size);
+}
+
+upb_Arena *rpc__parser_init(struct rpc__parser *parser, size_t bytes_max) {
+    parser->alloc.func = take_memory;
+    parser->left_bytes = bytes_max;
+    return upb_Arena_Init(parser->block, sizeof parser->block, &parser->alloc);
+}
+
 /* Room for an arena in which upb doubles one buffer, in place, until it holds so many bytes. */
 static size_t block_bytes(size_t bytes) {
     size_t size = 256;

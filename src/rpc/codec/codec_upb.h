@@ -3,6 +3,7 @@
 #ifndef PHALANX_RPC_CODEC_UPB_H
 #define PHALANX_RPC_CODEC_UPB_H
 
+#include "base/bounds.h"
 #include "base/bytes.h"
 
 #include "upb/upb.h"
@@ -17,6 +18,20 @@
 #define RPC__PARSE(type, body, arena) \
     type##_parse_ex((body).len == 0 ? "" : (const char *)(body).data, (body).len, NULL, \
                     kUpb_DecodeOption_AliasString, (arena))
+
+/* Memory for parsing what others send. A field of two bytes can take a hundred once it is parsed,
+ * so a message that needs more than a limit fails to parse. Most fit the block. */
+struct rpc__parser {
+    upb_alloc alloc;
+    size_t left_bytes;
+    _Alignas(max_align_t) char block[1024];
+};
+
+/* Free the arena as usual, before the parser is gone. */
+upb_Arena *rpc__parser_init(struct rpc__parser *parser, size_t bytes_max);
+
+/* Enough for any request that has no long list. upb copies unknown fields, and rounds them up. */
+#define RPC__PARSED_BYTES_MAX(body) (MIB + 2 * (body).len)
 
 static inline upb_StringView rpc__view_of(struct bytes bytes) {
     return upb_StringView_FromDataAndSize((const char *)bytes.data, bytes.len);

@@ -53,8 +53,8 @@ static enum rpc__etcd_watch_kind read_request(struct bytes message,
 
 bool rpc__etcd_watch_decode(struct bytes message, enum rpc__etcd_watch_kind *ret_kind,
                             struct watch_wish *ret_wish) {
-    _Alignas(max_align_t) char block[BLOCK_BYTES];
-    upb_Arena *arena = upb_Arena_Init(block, sizeof block, &upb_alloc_global);
+    struct rpc__parser parser;
+    upb_Arena *arena = rpc__parser_init(&parser, RPC__PARSED_BYTES_MAX(message));
     const etcdserverpb_WatchRequest *request =
         RPC__PARSE(etcdserverpb_WatchRequest, message, arena);
     if (request != NULL)

@@ -11,41 +11,20 @@
  * far below: many frames come in 256 KiB at most, and an append has a bounded number of entries. */
 #define PARSED_BYTES_MAX (4 * MIB)
 
-/* Room for a few small frames, so that most messages cost one allocation. */
-#define BLOCK_BYTES ((size_t)1024)
-
 /* ---- Memory -------------------------------------------------------------------------------- */
 
 /* An exchange with the arena it is parsed into. */
 struct parsed {
     struct rpc__exchange exchange;
-    upb_alloc alloc; /* counts what the arena takes */
-    size_t left_bytes;
     upb_Arena *arena;
-    _Alignas(max_align_t) char block[BLOCK_BYTES];
+    struct rpc__parser parser;
 };
-
-/* realloc() and free() in one, as upb wants it, up to PARSED_BYTES_MAX in all. */
-static void *take_memory(upb_alloc *alloc, void *old, size_t old_size, size_t size) {
-    struct parsed *parsed = (struct parsed *)((char *)alloc - offsetof(struct parsed, alloc));
-    if (size == 0) {
-        free(old);
-        return NULL;
-    }
-    size_t more = size > old_size ? size - old_size : 0;
-    if (more > parsed->left_bytes)
-        return NULL;
-    parsed->left_bytes -= more;
-    return realloc(old, size);
-}
 
 struct rpc__exchange *rpc__exchange_parse(struct bytes body) {
     struct parsed *parsed = malloc(sizeof *parsed);
     if (parsed == NULL)
         return NULL;
-    parsed->alloc.func = take_memory;
-    parsed->left_bytes = PARSED_BYTES_MAX;
-    parsed->arena = upb_Arena_Init(parsed->block, sizeof parsed->block, &parsed->alloc);
+    parsed->arena = rpc__parser_init(&parsed->parser, PARSED_BYTES_MAX);
     const phalanx_v1_ExchangeRequest *message =
         RPC__PARSE(phalanx_v1_ExchangeRequest, body, parsed->arena);
     if (message == NULL) {

@@ -10,9 +10,9 @@ static const struct rpc__method methods[] = {
     {"/grpc.health.v1.Health/Watch", RPC__SERVER_STREAM, RPC__FOR_ALL, RPC__SMALL,
      .on_call = rpc__health_on_watch},
     {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", RPC__BIDI_STREAM, RPC__FOR_ALL,
-     MESSAGE_BYTES_MAX, .on_call = rpc__reflection_on_call},
+     RPC__SMALL, .on_call = rpc__reflection_on_call},
     {"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", RPC__BIDI_STREAM,
-     RPC__FOR_ALL, MESSAGE_BYTES_MAX, .on_call = rpc__reflection_on_call},
+     RPC__FOR_ALL, RPC__SMALL, .on_call = rpc__reflection_on_call},
 };
 
 static void *open_state(const struct rpc_server_config *config) {
