@@ -4,18 +4,15 @@
 
 #include "phalanx/v1/cluster.upb.h"
 
-/* Room for any request's own fields; only a client that sends unknown ones makes us allocate. */
-#define BLOCK_BYTES 1024
-
 static void point_into(struct bytes body, struct bytes *string) {
     *string = rpc__view_in_body(body, rpc__view_of(*string));
 }
 
 bool rpc__decode_request(enum kv_operation operation, struct bytes body,
                          struct kv_request *ret_request) {
-    _Alignas(max_align_t) char block[BLOCK_BYTES];
+    struct rpc__parser parser;
     *ret_request = (struct kv_request){.operation = operation};
-    upb_Arena *arena = upb_Arena_Init(block, sizeof block, &upb_alloc_global);
+    upb_Arena *arena = rpc__parser_init(&parser, RPC__PARSED_BYTES_MAX(body));
     struct rpc__map m = {.is_decoding = true, .arena = arena};
     rpc__map_kv_request(&m, body, ret_request);
     point_into(body, &ret_request->key); /* as the strings must outlive the arena */
