@@ -40,6 +40,11 @@ static void handled(void *context, void *watch) {
     rpc_watch_handled(watch);
 }
 
+static void freed(void *context, void *watch, size_t bytes) {
+    (void)context;
+    rpc_watch_freed(watch, bytes);
+}
+
 static void fail(void *context, void *watch, enum status status) {
     (void)context;
     rpc_watch_fail(watch, status);
@@ -59,6 +64,7 @@ void server__start_watches(struct server *s) {
                   .repeat = repeat,
                   .delivered = delivered,
                   .handled = handled,
+                  .freed = freed,
                   .fail = fail},
         .release = release,
         .progress_ms = s->settings->watch_progress_ms,

@@ -117,6 +117,10 @@ void rpc__long_call_wait(struct rpc__long_call *call, const struct kv_span *span
                                     .span = *span,
                                     .from = from,
                                     .drops_puts = is_for_deletes};
+    if (!rpc__watch_reserve(&call->watch, &wish)) {
+        rpc__stream_end(call->stream, GRPC_STATUS_RESOURCE_EXHAUSTED, WATCH_LACKS_MEMORY_TEXT);
+        return;
+    }
     atomic_fetch_add(&call->watch.request_count, 1);
     call->watch.handlers->on_create(call->watch.client, &wish);
 }

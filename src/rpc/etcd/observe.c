@@ -59,6 +59,7 @@ static void on_free(struct rpc__stream *stream) {
 
 static const struct rpc__stream_kind kind = {
     .user_bytes = sizeof(struct observation),
+    .request_copies = 4, /* its name is both ends of a span, here and in a range request */
     .queue_bytes_max = QUEUE_BYTES_MAX,
     .on_room = rpc__long_call_on_wake,
     .may_need_leader = true,

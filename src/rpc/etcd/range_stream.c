@@ -190,6 +190,7 @@ static void on_free(struct rpc__stream *stream) {
 
 static const struct rpc__stream_kind kind = {
     .user_bytes = sizeof(struct listing),
+    .request_copies = 2, /* its span, and the request for a page */
     .on_room = send_message,
     .on_drain = on_drain,
     .on_over = on_over,

@@ -74,6 +74,8 @@ void rpc_watch_writer_clear(struct rpc_watch_writer *writer);
 
 /* These from any thread. One request was handled; while many wait, the stream receives no more. */
 void rpc_watch_handled(struct rpc_watch *watch);
+/* Its watchers hold so much less. */
+void rpc_watch_freed(struct rpc_watch *watch, size_t bytes);
 /* Ends the stream, because this node cannot read the changes. */
 void rpc_watch_fail(struct rpc_watch *watch, enum status status);
 void rpc_watch_release(struct rpc_watch *watch);

@@ -303,7 +303,8 @@ static bool admit(struct rpc__stream *stream, struct rpc_call *call) {
     admission_reservation_init(&stream->events_memory, admission, ADMISSION_EVENTS, call->client);
     /* The fixed cost includes the usual metadata. */
     size_t metadata_bytes = rpc__call_metadata_bytes(call);
-    size_t bytes = ADMISSION_STREAM_BYTES + (metadata_bytes > KIB ? metadata_bytes : 0);
+    size_t bytes = ADMISSION_STREAM_BYTES + (metadata_bytes > KIB ? metadata_bytes : 0) +
+                   stream->kind->request_copies * call->message_bytes;
     if (stream->kind->is_admitted)
         admission_resize(&stream->own_memory, bytes);
     if (admission_reserve(&stream->own_memory, bytes, clock_ms()))

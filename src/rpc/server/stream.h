@@ -30,7 +30,8 @@ struct rpc__stream;
 
 /* What a service does with its streams. Static. */
 struct rpc__stream_kind {
-    size_t user_bytes; /* zeroed memory beside each stream: rpc__stream_user() */
+    size_t user_bytes;     /* zeroed memory beside each stream: rpc__stream_user() */
+    size_t request_copies; /* that it may hold at a time, of the request that opened it */
     /* While this much is queued, with what it takes to queue it, no further message is. While half
      * of it is, none is received: a client has to take its answers before it can ask for
      * more. 0: one message at a time, so a handler that answers each with one finds the queue

@@ -1,5 +1,6 @@
 #include "rpc/server/watch.h"
 
+#include "os/clock.h"
 #include "rpc/server/caller.h"
 #include "rpc/server/in_process.h"
 #include "rpc/server/permit.h"
@@ -13,6 +14,9 @@
 
 /* What may wait for a client before its watchers fall back to history. */
 #define QUEUE_BYTES_MAX (1 * MIB)
+
+/* Every stream that was admitted may have so much of watchers: a few, with ordinary keys. */
+#define ASSURED_BYTES (2 * KIB)
 
 /* An answer is cut into pieces of about this size, as etcd's are at the largest request. */
 #define PIECE_BYTES_MAX REQUEST_BYTES_MAX
@@ -116,6 +120,9 @@ void rpc__watch_begin(struct rpc_watch *watch, struct rpc__stream *stream,
     watch->handlers = &server->handlers.watches;
     watch->cluster_id = atomic_load(&server->cluster_id);
     watch->member_id = atomic_load(&server->member_id);
+    CHECK(pthread_mutex_init(&watch->memory_lock, NULL) == 0);
+    admission_reservation_init(&watch->memory, rpc__stream_admission(stream), ADMISSION_WATCHERS,
+                               rpc__stream_client(stream));
     watch->client = watch->handlers->on_open(watch->handlers->context, watch);
 }
 
@@ -138,7 +145,27 @@ void rpc_watch_fail(struct rpc_watch *watch, enum status status) {
 
 void rpc_watch_release(struct rpc_watch *watch) {
     rpc__watch_parts_clear(&watch->parts);
+    admission_release(&watch->memory);
+    pthread_mutex_destroy(&watch->memory_lock);
     rpc__stream_unref(watch->stream);
+}
+
+bool rpc__watch_reserve(struct rpc_watch *watch, const struct watch_wish *wish) {
+    pthread_mutex_lock(&watch->memory_lock);
+    size_t bytes = watch->memory.bytes + watch_wish_bytes(wish);
+    if (bytes <= ASSURED_BYTES)
+        admission_resize(&watch->memory, bytes);
+    bool is_reserved = admission_reserve(&watch->memory, bytes, clock_ms());
+    pthread_mutex_unlock(&watch->memory_lock);
+    if (!is_reserved)
+        admission_count_refusal(watch->memory.admission, ADMISSION_WATCHERS);
+    return is_reserved;
+}
+
+void rpc_watch_freed(struct rpc_watch *watch, size_t bytes) {
+    pthread_mutex_lock(&watch->memory_lock);
+    admission_shrink_by(&watch->memory, bytes);
+    pthread_mutex_unlock(&watch->memory_lock);
 }
 
 /* ---- What a client may watch ----------------------------------------------------------------- */
@@ -156,7 +183,9 @@ static void begin_to_watch(struct rpc_watch *watch, const struct watch_wish *wis
                            uint64_t rights) {
     watch->rights = !watch->is_watching || watch->rights == rights ? rights : 0;
     watch->is_watching = true;
-    watch->api->create(watch, wish);
+    watch->api->create(watch, rpc__watch_reserve(watch, wish)
+                                  ? wish
+                                  : &(struct watch_wish){.lacks_memory = true});
 }
 
 /* Clients give up a refused watcher for good, so a failure that may pass ends the stream. */

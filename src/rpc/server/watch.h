@@ -42,6 +42,8 @@ struct rpc_watch {
     bool has_asked;            /* phalanx.v1: there is one request a stream, */
     int64_t from;              /* which begins with this revision */
     bool is_http;              /* the gateway turns each message into JSON */
+    pthread_mutex_t memory_lock;
+    struct admission_reservation memory; /* of its watchers, and of the wishes for them */
     struct rpc__watch_parts parts;
     size_t repeated_bytes; /* what the repeats of its last events are charged */
 };
@@ -64,6 +66,9 @@ struct rpc__watch_api {
 
 /* For on_message(): create() or refuse() follows, maybe at once. Borrows `wish` for the call. */
 void rpc__watch_create(struct rpc_watch *watch, const struct watch_wish *wish);
+
+/* Charges the client for a wish that is about to be handed over. False: it has no more memory. */
+MUST_USE bool rpc__watch_reserve(struct rpc_watch *watch, const struct watch_wish *wish);
 
 /* Make a stream of a call of one of the methods. */
 void rpc__watch_open(struct rpc_call *call, const struct rpc__watch_api *api);
