@@ -124,6 +124,7 @@ static void tell_rpc(struct server *s, const struct node_status *was,
         tell_member(s, is);
     if (was->is_ready != is->is_ready)
         rpc_server_set_serving(s->rpc, is->is_ready);
+    rpc_server_set_lease_count(s->rpc, is->role == NODE_LEADER ? (size_t)is->lease_count : 0);
 }
 
 static void port_publish(void *context, const struct node_status *status) {

@@ -42,6 +42,8 @@ enum admission_rule {
     X(CONNECTIONS,    "connections",    2, 40, SIZE_MAX,            LONG_LIVED) \
     X(STREAMS,        "streams",        1, 28, SIZE_MAX,            LONG_LIVED) \
     X(WATCHERS,       "watchers",       0, 16, SIZE_MAX,            LONG_LIVED) \
+    /* The leader's timers. */ \
+    X(LEASES,         "leases",         0, 40, SIZE_MAX,            LONG_LIVED) \
     X(HTTP_CALLS,     "http_calls",     0, 14, SIZE_MAX,            LONG_LIVED) \
     /* What gRPC and the server keep for each call, from its arrival until its response is sent. */ \
     X(CALLS,          "calls",          0, 40, SIZE_MAX,            FEW_FIRST) \
@@ -75,6 +77,7 @@ enum admission_rule {
 #define ADMISSION_CALL_BYTES (12 * KIB)
 #define ADMISSION_STREAM_BYTES (16 * KIB)
 #define ADMISSION_HTTP_CALL_BYTES (8 * KIB)
+#define ADMISSION_LEASE_BYTES ((size_t)176)
 
 #define ADMISSION__ENUMERATOR(name, ...) ADMISSION_##name,
 enum admission_class { ADMISSION_CLASS_TABLE(ADMISSION__ENUMERATOR) };

@@ -296,7 +296,7 @@ struct node_connections {
 };
 
 /* What one class of work uses of MEMORY_MB. */
-#define NODE_ADMISSION_CLASSES_MAX ((size_t)18)
+#define NODE_ADMISSION_CLASSES_MAX ((size_t)19)
 
 struct node_admission_class {
     const char *name; /* constant; NULL: this one is unused */

@@ -35,6 +35,18 @@ static struct rpc__error decode_auth(struct rpc_call *call, struct bytes body, b
     return error;
 }
 
+/* So many are granted whatever connections and streams leave. Followers hold none, and forward. */
+#define ASSURED_LEASES 16384
+
+static struct rpc__error admit_lease(struct rpc_server *server) {
+    if (server->lease_memory.bytes < ASSURED_LEASES * ADMISSION_LEASE_BYTES ||
+        admission_has_room(server->admission, ADMISSION_LEASES, ADMISSION_LEASE_BYTES))
+        return (struct rpc__error){GRPC_STATUS_OK, NULL};
+    admission_count_refusal(server->admission, ADMISSION_LEASES);
+    return (struct rpc__error){GRPC_STATUS_RESOURCE_EXHAUSTED,
+                               "too many leases: revoke some, or raise the leader's MEMORY_MB"};
+}
+
 static struct rpc__error decode(struct rpc_call *call, struct bytes body) {
     struct rpc_server *server = call->queue->server;
     bool is_leaderless = rpc__is_leaderless(server);
@@ -46,7 +58,7 @@ static struct rpc__error decode(struct rpc_call *call, struct bytes body) {
                                                      body, &call->request, &call->request_memory);
     if (error.code == GRPC_STATUS_OK && !call->request.is_stale && atomic_load(&server->is_learner))
         return not_at_learner;
-    return error;
+    return call->request.operation == KV_LEASE_GRANT ? admit_lease(server) : error;
 }
 
 grpc_slice rpc__etcd_encode_for(struct rpc_server *server, const struct rpc__method *method,

@@ -62,6 +62,7 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     pthread_cond_init(&server->stop_changed, NULL);
     rpc__load_init(&server->load);
     server->admission = admission_new(server->memory_bytes);
+    admission_reservation_init(&server->lease_memory, server->admission, ADMISSION_LEASES, 0);
 }
 
 enum status rpc_server_new(const struct rpc_server_config *config, struct rpc_server **ret_server) {

@@ -227,6 +227,9 @@ void *rpc_call_context(const struct rpc_call *call);
 /* The ledger of this node's memory. It lives as long as the server. */
 struct admission *rpc_server_admission(const struct rpc_server *server);
 
+/* The number of leases for which this node keeps timers. One thread at a time. */
+void rpc_server_set_lease_count(struct rpc_server *server, size_t count);
+
 /* The address that each answer has as `phalanx-leader` from now on; empty: none known. Any
  * thread. */
 void rpc_server_set_leader(struct rpc_server *server, const char *address);

@@ -6,6 +6,10 @@ struct admission *rpc_server_admission(const struct rpc_server *server) {
     return server->admission;
 }
 
+void rpc_server_set_lease_count(struct rpc_server *server, size_t count) {
+    admission_resize(&server->lease_memory, count * ADMISSION_LEASE_BYTES);
+}
+
 /* ---- The leader's address ------------------------------------------------------------------ */
 
 bool rpc__is_leaderless(struct rpc_server *server) {

@@ -178,6 +178,7 @@ struct rpc_server {
 
     atomic_size_t in_flight; /* KV requests accepted and not yet answered; at most REQUESTS_MAX */
     struct admission *admission;
+    struct admission_reservation lease_memory;
     atomic_size_t streams; /* open ones, of stream.h */
     struct rpc__demand demand;
     struct rpc__load load;
