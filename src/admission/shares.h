@@ -101,6 +101,15 @@ _Static_assert(ADMISSION_PROGRAM_PARTS + 2 * ADMISSION_MEMTABLE_PARTS + ADMISSIO
                    "a class can reach its maximum");
 ADMISSION_CLASS_TABLE(ADMISSION__FITS)
 
+/* The messages and fields that a thread parses of one request. It cannot wait for memory, and each
+ * takes up to 300 bytes until the request is encoded again. */
+static inline size_t admission_parsed_items_max(size_t memory_bytes) {
+    size_t items = memory_bytes / (2 * KIB);
+    if (items < 4 * TXN_OPS_MAX)
+        return 4 * TXN_OPS_MAX;
+    return items < 16 * TXN_OPS_MAX ? items : 16 * TXN_OPS_MAX;
+}
+
 static inline size_t admission_parts(size_t memory_bytes, size_t parts) {
     return memory_bytes / ADMISSION_PARTS * parts +
            memory_bytes % ADMISSION_PARTS * parts / ADMISSION_PARTS;

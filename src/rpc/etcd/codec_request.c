@@ -102,28 +102,26 @@ static bool is_serializable(const etcdserverpb_RequestOp *const *ops, size_t cou
     return true;
 }
 
-/* Fields of a transaction, its operations and all nested ones. Parsed, they take up to 40 MiB. */
-#define TXN_FIELDS_MAX ((size_t)256 * 1024)
-
-/* Transactions are at even depths, their operations at odd ones. False: it is malformed. */
-static bool count_fields(struct bytes message, unsigned depth, size_t *count) {
+/* Transactions are at even depths, their operations at odd ones. Each field takes one of
+ * `left`, until that is 0. False: it is malformed. */
+static bool count_fields(struct bytes message, unsigned depth, size_t *left) {
     enum { SUCCESS = 2, FAILURE = 3, REQUEST_TXN = 4 };
     struct wire_reader r = wire_reader_of(message);
     struct rpc__field field;
-    while (rpc__field_next(&r, &field) && ++*count <= TXN_FIELDS_MAX) {
+    while (*left > 0 && rpc__field_next(&r, &field) && --*left > 0) {
         bool is_nested = depth % 2 == 0 ? field.number == SUCCESS || field.number == FAILURE
                                         : field.number == REQUEST_TXN;
-        if (is_nested && (depth > 4 * NESTED_MAX || !count_fields(field.content, depth + 1, count)))
+        if (is_nested && (depth > 4 * NESTED_MAX || !count_fields(field.content, depth + 1, left)))
             return false;
     }
     return !r.has_failed;
 }
 
 struct rpc__error rpc__etcd_decode_txn(struct rpc__decoding *d) {
-    size_t count = 0;
-    if (d->body.len > 2 * TXN_FIELDS_MAX && !count_fields(d->body, 0, &count))
+    size_t left = d->limits->txn_fields_max + 1;
+    if (d->body.len >= 2 * left && !count_fields(d->body, 0, &left))
         return rpc__etcd_malformed;
-    if (count > TXN_FIELDS_MAX)
+    if (left == 0)
         return broken(KV_PROBLEM_TOO_MANY_OPS);
     const etcdserverpb_TxnRequest *from = PARSE(TxnRequest, d->body, d->arena);
     if (from == NULL)

@@ -184,6 +184,7 @@ static void *open_state(const struct rpc_server_config *config) {
     CHECK(etcd != NULL);
     etcd->limits.txn_ops_max = config->txn_ops_max > 0 ? config->txn_ops_max : TXN_OPS_DEFAULT;
     etcd->limits.request_bytes_max = config->request_bytes_max;
+    etcd->limits.txn_fields_max = admission_parsed_items_max(config->memory_bytes);
     return etcd;
 }
 

@@ -13,6 +13,7 @@ extern const struct rpc__appender rpc__etcd_delete_appender;
 struct rpc__etcd_limits {
     size_t txn_ops_max;
     size_t request_bytes_max;
+    size_t txn_fields_max; /* of a transaction, its operations and all nested ones */
 };
 
 struct rpc__etcd {

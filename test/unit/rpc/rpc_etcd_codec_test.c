@@ -20,7 +20,7 @@
 static upb_Arena *arena;
 static struct arena decoded;
 
-static const struct rpc__etcd_limits limits = {128, REQUEST_BYTES_MAX};
+static const struct rpc__etcd_limits limits = {128, REQUEST_BYTES_MAX, 16 * TXN_OPS_MAX};
 
 static const struct rpc__method *method(const char *name) {
     for (size_t i = 0; i < rpc__etcd_service.method_count; i++)
