@@ -3,6 +3,7 @@
 #include "gateway/routes.h"
 #include "gateway/tls.h"
 #include "rpc/server/in_process.h"
+#include "rpc/server/server.h"
 
 #include <stdlib.h>
 
@@ -54,6 +55,7 @@ static void send_message(struct gateway__request *request, size_t len) {
     const struct bytes text = bytes_of(gateway__buffer_bytes(&request->body).data, len);
     char problem[RPC_JSON_PROBLEM_BYTES_MAX];
     size_t message_len = 0;
+    request->method.objects_max = rpc_server_parsed_items_max(request->gateway->config.server);
     uint8_t *message =
         rpc_json_read(request->gateway->json, &request->method, text, &message_len, problem);
     gateway__buffer_drop(&request->body, len);

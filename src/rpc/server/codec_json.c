@@ -15,6 +15,8 @@
 
 #define OPTIONS upb_JsonEncode_UseProtoNames
 
+#define COMMAS_PER_OBJECT 4
+
 /* ---- Descriptors ----------------------------------------------------------------------------- */
 
 /* A file comes after those that it imports: protoc wrote them. */
@@ -102,13 +104,14 @@ static struct bytes part_at(struct bytes text, size_t at) {
 
 /* The same text, as upb reads it rightly: it takes numbers for doubles, but those in quotes it
  * reads exactly. It also looks at the byte behind a text that ends too early, so there has to be
- * one. */
-static struct bytes copy_for_upb(struct bytes text, upb_Arena *arena) {
+ * one. Adds what `objects_max` counts to `*commas`. */
+static struct bytes copy_for_upb(struct bytes text, upb_Arena *arena, size_t *commas) {
     char *copy = upb_Arena_Malloc(arena, text.len + 2 * (text.len / EXACT_DIGITS_MAX) + 1);
     CHECK(copy != NULL);
     size_t len = 0;
     for (size_t at = 0; at < text.len;) {
         struct bytes part = part_at(text, at);
+        *commas += part.data[0] == '{' ? COMMAS_PER_OBJECT : part.data[0] == ',';
         bool needs_quotes = is_long_integer(part);
         if (needs_quotes)
             copy[len++] = '"';
@@ -133,10 +136,14 @@ uint8_t *rpc_json_read(const struct rpc_json *json, const struct rpc_json_method
     upb_Message *message = upb_Message_New(method->request, arena);
     char *data = NULL;
     size_t len = 0;
-    struct bytes copy = copy_for_upb(text, arena);
-    bool is_read = text.len == 0 ||
-                   upb_JsonDecode((const char *)copy.data, copy.len, message, method->request,
-                                  pool_of(json), upb_JsonDecode_IgnoreUnknown, arena, &problem);
+    size_t commas = 0;
+    struct bytes copy = copy_for_upb(text, arena, &commas);
+    bool is_read = method->objects_max == 0 || commas / COMMAS_PER_OBJECT <= method->objects_max;
+    if (!is_read)
+        upb_Status_SetErrorMessage(&problem, "the request has too many elements: split it");
+    else if (text.len > 0)
+        is_read = upb_JsonDecode((const char *)copy.data, copy.len, message, method->request,
+                                 pool_of(json), upb_JsonDecode_IgnoreUnknown, arena, &problem);
     uint8_t *result = NULL;
     if (is_read && upb_Encode(message, table, 0, arena, &data, &len) == kUpb_EncodeStatus_Ok) {
         result = malloc(len + 1);

@@ -19,8 +19,9 @@ struct upb_MessageDef;
 struct rpc_json_method {
     const struct upb_MessageDef *request;
     const struct upb_MessageDef *response;
-    bool sends_many;   /* the client does */
-    bool answers_many; /* the server does */
+    bool sends_many;    /* the client does */
+    bool answers_many;  /* the server does */
+    size_t objects_max; /* in a request, where four commas count as one; 0: no limit */
 };
 
 /* `path` as gRPC has it: "/etcdserverpb.KV/Range". False: there is no such method. */

@@ -226,6 +226,8 @@ void *rpc_call_context(const struct rpc_call *call);
 
 /* The ledger of this node's memory. It lives as long as the server. */
 struct admission *rpc_server_admission(const struct rpc_server *server);
+/* As admission_parsed_items_max() has it for this node. */
+size_t rpc_server_parsed_items_max(const struct rpc_server *server);
 
 /* The number of leases for which this node keeps timers. One thread at a time. */
 void rpc_server_set_lease_count(struct rpc_server *server, size_t count);

@@ -6,6 +6,10 @@ struct admission *rpc_server_admission(const struct rpc_server *server) {
     return server->admission;
 }
 
+size_t rpc_server_parsed_items_max(const struct rpc_server *server) {
+    return admission_parsed_items_max(server->memory_bytes);
+}
+
 void rpc_server_set_lease_count(struct rpc_server *server, size_t count) {
     admission_resize(&server->lease_memory, count * ADMISSION_LEASE_BYTES);
 }
