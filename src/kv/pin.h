@@ -39,8 +39,9 @@ size_t kv_pin_retained_bytes(const struct kv_pin *pin);
 
 /* ---- On any thread --------------------------------------------------------------------------- */
 
-/* Receives the items of a KV_RANGE one by one, so that they are in memory only once. A status other
- * than STATUS_OK ends the read and becomes that of its response. */
+/* Receives the items of a KV_RANGE one by one, so that they are in memory only once. So it does the
+ * keys of a lease and the names of all users or roles, as items with only a key, and all leases, as
+ * items with only a lease. A status other than STATUS_OK ends the read with that status. */
 struct kv_output {
     void *context;
     /* Called every few milliseconds of a range or a hash. */
