@@ -48,8 +48,9 @@ static bool is_change_of_members(const struct rpc__method *method) {
 static void describe_members(struct rpc_call *call, struct change_texts *texts,
                              struct auth_audit *audit) {
     const struct rpc_change *change = &texts->change;
-    if (rpc__api(call)->decode_change(call->method, rpc__call_body(call), &texts->change).code !=
-        GRPC_STATUS_OK)
+    struct bytes body = rpc__call_body(call);
+    if (body.len > call->route->bytes_max ||
+        rpc__api(call)->decode_change(call->method, body, &texts->change).code != GRPC_STATUS_OK)
         return;
     const struct auth_audit_subject subjects[] = {
         {"member", bytes_of_text(change->member.name)},
