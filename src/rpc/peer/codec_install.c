@@ -27,10 +27,21 @@ grpc_slice rpc__install_head_encode(const struct rpc_install_head *head) {
     return rpc__map_encode(&m);
 }
 
+/* Like RPC__MAP_PARSE, in bounded memory: the parts of a oneof can replace each other for ever. */
+static phalanx_v1_InstallSnapshotRequest *parse(struct rpc__map *m, struct rpc__parser *parser,
+                                                struct bytes body) {
+    *m = (struct rpc__map){.is_decoding = true,
+                           .arena = rpc__parser_init(parser, RPC__PARSED_BYTES_MAX(body))};
+    phalanx_v1_InstallSnapshotRequest *empty = phalanx_v1_InstallSnapshotRequest_new(m->arena);
+    void *parsed = RPC__PARSE(phalanx_v1_InstallSnapshotRequest, body, m->arena);
+    return rpc__map_parsed(m, parsed, "the request is malformed") ? parsed : empty;
+}
+
 enum status rpc__install_head_decode(struct bytes body, struct rpc_install_head *ret_head) {
     struct rpc__map m;
+    struct rpc__parser parser;
     struct rpc_install_head head = {0};
-    map_request(&m, RPC__MAP_PARSE(&m, InstallSnapshotRequest, body), &head);
+    map_request(&m, parse(&m, &parser, body), &head);
     if (rpc__map_finish(&m) != NULL || head.index == 0 || head.index_term > head.term)
         return STATUS_CORRUPT;
     *ret_head = head;
@@ -51,8 +62,8 @@ grpc_slice rpc__install_chunk_encode(struct bytes chunk) {
 
 enum status rpc__install_chunk_decode(struct bytes body, struct bytes *ret_chunk) {
     struct rpc__map m;
-    const phalanx_v1_InstallSnapshotRequest *message =
-        RPC__MAP_PARSE(&m, InstallSnapshotRequest, body);
+    struct rpc__parser parser;
+    const phalanx_v1_InstallSnapshotRequest *message = parse(&m, &parser, body);
     rpc__map_require(&m, RPC__GET(InstallSnapshotRequest, has_chunk), "a chunk is missing");
     *ret_chunk = rpc__view_in_body(body, RPC__GET(InstallSnapshotRequest, chunk));
     return rpc__map_finish(&m) == NULL ? STATUS_OK : STATUS_CORRUPT;
