@@ -131,8 +131,8 @@ static bool has_never_run(const struct lifecycle *l) {
            l->members.index == l->last_index;
 }
 
-/* A restore makes a cluster of one. The node leaves that one if it expects others. It takes a new
- * identity then, and at each start until it has made a promise: its directory may be a copy. */
+/* A restore creates a single-member cluster, which the node leaves if it expects others. Its
+ * directory may be a copy, so it takes a new identity at each start until it joins a bootstrap. */
 void lifecycle__open_restored(struct lifecycle *l) {
     read_standing(l);
     if (PLANTED(forced_hides_state) && l->config.forces_new_cluster)
@@ -161,7 +161,7 @@ static size_t count_expected(const struct lifecycle *l) {
     return l->standing.voter_count > l->config.expect ? l->standing.voter_count : l->config.expect;
 }
 
-/* Otherwise a later restore of the same data would join this cluster, and so be undone. */
+/* Forgets the restore once all voters exist, or a later restore of that data would join here. */
 void lifecycle__follow_restored(struct lifecycle *l, const struct raft_configuration *applied) {
     if (!l->standing.is_restored || tolerance_count_voters(applied) < count_expected(l) ||
         applied->count < node_conversion_count(&l->standing.etcd, NODE_ETCD_MEMBER))

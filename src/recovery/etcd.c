@@ -1,5 +1,5 @@
-/* The sources are of etcd: the database of the member with the newest log, then the rest of that
- * log. Members and alarms belong to the old cluster and are dropped. */
+/* Reads etcd's files: the database of the member with the newest log, then the rest of that log.
+ * Members and alarms belong to the old cluster and are dropped. */
 #include "recovery/etcd_member.h"
 
 #include <inttypes.h>
@@ -26,7 +26,7 @@ static enum status open_all(struct recovery *r, struct etcd_member *all,
     return STATUS_OK;
 }
 
-/* What `etcdutl snapshot restore` has made, and no etcd has served, counts as that snapshot. */
+/* The output of `etcdutl snapshot restore` counts as a snapshot until etcd has run on it. */
 static bool is_snapshot(const struct etcd_member *member) {
     const struct etcd_wal *wal = &member->wal;
     return member->wal_file_count == 0 || (!wal->has_requests && wal->snapshot.term == 1);

@@ -12,7 +12,7 @@
 
 struct search {
     struct cli_deletes *deletes;
-    struct cli_caller *origin_caller; /* the other one is busy with the stream */
+    struct cli_caller *origin_caller; /* a second caller, as the first is streaming */
     int64_t from;
     int64_t valueless; /* the last revision with a delete that came without its value */
     bool is_over;
@@ -112,7 +112,7 @@ enum cli_exit cli_deletes_live(struct cli_deletes *d, int64_t from) {
 
 /* ---- The backup ------------------------------------------------------------------------------ */
 
-/* A compaction may be a second ahead of the upload. */
+/* Waits for the backup to reach the compacted revision, as uploads lag by about a second. */
 static enum status list_backup(const struct cli_deletes *d, uint64_t cluster_id,
                                struct backup_archive *archive) {
     for (uint64_t end_at_ms = clock_ms() + d->flags->timeout_ms;; (void)sleep(1)) {
