@@ -16,8 +16,7 @@
 /* How long a majority waits for the remaining nodes, in multiples of retry_ms. One of those may
  * have newer data. */
 #define LATE_RETRIES 25
-/* The same for members of etcd. Their majority has every acknowledged write. */
-#define LATE_ETCD_RETRIES 5
+#define LATE_ETCD_RETRIES 5 /* a majority of etcd has every acknowledged write */
 
 static void hinder(struct lifecycle *l, enum lifecycle_obstacle obstacle, const char *name) {
     l->verdict.obstacle = obstacle;

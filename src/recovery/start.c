@@ -172,9 +172,8 @@ static raft_index unused_index(const char *directory) {
     return index;
 }
 
-/* etcd may have run since the conversion. If its log is the same, the node keeps its data and so
- * its promises. Otherwise the conversion is stale, and is set aside unless a cluster has used it. A
- * forced start converts again too, because its result needs a bump. */
+/* If etcd's log has changed since the conversion, that is stale, and is set aside unless a cluster
+ * has used it. Otherwise the node keeps its promises. A forced start converts again, to bump. */
 static enum status review_conversion(struct store_directory *directory,
                                      const struct recovery_sources *sources,
                                      struct failure *failure) {
