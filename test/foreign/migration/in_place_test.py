@@ -222,7 +222,7 @@ def stale_flags_and_learners_do_not_change_the_majority(story):
     b = add(story, [a, removed], "b")
     c = add(story, [a, removed, b], "c")
     removed.kill()
-    a.member("Remove", ID=a.members()["x"].ID)
+    a.wait_for_writes().member("Remove", ID=a.members()["x"].ID)
     learner = add(story, [a, b, c], "l", is_learner=True)
     a.kill()
     acknowledged = put(b, "key")
