@@ -147,6 +147,14 @@ static bool is_valid_list(struct kv_machine *m, const struct kv_request *request
            refusal.problem == KV_PROBLEM_NONE;
 }
 
+/* A scan has few items, but many bytes for each while they become a message. */
+static enum status reserve_scan(const struct kv_output *output, const struct kv_response *scan) {
+    size_t bytes = 0;
+    for (size_t i = 0; i < scan->item_count; i++)
+        bytes += 2 * (sizeof scan->items[i] + scan->items[i].key.len + scan->items[i].value.len);
+    return output->reserve(output->context, bytes);
+}
+
 void kv_pin_read(struct kv_pin *pin, const struct kv_output *output,
                  struct kv_response *ret_response) {
     struct kv_machine *m = &pin->machine;
@@ -161,6 +169,8 @@ void kv_pin_read(struct kv_pin *pin, const struct kv_output *output,
         response.status = kv__pin_list(pin, &response);
     else
         response.status = kv__pin_names(pin, &response);
+    if (operation == KV_SCAN && response.status == STATUS_OK)
+        response.status = reserve_scan(output, &response);
     if (pin->failure != STATUS_OK)
         response.status = pin->failure;
     *ret_response = response;

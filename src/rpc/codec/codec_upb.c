@@ -42,7 +42,12 @@ grpc_slice rpc__encode(const void *message, rpc__serializer *serialize, size_t b
     size_t size = 0;
     char *data = serialize(message, arena, &size);
     CHECK(data != NULL); /* or the bound is wrong */
-    return grpc_slice_new_with_user_data(data, size, free, block);
+    if (size > block_bytes(0) / 2)
+        return grpc_slice_new_with_user_data(data, size, free, block);
+    grpc_slice copy = grpc_slice_malloc_large(size); /* the block would be many times as large */
+    memcpy(GRPC_SLICE_START_PTR(copy), data, size);
+    free(block);
+    return copy;
 }
 
 /* upb parses this much of a message's end in a buffer of its own. */

@@ -72,7 +72,7 @@ struct rpc_call {
     bool is_counted;                         /* in server->in_flight */
     bool has_arrived;                        /* it counts in queue->open_calls */
     admission_client client;                 /* in whose name it takes memory */
-    struct admission_reservation own_memory; /* unless it is a call inside the server */
+    struct admission_reservation own_memory;
     /* Its message while it is forwarded and waits at the gate, then a small response. */
     struct admission_reservation memory;
 

@@ -41,6 +41,8 @@ struct rpc_call *rpc__stream_call(struct rpc__stream *stream, struct rpc__route 
     struct rpc_call *call =
         rpc__call_inside(stream->queue, route, stream->caller, message, on_answer, asker);
     call->client = stream->client;
+    admission_reservation_init(&call->own_memory, stream->admission, ADMISSION_CALLS, call->client);
+    admission_resize(&call->own_memory, sizeof *call + stream->server->user_bytes);
     rpc__stream_ref(stream);
     return call;
 }
