@@ -176,6 +176,7 @@ large-entries: programs ## delete millions of keys on three nodes in 512 MB cgro
 
 noisy: programs ## run noisy neighbors through every way in, in 128 and 512 MB cgroups; needs root
 	scripts/setup.sh test
+	PHALANX_ROUNDS=1 /usr/bin/python3 test/stress/heap_test.py
 	$(UNDER) /usr/bin/python3 test/large/noisy_neighbor.py
 
 mesh: build ## ten rounds of chaos in five emulated regions; needs root

@@ -1,0 +1,82 @@
+"""A server whose heap is compared with its ledger after every allocation (heap_probe.c)."""
+
+import ctypes
+import mmap
+import os
+import pathlib
+import re
+import subprocess
+
+from support import Skip, expect
+from support.preload import preloading
+from support.story import IS_INSTRUMENTED, SERVER, wait_until
+
+MIB = 1 << 20
+
+
+class _Shared(ctypes.Structure):
+    _fields_ = [(name, ctypes.c_int64) for name in (
+        "new_offset", "new_size", "total_offset", "heap_bytes", "ledger_bytes", "peak_bytes", "uncharged_bytes")]
+
+
+def _symbol(table, name):
+    """Its offset and size."""
+    found = re.search(rf"^(\w+) (\w+) [Tt] {name}$", table, re.MULTILINE)
+    expect(found, "the server has no function", name)
+    return int(found[1], 16), int(found[2], 16)
+
+
+class ProbedServer:
+    """All results are in MiB, and leave out the heap that the empty server had."""
+
+    def __init__(self, story, **settings):
+        table = subprocess.run(["nm", "-S", SERVER], capture_output=True, text=True, check=False).stdout
+        if IS_INSTRUMENTED or not table:
+            raise Skip("the server has a sanitizer's allocator, or no symbols")
+        path = story.directory / f"heap-{len(story.servers)}"
+        path.write_bytes(bytes(ctypes.sizeof(_Shared)))
+        with path.open("r+b") as file:
+            self._shared = _Shared.from_buffer(mmap.mmap(file.fileno(), 0))
+        self._shared.new_offset, self._shared.new_size = _symbol(table, "admission_new")
+        self._shared.total_offset, _ = _symbol(table, "admission_used_total")
+        probe = preloading(story, pathlib.Path(__file__).with_name("heap_probe.c").read_text())
+        self.server = story.server(HEAP_PROBE=path, **probe, **settings).launch()
+        wait_until(self.server.is_serving, 20, "that it serves")
+        self.server.http("/health")
+        self._idle_bytes = self._shared.heap_bytes - self._shared.ledger_bytes
+
+    def agrees_with_metrics(self):
+        """While a client is connected."""
+        return 0 < self.charged() * MIB == self._shared.ledger_bytes
+
+    def reset(self):
+        self._shared.peak_bytes = self._shared.uncharged_bytes = 0
+
+    def peak(self):
+        return (self._shared.peak_bytes - self._idle_bytes) / MIB
+
+    def uncharged(self):
+        """The most by which the heap has exceeded the ledger."""
+        return (self._shared.uncharged_bytes - self._idle_bytes) / MIB
+
+    def heap(self):
+        """At present. The request makes the server allocate, and so the probe report."""
+        self.server.http("/health")
+        return (self._shared.heap_bytes - self._idle_bytes) / MIB
+
+    def charged(self, but=None):
+        """At present, by the metrics, without the class `but`."""
+        used = re.findall(r'^phalanx_admission_used_bytes{class="(\w+)"} (\S+)$', self.server.http("/metrics")[1], re.MULTILINE)
+        return sum(float(value) for name, value in used if name != but) / MIB
+
+    def cpu_s(self):
+        fields = pathlib.Path(f"/proc/{self.server.process.pid}/stat").read_text().rpartition(")")[2].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+    def is_working(self, threads=""):
+        """Whether a thread whose name begins so runs, or waits for a CPU or the disk."""
+        try:
+            return any(re.match(rf"\d+ \({threads}.*\) [RD] ", stat.read_text())
+                       for stat in pathlib.Path(f"/proc/{self.server.process.pid}/task").glob("*/stat"))
+        except OSError:
+            return True  # a thread has just ended

@@ -1,0 +1,192 @@
+#!/usr/bin/python3
+"""Compares a node's heap with its ledger, under heavy loads on every method that reflection lists.
+
+`make noisy` runs the full form, which sets PHALANX_ROUNDS. HEAP_ONLY is a regular expression that selects loads
+such as "/etcdserverpb.KV/Txn http many", and prints their results."""
+
+import contextlib
+import dataclasses
+import itertools
+import os
+import pathlib
+import re
+import socket
+import ssl
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
+
+import support.proto  # noqa: F401 - configures gRPC before its first import
+from support import bulk, expect, main, test
+from support.story import allow_files, patient, wait_until
+from support.tls import Authority
+
+# isort: split
+import loads
+from heap import MIB, ProbedServer
+from schema import read_methods
+from sockets import Grpc, Http
+
+MEMORY_MB = 128
+
+# What the heap may exceed the ledger by, at any moment and under any load: see docs/design/rpc.md.
+UNCHARGED_MIB_MAX = 40
+
+IS_FULL = "PHALANX_ROUNDS" in os.environ
+ONLY = os.environ.get("HEAP_ONLY", "")
+KEYS = 400_000 if IS_FULL else 200_000
+CALLS, BYTES = 4000, 96 * MIB
+
+# The short form runs some loads with a few calls, and some at full size.
+EVERY_METHOD = r" grpc (many.*unread$|[\w.]+ of 60 KiB, unread$|\w+(\.\w+)? repeated to (100|1400|4000) )"
+SHORT_FORM = "|".join((
+    r"KVService/Get grpc many, unread",
+    r"Watch/Watch grpc (create_request.key of 60 KiB, streamed$|.*key of 1400 KiB, streamed, unread)",
+    r"Lock/Lock grpc name of 60 KiB, unread",
+    r"KV/Txn http compare repeated to (100|1400) ",
+))
+
+CONNECTIONS = 4
+# Calls that gRPC has read and not yet handed over are left to the memory guard, which hostile_test.py floods.
+# So each connection opens this many, and then waits until the server has accepted them.
+WAVE_CALLS = 50
+HTTP_CONNECTIONS = 1000
+
+
+# ---- Running one load
+
+def connect(address, method, transport, load):
+    calls = load.calls()
+    if transport == "http":
+        return [Http(address, method, call, load.metadata, load.is_reading) for call in calls[:HTTP_CONNECTIONS]]
+    if transport == "pipeline":
+        method = dataclasses.replace(method, path=loads.PIPELINE, has_request_stream=True)
+    return [Grpc(address, method, calls[at::CONNECTIONS], load.metadata, load.is_reading)
+            for at in range(min(CONNECTIONS, len(calls)))]
+
+
+def exchange(node, connections):
+    """Until the calls have ended, or nothing moves, or the node has worked enough: in all, or since the last request.
+
+    That is CPU time, so that a busy machine runs the same load."""
+    linger_s = 0.5 if IS_FULL else 0.15
+    last_end = node.cpu_s() + (5 if IS_FULL else 1)
+    end = node.cpu_s() + linger_s
+    idle_turns = 0
+    while idle_turns < 3 and node.cpu_s() < end:  # noqa: PLR2004
+        connections = [connection for connection in connections if connection.open_calls]
+        if not connections:
+            return
+        if not node.is_working("grpc"):
+            for connection in connections:
+                connection.may_open = WAVE_CALLS
+        has_sent = sum(connection.send() for connection in connections)
+        has_received = sum(connection.receive() for connection in connections)
+        if has_sent:
+            end = min(node.cpu_s() + linger_s, last_end)
+        if has_sent or has_received:
+            idle_turns = 0
+        else:
+            time.sleep(0.002)
+            idle_turns = 0 if node.is_working() else idle_turns + 1
+
+
+def run(node, method, transport, load):
+    """Returns whether the heap has exceeded a bound."""
+    node.reset()
+    connections = connect(node.server.address, method, transport, load)
+    exchange(node, connections)
+    for connection in connections:
+        connection.close()
+    wait_until(lambda: not node.is_working(), 60, "that the node is idle")
+    expect(node.server.is_running(), "the node has ended")
+    return node.uncharged() > UNCHARGED_MIB_MAX or node.peak() > MEMORY_MB
+
+
+def choose(methods):
+    for method, transport in itertools.product(methods.values(), ("grpc", "pipeline", "http")):
+        is_unary = not method.has_request_stream and not method.has_response_stream
+        if not {"grpc": True, "pipeline": is_unary, "http": method.route}[transport]:
+            continue
+        sizes = [(CALLS, BYTES, "")] if IS_FULL else [(16, loads.LARGE, EVERY_METHOD), (CALLS, BYTES, SHORT_FORM)]
+        for count, total_bytes, pattern in sizes:
+            for load in loads.loads(method, transport, count, total_bytes):
+                name = f"{method.path} {transport} {load.name}"
+                if re.search(pattern, name) and re.search(ONLY, name):
+                    yield name, method, transport, load
+
+
+# ---- Tests
+
+def expect_whole_lists(client, methods):
+    def call(path, **fields):
+        method = methods["/etcdserverpb." + path]
+        return client.call(method.path[1:], method.request(**fields), method.response)
+    lease = call("Lease/LeaseTimeToLive", ID=loads.LEASE, keys=True)
+    expect(0 < lease.TTL <= lease.grantedTTL and lease.keys == [bulk.key(number) for number in range(KEYS)])
+    expect([lease.ID for lease in call("Lease/LeaseLeases").leases] == list(loads.lease_ids(KEYS)))
+    expect(call("Auth/UserList").users == call("Auth/RoleList").roles == [*loads.names(KEYS), "large"])
+
+
+@test
+def the_heap_stays_near_the_ledger_for_every_method(story):
+    allow_files(4096)
+    node = ProbedServer(story, MEMORY_MB=MEMORY_MB, BCRYPT_COST=4)
+    client = node.server.wait_until_ready().client()
+    methods = read_methods(client)
+    wait_until(node.agrees_with_metrics, 10, "that the probe reads the same ledger as /metrics")
+    loads.fill(client, methods, KEYS)
+    expect_whole_lists(client, methods)
+    failed, tried, highest = [], set(), 0
+    for name, method, transport, load in choose(methods):
+        began = time.monotonic()
+        is_failed = run(node, method, transport, load)
+        if is_failed or ONLY:
+            story.say(f"{node.uncharged():.0f} MiB uncharged, {node.peak():.0f} MiB of heap, "
+                      f"{time.monotonic() - began:.2f} s: {name}")
+        failed += [name] * is_failed
+        tried.add(method.path)
+        highest = max(highest, node.uncharged())
+    story.say(f"{len(tried)} methods; at most {highest:.0f} MiB were uncharged")
+    expect(not failed, "the heap exceeded its bound:", failed)
+    expect(tried == set(methods) or ONLY, "no load for", set(methods) - tried)
+    wait_until(lambda: node.charged(but="leases") < 1, 20, "that the ledger gets everything back")
+
+
+def visit(port, request, version=None, protocols=()):
+    with contextlib.ExitStack() as stack:
+        connection = stack.enter_context(socket.create_connection(("127.0.0.1", port), patient(20)))
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if version:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.check_hostname, context.verify_mode, context.maximum_version = False, ssl.CERT_NONE, version
+            context.options |= ssl.OP_NO_TICKET  # like curl, so that a server would keep the session
+            context.set_alpn_protocols(protocols)
+            connection = stack.enter_context(context.wrap_socket(connection))
+        connection.sendall(request)
+        expect(connection.recv(1), "no response")
+
+
+@test
+def closed_connections_leave_nothing_in_the_tables_of_libraries(story):
+    """OpenSSL, gRPC, nghttp2, llhttp and civetweb each see some of them."""
+    count = 3000 if IS_FULL else 100
+    certificate = Authority(story.directory, "ca").issue("node", "IP:127.0.0.1")
+    node = ProbedServer(story, **certificate.settings(TLS_CLIENT_AUTH="off"))
+    port = int(node.server.address.rpartition(":")[2])
+    get = b"GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
+    ways = [(node.server.debug_port, get)] + [
+        (port, request, version, protocols) for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3)
+        for request, protocols in ((get, ["http/1.1"]), (preface, ["h2"]), (preface, ["h2", "http/1.1"]))]
+    for way in ways:
+        visit(*way)
+    before = node.heap()
+    for way, _ in itertools.product(ways, range(count)):
+        visit(*way)
+    wait_until(lambda: node.heap() - before < 0.25, 10, "that the heap shrinks again")  # noqa: PLR2004
+
+
+if __name__ == "__main__":
+    main()
