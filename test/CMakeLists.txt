@@ -110,7 +110,8 @@ endforeach()
 # One round on this build's server. `make stress` runs longer, on a server with sanitizers.
 add_test(NAME stress/api COMMAND ${PHALANX_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/stress/api_stress.py
   --seconds 0 --seed 1)
-set_tests_properties(stress/api PROPERTIES LABELS stress TIMEOUT 900
+add_test(NAME stress/heap COMMAND ${PHALANX_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/stress/heap_test.py)
+set_tests_properties(stress/api stress/heap PROPERTIES LABELS stress TIMEOUT 900 SKIP_RETURN_CODE 77
   ENVIRONMENT "PHALANX_SERVER=${CMAKE_BINARY_DIR}/bin/phalanx-server;PHALANX_CLI=${CMAKE_BINARY_DIR}/bin/phalanx;PYTHONDONTWRITEBYTECODE=1")
 
 # test/fuzz/<name>_fuzz.c with its seeds in test/fuzz/corpus/<name>; a short

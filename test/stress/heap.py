@@ -66,7 +66,8 @@ class ProbedServer:
 
     def charged(self, but=None):
         """At present, by the metrics, without the class `but`."""
-        used = re.findall(r'^phalanx_admission_used_bytes{class="(\w+)"} (\S+)$', self.server.http("/metrics")[1], re.MULTILINE)
+        text = self.server.http("/metrics")[1]
+        used = re.findall(r'^phalanx_admission_used_bytes{class="(\w+)"} (\S+)$', text, re.MULTILINE)
         return sum(float(value) for name, value in used if name != but) / MIB
 
     def cpu_s(self):

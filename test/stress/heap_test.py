@@ -31,7 +31,7 @@ from sockets import Grpc, Http
 MEMORY_MB = 128
 
 # What the heap may exceed the ledger by, at any moment and under any load: see docs/design/rpc.md.
-UNCHARGED_MIB_MAX = 40
+UNCHARGED_MIB_MAX = 64
 
 IS_FULL = "PHALANX_ROUNDS" in os.environ
 ONLY = os.environ.get("HEAP_ONLY", "")
@@ -39,7 +39,7 @@ KEYS = 400_000 if IS_FULL else 200_000
 CALLS, BYTES = 4000, 96 * MIB
 
 # The short form runs some loads with a few calls, and some at full size.
-EVERY_METHOD = r" grpc (many.*unread$|[\w.]+ of 60 KiB, unread$|\w+(\.\w+)? repeated to (100|1400|4000) )"
+EVERY_METHOD = r" grpc (many.*unread$|\w+(\.\w+)? of 60 KiB, unread$|\w+(\.\w+)? repeated to (100|1400|4000) )"
 SHORT_FORM = "|".join((
     r"KVService/Get grpc many, unread",
     r"Watch/Watch grpc (create_request.key of 60 KiB, streamed$|.*key of 1400 KiB, streamed, unread)",

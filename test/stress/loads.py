@@ -120,7 +120,8 @@ def _is_text(field):
 def sample(method):
     """A request that has a large response in the state above, or else one with a letter in each text."""
     descriptor = method.request.DESCRIPTOR
-    texts = {field.name: b"a" if field.type == field.TYPE_BYTES else "a" for field in descriptor.fields if _is_text(field)}
+    texts = {field.name: b"a" if field.type == field.TYPE_BYTES else "a"
+             for field in descriptor.fields if _is_text(field)}
     return method.request(**_SAMPLES.get(descriptor.full_name, texts))
 
 
