@@ -69,9 +69,9 @@ struct rpc_call {
     struct rpc__route *route;
     const struct rpc__method *method; /* the route's */
     _Atomic enum rpc__phase phase;
-    bool is_counted;                         /* in server->in_flight */
-    bool has_arrived;                        /* it counts in queue->open_calls */
-    admission_client client;                 /* in whose name it takes memory */
+    bool is_counted;         /* in server->in_flight */
+    bool has_arrived;        /* it counts in queue->open_calls */
+    admission_client client; /* in whose name it takes memory */
     struct admission_reservation own_memory;
     /* Its message while it is forwarded and waits at the gate, then a small response. */
     struct admission_reservation memory;
