@@ -96,7 +96,7 @@ def wait_for_get(launcher, member):
             raise OutOfMemoryError
         if member.server.process.poll() is not None:
             raise RuntimeError(f"{member.name} has exited")
-        return member.server.ask("/v3/kv/range", {"key": base64.b64encode(b"key").decode()})
+        return member.server.ask("/v3/kv/range", {"key": base64.b64encode(b"key").decode()}, timeout=2)
 
     retry(attempt, f"a linearizable get from {member.name}")
 

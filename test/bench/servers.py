@@ -94,10 +94,10 @@ class Server:
         with urllib.request.urlopen(url, timeout=10) as answer:
             return json.load(answer)
 
-    def ask(self, path, request):
+    def ask(self, path, request, timeout=900):
         """A method of etcd's API, in JSON."""
         body = json.dumps(request).encode()
-        with urllib.request.urlopen(f"http://{self.address}{path}", body, timeout=900) as answer:
+        with urllib.request.urlopen(f"http://{self.address}{path}", body, timeout) as answer:
             return json.load(answer)
 
     def wait_until_open(self):
