@@ -140,9 +140,6 @@ static void open_port(struct rpc__port *port, const struct rpc_listener_config *
         port->endpoints[false] = add_endpoint(server, config, NULL);
     if (port->has_scheme[true])
         port->endpoints[true] = add_endpoint(server, config, config->credentials);
-    if (server->is_upgrading && server->upgrade_credentials != NULL &&
-        server->upgrade_credentials != config->credentials)
-        port->upgrade = add_endpoint(server, &no_listener, server->upgrade_credentials);
 }
 
 void rpc__endpoints_open(struct rpc_server *server, const struct rpc_server_config *config) {
@@ -153,14 +150,12 @@ void rpc__endpoints_open(struct rpc_server *server, const struct rpc_server_conf
 }
 
 bool rpc__endpoint_serves(const struct rpc__endpoint *endpoint, const struct rpc__route *route) {
-    const struct rpc_server *server = endpoint->server;
     if (endpoint->is_in_process)
         return route->method->access != RPC__FOR_NODES;
     for (size_t i = 0; endpoint->services[i] != NULL; i++)
         if (endpoint->services[i] == route->service)
             return true;
-    return atomic_load(&server->is_upgrading) &&
-           endpoint->credentials == server->upgrade_credentials;
+    return false;
 }
 
 static const struct rpc__error accepted = {GRPC_STATUS_OK, NULL};
@@ -209,13 +204,8 @@ int rpc_server_connect(struct rpc_server *server) {
     return ends[0];
 }
 
-void rpc_server_end_upgrade(struct rpc_server *server) {
-    atomic_store(&server->is_upgrading, false);
-}
-
 struct rpc_credentials *rpc_server_dial_credentials(const struct rpc_server *server) {
-    return atomic_load(&server->is_upgrading) ? server->upgrade_credentials
-                                              : server->dial_credentials;
+    return server->dial_credentials;
 }
 
 /* ---- Ports --------------------------------------------------------------------------------- */
@@ -246,8 +236,6 @@ static void take_connection(void *context, enum rpc__protocol protocol, bool has
         return;
     }
     struct rpc__endpoint *endpoint = port->endpoints[has_tls];
-    if (has_tls && port->upgrade != NULL && atomic_load(&port->server->is_upgrading))
-        endpoint = port->upgrade;
     bool has_http = port->has_scheme[has_tls] && port->http.on_connection != NULL;
     if (has_http && (protocol != RPC__PROTOCOL_GRPC || endpoint == NULL))
         port->http.on_connection(port->http.context, fd, has_tls);

@@ -50,8 +50,6 @@ static void init_fields(struct rpc_server *server, const struct rpc_server_confi
     server->leader = grpc_empty_slice();
     server->streams_max = config->streams_max;
     server->dial_credentials = config->dial_credentials;
-    server->upgrade_credentials = config->upgrade_credentials;
-    server->is_upgrading = config->is_upgrading;
     server->quota = grpc_resource_quota_create("phalanx");
     grpc_resource_quota_resize(server->quota,
                                RPC__GRPC_QUOTA_FACTOR *

@@ -166,10 +166,6 @@ struct rpc_listener_config {
 struct rpc_server_config {
     struct rpc_listener_config listeners[RPC_LISTENERS_MAX]; /* up to one without an address */
     struct rpc_credentials *dial_credentials; /* for connections to other nodes; borrowed */
-    /* Until rpc_server_end_upgrade(), nodes may connect as version 2.1 does: to any gRPC listener,
- * with `upgrade_credentials` on both sides. */
-    bool is_upgrading;
-    struct rpc_credentials *upgrade_credentials;
     size_t streams_max; /* concurrent calls on one connection; 0: derived from the memory */
     unsigned threads;   /* completion-queue threads, 1 to 16 */
     /* Memory that this process may use. Requests, answers and connections get a part of it. 0: no
@@ -214,10 +210,7 @@ void rpc_server_handle_http(struct rpc_server *server, size_t listener,
  * non-blocking descriptor, or -1 if none is free. Any thread, while the server runs. */
 int rpc_server_connect(struct rpc_server *server);
 
-/* From now on each listener has only its own credentials and services. Any thread. */
-void rpc_server_end_upgrade(struct rpc_server *server);
-
-/* The credentials with which this node connects to other nodes at present. Any thread. */
+/* The credentials with which this node connects to other nodes. Any thread. */
 struct rpc_credentials *rpc_server_dial_credentials(const struct rpc_server *server);
 struct rpc_server *rpc_call_server(const struct rpc_call *call);
 

@@ -141,7 +141,6 @@ struct rpc__port {
     struct rpc_http_handlers http;
     bool has_scheme[2]; /* these two by whether the connection has TLS */
     struct rpc__endpoint *endpoints[2];
-    struct rpc__endpoint *upgrade; /* takes precedence during an upgrade; or NULL */
 };
 
 struct rpc_server {
@@ -158,11 +157,9 @@ struct rpc_server {
     grpc_resource_quota *quota;
     struct rpc__port ports[RPC_LISTENERS_MAX];
     size_t port_count;
-    struct rpc__endpoint endpoints[1 + 3 * RPC_LISTENERS_MAX]; /* the in-process one first */
+    struct rpc__endpoint endpoints[1 + 2 * RPC_LISTENERS_MAX]; /* the in-process one first */
     size_t endpoint_count;
     struct rpc_credentials *dial_credentials;
-    struct rpc_credentials *upgrade_credentials;
-    atomic_bool is_upgrading;
     struct rpc__linked_nodes linked_nodes;
     bool is_started;
     uint64_t held_at_ms; /* when rpc_server_dismiss() began; 0: it has not */

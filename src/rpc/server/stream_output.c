@@ -275,7 +275,7 @@ void rpc__stream_sent(struct rpc__stream *stream) {
 
 /* ---- Shortages ------------------------------------------------------------------------------- */
 
-/* With the lock. Timing each message would slow down every stream, so a stream's wait for its client
+/* With the lock. Timing each message would slow down every stream, so the wait for the client
  * begins with the first shortage that finds it sending. */
 static bool is_evicted(struct rpc__stream *stream, struct admission_reservation *memory,
                        size_t held_bytes, uint64_t now_ms) {
