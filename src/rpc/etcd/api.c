@@ -58,7 +58,8 @@ static struct rpc__error decode(struct rpc_call *call, struct bytes body) {
                                                      body, &call->request, &call->request_memory);
     if (error.code == GRPC_STATUS_OK && !call->request.is_stale && atomic_load(&server->is_learner))
         return not_at_learner;
-    return call->request.operation == KV_LEASE_GRANT ? admit_lease(server) : error;
+    bool is_grant = error.code == GRPC_STATUS_OK && call->request.operation == KV_LEASE_GRANT;
+    return is_grant ? admit_lease(server) : error;
 }
 
 grpc_slice rpc__etcd_encode_for(struct rpc_server *server, const struct rpc__method *method,

@@ -306,8 +306,8 @@ static void on_free(struct rpc__stream *stream) {
 
 static const struct rpc__stream_kind kind = {
     .user_bytes = sizeof(struct place),
-    .request_copies =
-        8, /* of its name: two here, and three each in a transaction and its message */
+    /* Of its name: two here, and three each in a transaction and its message. */
+    .request_copies = 8,
     .may_need_leader = true,
     .on_wake = rpc__long_call_on_wake,
     .on_users_changed = rpc__long_call_on_users_changed,

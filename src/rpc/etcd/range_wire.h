@@ -1,5 +1,5 @@
-/* Large ranges and lists on the wire. upb encodes and decodes only whole messages, which takes three
- * times their size in memory. */
+/* Large ranges and lists on the wire. upb encodes and decodes only whole messages, which takes
+ * three times their size in memory. */
 #ifndef PHALANX_RPC_ETCD_RANGE_WIRE_H
 #define PHALANX_RPC_ETCD_RANGE_WIRE_H
 
