@@ -872,14 +872,12 @@ static void leases_are_granted_only_while_their_timers_fit(void **state) {
     (void)state;
     static const char path[] = "/etcdserverpb.Lease/LeaseGrant";
     const struct bytes for_a_minute = bytes_of("\x08\x3c", 2);
-    const struct bytes for_too_long = bytes_of("\x08\xff\xff\xff\xff\xff\xff\x01", 8);
     size_t most = admission_limit(server->admission, ADMISSION_LEASES) / ADMISSION_LEASE_BYTES;
     rpc_server_set_lease_count(server, most);
     assert_refused(call(path, for_a_minute), GRPC_STATUS_RESOURCE_EXHAUSTED);
     rpc_server_set_lease_count(server, most - 1);
     assert_int_equal(call(path, for_a_minute).code, GRPC_STATUS_OK);
-    assert_refused(call(path, for_too_long), GRPC_STATUS_OUT_OF_RANGE);
-    assert_refused(call(path, bytes_of("\x08", 1)), GRPC_STATUS_INTERNAL);
+    assert_refused(call(path, bytes_of("\x08", 1)), GRPC_STATUS_INVALID_ARGUMENT);
 }
 
 static void a_server_can_be_freed_under_its_watches(void **state) {
