@@ -224,6 +224,15 @@ void etcd_wal_close(struct etcd_wal *wal) {
 
 /* ---- Members ------------------------------------------------------------------------------- */
 
+/* etcd logs a change first, and may reject it afterwards. */
+static bool is_applied(const struct node_conversion *c, struct etcd_urls *urls,
+                       const etcd_storage_MemberChange *change) {
+    uint64_t id = etcd_storage_MemberChange_member(change);
+    struct bytes json = etcd__bytes_of(etcd_storage_MemberChange_json(change));
+    bool is_promotion = json.len > 0 && memmem(json.data, json.len, "\"isPromote\":true", 16);
+    return is_promotion ? node_conversion_roles(c, id) != 0 : etcd__urls_take(urls, id, json);
+}
+
 static void commit_change(struct node_conversion *c, uint64_t id) {
     unsigned roles = node_conversion_roles(c, id) & ~(unsigned)NODE_ETCD_ELECTOR;
     node_conversion_set(c, id, roles & NODE_ETCD_VOTER ? roles | NODE_ETCD_ELECTOR : roles);
@@ -237,6 +246,7 @@ struct node_conversion etcd_wal_members(const struct etcd_wal *wal,
     c.commit_term = database->applied_term;
     c.commit_index = database->applied_index;
     uint64_t id = 0; /* of the last change */
+    struct etcd_urls urls = database->urls;
     struct etcd__block block;
     upb_Arena *arena = etcd__arena_in(&block);
     for (size_t i = 0; i < wal->count; i++) {
@@ -245,7 +255,8 @@ struct node_conversion etcd_wal_members(const struct etcd_wal *wal,
             entry->is_member_change && entry->index > database->applied_index
                 ? ETCD__PARSE(etcd_storage_MemberChange, entry->data, arena)
                 : NULL;
-        int type = change ? etcd_storage_MemberChange_type(change) : UPDATE;
+        int type = change && is_applied(&c, &urls, change) ? etcd_storage_MemberChange_type(change)
+                                                           : UPDATE;
         if (type != UPDATE) {
             commit_change(&c, id);
             id = etcd_storage_MemberChange_member(change);

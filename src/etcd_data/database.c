@@ -1,6 +1,7 @@
 /* The single values of a database. Numbers are big-endian. */
 #include "etcd_data/database.h"
 
+#include "base/mix.h"
 #include "base/sha256.h"
 
 #include <endian.h>
@@ -103,6 +104,24 @@ static bool is_raft_voter(struct bytes json, uint64_t id) {
     return end && memmem(json.data, (size_t)(end - json.data), digits, len);
 }
 
+bool etcd__urls_take(struct etcd_urls *urls, uint64_t id, struct bytes json) {
+    const uint8_t *at = json.len > 0 ? memmem(json.data, json.len, "\"peerURLs\":[", 12) : NULL;
+    const uint8_t *end = at ? memmem(at, json.len - (size_t)(at - json.data), "\"]", 2) : NULL;
+    uint64_t hash = end ? mix_fnv(MIX_FNV_BASIS, bytes_of(at, (size_t)(end - at))) : 0;
+    size_t place = urls->count;
+    for (size_t i = 0; i < urls->count; i++) {
+        if (hash != 0 && urls->hashes[i] == hash && urls->ids[i] != id)
+            return false;
+        place = urls->ids[i] == id ? i : place;
+    }
+    if (place < sizeof urls->ids / sizeof *urls->ids) {
+        urls->count += place == urls->count;
+        urls->ids[place] = id;
+        urls->hashes[place] = hash;
+    }
+    return true;
+}
+
 /* The key is the ID in hexadecimal digits, the value compact JSON. */
 static enum status take_member(void *context, struct bytes key, struct bytes value) {
     static const char learner[] = "\"isLearner\":true";
@@ -112,6 +131,7 @@ static enum status take_member(void *context, struct bytes key, struct bytes val
         return STATUS_CORRUPT;
     memcpy(digits, key.data, key.len);
     uint64_t id = strtoull(digits, NULL, 16);
+    (void)etcd__urls_take(&o->database.urls, id, value);
     bool is_voter = !memmem(value.data, value.len, learner, sizeof learner - 1) ||
                     is_raft_voter(o->raft_members, id);
     node_conversion_set(&o->database.members, id, NODE_ETCD_MEMBER | is_voter * NODE_ETCD_MAY_VOTE);

@@ -15,6 +15,12 @@
 #include "kv/load.h"
 #include "node/node_conversion.h"
 
+/* A hash of each member's list of peer URLs. 0: it was removed. */
+struct etcd_urls {
+    uint64_t ids[4 * MEMBERS_MAX], hashes[4 * MEMBERS_MAX];
+    size_t count;
+};
+
 struct etcd_database {
     struct bolt_file bolt;
     const uint8_t *checksum;  /* the SHA-256 that ends a snapshot; NULL: a member's own file */
@@ -24,6 +30,7 @@ struct etcd_database {
     bool has_auth;
     int64_t auth_revision;
     struct node_conversion members; /* as of applied_index */
+    struct etcd_urls urls;
     bool has_removed_members;
 };
 
@@ -49,6 +56,8 @@ struct etcd_target {
 MUST_USE enum status etcd_database_load(const struct etcd_database *database,
                                         const struct etcd_target *target, struct failure *failure);
 
+/* Internal: take a member's JSON; empty: it is removed. False: another member has these URLs. */
+bool etcd__urls_take(struct etcd_urls *urls, uint64_t id, struct bytes json);
 /* Internal: visit a bucket. One that is missing is empty. */
 MUST_USE enum status etcd__bucket_each(const struct etcd_database *database, const char *name,
                                        bolt_visit *visit, void *context, struct failure *failure);
