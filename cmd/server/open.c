@@ -11,9 +11,11 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 /* A note: how often this node has found its data damaged, u64. */
 #define DAMAGE_KEY "damage"
@@ -61,11 +63,13 @@ void server__open_log(struct server *s, bool creates_cluster) {
     char name[NAME_BYTES_MAX];
     (void)snprintf(name, sizeof name, "%s",
                    *identity->name ? identity->name : s->settings->node_id);
+    char etcd[PATH_MAX]; /* it may name other members, which server__read_notes() finds */
+    (void)snprintf(etcd, sizeof etcd, "%s/member/snap/db", s->settings->data_dir);
     const struct store_log_options options = {
         .name = s->settings->has_node_id ? s->settings->node_id : NULL,
         .default_name = name,
         .adopts_name = s->settings->is_adopting,
-        .is_sole_voter = creates_cluster,
+        .is_sole_voter = creates_cluster && access(etcd, F_OK) != 0,
         .reserve_bytes = (size_t)s->settings->log_reserve_bytes,
     };
     enum status status = store_log_open(s->directory, &options, &s->log, &s->summary);
@@ -181,7 +185,8 @@ enum status server__read_notes(struct server *s) {
     uint64_t etcd_id = recovery_converted_member(s->settings->data_dir).id;
     bool is_converting = etcd_id != 0 && (notes[LIFECYCLE_NOTE_RELATED].len > 0 ||
                                           notes[LIFECYCLE_NOTE_MEMBER].len == 0);
-    if (is_converting || notes[LIFECYCLE_NOTE_RESTORED].len > 0) {
+    bool is_blank = s->summary.identity.cluster_id == 0 && s->summary.last_index == 0;
+    if (is_converting || is_blank || notes[LIFECYCLE_NOTE_RESTORED].len > 0) {
         s->restored_settings = *s->settings;
         settings_take_stored_members(&s->restored_settings, is_converting);
         s->settings = &s->restored_settings;

@@ -114,6 +114,8 @@ static enum status drop_alarms(struct recovery *r, struct kv_machine *machine) {
         recovery__warn(r, "etcd's alarm NOSPACE is not carried over");
     if (meta->alarms & KV_ALARM_BIT(KV_ALARM_CORRUPT)) {
         failure_print(r->failure, "etcd has raised the alarm CORRUPT, so this data may be wrong");
+        if (r->sources->is_in_place) /* every member has it, so none can help */
+            return FAILURE(r->failure, STATUS_CORRUPT, "%s. Resolve it in etcd", r->failure->text);
         status = recovery__loss(r, STATUS_CORRUPT, false, "Use a snapshot from before the alarm");
     }
     while (status == STATUS_OK && meta->alarms != 0) {

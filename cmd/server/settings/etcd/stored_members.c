@@ -119,9 +119,14 @@ void settings_take_stored_members(struct settings *settings, bool is_converting)
     struct etcd_database database;
     struct failure failure = {0};
     snprintf(path, sizeof path, "%s/member/snap/db", settings->data_dir);
-    if (!settings_has_gossip(settings) && mapped_file_open(path, &file) == STATUS_OK &&
-        etcd_database_open(file.bytes, &database, &failure) == STATUS_OK &&
-        (is_converting || database.members.count > 1))
+    if (settings_has_gossip(settings) || mapped_file_open(path, &file) != STATUS_OK)
+        return;
+    bool is_valid = etcd_database_open(file.bytes, &database, &failure) == STATUS_OK;
+    if (is_valid && (is_converting || database.members.count > 1))
         take_members(settings, &database, is_converting);
+    else if (!is_valid && settings_is_alone(settings))
+        snprintf(settings->bootstrap_problem, sizeof settings->bootstrap_problem,
+                 "the members in etcd's data cannot be read: give all of them in "
+                 "--initial-cluster, or move member/ away to start empty");
     mapped_file_close(&file);
 }
