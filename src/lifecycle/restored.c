@@ -161,8 +161,36 @@ static size_t count_expected(const struct lifecycle *l) {
     return l->standing.voter_count > l->config.expect ? l->standing.voter_count : l->config.expect;
 }
 
+static void write_standing(struct lifecycle *l) {
+    uint8_t memory[LIFECYCLE_DIGEST_BYTES + LIFECYCLE_STANDING_BYTES];
+    struct wire_writer w = wire_writer_of(memory, sizeof memory);
+    wire_put(&w, l->standing.digest, sizeof l->standing.digest);
+    if (l->standing.origin.family != 0)
+        put_origin(&w, &l->standing.origin);
+    if (l->standing.etcd.count > 0)
+        node_conversion_put(&w, &l->standing.etcd);
+    lifecycle__write_note(l, note_of(&l->standing), bytes_of(memory, w.len));
+}
+
+bool lifecycle__awaits_voters(const struct lifecycle *l) {
+    size_t electors = node_conversion_count(&l->standing.etcd, NODE_ETCD_ELECTOR);
+    return l->has_replica && electors > 0 && !PLANTED(founder_writes_alone) &&
+           2 * tolerance_count_voters(&l->members) <= least(electors, count_expected(l));
+}
+
+/* Forgetting the electors ends that wait for good: an operator may remove voters later. */
+static void forget_electors(struct lifecycle *l) {
+    struct node_conversion *etcd = &l->standing.etcd;
+    if (node_conversion_count(etcd, NODE_ETCD_ELECTOR) == 0 || lifecycle__awaits_voters(l))
+        return;
+    for (size_t i = 0; i < etcd->count; i++)
+        etcd->members[i].roles &= ~(unsigned)NODE_ETCD_ELECTOR;
+    write_standing(l);
+}
+
 /* Forgets the restore once all voters exist, or a later restore of that data would join here. */
 void lifecycle__follow_restored(struct lifecycle *l, const struct raft_configuration *applied) {
+    forget_electors(l);
     if (!l->standing.is_restored || tolerance_count_voters(applied) < count_expected(l) ||
         applied->count < node_conversion_count(&l->standing.etcd, NODE_ETCD_MEMBER))
         return;
@@ -187,8 +215,6 @@ static void adopt_source(struct lifecycle *l, const struct lifecycle_standing *o
 /* The leader of a restored cluster makes a voter of each expected node that advertises its digest.
  * A node that joins it blank does so too: the cluster has waited for that node. */
 void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known *peer) {
-    uint8_t memory[LIFECYCLE_DIGEST_BYTES + LIFECYCLE_STANDING_BYTES];
-    struct wire_writer w = wire_writer_of(memory, sizeof memory);
     bool is_newcomer = !l->status.has_been_member && !l->standing.is_restored;
     if (!l->has_replica || peer->cluster_id != l->status.cluster_id)
         return;
@@ -201,12 +227,7 @@ void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known
     l->standing.origin = peer->standing.origin;
     l->standing.voter_count = peer->standing.voter_count;
     l->standing.etcd = peer->standing.etcd;
-    wire_put(&w, l->standing.digest, sizeof l->standing.digest);
-    if (l->standing.origin.family != 0)
-        put_origin(&w, &l->standing.origin);
-    if (l->standing.etcd.count > 0)
-        node_conversion_put(&w, &l->standing.etcd);
-    lifecycle__write_note(l, note_of(&l->standing), bytes_of(memory, w.len));
+    write_standing(l);
 }
 
 bool lifecycle_etcd_roles(const struct lifecycle *l, const struct lifecycle_profile *peer,

@@ -37,7 +37,8 @@ static bool was_paused(const struct lifecycle *l, uint64_t now_ms) {
 enum node_writes lifecycle_writes(const struct lifecycle *l, uint64_t now_ms) {
     if (l->status.lineage.is_sealed && !PLANTED(seal_is_ignored))
         return NODE_WRITES_SEALED;
-    return l->check.is_held || was_paused(l, now_ms) ? NODE_WRITES_HELD : NODE_WRITES_OPEN;
+    bool is_held = l->check.is_held || was_paused(l, now_ms) || lifecycle__awaits_voters(l);
+    return is_held ? NODE_WRITES_HELD : NODE_WRITES_OPEN;
 }
 
 void lifecycle__hold(struct lifecycle *l, uint64_t now_ms) {
@@ -79,7 +80,8 @@ void lifecycle__tend_seal(struct lifecycle *l) {
         l->check.is_held = false;
         lineage->is_unchecked = true;
     }
-    l->status.may_upload = l->check.has_visited && !l->check.is_held && !lineage->is_sealed;
+    l->status.may_upload = l->check.has_visited && !l->check.is_held && !lineage->is_sealed &&
+                           !lifecycle__awaits_voters(l);
 }
 
 /* ---- Visits ---------------------------------------------------------------------------------- */

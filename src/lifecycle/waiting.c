@@ -44,6 +44,10 @@ static void explain_serving(const struct lifecycle *l, char *text) {
         SAY(text, "an operator: " NODE_SEALED_TEXT);
     else if (l->check.is_held)
         SAY(text, "a check in BACKUP_URL that no automatic restore has replaced this cluster");
+    else if (lifecycle__awaits_voters(l) && !l->standing.is_empty)
+        SAY(text,
+            "a majority of etcd's voters to fetch the converted data, before it accepts writes. If "
+            "they are lost for good, start this node once with --force-new-cluster");
     else if (l->standing.is_empty &&
              l->now_ms >= lifecycle__after(l, l->replica_at_ms, OUTSIDE_RETRIES))
         SAY(text,

@@ -249,7 +249,8 @@ static enum status force_new_cluster(struct store_directory *directory,
     enum status status = store_survivor_open(path, true, &survivor);
     const struct store_survivor_info info = *store_survivor_info(survivor);
     store_survivor_close(survivor);
-    bool is_alone = info.configuration.count == 1 && info.configuration.members[0].id == info.id;
+    bool is_alone = info.configuration.count == 1 && info.configuration.members[0].id == info.id &&
+                    (info.last_index < info.first_index || !recovery__has(path, MEMBER));
     if (status == STATUS_NOT_FOUND || (is_alone && !info.is_version_1 && !info.is_log_corrupt))
         return STATUS_OK;
     bool has_served = info.cluster_id != 0 || info.is_version_1 || recovery__has(path, MEMBER);

@@ -98,7 +98,8 @@ enum status replica__propose(struct replica *r, const struct kv_request *wanted,
                              struct replica_request *request) {
     struct kv_request proposed = *wanted;
     const struct kv_request *command = &proposed;
-    if (r->writes != NODE_WRITES_OPEN)
+    bool is_roster = !request && wanted->operation == KV_SETTING; /* members may change if held */
+    if (r->writes != NODE_WRITES_OPEN && !(r->writes == NODE_WRITES_HELD && is_roster))
         return STATUS_BUSY;
     proposed.sweeps_little = sweeps_little(r);
     proposed.has_budget = gets_budget(r, wanted);

@@ -27,7 +27,7 @@ done
 # Each with the seed at which its search begins.
 for plant in etcd_minority:1 learner_proposes:1 blank_member_counts:1 uncommitted_change_counts:100 \
     doubt_is_ignored:2200 uncommitted_entries_count:1 yield_committed_entries:2150 \
-    stale_conversion_is_kept:1 any_survivor_wins:1; do
+    stale_conversion_is_kept:1 any_survivor_wins:1 founder_writes_alone:1; do
     if "$1" --etcd --plant "${plant%:*}" --seeds "${plant#*:}..20000" >/dev/null; then
         echo "${plant%:*} was not caught" >&2
         exit 1

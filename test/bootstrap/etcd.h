@@ -60,6 +60,8 @@ void etcd_end(struct world *w);
 /* ---- etcd_checks.c ---- */
 /* Every cluster has every write that etcd has acknowledged, and no learner has become a founder. */
 void etcd_check_clusters(struct world *w);
+/* A leader accepts writes exactly if a majority of etcd's voters vote in its cluster. */
+void etcd_check_writes(struct world *w, const struct cluster *cluster, size_t voter_count);
 void etcd_check_superseded(struct world *w, const struct machine *m);
 bool etcd_is_settled_in(struct world *w, const struct machine *m, const struct cluster *cluster);
 

@@ -26,6 +26,17 @@ void etcd_check_clusters(struct world *w) {
     }
 }
 
+void etcd_check_writes(struct world *w, const struct cluster *cluster, size_t voter_count) {
+    const struct node_conversion *etcd = &cluster->base.etcd;
+    size_t electors = node_conversion_count(etcd, NODE_ETCD_ELECTOR);
+    size_t voters = node_conversion_count(etcd, NODE_ETCD_VOTER);
+    bool is_open = lifecycle_writes(cluster->leader->l, w->now_ms) == NODE_WRITES_OPEN;
+    if (is_open && 2 * voter_count <= least(electors, voters))
+        verdict_fail(&w->verdict, "a minority of etcd's voters accepts writes");
+    if (!is_open && 2 * voter_count > electors && 2 * voter_count > voters)
+        verdict_fail(&w->verdict, "a majority of etcd's voters accepts no writes");
+}
+
 /* Also after a split, when etcd may have acknowledged writes that the cluster lacks. */
 void etcd_check_superseded(struct world *w, const struct machine *m) {
     const struct etcd_log *own = &w->etcd->converted[m->disk.data.digest];

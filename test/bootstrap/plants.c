@@ -48,6 +48,7 @@ static const struct plant plants[] = {
     {"blank_nodes_stay_outside", "the nodes that a restored cluster waited for do not vote"},
     {"copy_keeps_its_identity", "two copies of a restored directory have one identity"},
     {"etcd_minority", "a converted member starts while the others still run etcd"},
+    {"founder_writes_alone", "a converted member accepts writes before the others have its state"},
     {"learner_proposes", "a learner of etcd with the newest log founds the cluster"},
     {"blank_member_counts", "a member of etcd that has lost its data counts toward the majority"},
     {"uncommitted_change_counts", "an uncommitted member change of etcd defines the majority"},

@@ -1,4 +1,5 @@
 /* As much of Raft as bootstrap meets. */
+#include "bootstrap/etcd.h"
 #include "bootstrap/story.h"
 
 static bool runs(const struct world *w, const struct machine *m, uint64_t cluster_id) {
@@ -149,6 +150,8 @@ void raft_round(struct world *w) {
         if (!leader || sim_random_percent(&w->random, 50))
             continue;
         commit(w, cluster, leader);
+        if (leader->l && w->etcd)
+            etcd_check_writes(w, cluster, count_voters(cluster));
         if (leader->l)
             take_in(w, cluster, leader);
         if (leader->l && w->past >= PAST_LOST && !w->etcd)

@@ -4,12 +4,15 @@
 The stored member `behind` lacks the key "acknowledged", and only `ahead` has "uncommitted". Their stored
 names and addresses are those of another day, so the flags count."""
 
+import contextlib
 import re
 import shutil
 
-from support import expect, main, test
+from support import expect, main, proto, test
+from support.client import CallFailed
 from support.contents import ALL, call
 from support.etcd_member import Member, initial_cluster
+from support.server import with_fault
 from support.story import ROOT, wait_until
 
 WAITS = "a majority of etcd's voters: 1 of the 2 "
@@ -64,6 +67,37 @@ def promotions_count_that_etcd_3_5_has_recorded_only_for_raft(story):
     database.write_bytes(re.sub(rb'"clientURLs":\[.*?\]', lambda it: b'"isLearner":true'.ljust(len(it[0])),
                                 database.read_bytes()))
     behind.run().wait_for_log(WAITS, 60)
+
+
+@test
+def the_newest_member_accepts_no_write_alone(story):
+    _, middle, behind = stored_members(story)
+    behind.run().wait_for_log(WAITS, 60)
+    behind.kill()
+    behind.run(under=with_fault("rename,renameat,renameat2", "signal=KILL"))  # when it sets its data aside
+    middle.run()
+    behind.exit_status(60)
+    middle.wait_for_log("before it accepts writes", 60)
+    with contextlib.suppress(CallFailed):
+        middle.call("KV/Put", proto.etcd_kv.PutRequest(key=b"alone"), proto.etcd_kv.PutResponse, timeout=1)
+        expect(False, "one of three members has acknowledged a write")
+    behind.run()
+    expect("acknowledged" in keys_of(middle))
+
+
+@test
+def a_member_that_rejoins_with_stale_flags_starts_no_empty_cluster(story):
+    member = stored_members(story)[0]
+    member.flags.update(name="a", initial_cluster=f"a={member.peer_url}")
+    flags = [f"--{name.replace('_', '-')}={value}" for name, value in member.flags.items()]
+    database = member.data_dir / "member/snap/db"
+    closed = member.new_url().encode()
+    database.write_bytes(re.sub(rb"http://127.0.0.1:\d{5}", closed, database.read_bytes()))
+    for extra in (["--", "--rejoin"], []):
+        member.launch(*flags, *extra).wait_for_log("waiting for 2 of 3", 60)
+        member.kill()
+    database.write_bytes(bytes(2**16))
+    expect(member.launch(*flags, "--", "--rejoin").exit_status(60) == 2 and "cannot be read" in member.log())
 
 
 if __name__ == "__main__":

@@ -261,6 +261,19 @@ def member_changes_count_that_only_the_wal_has(story):
 
 
 @test
+def a_member_change_that_etcd_has_rejected_does_not_count(story):
+    [a] = etcd_cluster(story, "a")
+    a.terminate()
+    early = (a.data_dir / DATABASE).read_bytes()
+    a.run().wait_for_writes()
+    expect("already exists" in a.refusal("Add", peerURLs=[a.peer_url]))
+    acknowledged = put(a, "key")
+    a.kill()
+    (a.data_dir / DATABASE).write_bytes(early)
+    expect_keys(a.switch(), acknowledged)
+
+
+@test
 def a_cluster_that_has_shrunk_to_one_member_serves_at_once(story):
     a, *others = etcd_cluster(story)
     for other in others:
