@@ -134,6 +134,7 @@ sim: build ## simulate 10,000 seeded clusters with crashes, partitions and disk 
 	build/bin/phalanx-sim --seeds $(SEEDS) --jobs 2
 	build/bin/bootstrap-sim --seeds $(SEEDS)
 	build/bin/bootstrap-sim --story --seeds $(SEEDS)
+	build/bin/bootstrap-sim --etcd --seeds $(SEEDS)
 	build/bin/admission-sim 1 2000
 	build/bin/gossip-sim --seeds $(SEEDS)
 	build/bin/gossip-sim --calm 10 --seeds 1..50
