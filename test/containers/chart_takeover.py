@@ -59,9 +59,13 @@ def operate(release):
     """The hooks and the new members log in as root."""
     release.expect_refusal("--set image.tag=next", "with an empty one")
     with release.writing("3 to 4 and back, with authentication"):
-        for count in (4, 3):
-            release.upgrade(f"{SMALL} --set replicas={count}")
-            release.expect_voters(count)
+        release.upgrade(f"{SMALL} --set replicas=4")
+        release.expect_voters(4)
+        # The rollback must also remove a member that has no pod, and so no DNS name.
+        release.node.kubectl("scale statefulset store-etcd --replicas 3")
+        release.node.kubectl("wait --for delete pod/store-etcd-3 --timeout 10m")
+        release.run("helm rollback store --wait --timeout 15m")
+        release.expect_voters(3)
 
 
 def turn_on_the_key(release):

@@ -27,7 +27,12 @@ def spec_of(objects, kind):
 def refuses_wrong_values():
     for value, reason in (("replicaCount=5", "replicaCount"), ("replicas=0", "replicas"), ("plaintext=no", "plaintext"),
                           ("storage.size=8", "size"), ("spread.zones=yes", "zones"), ("backup.url=bucket", "url"),
-                          ("backup.autoRestore=true", "need backup.url"), ("monitoring.rules=true", "podMonitor")):
+                          ("backup.autoRestore=true", "need backup.url"), ("monitoring.rules=true", "podMonitor"),
+                          ("backup.url=none,backup.autoRestore=true", "contradicts"),
+                          ("plaintext=true,clusterKey.existingSecret=key", "has no effect"),
+                          ("extraEnv[0].name=ETCD_DATA_DIR,extraEnv[0].value=/data", "without their data"),
+                          ("backup.retention=2592000", "retention"), ("image.repository=null", "repository"),
+                          ("upgrade.requireSpareMember=null", "requireSpareMember")):
         done = helm("template", CHART, f"--set={value}")
         expect(done.returncode != 0 and reason in done.stderr, value, done)
 
@@ -76,6 +81,7 @@ def chart_templates(story):
     expect(helm("lint", "--strict", CHART).returncode == 0)
     expect(run(CLI, "version").split()[1] == VERSION)
     refuses_wrong_values()
+    render("podLabels=null", "extraEnv=null", "monitoring.labels=null", "monitoring.podMonitor=true")
     gives_each_release_valid_names_of_its_own()
     sets_what_the_server_accepts(story)
     limits_the_alerts_to_the_release(story)

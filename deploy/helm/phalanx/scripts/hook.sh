@@ -12,10 +12,10 @@ address_of() { # ordinal
 
 # Sets `surplus` to the identities of the members from pod REPLICAS on, and `voters` to the ordinals
 # of the other voters.
-read_members() {
+read_members() { # [timeout]
     local table name identity role
     surplus=() voters=()
-    table=$(phalanx members -timeout 30s) || return
+    table=$(phalanx members -timeout "${1:-30s}") || return
     while read -r name identity role _; do
         [[ $name =~ ^$STATEFUL_SET-([0-9]+)$ ]] || continue
         if [ "${BASH_REMATCH[1]}" -ge "$REPLICAS" ]; then
@@ -52,6 +52,15 @@ remove_surplus() {
     done
 }
 
+# A rollback must work on a broken cluster, so an unreachable one is an error only if it has too many
+# pods. A member whose pod is pending has no DNS name, and is found in the list of members.
+shrink() {
+    ! is_absent "$HEADLESS" || return 0
+    if ! is_absent "$STATEFUL_SET-$REPLICAS.$HEADLESS" || { read_members 10s && [ ${#surplus[@]} != 0 ]; }; then
+        remove_surplus
+    fi
+}
+
 refuse() {
     fail "the upgrade has not begun, because the cluster cannot spare a member." \
         "Repair the cluster, or set upgrade.requireSpareMember=false."
@@ -83,8 +92,7 @@ test_cluster() {
 export PHALANX_ADDR=$SERVICE:2379
 case $1 in
     upgrade) upgrade ;;
-    # A rollback must work on a broken cluster, so this contacts it only if it has too many pods.
-    shrink) is_absent "$STATEFUL_SET-$REPLICAS.$HEADLESS" || remove_surplus ;;
+    shrink) shrink ;;
     reinstall) remove_surplus ;;
     test) test_cluster ;;
 esac

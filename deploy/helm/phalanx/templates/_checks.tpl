@@ -9,6 +9,15 @@ compare with what runs now, so `helm template` skips them.
 {{- if and (not .Values.backup.url) (or .Values.backup.autoRestore .Values.backup.existingSecret) -}}
 {{- fail "backup.autoRestore and backup.existingSecret need backup.url." -}}
 {{- end -}}
+{{- if and .Values.backup.autoRestore (not (include "phalanx.backupUrl" .)) -}}
+{{- fail "backup.url=none contradicts backup.autoRestore=true. Change one of them." -}}
+{{- end -}}
+{{- if and .Values.clusterKey.existingSecret (not (include "phalanx.keySecret" .)) -}}
+{{- fail "clusterKey.existingSecret has no effect with plaintext=true, or with ETCD_CERT_FILE in extraEnv. Remove one of them." -}}
+{{- end -}}
+{{- if include "phalanx.setsAny" (list . "ETCD_DATA_DIR" "DATA_DIR") -}}
+{{- fail "Remove ETCD_DATA_DIR and DATA_DIR from extraEnv: the members would start without their data." -}}
+{{- end -}}
 {{- include "phalanx.checkName" . -}}
 {{- $live := include "phalanx.live" . | fromJson -}}
 {{- if $live -}}
@@ -21,6 +30,9 @@ compare with what runs now, so `helm template` skips them.
 {{- include "phalanx.checkKeys" $state -}}
 {{- if and $env.BACKUP_URL (not .Values.backup.url) (not (include "phalanx.setsAny" (list . "BACKUP_URL"))) -}}
 {{- fail "These values would turn the backup off. Pass --reuse-values, or set backup.url=none." -}}
+{{- end -}}
+{{- if and $env.BACKUP_URL (first $live.spec.template.spec.containers).envFrom (include "phalanx.backupUrl" .) (not .Values.backup.existingSecret) -}}
+{{- fail "These values omit backup.existingSecret, which may hold the backup's encryption key. Pass --reuse-values, or name another Secret, which may be empty." -}}
 {{- end -}}
 {{- else if .Values.takeover.statefulSet -}}
 {{- $claim := printf "data-%s-0" .Values.takeover.statefulSet -}}

@@ -25,6 +25,6 @@ spec:
   ttlSecondsAfterFinished: 86400
   template:
     metadata:
-      labels: {{- merge (include "phalanx.hookLabels" $ | fromYaml) $.Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge (include "phalanx.hookLabels" $ | fromYaml) ($.Values.podLabels | default dict) | toYaml | nindent 8 }}
     spec: {{- include "phalanx.hookPod" (list $ $task) | nindent 6 }}
 {{- end }}

@@ -1,5 +1,5 @@
 {{- $name := include "phalanx.fullname" . -}}
-{{- $labels := merge (include "phalanx.labels" . | fromYaml) .Values.monitoring.labels -}}
+{{- $labels := merge (include "phalanx.labels" . | fromYaml) (.Values.monitoring.labels | default dict) -}}
 {{- $job := printf "%s/%s" .Release.Namespace $name -}}
 {{- if and .Values.monitoring.rules (not .Values.monitoring.podMonitor) -}}
 {{- fail "monitoring.rules needs monitoring.podMonitor=true, whose metrics the rules select." -}}
