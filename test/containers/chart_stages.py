@@ -64,7 +64,7 @@ def upgrade_and_roll_back(release):
         release.run(f"helm upgrade phalanx {CHART} --reuse-values "
                     "--set extraEnv[0].name=LOG_KEEP_MB --set extraEnv[0].value=wrong")
         eventually(lambda: "LOG_KEEP_MB" in node.attempt("kubectl logs phalanx-2").stdout, "that phalanx-2 fails")
-        release.run("helm rollback phalanx --wait --timeout 15m")
+        release.run("helm rollback phalanx")  # Helm 4's --wait fails while the crashing pod exists
         release.expect_voters(3)
     expect(not errors, errors)
 

@@ -34,6 +34,8 @@ status=$?
 
 if [ -e $has_served ]; then
     echo "chart: $POD_NAME was removed from the cluster. To add it again, delete this pod."
+    # During a scale-down, Helm 4's --wait would fail on a pod that keeps exiting.
+    sleep infinity
     exit $status
 fi
 echo "chart: this volume is from a removed member. Setting its data aside, and joining again."
