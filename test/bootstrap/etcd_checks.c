@@ -11,7 +11,7 @@ static const struct etcd_log *base_of(const struct world *w, const struct cluste
 static void check_founders(struct world *w, const struct cluster *cluster) {
     for (size_t i = 0; i < cluster->first.count; i++) {
         const char *name = cluster->first.members[i].name;
-        unsigned roles = node_conversion_roles(&cluster->base.etcd, (uint64_t)(*name - 'a' + 1));
+        unsigned roles = node_conversion_roles(&cluster->base.etcd, (uint64_t)*name - 'a' + 1);
         if (!(roles & NODE_ETCD_MAY_VOTE))
             verdict_fail(&w->verdict, "%s had no vote in etcd, and founds a cluster", name);
     }
@@ -53,7 +53,7 @@ void etcd_check_superseded(struct world *w, const struct machine *m) {
 /* A founder whose removal was in doubt may have taken the last place. */
 static bool is_full_of_others(const struct cluster *cluster) {
     const struct node_conversion *etcd = &cluster->base.etcd;
-    uint64_t founder = (uint64_t)(*cluster->first.members[0].name - 'a' + 1);
+    uint64_t founder = (uint64_t)*cluster->first.members[0].name - 'a' + 1;
     return !(node_conversion_roles(etcd, founder) & NODE_ETCD_VOTER) &&
            cluster->configuration.count >= node_conversion_count(etcd, NODE_ETCD_MEMBER);
 }

@@ -1,6 +1,6 @@
 /* Preloaded into a server by heap.py. After every allocation it compares the heap with the ledger,
  * so that it also sees peaks that are too short for /metrics. It needs glibc. */
-#define _GNU_SOURCE
+#define _GNU_SOURCE // NOLINT(bugprone-reserved-identifier): it is compiled without our flags
 #include <errno.h>
 #include <fcntl.h>
 #include <link.h>
