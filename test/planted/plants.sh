@@ -4,12 +4,12 @@
 #   plants.sh build-folder           what `make test` runs
 #   plants.sh build-folder seeds     and after how many seeds a simulation catches it, if it does
 #
-# Three bugs lie in the simulators' own disk and nodes: those are for seeds alone.
+# Four bugs lie in the simulators' own disk and nodes: those are for seeds alone.
 set -euo pipefail
 
 build=$(realpath "$1")
 seeds=${2:-0}
-for_seeds_alone=' forget_answers snapshot_forgets copy_keeps_its_identity '
+for_seeds_alone=' forget_answers snapshot_forgets copy_keeps_its_identity stale_conversion_is_kept '
 missed=0
 ulimit -c 0
 cd "$(dirname "${BASH_SOURCE[0]}")/.." # where the stories of test/script are
@@ -47,13 +47,15 @@ by_test() { # plant
 }
 
 by_seeds() { # simulation plant: after how many
-    local out last=$seeds
+    local out mode last=$seeds
     # These must be caught, which about one seed in 30 does. The search ends at that seed.
     [[ $for_seeds_alone != *" $2 "* ]] || last=$((seeds > 2000 ? seeds : 2000))
     out=$("$build/bin/$1-planted" --plant "$2" --seeds "1..$last" || true)
-    if [ "$1" = bootstrap-sim ] && [[ $out != *'first: seed'* ]]; then
-        out=$("$build/bin/$1-planted" --story --plant "$2" --seeds "1..$last" || true)
-    fi
+    for mode in --story --etcd; do
+        if [ "$1" = bootstrap-sim ] && [[ $out != *'first: seed'* ]]; then
+            out=$("$build/bin/$1-planted" "$mode" --plant "$2" --seeds "1..$last" || true)
+        fi
+    done
     sed -n 's/.*first: seed [0-9]*, after \([0-9]*\)).*/\1/p' <<<"$out"
 }
 
