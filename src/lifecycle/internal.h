@@ -228,8 +228,9 @@ struct lifecycle {
 
     bool has_replica;
     uint64_t replica_at_ms;
-    size_t donor_place; /* REBUILDING: which member is asked next */
-    bool is_rebuilt;    /* REBUILDING: the new state is in place */
+    bool is_transferring; /* a snapshot is in flight */
+    size_t donor_place;   /* REBUILDING: which member is asked next */
+    bool is_rebuilt;      /* REBUILDING: the new state is in place */
     enum server_exit exit_status;
     bool is_closed;
 
@@ -356,7 +357,7 @@ void lifecycle__removed(struct lifecycle *l, raft_index index,
                         const struct raft_configuration *newest);
 
 /* ---- rebuild.c ---- */
-void lifecycle__tend_rebuild(struct lifecycle *l, bool is_transferring);
+void lifecycle__tend_rebuild(struct lifecycle *l);
 enum status lifecycle__state_offered(const struct lifecycle *l, raft_index index);
 
 /* ---- stop.c ---- */

@@ -55,12 +55,13 @@ static void tend(struct lifecycle *l, const struct lifecycle_event *e) {
         lifecycle__forget_neighbors(l);
     l->check.leads = e->tend.leads;
     l->check.has_leader = e->tend.has_leader;
+    l->is_transferring = e->tend.is_transferring;
     l->standing.is_empty &= e->tend.last_index == 0;
     lifecycle__leave_if_empty(l);
     lifecycle__retry_notes(l);
     if (l->store == LIFECYCLE_WRITE_FAILED)
         lifecycle__store_cluster(l);
-    lifecycle__tend_rebuild(l, e->tend.is_transferring);
+    lifecycle__tend_rebuild(l);
 }
 
 static enum status dispatch(struct lifecycle *l, const struct lifecycle_event *e) {

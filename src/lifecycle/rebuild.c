@@ -16,8 +16,8 @@ static void ask_next_member(struct lifecycle *l) {
 }
 
 /* The transfer ends when the sender has heard that its state is in place. */
-void lifecycle__tend_rebuild(struct lifecycle *l, bool is_transferring) {
-    if (l->status.phase != LIFECYCLE_REBUILDING || is_transferring)
+void lifecycle__tend_rebuild(struct lifecycle *l) {
+    if (l->status.phase != LIFECYCLE_REBUILDING || l->is_transferring)
         return;
     if (l->is_rebuilt)
         lifecycle__stop(l, LIFECYCLE_REASON_STATE_REPLACED);

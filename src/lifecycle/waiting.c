@@ -48,6 +48,8 @@ static void explain_serving(const struct lifecycle *l, char *text) {
         SAY(text,
             "a majority of etcd's voters to fetch the converted data, before it accepts writes. If "
             "they are lost for good, start this node once with --force-new-cluster");
+    else if (l->standing.is_empty && l->is_transferring)
+        SAY(text, "the cluster's data: it is receiving a snapshot from the leader");
     else if (l->standing.is_empty &&
              l->now_ms >= lifecycle__after(l, l->replica_at_ms, OUTSIDE_RETRIES))
         SAY(text,

@@ -563,6 +563,17 @@ static void a_blank_node_that_joins_a_restored_cluster_asks_for_a_vote(void **un
     assert_waits_for("phalanx member add a");
 }
 
+static void a_node_that_receives_its_first_snapshot_asks_for_no_operator(void **unused) {
+    (void)unused;
+    given_blank();
+    join_blank(blank);
+    elapse(LONG_MS);
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND, .tend.is_transferring = true});
+    assert_waits_for("receiving a snapshot");
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND});
+    assert_waits_for("phalanx member add a");
+}
+
 static void a_node_without_an_entry_becomes_blank_once_all_others_are(void **unused) {
     (void)unused;
     const struct lifecycle_event tend = {.kind = LIFECYCLE_EVENT_TEND};
@@ -602,6 +613,7 @@ int main(void) {
         TEST(a_start_writes_a_heartbeat_and_waits_a_bounded_time_for_the_check),
         TEST(a_successor_or_a_later_restore_seals_too),
         TEST(a_blank_node_that_joins_a_restored_cluster_asks_for_a_vote),
+        TEST(a_node_that_receives_its_first_snapshot_asks_for_no_operator),
         TEST(a_node_without_an_entry_becomes_blank_once_all_others_are),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
