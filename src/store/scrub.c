@@ -57,7 +57,7 @@ static enum status check_record(struct store_scrub *scrub, struct bytes key, str
 static enum status scrub_state(struct store_reader *reader, struct store_scrub *scrub,
                                size_t records) {
     struct bytes key, record;
-    struct store_ahead ahead = {.env = reader->env};
+    struct store_ahead ahead = store__ahead_of(reader->env);
     enum status found = STATUS_OK;
     bool is_mixed = false;
     enum status status = store__state_is_mixed(reader, &is_mixed);

@@ -1,13 +1,39 @@
 #include "store/lmdb/ahead.h"
 
+#include <fcntl.h>
 #include <lmdb.h>
 
-/* Leaf pages that the disk reads at once. */
-#define LEAVES_AHEAD 64
+/* Leaf pages are requested in batches, one batch before the scan needs them. */
+#define BATCH_LEAVES 32
 
-/* Pages read at once while large values follow each other in the file, with at most this gap. */
-#define WINDOW_PAGES 256
-#define GAP_PAGES 16
+/* Bounds the pages of large values that are requested at once. */
+#define BATCH_VALUE_PAGES 1024
+
+/* Nearby pages are joined into one request. The kernel may truncate one above 128 KiB. */
+#define GAP_PAGES 2
+#define REQUEST_PAGES 32
+
+struct request {
+    uint64_t first;
+    uint64_t end;
+};
+
+static void submit(const struct store_ahead *ahead, const struct request *request) {
+    size_t page_bytes = ahead->pages.page_bytes;
+    for (uint64_t page = request->first; page < request->end; page += REQUEST_PAGES)
+        (void)posix_fadvise(ahead->fd, (off_t)(page * page_bytes),
+                            (off_t)(least(request->end - page, REQUEST_PAGES) * page_bytes),
+                            POSIX_FADV_WILLNEED); /* advice */
+}
+
+static void add(const struct store_ahead *ahead, struct request *request, uint64_t first,
+                uint64_t count) {
+    if (first < request->end || first - request->end > GAP_PAGES) {
+        submit(ahead, request);
+        request->first = first;
+    }
+    request->end = first + count;
+}
 
 static void descend(struct store_ahead *ahead, uint64_t number) {
     struct store_page page;
@@ -21,7 +47,7 @@ static void descend(struct store_ahead *ahead, uint64_t number) {
     ahead->depth++;
 }
 
-static void expect_next_leaf(struct store_ahead *ahead) {
+static void add_next_leaf(struct store_ahead *ahead, struct request *request) {
     struct store_node node;
     while (ahead->depth > 0) {
         const struct store_page *page = &ahead->way[ahead->depth - 1].page;
@@ -31,7 +57,7 @@ static void expect_next_leaf(struct store_ahead *ahead) {
         } else if (store__page_node(&ahead->pages, page, (*next)++, &node) != STATUS_OK) {
             ahead->depth = 0;
         } else if (ahead->depth + 1 == ahead->pages.main.depth) {
-            store__env_expect(ahead->env, node.child, 1);
+            add(ahead, request, node.child, 1);
             return;
         } else {
             descend(ahead, node.child);
@@ -56,40 +82,63 @@ static void seek(struct store_ahead *ahead, struct bytes key) {
     }
 }
 
-void store__ahead_begin(struct store_ahead *ahead, struct store_reader *reader, struct bytes key) {
-    *ahead = (struct store_ahead){.env = reader->env};
-    const uint8_t *map = store__env_map(reader);
-    struct bytes file = bytes_of(map, store__env_file_len(reader->env));
-    if (!map || store__pages_open_at(file, mdb_txn_id(reader->txn), &ahead->pages) != STATUS_OK)
-        return;
-    seek(ahead, key);
-    for (int i = 0; i < LEAVES_AHEAD; i++)
-        expect_next_leaf(ahead);
+struct store_ahead store__ahead_of(const struct store_env *env) {
+    return (struct store_ahead){.fd = env->reserve.fd, .pages.page_bytes = env->page_bytes};
 }
 
-/* Versions are written in key order, so their values mostly lie side by side. */
-static void expect_values(struct store_ahead *ahead, struct bytes key, struct bytes record) {
-    size_t leaf_bytes = 0;
-    uint64_t first;
-    uint64_t pages = store__env_run_pages(ahead->env, key.len, record.len, &leaf_bytes);
-    if (pages == 0)
+void store__ahead_begin_in(struct store_ahead *ahead, int fd, const struct store_pages *pages,
+                           struct bytes key) {
+    *ahead = (struct store_ahead){.fd = fd, .pages = *pages};
+    seek(ahead, key);
+}
+
+void store__ahead_begin(struct store_ahead *ahead, struct store_reader *reader, struct bytes key) {
+    *ahead = store__ahead_of(reader->env);
+    const uint8_t *map = store__env_map(reader);
+    struct bytes file = bytes_of(map, store__env_file_len(reader->env));
+    if (map && store__pages_open_at(file, mdb_txn_id(reader->txn), &ahead->pages) == STATUS_OK)
+        seek(ahead, key);
+}
+
+void store__ahead_next_leaf(struct store_ahead *ahead) {
+    struct request request = {0};
+    if (ahead->leaves_left <= BATCH_LEAVES)
+        for (; ahead->leaves_left < 2 * BATCH_LEAVES; ahead->leaves_left++)
+            add_next_leaf(ahead, &request);
+    submit(ahead, &request);
+    ahead->leaves_left--;
+}
+
+/* Requests the large values of the current leaf, from `key` on. */
+static void expect_values(struct store_ahead *ahead, struct bytes key) {
+    struct request request = {0};
+    struct store_page leaf;
+    size_t index;
+    if (store__page_parse(&ahead->pages, ahead->leaf, &leaf) != STATUS_OK ||
+        store__page_count_before(&ahead->pages, &leaf, key, false, &index) != STATUS_OK)
         return;
-    memcpy(&first, record.data - STORE_PAGE_HEAD_BYTES, sizeof first);
-    bool is_sequential = first >= ahead->run_end && first - ahead->run_end <= GAP_PAGES;
-    ahead->run_end = first + pages;
-    if (!is_sequential) {
-        store__env_expect_record(ahead->env, key, record);
-    } else if (ahead->run_end >= ahead->window_end ||
-               ahead->run_end + WINDOW_PAGES < ahead->window_end) {
-        store__env_expect(ahead->env, first, pages + WINDOW_PAGES);
-        ahead->window_end = ahead->run_end + WINDOW_PAGES;
+    for (uint64_t first, total = 0; index < leaf.node_count && total < BATCH_VALUE_PAGES; index++) {
+        uint64_t count = store__page_run(&ahead->pages, &leaf, index, &first);
+        if (count == 0)
+            continue;
+        add(ahead, &request, first, count);
+        total += count;
+        ahead->values_left++;
     }
+    submit(ahead, &request);
 }
 
 void store__ahead_follow(struct store_ahead *ahead, struct bytes key, struct bytes record) {
-    const uint8_t *leaf = key.data - (uintptr_t)key.data % ahead->env->page_bytes;
-    if (leaf != ahead->leaf)
-        expect_next_leaf(ahead);
-    ahead->leaf = leaf;
-    expect_values(ahead, key, record);
+    uintptr_t offset = (uintptr_t)key.data - (uintptr_t)ahead->pages.file.data;
+    const uint8_t *leaf = key.data - offset % ahead->pages.page_bytes;
+    if (leaf != ahead->leaf) {
+        ahead->leaf = leaf;
+        ahead->values_left = 0;
+        store__ahead_next_leaf(ahead);
+    }
+    if (record.data == key.data + key.len) /* a small value follows its key */
+        return;
+    if (ahead->values_left == 0)
+        expect_values(ahead, key);
+    ahead->values_left -= ahead->values_left > 0;
 }

@@ -313,17 +313,6 @@ void store__env_expect(const struct store_env *env, uint64_t page, uint64_t coun
                         (off_t)(count * env->page_bytes), POSIX_FADV_WILLNEED); /* advice */
 }
 
-/* A large record begins after the head of its first page, which has the page's number. */
-void store__env_expect_record(const struct store_env *env, struct bytes key, struct bytes record) {
-    size_t leaf_bytes = 0;
-    size_t number;
-    uint64_t pages = store__env_run_pages(env, key.len, record.len, &leaf_bytes);
-    if (pages < 2)
-        return;
-    memcpy(&number, record.data - STORE_PAGE_HEAD_BYTES, sizeof number);
-    store__env_expect(env, number, pages);
-}
-
 void store__env_drop_pages(struct store_env *env) {
     struct store_reader reader;
     if (store__reader_open(env, &reader) != STATUS_OK)

@@ -95,8 +95,6 @@ size_t store__env_map_bytes(const struct store_env *env);
 
 /* Begin to read pages from the disk, without waiting for them. From any thread. */
 void store__env_expect(const struct store_env *env, uint64_t page, uint64_t count);
-/* The same for a large record that was found: all of its pages, not one after the other. */
-void store__env_expect_record(const struct store_env *env, struct bytes key, struct bytes record);
 
 /* Drop the file's pages from this process's memory. The kernel keeps them in its page cache
  * while it has space, and maps them again when they are read. From any thread. */

@@ -1,4 +1,5 @@
 /* Checks a whole file on the disk, at a start, before LMDB opens it. */
+#include "store/lmdb/ahead.h"
 #include "store/lmdb/env.h"
 
 #include <errno.h>
@@ -47,11 +48,27 @@ static bool is_unwritten(const uint8_t *file, size_t len) {
     return file[0] == 0 && memcmp(file, file + 1, len - 1) == 0;
 }
 
-static enum status prove_map(struct bytes file, const struct store_env_options *options,
+struct scan {
+    struct store_ahead ahead;
+    const struct store_env_options *options;
+};
+
+static enum status visit_record(void *context, struct bytes key, struct bytes record) {
+    struct scan *scan = context;
+    const struct store_env_options *options = scan->options;
+    store__ahead_follow(&scan->ahead, key, record);
+    return options->visit ? options->visit(options->context, key, record) : STATUS_OK;
+}
+
+/* The file may exceed the page cache. The kernel would then read around every scattered page. */
+static enum status prove_map(int fd, struct bytes file, const struct store_env_options *options,
                              struct store_proof *ret_proof) {
-    if (options->is_known)
-        return store__pages_prove_free(file, ret_proof);
-    return store__pages_prove(file, options->visit, options->context, ret_proof);
+    struct scan scan = {.options = options};
+    struct store_pages pages;
+    if (options->is_known || store__pages_open(file, &pages) != STATUS_OK)
+        return store__pages_prove_free(file, ret_proof); /* which reports invalid meta pages */
+    store__ahead_begin_in(&scan.ahead, fd, &pages, (struct bytes){0});
+    return store__pages_prove(file, visit_record, &scan, ret_proof);
 }
 
 static enum status prove_open(struct store_directory *directory, const char *name, int fd,
@@ -66,7 +83,7 @@ static enum status prove_open(struct store_directory *directory, const char *nam
         return errno == ENOMEM ? STATUS_NO_MEMORY : STATUS_IO;
     *ret_is_unwritten = is_unwritten(file, len);
     if (!*ret_is_unwritten)
-        status = prove_map(bytes_of(file, len), options, &proof);
+        status = prove_map(fd, bytes_of(file, len), options, &proof);
     (void)munmap(file, len); /* same address and size as for mmap() */
     if (status == STATUS_CORRUPT || status == STATUS_UNSUPPORTED)
         return store__directory_problem(directory, status, "%s/data.mdb: %s", name, proof.problem);

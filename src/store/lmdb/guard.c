@@ -1,5 +1,7 @@
 #include "store/lmdb/guard.h"
 
+#include "store/lmdb/ahead.h"
+
 #include <lmdb.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -97,7 +99,7 @@ static enum status take_freed(struct store_guard *guard, struct store_reader *re
 
 /* If a page is known, all pages below it are known too, also when this was cut short. */
 static enum status follow_page(struct store_guard *guard, const struct store_pages *pages,
-                               uint64_t number, unsigned depth) {
+                               struct store_ahead *ahead, uint64_t number, unsigned depth) {
     struct store_page page;
     struct store_node node;
     if (number < pages->count && guard->sums.values[number] != STORE_SUM_NONE)
@@ -105,17 +107,21 @@ static enum status follow_page(struct store_guard *guard, const struct store_pag
     enum status status = store__page_open(pages, number, &page);
     if (status != STATUS_OK || depth > STORE_PAGES_DEPTH_MAX)
         return STATUS_CORRUPT;
+    if (page.is_leaf)
+        store__ahead_next_leaf(ahead);
     for (size_t i = 0; !page.is_leaf && i < page.node_count && status == STATUS_OK; i++) {
         status = store__page_node(pages, &page, i, &node);
         if (status == STATUS_OK)
-            status = follow_page(guard, pages, node.child, depth + 1);
+            status = follow_page(guard, pages, ahead, node.child, depth + 1);
     }
     if (status == STATUS_OK)
         store__sums_set(&guard->sums, number, sum_of(guard, number));
     return status;
 }
 
-enum status store__guard_follow(struct store_guard *guard) {
+/* `is_whole`: no page is known yet, so all leaves are read. */
+static enum status follow(struct store_guard *guard, bool is_whole) {
+    struct store_ahead ahead = store__ahead_of(guard->env);
     struct store_reader reader;
     struct store_pages pages;
     enum status status = store__reader_open(guard->env, &reader);
@@ -125,13 +131,19 @@ enum status store__guard_follow(struct store_guard *guard) {
     status = open_pages(guard, &reader, &pages);
     if (status == STATUS_OK && guard->map)
         status = take_freed(guard, &reader);
+    if (status == STATUS_OK && is_whole)
+        store__ahead_begin(&ahead, &reader, (struct bytes){0});
     if (status == STATUS_OK && pages.main.root != STORE_PAGE_NONE)
-        status = follow_page(guard, &pages, pages.main.root, 1);
+        status = follow_page(guard, &pages, &ahead, pages.main.root, 1);
     if (status == STATUS_OK)
         store__sums_end(&guard->sums, mdb_txn_id(reader.txn));
     store__store_leave();
     store__reader_close(&reader);
     return status;
+}
+
+enum status store__guard_follow(struct store_guard *guard) {
+    return follow(guard, false);
 }
 
 struct store_sums *store__guard_sums(struct store_guard *guard) {
@@ -237,7 +249,7 @@ enum status store__guard_new(struct store_env *env, struct store_sums *sums, boo
     guard->page_count = store__env_map_bytes(env) / env->page_bytes;
     enum status status = map_memory(guard);
     if (status == STATUS_OK)
-        status = is_known ? go_on(guard) : store__guard_follow(guard);
+        status = is_known ? go_on(guard) : follow(guard, true);
     if (status == STATUS_OK)
         *ret_guard = guard;
     else

@@ -174,6 +174,19 @@ enum status store__lookup_get(struct store_lookup *lookup, struct bytes key,
 /* A page that was used within this time is assumed to be in the page cache. */
 #define WARM_S 30
 
+static void expect_value(struct store_lookup *lookup, uint64_t leaf_number, struct bytes key) {
+    struct store_page leaf;
+    size_t index;
+    uint64_t first;
+    if (store__page_open(&lookup->shown, leaf_number, &leaf) != STATUS_OK ||
+        store__page_count_before(&lookup->shown, &leaf, key, false, &index) != STATUS_OK ||
+        index == leaf.node_count)
+        return;
+    uint64_t count = store__page_run(&lookup->shown, &leaf, index, &first);
+    if (count > 0)
+        store__env_expect(lookup->env, first, count);
+}
+
 /* Branch pages are few, and nearly always in memory. */
 void store__lookup_expect(struct store_lookup *lookup, struct bytes key) {
     struct way way = {.page = lookup->shown.main.root, .next = STORE_PAGE_NONE};
@@ -191,6 +204,9 @@ void store__lookup_expect(struct store_lookup *lookup, struct bytes key) {
     __builtin_prefetch(lookup->shown.file.data + way.page * lookup->shown.page_bytes);
     if (tick_ms() / 1000 > load(&lookup->seen_seconds[way.page]) + WARM_S)
         store__env_expect(lookup->env, way.page, 1);
+    else if (key.data[0] == KV_TABLE_VERSION &&
+             lookup->shown.main.overflow_pages > lookup->shown.main.leaf_pages)
+        expect_value(lookup, way.page, key);
 }
 
 /* ---- Scans --------------------------------------------------------------------------------- */

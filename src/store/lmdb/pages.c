@@ -173,24 +173,33 @@ enum status store__page_open(const struct store_pages *pages, uint64_t number,
     if (number < 2 || number >= pages->count)
         return STATUS_CORRUPT;
     const uint8_t *data = pages->file.data + number * pages->page_bytes;
+    return u64_at(data) == number ? store__page_parse(pages, data, ret_page) : STATUS_CORRUPT;
+}
+
+enum status store__page_parse(const struct store_pages *pages, const uint8_t *data,
+                              struct store_page *ret_page) {
     uint16_t flags = u16_at(data + 10);
     size_t lower = u16_at(data + 12);
     size_t upper = u16_at(data + 14);
-    if (u64_at(data) != number || (flags != PAGE_BRANCH && flags != PAGE_LEAF))
+    if (flags != PAGE_BRANCH && flags != PAGE_LEAF)
         return STATUS_CORRUPT;
     if (lower < STORE_PAGE_HEAD_BYTES || lower % 2 != 0 || lower > upper ||
         upper > pages->page_bytes)
         return STATUS_CORRUPT;
     *ret_page = (struct store_page){.data = data,
-                                    .number = number,
+                                    .number = u64_at(data),
                                     .node_count = (lower - STORE_PAGE_HEAD_BYTES) / 2,
                                     .is_leaf = flags == PAGE_LEAF};
     return ret_page->node_count > 0 ? STATUS_OK : STATUS_CORRUPT;
 }
 
 /* A large value begins after the head of the first page of its run. */
+static uint64_t run_pages(const struct store_pages *pages, size_t len) {
+    return (STORE_PAGE_HEAD_BYTES - 1 + len) / pages->page_bytes + 1;
+}
+
 static enum status open_run(const struct store_pages *pages, size_t len, struct store_node *node) {
-    uint64_t run = (STORE_PAGE_HEAD_BYTES - 1 + len) / pages->page_bytes + 1;
+    uint64_t run = run_pages(pages, len);
     if (node->child < 2 || run > pages->count || node->child > pages->count - run)
         return STATUS_CORRUPT;
     const uint8_t *data = pages->file.data + node->child * pages->page_bytes;
@@ -247,6 +256,20 @@ enum status store__page_node(const struct store_pages *pages, const struct store
     if (status == STATUS_OK)
         *ret_node = node;
     return status;
+}
+
+uint64_t store__page_run(const struct store_pages *pages, const struct store_page *leaf,
+                         size_t index, uint64_t *ret_first) {
+    struct bytes key;
+    if (store__page_key(pages, leaf, index, &key) != STATUS_OK)
+        return 0;
+    const uint8_t *place = key.data - NODE_HEAD_BYTES;
+    size_t end = (size_t)(key.data - leaf->data) + key.len + sizeof *ret_first;
+    if (u16_at(place + 4) != NODE_BIG || end > pages->page_bytes ||
+        u64_at(key.data + key.len) > UINT32_MAX)
+        return 0;
+    *ret_first = u64_at(key.data + key.len);
+    return run_pages(pages, u32_at(place));
 }
 
 enum status store__page_count_before(const struct store_pages *pages, const struct store_page *page,

@@ -71,6 +71,15 @@ MUST_USE enum status store__pages_open_at(struct bytes file, uint64_t transactio
 MUST_USE enum status store__page_open(const struct store_pages *pages, uint64_t number,
                                       struct store_page *ret_page);
 
+/* The same for the page at `data`, whatever its number. */
+MUST_USE enum status store__page_parse(const struct store_pages *pages, const uint8_t *data,
+                                       struct store_page *ret_page);
+
+/* For reading ahead: the number of pages of a node's large value, or 0, and the first of them.
+ * Neither touches nor verifies those pages. */
+uint64_t store__page_run(const struct store_pages *pages, const struct store_page *leaf,
+                         size_t index, uint64_t *ret_first);
+
 /* Read a node of the page. All its parts must be within their bounds. Else STATUS_CORRUPT. */
 MUST_USE enum status store__page_node(const struct store_pages *pages,
                                       const struct store_page *page, size_t index,
