@@ -4,9 +4,10 @@
     steady.py --report [--samples FILE]      the same report from a run that is still going
 
 Three members with a continuous backup serve a constant key set at a low rate: puts, gets, lists,
-watches, leases that expire or are revoked, automatic compaction, and clients that reconnect. Slopes
-are fitted to the second half of the run, when history and buffers have filled. The exit status is 1
-if a slope exceeds its limit, or if more than 1% of the client sessions fail.
+watches, leases that expire or are revoked, automatic compaction, and clients that reconnect. The
+members lead in turn, because only a leader allocates the backup's buffers. Slopes are fitted to the
+second half of the run, when history and buffers have filled. The exit status is 1 if a slope exceeds
+its limit, or if more than 1% of the client sessions fail.
 """
 
 import argparse
@@ -40,6 +41,7 @@ PUTS_PER_SECOND = 35
 SESSION_SECONDS = 3
 SAMPLE_SECONDS = 15
 HISTORY_MINUTES = 5
+LEADER_MINUTES = 6
 # Growth per hour. The log is cut in whole files, so disk use has a sawtooth.
 SLOPE_LIMITS = {"anonymous memory (MB)": 1, "disk (MB)": 20, "file descriptors": 2}
 
@@ -111,9 +113,16 @@ def sample_of(member):
             "file descriptors": len(os.listdir(f"/proc/{member.server.process.pid}/fd"))}
 
 
+def move_leadership(cluster, member):
+    if (leader := cluster.wait_for_leader()) is not member:
+        target = member.server.ask("/v3/maintenance/status", {})["header"]["member_id"]
+        with contextlib.suppress(OSError):  # tried again before the next sample
+            leader.server.ask("/v3/maintenance/transfer-leadership", {"targetID": target})
+
+
 def run(options, folder):
     settings = {"HISTORY_MINUTES": str(HISTORY_MINUTES), "MEMORY_MB": "512",
-                "BACKUP_URL": (folder / "backup").as_uri(), "BACKUP_VERIFY_EVERY": "10m"}
+                "BACKUP_URL": (folder / "backup").as_uri(), "BACKUP_VERIFY_EVERY": "2m"}
     (folder / "backup").mkdir()
     with clusters.phalanx(Programs(options.bin, folder), 3, TIMINGS, settings) as cluster, \
             options.samples.open("w", buffering=1) as samples:
@@ -127,10 +136,11 @@ def run(options, folder):
         while (minutes := (time.monotonic() - began) / 60) < options.minutes:
             if not sessions.is_alive():
                 raise RuntimeError("the clients have stopped")
+            move_leadership(cluster, cluster.members[int(minutes / LEADER_MINUTES) % len(cluster.members)])
             with contextlib.suppress(FileNotFoundError):  # a log file was deleted while it was counted
                 members = {member.name: sample_of(member) for member in cluster.members}
                 print(json.dumps({"minutes": minutes, "sessions": sessions.count, "failures": sessions.failures,
-                                  "members": members}), file=samples)
+                                  "leader": cluster.wait_for_leader().name, "members": members}), file=samples)
             if any(member.server.process.poll() is not None for member in cluster.members):
                 raise RuntimeError("a member has exited")
             time.sleep(SAMPLE_SECONDS)
