@@ -64,11 +64,11 @@ class ProbedServer:
         self.server.http("/health")
         return (self._shared.heap_bytes - self._idle_bytes) / MIB
 
-    def charged(self, but=None):
-        """At present, by the metrics, without the class `but`."""
+    def charged(self, but=None, only=None):
+        """At present, by the metrics: without the class `but`, or of the class `only`."""
         text = self.server.http("/metrics")[1]
         used = re.findall(r'^phalanx_admission_used_bytes{class="(\w+)"} (\S+)$', text, re.MULTILINE)
-        return sum(float(value) for name, value in used if name != but) / MIB
+        return sum(float(value) for name, value in used if name != but and only in (None, name)) / MIB
 
     def cpu_s(self):
         fields = pathlib.Path(f"/proc/{self.server.process.pid}/stat").read_text().rpartition(")")[2].split()

@@ -154,6 +154,32 @@ def the_heap_stays_near_the_ledger_for_every_method(story):
     wait_until(lambda: node.charged(but="leases") < 1, 20, "that the ledger gets everything back")
 
 
+@test
+def the_requests_of_unread_pipelines_are_charged_and_evicted(story):
+    node = ProbedServer(story, MEMORY_MB=MEMORY_MB)
+    client = node.server.wait_until_ready().client()
+    method = read_methods(client)[loads.PIPELINE]
+    client.put("a", bytes(600))
+    get = method.request(requests=[{"method": "/phalanx.v1.KVService/Get", "message": b"\n\1a"}]).SerializeToString()
+    message = get * (loads.LARGEST // len(get))
+    connections = []
+
+    def has_evicted():
+        charged = node.charged(only="stream_messages")
+        connections.append(Grpc(node.server.address, method, [[message]], (), is_reading=False))
+        story.at_end(connections[-1].close)
+        wait_until(lambda: exchange(node, connections) or has_ended() or node.charged(only="stream_messages") > charged,
+                   20, "that the message is charged")
+        time.sleep(0.5)  # the earlier ones stall meanwhile
+        return has_ended()
+
+    def has_ended():
+        return not all(connection.open_calls for connection in connections)
+
+    expect(any(has_evicted() for _ in range(25)), "no stream was evicted")
+    expect(node.charged(only="stream_messages") > loads.LARGEST / MIB, "the other messages are not charged")
+
+
 def visit(port, request, version=None, protocols=()):
     with contextlib.ExitStack() as stack:
         connection = stack.enter_context(socket.create_connection(("127.0.0.1", port), patient(20)))

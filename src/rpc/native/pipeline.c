@@ -121,9 +121,10 @@ static void begin(struct pipeline *pipeline, const struct rpc__pipelined_request
 
 static void begin_requests(struct pipeline *pipeline) {
     struct rpc__pipelined_request request;
-    if (pipeline->is_over || rpc__stream_backlog(pipeline->stream) >= QUEUE_BYTES_MAX)
+    if (pipeline->is_over || pipeline->parts == NULL)
         return;
-    for (size_t i = pipeline->unanswered; pipeline->parts != NULL && i < UNANSWERED_MAX; i++) {
+    size_t max = rpc__stream_backlog(pipeline->stream) < QUEUE_BYTES_MAX ? UNANSWERED_MAX : 0;
+    for (size_t i = pipeline->unanswered; pipeline->parts != NULL && i < max; i++) {
         if (rpc__pipelined_next_request(pipeline->parts, &request)) {
             begin(pipeline, &request);
             continue;
@@ -132,6 +133,8 @@ static void begin_requests(struct pipeline *pipeline) {
         grpc_slice_unref(pipeline->message);
         pipeline->parts = NULL;
     }
+    rpc__stream_hold_message(pipeline->stream,
+                             pipeline->parts != NULL ? GRPC_SLICE_LENGTH(pipeline->message) : 0);
 }
 
 static void go_on(struct rpc__job *job) {

@@ -132,6 +132,7 @@ static void come_down(struct rpc__stream *stream) {
     if (stream->row != NULL)
         rpc__clients_close_stream(server->load.clients, stream->row, stream->watch_count);
     admission_release(&stream->own_memory);
+    admission_release(&stream->body_memory);
     rpc__charges_forget_call(stream->grpc);
     stream->origin.grpc = NULL;
     LIST_REMOVE(stream, place);

@@ -106,6 +106,10 @@ void rpc__stream_receive(struct rpc__stream *stream);
  * Its requests should be refused. In handlers. */
 bool rpc__stream_is_over_limit(const struct rpc__stream *stream);
 
+/* The owner keeps `bytes` of the last message until the client reads; 0: no longer. The stream can
+ * be evicted for them. On its thread, before on_over(), and while no message is asked for. */
+void rpc__stream_hold_message(struct rpc__stream *stream, size_t bytes);
+
 /* Queue a message of any size, given as pieces that are sent one after the other. Takes references
  * of its own to them, so that many streams can share one piece. Messages leave in the order in
  * which they were queued.

@@ -15,6 +15,13 @@ bool rpc__stream_is_over_limit(const struct rpc__stream *stream) {
     return stream->is_over_limit;
 }
 
+void rpc__stream_hold_message(struct rpc__stream *stream, size_t bytes) {
+    if (bytes == 0)
+        admission_release(&stream->body_memory);
+    else if (!admission_reserve(&stream->body_memory, bytes, clock_ms()))
+        admission_resize(&stream->body_memory, bytes); /* stalled streams are evicted for it */
+}
+
 void rpc__stream_receive_next(struct rpc__stream *stream) {
     if (stream->is_receiving || stream->has_heard_all)
         return;

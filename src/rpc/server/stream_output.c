@@ -269,6 +269,7 @@ void rpc__stream_sent(struct rpc__stream *stream) {
     give_back(stream, stream->sending_bytes, stream->sending_shared_bytes);
     admission_stop_awaiting(&stream->out_memory);
     admission_stop_awaiting(&stream->events_memory);
+    admission_stop_awaiting(&stream->body_memory);
     pthread_mutex_unlock(&stream->lock);
     stream->sending_bytes = stream->sending_shared_bytes = 0;
 }
@@ -290,6 +291,7 @@ void rpc__stream_cancel_if_evicted(struct rpc__stream *stream, uint64_t now_ms) 
     pthread_mutex_lock(&stream->lock);
     size_t held_bytes = stream->out_bytes;
     bool is_to_end = is_evicted(stream, &stream->out_memory, stream->out_memory.bytes, now_ms) ||
+                     is_evicted(stream, &stream->body_memory, stream->body_memory.bytes, now_ms) ||
                      is_evicted(stream, &stream->events_memory, stream->out_shared_bytes, now_ms);
     pthread_mutex_unlock(&stream->lock);
     if (!is_to_end)

@@ -32,7 +32,7 @@ struct rpc__stream {
     int cancelled;          /* written by gRPC */
     size_t sending_bytes;
     size_t sending_shared_bytes;
-    struct admission_reservation body_memory; /* while `body` waits at the gate */
+    struct admission_reservation body_memory; /* while `body` waits at the gate, or is held */
     bool is_sending;
     bool is_receiving;  /* or waits for its turn */
     bool is_over_limit; /* its last message */
