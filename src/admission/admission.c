@@ -88,9 +88,11 @@ static bool is_long_lived(size_t class) {
     return shares[class].rule == ADMISSION_LONG_LIVED;
 }
 
+/* A leader inherits any number of leases, and their clients must still be able to connect. */
 size_t admission__borrowed(const struct admission *admission, enum admission_class class) {
-    return admission__excess(admission_used(admission, class),
-                             admission->classes[class].reserve_bytes);
+    const struct admission__class *ledger = &admission->classes[class];
+    size_t bytes = admission__excess(admission_used(admission, class), ledger->reserve_bytes);
+    return class == ADMISSION_LEASES ? least(bytes, ledger->maximum_bytes) : bytes;
 }
 
 size_t admission_maximum(const struct admission *admission, enum admission_class class) {

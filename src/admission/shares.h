@@ -43,7 +43,7 @@ enum admission_rule {
     X(STREAMS,        "streams",        1, 28, SIZE_MAX,            LONG_LIVED) \
     X(WATCHERS,       "watchers",       0, 16, SIZE_MAX,            LONG_LIVED) \
     /* The leader's timers. */ \
-    X(LEASES,         "leases",         0, 40, SIZE_MAX,            LONG_LIVED) \
+    X(LEASES,         "leases",         0, 32, SIZE_MAX,            LONG_LIVED) \
     X(HTTP_CALLS,     "http_calls",     0, 14, SIZE_MAX,            LONG_LIVED) \
     /* What gRPC and the server keep for each call, from its arrival until its response is sent. */ \
     X(CALLS,          "calls",          0, 40, SIZE_MAX,            FEW_FIRST) \
@@ -52,7 +52,7 @@ enum admission_rule {
     X(BULK_REQUESTS,  "bulk_requests",  5,  5, SIZE_MAX,            IN_TURN) \
     /* Requests from followers that wait at the leader's gate. */ \
     X(FORWARDED,      "forwarded",      0, 10, SIZE_MAX,            IN_TURN) \
-    /* Bulk messages that wait there because their stream had been silent. */ \
+    /* Bulk messages that wait there because their stream had been silent, or for its client. */ \
     X(ARRIVED,        "stream_messages", 0, 16, SIZE_MAX,           IN_TURN) \
     /* Small HTTP bodies and the first pieces of large ones, and large ones as a whole. */ \
     X(HTTP_BODIES,    "http_bodies",    1,  8, SIZE_MAX,            UNTIL_FULL) \

@@ -234,6 +234,16 @@ static void idle_connections_leave_room_for_streams(void **state) {
     assert_true(admission_has_room(admission, ADMISSION_STREAMS, 256 * ADMISSION_STREAM_BYTES));
 }
 
+static void inherited_leases_leave_room_for_their_clients(void **state) {
+    (void)state;
+    given(ADMISSION_LEASES, 0, 60 * MIB);
+    assert_false(admission_has_room(admission, ADMISSION_LEASES, ADMISSION_LEASE_BYTES));
+    assert_true(takes(ADMISSION_CONNECTIONS, ANN, 6 * MIB));
+    assert_true(takes(ADMISSION_STREAMS, ANN, 2 * MIB));
+    assert_true(takes(ADMISSION_WATCHERS, ANN, MIB));
+    assert_true(takes(ADMISSION_HTTP_CALLS, BOB, ADMISSION_HTTP_CALL_BYTES));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(classes_that_all_take_what_they_may_stay_within_the_memory),
@@ -250,6 +260,7 @@ int main(void) {
         TEST(a_response_that_a_stream_has_queued_counts_once_against_writes),
         TEST(a_write_displaces_only_a_client_that_holds_more),
         TEST(a_client_is_receiving_only_while_it_takes_a_backlog),
+        TEST(inherited_leases_leave_room_for_their_clients),
         TEST(idle_connections_leave_room_for_streams),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
