@@ -295,5 +295,17 @@ def clients_that_receive_nothing_do_not_get_others_refused(story):
     expect(any(end_of(call)[0] != CODE.OK for call in stalled), "nothing had stalled")
 
 
+@test
+def a_follower_relays_the_keys_of_a_large_lease(story):
+    """The leader sorts them in more memory than the response takes."""
+    keys = 260_000
+    cluster = story.cluster(2, MEMORY_MB=64, **STEADY).start()
+    leader = cluster.wait_until_all_follow()
+    lease = bulk.call(leader.client(), "LeaseGrant", TTL=3600).ID
+    bulk.fill(leader.client(), keys, lease=lease)
+    follower = next(node for node in cluster if node is not leader)
+    expect(len(bulk.call(follower.client(), "LeaseTimeToLive", ID=lease, keys=True).keys) == keys)
+
+
 if __name__ == "__main__":
     main()

@@ -98,8 +98,11 @@ static enum status refuse_too_large(struct building *b, size_t bytes, size_t lim
                    "limit%s",
                    (bytes + MIB - 1) / MIB, limit / MIB, reason,
                    b->reply->copies == 1 ? ", or RangeStream" : "");
-    /* The follower repeats the read, and serves it itself once it has caught up. */
-    bool is_temporary = rpc_call_is_forwarded(b->reply->call) && bytes <= limit * RELAYED_COPIES;
+    /* The follower repeats the read, and serves it itself once it has caught up. Only the leader
+     * serves that of a lease. */
+    bool is_temporary = rpc_call_is_forwarded(b->reply->call) &&
+                        b->reply->call->request.operation != KV_LEASE_READ &&
+                        bytes <= limit * RELAYED_COPIES;
     b->error =
         (struct rpc__error){is_temporary ? GRPC_STATUS_UNAVAILABLE : GRPC_STATUS_RESOURCE_EXHAUSTED,
                             rpc__call_keep_detail(b->reply->call, text)};
@@ -121,7 +124,7 @@ static enum status reserve(struct building *b, size_t response_bytes) {
     size_t list_max = admission_limit(reply->memory->admission, ADMISSION_LISTS);
     size_t bytes_max = list_max > ADMISSION_PAGE_BYTES_MAX ? list_max : ADMISSION_PAGE_BYTES_MAX;
     size_t limit = least(bytes_max / reply->copies, RESPONSE_BYTES_MAX);
-    size_t bytes = response_bytes + b->held_bytes;
+    size_t bytes = response_bytes + b->held_bytes / reply->copies; /* which are not relayed */
     if (bytes > least(limit + EXCESS_BYTES_MAX, RESPONSE_BYTES_MAX))
         return refuse_too_large(b, bytes, limit);
     bytes = least(bytes * reply->copies, bytes_max);
