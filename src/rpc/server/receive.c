@@ -46,16 +46,17 @@ static void start_receiving(struct rpc__receipt *receipt) {
     rpc__batch_start(call->grpc, &op, 1, &call->received);
 }
 
-/* Calls of other nodes are never refused. */
+/* Calls of other nodes are never refused. A client's many calls must not cost it a keepalive or a
+ * watch, which the class of streams bounds. */
 static bool reserve_call(struct rpc_call *call) {
     struct admission *admission = call->queue->server->admission;
     size_t bytes = ADMISSION_CALL_BYTES + rpc__call_metadata_bytes(call);
     admission_reservation_init(&call->own_memory, admission, ADMISSION_CALLS, call->client);
-    if (call->method->access != RPC__FOR_NODES &&
-        admission_reserve(&call->own_memory, bytes, call->queue->called_at_ms))
-        return true;
-    admission_resize(&call->own_memory, bytes); /* until its refusal is sent */
-    return call->method->access == RPC__FOR_NODES;
+    bool is_admitted = call->method->access == RPC__FOR_NODES ||
+                       call->method->shape > RPC__SERVER_STREAM ||
+                       admission_reserve(&call->own_memory, bytes, call->queue->called_at_ms);
+    admission_resize(&call->own_memory, bytes); /* also until a refusal is sent */
+    return is_admitted;
 }
 
 void rpc__receive(struct rpc_call *call) {

@@ -955,6 +955,22 @@ static void describes_itself_in_both_versions(void **state) {
     reflect("/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo");
 }
 
+static void a_client_at_the_limit_of_calls_still_opens_a_stream(void **state) {
+    (void)state;
+    struct admission_reservation others;
+    struct raw_outcome outcome;
+    hold(true);
+    struct raw_call *held = raw_call_start(client, GET, get_k(), 600 * 1000);
+    wait_until_held(1);
+    admission_reservation_init(&others, server->admission, ADMISSION_CALLS, 0);
+    admission_resize(&others, admission_maximum(server->admission, ADMISSION_CALLS));
+    assert_refused(call(PUT, put_of(1, 1)), GRPC_STATUS_RESOURCE_EXHAUSTED);
+    reflect("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo");
+    admission_release(&others);
+    hold(false);
+    raw_call_finish(held, &outcome);
+}
+
 static void a_reflection_stream_of_garbage_ends(void **state) {
     (void)state;
     struct raw_stream *stream =
@@ -1006,6 +1022,7 @@ int main(void) {
         SERVER_TEST(a_watch_of_nobody_says_so),
         SERVER_TEST(as_many_watches_as_there_is_memory_for),
         SERVER_TEST(watches_of_keys_need_memory_too),
+        SERVER_TEST(a_client_at_the_limit_of_calls_still_opens_a_stream),
         SERVER_TEST(leases_are_granted_only_while_their_timers_fit),
         SERVER_TEST(a_server_can_be_freed_under_its_watches),
         SERVER_TEST(describes_itself_in_both_versions),
