@@ -27,10 +27,7 @@ static bool refuse_if_revoked(struct replica_request *request) {
  * not see the certificate. Without a link, the request is tried again. */
 static struct rpc_link *link_for(struct server *s, struct replica_request *request,
                                  raft_id leader) {
-    bool is_behind = !s->reporter.was_ready && !s->status.is_ready && !s->status.disk_is_full;
-    return is_behind && rpc_call_is_revocable(server__call_of(request))
-               ? NULL
-               : peers_link(s->peers, leader);
+    return rpc_call_may_be_revoked(server__call_of(request)) ? NULL : peers_link(s->peers, leader);
 }
 
 static void port_forward(void *context, struct replica_request *request, raft_id leader) {

@@ -96,9 +96,10 @@ void rpc_credentials_replace(struct rpc_credentials *credentials, const char *ce
 /* Copies the list of node/revocations.h that all credentials of this process go by. */
 void rpc_set_revocations(struct bytes list);
 
-/* Whether a revocation could apply to the certificate of a call's client, and whether one does. */
+/* Whether this node may have missed a revocation of the certificate of a call's client, as it has
+ * not caught up since its start; and whether it knows of one. */
 struct rpc_call;
-bool rpc_call_is_revocable(const struct rpc_call *call);
+bool rpc_call_may_be_revoked(const struct rpc_call *call);
 bool rpc_call_is_revoked(const struct rpc_call *call);
 #define RPC_REVOKED_TEXT "the client certificate is revoked"
 

@@ -9,7 +9,7 @@ import time
 
 import grpc
 from support import expect, keyed, main, test
-from support.client import Client, insist
+from support.client import CallFailed, Client, insist
 from support.cluster import STEADY
 from support.issuer import NOW, Issuer
 from support.keyed import NEW, OLD, Nodes, ask
@@ -219,6 +219,26 @@ def a_call_that_waits_at_a_member_that_missed_the_revocation_is_refused(story):
     keyed.wait_until_ready(nodes[2])
     expect(ask(story, nodes[2], OLD, "put", "k", "v", "-timeout", "120s").status == 0)
     expect(ask(story, nodes[0], OLD, "get", "leak").status == 3, "the revoked certificate has written")
+
+
+@test
+def a_member_whose_full_disk_hides_the_revocation_forwards_nothing(story):
+    nodes = Nodes(story, 3, CLUSTER_KEY=OLD, LOG_RESERVE_MB=2, STATE_RESERVE_MB=8, STATE_OVERLAY_MB=1, STATE_DIRTY_MB=1)
+    disk = story.disk(megabytes=48)
+    nodes[2].data_dir = disk.path / "data"
+    nodes.start()
+    leaked = issue(story, "shop", OLD)
+    expect(nodes[2].terminate() == 0)
+    disk.fill()
+    client = client_of(story, nodes[0], leaked)
+    for _ in range(12):
+        insist(lambda: client.put("large", bytes(1 << 20)))
+    expect(ask(story, nodes[0], OLD, "cert", "revoke", leaked[1], "-timeout", "120s").status == 0)
+    keyed.launch(nodes[2])
+    wait_until(lambda: "writes are refused" in nodes[2].log(), 30, "that its log is stuck before the revocation")
+    with contextlib.suppress(CallFailed):
+        client_of(story, nodes[2], leaked).put("leak", "1", timeout=2)
+    expect(ask(story, nodes[0], OLD, "get", "leak", "-timeout", "120s").status == 3, "the revoked certificate wrote")
 
 
 @long_test

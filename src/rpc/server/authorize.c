@@ -170,17 +170,11 @@ static bool leave_to_leader(struct rpc_call *call) {
 
 /* Another member does not see the certificate, and this node may have missed its revocation. */
 static bool refuse_if_behind(struct rpc_call *call) {
-    struct rpc_server *server = call->queue->server;
     const struct rpc__method *method = call->method;
-    struct node_status status = {0};
-    if (!rpc_call_is_revocable(call) || atomic_load(&server->was_serving))
-        return false;
-    if (!(method->access == RPC__FOR_ROOT &&
-          (method->flags & (RPC__FORWARDED_AS_CALL | RPC__RELAYED))) &&
-        rpc__metadata_find(&call->metadata, RPC__MEMBER).len == 0)
-        return false;
-    server->handlers.on_status(server->handlers.context, &status);
-    if (status.leader != 0 && !status.is_catching_up)
+    bool is_passed_on = method->access == RPC__FOR_ROOT &&
+                        (method->flags & (RPC__FORWARDED_AS_CALL | RPC__RELAYED));
+    if (!rpc_call_may_be_revoked(call) ||
+        (!is_passed_on && rpc__metadata_find(&call->metadata, RPC__MEMBER).len == 0))
         return false;
     rpc__call_refuse_status(call, STATUS_UNAVAILABLE,
                             "this node has not caught up since its start");

@@ -72,8 +72,13 @@ bool rpc__caller_sign(const struct rpc_call *call, char ret_text[static AUTH_TOK
     return true;
 }
 
-bool rpc_call_is_revocable(const struct rpc_call *call) {
-    return call->spared_by != 0;
+bool rpc_call_may_be_revoked(const struct rpc_call *call) {
+    const struct rpc_server *server = call->queue->server;
+    if (call->spared_by == 0 || atomic_load(&server->was_serving))
+        return false;
+    struct node_status status = {0};
+    server->handlers.on_status(server->handlers.context, &status);
+    return status.leader == 0 || status.is_catching_up;
 }
 
 bool rpc_call_is_revoked(const struct rpc_call *call) {
