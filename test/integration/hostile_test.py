@@ -22,9 +22,9 @@ SLACK_MB = 48  # what malloc keeps for later
 class Victim:
     """A server whose memory and answers are watched."""
 
-    def __init__(self, story, under=()):
+    def __init__(self, story, under=(), **settings):
         self.story = story
-        self.server = story.server(SCRUB_PER_SECOND=0).start(under=under)
+        self.server = story.server(SCRUB_PER_SECOND=0, **settings).start(under=under)
         self.host, port = self.server.address.split(":")
         self.port = int(port)
         self.at_rest()
@@ -298,14 +298,22 @@ def reset_rapidly(victim, total, path=b"/phalanx.v1.KVService/Put"):
     return sent, max(peak, victim.rss_mb())
 
 
-@test
-def survives_rapid_resets(story):
-    victim = Victim(story)
+def check_rapid_resets(story, victim):
     # What was read before the connection was closed is still worked off: a second or two.
     with victim.under("rapid resets", answer_seconds=20 if IS_INSTRUMENTED else 5):
         sent, peak = reset_rapidly(victim, 10_000 if IS_INSTRUMENTED else 100_000)
         story.say(f"{sent} streams reset, at most {peak:.0f} MB")
         expect(peak < 500 or IS_INSTRUMENTED, "nobody closed them; without that it is 1.3 GB")
+
+
+@test
+def survives_rapid_resets(story):
+    check_rapid_resets(story, Victim(story))
+
+
+@test
+def survives_rapid_resets_with_four_threads(story):
+    check_rapid_resets(story, Victim(story, GRPC_THREADS=4))
 
 
 # ---- Many, idle, slow ---------------------------------------------------------------------------
