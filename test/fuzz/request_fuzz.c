@@ -8,7 +8,7 @@
 #include "rpc/native/codec_watch.h"
 
 static void read_etcd(const struct rpc__method *method, struct bytes body) {
-    static const struct rpc__etcd_limits limits = {128, REQUEST_BYTES_MAX};
+    static const struct rpc__etcd_limits limits = {128, REQUEST_BYTES_MAX, 4 * TXN_OPS_MAX};
     const struct rpc__etcd_codec *codec = rpc__etcd_codec_of(method);
     struct kv_request request;
     void *memory = NULL;
