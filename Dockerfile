@@ -32,8 +32,9 @@ RUN /tmp/setup.sh runtime && rm -rf /tmp/setup.sh /var/lib/apt/lists/* /var/cach
 # The release archive's content: the programs bring their own libraries.
 COPY --from=build /src/build/dist/root/ /usr/local/
 COPY deploy/start.sh deploy/health.sh /usr/local/bin/
-# Manifests and Compose files call `etcd`. All programs start, so no library is missing.
-RUN ln -s phalanx-etcd /usr/local/bin/etcd && etcd --version && phalanx-etcd --version && phalanx version
+COPY deploy/etcd.sh /usr/local/bin/etcd
+# All programs start, so no library is missing.
+RUN etcd --version && phalanx-etcd --version && phalanx version
 LABEL org.opencontainers.image.title="phalanx" \
       org.opencontainers.image.description="A replicated key-value store on Raft"
 VOLUME /data

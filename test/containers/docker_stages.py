@@ -66,6 +66,10 @@ def run_commands(docker):
         start(docker, flags, command)
         docker("exec", NAME, "phalanx", "put", "key", "value", "-addr=127.0.0.1:2379", "-timeout=60s")
         stop(docker)
+    start(docker, "--tmpfs=/var/lib/etcd", "etcd --name a")
+    docker("exec", NAME, "phalanx", "put", "key", "value", "-addr=127.0.0.1:2379", "-timeout=60s")
+    docker("exec", NAME, "test", "-d", "/var/lib/etcd/a.etcd/log")
+    stop(docker)
 
 
 def run_restricted(docker):
