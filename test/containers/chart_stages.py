@@ -52,7 +52,11 @@ def upgrade_with_a_member_down(release):
     node.run(f"rm /opt/{volume}/log")
     node.kubectl("delete pod phalanx-0")
     release.expect_voters(3)
-    node.story.say("no upgrade begins while a member is down")
+    node.kubectl("exec phalanx-0 -- phalanx member remove phalanx-2 -timeout 60s")
+    release.expect_refusal("--reset-then-reuse-values --set image.tag=next", "cannot spare a member")
+    node.kubectl("delete pod phalanx-2")
+    release.expect_voters(3)
+    node.story.say("no upgrade begins while a member is down or removed")
 
 
 def upgrade_and_roll_back(release):

@@ -20,9 +20,10 @@ def remove(release):
 
 
 def refuse_what_would_be_lost(release):
-    install_etcd(release, "--set preStop=true --set-string quota=1000000")
+    install_etcd(release, "--set preStop=true,snapshots=true --set-string quota=1000000")
     release.expect_refusal(f"{TAKEOVER} --set plaintext=true,replicas=1", "replicas=3", "preStop hook",
-                           "ETCD_QUOTA_BACKEND_BYTES=1000000", "annotate secret", "annotate networkpolicy")
+                           "ETCD_QUOTA_BACKEND_BYTES=1000000", "annotate secret", "annotate networkpolicy",
+                           "snapshots would stop", "annotate persistentvolumeclaim store-etcd-snapshotter")
     release.expect_refusal("--set plaintext=true", "with an empty one")
     done = release.attempt(f"helm install other {CHART} --set takeover.statefulSet=misspelled")
     expect("nothing to take over" in done.stderr, done)
@@ -113,6 +114,8 @@ def keep_the_certificates(node):
         release.run(f"helm upgrade store {CHART} {TAKEOVER} -f /opt/own.json --wait --timeout 15m; helm test store")
     release.expect_voters(3)
     expect(release.attempt(f"etcdctl --endpoints {release.url()} --cacert /opt/own/ca.pem get hello").returncode != 0)
+    release.expect_refusal(f"{TAKEOVER} --set 'extraEnv[0].name=ETCD_CERT_FILE,extraEnv[0].value=/own/shop.pem'",
+                           "would drop ETCD_CLIENT_CERT_AUTH")
 
 
 def chart_takeover(story):

@@ -31,6 +31,7 @@ def refuses_wrong_values():
                           ("backup.url=none,backup.autoRestore=true", "contradicts"),
                           ("plaintext=true,clusterKey.existingSecret=key", "has no effect"),
                           ("extraEnv[0].name=ETCD_DATA_DIR,extraEnv[0].value=/data", "without their data"),
+                          ("extraEnv[0].name=ETCD_CERT_FILE,extraEnv[0].value=/own.pem", "connect in plaintext"),
                           ("backup.retention=2592000", "retention"), ("image.repository=null", "repository"),
                           ("upgrade.requireSpareMember=null", "requireSpareMember")):
         done = helm("template", CHART, f"--set={value}")

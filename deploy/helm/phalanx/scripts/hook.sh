@@ -33,11 +33,15 @@ are_healthy() { # ordinal...
     done
 }
 
+is_small() {
+    [ "$REPLICAS" -lt 3 ] || is_absent "$STATEFUL_SET-2.$HEADLESS"
+}
+
 # Status 6 means fewer than three voters, which can never spare one.
 can_spare_each() { # ordinal...
     local ordinal
     for ordinal; do
-        phalanx ok-to-stop "$STATEFUL_SET-$ordinal" -wait 20s -timeout 20s || [ $? = 6 ] || return
+        phalanx ok-to-stop "$STATEFUL_SET-$ordinal" -wait 20s -timeout 20s || { [ $? = 6 ] && is_small; } || return
     done
 }
 
@@ -62,7 +66,7 @@ shrink() {
 }
 
 refuse() {
-    fail "the upgrade has not begun, because the cluster cannot spare a member." \
+    fail "${outcome:-the upgrade has not begun}, because the cluster cannot spare a member." \
         "Repair the cluster, or set upgrade.requireSpareMember=false."
 }
 
@@ -76,6 +80,7 @@ upgrade() {
     if [ ${#surplus[@]} != 0 ]; then
         are_healthy "${voters[@]}" || refuse
         remove_surplus
+        outcome="the surplus members were removed, but no pod was updated"
     fi
     can_spare_each "${voters[@]}" || refuse
 }

@@ -19,6 +19,9 @@ compare with what runs now, so `helm template` skips them.
 {{- fail "Remove ETCD_DATA_DIR and DATA_DIR from extraEnv: the members would start without their data." -}}
 {{- end -}}
 {{- include "phalanx.checkName" . -}}
+{{- if and (eq (include "phalanx.peerScheme" .) "http") (not .Values.plaintext) (not .Values.takeover.statefulSet) -}}
+{{- fail "ETCD_CERT_FILE replaces the cluster key, so the members would connect in plaintext. Add ETCD_PEER_CERT_FILE, ETCD_PEER_KEY_FILE and ETCD_PEER_TRUSTED_CA_FILE to extraEnv." -}}
+{{- end -}}
 {{- $live := include "phalanx.live" . | fromJson -}}
 {{- if $live -}}
 {{- $env := dict -}}
@@ -28,6 +31,11 @@ compare with what runs now, so `helm template` skips them.
 {{- include "phalanx.checkEtcd" $state -}}
 {{- end -}}
 {{- include "phalanx.checkKeys" $state -}}
+{{- range $name, $value := $env -}}
+{{- if and $value (regexMatch "^ETCD_.*(CERT|TLS|_CA_|_CRL_|CIPHER)" $name) (not (include "phalanx.setsAny" (list $ $name))) -}}
+{{- fail (printf "These values would drop %s, because Helm replaces extraEnv as a whole. Add it again; to turn it off, give it an empty value." $name) -}}
+{{- end -}}
+{{- end -}}
 {{- if and $env.BACKUP_URL (not .Values.backup.url) (not (include "phalanx.setsAny" (list . "BACKUP_URL"))) -}}
 {{- fail "These values would turn the backup off. Pass --reuse-values, or set backup.url=none." -}}
 {{- end -}}
@@ -101,6 +109,9 @@ compare with what runs now, so `helm template` skips them.
 {{- if dig "lifecycle" "preStop" "" $container -}}
 {{- $problems = append $problems "Its preStop hook would remove each member from etcd. First upgrade Bitnami's chart with removeMemberOnContainerTermination=false." -}}
 {{- end -}}
+{{- if and (eq (.env.ETCD_DISASTER_RECOVERY | default "") "yes") (not $root.Values.backup.url) -}}
+{{- $problems = append $problems "Its periodic snapshots would stop. Set backup.url, or backup.url=none." -}}
+{{- end -}}
 {{- $hasFile := false -}}
 {{- range $spec.template.spec.volumes }}{{ $hasFile = or $hasFile (has .name (list "configuration" "etcd-config")) }}{{ end -}}
 {{- if or $hasFile $container.envFrom $container.args -}}
@@ -120,9 +131,9 @@ compare with what runs now, so `helm template` skips them.
 {{- if ne $type $root.Values.service.type -}}
 {{- $problems = append $problems (printf "Set service.type=%s, and copy the Service's annotations to service.annotations." $type) -}}
 {{- end -}}
-{{- range list (lookup "v1" "Secret" $namespace $name) (lookup "networking.k8s.io/v1" "NetworkPolicy" $namespace $name) -}}
+{{- range list (lookup "v1" "Secret" $namespace $name) (lookup "networking.k8s.io/v1" "NetworkPolicy" $namespace $name) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "%s-snapshotter" $name)) -}}
 {{- if and . (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) (ne (dig "metadata" "annotations" "helm.sh/resource-policy" "" .) "keep") -}}
-{{- $problems = append $problems (printf "Helm would delete its %s. Run: kubectl -n %s annotate %s %s helm.sh/resource-policy=keep" .kind $namespace (lower .kind) $name) -}}
+{{- $problems = append $problems (printf "Helm would delete its %s. Run: kubectl -n %s annotate %s %s helm.sh/resource-policy=keep" .kind $namespace (lower .kind) .metadata.name) -}}
 {{- end -}}
 {{- end -}}
 {{- if $problems -}}

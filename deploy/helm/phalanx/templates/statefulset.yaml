@@ -104,6 +104,8 @@ spec:
                 - bash
                 - -c
                 - {{ include "phalanx.script" (list . "takeover-ready") | indent 18 | trim }}
+                - takeover-ready
+                - {{ $kept.podManagementPolicy | default "Parallel" }}
             {{- else }}
             httpGet: {path: /readyz, port: metrics}
             {{- end }}

@@ -27,6 +27,13 @@ spec:
   podSelector: {matchLabels: {{ $labels }}}
   ingress: [{ports: [{port: 2379}, {port: 2380}]}]
 ---
+{{- if .Values.snapshots }}
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: {{ $name }}-snapshotter, labels: {{ $labels }}}
+spec: {accessModes: [ReadWriteMany], storageClassName: shared, resources: {requests: {storage: 2Gi}}}
+---
+{{- end }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: {{ $name }}, labels: {{ $labels }}}
@@ -52,6 +59,7 @@ spec:
           env:
             - {name: MY_POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ETCD_ON_K8S, value: "yes"}
+            - {name: ETCD_DISASTER_RECOVERY, value: {{ .Values.snapshots | default false | ternary "yes" "no" | quote }}}
             - {name: ETCD_NAME, value: $(MY_POD_NAME)}
             - {name: ETCD_DATA_DIR, value: /bitnami/etcd/data}
             - {name: ETCD_ROOT_PASSWORD, valueFrom: {secretKeyRef: {name: {{ $name }}, key: etcd-root-password}}}
