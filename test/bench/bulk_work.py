@@ -23,6 +23,7 @@ from support.proto import etcd_kv, etcd_lease
 
 TIMEOUT_S = 300
 TXN_PUTS = 128  # etcd's limit
+TXN_BYTES = 36_000  # etcd keeps up to 15,000 entries in memory
 WATCHERS, WATCHED_PUTS, WATCH_ROUNDS = 10000, 20, 3
 INFLIGHT, LOAD_SECONDS = 256, 2
 # In one short load, the calls in flight are more than 1% of all, so one stall decides its p99.
@@ -53,13 +54,14 @@ def put_all(channel, numbers, **fields):
 
     put = etcd_kv.TxnRequest(success=[{"request_put": {"key": key(0), **fields}}])
     before, _, after = put.SerializeToString().partition(key(0))
+    count = min(TXN_PUTS, TXN_BYTES // put.ByteSize())
 
     def put_batch(first):
-        batch = set(numbers[first:first + TXN_PUTS])
+        batch = set(numbers[first:first + count])
         call(channel, "KV/Txn", b"".join(before + key(number) + after for number in batch))
 
-    with ThreadPoolExecutor(8) as pool:
-        list(pool.map(put_batch, range(0, len(numbers), TXN_PUTS)))
+    with ThreadPoolExecutor(16) as pool:
+        list(pool.map(put_batch, range(0, len(numbers), count)))
 
 
 # ---- Fan-out ------------------------------------------------------------------------------------

@@ -34,8 +34,6 @@ GET_SECONDS = 10
 BACKGROUND_PUTS_PER_SECOND = 500
 LEASE_SECONDS = 10
 ETCD_FLAGS = ["--quota-backend-bytes", 64 << 30]
-# etcd keeps 15,000 entries in memory and in its WAL. The entries that load the store are large.
-ETCD_LOADING_FLAGS = ["--snapshot-count", 500, "--snapshot-catchup-entries", 500]
 
 
 class Store(NamedTuple):
@@ -110,13 +108,14 @@ def evict(member):
 
 
 def fill(launcher, cluster, store):
-    """Ends with a compaction, since a store in use has had one: Phalanx visits only newer versions."""
-    launcher.etcd_flags = ETCD_LOADING_FLAGS
-    with cluster, grpc.insecure_channel(leader_of(cluster).address) as channel:
+    """A store in use has had a compaction. Phalanx then visits only newer versions, while each
+    compaction of etcd reads all of them."""
+    with grpc.insecure_channel(leader_of(cluster).address) as channel:
         put_all(channel, range(store.keys), value=random.Random(1).randbytes(store.value_bytes))
+    if cluster.kind != "etcd":
         compact(launcher, cluster)
-        rest(cluster)
-    launcher.etcd_flags = []
+    rest(cluster)
+    print(f"bench: {cluster.kind}: {store.keys:,} keys are loaded", flush=True)
 
 
 @contextlib.contextmanager
@@ -276,11 +275,14 @@ def take_maintenance(launcher, cluster, store):
 # ---- The table ----------------------------------------------------------------------------------
 
 def take(launcher, cluster, store):
-    """Measures a filled, stopped cluster. Yields groups of rows."""
-    yield {"keys": store.keys, "disk use of a member (GB)": cluster.members[0].disk_mb() * 2 ** 20 / 1e9}
+    """Fills a new cluster and measures it. Yields groups of rows."""
     with started(launcher, cluster, store.limit_mb if store.stays_limited else None):
+        fill(launcher, cluster, store)
+        yield {"keys": store.keys, "disk use of a member (GB)": cluster.members[0].disk_mb() * 2 ** 20 / 1e9}
         yield take_throughput(launcher, cluster, store)
         yield take_maintenance(launcher, cluster, store)
+    if not store.stays_limited:
+        yield take_limited(launcher, cluster, store)
 
 
 def take_limited(launcher, cluster, store):
@@ -313,8 +315,8 @@ def take_fewer_keys(programs, store):
     with tempfile.TemporaryDirectory(dir=programs.folder) as folder:
         launcher = Launcher(programs.bin, pathlib.Path(folder))
         cluster = clusters.phalanx(launcher, 3, TIMINGS)
-        fill(launcher, cluster, store)
         with started(launcher, cluster, None):
+            fill(launcher, cluster, store)
             return take_throughput(launcher, cluster, store)
 
 
@@ -334,11 +336,10 @@ def measure(programs, results, store):
         launcher.folder.mkdir()
         cluster = make(launcher, 3, TIMINGS)
         print(f"bench: {cluster.kind}: {store.title}", flush=True)
-        fill(launcher, cluster, store)
-        limited = {} if store.stays_limited else take_limited(launcher, cluster, store)
-        columns[cluster.kind] = {title: value for rows in take(launcher, cluster, store)
-                                 for title, value in rows.items()} | limited
-        results.add("large-store", store=store.title, system=cluster.kind, **columns[cluster.kind])
+        columns[cluster.kind] = {}
+        for rows in take(launcher, cluster, store):
+            columns[cluster.kind] |= rows
+            results.add("large-store", store=store.title, system=cluster.kind, **rows)
         shutil.rmtree(launcher.folder)
     publish(store, columns)
     if store is STORES["many-keys"]:
