@@ -17,38 +17,24 @@ static const struct rpc__error ok = {GRPC_STATUS_OK, NULL};
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
-static bool take_change(struct kv_request *request, enum kv_auth_change_kind change) {
-    request->operation = KV_AUTH_CHANGE;
-    request->auth.change = change;
-    return true;
-}
-
-static bool take_read(struct kv_request *request, enum kv_auth_read_kind read) {
-    request->operation = KV_AUTH_READ;
-    request->auth.read = read;
-    return true;
-}
-
 bool rpc__etcd_decode_enable(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     uint8_t *key = upb_Arena_Malloc(arena, KV_TOKEN_KEY_BYTES);
     CHECK(key != NULL && getrandom(key, KV_TOKEN_KEY_BYTES, 0) == (ssize_t)KV_TOKEN_KEY_BYTES);
     request->auth.token_key = bytes_of(key, KV_TOKEN_KEY_BYTES);
-    return PARSE(AuthEnableRequest, body, arena) && take_change(request, KV_AUTH_ENABLE);
+    return PARSE(AuthEnableRequest, body, arena) != NULL;
 }
 
-bool rpc__etcd_decode_disable(struct bytes body, upb_Arena *arena, struct kv_request *request) {
-    return PARSE(AuthDisableRequest, body, arena) && take_change(request, KV_AUTH_DISABLE);
-}
-
-bool rpc__etcd_decode_status(struct bytes body, upb_Arena *arena, struct kv_request *request) {
-    return PARSE(AuthStatusRequest, body, arena) && take_read(request, KV_AUTH_STATUS);
+/* AuthStatus, UserList and RoleList have no fields either. */
+bool rpc__etcd_decode_empty(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+    (void)request;
+    return PARSE(AuthDisableRequest, body, arena) != NULL;
 }
 
 bool rpc__etcd_decode_login(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthenticateRequest *from = PARSE(AuthenticateRequest, body, arena);
     if (from)
         request->auth.user = rpc__bytes_of(etcdserverpb_AuthenticateRequest_name(from));
-    return from && take_read(request, KV_AUTH_LOGIN);
+    return from != NULL;
 }
 
 bool rpc__etcd_decode_user_add(struct bytes body, upb_Arena *arena, struct kv_request *request) {
@@ -57,7 +43,7 @@ bool rpc__etcd_decode_user_add(struct bytes body, upb_Arena *arena, struct kv_re
         return false;
     request->auth.user = rpc__bytes_of(etcdserverpb_AuthUserAddRequest_name(from));
     request->auth.password = rpc__bytes_of(etcdserverpb_AuthUserAddRequest_hashedPassword(from));
-    return take_change(request, KV_USER_ADD);
+    return true;
 }
 
 bool rpc__etcd_decode_user_password(struct bytes body, upb_Arena *arena,
@@ -69,70 +55,34 @@ bool rpc__etcd_decode_user_password(struct bytes body, upb_Arena *arena,
     request->auth.user = rpc__bytes_of(etcdserverpb_AuthUserChangePasswordRequest_name(from));
     request->auth.password =
         rpc__bytes_of(etcdserverpb_AuthUserChangePasswordRequest_hashedPassword(from));
-    return take_change(request, KV_USER_PASSWORD);
+    return true;
 }
 
-bool rpc__etcd_decode_user_get(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+/* UserDelete has the same field. */
+bool rpc__etcd_decode_user(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthUserGetRequest *from = PARSE(AuthUserGetRequest, body, arena);
     if (from)
         request->auth.user = rpc__bytes_of(etcdserverpb_AuthUserGetRequest_name(from));
-    return from && take_read(request, KV_AUTH_USER);
+    return from != NULL;
 }
 
-bool rpc__etcd_decode_user_list(struct bytes body, upb_Arena *arena, struct kv_request *request) {
-    return PARSE(AuthUserListRequest, body, arena) && take_read(request, KV_AUTH_USERS);
-}
-
-bool rpc__etcd_decode_user_delete(struct bytes body, upb_Arena *arena, struct kv_request *request) {
-    const etcdserverpb_AuthUserDeleteRequest *from = PARSE(AuthUserDeleteRequest, body, arena);
-    if (from)
-        request->auth.user = rpc__bytes_of(etcdserverpb_AuthUserDeleteRequest_name(from));
-    return from && take_change(request, KV_USER_DELETE);
-}
-
-bool rpc__etcd_decode_user_grant(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+/* UserRevokeRole has the same fields. */
+bool rpc__etcd_decode_user_role(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthUserGrantRoleRequest *from =
         PARSE(AuthUserGrantRoleRequest, body, arena);
     if (!from)
         return false;
     request->auth.user = rpc__bytes_of(etcdserverpb_AuthUserGrantRoleRequest_user(from));
     request->auth.role = rpc__bytes_of(etcdserverpb_AuthUserGrantRoleRequest_role(from));
-    return take_change(request, KV_USER_GRANT);
+    return true;
 }
 
-bool rpc__etcd_decode_user_revoke(struct bytes body, upb_Arena *arena, struct kv_request *request) {
-    const etcdserverpb_AuthUserRevokeRoleRequest *from =
-        PARSE(AuthUserRevokeRoleRequest, body, arena);
-    if (!from)
-        return false;
-    request->auth.user = rpc__bytes_of(etcdserverpb_AuthUserRevokeRoleRequest_name(from));
-    request->auth.role = rpc__bytes_of(etcdserverpb_AuthUserRevokeRoleRequest_role(from));
-    return take_change(request, KV_USER_REVOKE);
-}
-
-bool rpc__etcd_decode_role_add(struct bytes body, upb_Arena *arena, struct kv_request *request) {
+/* RoleGet and RoleDelete have the same field. */
+bool rpc__etcd_decode_role(struct bytes body, upb_Arena *arena, struct kv_request *request) {
     const etcdserverpb_AuthRoleAddRequest *from = PARSE(AuthRoleAddRequest, body, arena);
     if (from)
         request->auth.role = rpc__bytes_of(etcdserverpb_AuthRoleAddRequest_name(from));
-    return from && take_change(request, KV_ROLE_ADD);
-}
-
-bool rpc__etcd_decode_role_get(struct bytes body, upb_Arena *arena, struct kv_request *request) {
-    const etcdserverpb_AuthRoleGetRequest *from = PARSE(AuthRoleGetRequest, body, arena);
-    if (from)
-        request->auth.role = rpc__bytes_of(etcdserverpb_AuthRoleGetRequest_role(from));
-    return from && take_read(request, KV_AUTH_ROLE);
-}
-
-bool rpc__etcd_decode_role_list(struct bytes body, upb_Arena *arena, struct kv_request *request) {
-    return PARSE(AuthRoleListRequest, body, arena) && take_read(request, KV_AUTH_ROLES);
-}
-
-bool rpc__etcd_decode_role_delete(struct bytes body, upb_Arena *arena, struct kv_request *request) {
-    const etcdserverpb_AuthRoleDeleteRequest *from = PARSE(AuthRoleDeleteRequest, body, arena);
-    if (from)
-        request->auth.role = rpc__bytes_of(etcdserverpb_AuthRoleDeleteRequest_role(from));
-    return from && take_change(request, KV_ROLE_DELETE);
+    return from != NULL;
 }
 
 /* Without a permission, there is no data where its key would be. */
@@ -156,7 +106,7 @@ bool rpc__etcd_decode_role_grant(struct bytes body, upb_Arena *arena, struct kv_
         if (request->auth.permission.span.key.len == 0)
             request->auth.permission.span.key = bytes_of_text("");
     }
-    return take_change(request, KV_ROLE_GRANT);
+    return true;
 }
 
 bool rpc__etcd_decode_role_revoke(struct bytes body, upb_Arena *arena, struct kv_request *request) {
@@ -169,7 +119,7 @@ bool rpc__etcd_decode_role_revoke(struct bytes body, upb_Arena *arena, struct kv
         (struct kv_span){rpc__bytes_of(etcdserverpb_AuthRoleRevokePermissionRequest_key(from)),
                          rpc__bytes_of(
                              etcdserverpb_AuthRoleRevokePermissionRequest_range_end(from))};
-    return take_change(request, KV_ROLE_REVOKE);
+    return true;
 }
 
 /* Copy the fields into memory that lives as long as the request. */
@@ -198,9 +148,11 @@ static void *keep(struct kv_auth_request *auth) {
 struct rpc__error rpc__etcd_auth_decode(const struct rpc__method *method, struct bytes body,
                                         struct kv_request *ret_request, void **ret_memory) {
     upb_Arena *arena = upb_Arena_New();
-    struct kv_request request = {0};
+    const struct rpc__etcd_codec *codec = rpc__etcd_codec_of(method);
+    struct kv_request request = {.operation = codec->operation,
+                                 .auth = {.change = codec->change, .read = codec->read}};
     struct rpc__error error = ok;
-    if (!rpc__etcd_codec_of(method)->decode_auth(body, arena, &request))
+    if (!codec->decode_auth(body, arena, &request))
         error = rpc__etcd_malformed;
     else if (request.operation == KV_AUTH_CHANGE && request.auth.change == KV_ROLE_GRANT &&
              request.auth.permission.span.key.data == NULL)

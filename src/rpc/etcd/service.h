@@ -56,6 +56,9 @@ enum rpc__etcd_variant {
 struct rpc__etcd_codec {
     rpc__etcd_decoder *decode;
     rpc__etcd_auth_decoder *decode_auth;
+    enum kv_operation operation; /* of an Auth method, with one of the next two */
+    enum kv_auth_change_kind change;
+    enum kv_auth_read_kind read;
     rpc__etcd_checker *check;
     rpc__etcd_encoder *encode;
     enum rpc__etcd_variant variant;
@@ -92,11 +95,9 @@ rpc__etcd_encoder rpc__etcd_encode_range, rpc__etcd_encode_put, rpc__etcd_encode
     rpc__etcd_encode_resign, rpc__etcd_encode_auth_status, rpc__etcd_encode_permissions,
     rpc__etcd_encode_names;
 
-rpc__etcd_auth_decoder rpc__etcd_decode_enable, rpc__etcd_decode_disable, rpc__etcd_decode_status,
-    rpc__etcd_decode_login, rpc__etcd_decode_user_add, rpc__etcd_decode_user_get,
-    rpc__etcd_decode_user_list, rpc__etcd_decode_user_delete, rpc__etcd_decode_user_password,
-    rpc__etcd_decode_user_grant, rpc__etcd_decode_user_revoke, rpc__etcd_decode_role_add,
-    rpc__etcd_decode_role_get, rpc__etcd_decode_role_list, rpc__etcd_decode_role_delete,
-    rpc__etcd_decode_role_grant, rpc__etcd_decode_role_revoke;
+rpc__etcd_auth_decoder rpc__etcd_decode_enable, rpc__etcd_decode_empty, rpc__etcd_decode_login,
+    rpc__etcd_decode_user_add, rpc__etcd_decode_user_password, rpc__etcd_decode_user,
+    rpc__etcd_decode_user_role, rpc__etcd_decode_role, rpc__etcd_decode_role_grant,
+    rpc__etcd_decode_role_revoke;
 
 #endif
