@@ -142,13 +142,6 @@ char *rpc__etcd_encode_lock(struct rpc__encoding *e) {
     return SERIALIZE(v3lockpb_LockResponse, e, lock);
 }
 
-char *rpc__etcd_encode_unlock(struct rpc__encoding *e) {
-    v3lockpb_UnlockResponse *unlock = v3lockpb_UnlockResponse_new(e->arena);
-    CHECK(unlock != NULL);
-    v3lockpb_UnlockResponse_set_header(unlock, rpc__etcd_make_header(e));
-    return SERIALIZE(v3lockpb_UnlockResponse, e, unlock);
-}
-
 /* What comes before the slash and the lease. */
 static struct bytes name_of(struct bytes key) {
     while (key.len > 0 && key.data[key.len - 1] != '/')
@@ -171,13 +164,6 @@ char *rpc__etcd_encode_campaign(struct rpc__encoding *e) {
     return SERIALIZE(v3electionpb_CampaignResponse, e, campaign);
 }
 
-char *rpc__etcd_encode_proclaim(struct rpc__encoding *e) {
-    v3electionpb_ProclaimResponse *proclaim = v3electionpb_ProclaimResponse_new(e->arena);
-    CHECK(proclaim != NULL);
-    v3electionpb_ProclaimResponse_set_header(proclaim, rpc__etcd_make_header(e));
-    return SERIALIZE(v3electionpb_ProclaimResponse, e, proclaim);
-}
-
 char *rpc__etcd_encode_leader(struct rpc__encoding *e) {
     v3electionpb_LeaderResponse *leader = v3electionpb_LeaderResponse_new(e->arena);
     CHECK(leader != NULL && e->response->result.item_count > 0);
@@ -185,11 +171,4 @@ char *rpc__etcd_encode_leader(struct rpc__encoding *e) {
     v3electionpb_LeaderResponse_set_kv(leader, rpc__etcd_item_make(&e->response->result.items[0],
                                                                    e->arena));
     return SERIALIZE(v3electionpb_LeaderResponse, e, leader);
-}
-
-char *rpc__etcd_encode_resign(struct rpc__encoding *e) {
-    v3electionpb_ResignResponse *resign = v3electionpb_ResignResponse_new(e->arena);
-    CHECK(resign != NULL);
-    v3electionpb_ResignResponse_set_header(resign, rpc__etcd_make_header(e));
-    return SERIALIZE(v3electionpb_ResignResponse, e, resign);
 }

@@ -164,7 +164,8 @@ char *rpc__etcd_encode_txn(struct rpc__encoding *e) {
     return SERIALIZE(TxnResponse, e, make_txn(e, &e->response->result, rpc__etcd_make_header(e)));
 }
 
-char *rpc__etcd_encode_compact(struct rpc__encoding *e) {
+/* Any response whose only field is the header. */
+char *rpc__etcd_encode_header(struct rpc__encoding *e) {
     etcdserverpb_CompactionResponse *compact = NEW(CompactionResponse, e);
     CHECK(compact != NULL);
     etcdserverpb_CompactionResponse_set_header(compact, rpc__etcd_make_header(e));
@@ -180,13 +181,6 @@ char *rpc__etcd_encode_grant(struct rpc__encoding *e) {
     etcdserverpb_LeaseGrantResponse_set_ID(grant, e->response->lease);
     etcdserverpb_LeaseGrantResponse_set_TTL(grant, e->response->granted_ttl_s);
     return SERIALIZE(LeaseGrantResponse, e, grant);
-}
-
-char *rpc__etcd_encode_revoke(struct rpc__encoding *e) {
-    etcdserverpb_LeaseRevokeResponse *revoke = NEW(LeaseRevokeResponse, e);
-    CHECK(revoke != NULL);
-    etcdserverpb_LeaseRevokeResponse_set_header(revoke, rpc__etcd_make_header(e));
-    return SERIALIZE(LeaseRevokeResponse, e, revoke);
 }
 
 char *rpc__etcd_encode_keep_alive(struct rpc__encoding *e) {

@@ -88,12 +88,11 @@ rpc__etcd_decoder rpc__etcd_decode_range, rpc__etcd_decode_put, rpc__etcd_decode
     rpc__etcd_decode_proclaim, rpc__etcd_decode_leader, rpc__etcd_decode_resign;
 
 rpc__etcd_encoder rpc__etcd_encode_range, rpc__etcd_encode_put, rpc__etcd_encode_delete,
-    rpc__etcd_encode_txn, rpc__etcd_encode_compact, rpc__etcd_encode_grant, rpc__etcd_encode_revoke,
+    rpc__etcd_encode_txn, rpc__etcd_encode_header, rpc__etcd_encode_grant,
     rpc__etcd_encode_keep_alive, rpc__etcd_encode_time_to_live, rpc__etcd_encode_leases,
-    rpc__etcd_encode_alarms, rpc__etcd_encode_hash, rpc__etcd_encode_lock, rpc__etcd_encode_unlock,
-    rpc__etcd_encode_campaign, rpc__etcd_encode_proclaim, rpc__etcd_encode_leader,
-    rpc__etcd_encode_resign, rpc__etcd_encode_auth_status, rpc__etcd_encode_permissions,
-    rpc__etcd_encode_names;
+    rpc__etcd_encode_alarms, rpc__etcd_encode_hash, rpc__etcd_encode_lock,
+    rpc__etcd_encode_campaign, rpc__etcd_encode_leader, rpc__etcd_encode_auth_status,
+    rpc__etcd_encode_permissions, rpc__etcd_encode_names;
 
 rpc__etcd_auth_decoder rpc__etcd_decode_enable, rpc__etcd_decode_empty, rpc__etcd_decode_login,
     rpc__etcd_decode_user_add, rpc__etcd_decode_user_password, rpc__etcd_decode_user,
