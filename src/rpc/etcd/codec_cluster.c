@@ -76,12 +76,14 @@ static struct rpc__error take_update(struct bytes body, upb_Arena *arena,
     return count == 0 || take_urls(urls, count, change) ? ok : bad_urls;
 }
 
-static struct rpc__error take_id(bool is_message, uint64_t id, enum rpc_change_kind kind,
+/* The requests to promote a member, and to transfer leadership to it, have the same one field. */
+static struct rpc__error take_id(struct bytes body, upb_Arena *arena, enum rpc_change_kind kind,
                                  struct rpc_change *change) {
-    if (!is_message)
+    const etcdserverpb_MemberRemoveRequest *from = PARSE(MemberRemoveRequest, body, arena);
+    if (from == NULL)
         return rpc__etcd_malformed;
     change->kind = kind;
-    change->member.id = id;
+    change->member.id = etcdserverpb_MemberRemoveRequest_ID(from);
     return ok;
 }
 
@@ -91,20 +93,12 @@ static struct rpc__error decode_change(const struct rpc__method *method, struct 
         return take_newcomer(body, arena, change);
     if (rpc__etcd_is(method, RPC__ETCD_MEMBER_UPDATE))
         return take_update(body, arena, change);
-    if (rpc__etcd_is(method, RPC__ETCD_MEMBER_REMOVE)) {
-        const etcdserverpb_MemberRemoveRequest *from = PARSE(MemberRemoveRequest, body, arena);
-        return take_id(from != NULL, from ? etcdserverpb_MemberRemoveRequest_ID(from) : 0,
-                       RPC_CHANGE_REMOVE, change);
-    }
-    if (rpc__etcd_is(method, RPC__ETCD_MEMBER_PROMOTE)) {
-        const etcdserverpb_MemberPromoteRequest *from = PARSE(MemberPromoteRequest, body, arena);
-        return take_id(from != NULL, from ? etcdserverpb_MemberPromoteRequest_ID(from) : 0,
-                       RPC_CHANGE_PROMOTE, change);
-    }
+    if (rpc__etcd_is(method, RPC__ETCD_MEMBER_REMOVE))
+        return take_id(body, arena, RPC_CHANGE_REMOVE, change);
+    if (rpc__etcd_is(method, RPC__ETCD_MEMBER_PROMOTE))
+        return take_id(body, arena, RPC_CHANGE_PROMOTE, change);
     CHECK(rpc__etcd_is(method, RPC__ETCD_MOVE_LEADER));
-    const etcdserverpb_MoveLeaderRequest *from = PARSE(MoveLeaderRequest, body, arena);
-    return take_id(from != NULL, from ? etcdserverpb_MoveLeaderRequest_targetID(from) : 0,
-                   RPC_CHANGE_TRANSFER, change);
+    return take_id(body, arena, RPC_CHANGE_TRANSFER, change);
 }
 
 struct rpc__error rpc__etcd_decode_change(const struct rpc__method *method, struct bytes body,
