@@ -9,7 +9,6 @@
 #include "etcd/mvccpb.upb.h"
 #include "etcd/watch.upb.h"
 
-#define NEW(message, arena) rpc__allocated(etcdserverpb_##message##_new(arena))
 #define PARSE(message, body, arena) RPC__PARSE(etcdserverpb_##message, body, arena)
 
 /* ---- Requests: operations -------------------------------------------------------------------- */
@@ -344,11 +343,11 @@ enum status rpc__etcd_client_decode(struct rpc__memory *memory, struct bytes bod
 /* ---- Watches --------------------------------------------------------------------------------- */
 
 grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *from, bool is_of_deletes) {
-    upb_Arena *arena = upb_Arena_New();
-    etcdserverpb_WatchRequest *request = NEW(WatchRequest, arena);
+    struct rpc__map m;
+    etcdserverpb_WatchRequest *request = RPC__MAP_NEW_OF(&m, etcdserverpb_WatchRequest);
     etcdserverpb_WatchCreateRequest *create =
-        etcdserverpb_WatchRequest_mutable_create_request(request, arena);
-    uint8_t *memory = rpc__array_new(arena, from->key.len, 1);
+        etcdserverpb_WatchRequest_mutable_create_request(request, m.arena);
+    uint8_t *memory = rpc__array_new(m.arena, from->key.len, 1);
     struct kv_span span = {.key = from->key};
     if (from->is_prefix)
         span = kv_prefix_span(from->key, memory);
@@ -361,11 +360,8 @@ grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *from, bool is_
     if (is_of_deletes)
         CHECK(etcdserverpb_WatchCreateRequest_add_filters(create,
                                                           etcdserverpb_WatchCreateRequest_NOPUT,
-                                                          arena));
-    size_t size = 0;
-    char *data = etcdserverpb_WatchRequest_serialize(request, arena, &size);
-    CHECK(data != NULL);
-    return rpc__slice_of_arena(arena, data, size);
+                                                          m.arena));
+    return rpc__map_encode_in_place(&m);
 }
 
 grpc_slice rpc__etcd_encode_progress_request(void) {

@@ -8,9 +8,7 @@
 
 #include <string.h>
 
-#define NEW(type) \
-    rpc__map_set_root(&m, &etcdserverpb_##type##_msginit, \
-                      etcdserverpb_##type##_new(rpc__map_start(&m, false)))
+#define NEW(type) RPC__MAP_NEW_OF(&m, etcdserverpb_##type)
 #define PARSE(message, body, arena) RPC__PARSE(etcdserverpb_##message, body, arena)
 
 /* ---- Requests -------------------------------------------------------------------------------- */

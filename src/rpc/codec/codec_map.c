@@ -27,6 +27,13 @@ grpc_slice rpc__map_encode(struct rpc__map *m) {
     return rpc__slice_copied(m->arena, data, size);
 }
 
+grpc_slice rpc__map_encode_in_place(struct rpc__map *m) {
+    char *data = NULL;
+    size_t size = 0;
+    CHECK(upb_Encode(m->root, m->layout, 0, m->arena, &data, &size) == kUpb_EncodeStatus_Ok);
+    return rpc__slice_of_arena(m->arena, data, size);
+}
+
 bool rpc__map_parsed(struct rpc__map *m, void *root, const char *problem) {
     m->root = root;
     rpc__map_require(m, root != NULL, problem);

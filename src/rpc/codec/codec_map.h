@@ -29,12 +29,16 @@ struct rpc__map {
 /* ---- Whole messages -------------------------------------------------------------------------- */
 
 /* Starts an encoding in a new arena, and evaluates to the empty message. */
-#define RPC__MAP_NEW(m, type) \
-    ((phalanx_v1_##type *)rpc__map_set_root(m, &phalanx_v1_##type##_msginit, \
-                                            phalanx_v1_##type##_new(rpc__map_start(m, false))))
+#define RPC__MAP_NEW(m, type) RPC__MAP_NEW_OF(m, phalanx_v1_##type)
+
+/* The same for a message of any package, by its full name. */
+#define RPC__MAP_NEW_OF(m, type) \
+    ((type *)rpc__map_set_root(m, &type##_msginit, type##_new(rpc__map_start(m, false))))
 
 /* The message as bytes, which the caller owns. Frees the arena. */
 grpc_slice rpc__map_encode(struct rpc__map *m);
+/* The same without a copy, for a large message: the slice takes the arena. */
+grpc_slice rpc__map_encode_in_place(struct rpc__map *m);
 
 /* Starts a decoding in a new arena, and evaluates to the message. If `body` is malformed, the
  * problem is set and the message is empty. */

@@ -42,13 +42,8 @@ grpc_slice rpc__response_encode(enum kv_operation operation, const struct kv_res
 }
 
 grpc_slice rpc__chunk_encode(struct bytes chunk) {
-    upb_Arena *arena = upb_Arena_New();
-    CHECK(arena != NULL);
-    phalanx_v1_SaveSnapshotResponse *message = phalanx_v1_SaveSnapshotResponse_new(arena);
-    CHECK(message != NULL);
-    phalanx_v1_SaveSnapshotResponse_set_chunk(message, rpc__view_of(chunk));
-    size_t size = 0;
-    char *data = phalanx_v1_SaveSnapshotResponse_serialize(message, arena, &size);
-    CHECK(data != NULL);
-    return rpc__slice_of_arena(arena, data, size);
+    struct rpc__map m;
+    phalanx_v1_SaveSnapshotResponse *message = RPC__MAP_NEW(&m, SaveSnapshotResponse);
+    RPC__SET(SaveSnapshotResponse, chunk, rpc__view_of(chunk));
+    return rpc__map_encode_in_place(&m);
 }

@@ -1,7 +1,6 @@
 /* Messages of the service Auth. */
 #include "rpc/etcd/codec_auth.h"
-#include "rpc/codec/codec.h"
-#include "rpc/codec/codec_upb.h"
+#include "rpc/codec/codec_map.h"
 #include "rpc/etcd/codec_parts.h"
 
 #include "etcd/auth.upb.h"
@@ -279,14 +278,10 @@ char *rpc__etcd_encode_names(struct rpc__encoding *e) {
 
 grpc_slice rpc__etcd_token_encode(const struct rpc__etcd_member *member,
                                   const struct kv_response *response, const char *token) {
-    upb_Arena *arena = upb_Arena_New();
-    etcdserverpb_AuthenticateResponse *to = etcdserverpb_AuthenticateResponse_new(arena);
-    size_t size = 0;
-    CHECK(to != NULL);
-    etcdserverpb_AuthenticateResponse_set_header(
-        to, rpc__etcd_make_header(
-                &(struct rpc__encoding){.member = member, .response = response, .arena = arena}));
+    struct rpc__map m;
+    etcdserverpb_AuthenticateResponse *to = RPC__MAP_NEW_OF(&m, etcdserverpb_AuthenticateResponse);
+    const struct rpc__encoding e = {.member = member, .response = response, .arena = m.arena};
+    etcdserverpb_AuthenticateResponse_set_header(to, rpc__etcd_make_header(&e));
     etcdserverpb_AuthenticateResponse_set_token(to, upb_StringView_FromString(token));
-    const char *data = etcdserverpb_AuthenticateResponse_serialize(to, arena, &size);
-    return rpc__slice_copied(arena, data, size);
+    return rpc__map_encode(&m);
 }

@@ -1,7 +1,6 @@
 /* Messages of the services Cluster and Maintenance. */
 #include "base/text.h"
-#include "rpc/codec/codec.h"
-#include "rpc/codec/codec_upb.h"
+#include "rpc/codec/codec_map.h"
 #include "rpc/etcd/codec.h"
 #include "rpc/transport/channel.h"
 
@@ -167,36 +166,39 @@ static void fill_header_of(etcdserverpb_ResponseHeader *header,
 }
 
 /* The answers of all methods but MemberAdd have the header and the list at the same places. */
-static const char *encode_list(const struct rpc__etcd_member *member,
-                               const struct rpc_members *members, upb_Arena *arena,
-                               size_t *ret_size) {
-    etcdserverpb_MemberListResponse *list = etcdserverpb_MemberListResponse_new(arena);
-    fill_header_of(etcdserverpb_MemberListResponse_mutable_header(list, arena), member, members);
+static grpc_slice encode_list(const struct rpc__etcd_member *member,
+                              const struct rpc_members *members) {
+    struct rpc__map m;
+    etcdserverpb_MemberListResponse *list = RPC__MAP_NEW_OF(&m, etcdserverpb_MemberListResponse);
+    fill_header_of(etcdserverpb_MemberListResponse_mutable_header(list, m.arena), member, members);
     for (size_t i = 0; i < members->count; i++)
-        fill_member(etcdserverpb_MemberListResponse_add_members(list, arena), &members->members[i],
-                    member->has_tls, arena);
-    return etcdserverpb_MemberListResponse_serialize(list, arena, ret_size);
+        fill_member(etcdserverpb_MemberListResponse_add_members(list, m.arena),
+                    &members->members[i], member->has_tls, m.arena);
+    return rpc__map_encode(&m);
 }
 
-static const char *encode_added(const struct rpc__etcd_member *member,
-                                const struct rpc_members *members, upb_Arena *arena,
-                                size_t *ret_size) {
-    etcdserverpb_MemberAddResponse *added = etcdserverpb_MemberAddResponse_new(arena);
-    fill_header_of(etcdserverpb_MemberAddResponse_mutable_header(added, arena), member, members);
+static grpc_slice encode_added(const struct rpc__etcd_member *member,
+                               const struct rpc_members *members) {
+    struct rpc__map m;
+    etcdserverpb_MemberAddResponse *added = RPC__MAP_NEW_OF(&m, etcdserverpb_MemberAddResponse);
+    fill_header_of(etcdserverpb_MemberAddResponse_mutable_header(added, m.arena), member, members);
     for (size_t i = 0; i < members->count; i++) {
         const struct rpc_member *from = &members->members[i];
         if (from->member_id == members->added_id)
-            fill_member(etcdserverpb_MemberAddResponse_mutable_member(added, arena), from,
-                        member->has_tls, arena);
-        fill_member(etcdserverpb_MemberAddResponse_add_members(added, arena), from, member->has_tls,
-                    arena);
+            fill_member(etcdserverpb_MemberAddResponse_mutable_member(added, m.arena), from,
+                        member->has_tls, m.arena);
+        fill_member(etcdserverpb_MemberAddResponse_add_members(added, m.arena), from,
+                    member->has_tls, m.arena);
     }
-    return etcdserverpb_MemberAddResponse_serialize(added, arena, ret_size);
+    return rpc__map_encode(&m);
 }
 
-static bool is_linearizable(struct bytes body, upb_Arena *arena) {
+static bool is_linearizable(struct bytes body) {
+    upb_Arena *arena = upb_Arena_New();
     const etcdserverpb_MemberListRequest *from = PARSE(MemberListRequest, body, arena);
-    return from != NULL && etcdserverpb_MemberListRequest_linearizable(from);
+    bool is_so = from != NULL && etcdserverpb_MemberListRequest_linearizable(from);
+    upb_Arena_Free(arena);
+    return is_so;
 }
 
 static int compare_ids(const void *left, const void *right) {
@@ -208,18 +210,12 @@ struct rpc__error rpc__etcd_encode_members(const struct rpc__method *method, str
                                            const struct rpc__etcd_member *member,
                                            const struct rpc_members *members,
                                            grpc_slice *ret_body) {
-    upb_Arena *arena = upb_Arena_New();
-    size_t size = 0;
-    if (members->count == 0 || (members->is_stale && is_linearizable(body, arena))) {
-        upb_Arena_Free(arena);
+    if (members->count == 0 || (members->is_stale && is_linearizable(body)))
         return rpc__etcd_error_of(method, STATUS_UNAVAILABLE, KV_PROBLEM_NONE, NULL);
-    }
     struct rpc_members sorted = *members;
     qsort(sorted.members, sorted.count, sizeof sorted.members[0], compare_ids);
-    const char *data = rpc__etcd_is(method, RPC__ETCD_MEMBER_ADD)
-                           ? encode_added(member, &sorted, arena, &size)
-                           : encode_list(member, &sorted, arena, &size);
-    *ret_body = rpc__slice_copied(arena, data, size);
+    *ret_body = rpc__etcd_is(method, RPC__ETCD_MEMBER_ADD) ? encode_added(member, &sorted)
+                                                           : encode_list(member, &sorted);
     return ok;
 }
 
@@ -254,10 +250,10 @@ static void add_errors(etcdserverpb_StatusResponse *to, const struct node_status
 
 /* All of the file is in use: what is free in it is used again, and nothing has to be run for
  * that. */
-static const char *encode_status(const struct node_status *status, upb_Arena *arena,
-                                 size_t *ret_size) {
-    etcdserverpb_StatusResponse *to = etcdserverpb_StatusResponse_new(arena);
-    fill_header(etcdserverpb_StatusResponse_mutable_header(to, arena), status);
+static grpc_slice encode_status(const struct node_status *status) {
+    struct rpc__map m;
+    etcdserverpb_StatusResponse *to = RPC__MAP_NEW_OF(&m, etcdserverpb_StatusResponse);
+    fill_header(etcdserverpb_StatusResponse_mutable_header(to, m.arena), status);
     etcdserverpb_StatusResponse_set_version(to, upb_StringView_FromString(RPC_ETCD_VERSION));
     etcdserverpb_StatusResponse_set_dbSize(to, (int64_t)status->state_bytes);
     etcdserverpb_StatusResponse_set_dbSizeInUse(to, (int64_t)status->state_used_bytes);
@@ -269,31 +265,27 @@ static const char *encode_status(const struct node_status *status, upb_Arena *ar
     etcdserverpb_StatusResponse_set_isLearner(to, status->is_etcd_learner);
     etcdserverpb_StatusResponse_set_storageVersion(to, upb_StringView_FromString(
                                                            RPC_ETCD_STORAGE_VERSION));
-    CHECK(etcdserverpb_StatusResponse_mutable_downgradeInfo(to, arena) != NULL);
-    add_errors(to, status, arena);
-    return etcdserverpb_StatusResponse_serialize(to, arena, ret_size);
+    CHECK(etcdserverpb_StatusResponse_mutable_downgradeInfo(to, m.arena) != NULL);
+    add_errors(to, status, m.arena);
+    return rpc__map_encode(&m);
 }
 
-static const char *encode_hash(const struct node_status *status, upb_Arena *arena,
-                               size_t *ret_size) {
-    etcdserverpb_HashResponse *to = etcdserverpb_HashResponse_new(arena);
-    fill_header(etcdserverpb_HashResponse_mutable_header(to, arena), status);
+static grpc_slice encode_hash(const struct node_status *status) {
+    struct rpc__map m;
+    etcdserverpb_HashResponse *to = RPC__MAP_NEW_OF(&m, etcdserverpb_HashResponse);
+    fill_header(etcdserverpb_HashResponse_mutable_header(to, m.arena), status);
     etcdserverpb_HashResponse_set_hash(to,
                                        (uint32_t)(status->state_hash ^ status->state_hash >> 32));
-    return etcdserverpb_HashResponse_serialize(to, arena, ret_size);
+    return rpc__map_encode(&m);
 }
 
 grpc_slice rpc__etcd_chunk_encode(struct bytes chunk) {
-    upb_Arena *arena = upb_Arena_New();
-    etcdserverpb_SnapshotResponse *to = etcdserverpb_SnapshotResponse_new(arena);
-    size_t size;
-    CHECK(to != NULL);
+    struct rpc__map m;
+    etcdserverpb_SnapshotResponse *to = RPC__MAP_NEW_OF(&m, etcdserverpb_SnapshotResponse);
     etcdserverpb_SnapshotResponse_set_blob(to, rpc__view_of(chunk));
     etcdserverpb_SnapshotResponse_set_version(to,
                                               upb_StringView_FromString(RPC_ETCD_STORAGE_VERSION));
-    char *data = etcdserverpb_SnapshotResponse_serialize(to, arena, &size);
-    CHECK(data != NULL);
-    return rpc__slice_of_arena(arena, data, size);
+    return rpc__map_encode_in_place(&m);
 }
 
 /* Versions of etcd to go back to: there are none. */
@@ -320,15 +312,13 @@ struct rpc__error rpc__etcd_maintain(const struct rpc__method *method, struct by
                                      const struct node_status *status, grpc_slice *ret_body) {
     if (status->member_id == 0) /* it joins a cluster, and has not learnt its ID yet */
         return rpc__etcd_error_of(method, STATUS_UNAVAILABLE, KV_PROBLEM_NONE, NULL);
-    upb_Arena *arena = upb_Arena_New();
-    size_t size = 0;
     if (rpc__etcd_is(method, RPC__ETCD_DOWNGRADE)) {
+        upb_Arena *arena = upb_Arena_New();
         struct rpc__error error = refuse_downgrade(body, arena);
         upb_Arena_Free(arena);
         return error;
     }
-    const char *data = rpc__etcd_is(method, RPC__ETCD_STATUS) ? encode_status(status, arena, &size)
-                                                              : encode_hash(status, arena, &size);
-    *ret_body = rpc__slice_copied(arena, data, size);
+    *ret_body =
+        rpc__etcd_is(method, RPC__ETCD_STATUS) ? encode_status(status) : encode_hash(status);
     return ok;
 }

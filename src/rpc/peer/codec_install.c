@@ -49,15 +49,10 @@ enum status rpc__install_head_decode(struct bytes body, struct rpc_install_head 
 }
 
 grpc_slice rpc__install_chunk_encode(struct bytes chunk) {
-    upb_Arena *arena = upb_Arena_New();
-    CHECK(arena != NULL);
-    phalanx_v1_InstallSnapshotRequest *request = phalanx_v1_InstallSnapshotRequest_new(arena);
-    CHECK(request != NULL);
-    phalanx_v1_InstallSnapshotRequest_set_chunk(request, rpc__view_of(chunk));
-    size_t size = 0;
-    char *data = phalanx_v1_InstallSnapshotRequest_serialize(request, arena, &size);
-    CHECK(data != NULL);
-    return rpc__slice_of_arena(arena, data, size);
+    struct rpc__map m;
+    phalanx_v1_InstallSnapshotRequest *message = RPC__MAP_NEW(&m, InstallSnapshotRequest);
+    RPC__SET(InstallSnapshotRequest, chunk, rpc__view_of(chunk));
+    return rpc__map_encode_in_place(&m);
 }
 
 enum status rpc__install_chunk_decode(struct bytes body, struct bytes *ret_chunk) {

@@ -1,8 +1,7 @@
 #include "rpc/standard/codec_health.h"
 
 #include "base/check.h"
-#include "rpc/codec/codec.h"
-#include "rpc/codec/codec_upb.h"
+#include "rpc/codec/codec_map.h"
 
 #include "grpc/health/v1/health.upb.h"
 
@@ -25,15 +24,10 @@ bool rpc__health_decode(struct bytes body, struct bytes *ret_service) {
     return request != NULL;
 }
 
-size_t rpc__health_encode(enum rpc__health_status status, uint8_t data[RPC__HEALTH_BYTES_MAX]) {
-    upb_Arena *arena = upb_Arena_New();
-    grpc_health_v1_HealthCheckResponse *response = grpc_health_v1_HealthCheckResponse_new(arena);
-    CHECK(response != NULL);
+grpc_slice rpc__health_encode(enum rpc__health_status status) {
+    struct rpc__map m;
+    grpc_health_v1_HealthCheckResponse *response =
+        RPC__MAP_NEW_OF(&m, grpc_health_v1_HealthCheckResponse);
     grpc_health_v1_HealthCheckResponse_set_status(response, (int32_t)status);
-    size_t len = 0;
-    const char *encoded = grpc_health_v1_HealthCheckResponse_serialize(response, arena, &len);
-    CHECK(encoded != NULL && len <= RPC__HEALTH_BYTES_MAX);
-    memcpy(data, encoded, len);
-    upb_Arena_Free(arena);
-    return len;
+    return rpc__map_encode(&m);
 }

@@ -4,6 +4,8 @@
 
 #include "base/bytes.h"
 
+#include <grpc/slice.h>
+
 /* HealthCheckResponse.ServingStatus; values are the protocol's. */
 enum rpc__health_status {
     RPC__HEALTH_UNKNOWN = 0,
@@ -15,8 +17,7 @@ enum rpc__health_status {
 /* HealthCheckRequest: the service's name, which lies in `body`. False: not that message. */
 bool rpc__health_decode(struct bytes body, struct bytes *ret_service);
 
-/* HealthCheckResponse; returns its length. */
-#define RPC__HEALTH_BYTES_MAX ((size_t)16)
-size_t rpc__health_encode(enum rpc__health_status status, uint8_t data[RPC__HEALTH_BYTES_MAX]);
+/* HealthCheckResponse, which the caller owns. */
+grpc_slice rpc__health_encode(enum rpc__health_status status);
 
 #endif

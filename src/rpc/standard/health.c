@@ -37,12 +37,6 @@ static bool decode(struct rpc_call *call, bool *ret_is_known) {
     return true;
 }
 
-static grpc_slice encode(enum rpc__health_status status) {
-    uint8_t data[RPC__HEALTH_BYTES_MAX];
-    size_t len = rpc__health_encode(status, data);
-    return grpc_slice_from_copied_buffer((const char *)data, len);
-}
-
 /* A server that is stopping does not serve, whatever it was last told. With the lock. */
 static enum rpc__health_status status_now(const struct rpc_server *server) {
     return rpc__standard_of(server)->health.is_serving && !atomic_load(&server->is_dismissed)
@@ -64,7 +58,7 @@ void rpc__health_on_check(struct rpc_call *call) {
     pthread_mutex_lock(&rpc__standard_of(server)->health.lock);
     enum rpc__health_status status = status_now(server);
     pthread_mutex_unlock(&rpc__standard_of(server)->health.lock);
-    grpc_slice body = encode(status);
+    grpc_slice body = rpc__health_encode(status);
     rpc__call_respond_with(call, body);
 }
 
@@ -76,7 +70,7 @@ static void tell(struct rpc__watch *watch) {
                                                      : RPC__HEALTH_SERVICE_UNKNOWN;
     if (watch->has_begun && status == watch->last)
         return;
-    grpc_slice message = encode(status);
+    grpc_slice message = rpc__health_encode(status);
     if (rpc__stream_send(watch->stream, &message, 1) == STATUS_OK) {
         watch->has_begun = true;
         watch->last = status;
