@@ -1,13 +1,8 @@
 /* One call at a time: connect, start it, and wait for its completion. */
 #include "rpc/client/client_internal.h"
-#include "rpc/client/codec_page.h"
 #include "rpc/codec/codec.h"
-#include "rpc/codec/codec_backup.h"
-#include "rpc/codec/codec_clients.h"
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/codec/codec_inspect.h"
-#include "rpc/codec/codec_revision.h"
-#include "rpc/codec/codec_revocation.h"
 
 #include <stdio.h>
 

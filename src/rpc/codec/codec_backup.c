@@ -1,4 +1,5 @@
-#include "rpc/codec/codec_backup.h"
+/* The messages of TakeBackup. */
+#include "rpc/codec/codec_cluster.h"
 
 #include "rpc/codec/codec_map.h"
 

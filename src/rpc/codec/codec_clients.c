@@ -1,4 +1,5 @@
-#include "rpc/codec/codec_clients.h"
+/* GetClientsResponse, as bytes. */
+#include "rpc/codec/codec_cluster.h"
 
 #include "rpc/codec/codec_map.h"
 

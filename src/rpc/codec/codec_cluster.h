@@ -1,11 +1,13 @@
-/* ClusterService's messages about members (codec_cluster.c), GetReport's (codec_report.c), and
- * those about the leader's place and who answers reads (codec_placement.c, codec_read_rules.c), as
- * bytes and back. Private to the room. */
+/* ClusterService's messages, as bytes and back. Private to the module. */
 #ifndef PHALANX_RPC_CODEC_CLUSTER_H
 #define PHALANX_RPC_CODEC_CLUSTER_H
 
 #include "base/bytes.h"
+#include "node/backup_taking.h"
+#include "node/node_clients.h"
 #include "node/node_report.h"
+#include "node/revision_floor.h"
+#include "node/revocations.h"
 #include "rpc/rpc.h"
 
 #include <grpc/slice.h>
@@ -39,6 +41,32 @@ const char *rpc__read_rule_decode(struct bytes body, struct bytes *ret_prefix,
 /* Of the report: `reads`, and the members' names and regions. */
 grpc_slice rpc__read_rules_encode(const struct node_report *report);
 MUST_USE enum status rpc__read_rules_decode(struct bytes body, struct node_report *ret_report);
+
+/* TakeBackup. The decoders return false for a malformed message. */
+grpc_slice rpc__ticket_encode(uint64_t ticket);
+bool rpc__ticket_decode(struct bytes body, uint64_t *ret_ticket);
+grpc_slice rpc__taking_encode(const struct node_backup_taking *taking);
+bool rpc__taking_decode(struct bytes body, struct node_backup_taking *ret_taking);
+
+grpc_slice rpc__clients_encode(const struct node_clients *clients);
+/* False: it is not that message. */
+bool rpc__clients_decode(struct bytes body, struct node_clients *ret_clients);
+
+grpc_slice rpc__floor_encode(const struct revision_floor *floor);
+/* NULL, or a static text that says what is wrong. */
+const char *rpc__floor_decode(struct bytes body, struct revision_floor *ret_floor);
+
+#define RPC__REVOCATION_BYTES_MAX (KEY_BYTES_MAX + NODE_SERIAL_LEN_MAX + 16)
+
+grpc_slice rpc__revocation_encode(const struct revocation *revocation);
+/* Writes it with revocation_put(). Returns NULL, or a static text that says what is wrong. */
+const char *rpc__revocation_decode(struct bytes body, struct wire_writer *w);
+
+/* GetPage. The decoded HTTP message lies in `body`. False: the body is malformed. */
+grpc_slice rpc__page_request_encode(struct bytes request);
+bool rpc__page_request_decode(struct bytes body, struct bytes *ret_request);
+grpc_slice rpc__page_response_encode(struct bytes response);
+bool rpc__page_response_decode(struct bytes body, struct bytes *ret_response);
 
 /* For RPC__MAP_ENUM. A role of a later version is decoded as a follower. */
 extern const int32_t rpc__role_numbers[NODE_LEARNER + 1];

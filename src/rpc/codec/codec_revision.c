@@ -1,4 +1,5 @@
-#include "rpc/codec/codec_revision.h"
+/* RaiseRevisionRequest. */
+#include "rpc/codec/codec_cluster.h"
 
 #include "rpc/codec/codec_map.h"
 

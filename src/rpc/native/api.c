@@ -2,8 +2,6 @@
 #include "os/clock.h"
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_cluster.h"
-#include "rpc/codec/codec_revision.h"
-#include "rpc/codec/codec_revocation.h"
 #include "rpc/native/service.h"
 #include "rpc/server/call.h"
 #include "rpc/transport/credentials.h"

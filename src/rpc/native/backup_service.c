@@ -1,7 +1,7 @@
 /* TakeBackup. It never waits: the client asks again with the ticket. */
 #include "rpc/native/service.h"
 
-#include "rpc/codec/codec_backup.h"
+#include "rpc/codec/codec_cluster.h"
 #include "rpc/server/send.h"
 
 void rpc__backup_on_call(struct rpc_call *call) {

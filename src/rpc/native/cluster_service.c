@@ -1,6 +1,5 @@
 #include "os/clock.h"
 #include "rpc/codec/codec.h"
-#include "rpc/codec/codec_clients.h"
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/native/service.h"
 #include "rpc/native/viewer.h"

@@ -1,5 +1,5 @@
 /* ClusterService.GetPage: the dashboard through the client port. */
-#include "rpc/native/codec_page.h"
+#include "rpc/codec/codec_cluster.h"
 #include "rpc/native/service.h"
 #include "rpc/native/viewer.h"
 #include "rpc/server/caller.h"
