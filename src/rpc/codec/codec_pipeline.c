@@ -51,10 +51,6 @@ size_t rpc__pipelined_response_bytes_max(const struct rpc__pipelined_response *r
 
 /* ---- Messages -------------------------------------------------------------------------------- */
 
-static char *serialize_response(const void *message, upb_Arena *arena, size_t *ret_size) {
-    return phalanx_v1_PipelineResponse_serialize(message, arena, ret_size);
-}
-
 grpc_slice rpc__pipeline_response_encode(const struct rpc__pipelined_response *response) {
     _Alignas(max_align_t) char block[BLOCK_BYTES];
     upb_Arena *arena = upb_Arena_Init(block, sizeof block, &upb_alloc_global);
@@ -62,8 +58,8 @@ grpc_slice rpc__pipeline_response_encode(const struct rpc__pipelined_response *r
     rpc__map_response(&(struct rpc__map){.arena = arena},
                       rpc__allocated(phalanx_v1_PipelineResponse_add_responses(message, arena)),
                       (struct rpc__pipelined_response *)response);
-    grpc_slice slice =
-        rpc__encode(message, serialize_response, rpc__pipelined_response_bytes_max(response));
+    grpc_slice slice = rpc__encode(message, &phalanx_v1_PipelineResponse_msginit,
+                                   rpc__pipelined_response_bytes_max(response));
     upb_Arena_Free(arena);
     return slice;
 }

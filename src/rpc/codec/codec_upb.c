@@ -35,13 +35,14 @@ static size_t block_bytes(size_t bytes) {
     return size + 256;
 }
 
-grpc_slice rpc__encode(const void *message, rpc__serializer *serialize, size_t bytes_max) {
+grpc_slice rpc__encode(const void *message, const upb_MiniTable *layout, size_t bytes_max) {
     char *block = malloc(block_bytes(bytes_max));
     CHECK(block != NULL);
     upb_Arena *arena = upb_Arena_Init(block, block_bytes(bytes_max), NULL);
     size_t size = 0;
-    char *data = serialize(message, arena, &size);
-    CHECK(data != NULL); /* or the bound is wrong */
+    char *data = NULL;
+    upb_EncodeStatus status = upb_Encode(message, layout, 0, arena, &data, &size);
+    CHECK(status == kUpb_EncodeStatus_Ok); /* or the bound is wrong */
     if (size > block_bytes(0) / 2)
         return grpc_slice_new_with_user_data(data, size, free, block);
     grpc_slice copy = grpc_slice_malloc_large(size); /* the block would be many times as large */

@@ -6,6 +6,7 @@
 #include "base/bounds.h"
 #include "base/bytes.h"
 
+#include "upb/encode.h"
 #include "upb/upb.h"
 
 #include <grpc/slice.h>
@@ -51,12 +52,9 @@ static inline bool rpc__take_text(upb_StringView view, char *ret_text, size_t si
     return true;
 }
 
-/* A message's type_serialize(), for any type. */
-typedef char *rpc__serializer(const void *message, upb_Arena *arena, size_t *ret_size);
-
 /* The message as bytes, in memory of their own that goes with the slice: all of it taken at once,
  * since upb would otherwise take and copy it again at each doubling. `bytes_max` is an upper
  * bound. */
-grpc_slice rpc__encode(const void *message, rpc__serializer *serialize, size_t bytes_max);
+grpc_slice rpc__encode(const void *message, const upb_MiniTable *layout, size_t bytes_max);
 
 #endif

@@ -29,13 +29,9 @@ static phalanx_v1_Frame *begin(struct outgoing *out) {
     return rpc__allocated(phalanx_v1_ExchangeRequest_add_frames(out->map.root, arena));
 }
 
-static char *serialize(const void *exchange, upb_Arena *arena, size_t *ret_size) {
-    return phalanx_v1_ExchangeRequest_serialize(exchange, arena, ret_size);
-}
-
 /* In place of rpc__map_encode(), for a message that may be too large to copy. */
 static grpc_slice encode_large(struct outgoing *out, size_t bytes_max) {
-    grpc_slice slice = rpc__encode(out->map.root, serialize, bytes_max);
+    grpc_slice slice = rpc__encode(out->map.root, out->map.layout, bytes_max);
     upb_Arena_Free(out->map.arena);
     return slice;
 }
