@@ -1,6 +1,5 @@
 /* Responses of the state machine. */
-#include "rpc/codec/codec.h"
-#include "rpc/codec/codec_upb.h"
+#include "rpc/codec/codec_map.h"
 #include "rpc/etcd/codec_parts.h"
 
 #include "base/wire.h"
@@ -17,7 +16,8 @@
 #define BLOCK_BYTES 2048
 #define SHORT_BYTES_MAX ((size_t)512)
 
-#define NEW(message, e) etcdserverpb_##message##_new((e)->arena)
+#define NEW(message, e) \
+    ((etcdserverpb_##message *)rpc__allocated(etcdserverpb_##message##_new((e)->arena)))
 #define SERIALIZE(message, e, from) \
     etcdserverpb_##message##_serialize_ex(from, ENCODE_OPTIONS, (e)->bytes, &(e)->size)
 
@@ -25,7 +25,6 @@
 
 etcdserverpb_ResponseHeader *rpc__etcd_make_header(const struct rpc__encoding *e) {
     etcdserverpb_ResponseHeader *header = NEW(ResponseHeader, e);
-    CHECK(header != NULL);
     etcdserverpb_ResponseHeader_set_cluster_id(header, e->member->cluster_id);
     etcdserverpb_ResponseHeader_set_member_id(header, e->member->id);
     etcdserverpb_ResponseHeader_set_revision(header, e->response->revision);
@@ -38,7 +37,6 @@ etcdserverpb_ResponseHeader *rpc__etcd_make_header(const struct rpc__encoding *e
 static etcdserverpb_ResponseHeader *make_inner_header(const struct rpc__encoding *e,
                                                       int64_t revision) {
     etcdserverpb_ResponseHeader *header = NEW(ResponseHeader, e);
-    CHECK(header != NULL);
     etcdserverpb_ResponseHeader_set_revision(header, revision);
     return header;
 }
@@ -68,7 +66,6 @@ static etcdserverpb_RangeResponse *make_range(const struct rpc__encoding *e,
                                               const struct kv_result *from,
                                               etcdserverpb_ResponseHeader *header) {
     etcdserverpb_RangeResponse *range = NEW(RangeResponse, e);
-    CHECK(range != NULL);
     etcdserverpb_RangeResponse_set_header(range, header);
     fill_items(e, from, etcdserverpb_RangeResponse_resize_kvs(range, from->item_count, e->arena));
     etcdserverpb_RangeResponse_set_more(range, from->has_more);
@@ -80,7 +77,6 @@ static etcdserverpb_PutResponse *make_put(const struct rpc__encoding *e,
                                           const struct kv_result *from,
                                           etcdserverpb_ResponseHeader *header) {
     etcdserverpb_PutResponse *put = NEW(PutResponse, e);
-    CHECK(put != NULL);
     etcdserverpb_PutResponse_set_header(put, header);
     if (from->item_count > 0)
         etcdserverpb_PutResponse_set_prev_kv(put, rpc__etcd_item_make(&from->items[0], e->arena));
@@ -91,7 +87,6 @@ static etcdserverpb_DeleteRangeResponse *make_delete(const struct rpc__encoding 
                                                      const struct kv_result *from,
                                                      etcdserverpb_ResponseHeader *header) {
     etcdserverpb_DeleteRangeResponse *delete = NEW(DeleteRangeResponse, e);
-    CHECK(delete != NULL);
     etcdserverpb_DeleteRangeResponse_set_header(delete, header);
     etcdserverpb_DeleteRangeResponse_set_deleted(delete, from->count);
     fill_items(e, from,
@@ -109,7 +104,6 @@ static etcdserverpb_ResponseOp *make_op(const struct rpc__encoding *e,
     etcdserverpb_ResponseOp *op = NEW(ResponseOp, e);
     etcdserverpb_ResponseHeader *header =
         make_inner_header(e, from->kind == KV_OP_TXN ? 0 : from->revision);
-    CHECK(op != NULL);
     switch (from->kind) {
     case KV_OP_RANGE:
         etcdserverpb_ResponseOp_set_response_range(op, make_range(e, from, header));
@@ -127,7 +121,6 @@ static etcdserverpb_TxnResponse *make_txn(const struct rpc__encoding *e,
                                           const struct kv_result *from,
                                           etcdserverpb_ResponseHeader *header) {
     etcdserverpb_TxnResponse *txn = NEW(TxnResponse, e);
-    CHECK(txn != NULL);
     etcdserverpb_TxnResponse_set_header(txn, header);
     etcdserverpb_TxnResponse_set_succeeded(txn, from->is_success);
     etcdserverpb_ResponseOp **ops =
@@ -167,7 +160,6 @@ char *rpc__etcd_encode_txn(struct rpc__encoding *e) {
 /* Any response whose only field is the header. */
 char *rpc__etcd_encode_header(struct rpc__encoding *e) {
     etcdserverpb_CompactionResponse *compact = NEW(CompactionResponse, e);
-    CHECK(compact != NULL);
     etcdserverpb_CompactionResponse_set_header(compact, rpc__etcd_make_header(e));
     return SERIALIZE(CompactionResponse, e, compact);
 }
@@ -176,7 +168,6 @@ char *rpc__etcd_encode_header(struct rpc__encoding *e) {
 
 char *rpc__etcd_encode_grant(struct rpc__encoding *e) {
     etcdserverpb_LeaseGrantResponse *grant = NEW(LeaseGrantResponse, e);
-    CHECK(grant != NULL);
     etcdserverpb_LeaseGrantResponse_set_header(grant, rpc__etcd_make_header(e));
     etcdserverpb_LeaseGrantResponse_set_ID(grant, e->response->lease);
     etcdserverpb_LeaseGrantResponse_set_TTL(grant, e->response->granted_ttl_s);
@@ -185,7 +176,6 @@ char *rpc__etcd_encode_grant(struct rpc__encoding *e) {
 
 char *rpc__etcd_encode_keep_alive(struct rpc__encoding *e) {
     etcdserverpb_LeaseKeepAliveResponse *renewed = NEW(LeaseKeepAliveResponse, e);
-    CHECK(renewed != NULL);
     etcdserverpb_LeaseKeepAliveResponse_set_header(renewed, rpc__etcd_make_header(e));
     etcdserverpb_LeaseKeepAliveResponse_set_ID(renewed, e->response->lease);
     /* The same question gets -1 from TimeToLive. */
@@ -197,7 +187,6 @@ char *rpc__etcd_encode_keep_alive(struct rpc__encoding *e) {
 char *rpc__etcd_encode_time_to_live(struct rpc__encoding *e) {
     const struct kv_response *response = e->response;
     etcdserverpb_LeaseTimeToLiveResponse *lease = NEW(LeaseTimeToLiveResponse, e);
-    CHECK(lease != NULL);
     etcdserverpb_LeaseTimeToLiveResponse_set_header(lease, rpc__etcd_make_header(e));
     etcdserverpb_LeaseTimeToLiveResponse_set_ID(lease, response->lease);
     etcdserverpb_LeaseTimeToLiveResponse_set_TTL(lease, response->ttl_s);
@@ -213,14 +202,12 @@ char *rpc__etcd_encode_time_to_live(struct rpc__encoding *e) {
 char *rpc__etcd_encode_leases(struct rpc__encoding *e) {
     const struct kv_response *response = e->response;
     etcdserverpb_LeaseLeasesResponse *list = NEW(LeaseLeasesResponse, e);
-    CHECK(list != NULL);
     etcdserverpb_LeaseLeasesResponse_set_header(list, rpc__etcd_make_header(e));
     etcdserverpb_LeaseStatus **leases =
         etcdserverpb_LeaseLeasesResponse_resize_leases(list, response->lease_count, e->arena);
     CHECK(leases != NULL);
     for (size_t i = 0; i < response->lease_count; i++) {
         leases[i] = NEW(LeaseStatus, e);
-        CHECK(leases[i] != NULL);
         etcdserverpb_LeaseStatus_set_ID(leases[i], response->leases[i]);
     }
     return SERIALIZE(LeaseLeasesResponse, e, list);
@@ -231,7 +218,6 @@ char *rpc__etcd_encode_leases(struct rpc__encoding *e) {
 char *rpc__etcd_encode_alarms(struct rpc__encoding *e) {
     const struct kv_response *response = e->response;
     etcdserverpb_AlarmResponse *list = NEW(AlarmResponse, e);
-    CHECK(list != NULL);
     etcdserverpb_AlarmResponse_set_header(list, rpc__etcd_make_header(e));
     for (size_t i = 0; i < response->alarm_count; i++) {
         etcdserverpb_AlarmMember *alarm = etcdserverpb_AlarmResponse_add_alarms(list, e->arena);
@@ -245,7 +231,6 @@ char *rpc__etcd_encode_alarms(struct rpc__encoding *e) {
 char *rpc__etcd_encode_hash(struct rpc__encoding *e) {
     const struct kv_response *response = e->response;
     etcdserverpb_HashKVResponse *hash = NEW(HashKVResponse, e);
-    CHECK(hash != NULL);
     etcdserverpb_HashKVResponse_set_header(hash, rpc__etcd_make_header(e));
     /* JSON would leave out the 0 of an empty store, and scripts read the field. */
     etcdserverpb_HashKVResponse_set_hash(hash, response->hash != 0 ? response->hash : 1);
