@@ -3,10 +3,10 @@
 #include "rpc/peer/link.h"
 
 #include "os/logger.h"
+#include "rpc/transport/buffer.h"
 #include "version.h"
 
 #include <grpc/byte_buffer.h>
-#include <grpc/byte_buffer_reader.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -28,15 +28,9 @@ struct rpc_peer_message {
 /* In one piece: without a copy when it came so. Takes `buffer`. */
 static grpc_slice whole(grpc_byte_buffer *buffer) {
     const grpc_slice_buffer *slices = &buffer->data.raw.slice_buffer;
-    grpc_slice slice;
-    if (slices->count == 1) {
-        slice = grpc_slice_ref(slices->slices[0]);
-    } else {
-        grpc_byte_buffer_reader reader;
-        CHECK(grpc_byte_buffer_reader_init(&reader, buffer) != 0);
-        slice = grpc_byte_buffer_reader_readall(&reader);
-        grpc_byte_buffer_reader_destroy(&reader);
-    }
+    if (slices->count != 1)
+        return rpc__message_take(buffer);
+    grpc_slice slice = grpc_slice_ref(slices->slices[0]);
     grpc_byte_buffer_destroy(buffer);
     return slice;
 }
@@ -48,8 +42,7 @@ static struct packet *packet_new(struct rpc_link *link, grpc_byte_buffer *buffer
     packet->link = link;
     packet->refs = 1;
     packet->body = whole(buffer);
-    packet->exchange = rpc__exchange_parse(
-        bytes_of(GRPC_SLICE_START_PTR(packet->body), GRPC_SLICE_LENGTH(packet->body)));
+    packet->exchange = rpc__exchange_parse(rpc__slice_bytes(&packet->body));
     rpc__link_ref(link);
     pthread_mutex_lock(&link->lock);
     link->held_bytes += GRPC_SLICE_LENGTH(packet->body);
