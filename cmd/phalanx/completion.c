@@ -153,6 +153,5 @@ enum cli_exit cli_run_completion(const struct cli_invocation *invocation) {
         shells[i].print();
         return CLI_EXIT_OK;
     }
-    cli_error("completion: %s: must be bash, zsh or fish", invocation->arguments[0]);
-    return CLI_EXIT_USAGE;
+    return CLI_USAGE("completion: %s: must be bash, zsh or fish", invocation->arguments[0]);
 }

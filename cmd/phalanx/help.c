@@ -104,10 +104,9 @@ enum cli_exit cli_run_help(const struct cli_invocation *invocation) {
     bool is_group = count == 1 && cli_command_is_group(words[0]);
     if (count > 0 && named != count && !is_group) {
         const char *meant = cli_suggest_command(words, count);
-        cli_error("help: %s: no such command; `phalanx help%s%s` %s", words[count - 1],
-                  meant == NULL ? "" : " ", meant == NULL ? "" : meant,
-                  meant == NULL ? "lists them" : "may be what you look for");
-        return CLI_EXIT_USAGE;
+        return CLI_USAGE("help: %s: no such command; `phalanx help%s%s` %s", words[count - 1],
+                         meant == NULL ? "" : " ", meant == NULL ? "" : meant,
+                         meant == NULL ? "lists them" : "may be what you look for");
     }
     cli_help_print(command, is_group ? words[0] : NULL);
     return CLI_EXIT_OK;

@@ -250,8 +250,7 @@ static enum cli_exit history(struct job *job) {
 /* ---- Commands ------------------------------------------------------------------------------ */
 
 static enum cli_exit refuse(const struct cli_invocation *invocation, const char *problem) {
-    cli_error("%s: %s", invocation->command->name, problem);
-    return CLI_EXIT_USAGE;
+    return CLI_USAGE("%s: %s", invocation->command->name, problem);
 }
 
 static enum cli_exit run(const struct cli_invocation *invocation,

@@ -147,12 +147,10 @@ enum cli_exit cli_run_cert(const struct cli_invocation *invocation) {
     if (!read_key(&key))
         return CLI_EXIT_USAGE;
     if (!is_file_name(name) ||
-        cluster_key_issue_client(&key, name, expires_at_s, &issued) != STATUS_OK) {
-        cli_error(
+        cluster_key_issue_client(&key, name, expires_at_s, &issued) != STATUS_OK)
+        return CLI_USAGE(
             "NAME must be 1 to %zu characters of UTF-8 without a slash, and neither ca nor %s",
             PKI_COMMON_NAME_LEN_MAX, CLUSTER_KEY_NODE_NAME);
-        return CLI_EXIT_USAGE;
-    }
     struct file files[FILE_COUNT] = {
         {.field = "ca", .name = "ca", .suffix = ".pem", .text = issued.ca, .mode = 0644},
         {.field = "cert", .name = name, .suffix = ".pem", .text = issued.certificate, .mode = 0644},

@@ -152,11 +152,9 @@ enum cli_exit cli_run_dashboard(const struct cli_invocation *invocation) {
         .address = invocation->argument_count > 0 ? invocation->arguments[0] : ADDRESS_DEFAULT,
         .mutex = PTHREAD_MUTEX_INITIALIZER,
     };
-    if (!address_split(dashboard.address, &dashboard.local) || !is_loopback(dashboard.local.host)) {
-        cli_error("dashboard: the local port has no TLS, so it must be on loopback, such as "
-                  "127.0.0.1:8080; -addr names the servers");
-        return CLI_EXIT_USAGE;
-    }
+    if (!address_split(dashboard.address, &dashboard.local) || !is_loopback(dashboard.local.host))
+        return CLI_USAGE("dashboard: the local port has no TLS, so it must be on loopback, such as "
+                         "127.0.0.1:8080; -addr names the servers");
     uint64_t token[2];
     CHECK(getentropy(token, sizeof token) == 0);
     (void)snprintf(dashboard.prefix, sizeof dashboard.prefix, "/%016" PRIx64 "%016" PRIx64,

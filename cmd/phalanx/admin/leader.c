@@ -204,11 +204,9 @@ static enum cli_exit give(void *context, struct cli_caller *caller) {
 static enum cli_exit set(const struct cli_invocation *invocation, enum placement_mode mode) {
     struct order order = {.invocation = invocation, .wish = {.mode = mode}};
     const char *places = invocation->argument_count > 0 ? invocation->arguments[0] : "";
-    if (mode == PLACEMENT_PINNED && !placement_places_are_valid(bytes_of_text(places))) {
-        cli_error("%s: %s: must be comma-separated regions or node names",
-                  invocation->command->name, places);
-        return CLI_EXIT_USAGE;
-    }
+    if (mode == PLACEMENT_PINNED && !placement_places_are_valid(bytes_of_text(places)))
+        return CLI_USAGE("%s: %s: must be comma-separated regions or node names",
+                         invocation->command->name, places);
     snprintf(order.wish.places, sizeof order.wish.places, "%s", places);
     return cli_caller_run(invocation->flags, give, &order);
 }

@@ -74,10 +74,9 @@ static enum cli_exit ask(void *context, struct cli_caller *caller) {
 enum cli_exit cli_run_ok_to_stop(const struct cli_invocation *invocation) {
     struct question q = {.flags = invocation->flags};
     const char *name = invocation->argument_count > 0 ? invocation->arguments[0] : NULL;
-    if (name ? !*name || strlen(name) >= NAME_BYTES_MAX : strchr(q.flags->addresses, ',') != NULL) {
-        cli_error("ok-to-stop: give a member's NODE_ID, or the address of that member alone");
-        return CLI_EXIT_USAGE;
-    }
+    if (name ? !*name || strlen(name) >= NAME_BYTES_MAX : strchr(q.flags->addresses, ',') != NULL)
+        return CLI_USAGE(
+            "ok-to-stop: give a member's NODE_ID, or the address of that member alone");
     char *at = stpcpy(q.request, name ? "GET /ok-to-stop?node=" : "GET /ok-to-stop");
     for (; name && *name; name++)
         at += snprintf(at, 4, "%%%02x", (unsigned char)*name);

@@ -115,8 +115,7 @@ enum cli_exit cli_run_snapshot_inspect(const struct cli_invocation *invocation) 
 }
 
 static enum cli_exit usage(const struct cli_invocation *invocation, const char *problem) {
-    cli_error("%s: %s", invocation->command->name, problem);
-    return CLI_EXIT_USAGE;
+    return CLI_USAGE("%s: %s", invocation->command->name, problem);
 }
 
 static enum cli_exit build(const struct cli_invocation *invocation, struct cli_sources *s,
@@ -124,10 +123,9 @@ static enum cli_exit build(const struct cli_invocation *invocation, struct cli_s
     const struct cli_flags *flags = invocation->flags;
     if (flags->data_dir == NULL)
         return usage(invocation, "-data-dir DIR is required: the directory to create");
-    if (flags->node_id != NULL && strlen(flags->node_id) >= NAME_BYTES_MAX) {
-        cli_error("%s: -node-id: at most %zu bytes", invocation->command->name, NAME_BYTES_MAX - 1);
-        return CLI_EXIT_USAGE;
-    }
+    if (flags->node_id != NULL && strlen(flags->node_id) >= NAME_BYTES_MAX)
+        return CLI_USAGE("%s: -node-id: at most %zu bytes", invocation->command->name,
+                         NAME_BYTES_MAX - 1);
     target->name = flags->node_id;
     enum status status = store_restore_open(flags->data_dir, &target->directory);
     for (size_t i = 0; i < s->sources.count && status == STATUS_OK; i++)
@@ -168,10 +166,8 @@ enum cli_exit cli_run_recover(const struct cli_invocation *invocation) {
     cli_sources_init(&s, invocation);
     s.sources.accepts_minority = true;
     const char *url = getenv("BACKUP_URL");
-    if (url && *url && !cli_sources_open_backup(&s, flags, url)) {
-        cli_error("recover: BACKUP_URL: %s", s.failure.text);
-        return CLI_EXIT_USAGE;
-    }
+    if (url && *url && !cli_sources_open_backup(&s, flags, url))
+        return CLI_USAGE("recover: BACKUP_URL: %s", s.failure.text);
     enum cli_exit end = build(invocation, &s, &target);
     if (end == CLI_EXIT_OK && !s.sources.backup && !s.result.is_complete && !flags->is_json)
         puts("  note      a continuous backup may have newer writes: set BACKUP_URL to apply them");

@@ -36,10 +36,8 @@ enum cli_exit cli_run_cert_revoke(const struct cli_invocation *invocation) {
     const char *argument = invocation->arguments[0], *suffix = strrchr(argument, '.');
     bool is_of_user = invocation->flags->given & CLI_FLAG_BIT(CLI_FLAG_ALL);
     struct node_certificate certificate = {0};
-    if (is_of_user && suffix && (strcmp(suffix, ".pem") == 0 || strcmp(suffix, ".crt") == 0)) {
-        cli_error("cert revoke: -all takes the name of a user, not a file");
-        return CLI_EXIT_USAGE;
-    }
+    if (is_of_user && suffix && (strcmp(suffix, ".pem") == 0 || strcmp(suffix, ".crt") == 0))
+        return CLI_USAGE("cert revoke: -all takes the name of a user, not a file");
     if (!is_of_user && !read_certificate(argument, &certificate))
         return CLI_EXIT_USAGE;
     struct revocation revocation = {bytes_of_text(is_of_user ? argument : certificate.user),

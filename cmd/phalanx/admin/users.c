@@ -142,8 +142,7 @@ enum cli_exit cli_run_user_add(const struct cli_invocation *invocation) {
     if (colon > name && colon[1] != '\0')
         return set_password(invocation, KV_USER_ADD, bytes_of(name, (size_t)(colon - name)),
                             colon + 1);
-    cli_error("user add: NAME:PASSWORD needs both a name and a password");
-    return CLI_EXIT_USAGE;
+    return CLI_USAGE("user add: NAME:PASSWORD needs both a name and a password");
 }
 
 enum cli_exit cli_run_user_password(const struct cli_invocation *invocation) {
@@ -276,8 +275,7 @@ enum cli_exit cli_run_role_grant(const struct cli_invocation *invocation) {
         if (strcmp(invocation->arguments[1], kinds[i]) == 0)
             return change_permission(&order, 2);
     }
-    cli_error("role grant: %s: must be read, write or readwrite", invocation->arguments[1]);
-    return CLI_EXIT_USAGE;
+    return CLI_USAGE("role grant: %s: must be read, write or readwrite", invocation->arguments[1]);
 }
 
 enum cli_exit cli_run_role_revoke(const struct cli_invocation *invocation) {

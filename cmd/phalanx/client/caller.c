@@ -413,10 +413,8 @@ enum cli_exit cli_caller_kv(struct cli_caller *caller, const char *command,
                             const struct kv_request *request, bool id_is_ours,
                             struct kv_response *ret_response) {
     const char *wrong = kv_request_check(request);
-    if (wrong != NULL) {
-        cli_error("%s: %s", command, wrong);
-        return CLI_EXIT_USAGE;
-    }
+    if (wrong != NULL)
+        return CLI_USAGE("%s: %s", command, wrong);
     struct pursuit p = {
         .caller = caller,
         .retry = {.is_write = kv_request_is_write(request),

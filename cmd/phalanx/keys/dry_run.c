@@ -63,10 +63,8 @@ static enum cli_exit list_keys(void *context, struct cli_caller *caller) {
 enum cli_exit cli_run_delete_dry(const struct cli_invocation *invocation) {
     const struct cli_flags *flags = invocation->flags;
     struct cli_argument key = {0};
-    if (flags->given & CLI_FLAG_BIT(CLI_FLAG_PREV_REVISION)) {
-        cli_error("delete: -prev-revision cannot be combined with -dry-run");
-        return CLI_EXIT_USAGE;
-    }
+    if (flags->given & CLI_FLAG_BIT(CLI_FLAG_PREV_REVISION))
+        return CLI_USAGE("delete: -prev-revision cannot be combined with -dry-run");
     if (!cli_argument_read(invocation, "KEY", invocation->arguments[0], &key))
         return CLI_EXIT_USAGE;
     uint8_t *memory = malloc(key.bytes.len + 1);

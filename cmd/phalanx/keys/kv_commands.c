@@ -154,10 +154,8 @@ static enum cli_exit put_key(const struct cli_invocation *invocation, struct byt
         struct kv_request request = write_request(flags, KV_PUT, key, value);
         return ask(invocation, &request, print_put);
     }
-    if (flags->ttl_s != 0 && flags->lease != 0) {
-        cli_error("put: give either -ttl or -lease, not both");
-        return CLI_EXIT_USAGE;
-    }
+    if (flags->ttl_s != 0 && flags->lease != 0)
+        return CLI_USAGE("put: give either -ttl or -lease, not both");
     struct leased_put leased = {invocation, {.key = key, .value = value}};
     if (has_useless_id(invocation, flags->ttl_s != 0 ? "-ttl" : "-lease"))
         return CLI_EXIT_USAGE;
@@ -373,8 +371,7 @@ static enum cli_exit delete_prefix(void *context, struct cli_caller *caller) {
 }
 
 static enum cli_exit refuse_precondition(void) {
-    cli_error("delete: -prev-revision cannot be combined with -prefix");
-    return CLI_EXIT_USAGE;
+    return CLI_USAGE("delete: -prev-revision cannot be combined with -prefix");
 }
 
 static enum cli_exit delete_keys(const struct cli_invocation *invocation, struct bytes prefix) {

@@ -53,9 +53,8 @@ static enum cli_exit run_with_lease(const struct cli_invocation *invocation, cli
     int64_t lease = 0;
     if (cli_parse_lease(invocation->arguments[0], &lease))
         return run(invocation, body, lease);
-    cli_error("%s: %s: must be a lease, as `phalanx lease list` shows it",
-              invocation->command->name, invocation->arguments[0]);
-    return CLI_EXIT_USAGE;
+    return CLI_USAGE("%s: %s: must be a lease, as `phalanx lease list` shows it",
+                     invocation->command->name, invocation->arguments[0]);
 }
 
 static void print_lease(const struct order *order, int64_t lease, int64_t ttl_s,
@@ -83,8 +82,8 @@ enum cli_exit cli_run_lease_grant(const struct cli_invocation *invocation) {
     int64_t ttl_s = 0;
     if (cli_parse_ttl(invocation->arguments[0], &ttl_s))
         return run(invocation, grant, ttl_s);
-    cli_error("lease grant: %s: must be a time such as 30s, 5m or 2h", invocation->arguments[0]);
-    return CLI_EXIT_USAGE;
+    return CLI_USAGE("lease grant: %s: must be a time such as 30s, 5m or 2h",
+                     invocation->arguments[0]);
 }
 
 static enum cli_exit revoke(void *context, struct cli_caller *caller) {
@@ -206,6 +205,5 @@ enum cli_exit cli_run_compact(const struct cli_invocation *invocation) {
     long long revision = strtoll(invocation->arguments[0], &end, 10);
     if (revision > 0 && revision < INT64_MAX && *end == '\0')
         return run(invocation, compact, revision);
-    cli_error("compact: %s: must be a revision", invocation->arguments[0]);
-    return CLI_EXIT_USAGE;
+    return CLI_USAGE("compact: %s: must be a revision", invocation->arguments[0]);
 }

@@ -255,20 +255,16 @@ static enum cli_exit observe(void *context, struct cli_caller *caller) {
 static enum cli_exit run(const struct cli_invocation *invocation, const char *value, size_t taken) {
     const char *name = invocation->arguments[0];
     size_t len = strlen(name);
-    if (len == 0 || len > NAME_LENGTH_MAX) {
-        cli_error("%s: NAME: 1 to %zu bytes", invocation->command->name, NAME_LENGTH_MAX);
-        return CLI_EXIT_USAGE;
-    }
+    if (len == 0 || len > NAME_LENGTH_MAX)
+        return CLI_USAGE("%s: NAME: 1 to %zu bytes", invocation->command->name, NAME_LENGTH_MAX);
     char prefix[KEY_BYTES_MAX];
     memcpy(prefix, name, len);
     prefix[len] = '/';
     struct place place = {.invocation = invocation, .prefix = bytes_of(prefix, len + 1)};
     bool has_wait = invocation->flags->given & CLI_FLAG_BIT(CLI_FLAG_WAIT);
     place.give_up_at_ms = has_wait ? clock_ms() + invocation->flags->wait_ms : UINT64_MAX;
-    if (value == NULL && has_wait) {
-        cli_error("elect: -wait is for candidates: give a VALUE");
-        return CLI_EXIT_USAGE;
-    }
+    if (value == NULL && has_wait)
+        return CLI_USAGE("elect: -wait is for candidates: give a VALUE");
     if (value == NULL)
         return cli_caller_run(invocation->flags, observe, &place);
     place.value = bytes_of(value, strlen(value));

@@ -164,10 +164,8 @@ static bool check_moment(const char *command, uint64_t at_ms, const struct kv_mo
 
 enum cli_exit cli_revision_find(struct cli_caller *caller, const char *command,
                                 const struct cli_flags *flags, int64_t *ret_revision) {
-    if ((flags->revision != 0) + (flags->at_ms != 0) + (flags->before_at_ms != 0) > 1) {
-        cli_error("%s: give only one of -rev, -time and -before", command);
-        return CLI_EXIT_USAGE;
-    }
+    if ((flags->revision != 0) + (flags->at_ms != 0) + (flags->before_at_ms != 0) > 1)
+        return CLI_USAGE("%s: give only one of -rev, -time and -before", command);
     *ret_revision = flags->revision;
     if (flags->at_ms == 0 && flags->before_at_ms == 0)
         return CLI_EXIT_OK;

@@ -165,10 +165,8 @@ static enum cli_exit scan_range(const struct cli_invocation *invocation,
         .json = {.w = cli_stdout()},
     };
     const char *wrong = kv_request_check(&scan.request);
-    if (wrong != NULL) {
-        cli_error("scan: %s", wrong);
-        return CLI_EXIT_USAGE;
-    }
+    if (wrong != NULL)
+        return CLI_USAGE("scan: %s", wrong);
     return cli_caller_run(invocation->flags, print_pages, &scan);
 }
 

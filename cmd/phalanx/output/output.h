@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/json.h"
 #include "kv/kv.h"
+#include "phalanx/exit.h"
 #include "phalanx/output/encoding.h"
 
 #include <stdbool.h>
@@ -46,6 +47,8 @@ void cli_print_item(FILE *out, const struct kv_item *item, enum cli_encoding enc
 
 /* `phalanx: ` and the text, on stderr, as one line. */
 void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* The same for a wrong command line. Evaluates to the exit status, like FAILURE(). */
+#define CLI_USAGE(...) (cli_error(__VA_ARGS__), CLI_EXIT_USAGE)
 /* The same for a text that quotes a flag or a variable, which may hold a secret by mistake. */
 void cli_error_hiding_secrets(const char *format, ...) __attribute__((format(printf, 1, 2)));
 

@@ -272,10 +272,8 @@ static enum cli_exit run(void *context, struct cli_caller *caller) {
 enum cli_exit cli_run_undo(const struct cli_invocation *invocation) {
     const struct cli_flags *flags = invocation->flags;
     struct cli_argument prefix = {0};
-    if (flags->is_confirmed && flags->first_revision == 0) {
-        cli_error("undo: -yes requires -revisions; without both, undo lists the deletes");
-        return CLI_EXIT_USAGE;
-    }
+    if (flags->is_confirmed && flags->first_revision == 0)
+        return CLI_USAGE("undo: -yes requires -revisions; without both, undo lists the deletes");
     if (!cli_argument_read(invocation, "PREFIX", invocation->arguments[0], &prefix))
         return CLI_EXIT_USAGE;
     struct listing l = {.deletes = {"undo", flags, .prefix = prefix.bytes, .visit = note,
