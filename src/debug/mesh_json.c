@@ -14,10 +14,8 @@ const char *debug__role_name(enum node_role role) {
 
 /* Of another node, who may be none of the members. Empty: not known. */
 static const char *name_of(const struct node_report *report, uint64_t identity) {
-    for (size_t i = 0; i < report->member_count; i++)
-        if (report->members[i].identity == identity)
-            return report->members[i].name;
-    return "";
+    const struct node_member *member = node_member_find(report, identity);
+    return member ? member->name : "";
 }
 
 void debug__put_peer_names(struct json *j, const struct node_report *report) {
@@ -236,13 +234,6 @@ void debug__put_resources(struct json *j, const struct node_resources *resources
     json_known(j, "certificates_end_ms", end_s == NODE_UNKNOWN ? NODE_UNKNOWN : end_s * 1000);
 }
 
-static uint64_t trip_us(const struct node_digest *digest, uint64_t identity) {
-    for (size_t i = 0; i < digest->trip_count; i++)
-        if (digest->trips[i].identity == identity)
-            return digest->trips[i].us;
-    return NODE_UNKNOWN;
-}
-
 /* A row of the matrix: a column for each other node, with or without a connection. */
 static void put_trips(struct json *j, const struct node_report *report,
                       const struct node_member *row) {
@@ -250,7 +241,7 @@ static void put_trips(struct json *j, const struct node_report *report,
     for (size_t i = 0; i < report->member_count; i++) {
         const struct node_member *column = &report->members[i];
         if (column != row)
-            json_thousandths(j, column->name, trip_us(&row->digest, column->identity));
+            json_thousandths(j, column->name, node_digest_trip_us(&row->digest, column->identity));
     }
     json_close(j, '}');
 }

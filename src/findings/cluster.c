@@ -6,13 +6,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-static const struct node_member *member_of(const struct node_report *report, uint64_t identity) {
-    for (size_t i = 0; i < report->member_count; i++)
-        if (report->members[i].identity == identity)
-            return &report->members[i];
-    return NULL;
-}
-
 static bool is_away(const struct node_member *member) {
     return member->is_voter && !member->is_connected;
 }
@@ -175,7 +168,7 @@ void findings__slow_commits(struct findings_look *look) {
 
 void findings__leader_misplaced(struct findings_look *look) {
     const struct node_placement *placement = &look->view->report->placement;
-    const struct node_member *better = member_of(look->view->report, placement->better);
+    const struct node_member *better = node_member_find(look->view->report, placement->better);
     if (placement->better != 0 && better && placement->moves_in_ms == NODE_UNKNOWN)
         findings__find(look, NULL, 0,
                        "%s {is|was} the best leader, but the leadership transfer {is|was} blocked",

@@ -5,20 +5,13 @@
  * ms. */
 static const struct node_demand base = {.writes_per_1000s = 1000, .writes_under_way = 100};
 
-static uint64_t measured_us(const struct node_member *from, raft_id to) {
-    for (size_t i = 0; i < from->digest.trip_count; i++)
-        if (from->digest.trips[i].identity == to)
-            return from->digest.trips[i].us;
-    return NODE_UNKNOWN;
-}
-
 uint64_t placement_trip_us(const struct node_member *a, const struct node_member *b) {
     if (a->identity == b->identity)
         return 0;
     if (!a->is_connected || !b->is_connected)
         return NODE_UNKNOWN;
-    uint64_t there = measured_us(a, b->identity);
-    uint64_t back = measured_us(b, a->identity);
+    uint64_t there = node_digest_trip_us(&a->digest, b->identity);
+    uint64_t back = node_digest_trip_us(&b->digest, a->identity);
     return there < back ? there : back;
 }
 

@@ -73,3 +73,17 @@ uint32_t node_report_critical_region(const struct node_report *report, const cha
     }
     return 0;
 }
+
+const struct node_member *node_member_find(const struct node_report *report, uint64_t identity) {
+    for (size_t i = 0; i < report->member_count; i++)
+        if (report->members[i].identity == identity)
+            return &report->members[i];
+    return NULL;
+}
+
+uint64_t node_digest_trip_us(const struct node_digest *digest, uint64_t identity) {
+    for (size_t i = 0; i < digest->trip_count; i++)
+        if (digest->trips[i].identity == identity)
+            return digest->trips[i].us;
+    return NODE_UNKNOWN;
+}

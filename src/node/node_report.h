@@ -415,6 +415,11 @@ struct node_report {
     struct node_findings findings;
 };
 
+/* NULL: there is no such member. */
+const struct node_member *node_member_find(const struct node_report *report, uint64_t identity);
+/* The RTT to another node, or NODE_UNKNOWN. */
+uint64_t node_digest_trip_us(const struct node_digest *digest, uint64_t identity);
+
 /* A region without which the voters have no quorum, and how many of them it has. 0: there is none,
  * or there are fewer than three voters, which survive no loss anywhere. */
 uint32_t node_report_critical_region(const struct node_report *report, const char **ret_region);

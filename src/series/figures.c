@@ -72,13 +72,6 @@ static void read_figures(const void *from, const struct series_figure *table, si
             figures[i] = read_field(from, &table[i]);
 }
 
-static uint64_t trip_us(const struct node_digest *digest, uint64_t identity) {
-    for (size_t i = 0; i < digest->trip_count; i++)
-        if (digest->trips[i].identity == identity)
-            return digest->trips[i].us;
-    return NODE_UNKNOWN;
-}
-
 static void fill_member(const struct node_report *report, const struct node_member *member,
                         struct series_member *to) {
     bool is_heard = member->digest_age_ms <= HEARD_MS_MAX;
@@ -89,7 +82,7 @@ static void fill_member(const struct node_report *report, const struct node_memb
                  is_heard ? sizeof *member : offsetof(struct node_member, digest), to->figures);
     for (size_t i = 0; i < SERIES_MEMBERS_MAX; i++)
         to->trips_us[i] = is_heard && i < report->member_count
-                              ? trip_us(&member->digest, report->members[i].identity)
+                              ? node_digest_trip_us(&member->digest, report->members[i].identity)
                               : NODE_UNKNOWN;
 }
 

@@ -44,10 +44,8 @@ static const struct row *leader_of(const struct row *rows, size_t count) {
 }
 
 static const char *name_of(const struct node_report *report, uint64_t id) {
-    for (size_t i = 0; i < report->member_count; i++)
-        if (report->members[i].identity == id)
-            return report->members[i].name;
-    return "a former member";
+    const struct node_member *member = node_member_find(report, id);
+    return member ? member->name : "a former member";
 }
 
 /* ---- JSON ------------------------------------------------------------------------------------ */
