@@ -31,12 +31,17 @@ void debug__labelled(struct text_writer *w, const char *name, const struct debug
     text_put(w, count > 0 ? "} " : " ");
 }
 
+void debug__labelled_sample(struct text_writer *w, const char *name,
+                            const struct debug_label *labels, size_t count, uint64_t value) {
+    debug__labelled(w, name, labels, count);
+    text_put_u64(w, value);
+    text_put(w, "\n");
+}
+
 void debug__sample(struct text_writer *w, const char *name, const char *label,
                    const char *label_value, uint64_t value) {
     const struct debug_label labels[] = {{label, label_value}};
-    debug__labelled(w, name, labels, label ? 1 : 0);
-    text_put_u64(w, value);
-    text_put(w, "\n");
+    debug__labelled_sample(w, name, labels, label ? 1 : 0, value);
 }
 
 /* Microseconds as seconds. */
@@ -64,9 +69,7 @@ static void put_buckets(struct text_writer *w, const char *name, const struct de
             debug__print_seconds(durations_bound_us(i), bound);
         if (i > 0 && i % 2 == 0 && !is_last)
             continue;
-        debug__labelled(w, bucket, labels, count);
-        text_put_u64(w, sum);
-        text_put(w, "\n");
+        debug__labelled_sample(w, bucket, labels, count, sum);
     }
 }
 
@@ -81,9 +84,7 @@ void debug__labelled_durations(struct text_writer *w, const char *name,
     text_put(w, text);
     text_put(w, "\n");
     snprintf(text, sizeof text, "%s_count", name);
-    debug__labelled(w, text, labels, count);
-    text_put_u64(w, durations_count(copy));
-    text_put(w, "\n");
+    debug__labelled_sample(w, text, labels, count, durations_count(copy));
 }
 
 void debug__durations(struct text_writer *w, const char *name, const char *label,

@@ -15,6 +15,9 @@ void debug__head(struct text_writer *w, const char *name, const char *type, cons
 /* A sample but for its value and the line's end. */
 void debug__labelled(struct text_writer *w, const char *name, const struct debug_label *labels,
                      size_t count);
+/* A whole sample. */
+void debug__labelled_sample(struct text_writer *w, const char *name,
+                            const struct debug_label *labels, size_t count, uint64_t value);
 /* A sample with at most one label: `label` may be NULL. */
 void debug__sample(struct text_writer *w, const char *name, const char *label,
                    const char *label_value, uint64_t value);

@@ -149,8 +149,7 @@ static void put_active_peers(struct text_writer *w, const struct debug_view *vie
         const struct debug_label labels[] = {{"Local", local}, {"Remote", print_id(peer, remote)}};
         if (is_superseded(report, peer))
             continue;
-        debug__labelled(w, name, labels, 2);
-        text_put(w, peer->is_connected ? "1\n" : "0\n");
+        debug__labelled_sample(w, name, labels, 2, peer->is_connected);
     }
 }
 
@@ -216,9 +215,7 @@ typedef void put_samples(struct text_writer *w, const char *name, const struct n
 
 static void put_started(struct text_writer *w, const char *name, const struct node_method *method,
                         struct debug_label *labels) {
-    debug__labelled(w, name, labels, 3);
-    text_put_u64(w, method->started_total);
-    text_put(w, "\n");
+    debug__labelled_sample(w, name, labels, 3, method->started_total);
 }
 
 /* etcd's methods have every code from the start, so that a rate counts the first failure. */
@@ -229,9 +226,7 @@ static void put_handled(struct text_writer *w, const char *name, const struct no
         if (code > 0 && method->codes[code] == 0 && !is_etcd)
             continue;
         labels[3] = (struct debug_label){"grpc_code", codes[code]};
-        debug__labelled(w, name, labels, 4);
-        text_put_u64(w, method->codes[code]);
-        text_put(w, "\n");
+        debug__labelled_sample(w, name, labels, 4, method->codes[code]);
     }
 }
 

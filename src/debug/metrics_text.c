@@ -6,8 +6,7 @@ static void put_build(struct text_writer *w, const struct debug_view *view) {
     const struct debug_label labels[] = {{"version", view->version}, {"commit", view->commit}};
     debug__head(w, "phalanx_build_info", "gauge",
                 "Always 1; the labels are the version and commit of this build.");
-    debug__labelled(w, "phalanx_build_info", labels, 2);
-    text_put(w, "1\n");
+    debug__labelled_sample(w, "phalanx_build_info", labels, 2, 1);
 }
 
 /* To be joined with what another metric says of the same instance. */
@@ -15,8 +14,7 @@ static void put_node(struct text_writer *w, const struct debug_view *view) {
     const struct debug_label labels[] = {{"node", view->status.name}, {"region", view->region}};
     debug__head(w, "phalanx_node_info", "gauge",
                 "Always 1; the labels are the node's name and region.");
-    debug__labelled(w, "phalanx_node_info", labels, 2);
-    text_put(w, "1\n");
+    debug__labelled_sample(w, "phalanx_node_info", labels, 2, 1);
 }
 
 /* ---- The process ----------------------------------------------------------------------------- */
@@ -405,9 +403,8 @@ static void put_method(struct text_writer *w, const struct node_method *method) 
         if (method->codes[code] == 0)
             continue;
         labels[1].value = codes[code];
-        debug__labelled(w, "phalanx_grpc_server_handled_total", labels, 2);
-        text_put_u64(w, method->codes[code]);
-        text_put(w, "\n");
+        debug__labelled_sample(w, "phalanx_grpc_server_handled_total", labels, 2,
+                               method->codes[code]);
     }
 }
 
@@ -482,9 +479,7 @@ static void put_failures(struct text_writer *w, const struct node_load *load) {
         const struct debug_label labels[] = {{"method", failure->method},
                                              {"code", codes[failure->code]},
                                              {"reason", failure->reason}};
-        debug__labelled(w, name, labels, 3);
-        text_put_u64(w, failure->total);
-        text_put(w, "\n");
+        debug__labelled_sample(w, name, labels, 3, failure->total);
     }
 }
 
