@@ -19,6 +19,7 @@
 #define PATH_BYTES_MAX 4096
 
 struct save {
+    const struct cli_flags *flags;
     const char *path;
     char temporary[PATH_BYTES_MAX]; /* beside `path`, so that it can be renamed */
     int fd;
@@ -204,15 +205,10 @@ static enum cli_exit download(const struct cli_caller *first, struct cli_flags f
     return save->failed == STATUS_OK ? end : fail_sink(save);
 }
 
-static enum cli_exit receive(const struct cli_invocation *invocation, struct save *save) {
-    struct cli_caller *caller = cli_caller_new(invocation->flags);
-    if (caller == NULL)
-        return CLI_EXIT_USAGE;
-    enum cli_exit end = cli_snapshot_choose(invocation->flags, caller, &save->source);
-    if (end == CLI_EXIT_OK)
-        end = download(caller, *invocation->flags, save);
-    cli_caller_free(caller);
-    return end;
+static enum cli_exit receive(void *context, struct cli_caller *caller) {
+    struct save *save = context;
+    enum cli_exit end = cli_snapshot_choose(save->flags, caller, &save->source);
+    return end == CLI_EXIT_OK ? download(caller, *save->flags, save) : end;
 }
 
 static bool append_stamp(struct save *save, struct store_snapshot_info *info) {
@@ -251,7 +247,7 @@ static enum cli_exit finish(const struct cli_invocation *invocation, struct save
 
 enum cli_exit cli_run_snapshot_save(const struct cli_invocation *invocation) {
     static struct save save; /* its path is too much for a stack, and there is only one */
-    save = (struct save){.path = invocation->arguments[0], .fd = -1};
+    save = (struct save){.flags = invocation->flags, .path = invocation->arguments[0], .fd = -1};
     enum status status = store_restore_new(NULL, NULL, &save.check);
     if (status != STATUS_OK) {
         cli_error("snapshot save: %s", status_text(status));
@@ -259,9 +255,7 @@ enum cli_exit cli_run_snapshot_save(const struct cli_invocation *invocation) {
     }
     enum cli_exit end = CLI_EXIT_ERROR;
     if (save_open(&save)) {
-        rpc_init();
-        end = receive(invocation, &save);
-        rpc_shutdown();
+        end = cli_caller_run(save.flags, receive, &save);
         if (end == CLI_EXIT_OK)
             end = finish(invocation, &save);
         if (end != CLI_EXIT_OK && !save.is_stdout)
