@@ -5,10 +5,6 @@
 /* So many of each kind are shown: the most frequent ones. */
 #define SHOWN_MAX ((size_t)12)
 
-static size_t shown(size_t count) {
-    return count < SHOWN_MAX ? count : SHOWN_MAX;
-}
-
 static void put_call(struct json *j, const struct node_call_rate *call) {
     json_open(j, NULL, '{');
     json_text(j, "method", call->method);
@@ -56,11 +52,11 @@ void debug__put_load(struct json *j, const struct node_load *load) {
     json_open(j, "load", '{');
     json_u64(j, "window_ms", NODE_LOAD_WINDOW_MS);
     json_open(j, "calls", '[');
-    for (size_t i = 0; i < shown(load->call_count); i++)
+    for (size_t i = 0; i < least(load->call_count, SHOWN_MAX); i++)
         put_call(j, &load->calls[i]);
     json_close(j, ']');
     json_open(j, "errors", '[');
-    for (size_t i = 0; i < shown(load->failure_count); i++)
+    for (size_t i = 0; i < least(load->failure_count, SHOWN_MAX); i++)
         put_failure(j, &load->failures[i]);
     json_close(j, ']');
     put_prefixes(j, "reads", load->reads, load->read_count, load->hides_prefixes);
@@ -76,16 +72,12 @@ void debug__put_load(struct json *j, const struct node_load *load) {
  * that nobody may see them. */
 #define PAST_MAX ((size_t)4)
 
-static void keep_few(size_t *count) {
-    *count = *count < PAST_MAX ? *count : PAST_MAX;
-}
-
 void debug__print_past_load(const struct node_report *report, struct text_writer *w) {
     struct json j = {.w = w};
     struct node_load load = report->load;
-    keep_few(&load.call_count);
-    keep_few(&load.failure_count);
-    keep_few(&load.client_count);
+    load.call_count = least(load.call_count, PAST_MAX);
+    load.failure_count = least(load.failure_count, PAST_MAX);
+    load.client_count = least(load.client_count, PAST_MAX);
     load.read_count = load.write_count = 0;
     json_open(&j, NULL, '{');
     json_u64(&j, "at_ms", report->unix_ms);

@@ -10,10 +10,10 @@
 #include "phalanx/output/output.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <time.h>
 
 /* Addresses on a command line; more are an error. */
 #define SERVERS_MAX ((size_t)32)
@@ -43,11 +43,6 @@ struct cli_caller {
     /* The last one is the leader that an answer named, if its address was not given. */
     struct server servers[SERVERS_MAX + 1];
 };
-
-static void pause_ms(uint64_t ms) {
-    struct timespec time = {(time_t)(ms / 1000), (long)(ms % 1000) * 1000000};
-    nanosleep(&time, NULL);
-}
 
 /* ---- Servers ------------------------------------------------------------------------------- */
 
@@ -276,7 +271,7 @@ static void pause_for_connections(struct pursuit *p) {
             return;
     uint64_t now = clock_ms();
     if (now < end_ms)
-        pause_ms(end_ms - now);
+        poll(NULL, 0, (int)(end_ms - now));
 }
 
 /* Pauses after each round, but never past the deadline. Returns the time left; 0: give up. */

@@ -73,14 +73,6 @@ struct rpc__pipelined {
     struct wire_reader rest; /* requests that are not parsed yet */
 };
 
-static struct rpc__pipelined *pipelined_new(void) {
-    struct rpc__pipelined *pipelined = calloc(1, sizeof *pipelined);
-    CHECK(pipelined != NULL);
-    pipelined->arena = upb_Arena_New();
-    CHECK(pipelined->arena != NULL);
-    return pipelined;
-}
-
 void rpc__pipelined_free(struct rpc__pipelined *pipelined) {
     if (pipelined == NULL)
         return;
@@ -119,7 +111,8 @@ static bool parse_next_portion(struct rpc__pipelined *pipelined) {
 
 /* No request of a malformed message begins, so one of several portions is parsed twice. */
 struct rpc__pipelined *rpc__pipeline_request_parse(struct bytes body) {
-    struct rpc__pipelined *pipelined = pipelined_new();
+    struct rpc__pipelined *pipelined = rpc__allocated(calloc(1, sizeof *pipelined));
+    pipelined->arena = rpc__allocated(upb_Arena_New());
     pipelined->rest = wire_reader_of(body);
     bool is_valid = parse_portion(pipelined);
     if (is_valid && pipelined->rest.len == 0)

@@ -26,10 +26,9 @@ struct bytes rpc__buffer_bytes(grpc_byte_buffer *buffer, grpc_slice *joined) {
                     GRPC_SLICE_LENGTH(*piece) == grpc_byte_buffer_length(buffer);
     grpc_byte_buffer_reader_destroy(&reader);
     if (is_whole)
-        return piece == NULL ? bytes_of(NULL, 0)
-                             : bytes_of(GRPC_SLICE_START_PTR(*piece), GRPC_SLICE_LENGTH(*piece));
+        return piece == NULL ? bytes_of(NULL, 0) : rpc__slice_bytes(piece);
     CHECK(grpc_byte_buffer_reader_init(&reader, buffer));
     *joined = grpc_byte_buffer_reader_readall(&reader);
     grpc_byte_buffer_reader_destroy(&reader);
-    return bytes_of(GRPC_SLICE_START_PTR(*joined), GRPC_SLICE_LENGTH(*joined));
+    return rpc__slice_bytes(joined);
 }
