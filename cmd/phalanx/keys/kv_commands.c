@@ -370,14 +370,10 @@ static enum cli_exit delete_prefix(void *context, struct cli_caller *caller) {
     return CLI_EXIT_UNKNOWN;
 }
 
-static enum cli_exit refuse_precondition(void) {
-    return CLI_USAGE("delete: -prev-revision cannot be combined with -prefix");
-}
-
 static enum cli_exit delete_keys(const struct cli_invocation *invocation, struct bytes prefix) {
     struct prefix_delete delete = {.invocation = invocation, .prefix = prefix};
     if ((invocation->flags->given & CLI_FLAG_BIT(CLI_FLAG_PREV_REVISION)) != 0)
-        return refuse_precondition();
+        return CLI_USAGE("delete: -prev-revision cannot be combined with -prefix");
     if (has_useless_id(invocation, "-prefix"))
         return CLI_EXIT_USAGE;
     return cli_caller_run(invocation->flags, delete_prefix, &delete);
