@@ -16,7 +16,7 @@ static void put_call(struct json *j, const struct node_call_rate *call) {
 static void put_failure(struct json *j, const struct node_failure *failure) {
     json_open(j, NULL, '{');
     json_text(j, "method", failure->method);
-    json_text(j, "code", debug__code_name(failure->code));
+    json_text(j, "code", node_code_name(failure->code));
     json_text(j, "reason", failure->reason);
     json_u64(j, "recent", failure->recent);
     json_u64(j, "total", failure->total);

@@ -372,37 +372,12 @@ static void put_gossip(struct text_writer *w, const struct node_report *report) 
 
 /* ---- gRPC ------------------------------------------------------------------------------------ */
 
-static const char *const codes[NODE_CODES] = {
-    "OK",
-    "CANCELLED",
-    "UNKNOWN",
-    "INVALID_ARGUMENT",
-    "DEADLINE_EXCEEDED",
-    "NOT_FOUND",
-    "ALREADY_EXISTS",
-    "PERMISSION_DENIED",
-    "RESOURCE_EXHAUSTED",
-    "FAILED_PRECONDITION",
-    "ABORTED",
-    "OUT_OF_RANGE",
-    "UNIMPLEMENTED",
-    "INTERNAL",
-    "UNAVAILABLE",
-    "DATA_LOSS",
-    "UNAUTHENTICATED",
-};
-
-const char *debug__code_name(unsigned code) {
-    CHECK(code < NODE_CODES);
-    return codes[code];
-}
-
 static void put_method(struct text_writer *w, const struct node_method *method) {
     struct debug_label labels[] = {{"method", method->name}, {"code", NULL}};
-    for (size_t code = 0; code < NODE_CODES; code++) {
+    for (unsigned code = 0; code < NODE_CODES; code++) {
         if (method->codes[code] == 0)
             continue;
-        labels[1].value = codes[code];
+        labels[1].value = node_code_name(code);
         debug__labelled_sample(w, "phalanx_grpc_server_handled_total", labels, 2,
                                method->codes[code]);
     }
@@ -477,7 +452,7 @@ static void put_failures(struct text_writer *w, const struct node_load *load) {
     for (size_t i = 0; i < load->failure_count; i++) {
         const struct node_failure *failure = &load->failures[i];
         const struct debug_label labels[] = {{"method", failure->method},
-                                             {"code", codes[failure->code]},
+                                             {"code", node_code_name(failure->code)},
                                              {"reason", failure->reason}};
         debug__labelled_sample(w, name, labels, 3, failure->total);
     }

@@ -47,8 +47,6 @@ void debug__put_log(struct json *j, const struct node_log *log);
 void debug__put_resources(struct json *j, const struct node_resources *resources);
 void debug__put_load(struct json *j, const struct node_load *load);
 const char *debug__role_name(enum node_role role);
-/* Of gRPC's status codes, such as "UNAVAILABLE". */
-const char *debug__code_name(unsigned code);
 
 void debug__print_index(const struct debug_view *view, struct text_writer *w);
 void debug__print_health(const struct debug_view *view, struct text_writer *w);

@@ -1,5 +1,7 @@
 #include "node/node_report.h"
 
+#include "base/check.h"
+
 #include <string.h>
 
 const char *node_protection_name(enum node_protection protection) {
@@ -86,4 +88,29 @@ uint64_t node_digest_trip_us(const struct node_digest *digest, uint64_t identity
         if (digest->trips[i].identity == identity)
             return digest->trips[i].us;
     return NODE_UNKNOWN;
+}
+
+static const char *const codes[NODE_CODES] = {
+    "OK",
+    "CANCELLED",
+    "UNKNOWN",
+    "INVALID_ARGUMENT",
+    "DEADLINE_EXCEEDED",
+    "NOT_FOUND",
+    "ALREADY_EXISTS",
+    "PERMISSION_DENIED",
+    "RESOURCE_EXHAUSTED",
+    "FAILED_PRECONDITION",
+    "ABORTED",
+    "OUT_OF_RANGE",
+    "UNIMPLEMENTED",
+    "INTERNAL",
+    "UNAVAILABLE",
+    "DATA_LOSS",
+    "UNAUTHENTICATED",
+};
+
+const char *node_code_name(unsigned code) {
+    CHECK(code < NODE_CODES);
+    return codes[code];
 }

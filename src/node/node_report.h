@@ -424,4 +424,7 @@ uint64_t node_digest_trip_us(const struct node_digest *digest, uint64_t identity
  * or there are fewer than three voters, which survive no loss anywhere. */
 uint32_t node_report_critical_region(const struct node_report *report, const char **ret_region);
 
+/* gRPC's name for a code below NODE_CODES, such as "NOT_FOUND". */
+const char *node_code_name(unsigned code);
+
 #endif

@@ -1,6 +1,7 @@
 /* What became of a call: its status and its trailing metadata. */
 #include "rpc/transport/outcome.h"
 
+#include "node/node_report.h"
 #include "rpc/transport/metadata.h"
 #include "rpc/transport/tls_client.h"
 
@@ -8,26 +9,8 @@
 #include <stdlib.h>
 
 const char *rpc_code_name(enum rpc_code code) {
-    switch (code) {
-    case RPC_OK: return "OK";
-    case RPC_CANCELLED: return "CANCELLED";
-    case RPC_UNKNOWN: return "UNKNOWN";
-    case RPC_INVALID_ARGUMENT: return "INVALID_ARGUMENT";
-    case RPC_DEADLINE_EXCEEDED: return "DEADLINE_EXCEEDED";
-    case RPC_NOT_FOUND: return "NOT_FOUND";
-    case RPC_ALREADY_EXISTS: return "ALREADY_EXISTS";
-    case RPC_PERMISSION_DENIED: return "PERMISSION_DENIED";
-    case RPC_RESOURCE_EXHAUSTED: return "RESOURCE_EXHAUSTED";
-    case RPC_FAILED_PRECONDITION: return "FAILED_PRECONDITION";
-    case RPC_ABORTED: return "ABORTED";
-    case RPC_OUT_OF_RANGE: return "OUT_OF_RANGE";
-    case RPC_UNIMPLEMENTED: return "UNIMPLEMENTED";
-    case RPC_INTERNAL: return "INTERNAL";
-    case RPC_UNAVAILABLE: return "UNAVAILABLE";
-    case RPC_DATA_LOSS: return "DATA_LOSS";
-    case RPC_UNAUTHENTICATED: return "UNAUTHENTICATED";
-    }
-    return "a code of a later version"; /* it came over the wire */
+    /* It came over the wire. */
+    return (unsigned)code < NODE_CODES ? node_code_name(code) : "a code of a later version";
 }
 
 static bool slice_is(grpc_slice slice, const char *text) {
