@@ -245,8 +245,8 @@ struct rpc_upload_config {
     const char *address;                 /* host:port; copied */
     struct rpc_credentials *credentials; /* NULL: plaintext */
     struct rpc_install_head head;
-    /* Gives up a receiver that takes nothing for so long, or has everything and does not answer for
-     * so long. To install a snapshot, it syncs all of it twice. */
+    /* Gives up a receiver that takes nothing for so long. For its response it gets longer, in
+     * proportion to the snapshot. */
     uint64_t stall_ms;
     uint64_t bytes_per_second; /* no faster than this; 0: as fast as it goes */
 };

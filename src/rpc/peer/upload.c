@@ -14,6 +14,9 @@
 /* An answer is one number. */
 #define ANSWER_BYTES_MAX (64 * KIB)
 
+/* The receiver may sync and verify all that it got before it responds, at this rate or faster. */
+#define INSTALLED_BYTES_PER_MS (4 * KIB)
+
 #define KEEPALIVE_MS 10000
 #define KEEPALIVE_TIMEOUT_MS 5000
 
@@ -207,6 +210,7 @@ void rpc_upload_finish(struct rpc_upload *upload, bool is_whole, struct rpc_outc
     } else if (!is_over(upload)) {
         rpc_upload_cancel(upload);
     }
+    upload->stall_ms += upload->sent_bytes / INSTALLED_BYTES_PER_MS;
     wait_for(upload, &upload->has_ended, true, "timed out waiting for a response");
     conclude(upload, ret_outcome, ret_index);
     upload_free(upload);

@@ -20,11 +20,13 @@
 
 #define INSTALL "/phalanx.v1.RaftService/InstallSnapshot"
 #define PATIENCE_MS 120000
+#define INSTALL_S 5
 
 /* ---- The receiver -------------------------------------------------------------------------- */
 
 enum habit {
     READS_ALL,
+    INSTALLS_SLOWLY,  /* for INSTALL_S, after it has read all */
     REFUSES,          /* at once, on the server's thread */
     REFUSES_MIDWAY,   /* after the first piece */
     NEVER_READS,      /* until it is let go */
@@ -93,6 +95,8 @@ static void *receive(void *argument) {
         status = rpc_incoming_read(incoming, 1, &chunk);
     else
         status = read_all(incoming, &bytes, &hash);
+    if (habit() == INSTALLS_SLOWLY)
+        sleep(INSTALL_S);
     rpc_incoming_finish(incoming, status, status == STATUS_DISK_FULL ? "no room here" : NULL, 42);
     pthread_mutex_lock(&receiver.lock);
     receiver.status = status;
@@ -404,6 +408,17 @@ static void takes_a_few_at_a_time(void **state) {
     stop();
 }
 
+static void a_large_snapshot_gets_time_to_be_installed(void **state) {
+    (void)state;
+    uint64_t hash = 0;
+    raft_index index = 0;
+    start(INSTALLS_SLOWLY, true);
+    struct rpc_upload *upload = upload_new((INSTALL_S - 1) * 1000, 0);
+    assert_int_equal(write_all(upload, 64 * MIB, &hash), STATUS_OK);
+    assert_int_equal(finish(upload, true, &index).code, RPC_OK);
+    stop();
+}
+
 static void refuses_what_has_no_head(void **state) {
     (void)state;
     start(READS_ALL, true);
@@ -462,6 +477,7 @@ static void stops_while_a_stranger_is_silent(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_large_snapshot_gets_time_to_be_installed),
         cmocka_unit_test(brings_everything_unharmed),
         cmocka_unit_test(is_no_faster_than_its_pace),
         cmocka_unit_test(tells_why_it_was_refused),
