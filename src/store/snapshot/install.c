@@ -13,6 +13,7 @@ enum status store_install_new(struct store_directory *directory, uint64_t genera
                               struct store_install **ret_install) {
     CHECK(generation > 0);
     char name[STORE_STATE_NAME_BYTES];
+    char path[PATH_MAX];
     store__state_name(generation, name);
     struct store_install *install = calloc(1, sizeof *install);
     if (!install)
@@ -22,6 +23,10 @@ enum status store_install_new(struct store_directory *directory, uint64_t genera
     enum status status = store__state_prepare(directory, generation);
     if (status == STATUS_OK)
         status = store__build_init(&install->build, directory, name);
+    if (status == STATUS_OK)
+        status = store__directory_join(directory, name, path);
+    if (status == STATUS_OK)
+        status = store__draft_keep_sums(install->build.draft, path);
     if (status == STATUS_OK)
         *ret_install = install;
     else

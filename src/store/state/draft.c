@@ -12,6 +12,7 @@
 
 struct store_draft {
     struct store_env *env;
+    struct store_guard *guard; /* NULL: no page checksums are saved */
     struct store_writer writer;
     size_t written_bytes; /* in the open transaction; 0: there is none */
     struct kv_machine *machine;
@@ -32,13 +33,24 @@ enum status store__draft_new(struct store_directory *directory, const char *name
     return status;
 }
 
+enum status store__draft_keep_sums(struct store_draft *draft, const char *path) {
+    struct store_sums sums;
+    store__sums_open(path, &sums);
+    return store__guard_new(draft->env, &sums, false, &draft->guard);
+}
+
 /* ---- Transactions -------------------------------------------------------------------------- */
 
 static enum status end_transaction(struct store_draft *draft, enum status so_far) {
     if (draft->written_bytes == 0)
         return so_far;
     draft->written_bytes = 0;
-    return store__writer_end(&draft->writer, so_far);
+    enum status status = store__writer_end(&draft->writer, so_far);
+    if (status != STATUS_OK || !draft->guard)
+        return status;
+    status = store__guard_follow(draft->guard);
+    store__env_drop_pages(draft->env);
+    return status;
 }
 
 /* Make sure that a transaction is open and has room for `bytes`. */
@@ -145,6 +157,7 @@ void store__draft_free(struct store_draft *draft) {
     kv_machine_free(draft->machine);
     if (draft->view.txn)
         store__reader_close(&draft->view);
+    store__guard_free(draft->guard);
     store__env_close(draft->env);
     free(draft);
 }

@@ -16,6 +16,10 @@ MUST_USE enum status store__draft_new(struct store_directory *directory, const c
 /* Does not remove its files. */
 void store__draft_free(struct store_draft *draft);
 
+/* Save page checksums in its folder `path`, so that opening it need not read all of it again.
+ * Before the first record; the caller verifies the records and their totals. */
+MUST_USE enum status store__draft_keep_sums(struct store_draft *draft, const char *path);
+
 /* Write a sealed record whose key is greater than all that were written or flushed. */
 MUST_USE enum status store__draft_append(struct store_draft *draft, struct bytes key,
                                          struct bytes record);

@@ -271,10 +271,41 @@ static void those_of_another_state_are_not_used(void **state) {
     state_close(&f);
 }
 
+static enum status install_chunk(void *install, struct bytes chunk) {
+    return store_install_write(install, chunk);
+}
+
+static void an_installed_snapshot_is_checked_where_it_is_read(void **state) {
+    struct state_fixture f;
+    struct store_install *install;
+    struct store_snapshot_info info;
+    struct bytes body;
+    open_known(&f, *state);
+    state_put_many(&f, 1, KEYS);
+    for (int i = 0; i < 12000; i++) /* several transactions */
+        state_put_version(&f, 2048);
+    state_flush(&f);
+    assert_int_equal(store_install_new(f.directory, 1, &install), STATUS_OK);
+    assert_int_equal(store_snapshot_save(f.state, 1, 0, install_chunk, install), STATUS_OK);
+    assert_int_equal(store_install_finish(install, &info), STATUS_OK);
+    store_install_free(install);
+    store_state_close(f.state);
+    temporary_flip(temporary_path(*state, "data/state.1/data.mdb"), "key-001000", 10, -1);
+    assert_int_equal(store_state_open(f.directory, 1, &f.options, &f.state, &f.meta), STATUS_OK);
+    assert_int_equal(state_get(&f, "key-001000", &body), STATUS_CORRUPT);
+    for (int i = 0; i < 3; i++) { /* which reuse the pages that the installation freed */
+        state_put_version(&f, 2048);
+        state_flush(&f);
+    }
+    assert_int_equal(state_get(&f, "key-001900", &body), STATUS_OK);
+    state_close(&f);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, temporary_setup, temporary_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        TEST(an_installed_snapshot_is_checked_where_it_is_read),
         TEST(damage_is_found_where_it_is_read),
         TEST(a_key_that_vanished_is_found_too),
         TEST(a_page_in_use_is_not_taken_for_free),
