@@ -70,7 +70,7 @@ static void configure(struct world *w, struct machine *m, struct machine **membe
 
 /* New settings take effect at a machine's next start. */
 static void configure_production(struct world *w) {
-    struct machine *members[MACHINES_MAX];
+    struct machine *members[MACHINES_MAX] = {0};
     size_t count = list_production(w, members);
     for (size_t i = 0; i < count; i++)
         configure(w, members[i], members, w->story->has_stale_settings ? i + 1 : count);
@@ -92,7 +92,7 @@ static void destroy_others(struct world *w) {
 /* ---- Membership ------------------------------------------------------------------------------ */
 
 static void resize(struct world *w) {
-    struct machine *members[MACHINES_MAX];
+    struct machine *members[MACHINES_MAX] = {0};
     size_t count = list_production(w, members);
     bool grows = count < PRODUCTION_MAX && (count == 1 || chance(w, 50));
     LOG(w, "the operator %s production", grows ? "grows" : "shrinks");
@@ -110,7 +110,7 @@ static void resize(struct world *w) {
 }
 
 static void replace(struct world *w) {
-    struct machine *members[MACHINES_MAX];
+    struct machine *members[MACHINES_MAX] = {0};
     size_t count = list_production(w, members);
     struct machine *old = members[sim_random_below(&w->random, count)];
     if (count == 1 || w->story->has_stale_settings)
@@ -146,7 +146,7 @@ static void lose_next(struct world *w) {
 
 /* A majority first, or the cluster would heal. */
 static void lose_one_at_a_time(struct world *w) {
-    struct machine *members[MACHINES_MAX];
+    struct machine *members[MACHINES_MAX] = {0};
     LOG(w, "the volumes are lost one at a time");
     for (size_t i = list_production(w, members) / 2 + 1; i-- > 0;)
         wipe(w, members[i]);
@@ -161,7 +161,7 @@ static void start_survivors(struct world *w) {
 }
 
 static void lose_some_while_others_are_down(struct world *w) {
-    struct machine *members[MACHINES_MAX];
+    struct machine *members[MACHINES_MAX] = {0};
     size_t count = list_production(w, members);
     size_t lost = sim_random_below(&w->random, count);
     LOG(w, "%zu volumes are lost, and the other machines are down", lost);
@@ -255,7 +255,7 @@ static void bring_old_machines_back(struct world *w) {
 }
 
 static void move_to_new_machines(struct world *w) {
-    struct machine *members[MACHINES_MAX];
+    struct machine *members[MACHINES_MAX] = {0};
     size_t count = list_production(w, members);
     bool is_suspended = chance(w, 40);
     LOG(w, "new machines replace the %s ones", is_suspended ? "suspended" : "stopped");
@@ -281,7 +281,7 @@ static void start_second_site(struct world *w) {
 
 /* Each set is complete, and knows nothing of the other. */
 static void restore_at_two_sites(struct world *w) {
-    struct machine *members[MACHINES_MAX];
+    struct machine *members[MACHINES_MAX] = {0};
     size_t count = list_production(w, members);
     LOG(w, "blank machines start at two sites");
     for (size_t i = 0; i < count; i++) {
@@ -352,7 +352,7 @@ static void drill(struct world *w) {
 }
 
 static void start_rolled_back(struct world *w) {
-    struct machine *members[MACHINES_MAX];
+    struct machine *members[MACHINES_MAX] = {0};
     size_t count = 0;
     for (struct machine *m = w->machines; m < w->machines + MACHINES_MAX; m++)
         if (m->is_retired) {

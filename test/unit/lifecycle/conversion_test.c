@@ -1,4 +1,4 @@
-/* The members of an etcd cluster that have each converted their own data, as one of them sees it. */
+/* The conversion of a whole etcd cluster, as one of its members sees it. */
 #include "lifecycle/fixture.h"
 #include "node/node_source.h"
 
