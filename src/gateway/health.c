@@ -54,10 +54,14 @@ static bool try_read(struct gateway__request *request, bool is_serializable,
     gateway__call_allow(call, GATEWAY__WINDOW_BYTES);
     if (!call->has_ended)
         return false;
+    const struct node_status status = status_of(request);
     if (!is_served(gateway__call_status(call, detail)))
         snprintf(problem, PROBLEM_BYTES_MAX, "etcdserver: %s", detail);
-    else if (!is_serializable && status_of(request).is_catching_up) /* the leader has served it */
+    else if (!is_serializable && status.is_catching_up) /* the leader has served it */
         snprintf(problem, PROBLEM_BYTES_MAX, "etcdserver: the member is catching up");
+    else if (!is_serializable && !status.is_ready && *status.waiting) /* it accepts no writes */
+        snprintf(problem, PROBLEM_BYTES_MAX, "etcdserver: the member waits for %.200s",
+                 status.waiting);
     gateway__call_clear(call);
     return true;
 }

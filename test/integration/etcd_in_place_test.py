@@ -5,6 +5,7 @@ The stored member `behind` lacks the key "acknowledged", and only `ahead` has "u
 names and addresses are those of another day, so the flags count."""
 
 import contextlib
+import http.client
 import re
 import shutil
 
@@ -81,6 +82,11 @@ def the_newest_member_accepts_no_write_alone(story):
     with contextlib.suppress(CallFailed):
         middle.call("KV/Put", proto.etcd_kv.PutRequest(key=b"alone"), proto.etcd_kv.PutResponse, timeout=1)
         expect(False, "one of three members has acknowledged a write")
+    for path in ("/readyz", "/health"):
+        with contextlib.closing(http.client.HTTPConnection(middle.address)) as probe:
+            probe.request("GET", path)
+            response = probe.getresponse()
+            expect(response.status == 503 and b"a majority of etcd's voters" in response.read(), path)
     behind.run()
     expect("acknowledged" in keys_of(middle))
 
