@@ -71,6 +71,10 @@ class Server:
         """Beyond mapped files: RssAnon and RssShmem; RssFile is what the kernel can drop."""
         return (self._value("status", "RssAnon") + self._value("status", "RssShmem")) / 1024
 
+    def anonymous_mb(self):
+        """Without the mapped files of a tmpfs, which count as shared memory."""
+        return self._value("status", "RssAnon") / 1024
+
     def resident_mb(self):
         return self._value("status", "VmRSS") / 1024
 

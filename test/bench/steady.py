@@ -109,7 +109,7 @@ class Sessions(threading.Thread):
 
 
 def sample_of(member):
-    return {"anonymous memory (MB)": member.server.memory_mb(), "disk (MB)": member.disk_mb(),
+    return {"anonymous memory (MB)": member.server.anonymous_mb(), "disk (MB)": member.disk_mb(),
             "file descriptors": len(os.listdir(f"/proc/{member.server.process.pid}/fd"))}
 
 
