@@ -15,7 +15,8 @@ def install_etcd(release, flags):
 
 
 def remove(release):
-    release.run("helm uninstall store --wait --cascade foreground; kubectl delete pod,pvc --all; "
+    """kubectl waits for the pods. Helm 4's --wait can fail at once while a StatefulSet terminates."""
+    release.run("helm uninstall store; kubectl delete pod,pvc --all; "
                 "kubectl delete secret,networkpolicy -l app.kubernetes.io/instance=store")
 
 
