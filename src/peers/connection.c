@@ -307,6 +307,7 @@ static void on_up(struct callback *event) {
     handshake_open(&link->handshake, &link->peers->self, &link->peers->memory, 0,
                    proof_challenge());
     LIST_INSERT_HEAD(&link->peers->links, link, link);
+    link->is_ended = !link->peers->server; /* the event was still queued at the stop */
     log_debug("link up", log_text("remote", rpc_link_remote(link->rpc)),
               log_bool("incoming", rpc_link_is_incoming(link->rpc)));
     pump(link);

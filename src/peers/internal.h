@@ -114,7 +114,7 @@ struct peers_listed {
 
 struct peers {
     struct peers_config config;
-    struct rpc_server *server;
+    struct rpc_server *server; /* NULL before the start and after the stop */
     struct handshake_self self;
     struct start_history memory;
     struct start_inquiry inquiry;

@@ -98,8 +98,11 @@ void peers_stop(struct peers *peers) {
     peers__found_stop(peers);
     peers_dial_urls(peers, NULL, 0);
     struct peers_link *link;
-    LIST_FOREACH (link, &peers->links, link)
+    LIST_FOREACH (link, &peers->links, link) {
+        link->is_ended = true;
         rpc_link_cancel(link->rpc);
+    }
+    peers->server = NULL;
 }
 
 /* A member that PEERS does not name, or names with another address, is dialled at the address that

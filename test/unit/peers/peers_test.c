@@ -17,6 +17,7 @@
 #include "support/log_fixture.h"
 #include "support/peer.h"
 
+#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -295,6 +296,23 @@ static void is_open_once_each_remembers_the_other(void **state) {
     assert_int_equal(peers_find(n.peers, "other"), 0);
     assert_string_equal(peers_address(n.peers, OTHER), "other:1"); /* it may come back */
     stop(&n);
+}
+
+/* The server has freed what its handlers use by then. */
+static void a_hello_that_is_queued_at_the_stop_connects_nobody(void **state) {
+    struct node n;
+    struct other other;
+    start(&n, *state);
+    struct peer_link *link = connects(&other, &n);
+    says(&other, link, 3, "other:1", false);
+    RUN_UNTIL(&n, start_history_find(&n.peers->memory, OTHER) &&
+                      start_history_find(&n.peers->memory, OTHER)->durable.counter == 3);
+    says(&other, link, 3, "other:1", true);
+    for (uint64_t end_ms = clock_ms() + PATIENCE_MS; LIST_FIRST(&n.peers->links)->waiting == 0;)
+        assert_true(sched_yield() == 0 && clock_ms() < end_ms);
+    stop(&n);
+    assert_int_equal(n.connected_count, 0);
+    leaves(&other);
 }
 
 static void remembers_who_it_met_over_a_restart(void **state) {
@@ -1001,6 +1019,7 @@ static void no_more_are_found_than_there_is_room_for(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        MESH_TEST(a_hello_that_is_queued_at_the_stop_connects_nobody),
         MESH_TEST(is_open_once_each_remembers_the_other),
         MESH_TEST(remembers_who_it_met_over_a_restart),
         MESH_TEST(a_refused_copy_does_not_move_a_node_s_address),
