@@ -71,9 +71,11 @@ static uint64_t silence_ms(const struct raft *r, const struct raft_config *confi
 /* The first timeouts of a member that has just bootstrapped its cluster, from T/16 on. */
 #define SHORT_TIMEOUTS 4
 
+/* The bootstrap's entry follows the state that the cluster starts with, which may be restored. */
 static bool has_just_bootstrapped(const struct raft_config *config) {
-    return config->silence_ms == 0 && config->last_index == 1 && config->configuration.index == 1 &&
-           config->hard.term == 1;
+    return config->silence_ms == 0 && config->last_index == config->cut_index + 1 &&
+           config->configuration.index == config->last_index &&
+           config->hard.term == config->cut_term + 1;
 }
 
 static void init(struct raft *r, const struct raft_config *config) {

@@ -642,6 +642,23 @@ static void a_sole_voter_that_followed_is_silent(void **state) {
 }
 
 /* Its first start ended before it had led, as when a port is taken. */
+static void founders_with_a_restored_state_campaign_early(void **state) {
+    (void)state;
+    struct solo s;
+    struct raft_config config = solo_config(3);
+    const struct raft_term_run bootstrap = {.first = 9, .term = 3};
+    config.runs = &bootstrap;
+    config.run_count = 1;
+    config.cut_index = config.applied_index = 8;
+    config.cut_term = 2;
+    config.last_index = config.configuration.index = 9;
+    config.hard = (struct raft_hard_state){.term = 3};
+    solo_start(&s, &config);
+    solo_elapse(&s, SOLO_TIMEOUT_MS / 8);
+    assert_int_not_equal(status_of(&s)->role, RAFT_FOLLOWER);
+    solo_stop(&s);
+}
+
 static void a_sole_founder_is_not_silent(void **state) {
     (void)state;
     struct solo s;
@@ -858,6 +875,7 @@ int main(void) {
         cmocka_unit_test(a_transfer_the_leader_asked_for_goes_through),
         cmocka_unit_test(neither_votes_nor_campaigns_within_the_largest_timeout_it_declared),
         cmocka_unit_test(a_sole_voter_that_led_is_not_silent),
+        cmocka_unit_test(founders_with_a_restored_state_campaign_early),
         cmocka_unit_test(a_sole_founder_is_not_silent),
         cmocka_unit_test(a_sole_voter_that_followed_is_silent),
         cmocka_unit_test(a_sole_voter_that_was_made_so_in_this_term_is_silent),
