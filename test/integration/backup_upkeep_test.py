@@ -155,6 +155,7 @@ def a_corrupt_segment_is_found_behind_a_newer_base(story):
     path.write_bytes(path.read_bytes()[:-4] + b"flip")
     take_base(server)
     server.wait_for_log(f"{path.name} is corrupt")
+    wait_until(lambda: server.metric("phalanx_backup_gaps_total"), 30, "the report of the gap")
     wait_until_archived(server)
     expect(server.metric("phalanx_backup_gaps_total") == 1)
 
