@@ -16,6 +16,9 @@
 /* Between two replays, after one has failed. */
 #define REPLAY_RETRIES 300
 
+/* Nodes connect anew when they enter a cluster, and do not see its founder meanwhile. */
+#define RECONNECT_RETRIES 25
+
 /* ---- The nodes ------------------------------------------------------------------------------- */
 
 static bool is_blank(const struct lifecycle_known *peer) {
@@ -55,6 +58,7 @@ static bool are_all_lost(const struct lifecycle *l) {
  * for entries which nobody has. */
 void lifecycle__leave_if_empty(struct lifecycle *l) {
     if (!l->config.restores_backup || !l->standing.is_empty || !are_all_lost(l) ||
+        l->now_ms < lifecycle__after(l, l->replica_at_ms, RECONNECT_RETRIES) ||
         l->status.phase != LIFECYCLE_SERVING || PLANTED(empty_member_is_survivor))
         return;
     l->standing.is_restored = false; /* it has only adopted the digest */
