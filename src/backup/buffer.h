@@ -1,4 +1,4 @@
-/* Growing memory for one object. Starts as zeros; the owner frees `data`. */
+/* Memory for one object. Starts as zeros; the owner frees `data`. */
 #ifndef PHALANX_BACKUP_BUFFER_H
 #define PHALANX_BACKUP_BUFFER_H
 
@@ -18,22 +18,16 @@ _Static_assert(BACKUP_OBJECT_BYTES_MAX > BACKUP_CONTENT_BYTES + ENTRY_BYTES_MAX 
 struct backup_buffer {
     uint8_t *data;
     size_t len;
-    size_t capacity;
 };
 
-/* Make space for `more` bytes. False: no memory, or more than an object may have. */
+/* Make space for `more` bytes. False: no memory, or more than an object may have.
+ *
+ * malloc maps a block of the maximum size, so only touched pages take memory, and free() returns
+ * them. Smaller blocks would stay in the thread's heap, which malloc_trim() does not shrink. */
 static inline bool backup__reserve(struct backup_buffer *buffer, size_t more) {
-    if (more > BACKUP_OBJECT_BYTES_MAX - buffer->len)
-        return false;
-    if (buffer->data && buffer->len + more <= buffer->capacity)
-        return true;
-    size_t capacity = buffer->len + more + 256 * KIB;
-    uint8_t *data = realloc(buffer->data, capacity);
-    if (!data)
-        return false;
-    buffer->data = data;
-    buffer->capacity = capacity;
-    return true;
+    if (!buffer->data)
+        buffer->data = malloc(BACKUP_OBJECT_BYTES_MAX);
+    return buffer->data && more <= BACKUP_OBJECT_BYTES_MAX - buffer->len;
 }
 
 static inline bool backup__append(struct backup_buffer *buffer, struct bytes bytes) {

@@ -108,6 +108,7 @@ static enum status upload_through(struct backup_uploader *u, raft_index last) {
          !u->segments.archive->storage->is_cancelled;
          seen = backup__look(u))
         status = upload_segment(u, &seen);
+    backup__release(u->segments.archive);
     return status;
 }
 

@@ -53,9 +53,10 @@
  * cause may have left already, while gRPC still works on what it sent. */
 #define POSSIBLE_FACTOR 1024
 
-/* Free memory that is worth a trim, and how often it is looked for. */
+/* Free memory that is worth a trim, and how often it is looked for. Less waits for TRIM_MS_MAX. */
 #define TRIM_BYTES (16 * MIB)
 #define TRIM_MS 1000
+#define TRIM_MS_MAX 60000
 
 /* A block of more than this part of the memory goes back to the system as soon as it is freed. */
 #define MAPPED_PART 128
@@ -116,10 +117,12 @@ static void trim(struct rpc__guard *guard, size_t bytes) {
     const struct rpc_server *server = CONTAINER_OF(guard, struct rpc_server, guard);
     struct mallinfo2 info = mallinfo2();
     const struct rpc__heap now = {bytes, info.uordblks + info.hblkhd, info.fordblks};
-    if (!rpc__guard_is_worth_a_trim(&guard->trimmed, &now,
+    if (clock_ms() < guard->trimmed_at_ms + TRIM_MS_MAX &&
+        !rpc__guard_is_worth_a_trim(&guard->trimmed, &now,
                                     least(server->memory_bytes / 32, TRIM_BYTES)))
         return;
     (void)malloc_trim(0);
+    guard->trimmed_at_ms = clock_ms();
     guard->trimmed = now;
     guard->trimmed.resident_bytes = memory_bytes(guard);
 }

@@ -21,6 +21,7 @@ struct rpc__guard {
     size_t calm_bytes;           /* what was usual lately; 0: unknown */
     uint64_t calm_message_bytes; /* messages that had arrived by then */
     struct rpc__heap trimmed;    /* after the last trim */
+    uint64_t trimmed_at_ms;
     uint64_t trim_at_ms;
     uint64_t sweep_at_ms;
     uint64_t seen_shortages;
