@@ -7,7 +7,7 @@
 enum relation {
     RELATION_NONE,      /* nothing decides between the two, so both remain candidates */
     RELATION_SUCCESSOR, /* it has replaced its source */
-    RELATION_BRANCH,    /* a drill, or a restore that died before its first base */
+    RELATION_BRANCH,    /* a drill, or a restore that has no base or was sealed by a later one */
 };
 
 const struct node_archived *lifecycle__archived(const struct lifecycle_survey *survey,
@@ -70,20 +70,38 @@ bool lifecycle__is_silent(const struct node_archived *cluster, const struct node
            cluster->activity.heartbeat == then->heartbeat;
 }
 
-/* Whether the cluster was active since `then`. A missing or corrupt heartbeat does not count. */
-static bool has_lived(const struct node_archived *cluster, const struct node_activity *then) {
+/* Whether an automatic restore with a seal above `rank` has replaced `source`, which may be NULL. */
+static bool is_replaced(const struct lifecycle_survey *survey, const struct node_archived *source,
+                        uint64_t rank) {
+    for (size_t i = 0; source && source->seal > rank && i < survey->count; i++) {
+        const struct node_archived *other = &survey->clusters[i];
+        if (other->facts.source.cluster_id == source->activity.cluster_id &&
+            other->facts.source.seal > rank &&
+            relate_automatic(other, source) == RELATION_SUCCESSOR)
+            return true;
+    }
+    return false;
+}
+
+/* Whether the cluster was active since `then`. A heartbeat that is corrupt, or under a retired key,
+ * counts only if an automatic restore has already chosen the cluster. */
+static bool has_lived(const struct lifecycle_survey *survey, const struct node_activity *then) {
+    const struct node_archived *cluster = lifecycle__archived(survey, then->cluster_id);
     return cluster && !lifecycle__is_silent(cluster, then) &&
-           (cluster->activity.revision > then->revision || cluster->is_heartbeat_valid);
+           (cluster->activity.revision > then->revision || cluster->is_heartbeat_valid ||
+            is_replaced(survey, cluster, 0));
 }
 
 static enum relation relate(const struct lifecycle_survey *survey,
                             const struct node_archived *cluster) {
     const struct node_facts *facts = &cluster->facts;
+    const struct node_archived *from = lifecycle__archived(survey, facts->source.cluster_id);
     if (facts->source.seal != 0)
-        return relate_automatic(cluster, lifecycle__archived(survey, facts->source.cluster_id));
+        return is_replaced(survey, from, facts->source.seal) ? RELATION_BRANCH
+                                                             : relate_automatic(cluster, from);
     const struct node_archived *source = lifecycle__archived(survey, facts->source_then.cluster_id);
     const struct node_archived *before = lifecycle__archived(survey, facts->predecessor.cluster_id);
-    if (has_lived(before, &facts->predecessor) || has_lived(source, &facts->source_then))
+    if (has_lived(survey, &facts->predecessor) || has_lived(survey, &facts->source_then))
         return facts->has_outlived && !PLANTED(outliving_is_ignored) ? RELATION_NONE
                                                                      : RELATION_BRANCH;
     bool is_next = source && (!before || before == source);
