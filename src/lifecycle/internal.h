@@ -317,7 +317,9 @@ struct lifecycle_choice lifecycle__choose(const struct lifecycle *l,
 /* ---- restore.c ---- */
 /* Counts the blank nodes, including this one. Nodes with the same name count once. */
 size_t lifecycle__count_blank(const struct lifecycle *l, bool is_expected_only);
-void lifecycle__leave_if_empty(struct lifecycle *l);
+/* By this node's settings, which may name too few nodes. The archive's voters then decide. */
+bool lifecycle__seems_stranded(const struct lifecycle *l);
+void lifecycle__leave_if_empty(struct lifecycle *l, const struct lifecycle_survey *survey);
 /* Whether a blank node must not create an empty cluster, now or at all. */
 bool lifecycle__awaits_backup(const struct lifecycle *l);
 /* The blank node that is to restore the backup; NULL: this one. */

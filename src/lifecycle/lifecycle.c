@@ -57,7 +57,6 @@ static void tend(struct lifecycle *l, const struct lifecycle_event *e) {
     l->check.has_leader = e->tend.has_leader;
     l->is_transferring = e->tend.is_transferring;
     l->standing.is_empty &= e->tend.last_index == 0;
-    lifecycle__leave_if_empty(l);
     lifecycle__retry_notes(l);
     if (l->store == LIFECYCLE_WRITE_FAILED)
         lifecycle__store_cluster(l);

@@ -16,9 +16,6 @@
 /* Between two replays, after one has failed. */
 #define REPLAY_RETRIES 300
 
-/* Nodes connect anew when they enter a cluster, and do not see its founder meanwhile. */
-#define RECONNECT_RETRIES 25
-
 /* ---- The nodes ------------------------------------------------------------------------------- */
 
 static bool is_blank(const struct lifecycle_known *peer) {
@@ -56,10 +53,15 @@ static bool are_all_lost(const struct lifecycle *l) {
 
 /* Volumes that are lost one after another leave nodes that have joined the cluster, and that wait
  * for entries which nobody has. */
-void lifecycle__leave_if_empty(struct lifecycle *l) {
-    if (!l->config.restores_backup || !l->standing.is_empty || !are_all_lost(l) ||
-        l->now_ms < lifecycle__after(l, l->replica_at_ms, RECONNECT_RETRIES) ||
-        l->status.phase != LIFECYCLE_SERVING || PLANTED(empty_member_is_survivor))
+bool lifecycle__seems_stranded(const struct lifecycle *l) {
+    return l->config.restores_backup && l->standing.is_empty && are_all_lost(l) &&
+           lifecycle__count_blank(l, false) > 1 && !PLANTED(empty_member_is_survivor);
+}
+
+void lifecycle__leave_if_empty(struct lifecycle *l, const struct lifecycle_survey *survey) {
+    const struct node_archived *source = lifecycle__choose(l, survey, 0).first;
+    if (!lifecycle__seems_stranded(l) ||
+        (source && lifecycle__count_blank(l, false) < source->facts.voter_count))
         return;
     l->standing.is_restored = false; /* it has only adopted the digest */
     lifecycle__stop(l, LIFECYCLE_REASON_ALL_EMPTY);

@@ -104,7 +104,7 @@ void lifecycle__plan_check(struct lifecycle *l, struct node_visit *visit) {
     const struct node_lineage *lineage = &l->status.lineage;
     bool is_checking = c->is_held || lineage->is_unchecked;
     bool is_new = !c->has_visited && l->standing.is_restored && l->standing.source.seal == 0;
-    bool surveys = c->leads || is_new || lineage->is_sealed ||
+    bool surveys = c->leads || is_new || lineage->is_sealed || lifecycle__seems_stranded(l) ||
                    lifecycle__note(l, LIFECYCLE_NOTE_EMPTY).len > 0;
     visit->writes_heartbeat = writes_heartbeat(l, is_checking);
     bool has_gap = visit->writes_heartbeat
@@ -163,4 +163,6 @@ void lifecycle__take_check(struct lifecycle *l, const struct lifecycle_survey *s
         unseal(l, survey);
     if (was_held || c->is_held)
         a->due_at_ms = least(a->due_at_ms, lifecycle__after(l, l->now_ms, HELD_VISIT_RETRIES));
+    if (is_whole)
+        lifecycle__leave_if_empty(l, survey);
 }

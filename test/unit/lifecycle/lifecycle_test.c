@@ -574,13 +574,14 @@ static void a_node_that_receives_its_first_snapshot_asks_for_no_operator(void **
     assert_waits_for("phalanx member add a");
 }
 
-static void a_node_that_has_just_joined_waits_for_its_founder_to_reconnect(void **unused) {
+static void a_node_without_an_entry_waits_for_every_voter_of_the_archive(void **unused) {
     (void)unused;
     given_lost_cluster(true);
     node.config.expect = node.config.name_count = 1;
     join_blank(restored(1, 1, 10));
     step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_DISCONNECTED, .disconnected = 2});
-    assert_int_equal(status()->phase, LIFECYCLE_SERVING);
+    meet(3, 0, blank);
+    elapse(LONG_MS);
     step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND});
     assert_int_equal(status()->phase, LIFECYCLE_SERVING);
 }
@@ -595,7 +596,7 @@ static void a_node_without_an_entry_becomes_blank_once_all_others_are(void **unu
     step(tend);
     assert_int_equal(status()->phase, LIFECYCLE_SERVING);
     meet(2, 0, blank);
-    step(tend);
+    elapse(LONG_MS);
     assert_true(has_done(LIFECYCLE_ACTION_SET_ASIDE) && has_done(LIFECYCLE_ACTION_RESTART));
 }
 
@@ -626,7 +627,7 @@ int main(void) {
         TEST(a_successor_or_a_later_restore_seals_too),
         TEST(a_blank_node_that_joins_a_restored_cluster_asks_for_a_vote),
         TEST(a_node_that_receives_its_first_snapshot_asks_for_no_operator),
-        TEST(a_node_that_has_just_joined_waits_for_its_founder_to_reconnect),
+        TEST(a_node_without_an_entry_waits_for_every_voter_of_the_archive),
         TEST(a_node_without_an_entry_becomes_blank_once_all_others_are),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
