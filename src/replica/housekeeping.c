@@ -20,7 +20,8 @@
 #define SWEEP_PAUSE_MS_MAX 1000
 
 /* Writes lengthen the pause by at most this many times what the last command took to apply. A slow
- * one has waited for the disk or read large values, which writes would notice far more. */
+ * one has waited for the disk or read large values. That costs throughput only under heavy load, so
+ * the larger factor needs a write for each millisecond. */
 #define SWEEP_PAUSE_FACTOR 2
 #define SLOW_SWEEP_PAUSE_FACTOR 10
 #define SLOW_SWEEP_US 30000
@@ -126,9 +127,10 @@ static uint64_t sweep_ms(const struct replica *r) {
     if (meta->sweep_revision == 0 || is_under_way)
         return UINT64_MAX;
     bool is_urgent = replica__space_is_short(r) || r->now_ms < r->sweep_hurry_ms;
-    uint64_t factor =
-        r->swept_apply_us < SLOW_SWEEP_US ? SWEEP_PAUSE_FACTOR : SLOW_SWEEP_PAUSE_FACTOR;
-    uint64_t longer_ms = least(writes * SWEEP_PAUSE_MS, factor * r->swept_apply_us / 1000);
+    uint64_t longer_ms =
+        least(writes * SWEEP_PAUSE_MS, SWEEP_PAUSE_FACTOR * r->swept_apply_us / 1000);
+    if (r->swept_apply_us >= SLOW_SWEEP_US && writes > longer_ms)
+        longer_ms = least(writes, SLOW_SWEEP_PAUSE_FACTOR * r->swept_apply_us / 1000);
     uint64_t pause_ms = least(SWEEP_PAUSE_MS + longer_ms, SWEEP_PAUSE_MS_MAX);
     return r->swept_ms + (is_urgent ? 1 : pause_ms);
 }

@@ -108,7 +108,8 @@ static void under_load_the_pace_of_the_sweep_follows_its_cost(void **state) {
     assert_int_equal(sweep_pause_ms(0, 200000), 10);
     assert_in_range(sweep_pause_ms(500, 3000), 11, 30);
     assert_in_range(sweep_pause_ms(500, 50000), 500, 600);
-    assert_int_equal(sweep_pause_ms(500, 200000), 1000);
+    assert_in_range(sweep_pause_ms(50, 50000), 100, 120);
+    assert_int_equal(sweep_pause_ms(2000, 200000), 1000);
 }
 
 /* ---- Watchers -------------------------------------------------------------------------------- */
