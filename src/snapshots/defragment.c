@@ -138,11 +138,14 @@ static enum status copy_state(struct job *job) {
 }
 
 /* Waits to be the old file's last holder, so that the slow deletion does not run on the loop. */
-static void wait_for_readers(struct job *job) {
+static void free_old_file(struct job *job) {
     wait_for_loop(job);
     uint64_t deadline_ms = clock_ms() + RELEASE_MS;
     while (state_is_shared(job->snapshots->config.states, job->old) && clock_ms() < deadline_ms)
         sleep_ms(POLL_MS);
+    while (!state_is_shared(job->snapshots->config.states, job->old) &&
+           !snapshots__is_stopping(job->snapshots) && store_defragment_shrink(job->old->store))
+        sleep_ms(1);
 }
 
 /* Uses the slot for a received snapshot, because only one job at a time may replace the state. */
@@ -157,7 +160,7 @@ static enum status replace_state(struct job *job) {
     uint64_t old_bytes = store_state_file_bytes(job->old->store);
     enum status status = copy_state(job);
     if (status == STATUS_OK) {
-        wait_for_readers(job);
+        free_old_file(job);
         log_info("state defragmented", log_u64("old_file_bytes", old_bytes),
                  log_u64("file_bytes", store_state_file_bytes(job->copy)));
     }

@@ -2,7 +2,7 @@
  * file over the old one. Until the rename a crash leaves the old file, afterwards the new one. Both
  * have the same records then.
  *
- * All calls belong to the thread that flushes. Flushes go on between them, and are repeated in the
+ * The copy belongs to the thread that flushes. Flushes go on between its steps, and are repeated in the
  * part that is already copied. Readers of the old file are not disturbed. */
 #ifndef PHALANX_STORE_DEFRAGMENT_H
 #define PHALANX_STORE_DEFRAGMENT_H
@@ -35,5 +35,10 @@ MUST_USE enum status store_defragment_step(struct store_defragment *defragment,
 
 /* Removes an unfinished copy. */
 void store_defragment_free(struct store_defragment *defragment);
+
+/* Frees a few megabytes of a replaced state that has no readers left, from any thread. False: it is
+ * ready to be closed. With the mount option `discard`, freeing gigabytes at once stalls every fsync
+ * on the disk for seconds, which makes a leader step down. */
+bool store_defragment_shrink(struct store_state *replaced);
 
 #endif

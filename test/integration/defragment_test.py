@@ -2,6 +2,7 @@
 """Defragment returns disk space, while the node serves, on a full disk, and across crashes."""
 import hashlib
 import os
+import re
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
@@ -68,6 +69,22 @@ def shrinks_the_file_while_a_snapshot_is_read(story):
     expect(saved.count(VALUE) == 24 * KEYS_PER_MIB)
     expect(hashlib.sha256(saved[:-32]).digest() == saved[-32:])
     expect_intact(server, 1)
+
+
+@test
+def frees_the_old_file_in_steps_unless_it_has_another_name(story):
+    require_strace()
+    server = filled(story.server(**SMALL), 20)
+    trace, link = story.directory / "trace", story.directory / "link"
+    server.kill()
+    server.start(under=["strace", "-f", "--seccomp-bpf", "-y", "-o", trace, "-e", "trace=ftruncate"])
+    os.link(server.data_dir / "state/data.mdb", link)
+    maintain(server, "Defragment")
+    expect(link.read_bytes().count(VALUE) >= 20 * KEYS_PER_MIB, "the linked file was truncated")
+    maintain(server, "Defragment")
+    sizes = [int(size) // bulk.MIB for size in re.findall(r"data\.mdb.*deleted\)>?, (\d+)", trace.read_text())]
+    expect(sizes[-2:] == [12, 4], trace.read_text())
+    expect_intact(server, 20)
 
 
 @test

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define FOLDER "defragment"
@@ -13,6 +14,8 @@
 
 /* Steps alternate with the transactions of flushes, and must copy more than those can add. */
 #define STEP_SLICES 3
+
+#define SHRINK_BYTES ((off_t)(8 * MIB))
 
 struct store_defragment {
     struct store_directory *directory;
@@ -175,4 +178,11 @@ enum status store_defragment_step(struct store_defragment *d, struct store_state
     store__store_leave();
     store__reader_close(&reader);
     return status;
+}
+
+bool store_defragment_shrink(struct store_state *replaced) {
+    struct stat info;
+    int fd = replaced->env->reserve.fd;
+    return fstat(fd, &info) == 0 && info.st_nlink == 0 && info.st_size > SHRINK_BYTES &&
+           ftruncate(fd, info.st_size - SHRINK_BYTES) == 0 && fdatasync(fd) == 0;
 }
