@@ -27,7 +27,7 @@ struct store_state {
     struct store_env *env;
     struct store_reader view;         /* the replica's read transaction */
     struct store_shared_view *shared; /* while pins use `view`; else NULL */
-    uint64_t cache_bytes;             /* of page cache to count on; 0 before the first pin */
+    uint64_t cache_bytes;             /* of page cache to count on */
     struct store_guard *guard;
     struct store_journal journal;
     uint64_t bytes_max;   /* with more in use, there is no space for clients */

@@ -4,8 +4,10 @@
 
 #include <time.h>
 
-/* An extent is requested at most this often. That is cheap if it is in the page cache. */
+/* An extent is requested at most this often. That is cheap if it is in the page cache. Point reads
+ * never end, so they get the longer interval, in case the cache does not keep the extent. */
 #define FETCH_S 3
+#define POINT_FETCH_S 120
 
 #define CACHE_LINE_BYTES 64
 #define PREFETCH_BYTES_MAX (4 * KIB)
@@ -27,10 +29,11 @@ static uint64_t tick_ms(void) {
 }
 
 /* With a cold page cache, one request for an extent costs far less than a fault for each page. */
-static void fetch_around(struct store_lookup *lookup, uint64_t page) {
+static void fetch_around(struct store_lookup *lookup, uint64_t page, bool is_sequential) {
+    uint32_t interval_s = lookup->is_pinned || is_sequential ? FETCH_S : POINT_FETCH_S;
     uint64_t extent = page / STORE_EXTENT_PAGES;
-    uint32_t second = (uint32_t)(tick_ms() / 1000) + FETCH_S;
-    if (load(&lookup->fetched_seconds[extent]) + FETCH_S > second)
+    uint32_t second = (uint32_t)(tick_ms() / 1000) + POINT_FETCH_S;
+    if (load(&lookup->fetched_seconds[extent]) + interval_s > second)
         return;
     __atomic_store_n(&lookup->fetched_seconds[extent], second, __ATOMIC_RELAXED);
     store__env_expect(lookup->env, extent * STORE_EXTENT_PAGES, STORE_EXTENT_PAGES);
@@ -63,7 +66,7 @@ static enum status open_page(struct store_lookup *lookup, uint64_t number, bool 
     if (status != STATUS_OK || (!is_strict && load(&lookup->seen_seconds[number]) == second))
         return status;
     if (lookup->fits_cache)
-        fetch_around(lookup, number);
+        fetch_around(lookup, number, false);
     if (!is_valid(lookup, ret_page))
         return STATUS_CORRUPT;
     __atomic_store_n(&lookup->seen_seconds[number], second, __ATOMIC_RELAXED);
@@ -121,10 +124,10 @@ static struct bytes value_of(struct store_lookup *lookup, const struct store_nod
     *last_run = node->child;
     prefetch(node->value);
     if ((lookup->fits_cache || is_sequential) && node->run_pages <= STORE_EXTENT_PAGES) {
-        fetch_around(lookup, node->child);
+        fetch_around(lookup, node->child, is_sequential);
         uint64_t ahead = node->child + (is_sequential ? STORE_EXTENT_PAGES : node->run_pages - 1);
         if (ahead > node->child && ahead < lookup->shown.count)
-            fetch_around(lookup, ahead);
+            fetch_around(lookup, ahead, is_sequential);
     } else if (node->run_pages > 1) {
         store__env_expect(lookup->env, node->child, node->run_pages);
     }

@@ -8,7 +8,7 @@
 /* The checksum of a page that is in no tree. */
 #define STORE_SUM_NONE 0U
 
-/* Large reads fetch the file in pieces of this many pages. */
+/* A cold file is fetched in pieces of this many pages. */
 #define STORE_EXTENT_PAGES 64
 
 /* The size of the prefetch table: more keys than are usually in flight to the log at once. */

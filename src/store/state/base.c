@@ -46,7 +46,9 @@ static void unpin(void *context) {
 /* ---- The replica's view ---------------------------------------------------------------------- */
 
 static struct store_lookup *lookup_of(struct store_state *state) {
-    return store__guard_lookup(state->guard);
+    struct store_lookup *lookup = store__guard_lookup(state->guard);
+    lookup->fits_cache = lookup->shown.count * lookup->shown.page_bytes <= state->cache_bytes;
+    return lookup;
 }
 
 static enum status base_get(void *context, struct bytes key, struct bytes *ret_record) {
@@ -74,12 +76,6 @@ static enum status base_renew(void *context) {
         return status;
     state->shared = NULL;
     return store__guard_look(state->guard, &state->view);
-}
-
-static bool fits_cache(struct store_state *state) {
-    if (state->cache_bytes == 0)
-        state->cache_bytes = memory_limit_bytes("") / 2;
-    return atomic_load(&state->env->used_pages) * state->env->page_bytes <= state->cache_bytes;
 }
 
 /* The largest state to read ahead: about what a disk reads during the election after a start. */
@@ -112,7 +108,6 @@ static enum status base_pin(void *context, struct kv_base *ret_base) {
     state->shared->pins++;
     *pin = (struct pin){.lookup = *lookup_of(state), .state = state, .view = state->shared};
     pin->lookup.is_pinned = true;
-    pin->lookup.fits_cache = fits_cache(state);
     *ret_base = (struct kv_base){.ops = &ops, .context = pin};
     return STATUS_OK;
 }
@@ -126,5 +121,6 @@ struct kv_base store_state_base(struct store_state *state) {
         .next = base_next,
         .pin = base_pin,
     };
+    state->cache_bytes = memory_limit_bytes("") / 2;
     return (struct kv_base){.ops = &ops, .context = state};
 }
