@@ -47,8 +47,9 @@ class Store(NamedTuple):
 
 LARGE_VALUES_MB = int(os.environ.get("BENCH_LARGE_VALUES_MB", "12000"))
 STORES = {"large-values": Store("4,000-byte values", LARGE_VALUES_MB * 250, 4000, LARGE_VALUES_MB // 4, 20, True),
-          "many-keys": Store("100-byte values", 10_000_000, 100, 512, 40, False)}
+          "many-keys": Store("100-byte values", 10_000_000, 100, 512, 80, False)}
 FEWER_KEYS = (100_000, 1_000_000)
+FEWER_KEYS_PUT_SECONDS = 30
 
 PUTS, GETS = "puts/s", "gets/s"
 WRITTEN = "disk writes per put, all members (KB)"
@@ -311,7 +312,8 @@ def publish(store, columns):
     table.publish()
 
 
-def take_fewer_keys(programs, store):
+def take_fewer_keys(programs, store, keys):
+    store = store._replace(keys=keys, put_seconds=FEWER_KEYS_PUT_SECONDS)
     with tempfile.TemporaryDirectory(dir=programs.folder) as folder:
         launcher = Launcher(programs.bin, pathlib.Path(folder))
         cluster = clusters.phalanx(launcher, 3, TIMINGS)
@@ -331,6 +333,7 @@ def publish_growth(columns):
 
 def measure(programs, results, store):
     columns = {}
+    fewer = {keys: take_fewer_keys(programs, store, keys) for keys in FEWER_KEYS if store is STORES["many-keys"]}
     for make in makers():
         launcher = Launcher(programs.bin, programs.folder / "large-store")
         launcher.folder.mkdir()
@@ -342,6 +345,5 @@ def measure(programs, results, store):
             results.add("large-store", store=store.title, system=cluster.kind, **rows)
         shutil.rmtree(launcher.folder)
     publish(store, columns)
-    if store is STORES["many-keys"]:
-        fewer = {keys: take_fewer_keys(programs, store._replace(keys=keys)) for keys in FEWER_KEYS}
+    if fewer:
         publish_growth(fewer | {store.keys: columns["phalanx"]})
