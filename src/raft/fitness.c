@@ -120,8 +120,20 @@ raft_id raft_successor(const struct raft *r) {
     return best ? best->id : 0;
 }
 
+/* Slowness has to last for an election timeout. The others' reports are a heartbeat old, and a
+ * compaction or a shared disk slows all members at nearly the same time. */
+static bool is_offer_due(const struct raft *r) {
+    struct raft_fitness own = raft__fitness(r);
+    return is_unfit(&own) || own.write_ms > r->election_timeout_ms / 2 ||
+           r->now_ms >= r->fit_at_ms + r->election_timeout_ms;
+}
+
 void raft__leadership_offer(struct raft *r) {
-    if (r->now_ms < r->offer_after_ms || !raft__others_are_fitter(r))
+    if (!raft__others_are_fitter(r)) {
+        r->fit_at_ms = r->now_ms;
+        return;
+    }
+    if (r->now_ms < r->offer_after_ms || !is_offer_due(r))
         return;
     raft_id successor = raft_successor(r);
     if (successor == 0 || !raft__is_caught_up(r, raft__peer(r, successor)) ||

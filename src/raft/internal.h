@@ -158,6 +158,7 @@ struct raft {
     size_t write_count;
     uint64_t handed_bytes;   /* raft_log.appended_bytes at the last batch */
     uint64_t offer_after_ms; /* no new offer of leadership before it */
+    uint64_t fit_at_ms;      /* the last heartbeat at which the others were not fitter */
     bool is_offered;         /* the current or last transfer is such an offer */
 
     /* Durability. */

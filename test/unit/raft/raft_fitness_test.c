@@ -42,7 +42,7 @@ static void tell(struct solo *s, bool is_full, bool is_damaged) {
 /* To whom leadership goes within a few heartbeats; 0: to nobody. */
 static raft_id target(struct solo *s, const struct raft_fitness *peers, size_t count) {
     ack_all(s, 2, 1 + count);
-    for (int i = 0; i < 5; i++)
+    for (int i = 0; i < 12 && !solo_sent(s, RAFT_TIMEOUT_NOW, 0); i++)
         beat(s, peers, count);
     const struct raft_message *m = solo_sent(s, RAFT_TIMEOUT_NOW, 0);
     return m ? m->to : 0;
@@ -118,6 +118,17 @@ static void leader_among_equally_slow_ones_stays(void **state) {
     struct solo s;
     const struct raft_fitness slow = {.write_ms = 50};
     solo_start_as_leader(&s, 3);
+    write_slowly(&s, 90, 6);
+    assert_int_equal(target(&s, (struct raft_fitness[]){slow, slow}, 2), 0);
+    solo_stop(&s);
+}
+
+static void leader_that_is_slow_just_before_the_others_stays(void **state) {
+    (void)state;
+    struct solo s;
+    const struct raft_fitness slow = {.write_ms = 90};
+    solo_start_as_leader(&s, 3);
+    beat(&s, (struct raft_fitness[]){fit, fit}, 2);
     write_slowly(&s, 90, 6);
     assert_int_equal(target(&s, (struct raft_fitness[]){slow, slow}, 2), 0);
     solo_stop(&s);
@@ -222,6 +233,7 @@ int main(void) {
         cmocka_unit_test(leader_stays_where_nobody_could_write_without_it),
         cmocka_unit_test(leader_that_writes_far_more_slowly_transfers_leadership),
         cmocka_unit_test(leader_among_equally_slow_ones_stays),
+        cmocka_unit_test(leader_that_is_slow_just_before_the_others_stays),
         cmocka_unit_test(leader_that_writes_more_at_a_time_stays),
         cmocka_unit_test(one_slow_write_is_chance),
         cmocka_unit_test(leader_whose_write_hangs_transfers_leadership_within_a_timeout),
