@@ -113,7 +113,7 @@ size_t admission_limit(const struct admission *admission, enum admission_class c
 
 /* Whether a client is receiving several MiB of pages right now. */
 bool admission_is_receiving_pages(const struct admission *admission, admission_client client,
-                                  uint64_t now_ms);
+                                  size_t running_count, uint64_t now_ms);
 
 /* ---- Metrics --------------------------------------------------------------------------------- */
 

@@ -14,8 +14,11 @@
 #define SLOWEST_BYTES_PER_MS KIB
 
 /* A client is receiving pages if it has more than so much left, and has just received some. */
-#define RECEIVING_BYTES (8 * MIB)
-#define RECEIVING_MS 50
+#define RECEIVING_BYTES (6 * MIB)
+#define RECEIVING_MS 100
+
+/* What a running read counts for, because it reserves memory only once it knows its size. */
+#define RUNNING_BYTES (4 * MIB)
 
 static uint64_t client_progress_at_ms(const struct admission *admission, admission_client client) {
     return admission->accounts[admission_account(client)].progress_at_ms;
@@ -73,9 +76,10 @@ bool admission_take_eviction(struct admission_reservation *r, uint64_t now_ms) {
 }
 
 bool admission_is_receiving_pages(const struct admission *admission, admission_client client,
-                                  uint64_t now_ms) {
+                                  size_t running_count, uint64_t now_ms) {
     return now_ms < client_progress_at_ms(admission, client) + RECEIVING_MS &&
-           admission__used_by(admission, ADMISSION_PAGES, client) > RECEIVING_BYTES;
+           admission__used_by(admission, ADMISSION_PAGES, client) + running_count * RUNNING_BYTES >
+               RECEIVING_BYTES;
 }
 
 /* ---- Victims; these with the lock ------------------------------------------------------------ */

@@ -213,20 +213,21 @@ static bool can_start(const struct readers *readers) {
     return readers->running < THREADS && retained_bytes <= readers->config.retained_bytes_max;
 }
 
-static bool has_its_threads(const struct readers *readers, admission_client client) {
+static size_t count_running(const struct readers *readers, admission_client client) {
     size_t count = 0;
     for (size_t i = 0; i < THREADS; i++)
         count +=
             readers->threads[i].read != NULL && readers->threads[i].read->entry.client == client;
-    return count >= THREADS / 2;
+    return count;
 }
 
 static struct read *choose(struct readers *readers, size_t queue, uint64_t now_ms) {
     for (struct admission_entry *entry = admission_queue_first(&readers->queues[queue]);
          entry != NULL; entry = admission_queue_next(entry)) {
         struct read *read = CONTAINER_OF(entry, struct read, entry);
-        if (!has_its_threads(readers, read->entry.client) &&
-            (queue != NEW_READS || !rpc_large_reply_yields(&read->reply, now_ms)))
+        size_t running = count_running(readers, read->entry.client);
+        if (running < THREADS / 2 &&
+            (queue != NEW_READS || !rpc_large_reply_yields(&read->reply, running, now_ms)))
             return read;
     }
     return NULL;

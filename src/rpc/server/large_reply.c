@@ -21,7 +21,7 @@
 #define WAIT_MS_MAX 300000
 
 /* The longest that it waits for its client to receive earlier responses. */
-#define YIELD_MS_MAX 200
+#define YIELD_MS_MAX 1000
 
 /* Values that just fit the limit are served with their keys and encoding. */
 #define EXCESS_BYTES_MAX (2 * MIB)
@@ -72,9 +72,11 @@ bool rpc_large_reply_is_wanted(const struct rpc_large_reply *reply, uint64_t now
     return now_ms < reply->deadline_at_ms && !atomic_load(&reply->call->is_closed);
 }
 
-bool rpc_large_reply_yields(const struct rpc_large_reply *reply, uint64_t now_ms) {
+bool rpc_large_reply_yields(const struct rpc_large_reply *reply, size_t running_count,
+                            uint64_t now_ms) {
     return now_ms < reply->yields_until_ms &&
-           admission_is_receiving_pages(reply->memory->admission, reply->client, now_ms);
+           admission_is_receiving_pages(reply->memory->admission, reply->client, running_count,
+                                        now_ms);
 }
 
 void rpc_large_reply_close(struct rpc_large_reply *reply) {

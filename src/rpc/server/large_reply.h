@@ -36,7 +36,8 @@ bool rpc_large_reply_is_wanted(const struct rpc_large_reply *reply, uint64_t now
 
 /* True: do not run it yet. gRPC sends a connection's responses largely in order, so a watch event
  * would wait for all that are built. */
-bool rpc_large_reply_yields(const struct rpc_large_reply *reply, uint64_t now_ms);
+bool rpc_large_reply_yields(const struct rpc_large_reply *reply, size_t running_count,
+                            uint64_t now_ms);
 
 /* Reads the pin and responds, with an error if it is no longer wanted or `is_stopping` is set.
  * False: memory is short. Free the pin, wait for the memory, and run it again with a new one. */

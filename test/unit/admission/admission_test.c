@@ -214,14 +214,15 @@ static void a_client_is_receiving_only_while_it_takes_a_backlog(void **state) {
     (void)state;
     struct admission_reservation *page = given_unread(ADMISSION_PAGES, ANN, 12 * MIB);
     given_unread(ADMISSION_LISTS, ANN, 40 * MIB);
-    assert_false(admission_is_receiving_pages(admission, ANN, NOW_MS));
+    assert_false(admission_is_receiving_pages(admission, ANN, 0, NOW_MS));
     admission_shrink_by(page, 2 * MIB);
     admission_note_progress(page, NOW_MS);
-    assert_true(admission_is_receiving_pages(admission, ANN, NOW_MS));
-    assert_false(admission_is_receiving_pages(admission, BOB, NOW_MS));
-    assert_false(admission_is_receiving_pages(admission, ANN, NOW_MS + 100));
-    admission_shrink_by(page, 2 * MIB);
-    assert_false(admission_is_receiving_pages(admission, ANN, NOW_MS));
+    assert_true(admission_is_receiving_pages(admission, ANN, 0, NOW_MS));
+    assert_false(admission_is_receiving_pages(admission, BOB, 0, NOW_MS));
+    assert_false(admission_is_receiving_pages(admission, ANN, 0, NOW_MS + 100));
+    admission_shrink_by(page, 4 * MIB);
+    assert_false(admission_is_receiving_pages(admission, ANN, 0, NOW_MS));
+    assert_true(admission_is_receiving_pages(admission, ANN, 1, NOW_MS));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make, drop)
