@@ -5,10 +5,12 @@
     scripts/lint.py FILE...   these files
 
 The files of 2.1.0 are listed in scripts/lint/exempt.txt; when you move one, change its line there.
-clang-tidy needs the generated headers in build/.
+clang-tidy needs the generated headers in build/. It skips a C file that has passed, until that file,
+any header or the configuration changes.
 Linters that Debian lacks are installed into build/lint on first use.
 """
 
+import hashlib
 import os
 import re
 import shutil
@@ -21,6 +23,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 CONFIG = ROOT / "scripts/lint"
 TOOLS = ROOT / "build/lint"
+PASSED = TOOLS / "passed"
 EXEMPT = CONFIG / "exempt.txt"
 FOLDERS = [".ci", "cmake", "cmd", "deploy", "docs", "proto", "scripts", "src", "test", "third_party"]
 PYTHON_TOOLS = ["ruff==0.17.8", "mypy==2.5.0"]
@@ -69,11 +72,24 @@ def install_once(folder: Path, packages: list[str], steps: list[Command]) -> Non
     stamp.write_text("\n".join(packages))
 
 
+def shared_c_inputs() -> bytes:
+    paths = [Path(".clang-tidy"), Path(__file__), Path("build/compile_commands.json")]
+    for top in ("cmd", "proto", "src", "test"):
+        paths += sorted(path for path in Path(top).rglob("*") if path.suffix in (".h", ".inc", ".proto"))
+    version = "".join(output_of("clang-tidy", "--version")).encode()
+    return hashlib.sha256(version + b"".join(path.read_bytes() for path in paths)).digest()
+
+
 def c_commands(files: list[str]) -> list[Command]:
     """A header is checked by itself, so that exempt ones which it includes stay exempt."""
     # Fuzz targets and headers borrow the flags of a neighbour, which may lack these folders.
     includes = [f"--extra-arg=-iquote{ROOT / folder}" for folder in ("src", "cmd", "test")]
-    return [["clang-tidy", "--quiet", "-p=build", *includes, file] for file in files]
+    shared = shared_c_inputs()
+    PASSED.mkdir(parents=True, exist_ok=True)
+    stamps = {file: PASSED / hashlib.sha256(shared + file.encode() + Path(file).read_bytes()).hexdigest()
+              for file in files}
+    return [["sh", "-c", '"$@" && touch "$0"', stamp, "clang-tidy", "--quiet", "-p=build", *includes, file]
+            for file, stamp in stamps.items() if not stamp.exists()]
 
 
 def python_commands(files: list[str]) -> list[Command]:
