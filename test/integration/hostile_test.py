@@ -316,6 +316,29 @@ def survives_rapid_resets_with_four_threads(story):
     check_rapid_resets(story, Victim(story, GRPC_THREADS=4))
 
 
+@test
+def calls_without_a_message_excuse_no_rapid_resets(story):
+    victim = Victim(story)
+    resetter = Resetter(victim, b"/phalanx.v1.KVService/Put")
+    resetter.connection.settimeout(60)
+    for _ in range(200):
+        streams = range(resetter.stream, resetter.stream + 100, 2)
+        resetter.connection.sendall(b"".join(frame(HEADERS, END_HEADERS | END_STREAM, stream, resetter.headers)
+                                             for stream in streams))
+        resetter.stream = streams.stop
+        answers = b""
+        while answers.count(b"no body") < len(streams):
+            answers += (data := resetter.connection.recv(1 << 16))
+            expect(data, "the connection was closed")
+    peak = 0
+    with contextlib.suppress(OSError), resetter.connection:
+        for _ in range(10 if IS_INSTRUMENTED else 100):
+            resetter.send(1000)
+            peak = max(peak, victim.rss_mb())
+    story.say(f"at most {peak:.0f} MB")
+    expect(peak < 320 or IS_INSTRUMENTED, "the connection was closed late")
+
+
 # ---- Many, idle, slow ---------------------------------------------------------------------------
 
 @test

@@ -11,7 +11,6 @@
 
 #include "os/clock.h"
 #include "rpc/server/call.h"
-#include "rpc/transport/connections.h"
 
 #define TICK_MS 50
 #define LATE_TICKS 2
@@ -84,7 +83,6 @@ static void enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
 
 void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes) {
     admission_gate_arrive(&queue->receipts.gate, &receipt->ticket, bytes);
-    rpc__connection_delivered(receipt->ticket.entry.client, bytes);
     admit_later(queue);
 }
 

@@ -6,6 +6,7 @@
 #include "rpc/server/in_process.h"
 #include "rpc/server/send.h"
 #include "rpc/server/use.h"
+#include "rpc/transport/connections.h"
 
 /* With the answer, its message comes to an end without having come; the call is given back after
  * both. */
@@ -31,10 +32,12 @@ static void on_message(struct rpc__event *event, bool is_ok) {
     rpc__receipt_set_timed(call->queue, &call->receipt, false);
     rpc__receipt_arrive(call->queue, &call->receipt, call->message_bytes);
     rpc__use_begin(call);
-    if (call->payload != NULL)
-        rpc__call_begin(call);
-    else
+    if (call->payload == NULL) { /* as with a reset stream, which must not explain any traffic */
         rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the request has no body");
+        return;
+    }
+    rpc__connection_delivered(call->receipt.ticket.entry.client, call->message_bytes);
+    rpc__call_begin(call);
 }
 
 static void start_receiving(struct rpc__receipt *receipt) {

@@ -2,6 +2,7 @@
 #include "rpc/server/stream_state.h"
 
 #include "os/clock.h"
+#include "rpc/transport/connections.h"
 
 #include <grpc/byte_buffer.h>
 
@@ -67,6 +68,7 @@ static void handle_message(struct rpc__stream *stream) {
         return;
     }
     rpc__receipt_arrive(stream->queue, receipt, bytes);
+    rpc__connection_delivered(receipt->ticket.entry.client, bytes);
     bool has_place = bytes <= ADMISSION_SMALL_BYTES_MAX ||
                      receipt->ticket.place == ADMISSION_ADMITTED ||
                      stream->route->method->access == RPC__FOR_NODES;
