@@ -70,7 +70,7 @@ bool lifecycle__is_silent(const struct node_archived *cluster, const struct node
            cluster->activity.heartbeat == then->heartbeat;
 }
 
-/* Whether an automatic restore with a seal above `rank` has replaced `source`, which may be NULL. */
+/* Whether an automatic restore with a seal above `rank` has replaced `source`, if it exists. */
 static bool is_replaced(const struct lifecycle_survey *survey, const struct node_archived *source,
                         uint64_t rank) {
     for (size_t i = 0; source && source->seal > rank && i < survey->count; i++) {

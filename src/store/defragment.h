@@ -2,8 +2,8 @@
  * file over the old one. Until the rename a crash leaves the old file, afterwards the new one. Both
  * have the same records then.
  *
- * The copy belongs to the thread that flushes. Flushes go on between its steps, and are repeated in the
- * part that is already copied. Readers of the old file are not disturbed. */
+ * The copy belongs to the thread that flushes. Flushes go on between its steps, and are repeated
+ * in the part that is already copied. Readers of the old file are not disturbed. */
 #ifndef PHALANX_STORE_DEFRAGMENT_H
 #define PHALANX_STORE_DEFRAGMENT_H
 
