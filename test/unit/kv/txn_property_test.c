@@ -541,18 +541,23 @@ static void assert_event(const struct model *model, const struct kv_event *event
 
 /* Of several changes of a key at exactly the compacted revision, all but the last may be gone. */
 static bool may_be_gone(const struct model *model, const struct change *change) {
-    return change->revision == model->compacted &&
-           model->cells[change->revision][change->key].version != change->cell.version;
+    const struct change *end = model->changes + model->change_count;
+    for (const struct change *later = change + 1; later < end; later++)
+        if (later->revision == change->revision && later->key == change->key)
+            return change->revision == model->compacted;
+    return false;
 }
 
 static void assert_events(const struct model *model, const struct kv_event *events, size_t count,
                           int64_t from, int64_t next, bool wants_previous) {
-    size_t seen = 0;
+    size_t seen = 0, position = 0;
     for (size_t i = 0; i < model->change_count; i++) {
         const struct change *change = &model->changes[i];
+        position = i > 0 && change[-1].revision == change->revision ? position + 1 : 0;
         if (change->revision < from || change->revision >= next)
             continue;
-        bool is_there = seen < count && is_of_change(&events[seen], change);
+        bool is_there = seen < count && is_of_change(&events[seen], change) &&
+                        events[seen].position == position;
         if (!is_there && may_be_gone(model, change))
             continue;
         assert_true(seen < count);
