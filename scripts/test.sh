@@ -6,6 +6,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # A failure must be reproducible. `make soak` and tests started by hand draw fresh seeds.
 export PHALANX_SEED=${PHALANX_SEED:-1}
+export TEST_SEED=${TEST_SEED:-$PHALANX_SEED}
 status=0
 # test/schedule/CMakeLists.txt explains which tests share the nine slots.
 ctest --test-dir build --output-on-failure --no-tests=error \

@@ -9,7 +9,7 @@ struct chance {
     uint64_t state;
 };
 
-/* From TEST_SEED when that is set, else of the kernel; printed. */
+/* From TEST_SEED when that is set, else 1 in CI, else of the kernel; printed. */
 struct chance chance_new(void);
 
 uint64_t chance_next(struct chance *chance);
