@@ -39,13 +39,19 @@ static void tell(struct solo *s, bool is_full, bool is_damaged) {
     assert_int_equal(solo_step(s, event), STATUS_OK);
 }
 
-/* To whom leadership goes within a few heartbeats; 0: to nobody. */
-static raft_id target(struct solo *s, const struct raft_fitness *peers, size_t count) {
+/* To whom leadership goes within that many heartbeats; 0: to nobody. */
+static raft_id target_within(int beats, struct solo *s, const struct raft_fitness *peers,
+                             size_t count) {
     ack_all(s, 2, 1 + count);
-    for (int i = 0; i < 12 && !solo_sent(s, RAFT_TIMEOUT_NOW, 0); i++)
+    for (int i = 0; i < beats && !solo_sent(s, RAFT_TIMEOUT_NOW, 0); i++)
         beat(s, peers, count);
     const struct raft_message *m = solo_sent(s, RAFT_TIMEOUT_NOW, 0);
     return m ? m->to : 0;
+}
+
+/* A slow leader first waits for an election timeout, in case the others become slow too. */
+static raft_id target(struct solo *s, const struct raft_fitness *peers, size_t count) {
+    return target_within(12, s, peers, count);
 }
 
 static void leader_with_a_full_disk_transfers_leadership(void **state) {
@@ -53,7 +59,7 @@ static void leader_with_a_full_disk_transfers_leadership(void **state) {
     struct solo s;
     solo_start_as_leader(&s, 3);
     tell(&s, true, false);
-    assert_int_not_equal(target(&s, (struct raft_fitness[]){fit, fit}, 2), 0);
+    assert_int_not_equal(target_within(5, &s, (struct raft_fitness[]){fit, fit}, 2), 0);
     solo_stop(&s);
 }
 
@@ -62,7 +68,7 @@ static void leader_with_a_damaged_state_transfers_leadership(void **state) {
     struct solo s;
     solo_start_as_leader(&s, 3);
     tell(&s, false, true);
-    assert_int_not_equal(target(&s, (struct raft_fitness[]){fit, fit}, 2), 0);
+    assert_int_not_equal(target_within(5, &s, (struct raft_fitness[]){fit, fit}, 2), 0);
     solo_stop(&s);
 }
 
@@ -79,7 +85,7 @@ static void leadership_goes_to_one_that_has_room(void **state) {
     struct solo s;
     solo_start_as_leader(&s, 5);
     tell(&s, true, false);
-    assert_int_equal(target(&s, (struct raft_fitness[]){full, fit, fit, fit}, 4), 3);
+    assert_int_equal(target_within(5, &s, (struct raft_fitness[]){full, fit, fit, fit}, 4), 3);
     solo_stop(&s);
 }
 
