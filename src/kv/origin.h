@@ -17,7 +17,7 @@
 #include "kv/origin_block.h"
 
 /* After a command with `has_origin`: stores the origin of its revision, if it made one, and removes
- * those that its sweep has passed. `before` is the meta before the command. */
+ * the origins that its sweep has passed. `before` is the metadata before the command. */
 MUST_USE enum status kv__origin_apply(struct kv_machine *m, const struct kv_request *request,
                                       const struct kv_meta *before);
 

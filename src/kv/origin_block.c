@@ -61,7 +61,7 @@ static void get_client(struct wire_reader *r, struct kv_stored_origin *origin) {
     origin->user_id = (uint32_t)wire_get_varint(r);
 }
 
-/* Returns its logged time. */
+/* Decodes the newest origin of a block, and returns its logged time. */
 static uint64_t get_newest(struct wire_reader *r, struct kv_stored_origin *ret_origin) {
     *ret_origin = (struct kv_stored_origin){.revision = (int64_t)wire_get_varint(r)};
     ret_origin->at_ms = wire_get_varint(r);

@@ -31,8 +31,8 @@ struct kv_origin_block {
     size_t len;
 };
 
-/* Makes a block of `origin` and all that `old` has, which may be empty. Computes `step_ms`.
- * `ret_is_split`: they do not fit, and the block has only `origin`. STATUS_CORRUPT. */
+/* Prepends `origin` to the block `old`, which may be empty, and computes `step_ms`. If both do not
+ * fit, sets `ret_is_split` and keeps only `origin`. STATUS_CORRUPT: `old` is invalid. */
 MUST_USE enum status kv__origin_block_add(struct bytes old, struct kv_stored_origin origin,
                                           uint64_t logged_ms, struct kv_origin_block *ret_block,
                                           bool *ret_is_split);
@@ -40,7 +40,7 @@ MUST_USE enum status kv__origin_block_add(struct bytes old, struct kv_stored_ori
 /* The newest revision in a block. */
 int64_t kv__origin_block_revision(struct bytes block);
 
-/* STATUS_CORRUPT. */
+/* Decodes all origins, newest first. STATUS_CORRUPT: the block is invalid. */
 MUST_USE enum status
 kv__origin_block_decode(struct bytes block,
                         struct kv_stored_origin ret_origins[static KV_ORIGIN_BLOCK_BYTES_MAX],

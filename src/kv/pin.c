@@ -147,7 +147,7 @@ static bool is_valid_list(struct kv_machine *m, const struct kv_request *request
            refusal.problem == KV_PROBLEM_NONE;
 }
 
-/* A scan has few items, but many bytes for each while they become a message. */
+/* A scan has few items, but encoding them as a message can take much memory. */
 static enum status reserve_scan(const struct kv_output *output, const struct kv_response *scan) {
     size_t bytes = 0;
     for (size_t i = 0; i < scan->item_count; i++)

@@ -39,8 +39,8 @@ size_t kv_pin_retained_bytes(const struct kv_pin *pin);
 
 /* ---- On any thread --------------------------------------------------------------------------- */
 
-/* Receives the items of a KV_RANGE one by one, so that they are in memory only once. So it does the
- * keys of a lease and the names of all users or roles, as items with only a key, and all leases, as
+/* Receives the items of a KV_RANGE one by one, so that they are in memory only once. Also receives
+ * a lease's keys and the names of all users or roles, as items with only a key, and all leases, as
  * items with only a lease. A status other than STATUS_OK ends the read with that status. */
 struct kv_output {
     void *context;
@@ -50,7 +50,7 @@ struct kv_output {
     size_t (*measure)(const struct kv_item *item);
     /* The read is about to hold this much in all, for sorting or for the items of a transaction. */
     enum status (*reserve)(void *context, size_t bytes);
-    /* Items of exactly `bytes` follow. The response is complete except for them. */
+    /* Announces items that total exactly `bytes`. The rest of the response is complete. */
     enum status (*begin)(void *context, const struct kv_response *response, size_t bytes);
     void (*add)(void *context, const struct kv_item *item);
 };
@@ -60,7 +60,7 @@ struct kv_collector {
     struct kv_item *items; /* items fill the block from its start */
     uint8_t *keys;         /* keys fill it from its end */
     size_t count;
-    size_t left_bytes; /* of what was measured */
+    size_t left_bytes; /* measured bytes that are still unused */
     bool has_overflowed;
 };
 

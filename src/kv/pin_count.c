@@ -2,7 +2,7 @@
  * this file, STATUS_OVERLOAD means that a full count is cheaper. */
 #include "kv/pin_internal.h"
 
-/* A client that spreads its pages over the members skips some on each of them. */
+/* If a client spreads its page requests over the members, each member sees skipped pages. */
 #define SKIPPED_PAGES_MAX 32
 
 struct counting {

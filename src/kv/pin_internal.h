@@ -15,7 +15,7 @@ struct kv_pin {
     /* For later requests: the counts from the start of the span, and from the last key returned. */
     struct kv_count from_start;
     struct kv_count from_last;
-    /* Of the ranges of a transaction. */
+    /* Memory reserved for a transaction's ranges, and the status of the last range. */
     size_t reserved_bytes;
     enum status failure;
 };
@@ -30,7 +30,7 @@ MUST_USE enum status kv__pin_walk(struct kv_pin *pin, struct kv_walk *walk, kv_i
 /* Sends the request's range to the output, and fills `response->result`. */
 MUST_USE enum status kv__pin_list(struct kv_pin *pin, struct kv_response *response);
 
-/* The same for the keys of a lease, and for all leases, users or roles. */
+/* Like kv__pin_list(), for the keys of a lease, and for all leases, users or roles. */
 MUST_USE enum status kv__pin_names(struct kv_pin *pin, struct kv_response *response);
 
 /* The `read_range` of a pin's machine. STATUS_ABORTED: the status is in `failure`, because

@@ -10,8 +10,8 @@ struct listing {
     const struct kv_range *range;
     struct kv_walk walk;
     int64_t visited;   /* keys, up to where the first pass stopped */
-    uint64_t selected; /* items */
-    size_t bytes;      /* of those */
+    uint64_t selected; /* number of items to return */
+    size_t bytes;      /* encoded size of the selected items */
     bool has_more;
     int64_t before_last; /* keys before the last item of a full page; -1: not known */
     struct kv_ranking ranking;

@@ -1,4 +1,4 @@
-/* Lists on a pin that are no ranges: the keys of a lease, all leases, and all users or roles. Like
+/* Lists other than ranges on a pin: the keys of a lease, all leases, and all users or roles. Like
  * a range, each is measured first, and then goes straight into the output. */
 #include "kv/auth.h"
 #include "kv/pin_internal.h"
@@ -12,7 +12,7 @@ struct naming {
     size_t count;
     size_t bytes;
     bool is_measured;
-    struct kv_keys keys; /* of a lease, which are stored in the order in which they were attached */
+    struct kv_keys keys; /* a lease's keys, to be sorted: they are stored in attachment order */
 };
 
 static enum status take(struct naming *n, struct kv_item item) {

@@ -10,9 +10,9 @@ struct kv_ranked {
         struct bytes value; /* borrowed from the item */
     };
     uint64_t position; /* in key order, which decides between equal items */
-    int64_t revision;  /* with `sub`: the place of its version */
+    int64_t revision;  /* with `sub`, locates the item's version */
     uint32_t sub;
-    uint32_t bytes; /* encoded */
+    uint32_t bytes; /* encoded size of the item */
 };
 
 /* The caller sets the first three fields. */

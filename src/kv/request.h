@@ -49,7 +49,7 @@ static inline bool kv_range_is_in_key_order(const struct kv_range *range) {
     return range->target == KV_SORT_BY_KEY && range->order != KV_SORT_DESCENDING;
 }
 
-/* Whether it filters by revisions. */
+/* Whether the range filters by revisions. */
 bool kv_range_has_filter(const struct kv_range *range);
 
 struct kv_put {
@@ -58,7 +58,7 @@ struct kv_put {
     int64_t lease; /* 0: none */
     bool wants_previous;
     bool is_alone;    /* a plain put, not in a txn; affects only the order of checks */
-    bool keeps_value; /* of the key, which must exist; `value` is empty */
+    bool keeps_value; /* keep the current value; the key must exist and `value` is empty */
     bool keeps_lease;
 };
 
@@ -81,15 +81,15 @@ enum kv_relation { KV_EQUAL, KV_GREATER, KV_LESS, KV_NOT_EQUAL };
 struct kv_compare {
     struct kv_span span;
     enum kv_compare_target target;
-    enum kv_relation relation; /* of the key's field to `number` or `value` */
+    enum kv_relation relation; /* how the key's field must compare with `number` or `value` */
     int64_t number;
     struct bytes value;
 };
 
 struct kv_op;
 
-/* If all compares hold, the first list of operations, else the other one. All of it takes effect
- * under one revision, or none of it. */
+/* Runs the `success` operations if all compares hold, otherwise the `failure` operations. They take
+ * effect atomically, under one revision. */
 struct kv_txn {
     const struct kv_compare *compares;
     size_t compare_count;
@@ -114,11 +114,11 @@ struct kv_op {
 /* The order of the values is that of etcd's protocol. */
 enum kv_alarm_kind {
     KV_ALARM_ANY,
-    KV_ALARM_NOSPACE, /* nothing is put until it is lifted */
+    KV_ALARM_NOSPACE, /* puts are refused until the alarm is cleared */
     KV_ALARM_CORRUPT, /* nothing is changed */
 };
 #define KV_ALARMS_MAX ((size_t)64)
-/* Its place in kv_meta.alarms. */
+/* The bit for an alarm kind in kv_meta.alarms. */
 #define KV_ALARM_BIT(kind) (UINT32_C(1) << (kind))
 
 struct kv_alarm {
@@ -156,13 +156,13 @@ enum kv_auth_change_kind {
     KV_AUTH_DISABLE,
     KV_USER_ADD, /* `user` with `password` */
     KV_USER_DELETE,
-    KV_USER_PASSWORD, /* a new one */
+    KV_USER_PASSWORD, /* change the password of `user` */
     KV_USER_GRANT,    /* give `user` the `role` */
     KV_USER_REVOKE,
     KV_ROLE_ADD,
     KV_ROLE_DELETE,
     KV_ROLE_GRANT,  /* give `role` the `permission` */
-    KV_ROLE_REVOKE, /* take back what it has for the span of `permission` */
+    KV_ROLE_REVOKE, /* revoke what `role` may do on the span of `permission` */
     KV_AUTH_CHANGE_KINDS,
 };
 
@@ -178,9 +178,9 @@ enum kv_auth_read_kind {
 
 /* What KV_PERMIT asks: whether the caller may do something that is not a request to the machine. */
 enum kv_right {
-    KV_RIGHT_LOGIN, /* it has logged in */
-    KV_RIGHT_READ,  /* it may read the span of `permission`, as a watch does */
-    KV_RIGHT_ADMIN, /* it has the role "root" */
+    KV_RIGHT_LOGIN, /* the caller has logged in */
+    KV_RIGHT_READ,  /* the caller may read the span of `permission`, as a watch does */
+    KV_RIGHT_ADMIN, /* the caller has the role "root" */
 };
 
 struct kv_auth_request {
@@ -189,7 +189,7 @@ struct kv_auth_request {
     enum kv_right right;
     struct bytes user; /* names have at most KEY_BYTES_MAX bytes */
     struct bytes role;
-    struct bytes password;  /* its hash, as the server made it; empty: the user has none */
+    struct bytes password;  /* hashed by the server; empty: the user has no password */
     struct bytes token_key; /* KV_TOKEN_KEY_BYTES random bytes */
     struct kv_permission permission;
 };
@@ -207,9 +207,9 @@ struct kv_auth_response {
     struct kv_auth_status status;
     const struct bytes *names; /* users, roles, or the roles of a user; sorted */
     size_t name_count;
-    const struct kv_permission *permissions; /* of a role; sorted by key */
+    const struct kv_permission *permissions; /* a role's permissions, sorted by key */
     size_t permission_count;
-    struct bytes password; /* of a login: the hash; empty: the user has none */
+    struct bytes password; /* KV_AUTH_LOGIN: the password hash; empty: the user has none */
     /* For KV_PERMIT: a number that changes whenever the user's permissions change. 0:
      * authentication is not enabled. */
     uint64_t rights;
@@ -220,7 +220,7 @@ struct kv_auth_response {
 /* The client that sends a write. It has no effect on permissions. */
 struct kv_sender {
     struct ip address;
-    struct bytes name; /* of its certificate, if the caller has no user; at most KEY_BYTES_MAX */
+    struct bytes name; /* certificate name, if the caller has no user; at most KEY_BYTES_MAX */
 };
 
 /* Stored, so the numbers never change. */
@@ -264,15 +264,15 @@ struct kv_moment {
 
 enum kv_operation {
     /* Writes: */
-    KV_PUT, /* of one key, as phalanx.v1 knows it; so are DELETE, GET and SCAN */
+    KV_PUT, /* single-key put of the phalanx.v1 API, which also has DELETE, GET and SCAN */
     KV_DELETE,
     KV_TXN,
     KV_COMPACT,          /* forget what was before `revision` */
-    KV_SWEEP,            /* the leader's own: continue to remove what was compacted */
+    KV_SWEEP,            /* issued by the leader: continue to remove what was compacted */
     KV_ALARM,            /* raise or lift `alarm` */
     KV_LEASE_GRANT,      /* `lease`, for `ttl_s` */
     KV_LEASE_REVOKE,     /* `lease` and its keys */
-    KV_LEASE_CHECKPOINT, /* the leader's own: `value` holds kv_lease_checkpoint_encode() */
+    KV_LEASE_CHECKPOINT, /* issued by the leader: `value` holds kv_lease_checkpoint_encode() */
     KV_AUTH_CHANGE,      /* `auth` */
     KV_SETTING,          /* set the cluster's setting `key` to `value` */
     /* Reads: */
@@ -283,20 +283,20 @@ enum kv_operation {
     KV_LEASE_RENEW, /* only the leader answers these two, as it alone knows when a lease ends */
     KV_LEASE_READ,
     KV_LEASE_LIST,
-    KV_ALARM_LIST,  /* of the kind of `alarm` */
-    KV_HASH,        /* of a range's keys; its revision and span alone count */
+    KV_ALARM_LIST,  /* list the alarms that match `alarm.kind` */
+    KV_HASH,        /* hash the keys of `range`; only its revision and span are used */
     KV_AUTH_READ,   /* `auth` */
     KV_PERMIT,      /* nothing but the check of `auth.right` */
     KV_INSPECT,     /* `inspection` of the range's span; only on a pin (inspect.h) */
-    KV_ORIGINS,     /* of `changes` */
-    KV_REVISION_AT, /* `wall_at_ms` */
+    KV_ORIGINS,     /* look up the origins of `changes` */
+    KV_REVISION_AT, /* find the revision at the time `wall_at_ms` */
 };
 
 /* All bytes are borrowed from the caller until the request is answered. */
 struct kv_request {
     enum kv_operation operation;
     struct kv_caller caller;
-    struct bytes key;   /* of a scan: the first key, included */
+    struct bytes key;   /* for a scan, the first key (inclusive) */
     struct bytes end;   /* scan: the last key, excluded; empty: to the last */
     struct bytes value; /* put */
     bool is_stale;      /* get, scan, range, read txn: from the local state, which may be stale */
@@ -315,8 +315,8 @@ struct kv_request {
     bool has_budget;       /* txn: the limits of budget.h apply; needs KV_FORMAT_2_2 */
     bool sweeps_little;    /* removes only the required old versions; unknown to 2.0 */
     bool has_origin;       /* `wall_at_ms`, user and `sender` are stored; needs KV_FORMAT_2_3 */
-    bool has_lock_origins; /* and kept for the keys of locks (lock_key.h); needs KV_FORMAT_2_4 */
-    uint64_t wall_at_ms;   /* of a write: when it was proposed; needs KV_FORMAT_2_2; 0: unset */
+    bool has_lock_origins; /* origins are kept for lock keys (lock_key.h); needs KV_FORMAT_2_4 */
+    uint64_t wall_at_ms;   /* when the write was proposed; needs KV_FORMAT_2_2; 0: unset */
     struct kv_sender sender;
     const struct kv_key_change *changes;
     size_t change_count;
@@ -324,9 +324,9 @@ struct kv_request {
     int64_t lease;
     int64_t ttl_s;          /* lease grant */
     raft_index lease_index; /* lease revoke: only the lease of this grant; 0: any */
-    bool wants_keys;        /* lease read: the keys that are attached to it */
+    bool wants_keys;        /* lease read: also return the attached keys */
     struct kv_alarm alarm;
-    bool raises_alarm; /* else it lifts it */
+    bool raises_alarm; /* false: clear the alarm */
     bool wants_ttl;    /* inspect: the leader responds, as it alone knows when leases expire */
     const struct kv_inspection *inspection;
     struct kv_auth_request auth;

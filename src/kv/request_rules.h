@@ -11,11 +11,11 @@ MUST_USE enum kv_problem kv_range_check(const struct kv_range *range);
 MUST_USE enum status kv_txn_check(const struct kv_txn *txn, size_t ops_max,
                                   enum kv_problem *ret_problem);
 
-/* Whether some operation of it, nested ones included, is a put or a delete; or a put. */
+/* Whether the transaction, including nested ones, has any write (put or delete), or any put. */
 bool kv_txn_has_writes(const struct kv_txn *txn);
 bool kv_txn_has_puts(const struct kv_txn *txn);
 
-/* False if its cost is small whatever the store holds: a few operations on single keys. */
+/* False if the transaction is cheap whatever the store holds: a few operations on single keys. */
 bool kv_txn_may_be_large(const struct kv_txn *txn);
 
 /* A checked transaction as bytes, for kv_request.txn. Ask for the size first. */
@@ -70,8 +70,8 @@ struct kv_span kv_prefix_span(struct bytes prefix, uint8_t *memory);
  * False: `key` is the largest possible one. */
 MUST_USE bool kv_key_successor(struct bytes key, uint8_t *ret_next, size_t *ret_len);
 
-/* Visits the spans of keys that a request reads as they are now, or that it may change. False: it
- * may be about any key, or about something else. */
+/* Visits the spans that a request reads at the current revision, or may change. False: the request
+ * may involve any key, or state other than keys. */
 typedef void kv_span_visit(void *context, const struct kv_span *span);
 MUST_USE bool kv_request_spans(const struct kv_request *request, kv_span_visit *visit,
                                void *context);

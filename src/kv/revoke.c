@@ -6,7 +6,7 @@
 #include "kv/lease.h"
 #include "kv/task.h"
 
-/* The memory for the list of keys, in slices' work (8 MiB), and what a key adds to its bytes. */
+/* Memory limit of the key list, in multiples of a slice's work (8 MiB), and overhead per key. */
 #define LIST_SLICES 64
 #define LISTED_KEY_BYTES 64
 
@@ -19,14 +19,14 @@ struct kv_revocation {
     /* Listing. */
     struct kv_place next;
     uint64_t key_count;
-    size_t list_bytes; /* that all keys so far would take */
+    size_t list_bytes; /* memory needed to list all keys seen so far */
     bool is_listed;
     /* Deleting. */
-    struct kv_keys keys; /* all of them, or those that a slice of the search has left */
-    size_t deleted;      /* of `keys` */
+    struct kv_keys keys; /* all keys of the lease, or those that a search slice has deferred */
+    size_t deleted;      /* how many of `keys` have been deleted */
     bool is_searching;
-    struct kv_bookmark first; /* of the search; empty: no bound */
-    struct kv_bookmark last;  /* included; likewise */
+    struct kv_bookmark first; /* lower bound of the search; empty: none */
+    struct kv_bookmark last;  /* inclusive upper bound; empty: none */
 };
 
 void kv__revocation_close(struct kv_revocation *revocation) {
@@ -89,7 +89,7 @@ static enum status delete_at(struct kv_revocation *r, struct kv_changes *changes
     return kv__change_delete(r->m, changes, cursor->key, &slot);
 }
 
-/* STATUS_NOT_FOUND: it has passed the last key. */
+/* STATUS_NOT_FOUND: the cursor has passed the last key. */
 static enum status walk_slice(struct kv_revocation *r, struct kv_changes *changes,
                               struct kv_key_cursor *cursor) {
     struct kv_span span = {.key = r->first.key, .end = kv_smallest_key()};
@@ -106,7 +106,7 @@ static enum status walk_slice(struct kv_revocation *r, struct kv_changes *change
     return status;
 }
 
-/* The keys that it finds are borrowed from the state, so it deletes them before the next pause. */
+/* The keys found are borrowed from the state, so they are deleted before the next pause. */
 static enum status search_slice(struct kv_revocation *r, struct kv_changes *changes) {
     struct kv_key_cursor cursor;
     r->keys.count = r->deleted = 0;

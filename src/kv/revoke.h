@@ -4,7 +4,7 @@
 
 #include "kv/machine.h"
 
-struct kv_revocation; /* its progress, in the task's memory */
+struct kv_revocation; /* the progress of a revocation, in the task's memory */
 
 /* Begins or continues the task's revocation. Statuses as for kv_machine_resume(). */
 MUST_USE enum status kv__revoke(struct kv_machine *m, struct kv_task *task);

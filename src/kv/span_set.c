@@ -26,7 +26,7 @@ static int key_order(const void *a, const void *b) {
     return bytes_compare(((const struct kv_span *)a)->key, ((const struct kv_span *)b)->key);
 }
 
-/* Returns how many are left. */
+/* Sorts the spans and merges those that overlap or touch. Returns the new count. */
 static size_t merge(struct kv_span *spans, size_t count) {
     size_t merged = 0;
     qsort(spans, count, sizeof *spans, key_order);

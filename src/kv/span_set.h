@@ -6,10 +6,10 @@
 #include "kv/kv.h"
 
 struct kv_span_set {
-    /* They neither overlap nor touch. `end` is always excluded, and is empty if there is none. */
+    /* The spans neither overlap nor touch. `end` is exclusive, and empty if there is no bound. */
     struct kv_span *spans;
     size_t count;
-    size_t bytes;                 /* of memory */
+    size_t bytes;                 /* allocated memory */
     uint8_t digest[SHA256_BYTES]; /* sets with the same digest have the same keys */
 };
 
@@ -19,7 +19,7 @@ MUST_USE enum status kv__span_set_init(struct kv_span_set *set,
                                        enum kv_permission_kind kind);
 void kv__span_set_close(struct kv_span_set *set);
 
-/* An empty span, whose end is not behind its key, is judged by its key. */
+/* For an empty span, whose end is not after its key, only the key is checked. */
 bool kv__span_set_covers(const struct kv_span_set *set, const struct kv_span *span);
 
 #endif

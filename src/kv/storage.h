@@ -26,11 +26,11 @@ struct kv_meta {
     int64_t compact_revision; /* older revisions can no longer be read; 0: all can */
     int64_t sweep_revision;   /* what compaction removes lies from here to compact_revision */
     uint64_t sweep_sub;
-    uint64_t version_count; /* of keys, old ones and tombstones included */
+    uint64_t version_count; /* key versions, including old ones and tombstones */
     uint64_t deleted_count; /* keys that only old revisions have */
     uint64_t lease_count;
     uint32_t alarms; /* the kinds that are raised, as bits */
-    /* Of a flushed state: it also holds a part of the next entry, which is committed. Such a state
+    /* Set if a flushed state also holds a part of the next entry, which is committed. Such a state
      * must not be copied or exported before kv_machine_resume() has finished that entry. */
     uint32_t is_partial;
 };
@@ -76,8 +76,8 @@ struct kv_identity {
     struct node_secret secret; /* never leaves the data directory */
     uint64_t cluster_id;       /* 0 while unknown */
     char name[NAME_BYTES_MAX];
-    uint64_t start_counter; /* of this start, from 1; valid once store_log_start() has stored it */
-    uint64_t start_nonce;   /* of this start: a random number */
+    uint64_t start_counter; /* numbers the starts from 1; valid once store_log_start() stored it */
+    uint64_t start_nonce;   /* a random number chosen at each start */
 };
 
 /* One write to the log. */
@@ -100,9 +100,9 @@ typedef enum status kv_sink(void *context, struct bytes chunk);
  * its reserve. 0: there is plenty, and the caller need not count. */
 struct kv_room {
     uint64_t bytes;
-    uint64_t large_bytes;      /* of the state: bytes in values above some 2,000 bytes */
-    uint64_t contiguous_bytes; /* of the state: at the end of its file, for values of any size */
-    uint64_t used_bytes;       /* of the state: bytes in pages that hold records */
+    uint64_t large_bytes;      /* state only: space for values above about 2,000 bytes */
+    uint64_t contiguous_bytes; /* state only: space at the end of the file, for any value size */
+    uint64_t used_bytes;       /* state only: bytes in pages that hold records */
     uint64_t quota_bytes;      /* the limit for `used_bytes`; 0: none */
 };
 

@@ -30,9 +30,9 @@ struct kv_task {
     struct kv_permission_progress permission;
     struct kv_changes changes;
     uint64_t sweeps_left;
-    uint64_t skipped_before;          /* view.skipped at its start, or at the last flush */
-    struct kv_plan *plan;             /* of a transaction that has begun, or NULL */
-    struct kv_revocation *revocation; /* likewise */
+    uint64_t skipped_before;          /* view.skipped at the task's start or the last flush */
+    struct kv_plan *plan;             /* NULL unless a transaction has begun */
+    struct kv_revocation *revocation; /* NULL unless a lease revocation has begun */
     struct kv_response response;
     struct arena memory; /* for all of the above, until the next command */
 };
@@ -48,7 +48,7 @@ MUST_USE enum status kv__task_own_payload(struct kv_task *task);
 /* Before a freeze: writes the record of a paused task, or removes that of a finished one. */
 MUST_USE enum status kv__task_store(struct kv_machine *m);
 
-/* Makes the task of a partial base the paused one. */
+/* Loads the task that was flushed with a partial state, and leaves it paused. */
 MUST_USE enum status kv__task_load(struct kv_machine *m);
 
 #endif

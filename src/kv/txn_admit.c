@@ -54,7 +54,7 @@ struct measuring {
     struct kv_plan *plan;
     const struct kv_range *range;
     struct kv_walk walk;
-    size_t keys_each; /* what each key counts as */
+    size_t keys_each; /* how many keys each visited key is charged as */
 };
 
 static size_t item_bytes(const struct kv_range *range, struct bytes key, size_t value_bytes) {

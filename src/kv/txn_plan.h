@@ -20,27 +20,27 @@ struct kv_node {
     const struct kv_op *op;
     struct kv_result *result;
     const struct kv_node *parent;      /* NULL: this is the whole transaction */
-    const struct kv_node *earlier_put; /* of a put that was admitted: the one before it */
-    size_t value_bytes;                /* that such a put writes */
-    bool is_on_success;                /* which of its parent's lists has it */
+    const struct kv_node *earlier_put; /* admitted put: the previously admitted put */
+    size_t value_bytes;                /* admitted put: size of the value that it writes */
+    bool is_on_success;                /* the node is in its parent's success list */
     bool is_taken;
-    bool is_success; /* of a transaction: its compares hold */
+    bool is_success; /* transaction node: all compares hold */
 };
 
 /* How far a pass has come with one operation. Zeros at first. */
 struct kv_node_progress {
     /* Decide. */
-    size_t compares; /* those that have held so far */
+    size_t compares; /* number of compares that have held so far */
     bool has_keys;   /* the current compare has found keys */
     /* Admit: the items that a range would collect. */
     uint64_t items;
     uint64_t bytes;
-    uint64_t first_bytes; /* of those up to its limit */
+    uint64_t first_bytes; /* size of the first `limit` + 1 items */
     uint64_t largest_bytes;
     /* Execute. */
     struct kv_items kept; /* copies, in the plan's memory */
     int64_t count;
-    bool has_read; /* a delete has its previous items */
+    bool has_read; /* a delete has finished reading its previous items */
 };
 
 struct kv_plan {
@@ -53,16 +53,16 @@ struct kv_plan {
     size_t node_count;
     bool may_be_large;
     bool has_budget;
-    bool is_read; /* it is not in the log, and borrows its items instead of copying them */
+    bool is_read; /* read-only transaction: not logged, and borrows items instead of copying */
 
     enum kv_pass pass;
-    size_t next; /* node */
+    size_t next; /* index of the next node to process */
     struct kv_node_progress progress;
     struct kv_bookmark from; /* where the walk of that node continues */
 
     enum kv_problem problem;
     struct kv_cost cost;
-    const struct kv_node *last_put; /* of those admitted so far */
+    const struct kv_node *last_put; /* the most recently admitted put */
     size_t put_count;
     bool has_deletes;
     bool has_free_range;
@@ -86,7 +86,7 @@ bool kv__node_reach(struct kv_node *node);
 /* Narrows a walk to its next slice; kv__bookmark_next() on `plan->from` follows the walk. */
 void kv__plan_narrow(const struct kv_plan *plan, struct kv_walk *walk);
 
-/* Visits that slice. STATUS_BUSY: there is another one. */
+/* Visits the next slice of a walk. STATUS_BUSY: more slices remain. */
 MUST_USE enum status kv__plan_walk(struct kv_plan *plan, struct kv_walk *walk, kv_item_visit *visit,
                                    void *context);
 

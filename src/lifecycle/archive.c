@@ -1,5 +1,5 @@
-/* Visits to the backup archive, one at a time. A node without a cluster decides in restore.c what
- * it needs there, and a serving one in seal.c. */
+/* Schedules visits (rounds of reads and writes) to the backup archive, one at a time. restore.c
+ * plans them for a node without a cluster, and seal.c for a serving node. */
 #include "lifecycle/internal.h"
 
 #include <stdio.h>
@@ -44,5 +44,5 @@ void lifecycle__visited(struct lifecycle *l, const struct lifecycle_survey *surv
     if (a->visit.cluster_id != 0)
         lifecycle__take_check(l, survey);
     else
-        a->due_at_ms = 0; /* it began before the node had its cluster */
+        a->due_at_ms = 0; /* the visit began before the node had a cluster */
 }

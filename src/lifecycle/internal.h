@@ -26,7 +26,7 @@
 /* Actions that wait for the caller. An event adds a few, and the caller takes them all. */
 #define LIFECYCLE_ACTIONS_MAX ((size_t)32)
 
-/* Times of the archive, in multiples of retry_ms. */
+/* Intervals for the backup archive, in multiples of retry_ms. */
 #define VISIT_RETRIES 25 /* between two visits, and so between two heartbeats */
 #define LAG_RETRIES 25   /* a written object is visible to every node after so long */
 #define LOOK_VISITS 6    /* a leader without heartbeats looks for a seal at least this often */
@@ -64,9 +64,9 @@ struct lifecycle_standing {
     bool can_witness; /* blank, and it has forgotten no promise */
     bool restores_backup;
     bool is_empty;  /* it has joined a cluster, and has never had an entry */
-    bool is_sealed; /* by its own knowledge */
+    bool is_sealed; /* the node itself has seen a seal, not just a sealed peer */
     struct node_source source;
-    size_t voter_count; /* that an automatic restore has to bring back; otherwise 0 */
+    size_t voter_count; /* voters that an automatic restore has to bring back; otherwise 0 */
     uint64_t etcd_member_id;
     struct node_conversion etcd; /* belongs to the restored state */
 };
@@ -85,16 +85,16 @@ enum lifecycle_obstacle {
     LIFECYCLE_OBSTACLE_OLDER,     /* a cluster has started from less than this node has */
     LIFECYCLE_OBSTACLE_FOREIGN,   /* half of the nodes belong to another cluster */
     LIFECYCLE_OBSTACLE_MINORITY,  /* too few nodes are connected */
-    LIFECYCLE_OBSTACLE_UNFIT,     /* likewise, and a connected one cannot be a witness */
+    LIFECYCLE_OBSTACLE_UNFIT,     /* too few nodes, and a connected one cannot be a witness */
     LIFECYCLE_OBSTACLE_ETCD,      /* too few of etcd's voters have converted */
-    LIFECYCLE_OBSTACLE_LATE,      /* it gives the other nodes time to start */
+    LIFECYCLE_OBSTACLE_LATE,      /* this node gives the others time to start */
     LIFECYCLE_OBSTACLE_PROPOSER,  /* another node is to propose */
     LIFECYCLE_OBSTACLE_BACKUP,    /* the archive has to be surveyed or restored first */
 };
 
 struct lifecycle_verdict {
     enum lifecycle_obstacle obstacle;
-    char name[NAME_BYTES_MAX]; /* of the node that causes it; empty: not known */
+    char name[NAME_BYTES_MAX]; /* the node that causes the obstacle; empty: unknown */
     size_t count;              /* MINORITY, ETCD: the nodes that could take part */
     size_t needed;             /* ETCD: a majority */
 };
@@ -105,7 +105,7 @@ struct lifecycle_archive {
     uint64_t due_at_ms;
     struct node_visit visit; /* the newest visit */
     uint64_t began_at_ms;
-    char problem[LIFECYCLE_TEXT_BYTES_MAX / 2]; /* why it failed; empty: it did not */
+    char problem[LIFECYCLE_TEXT_BYTES_MAX / 2]; /* why the last visit failed; empty: no error */
 };
 
 enum lifecycle_fit {
@@ -134,9 +134,9 @@ enum lifecycle_hindrance {
     LIFECYCLE_HINDRANCE_RUNNING,    /* the source writes */
     LIFECYCLE_HINDRANCE_LABEL,      /* LIFECYCLE_FIT_DOUBTFUL */
     LIFECYCLE_HINDRANCE_INCOMPLETE, /* the source has no usable base */
-    LIFECYCLE_HINDRANCE_VOTERS,     /* it had more voters than there are blank nodes */
-    LIFECYCLE_HINDRANCE_EARLY,      /* it has not been silent for long enough */
-    LIFECYCLE_HINDRANCE_RESTORER,   /* another node is to restore it */
+    LIFECYCLE_HINDRANCE_VOTERS,     /* the source had more voters than there are blank nodes */
+    LIFECYCLE_HINDRANCE_EARLY,      /* the source has not been silent for long enough */
+    LIFECYCLE_HINDRANCE_RESTORER,   /* another node will do the restore */
 };
 
 struct lifecycle_restore {
@@ -149,20 +149,20 @@ struct lifecycle_restore {
     size_t voter_count;
     uint64_t pulse;
     uint64_t changed_at_ms; /* when the results last changed */
-    bool is_written;        /* they have changed between two surveys */
+    bool is_written;        /* the results changed between two surveys */
     bool is_quiet;
-    uint64_t began_at_ms;  /* the replay */
+    uint64_t began_at_ms;  /* when the replay began */
     uint64_t sealed_at_ms; /* the store acknowledged the seal; 0: not yet */
     uint64_t seen_at_ms;   /* the first survey that listed the seal; 0: none has */
     uint64_t replay_at_ms; /* no replay begins earlier */
-    char problem[LIFECYCLE_TEXT_BYTES_MAX / 2]; /* of the last replay; empty: none */
+    char problem[LIFECYCLE_TEXT_BYTES_MAX / 2]; /* why the last replay failed; empty: no error */
 };
 
 struct lifecycle_neighbor {
     uint64_t cluster_id;
     uint64_t pulse;
     uint64_t changed_at_ms;
-    int64_t own_revision; /* this cluster's in the archive, while the other may have been running */
+    int64_t own_revision; /* this cluster's archived revision when the neighbor may last have run */
     bool has_written;     /* changed_at_ms was not this node's first survey */
 };
 
@@ -176,9 +176,9 @@ struct lifecycle_check {
     uint64_t beat_at_ms;   /* the last visit that wrote a heartbeat */
     uint64_t survey_at_ms; /* when the whole archive is listed next */
     uint64_t met_until_ms; /* until then, a connected successor overrules the archive */
-    bool is_contested;     /* it writes heartbeats also without BACKUP_RESTORE=auto */
-    bool may_object;       /* it has a seal, and no successor is known */
-    bool has_neighbors;    /* they were listed since this node leads */
+    bool is_contested;     /* write heartbeats even without BACKUP_RESTORE=auto */
+    bool may_object;       /* this cluster has a seal, and no successor is known */
+    bool has_neighbors;    /* `neighbors` was filled since this node's leadership last changed */
     struct lifecycle_neighbor neighbors[LIFECYCLE_NEIGHBORS_MAX];
 };
 
@@ -189,26 +189,26 @@ struct lifecycle {
     uint64_t now_ms;
 
     /* What the start has found. */
-    bool is_given_up;  /* the directory has the mark */
-    bool has_given_up; /* in this start */
+    bool is_given_up;  /* the data directory is marked as given up */
+    bool has_given_up; /* the log was given up during this start */
     bool has_replayed; /* the state was replaced by an empty one in this start */
-    bool needs_state;  /* it is corrupt, and the log cannot replace it */
+    bool needs_state;  /* the state is corrupt, and the log cannot rebuild it */
     raft_id self;
     char name[NAME_BYTES_MAX];
     uint64_t seed;
     raft_index first_index;
     raft_index last_index;
     raft_index applied_index;
-    struct raft_configuration members; /* in the log; then the last that was applied */
+    struct raft_configuration members; /* from the log at startup, then the last applied */
     struct lifecycle_stored notes[LIFECYCLE_NOTE_COUNT];
 
     /* The way into a cluster. */
     bool is_started;
     struct bootstrap *bootstrap; /* NULL: a cluster of one, by the settings */
     struct bootstrap_ready offered;
-    uint64_t record_number; /* of the record that is being written */
+    uint64_t record_number; /* identifies the bootstrap record being written */
     bool has_dropped;       /* bootstrap has given up the cluster in the store */
-    bool joins_only;        /* it is blank, and must not create a cluster */
+    bool joins_only;        /* this node is blank, and must not create a cluster */
     uint64_t join_id;       /* JOINING: the cluster */
     uint64_t invited_id;    /* the last cluster that invited this node; 0: none */
     struct lifecycle_standing standing;
@@ -274,7 +274,7 @@ struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile 
 bool lifecycle__is_alike(const struct lifecycle_standing *a, const struct lifecycle_standing *b);
 /* Whether a cluster that starts from `a` has every write of `b`. */
 bool lifecycle__covers(const struct lifecycle_standing *a, const struct lifecycle_standing *b);
-/* The same for this node, without the entries that etcd has never committed. */
+/* Whether `base` covers this node's state, ignoring entries that etcd never committed. */
 bool lifecycle__may_yield(const struct lifecycle *l, const struct lifecycle_standing *base);
 void lifecycle__open_restored(struct lifecycle *l);
 /* Advertises the standing if it has changed, and reports missing voters. */
@@ -298,7 +298,7 @@ void lifecycle__visited(struct lifecycle *l, const struct lifecycle_survey *surv
 /* NULL: the archive has no such cluster. */
 const struct node_archived *lifecycle__archived(const struct lifecycle_survey *survey,
                                                 uint64_t cluster_id);
-/* It changes whenever the cluster uploads an entry or a heartbeat. */
+/* A value that changes whenever the cluster uploads an entry or a heartbeat. */
 uint64_t lifecycle__pulse(const struct node_archived *cluster);
 bool lifecycle__is_silent(const struct node_archived *cluster, const struct node_activity *then);
 /* Whether the cluster's folder has neither data nor facts, but at most a heartbeat. */
@@ -317,7 +317,7 @@ struct lifecycle_choice lifecycle__choose(const struct lifecycle *l,
 /* ---- restore.c ---- */
 /* Counts the blank nodes, including this one. Nodes with the same name count once. */
 size_t lifecycle__count_blank(const struct lifecycle *l, bool is_expected_only);
-/* By this node's settings, which may name too few nodes. The archive's voters then decide. */
+/* Uses this node's settings, which may name too few nodes. The archive's voters then decide. */
 bool lifecycle__seems_stranded(const struct lifecycle *l);
 void lifecycle__leave_if_empty(struct lifecycle *l, const struct lifecycle_survey *survey);
 /* Whether a blank node must not create an empty cluster, now or at all. */
@@ -332,7 +332,7 @@ void lifecycle__install_backup(struct lifecycle *l);
 
 /* ---- seal.c ---- */
 void lifecycle__hold(struct lifecycle *l, uint64_t now_ms);
-/* Before the clock advances to `now_ms`. */
+/* Call before the clock advances to `now_ms`. */
 void lifecycle__notice_pause(struct lifecycle *l, uint64_t now_ms);
 uint64_t lifecycle__hold_deadline_ms(const struct lifecycle *l);
 void lifecycle__successor_met(struct lifecycle *l, uint64_t cluster_id);
@@ -341,9 +341,9 @@ void lifecycle__plan_check(struct lifecycle *l, struct node_visit *visit);
 void lifecycle__take_check(struct lifecycle *l, const struct lifecycle_survey *survey);
 
 /* ---- neighbors.c ---- */
-/* Whether its cluster begins with this start. */
+/* Whether this node's cluster was created during this start. */
 bool lifecycle__is_created(const struct lifecycle *l);
-/* Before the replica starts. */
+/* Records that a new cluster began empty, if it has a backup. Call before the replica starts. */
 void lifecycle__note_empty(struct lifecycle *l);
 /* Takes a complete survey. */
 void lifecycle__observe(struct lifecycle *l, const struct lifecycle_survey *survey);
@@ -369,18 +369,18 @@ void lifecycle__closed(struct lifecycle *l);
 
 /* ---- notes.c ---- */
 struct bytes lifecycle__note(const struct lifecycle *l, enum lifecycle_note note);
-/* Only in memory. */
+/* Sets a note in memory without writing it to disk. */
 void lifecycle__load_note(struct lifecycle *l, enum lifecycle_note note, struct bytes value);
 void lifecycle__write_note(struct lifecycle *l, enum lifecycle_note note, struct bytes value);
 void lifecycle__note_written(struct lifecycle *l, enum lifecycle_note note, bool is_done);
 void lifecycle__retry_notes(struct lifecycle *l);
 
 /* ---- peers.c ---- */
-/* NULL: it is not connected. */
+/* NULL: the peer is not connected. */
 const struct lifecycle_known *lifecycle__peer(const struct lifecycle *l, raft_id id);
-/* Whether it is a member of this node's cluster. */
+/* Whether the peer is a member of this node's cluster. */
 bool lifecycle__is_fellow(const struct lifecycle *l, const struct lifecycle_known *peer);
-/* Whether the settings, or an automatic restore, allow it as an initial member. */
+/* Whether the settings, or an automatic restore, allow the peer as an initial member. */
 bool lifecycle__is_expected(const struct lifecycle *l, const struct lifecycle_known *peer);
 enum status lifecycle__connected(struct lifecycle *l, const struct lifecycle_peer *peer);
 enum status lifecycle__disconnected(struct lifecycle *l, raft_id id);

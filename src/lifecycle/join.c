@@ -111,7 +111,7 @@ static void enter(struct lifecycle *l, const struct bootstrap_decision *decision
     lifecycle__store_cluster(l);
 }
 
-/* While the node stops, its next start finds the cluster in the store. */
+/* If the node is stopping, no replica starts: the next start finds the cluster in the store. */
 void lifecycle__cluster_stored(struct lifecycle *l, bool is_done) {
     CHECK(l->store == LIFECYCLE_WRITE_IN_FLIGHT);
     l->store = is_done ? LIFECYCLE_WRITE_NONE : LIFECYCLE_WRITE_FAILED;
@@ -130,7 +130,7 @@ static const struct lifecycle_standing *base_of_cluster(const struct lifecycle *
 }
 
 /* Raft assumes that equal log positions mean equal states. So a node whose state differs from the
- * cluster's first one sets it aside, and returns blank. */
+ * cluster's initial state sets its data aside, and restarts blank. */
 static bool keeps_its_state(struct lifecycle *l) {
     const struct lifecycle_standing *base = base_of_cluster(l);
     if (!base || !lifecycle__may_yield(l, base))

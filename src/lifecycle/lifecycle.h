@@ -77,29 +77,29 @@ enum lifecycle_reason {
     LIFECYCLE_REASON_ROLLED_BACK,   /* members have confirmed that the directory is an old copy */
     LIFECYCLE_REASON_COPY,          /* the directory is a copy, and the original stays */
     LIFECYCLE_REASON_CORRUPT_STATE, /* found by a read or a scrub: the next start repairs it */
-    LIFECYCLE_REASON_CORRUPT_ENTRY, /* the same, but the replica cannot continue */
+    LIFECYCLE_REASON_CORRUPT_ENTRY, /* like CORRUPT_STATE, but the replica cannot continue */
     /* The lifecycle finds these. */
     LIFECYCLE_REASON_FAILED,         /* LIFECYCLE_EVENT_FAILED */
     LIFECYCLE_REASON_OTHER_NAME,     /* the directory belongs to another NODE_ID */
     LIFECYCLE_REASON_INTERRUPTED,    /* a restore or --rejoin has to be repeated */
     LIFECYCLE_REASON_LOG_NEEDED,     /* the log is corrupt, and the others are no quorum */
-    LIFECYCLE_REASON_LOG_OLDER,      /* than the state */
-    LIFECYCLE_REASON_LOG_SHORTER,    /* than the state */
-    LIFECYCLE_REASON_STATE_LOST,     /* it is corrupt, and no other node has a copy */
+    LIFECYCLE_REASON_LOG_OLDER,      /* the log is older than the state */
+    LIFECYCLE_REASON_LOG_SHORTER,    /* the log ends before the state's last entry */
+    LIFECYCLE_REASON_STATE_LOST,     /* the state is corrupt, and no other node has a copy */
     LIFECYCLE_REASON_CANNOT_JOIN,    /* the settings lead a blank node to no cluster */
     LIFECYCLE_REASON_RESET_REFUSED,  /* --reset-bootstrap, in a cluster that has committed */
     LIFECYCLE_REASON_NEVER_STARTED,  /* the cluster that it helped to create has no majority */
     LIFECYCLE_REASON_SUPERSEDED,     /* the cluster starts from another restore of its data */
     LIFECYCLE_REASON_RESTORED,       /* the backup is ready to replace the blank data */
     LIFECYCLE_REASON_ALL_EMPTY,      /* no node of the cluster that it has joined has an entry */
-    LIFECYCLE_REASON_REMOVED,        /* from its cluster */
+    LIFECYCLE_REASON_REMOVED,        /* the node was removed from its cluster */
     LIFECYCLE_REASON_STATE_REPLACED, /* REBUILDING is complete */
 };
 
 /* Small durable values that are stored with the log. */
 enum lifecycle_note {
     LIFECYCLE_NOTE_BOOTSTRAP, /* bootstrap's record */
-    LIFECYCLE_NOTE_MEMBER,    /* it has been a member: "1", or the index (u64) of its removal */
+    LIFECYCLE_NOTE_MEMBER,    /* "1" once the node is a member, or its removal index (u64) */
     /* A restore writes one of these (store/restore.h). It stays until the cluster is complete. */
     LIFECYCLE_NOTE_RESTORED,
     LIFECYCLE_NOTE_RELATED,
@@ -125,9 +125,9 @@ struct lifecycle_config {
     bool forces_new_cluster;    /* --force-new-cluster */
     bool resets_bootstrap;      /* --reset-bootstrap */
     bool has_backup;            /* BACKUP_URL */
-    bool restores_backup;       /* the same, and BACKUP_RESTORE=auto */
+    bool restores_backup;       /* BACKUP_URL and BACKUP_RESTORE=auto */
     bool has_set_label;         /* CLUSTER */
-    uint64_t etcd_member_id;    /* that this node had before a conversion in place; 0: none */
+    uint64_t etcd_member_id;    /* this node's ID before an in-place conversion; 0: none */
     uint64_t retry_ms;          /* as for bootstrap */
 };
 
@@ -136,13 +136,13 @@ struct lifecycle_config {
 /* The result of store_log_open(). After a failure, only `status`, `self` and `members` count. */
 struct lifecycle_log {
     enum status status;
-    raft_id self; /* 0: it cannot be read */
+    raft_id self; /* 0: the identity cannot be read */
     const char *name;
     uint64_t cluster_id;
     uint64_t seed; /* different for each start */
     raft_index first_index;
     raft_index last_index;
-    /* The newest in the log. For a corrupt log, those in the state; a count of 0: unknown. */
+    /* The log's newest configuration, or the state's if the log is corrupt. Count 0: unknown. */
     const struct raft_configuration *members;
 };
 
@@ -150,12 +150,12 @@ struct lifecycle_log {
 struct lifecycle_state {
     enum status status;
     raft_index applied_index;
-    bool is_partial; /* it also holds a part of the next entry */
+    bool is_partial; /* the state also holds a part of the next entry */
 };
 
 /* What a node advertises. Both are empty for a blank node of a version before 2.3. */
 struct lifecycle_profile {
-    struct bytes digest; /* of its restored state; empty: none */
+    struct bytes digest; /* digest of the node's restored state; empty: none */
     struct bytes standing;
 };
 
@@ -170,10 +170,10 @@ struct lifecycle_peer {
 /* The result of backup_visit(). */
 struct lifecycle_survey {
     const char *problem; /* NULL: none. Otherwise `clusters` may hold seals, and is incomplete */
-    uint64_t label;      /* of this node: backup_hash_label() */
+    uint64_t label;      /* this node's label, from backup_hash_label() */
     const struct node_archived *clusters;
     size_t count;
-    uint64_t cost; /* of listing all of it: a running cluster does so at every n-th visit */
+    uint64_t cost; /* a running cluster lists the whole archive once in this many visits */
 };
 
 struct lifecycle_replay {
@@ -214,7 +214,7 @@ enum lifecycle_event_kind {
     LIFECYCLE_EVENT_SUCCESSOR_MET, /* a trusted node of the cluster that has sealed this one */
 
     LIFECYCLE_EVENT_STOP,
-    LIFECYCLE_EVENT_FAILED, /* the start, an action or the replica; the caller has logged why */
+    LIFECYCLE_EVENT_FAILED, /* startup, an action or the replica failed; the caller logged why */
     LIFECYCLE_EVENT_CLOSED, /* after LIFECYCLE_ACTION_STOP: the stores are closed */
 };
 
@@ -227,15 +227,15 @@ struct lifecycle_event {
         struct lifecycle_state state;
         struct {
             struct bytes values[LIFECYCLE_NOTE_COUNT]; /* empty: there is none */
-            /* Replaces the first one, because restored data of etcd may name the members. */
+            /* Replaces the initial config, because restored etcd data may name the members. */
             const struct lifecycle_config *config;
         } notes;
-        raft_id self; /* STARTED: the identity, which DETACH has changed; 0: it has not */
+        raft_id self; /* STARTED: the new identity after DETACH; 0: unchanged */
         struct {
             bool is_transferring; /* a snapshot is in flight */
             bool leads;
             bool has_leader;
-            raft_index last_index; /* of the replica's log */
+            raft_index last_index; /* last index in the replica's log */
         } tend;
         struct lifecycle_peer peer;
         raft_id disconnected;
@@ -275,9 +275,9 @@ enum lifecycle_action_kind {
     LIFECYCLE_ACTION_SET_ASIDE,      /* store_directory_set_aside() */
     LIFECYCLE_ACTION_DETACH,         /* store_log_detach() */
     LIFECYCLE_ACTION_REPLAY_STATE,   /* replace the state by an empty one, for the log to fill */
-    LIFECYCLE_ACTION_DISCARD_STATE,  /* close it: REBUILDING follows */
+    LIFECYCLE_ACTION_DISCARD_STATE,  /* close the state: REBUILDING follows */
     LIFECYCLE_ACTION_INSTALL_BACKUP, /* put the replayed state in place */
-    LIFECYCLE_ACTION_DISCARD_BACKUP, /* delete it instead */
+    LIFECYCLE_ACTION_DISCARD_BACKUP, /* delete the replayed state */
     LIFECYCLE_ACTION_ADVERTISE,      /* tell all peers, also those that connect later */
     LIFECYCLE_ACTION_START_REPLICA,
 
@@ -294,7 +294,7 @@ enum lifecycle_action_kind {
     LIFECYCLE_ACTION_EXIT,
 };
 
-/* What it points to is valid until the action has completed. */
+/* The pointers in an action are valid until the action has completed. */
 struct lifecycle_action {
     enum lifecycle_action_kind kind;
     union {
@@ -306,7 +306,7 @@ struct lifecycle_action {
         } write;
         struct {
             uint64_t cluster_id;
-            const struct raft_configuration *members; /* its first entry; NULL: it is joined */
+            const struct raft_configuration *members; /* first log entry; NULL when joining */
         } store;
         struct {
             const struct raft_member *member;
@@ -332,9 +332,9 @@ struct lifecycle_status {
     enum lifecycle_phase phase;
     enum lifecycle_reason reason;
     uint64_t cluster_id;
-    bool is_refusing; /* to form a cluster, until an operator acts */
+    bool is_refusing; /* the node refuses to form a cluster until an operator acts */
     bool has_been_member;
-    raft_index outside_index; /* of the configuration that removed it; 0: none did */
+    raft_index outside_index; /* index of the configuration that removed this node; 0: none */
     struct node_lineage lineage;
     struct node_facts facts;   /* for the archive, once `may_upload` is set */
     bool may_upload;           /* a cluster that is not in the archive yet may start uploading */
@@ -357,7 +357,7 @@ void lifecycle_free(struct lifecycle *l);
 enum status lifecycle_step(struct lifecycle *l, const struct lifecycle_event *event);
 
 /* The messages to send, and the next action. False: there is nothing to do. After each step, call
- * it and lifecycle_advance() until then. A crash between any two actions is safe. */
+ * this and lifecycle_advance() until it returns false. A crash between any two actions is safe. */
 bool lifecycle_ready(struct lifecycle *l, struct lifecycle_ready *ret_ready);
 void lifecycle_advance(struct lifecycle *l);
 

@@ -58,7 +58,7 @@ enum status lifecycle__configuration(struct lifecycle *l, const struct raft_conf
                                      (struct bootstrap_event){.kind = BOOTSTRAP_EVENT_COMMITTED});
 }
 
-/* This node was removed if it is a member by its own log, and is none by a later configuration. */
+/* This node was removed if its own log lists it as a member and a later configuration does not. */
 void lifecycle__outside(struct lifecycle *l, raft_index index,
                         const struct raft_configuration *newest) {
     bool is_removed =

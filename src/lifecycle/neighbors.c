@@ -59,8 +59,8 @@ static struct lifecycle_neighbor follow(struct lifecycle *l, const struct node_a
     return seen;
 }
 
-/* A drill may run on after production is lost. It looks like a successor only if clients write to
- * it then, or if production had stopped before it began. */
+/* A test restore may keep running after production is lost. It counts as a successor only if
+ * clients write to it after the loss, or if production had stopped before the test began. */
 static bool outlives(const struct node_archived *own, const struct node_archived *silent,
                      int64_t revision_before) {
     const struct node_activity *seen = &own->facts.predecessor;
@@ -69,7 +69,7 @@ static bool outlives(const struct node_archived *own, const struct node_archived
             (silent->seal == 0 && own->activity.revision > revision_before));
 }
 
-/* Returns whether one of them may be running. */
+/* Updates the activity of all neighbors. Returns whether a rival cluster may be running. */
 static bool follow_all(struct lifecycle *l, const struct lifecycle_survey *survey,
                        const struct node_archived *own) {
     struct lifecycle_neighbor neighbors[LIFECYCLE_NEIGHBORS_MAX] = {0};

@@ -30,7 +30,7 @@ static bool is_other(const void *self, raft_id id) {
 /* The others have all that was committed if they are a quorum without this node. If its identity is
  * not among the members, it may be any of them. If the members are unknown, the settings decide. */
 static bool others_are_quorum(const struct lifecycle *l, const struct lifecycle_log *log) {
-    if (l->config.is_alone) /* it could not find them again */
+    if (l->config.is_alone) /* this node could not find the others again */
         return false;
     if (log->members->count == 0)
         return l->config.expect >= 3;
@@ -41,7 +41,7 @@ static bool others_are_quorum(const struct lifecycle *l, const struct lifecycle_
 }
 
 /* A node that may have forgotten a vote or an acknowledgment can return only as a new identity. A
- * quorum of the others has to admit that one. */
+ * quorum of the others has to admit the new identity. */
 static void give_up_log(struct lifecycle *l) {
     l->is_given_up = l->has_given_up = true;
     lifecycle__ask(l, LIFECYCLE_ACTION_GIVE_UP);
@@ -76,7 +76,7 @@ void lifecycle__log_opened(struct lifecycle *l, const struct lifecycle_log *log)
     else if (log->status == STATUS_CORRUPT)
         replace_log(l, log);
     else if (log->status == STATUS_BUSY && l->is_given_up && !l->has_given_up)
-        give_up_log(l); /* a crash interrupted it */
+        give_up_log(l); /* a crash interrupted the previous attempt */
     else if (log->status == STATUS_BUSY)
         lifecycle__stop(l, LIFECYCLE_REASON_INTERRUPTED);
     else if (log->status == STATUS_INVALID)

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-/* peer_count: it is not connected. */
+/* Returns the peer's index in `peers`, or peer_count if the peer is not connected. */
 static size_t place_of(const struct lifecycle *l, raft_id id) {
     size_t place = 0;
     while (place < l->peer_count && l->peers[place].id != id)
@@ -48,7 +48,7 @@ enum status lifecycle__connected(struct lifecycle *l, const struct lifecycle_pee
 static void forget_cluster(struct lifecycle *l, struct lifecycle_known peer) {
     peer.cluster_id = 0;
     if (l->config.restores_backup && !l->standing.is_restored && lifecycle__seeks_cluster(l))
-        (void)lifecycle__introduce(l, &peer); /* it was introduced before */
+        (void)lifecycle__introduce(l, &peer); /* bootstrap already knows this peer */
 }
 
 enum status lifecycle__disconnected(struct lifecycle *l, raft_id id) {

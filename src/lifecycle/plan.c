@@ -1,4 +1,4 @@
-/* With whom a node without a cluster may create one.
+/* Decides with which peers a node without a cluster may create a cluster.
  *
  * Blank nodes among themselves follow bootstrap's own rule. Once a restored node is connected, the
  * one with the newest data proposes, and among equals the smallest identity. It needs a majority of
@@ -71,7 +71,7 @@ static const struct lifecycle_known *find_proposer(struct lifecycle *l,
     return best;
 }
 
-/* A restored node creates no cluster beside one of its family, or one with half of the nodes. */
+/* A restored node creates no cluster if a cluster of its family, or of half the nodes, exists. */
 static bool sees_other_cluster(struct lifecycle *l) {
     size_t foreign = 0;
     for (size_t i = 0; i < l->peer_count; i++) {
@@ -132,7 +132,7 @@ static int compare_members(const void *left, const void *right) {
     return (a->id > b->id) - (a->id < b->id);
 }
 
-/* False: they are no majority, and the verdict names a missing node. */
+/* False: the gathered nodes are not a majority, and the verdict names a missing node. */
 static bool gather_restored(struct lifecycle *l, const struct lifecycle_known *self,
                             struct raft_configuration *members) {
     add_member(members, self, RAFT_VOTER_NEW);
@@ -154,7 +154,7 @@ static bool gather_restored(struct lifecycle *l, const struct lifecycle_known *s
     return false;
 }
 
-/* The same for etcd. Bootstrap wants the proposer to be the first voter by identity. */
+/* Like gather_restored(), for etcd. Bootstrap needs the proposer to be the lowest voter ID. */
 static bool gather_converted(struct lifecycle *l, const struct lifecycle_known *self,
                              const struct lifecycle_known *proposer,
                              struct raft_configuration *members) {
@@ -225,7 +225,7 @@ static void plan_as_blank(struct lifecycle *l, const struct lifecycle_known *pro
 void lifecycle__plan(struct lifecycle *l) {
     struct bootstrap_plan plan = {.is_set = true};
     struct lifecycle_known self = {.id = l->self, .standing = l->standing};
-    uint64_t propose_at_ms = l->propose_at_ms; /* it lasts only as long as the majority */
+    uint64_t propose_at_ms = l->propose_at_ms; /* kept only while a majority is connected */
     l->propose_at_ms = 0;
     hinder(l, LIFECYCLE_OBSTACLE_NONE, "");
     if (!lifecycle__seeks_cluster(l))

@@ -3,7 +3,7 @@
  * not lead. The corrupt state stays in place until the log's store names the new one. */
 #include "lifecycle/internal.h"
 
-/* One member after the other, because one may be corrupt too, or behind this node's log. */
+/* Asks the members in turn, because a member may be corrupt too, or behind this node's log. */
 static void ask_next_member(struct lifecycle *l) {
     for (size_t tried = 0; tried < l->members.count; tried++) {
         const struct raft_member *member = &l->members.members[l->donor_place++ % l->members.count];

@@ -102,7 +102,7 @@ bool lifecycle__may_yield(const struct lifecycle *l, const struct lifecycle_stan
 
 /* ---- This node ------------------------------------------------------------------------------- */
 
-/* Both notes begin with the digest. The origin follows in one of them. */
+/* Both notes begin with the digest. In LIFECYCLE_NOTE_RELATED, the origin follows. */
 static enum lifecycle_note note_of(const struct lifecycle_standing *standing) {
     return standing->origin.family != 0 ? LIFECYCLE_NOTE_RELATED : LIFECYCLE_NOTE_RESTORED;
 }
@@ -178,7 +178,7 @@ bool lifecycle__awaits_voters(const struct lifecycle *l) {
            2 * tolerance_count_voters(&l->members) <= least(electors, count_expected(l));
 }
 
-/* Forgetting the electors ends that wait for good: an operator may remove voters later. */
+/* Ends lifecycle__awaits_voters() permanently, because an operator may remove voters later. */
 static void forget_electors(struct lifecycle *l) {
     struct node_conversion *etcd = &l->standing.etcd;
     if (node_conversion_count(etcd, NODE_ETCD_ELECTOR) == 0 || lifecycle__awaits_voters(l))

@@ -3,8 +3,8 @@
 
 struct ending {
     enum server_exit exit_status;
-    bool is_immediate;               /* without a graceful shutdown */
-    bool restarts;                   /* instead of exiting */
+    bool is_immediate;               /* skip the graceful shutdown */
+    bool restarts;                   /* restart instead of exiting */
     enum lifecycle_action_kind last; /* what happens to the closed data directory */
 };
 

@@ -6,7 +6,7 @@
 
 #define SAY(text, ...) (void)snprintf(text, LIFECYCLE_TEXT_BYTES_MAX, __VA_ARGS__)
 
-/* NULL: the plan or bootstrap knows. */
+/* Returns NULL if the reason is not a fixed text; an explain_*() function then writes it. */
 static const char *fixed_reason(const struct lifecycle *l) {
     switch (l->status.phase) {
     case LIFECYCLE_OPENING:

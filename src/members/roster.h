@@ -17,7 +17,7 @@
 
 struct roster_entry {
     uint64_t id;      /* etcd's member ID, which never changes */
-    raft_id identity; /* of its node; until one has joined, of its placeholder (invitation.h) */
+    raft_id identity; /* the node's identity, or its placeholder's until it joins (invitation.h) */
     char peer_urls[URLS_BYTES_MAX];
     char client_urls[URLS_BYTES_MAX];
 };

@@ -66,7 +66,7 @@ struct roster_entry *members__entry(struct members *m, raft_id member) {
     return entry;
 }
 
-/* False: it cannot be read. */
+/* False: the stored roster cannot be read. */
 static bool read_stored(struct members *m, struct kv_setting *setting) {
     uint64_t age_ms;
     *setting = (struct kv_setting){0};

@@ -6,11 +6,11 @@
 #include <stdint.h>
 
 struct node_backup_taking {
-    uint64_t ticket; /* names it in further calls; 0 asks for a new one */
+    uint64_t ticket; /* identifies the backup in later calls; 0 requests a new backup */
     bool is_done;
     int64_t revision;
     uint64_t bytes;
-    char problem[256]; /* why it has failed; empty: it has not */
+    char problem[256]; /* why the backup failed; empty: no error */
 };
 
 #endif

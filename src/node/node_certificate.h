@@ -18,7 +18,7 @@ struct node_certificate {
     char user[KEY_BYTES_MAX + 1];         /* its common name; may be empty */
     char issuer[64 + 1];                  /* the common name of its CA */
     char serial[NODE_SERIAL_LEN_MAX + 1]; /* in upper-case hexadecimal, as OpenSSL prints it */
-    uint64_t issued_at_ms;                /* since 1970; 0: by `phalanx cert` before 2.4 */
+    uint64_t issued_at_ms;                /* since 1970; 0: from `phalanx cert` before 2.4 */
     uint64_t expires_at_s;
 };
 

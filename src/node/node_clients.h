@@ -11,7 +11,7 @@
 enum node_measure {
     /* In the last NODE_LOAD_WINDOW_MS: */
     NODE_CALLS,    /* also requests on a Pipeline, and streams that were opened */
-    NODE_MESSAGES, /* of streams, in both directions */
+    NODE_MESSAGES, /* stream messages, in both directions */
     NODE_BYTES,    /* in both directions */
     NODE_WAIT_US,  /* from the arrival of each call to its response */
     /* Open now: */
@@ -22,7 +22,7 @@ enum node_measure {
 #define NODE_MEASURES (NODE_WATCHES + 1)
 
 struct node_client_row {
-    char address[NODE_CLIENT_BYTES_MAX]; /* empty: the row of the rest */
+    char address[NODE_CLIENT_BYTES_MAX]; /* empty: this row sums all other clients */
     uint8_t user[KEY_BYTES_MAX];
     size_t user_len; /* 0: nobody has logged in */
     uint64_t measures[NODE_MEASURES];

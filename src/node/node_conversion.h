@@ -6,7 +6,7 @@
 #include "base/bounds.h"
 #include "base/wire.h"
 
-/* The label of a converted cluster continues with etcd's cluster ID. */
+/* The label of a converted cluster is this prefix followed by etcd's cluster ID. */
 #define NODE_CONVERTED_LABEL "from-etcd-"
 
 #define NODE_CONVERSION_BYTES_MAX (17 + 9 * MEMBERS_MAX)
@@ -20,9 +20,9 @@ enum node_etcd_role {
 };
 
 struct node_conversion {
-    uint64_t commit_term; /* of the last entry that the member knew to be committed */
+    uint64_t commit_term; /* term of the last entry that the member knew to be committed */
     uint64_t commit_index;
-    size_t count; /* 0: the data is not of this kind */
+    size_t count; /* 0: the data is not from a converted etcd member */
     struct node_etcd_member {
         uint64_t id; /* etcd's member ID */
         unsigned roles;

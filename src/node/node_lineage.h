@@ -19,8 +19,8 @@ struct node_source {
 /* The last signs of life of a cluster in the archive. */
 struct node_activity {
     uint64_t cluster_id;
-    int64_t revision;   /* the highest */
-    uint64_t heartbeat; /* a hash of that object; 0: there is none */
+    int64_t revision;   /* the highest archived revision */
+    uint64_t heartbeat; /* a hash of the heartbeat object; 0: there is none */
 };
 
 enum node_label_kind {
@@ -39,7 +39,7 @@ struct node_facts {
      * chosen when this one first saw the archive. Its ID is 0 if there was none. */
     bool has_predecessor;
     struct node_activity predecessor;
-    struct node_activity source_then; /* its source at that time, which is usually the same one */
+    struct node_activity source_then; /* the source (usually the predecessor) at that time */
     bool has_outlived;                /* it has accepted writes while its predecessor was silent */
     bool has_had_base;
     bool is_silent_when_idle; /* it runs without BACKUP_RESTORE=auto, and so without heartbeats */
@@ -49,8 +49,8 @@ struct node_facts {
 struct node_archived {
     struct node_activity activity;
     uint64_t last_index;
-    uint64_t seal;           /* the highest rank of those that were not withdrawn; 0: none */
-    bool is_heartbeat_valid; /* it exists and can be decoded */
+    uint64_t seal;           /* the highest rank among seals not withdrawn; 0: none */
+    bool is_heartbeat_valid; /* the heartbeat object exists and can be decoded */
     bool has_data;           /* a base, a part of one, or a segment */
     bool is_complete;        /* a base has all its parts */
     bool has_facts;          /* false for 2.2 and 2.3: at most the label is known then */
@@ -70,12 +70,12 @@ enum node_scope {
 
 /* What a node writes to and reads from the archive in one visit, in this order. */
 struct node_visit {
-    uint64_t cluster_id; /* of the visitor; 0: none */
+    uint64_t cluster_id; /* the visiting node's cluster; 0: none */
     struct node_source source;
     struct node_seal withdrawn;
     struct node_seal written;
     bool writes_heartbeat;
-    enum node_scope scope; /* what it reads */
+    enum node_scope scope; /* what the node reads */
 };
 
 enum node_writes {
@@ -92,15 +92,15 @@ enum node_writes {
 /* What a running node has found out. IDs are 0 where there is no such cluster. */
 struct node_lineage {
     bool is_sealed;
-    bool is_unchecked;     /* it serves, but could not look for a seal since it started */
-    uint64_t successor_id; /* of a sealed cluster, if known */
-    uint64_t rival_id;     /* it writes to the same archive with the same label */
-    uint64_t candidate_id; /* an automatic restore would choose it, or could not rule it out */
+    bool is_unchecked;     /* the node serves, but could not look for a seal since it started */
+    uint64_t successor_id; /* the cluster that replaced this sealed cluster, if known */
+    uint64_t rival_id;     /* another cluster that writes to this archive with the same label */
+    uint64_t candidate_id; /* another cluster that an automatic restore would or might choose */
     /* An older cluster in the archive, if this one started empty instead of restoring it. */
     uint64_t replaced_id;
     int64_t replaced_revision;
-    size_t voters_expected;        /* of a restored cluster that has fewer; otherwise 0 */
-    char outsider[NAME_BYTES_MAX]; /* then a connected node that is no voter; empty: none */
+    size_t voters_expected;        /* target count while a restored cluster lacks voters, else 0 */
+    char outsider[NAME_BYTES_MAX]; /* a connected non-voter while voters are missing; empty: none */
 };
 
 #endif

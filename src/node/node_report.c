@@ -43,7 +43,7 @@ bool node_findings_have(const struct node_findings *findings, const struct node_
     return false;
 }
 
-/* Whether messages get from a member to another one and back, as it says itself. */
+/* Whether `from` reports a successful round trip to `to`. */
 static bool reaches(const struct node_member *from, const struct node_member *to) {
     for (size_t i = 0; i < from->digest.trip_count; i++)
         if (from->digest.trips[i].identity == to->identity)

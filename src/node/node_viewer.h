@@ -6,8 +6,8 @@
 
 struct node_viewer {
     char address[NODE_CLIENT_BYTES_MAX]; /* the caller's IP address */
-    bool is_limited;                     /* it lacks the role root, and sees no other clients */
-    struct node_reads reads;             /* if it is limited: the rules for keys that it may read */
+    bool is_limited;                     /* the caller is not root, and sees no other clients */
+    struct node_reads reads;             /* if limited: the rules for keys the caller may read */
 };
 
 #endif

@@ -10,7 +10,7 @@
 
 struct revision_floor {
     int64_t revision;
-    bool compacts; /* at that revision, if the store was below it */
+    bool compacts; /* also compact at `revision`, if the store was below it */
 };
 
 static inline void revision_floor_write(const struct revision_floor *floor,

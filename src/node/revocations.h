@@ -21,7 +21,7 @@ void revocation_put(struct wire_writer *w, const struct revocation *revocation);
 /* Borrows from the reader's bytes. */
 struct revocation revocation_get(struct wire_reader *r);
 
-/* Writes `list` with one more revocation, which replaces an earlier one of the same kind. */
+/* Writes `list` plus `added`. Of two with the same user and serial, the later cutoff is kept. */
 void revocations_add(struct bytes list, struct revocation added, struct wire_writer *w);
 
 bool revocation_covers(const struct revocation *revocation,

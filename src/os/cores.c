@@ -19,7 +19,7 @@ static uint64_t read_quota(const char *folder) {
                           cgroup_number(folder, "cpu.cfs_period_us", 0)));
 }
 
-/* The call fails on a machine with more CPUs than cpu_set_t holds. */
+/* sched_getaffinity() fails on a machine with more CPUs than cpu_set_t holds. */
 static uint64_t affinity_count(void) {
     cpu_set_t set;
     long count = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set)

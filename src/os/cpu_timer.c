@@ -31,7 +31,7 @@ void cpu_timer_init(struct cpu_timer *timer) {
 
 void cpu_timer_close(struct cpu_timer *timer) {
     if (timer->is_open)
-        (void)timer_delete(timer->id); /* it exists */
+        (void)timer_delete(timer->id); /* cannot fail for an existing timer */
 }
 
 void cpu_timer_wait(const struct cpu_timer *timer, uint64_t cpu_ms, uint64_t wait_ms_max) {
@@ -43,5 +43,5 @@ void cpu_timer_wait(const struct cpu_timer *timer, uint64_t cpu_ms, uint64_t wai
 }
 
 void cpu_timer_interrupt(pthread_t thread) {
-    (void)pthread_kill(thread, SIGNAL); /* or its wait times out */
+    (void)pthread_kill(thread, SIGNAL); /* on failure, the thread's wait times out */
 }

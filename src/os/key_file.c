@@ -10,7 +10,7 @@
 
 #define LINE_BYTES_MAX 1024
 
-/* A blank inside a key stays, so that it is refused. */
+/* Whitespace inside a key is kept, so that the key is rejected later. */
 static void put_keys(struct text_writer *w, char *line) {
     static const char around[] = " \t\n\"'";
     line[strcspn(line, "#")] = '\0';

@@ -10,10 +10,10 @@
 
 #define FATAL_WAIT_MS 2000
 
-/* The stream's lock guards it. */
+/* The stream's lock guards this state. */
 static struct {
     enum log_level level;
-    char line[LOG_VALUE_BYTES_MAX + 2]; /* the logger cuts it, and marks that */
+    char line[LOG_VALUE_BYTES_MAX + 2]; /* long enough for the logger to mark truncation */
     size_t len;
 } captured;
 
@@ -23,7 +23,7 @@ static enum log_level level_of(const char *line) {
     return is_chatter ? LOG_LEVEL_INFO : captured.level;
 }
 
-/* The text may quote a setting, so it stays out of the tail. */
+/* The text may quote a setting, so it is kept out of /debug/log, which needs no login. */
 static ssize_t take(void *cookie, const char *data, size_t len) {
     (void)cookie;
     for (size_t i = 0; i < len; i++) {

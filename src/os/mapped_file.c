@@ -43,7 +43,7 @@ bool mapped_file_load(const struct mapped_file *file) {
 void mapped_file_close(struct mapped_file *file) {
     int error = errno;
     if (file->bytes.len > 0)
-        (void)munmap((void *)file->bytes.data, file->bytes.len); /* as it was mapped */
+        (void)munmap((void *)file->bytes.data, file->bytes.len); /* the mapping is valid */
     if (file->is_open)
         (void)close(file->fd); /* only read from */
     *file = (struct mapped_file){0};

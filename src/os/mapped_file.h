@@ -19,7 +19,7 @@ MUST_USE enum status mapped_file_open(const char *path, struct mapped_file *ret_
  * before 5.14 does not report such failures. */
 bool mapped_file_load(const struct mapped_file *file);
 
-/* A struct of zeros is fine. Keeps errno. */
+/* Accepts a zeroed struct. Preserves errno. */
 void mapped_file_close(struct mapped_file *file);
 
 #endif
