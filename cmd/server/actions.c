@@ -45,7 +45,7 @@ static enum status detach(struct server *s) {
 
 /* ---- The state ------------------------------------------------------------------------------- */
 
-/* A state that could be opened is refused for one reason only. */
+/* A state that opened successfully is refused only if it ends before the log begins. */
 static struct log_field state_problem(const struct server *s) {
     return log_text("problem", s->states ? "it ends before the log begins"
                                          : store_directory_problem(s->directory));
@@ -114,8 +114,8 @@ static void label_written(struct callback *event) {
     write->server->has_stored_label = write->job.status == STATUS_OK;
 }
 
-/* Stores the label for good, once the node has met another member. Until then it follows the
- * settings, so that a single node can be reconfigured to grow. */
+/* Stores the label permanently, once the node has met another member. Until then the label
+ * follows the settings, so that a single node can be reconfigured to grow. */
 void server__keep_label(struct server *s) {
     s->has_stored_label = true;
     submit(s, &s->actions.label, run_label, label_written);
@@ -287,7 +287,7 @@ static void exit_with(struct server *s, enum server_exit exit_status) {
     s->exit_status = exit_status;
 }
 
-/* ---- All of them ----------------------------------------------------------------------------- */
+/* ---- Dispatch -------------------------------------------------------------------------------- */
 
 static void check(struct server *s, const char *what, enum status status) {
     if (status == STATUS_OK)

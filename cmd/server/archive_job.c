@@ -71,7 +71,7 @@ static enum status replay(struct archive_job *job, struct store_restore **ret_re
 
 static void finished(struct callback *event);
 
-/* A restore belongs to one thread, so this one also installs it. */
+/* A store_restore must stay on one thread, so the thread that replays it also installs it. */
 static void *run(void *context) {
     struct archive_job *job = context;
     const struct backup_location location = settings_backup_location(job->server->settings);
@@ -119,7 +119,7 @@ static uint64_t label_of(const struct server *s) {
                                                       : peers_label(s->peers));
 }
 
-/* The step may start the next job. */
+/* server__step() may start the next job before this function returns. */
 static void finished(struct callback *event) {
     struct archive_job *job = CONTAINER_OF(event, struct archive_job, done);
     struct server *s = job->server;

@@ -11,7 +11,7 @@
 
 struct server;
 
-/* Starts as zeros. It does one thing at a time. */
+/* Must be zero-initialized. Runs one operation at a time: a visit or a replay. */
 struct archive_job {
     struct server *server; /* NULL: there is no thread */
     pthread_t thread;
@@ -25,16 +25,16 @@ struct archive_job {
     struct node_visit visit;
     struct backup_survey survey;
 
-    uint64_t replay_id; /* 0: it is a visit */
+    uint64_t replay_id; /* the cluster whose backup is replayed; 0: the job is a visit */
     raft_index last_index;
     size_t voter_count;
     uint64_t seal; /* the seal's rank, to install the replayed state; 0: discard it */
 };
 
-/* The loop then steps LIFECYCLE_EVENT_VISITED. */
+/* Starts a check of the archive. When it ends, the lifecycle gets LIFECYCLE_EVENT_VISITED. */
 void archive_job_visit(struct archive_job *job, struct server *s, const struct node_visit *visit);
 
-/* The loop then steps LIFECYCLE_EVENT_BACKUP_REPLAYED, and discards or installs the result. */
+/* Starts a replay. After LIFECYCLE_EVENT_BACKUP_REPLAYED, discard or install the result. */
 void archive_job_replay(struct archive_job *job, struct server *s, uint64_t cluster_id);
 void archive_job_discard(struct archive_job *job);
 /* Put the replayed state in place, once the stores are closed. */

@@ -4,7 +4,7 @@
 #include "node/revision_floor.h"
 #include "node/revocations.h"
 
-/* As the RPCs are named. */
+/* The action names match the RPC names. */
 static const char *const auth_actions[KV_AUTH_CHANGE_KINDS] = {
     [KV_AUTH_ENABLE] = "AuthEnable",
     [KV_AUTH_DISABLE] = "AuthDisable",
@@ -26,7 +26,7 @@ static const char *const setting_actions[][2] = {
     {REVOCATIONS_SETTING, "RevokeCertificate"},
 };
 
-/* NULL: it is not logged. The leader's own compactions and alarms have no sender. */
+/* NULL: the request is not audited. The leader's own compactions and alarms have no sender. */
 static const char *action_of(const struct kv_request *request) {
     bool has_sender = request->sender.address.len > 0 || request->caller.user.len > 0;
     if (request->operation == KV_AUTH_CHANGE && !request->caller.is_replica)

@@ -6,14 +6,14 @@
 
 #include "server/internal.h"
 
-/* A port of the replica. It logs the commands that change access or the cluster. */
+/* A callback of the replica. Logs the commands that change access rights or the cluster. */
 void audit_command(void *context, const struct kv_request *request,
                    const struct kv_response *response);
 
 /* Logs how `members` differ from `s->told_members`. */
 void audit_members(const struct server *s, const struct raft_configuration *members);
 
-/* `index` is that of the Raft log. */
+/* Logs an action that concerns one member. `index` is a Raft log index. */
 void audit_member(const struct server *s, const char *action, raft_id id, const char *name,
                   raft_index index);
 

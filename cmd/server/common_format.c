@@ -3,7 +3,7 @@
 #include "base/container.h"
 #include "version.h"
 
-/* A note: `agreed`, one byte. */
+/* The key of the note in the log store that holds `agreed`, as one byte. */
 #define FORMAT_KEY "common_format"
 
 enum status common_format_load(struct common_format *common, struct store_log *log) {

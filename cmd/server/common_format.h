@@ -21,7 +21,7 @@ struct common_format {
 /* Read the note, before the log writer starts. */
 MUST_USE enum status common_format_load(struct common_format *common, struct store_log *log);
 
-/* On the loop, with each new report. */
+/* Call on the event loop for each new report. */
 void common_format_update(struct common_format *common, const struct node_report *report,
                           struct replica *replica, struct log_writer *writer);
 

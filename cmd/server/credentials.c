@@ -118,7 +118,7 @@ static void describe_roles(const struct credentials *credentials, const struct s
     tls->is_alone = settings_is_alone(settings) && settings->tls_name[0] == '\0';
 }
 
-/* Borrows from both arguments. */
+/* The result borrows strings from `credentials` and `settings`. */
 static struct rpc_tls describe(const struct credentials *credentials,
                                const struct settings *settings, enum credentials_use use) {
     const struct settings_tls side = side_of(settings, use);
@@ -152,7 +152,7 @@ static struct rpc_tls describe(const struct credentials *credentials,
     return tls;
 }
 
-/* The keys are valid by the settings' rules. */
+/* The settings parser has already validated the keys. */
 static void prepare(struct credentials *credentials, const struct settings *settings) {
     *credentials = (struct credentials){0};
     struct text_writer w =

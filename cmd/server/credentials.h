@@ -13,7 +13,7 @@ enum credentials_use {
 
 struct credentials {
     struct rpc_credentials *of[CREDENTIALS_USES]; /* NULL: that use has no TLS */
-    /* `of` borrows texts from these. */
+    /* The credentials in `of` borrow strings from the next two fields. */
     struct keyring *keyring;
     char own_hosts[4 * ADDRESS_BYTES_MAX];
 };
@@ -23,7 +23,7 @@ struct credentials {
 MUST_USE enum status credentials_check(const struct settings *settings,
                                        char ret_problem[static RPC_PROBLEM_BYTES_MAX]);
 
-/* Loads them all, and logs a failure. credentials_close() follows in either case. */
+/* Loads all credentials and logs any failure. Call credentials_close() even if this fails. */
 MUST_USE enum status credentials_init(struct credentials *credentials,
                                       const struct settings *settings);
 void credentials_close(struct credentials *credentials);

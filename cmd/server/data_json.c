@@ -2,7 +2,7 @@
 
 #include "base/json.h"
 
-/* The replica's thread prints these, and a page of them has to fit one gRPC message. */
+/* Values are truncated: the replica's thread prints them, and a page must fit a gRPC message. */
 #define SHOWN_VALUE_BYTES_MAX (16 * KIB)
 
 /* Writes a key as text and in hex. Links use the hex, as the text is ambiguous for binary keys. */

@@ -13,7 +13,7 @@
 _Static_assert(sizeof((struct node_keys){0}).fingerprints == CLUSTER_KEY_FINGERPRINTS_BYTES,
                "all keys are shown");
 
-/* ---- What is derived ------------------------------------------------------------------------- */
+/* ---- Derived keys and certificates ----------------------------------------------------------- */
 
 static void forget(struct pki_identity *issued) {
     if (issued != NULL)
@@ -100,8 +100,8 @@ static bool reload_file(const char *name, const char *path, struct keyring_file 
     return true;
 }
 
-/* The lists of steps 1 and 2 of a rotation mirror each other. Only the key that was once listed
- * alone tells them apart, so the data directory records its fingerprint. */
+/* Steps 1 and 2 of a rotation list the same keys in opposite order. To tell the steps apart,
+ * the data directory records the fingerprint of the key that was once listed alone. */
 static void settle(struct keyring *k) {
     const char *fingerprints = k->shown.fingerprints, *data_dir = k->settings->data_dir;
     char settled[PKI_FINGERPRINT_BYTES] = "", name[sizeof "key_" + sizeof settled];

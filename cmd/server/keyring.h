@@ -16,7 +16,7 @@ struct keyring_file {
 
 struct keyring {
     const struct settings *settings;
-    char hosts[PKI_HOSTS_BYTES_MAX]; /* of this node's certificate */
+    char hosts[PKI_HOSTS_BYTES_MAX]; /* the host names in this node's certificate */
     struct keyring_file cluster_file;
     struct keyring_file gossip_file;
     struct pki_identity *issued; /* from CLUSTER_KEY; the credentials borrow it */

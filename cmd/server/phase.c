@@ -33,7 +33,7 @@ struct lifecycle_config server__lifecycle_config(const struct settings *settings
     return config;
 }
 
-/* ---- What it publishes ----------------------------------------------------------------------- */
+/* ---- Published status ------------------------------------------------------------------------ */
 
 /* Adds a hint about a peer with another label, for which this node would otherwise wait forever. */
 static void add_stranger(const struct server *s, char text[static LIFECYCLE_TEXT_BYTES_MAX]) {
@@ -90,7 +90,7 @@ bool server__is_rebuilding(const struct server *s) {
     return lifecycle_status(s->lifecycle)->phase == LIFECYCLE_REBUILDING;
 }
 
-/* ---- Its events ------------------------------------------------------------------------------ */
+/* ---- Lifecycle events ------------------------------------------------------------------------ */
 
 enum status server__step(struct server *s, struct lifecycle_event event) {
     if (s->actions.stage == ACTIONS_CLOSING)

@@ -39,7 +39,7 @@ struct node_protections protections_of(const struct settings *settings, bool has
     if (settings_has_gossip(settings))
         set(&protections, NODE_GOSSIP_ENCRYPTION, has_only_sealed_gossip(settings));
     set(&protections, NODE_AUTHENTICATION, has_authentication);
-    /* Whoever may call the client port gets the pages there. */
+    /* The client port also serves the dashboard pages, to every client that it admits. */
     set(&protections, NODE_DASHBOARD_PROTECTION,
         !has_open_pages && (has_certificates || has_authentication));
     if (settings->backup_url[0] != '\0')

@@ -9,8 +9,8 @@ struct server;
 
 #define SPACE_ALARMS_MAX (KV_ALARMS_MAX + MEMBERS_MAX + 1)
 
-/* Add the derived alarms to `response`, the stored alarms that `request` lists. Afterwards it
- * borrows `memory`. Call it from the loop or a step of the replica. */
+/* Adds the derived alarms to `response`, which holds the stored alarms that `request` asked for.
+ * `response` then borrows `memory`. Call this from the loop or a step of the replica. */
 void space_alarms_add(const struct server *s, const struct kv_request *request,
                       struct kv_response *response,
                       struct kv_alarm memory[static SPACE_ALARMS_MAX]);

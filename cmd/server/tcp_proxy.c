@@ -21,7 +21,7 @@
     "usage: phalanx-etcd gateway start [--endpoints HOST:PORT,...] [--listen-addr HOST:PORT]\n"
 
 #define CONNECTIONS_MAX 4096 /* each takes two threads and two descriptors */
-#define CONNECT_S 2          /* until the next endpoint is tried */
+#define CONNECT_S 2          /* connect timeout for each endpoint */
 #define ACCEPT_RETRY_MS 100
 #define LOG_MS 10000
 
@@ -32,7 +32,7 @@ static atomic_size_t turn, connection_count;
 /* ---- Sockets --------------------------------------------------------------------------------- */
 
 static void turn_on(int fd, int level, int option) {
-    (void)setsockopt(fd, level, option, &(int){1}, sizeof(int)); /* it works without */
+    (void)setsockopt(fd, level, option, &(int){1}, sizeof(int)); /* failure is harmless */
 }
 
 static bool listen_at(int fd, const struct addrinfo *at) {
@@ -132,7 +132,7 @@ static void accept_one(int listener) {
     pthread_t thread;
     int client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     if (client < 0) {
-        (void)poll(NULL, 0, ACCEPT_RETRY_MS); /* descriptors may be short */
+        (void)poll(NULL, 0, ACCEPT_RETRY_MS); /* file descriptors may be exhausted */
     } else if (atomic_fetch_add(&connection_count, 1) < CONNECTIONS_MAX &&
                thread_try_start("proxy-up", serve, (void *)(intptr_t)client, &thread) ==
                    STATUS_OK) {
@@ -145,7 +145,7 @@ static void accept_one(int listener) {
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
-/* Each is an address or a URL. */
+/* Each item of the comma-separated list is an address or a URL. */
 static bool add_endpoints(char *list) {
     while (list) {
         const char *item = strsep(&list, ","), *scheme_end = strstr(item, "://");

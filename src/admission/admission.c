@@ -115,7 +115,7 @@ size_t admission_limit(const struct admission *admission, enum admission_class c
     return limit_with(admission, class, free_bytes);
 }
 
-/* The lists that wait hold calls, so they cannot wait for those. */
+/* Waiting lists hold memory of the calls class, so the limit for lists must ignore that class. */
 size_t admission__limit_now(const struct admission *admission, enum admission_class class) {
     size_t free_bytes = admission->pool_bytes;
     for (enum admission_class i = 0; i < (enum admission_class)ADMISSION_CLASSES; i++)

@@ -25,7 +25,7 @@
 
 struct admission;
 
-/* With one reference. A reservation that may outlive the creator needs another. */
+/* The caller gets one reference. A reservation that may outlive the caller needs its own. */
 struct admission *admission_new(size_t memory_bytes);
 void admission_ref(struct admission *admission);
 void admission_unref(struct admission *admission);
@@ -54,17 +54,17 @@ struct admission_reservation {
 void admission_reservation_init(struct admission_reservation *r, struct admission *admission,
                                 enum admission_class class, admission_client client);
 
-/* Grows it to `bytes` if the class's rule allows that now. It overtakes those that wait only where
- * that cannot starve them. False: it is unchanged, and stalled holders have been evicted. */
+/* Grows `r` to `bytes` if the class's rule allows that now. Overtakes waiting reservations only
+ * if that cannot starve them. False: `r` is unchanged, and stalled holders may be evicted. */
 MUST_USE bool admission_reserve(struct admission_reservation *r, size_t bytes, uint64_t now_ms);
 
-/* For the response to a write, which cannot wait. It becomes a list, and may fill the whole pool.
- * Beyond that it evicts stalled lists, then those of clients that hold more than its own would.
- * False: that is not enough. */
+/* Reserves memory for a write's response, which cannot wait. `r` moves to ADMISSION_LISTS and may
+ * fill the whole pool. Beyond that, stalled lists are evicted, then the lists of clients that hold
+ * more than this client would. False: eviction does not free enough. */
 MUST_USE bool admission_reserve_by_force(struct admission_reservation *r, size_t bytes,
                                          uint64_t now_ms);
 
-/* Gives up what it holds, and waits for `bytes`. Clients take turns. */
+/* Releases the memory of `r` and queues `r` for `bytes`. Clients are served round-robin. */
 void admission_wait(struct admission_reservation *r, size_t bytes, uint64_t now_ms);
 /* Grants the reservation whose turn it is, and returns it. NULL: none waits or fits. Other threads
  * free memory too, so repeat it every few milliseconds. One thread serves a class. */
@@ -72,9 +72,9 @@ struct admission_reservation *admission_next(struct admission *admission,
                                              enum admission_class class, uint64_t now_ms);
 bool admission_has_waiting(const struct admission *admission, enum admission_class class);
 
-/* For memory that exists already, whatever the limits say. */
+/* Sets the size without checking limits. Use this for memory that is already allocated. */
 void admission_resize(struct admission_reservation *r, size_t bytes);
-/* Returns up to `bytes`. Several threads may do this at once. */
+/* Releases up to `bytes`. Several threads may do this at once. */
 void admission_shrink_by(struct admission_reservation *r, size_t bytes);
 void admission_release(struct admission_reservation *r);
 
@@ -92,7 +92,7 @@ MUST_USE bool admission_take_eviction(struct admission_reservation *r, uint64_t 
 /* Rises when a reservation does not fit. The owners of reservations then look for evictions. */
 uint64_t admission_shortages(const struct admission *admission);
 
-/* ---- Questions ------------------------------------------------------------------------------- */
+/* ---- Queries --------------------------------------------------------------------------------- */
 
 enum admission_level {
     ADMISSION_CALM,

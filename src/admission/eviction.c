@@ -1,5 +1,5 @@
-/* Who loses memory. While somebody lacks memory, the holders whose clients have stalled are
- * evicted, the oldest first, until they cover what is lacking. This file only decides: the owner of
+/* The eviction policy. During a memory shortage, reservations whose clients have stalled are
+ * evicted, oldest first, until they cover the shortfall. This file only marks them: the owner of
  * a reservation ends its call. */
 #include "admission/ledger.h"
 
@@ -9,11 +9,11 @@
 /* After an eviction, its owner gets this long to free the memory before others are evicted. */
 #define SETTLE_MS 100
 
-/* A connection sends its responses largely in order. While a client receives some, the others get
- * the time that all of them take at this rate. */
+/* A connection sends its responses largely in order. While a client makes progress, its stall
+ * deadlines are extended by the time needed to send all of its responses at this rate. */
 #define SLOWEST_BYTES_PER_MS KIB
 
-/* A client is receiving pages if it has more than so much left, and has just received some. */
+/* A client is receiving pages if it has over RECEIVING_BYTES pending and made recent progress. */
 #define RECEIVING_BYTES (6 * MIB)
 #define RECEIVING_MS 100
 
@@ -66,7 +66,7 @@ void admission_note_progress(struct admission_reservation *r, uint64_t at_ms) {
 
 bool admission_take_eviction(struct admission_reservation *r, uint64_t now_ms) {
     enum admission_verdict verdict = ADMISSION_STALLED;
-    if (r->verdict == ADMISSION_STALLED && !has_stalled(r, now_ms)) /* any more */
+    if (r->verdict == ADMISSION_STALLED && !has_stalled(r, now_ms)) /* the client has resumed */
         atomic_compare_exchange_strong(&r->verdict, &verdict, ADMISSION_KEPT);
     if (r->verdict == ADMISSION_KEPT)
         return false;
@@ -82,10 +82,10 @@ bool admission_is_receiving_pages(const struct admission *admission, admission_c
                RECEIVING_BYTES;
 }
 
-/* ---- Victims; these with the lock ------------------------------------------------------------ */
+/* ---- Choosing victims; the caller holds the lock --------------------------------------------- */
 
 enum lack {
-    LACKS_SHARE, /* the class has room, and each client that waits is in its own way */
+    LACKS_SHARE, /* the class has free space, but each waiting client has used up its share */
     LACKS_CLASS,
     LACKS_POOL,
 };
@@ -98,7 +98,7 @@ static bool is_in_the_way(const struct admission_reservation *r, enum admission_
     return lack == LACKS_POOL && admission__borrowed(r->admission, r->class) > 0;
 }
 
-/* Returns what is still lacking. */
+/* Returns the number of bytes that are still needed. */
 static size_t evict_stalled(struct admission *admission, enum admission_class class, enum lack lack,
                             size_t lacking_bytes, uint64_t now_ms) {
     for (struct admission_reservation *r = TAILQ_FIRST(&admission->awaiting);
@@ -136,7 +136,7 @@ uint64_t admission_shortages(const struct admission *admission) {
 void admission__relieve(struct admission *admission, enum admission_class class, size_t bytes,
                         uint64_t now_ms) {
     struct admission__class *ledger = &admission->classes[class];
-    if (ledger->rule == ADMISSION_LONG_LIVED) /* nobody is evicted from these, or for them */
+    if (ledger->rule == ADMISSION_LONG_LIVED) /* these classes take no part in eviction */
         return;
     if (now_ms >= ledger->evict_at_ms) {
         size_t wanted = ledger->used_bytes + bytes;
@@ -147,7 +147,7 @@ void admission__relieve(struct admission *admission, enum admission_class class,
         pthread_mutex_lock(&admission->lock);
         ledger->evict_at_ms = now_ms + SETTLE_MS;
         (void)evict_stalled(admission, class, lack, bytes > waiting ? bytes : waiting,
-                            now_ms); /* who still lacks memory asks again */
+                            now_ms); /* a caller that still lacks memory retries */
         pthread_mutex_unlock(&admission->lock);
     }
     admission->shortages++;

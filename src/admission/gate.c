@@ -4,7 +4,7 @@
 #include "base/container.h"
 #include "base/mix.h"
 
-/* What a message counts as until it is here. That of a small one allows for wrong predictions. */
+/* Bytes charged for a message until it arrives. The small estimate allows for mispredictions. */
 #define EXPECTED_SMALL_BYTES (256 * KIB)
 #define EXPECTED_BULK_BYTES (1 * MIB)
 
@@ -36,7 +36,7 @@ static bool is_about(const struct admission_prediction *prediction,
            prediction->method == (uint16_t)ticket->method;
 }
 
-/* Replaces another client's. */
+/* Returns the ticket's prediction, replacing that of any other client or method in the slot. */
 static struct admission_prediction *prediction_of(struct admission_gate *gate,
                                                   const struct admission_ticket *ticket) {
     struct admission_prediction *prediction = slot_of(gate, ticket);
@@ -188,7 +188,7 @@ void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket 
         prediction->doubt--;
     if (ticket->place != ADMISSION_ADMITTED)
         return;
-    /* While the bulk class is full, a bulk message stays where it is, or nothing would bound it. */
+    /* While the bulk class is full, a bulk message keeps its class, so memory stays bounded. */
     bool is_moved = ticket->lane == ADMISSION_LANE_BULK && gate->bulk_bytes < gate->bulk_bytes_max;
     give_back(gate, ticket);
     take(gate, ticket, is_moved ? ADMISSION_BULK_REQUESTS : ticket->class);

@@ -34,7 +34,7 @@ enum admission_lane { ADMISSION_LANE_SMALL, ADMISSION_LANE_NEW, ADMISSION_LANE_B
 
 enum admission_place { ADMISSION_OUTSIDE, ADMISSION_WAITING, ADMISSION_ADMITTED };
 
-/* One message's way through the gate. The owner sets the first four while it is outside. */
+/* Tracks one message. The owner sets the first four fields while the ticket is outside. */
 struct admission_ticket {
     struct admission_entry entry; /* its client */
     uint32_t method;              /* any number that tells the methods apart */
@@ -43,7 +43,7 @@ struct admission_ticket {
 
     enum admission_place place;
     enum admission_lane lane;
-    enum admission_class class; /* once admitted, like the next */
+    enum admission_class class; /* `class` and `taken_bytes` are valid once admitted */
     size_t taken_bytes;
 };
 
@@ -58,12 +58,12 @@ struct admission_gate {
     struct admission *admission;
     size_t small_bytes, small_bytes_max;
     size_t bulk_bytes, bulk_bytes_max;
-    bool is_bulks_turn; /* before the new lane */
+    bool is_bulks_turn; /* the bulk lane goes before the new lane */
     struct admission_queue lanes[ADMISSION_LANES];
     struct admission_prediction predictions[ADMISSION_PREDICTIONS];
 };
 
-/* For a gate that is all zeros; `gate_count` gates share the classes. */
+/* Initializes a zeroed gate. `gate_count` gates share the classes. */
 void admission_gate_init(struct admission_gate *gate, struct admission *admission,
                          size_t gate_count);
 
@@ -75,17 +75,17 @@ void admission_gate_enter_part(struct admission_gate *gate, struct admission_tic
                                const struct admission_ticket *whole);
 
 bool admission_gate_has_waiting(const struct admission_gate *gate);
-/* Admits the ticket whose turn it is, or returns NULL. Call it after each of the functions below,
- * until it does. */
+/* Admits and returns the next ticket, or returns NULL. After each of the functions below, call
+ * this until it returns NULL. */
 struct admission_ticket *admission_gate_next(struct admission_gate *gate);
 
-/* The message is here. This corrects the prediction, and what the ticket holds if it is
- * admitted. */
+/* Reports that the message has arrived. Corrects the prediction and, if the ticket is admitted,
+ * the bytes charged to it. */
 void admission_gate_arrive(struct admission_gate *gate, struct admission_ticket *ticket,
                            size_t bytes);
 /* The message of an admitted ticket is late: it and its client's next one count as bulk. */
 void admission_gate_demote(struct admission_gate *gate, struct admission_ticket *ticket);
-/* For a ticket in any place. */
+/* Removes a ticket from the gate and releases its memory. Valid in every state. */
 void admission_gate_leave(struct admission_gate *gate, struct admission_ticket *ticket);
 
 /* Whether a client has only a few small requests in flight, at all gates together. */

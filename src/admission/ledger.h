@@ -1,5 +1,5 @@
-/* What the files of the module share: admission.c counts, reservation.c grants, eviction.c takes
- * away. */
+/* Internal declarations of the module: admission.c tracks memory use, reservation.c grants memory,
+ * and eviction.c reclaims it. */
 #ifndef PHALANX_ADMISSION_LEDGER_H
 #define PHALANX_ADMISSION_LEDGER_H
 
@@ -17,7 +17,7 @@ struct admission__class {
     _Atomic uint64_t refused_total;
     /* Written under the lock. */
     atomic_size_t waiting_bytes;
-    atomic_size_t awaited_bytes; /* by the waiter whose turn it is; newcomers leave them free */
+    atomic_size_t awaited_bytes; /* needed by the next waiter; new requests leave them free */
     _Atomic uint64_t evict_at_ms;
     struct admission_queue waiting;
 };
@@ -50,13 +50,13 @@ void admission__give_back(struct admission *admission, enum admission_class clas
 size_t admission__used_by(const struct admission *admission, enum admission_class class,
                           admission_client client);
 size_t admission__borrowed(const struct admission *admission, enum admission_class class);
-/* The limit of a class beside all other borrowers, and the list that waits. */
+/* The limit of a class, given what other classes borrow and the next waiting list needs. */
 size_t admission__limit_now(const struct admission *admission, enum admission_class class);
 /* Whether an item that holds `held_bytes` of the class can grow to `bytes`. */
 bool admission__fits(const struct admission *admission, enum admission_class class,
                      size_t held_bytes, size_t bytes);
 
-/* Somebody lacks `bytes` of this class. 0: all who wait have their share. Without the lock. */
+/* Evicts to free `bytes` of a class. 0: all waiters have their share. Call without the lock. */
 void admission__relieve(struct admission *admission, enum admission_class class, size_t bytes,
                         uint64_t now_ms);
 

@@ -18,12 +18,12 @@ static inline size_t admission_account(admission_client client) {
 
 #define ADMISSION_QUEUE_BUCKETS 128
 
-/* Part of what waits. Only `client` is public. */
+/* Embedded in the object that waits. Only `client` is public. */
 struct admission_entry {
     admission_client client;
     struct admission_entry *older; /* a ring of the client's entries */
     struct admission_entry *newer;
-    bool is_oldest; /* of its client, which it represents in these lists: */
+    bool is_oldest; /* only a client's oldest entry is linked into the two lists below */
     TAILQ_ENTRY(admission_entry) turn;
     LIST_ENTRY(admission_entry) bucket;
 };
@@ -35,7 +35,7 @@ struct admission_queue {
 
 void admission_queue_init(struct admission_queue *queue);
 void admission_queue_add(struct admission_queue *queue, struct admission_entry *entry);
-/* If it was its client's oldest entry, that client goes to the back. */
+/* If `entry` was its client's oldest, that client moves to the back of the queue. */
 void admission_queue_remove(struct admission_queue *queue, struct admission_entry *entry);
 
 /* The oldest entry of a client, or NULL. */

@@ -5,7 +5,7 @@
 #include "base/container.h"
 #include "base/plant.h"
 
-/* A client that holds no more of a class may use its last eighth. */
+/* Only a client that holds at most this much of a class may use the class's last eighth. */
 #define LITTLE_BYTES (256 * KIB)
 
 void admission_reservation_init(struct admission_reservation *r, struct admission *admission,
@@ -61,7 +61,7 @@ static bool fits(const struct admission_reservation *r, size_t bytes) {
     return admission__fits(r->admission, r->class, r->bytes, bytes);
 }
 
-/* A newcomer goes behind those of its client, and leaves room for the one whose turn it is. */
+/* A new request queues behind its client's waiters, and leaves space for the next waiter. */
 static bool may_overtake(const struct admission_reservation *r, size_t bytes) {
     struct admission__class *class = &r->admission->classes[r->class];
     if (r->has_waited || class->waiting_bytes == 0 || PLANTED(newcomer_overtakes))
@@ -80,7 +80,7 @@ bool admission_reserve(struct admission_reservation *r, size_t bytes, uint64_t n
         admission_resize(r, bytes);
         return true;
     }
-    /* Pages and lists go on to wait. Watch events are shared, so others may keep a client's. */
+    /* Pages and lists queue next. Events are shared, so other clients may pin this client's. */
     bool is_queued =
         r->admission->classes[r->class].rule == ADMISSION_HALF_EACH && r->class != ADMISSION_EVENTS;
     if (!is_queued)
@@ -106,7 +106,7 @@ bool admission_has_waiting(const struct admission *admission, enum admission_cla
     return admission->classes[class].waiting_bytes > 0;
 }
 
-/* With the lock. The next call of admission_next() finds out whose turn it is. */
+/* The caller holds the lock. The next call of admission_next() selects the next waiter. */
 static void stop_waiting(struct admission_reservation *r) {
     struct admission__class *class = &r->admission->classes[r->class];
     admission_queue_remove(&class->waiting, &r->entry);
@@ -116,8 +116,8 @@ static void stop_waiting(struct admission_reservation *r) {
     r->wanted_bytes = 0;
 }
 
-/* With the lock. A client that has its share is passed over. One that waits for a full class is
- * not, or smaller items could starve it. */
+/* The caller holds the lock. A client that has used up its share is skipped. A client that waits
+ * because the class is full is not skipped, or smaller items could starve it. */
 static struct admission_reservation *grant(struct admission *admission,
                                            enum admission_class class) {
     for (struct admission_entry *entry = admission_queue_first(&admission->classes[class].waiting);

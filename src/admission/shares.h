@@ -27,7 +27,7 @@ enum admission_rule {
     ADMISSION_IN_TURN,
     /* For memory that exists before it is counted: any item, until the maximum is exceeded. */
     ADMISSION_UNTIL_FULL,
-    /* The same, but the last eighth is for clients that hold little, and each gets one item. */
+    /* Like UNTIL_FULL, but the last eighth is for clients that hold little; each gets one item. */
     ADMISSION_FEW_FIRST,
     /* A client gets half of the class, or one item of any size. */
     ADMISSION_HALF_EACH,
@@ -52,7 +52,7 @@ enum admission_rule {
     X(BULK_REQUESTS,  "bulk_requests",  5,  5, SIZE_MAX,            IN_TURN) \
     /* Requests from followers that wait at the leader's gate. */ \
     X(FORWARDED,      "forwarded",      0, 10, SIZE_MAX,            IN_TURN) \
-    /* Bulk messages that wait there because their stream had been silent, or for its client. */ \
+    /* Bulk messages that wait at a gate after their stream was idle, or wait for its client. */ \
     X(ARRIVED,        "stream_messages", 0, 16, SIZE_MAX,           IN_TURN) \
     /* Small HTTP bodies and the first pieces of large ones, and large ones as a whole. */ \
     X(HTTP_BODIES,    "http_bodies",    1,  8, SIZE_MAX,            UNTIL_FULL) \
@@ -101,8 +101,8 @@ _Static_assert(ADMISSION_PROGRAM_PARTS + 2 * ADMISSION_MEMTABLE_PARTS + ADMISSIO
                    "a class can reach its maximum");
 ADMISSION_CLASS_TABLE(ADMISSION__FITS)
 
-/* The messages and fields that a thread parses of one request. It cannot wait for memory, and each
- * takes up to 300 bytes until the request is encoded again. */
+/* Limit on the messages and fields parsed from one request. The parser cannot wait for memory,
+ * and each item takes up to 300 bytes until the request is encoded again. */
 static inline size_t admission_parsed_items_max(size_t memory_bytes) {
     size_t items = memory_bytes / (2 * KIB);
     if (items < 4 * TXN_OPS_MAX)

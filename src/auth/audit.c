@@ -6,13 +6,13 @@
 
 #include <pthread.h>
 
-/* The fields that every line has, those of its request and its subjects, three more, and the
- * end. */
+/* Five common fields, five for the request, the subjects, three optional fields (index, reason,
+ * suppressed) and the terminator. */
 #define FIELDS_MAX (5 + 5 + AUTH_AUDIT_SUBJECTS_MAX + 3 + 1)
 
 static _Atomic uint64_t lost_total;
 
-/* ---- The limit of refusals ------------------------------------------------------------------- */
+/* ---- Rate limit for logged refusals ---------------------------------------------------------- */
 
 /* Anybody can cause refusals, at any rate. A client is a host, a user and an action. A host has a
  * limit too, since it can make up user names. */
@@ -23,8 +23,8 @@ static _Atomic uint64_t lost_total;
 struct limit {
     uint64_t hash;
     uint64_t second;
-    uint64_t logged;     /* in that second */
-    uint64_t suppressed; /* since its last line */
+    uint64_t logged;     /* refusals counted during `second` */
+    uint64_t suppressed; /* refusals dropped since the last logged line */
 };
 
 /* Two clients never share a limit: on a hash collision, the newer client takes over the slot. */
@@ -35,7 +35,7 @@ static struct limit *find_limit(struct limit *slots, uint64_t hash, uint64_t sec
     return limit;
 }
 
-/* Whether a refusal may be logged now, and how many of this client were not since its last one. */
+/* Whether a refusal may be logged now. `ret_suppressed`: refusals dropped since the last line. */
 static bool may_log(const struct auth_audit *audit, uint64_t *ret_suppressed) {
     static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
     static struct limit hosts[LIMIT_SLOTS], clients[LIMIT_SLOTS];

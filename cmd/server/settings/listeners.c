@@ -29,7 +29,7 @@ static bool is_one_port(const char *one, const char *other) {
     struct address b;
     if (address_socket_path(one) || address_socket_path(other))
         return strcmp(one, other) == 0;
-    CHECK(address_split(one, &a) && address_split(other, &b)); /* by their rule */
+    CHECK(address_split(one, &a) && address_split(other, &b)); /* already validated */
     bool is_one_host =
         strcmp(a.host, b.host) == 0 || address_is_wildcard(&a) || address_is_wildcard(&b);
     return a.port != 0 && a.port == b.port && is_one_host;

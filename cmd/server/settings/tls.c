@@ -50,7 +50,7 @@ struct settings_tls settings_peer_tls(const struct settings *s) {
     };
 }
 
-/* Empty if `text` is, and until a key file is read. */
+/* Returns no keys if `text` is empty, as it is until a key file has been read. */
 static struct gossip_keys keys_of(const char *text) {
     struct gossip_keys keys = {0};
     return gossip_keys_parse_with_none(text, &keys) == STATUS_OK ? keys : (struct gossip_keys){0};
@@ -93,7 +93,7 @@ static bool is_set(const struct settings *s, enum setting_id id) {
     return settings__text(s, id)[0] != '\0';
 }
 
-/* The first of `ids` that is set, or that is not. The list ends with SETTING_COUNT. */
+/* Returns the first of `ids` whose is_set() is `is_wanted_set`. `ids` ends with SETTING_COUNT. */
 static enum setting_id find(const struct settings *s, const enum setting_id *ids,
                             bool is_wanted_set) {
     while (*ids != SETTING_COUNT && is_set(s, *ids) != is_wanted_set)
@@ -180,7 +180,7 @@ static bool has_tls_listener(const struct settings *s) {
     return false;
 }
 
-/* Beside a client URL with https, one with http is a deliberate choice. */
+/* An http client URL is accepted as deliberate if there is also an https client URL. */
 static bool check_cluster_key_use(const struct settings *s,
                                   struct settings__conflict *ret_conflict) {
     bool has_client_tls = false;

@@ -12,8 +12,8 @@ MUST_USE bool settings__check_tls(const struct settings *s,
 MUST_USE bool settings__check_tls_use(const struct settings *s,
                                       struct settings__conflict *ret_conflict);
 
-/* Once `cluster_keys` is final, and after the checks: while it lists `none`, every listener also
- * accepts plaintext. */
+/* Makes every listener also accept plaintext if `cluster_keys` lists `none`. Call this after the
+ * checks, once `cluster_keys` is final. */
 void settings__apply_cluster_key(struct settings *s);
 
 #endif

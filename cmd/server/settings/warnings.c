@@ -9,7 +9,7 @@
 
 #define WARNING "phalanx-server: warning: "
 
-/* Longer names are not ours. */
+/* Longer variable names cannot be misspelt settings. */
 #define VARIABLE_BYTES_MAX 64
 
 /* In shorter names, one wrong letter gives a different word. */
@@ -23,7 +23,7 @@ static const char *given_text(const struct settings_source *source, enum setting
     return text ? text : source->variable(source->context, settings__table[id].name);
 }
 
-/* Whether a flag or a variable sets it to anything but its default. */
+/* Whether a flag or a variable gives the setting a value other than its default. */
 static bool is_given(const struct settings_source *source, enum setting_id id) {
     const struct setting *setting = &settings__table[id];
     const char *text = given_text(source, id);
@@ -60,12 +60,12 @@ static const struct {
     {"BACKUP_ENCRYPTION_KEY", SETTING_BACKUP_KEY},
 };
 
-/* What may follow a name. Others, such as Kubernetes' _SERVICE_HOST, mean something else. */
+/* Suffixes that count as near misses. Others, like Kubernetes' _SERVICE_HOST, are unrelated. */
 static const char *const suffixes[] = {"",           "S",       "FILE",    "_FILE",        "_PATH",
                                        "_PEM",       "_DATA",   "_BASE64", "CERT",         "_CERT",
                                        "_CERT_FILE", "_BUNDLE", "IFICATE", "IFICATE_FILE", "ESS"};
 
-/* In upper case with underscores, and without a program's prefix. */
+/* Returns `name` in upper case with underscores, without a PHALANX_ or ETCD_ prefix. */
 static const char *normalize(struct bytes name, char buffer[static VARIABLE_BYTES_MAX]) {
     static const char *const prefixes[] = {"PHALANX_", "ETCD_"};
     for (size_t i = 0; i < name.len; i++)
@@ -105,7 +105,7 @@ static bool is_equal(const char *word, const char *name) {
     return strcmp(word, name) == 0;
 }
 
-/* SETTING_COUNT: none. */
+/* Returns the setting that `word` matches, or SETTING_COUNT. */
 static enum setting_id find(const char *word, bool (*matches)(const char *word, const char *name)) {
     for (enum setting_id id = 0; id < SETTING_COUNT; id++)
         if (matches(word, settings__table[id].name))

@@ -84,7 +84,7 @@ struct members {
     const char *names[MEMBERS_MAX];
     size_t count;
     struct text_writer peers;    /* name=host:port, with the first URL of each */
-    struct text_writer own_urls; /* of this member */
+    struct text_writer own_urls; /* this member's peer URLs */
 };
 
 static void put_item(struct text_writer *w, const char *text) {
@@ -92,7 +92,7 @@ static void put_item(struct text_writer *w, const char *text) {
     text_put(w, text);
 }
 
-/* `item` is name=URL, and keeps the name. A member that has not started yet has none. */
+/* Parses `item` (name=URL) and truncates it to the name. Unstarted members have no name. */
 static void add_member(struct etcd__options *o, struct members *members, char *item) {
     char peer[NAME_BYTES_MAX + ADDRESS_BYTES_MAX + 2] = "";
     struct url url;
@@ -139,7 +139,7 @@ static void set_members(struct etcd__options *o, const char *list) {
     set_default(o, SETTING_ADVERTISE_PEER, "initial-cluster", own_urls);
 }
 
-/* A token may be any text. One that is no valid label is hashed. */
+/* A token may be any text. A token that is not a valid label is hashed. */
 static void set_label(struct etcd__options *o, const char *token) {
     char hash[17];
     snprintf(hash, sizeof hash, "%016" PRIx64, mix_fnv(MIX_FNV_BASIS, bytes_of_text(token)));
@@ -190,8 +190,8 @@ static void default_to_listener(struct etcd__options *o, enum setting_id id,
     set_default(o, id, NULL, urls);
 }
 
-/* Members of version 2.1 dial ADVERTISE_ADDR, so it avoids an address that only this host
- * reaches. */
+/* Members of version 2.1 dial ADVERTISE_ADDR, so a non-loopback peer address is preferred to a
+ * loopback client address. */
 void etcd__translate_advertised(struct etcd__options *o) {
     const char *client_urls = etcd__text(o, "advertise-client-urls", "");
     const char *peer_urls = etcd__text(o, "initial-advertise-peer-urls", "");

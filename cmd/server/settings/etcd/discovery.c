@@ -14,7 +14,7 @@
 
 #define FLAG "discovery-token"
 
-/* In memory that is shared with the child process. */
+/* The result of discovery, in memory that is shared with the child process. */
 struct found {
     bool is_complete;
     char text[MEMBERS_MAX * SETTINGS_LIST_BYTES_MAX]; /* the members, or why they are not known */
@@ -55,7 +55,7 @@ static bool wants_tls(struct etcd__options *o, const struct rpc_tls *tls) {
            strcasestr(endpoints, "unixs:/");
 }
 
-/* In a child process, because the server must block its signals before gRPC starts any thread. */
+/* Runs in a child process: the server must block its signals before gRPC starts any thread. */
 static void fetch(const struct registry_config *config, struct found *found) {
     pid_t parent = getpid();
     pid_t child = fork();
@@ -63,7 +63,7 @@ static void fetch(const struct registry_config *config, struct found *found) {
         struct text_writer w = text_writer_of(found->text, sizeof found->text - 1);
         if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
             _exit(EXIT_FAILURE);
-        (void)signal(SIGPIPE, SIG_IGN); /* valid arguments */
+        (void)signal(SIGPIPE, SIG_IGN); /* cannot fail with these arguments */
         rpc_init();
         bool is_complete = registry_join(config, &w);
         found->text[w.len] = '\0';

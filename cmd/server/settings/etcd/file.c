@@ -19,7 +19,7 @@ struct reader {
 struct section {
     const char *key;
     const char *prefix;
-    const char *allowed_prefix; /* of allowed-cn and allowed-hostname */
+    const char *allowed_prefix; /* replaces `prefix` for allowed-cn and allowed-hostname */
 };
 
 static const struct section top = {"", "", ""};
@@ -50,7 +50,7 @@ static const yaml_node_t *node_at(struct reader *r, int index) {
     return node;
 }
 
-/* NULL: it is a list or a mapping, or has a zero byte. */
+/* Returns NULL if the node is a list or a mapping, or contains a zero byte. */
 static const char *text_of(const yaml_node_t *node) {
     if (node->type != YAML_SCALAR_NODE)
         return NULL;

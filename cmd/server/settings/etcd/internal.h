@@ -14,8 +14,8 @@
 enum etcd__treatment {
     ETCD__HONOURED,
     ETCD__BUILT_IN, /* Phalanx always does it; turning it off gets a warning */
-    ETCD__IGNORED,  /* with a warning, unless it is off */
-    ETCD__REFUSED,  /* unless it is off */
+    ETCD__IGNORED,  /* gets a warning, unless the flag is off */
+    ETCD__REFUSED,  /* fails the start, unless the flag is off */
 };
 
 enum etcd__type { ETCD__TEXT, ETCD__LIST, ETCD__BOOLEAN, ETCD__NUMBER, ETCD__DURATION };
@@ -25,12 +25,12 @@ struct etcd__flag {
     enum etcd__treatment treatment;
     enum etcd__type type;
     enum setting_id setting; /* takes the value unchanged; SETTING_COUNT: none does */
-    const char *note;        /* what it sets, or why it does not */
+    const char *note;        /* what the flag sets, or why it sets nothing */
 };
 
 extern const struct etcd__flag etcd__flags[]; /* ends with a NULL name */
 
-/* With or without "experimental-". NULL: etcd has no such flag. */
+/* Looks up a flag, with or without the prefix "experimental-". NULL: etcd has no such flag. */
 const struct etcd__flag *etcd__flag_find(const char *name);
 
 /* ---- options.c ----------------------------------------------------------------------------- */
@@ -40,8 +40,8 @@ const struct etcd__flag *etcd__flag_find(const char *name);
 struct etcd__options {
     struct arena texts;
     char *values[ETCD__FLAGS_MAX]; /* by position in etcd__flags; NULL: not given */
-    size_t lines[ETCD__FLAGS_MAX]; /* in the configuration file; 0: not from there */
-    const char *path;              /* of that file, or NULL; borrowed */
+    size_t lines[ETCD__FLAGS_MAX]; /* line in the configuration file; 0: not from the file */
+    const char *path;              /* the configuration file, or NULL; borrowed */
     char written_data_dir[SETTINGS_PATH_BYTES_MAX]; /* the file's data-dir as written */
 
     struct settings_source native;      /* the arguments after "--", and the environment */
@@ -84,13 +84,13 @@ void etcd__read_file(struct etcd__options *o);
 /* ---- values.c ------------------------------------------------------------------------------ */
 
 MUST_USE bool etcd__parse_number(const char *text, int64_t *ret_number);
-/* Such as 1h30m or 1.5s. */
+/* Parses a Go duration, such as 1h30m or 1.5s. */
 MUST_USE bool etcd__parse_duration(const char *text, int64_t *ret_ns);
-/* Also 0, and in etcd's file a plain number of nanoseconds. */
+/* Like etcd__parse_duration(), but also accepts 0, and plain nanoseconds in etcd's file. */
 MUST_USE bool etcd__parse_flag_duration(const struct etcd__options *o, const char *text,
                                         int64_t *ret_ns);
 
-/* The value of a flag. A malformed one is refused. Unset is `fallback`, 0 and false. */
+/* These parse a flag and refuse a malformed value. An unset flag gives `fallback`, 0 or false. */
 int64_t etcd__number(struct etcd__options *o, const char *flag, int64_t fallback);
 int64_t etcd__duration_ns(struct etcd__options *o, const char *flag);
 bool etcd__is_on(struct etcd__options *o, const char *flag);

@@ -45,7 +45,7 @@ char *etcd__copy(struct etcd__options *o, const char *text) {
     return memcpy(copy, text, size);
 }
 
-/* A misspelt name, or one of a later etcd, must not turn a protection off. */
+/* Whether a flag may affect security. A misspelt or newer flag must not disable a protection. */
 static bool may_protect(const char *name) {
     static const char *const words[] = {"allowed",   "auth",    "ca-file",  "cert",  "cipher",
                                         "crl",       "gateway", "key",      "secur", "tls",

@@ -123,7 +123,7 @@ static enum progress put_members(const struct attempt *a, const struct kv_item *
     return a->w->is_cut ? say(a, FAILED, "the registered members have too many URLs") : DONE;
 }
 
-/* The first `size` to register are the cluster. */
+/* The first `size` members to register form the cluster. */
 static enum progress read_members(const struct attempt *a, size_t size) {
     char from[KEY_BYTES_MAX], to[KEY_BYTES_MAX];
     const struct kv_range range = {.span = {key_of(a, "members/", from), key_of(a, "members0", to)},

@@ -12,7 +12,7 @@
 
 /* ---- TLS ----------------------------------------------------------------------------------- */
 
-/* unixs counts too. */
+/* The unixs scheme counts as https. */
 static bool has_https(const struct etcd__options *o, enum setting_id id) {
     const char *urls = etcd__setting(o, id);
     return urls && (strcasestr(urls, "https://") || strcasestr(urls, "unixs:"));
@@ -110,7 +110,7 @@ static void set_version(struct etcd__options *o, enum setting_id id, const char 
         etcd__refuse(o, flag, "=%s: must be TLS1.2 or TLS1.3", version);
 }
 
-/* In etcd's words. */
+/* The error message uses etcd's wording. */
 static void check_metrics_tls(struct etcd__options *o) {
     if (has_https(o, SETTING_LISTEN_METRICS) && !etcd__setting(o, SETTING_TLS_CERT) &&
         !etcd__setting(o, SETTING_CLUSTER_KEY) && !etcd__setting(o, SETTING_CLUSTER_KEY_FILE))

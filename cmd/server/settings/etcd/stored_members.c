@@ -78,7 +78,7 @@ static enum status take_member(void *settings, struct bytes id, struct bytes jso
     return is_taken ? STATUS_OK : STATUS_CORRUPT;
 }
 
-/* ---- All of them ----------------------------------------------------------------------------- */
+/* ---- The member list ------------------------------------------------------------------------- */
 
 static bool names_a_part_of(const struct settings *given, const struct settings *stored) {
     for (size_t i = 0; i < given->peer_count; i++)

@@ -5,9 +5,9 @@
 
 #include "server/settings/settings.h"
 
-/* If member/snap/db has several members, and the settings name only some of them or none, make them
- * the initial members. If they cannot be used, `bootstrap_problem` says why. For a member that
- * `is_converting` in place, they replace any others, unless its own address has changed. */
+/* Makes the members in member/snap/db the initial members, if there are several and the settings
+ * name only some or none. If they are unusable, `bootstrap_problem` says why. With `is_converting`
+ * (in place), they replace any configured members, unless this member's address has changed. */
 void settings_take_stored_members(struct settings *settings, bool is_converting);
 
 #endif

@@ -33,7 +33,7 @@ const char *etcd__setting(const struct etcd__options *o, enum setting_id id) {
     return text && text[0] != '\0' ? text : NULL;
 }
 
-/* ---- By the table -------------------------------------------------------------------------- */
+/* ---- Table-driven translation -------------------------------------------------------------- */
 
 static void copy_value(struct etcd__options *o, const struct etcd__flag *flag, const char *value) {
     if (flag->setting == SETTING_COUNT)
@@ -44,7 +44,7 @@ static void copy_value(struct etcd__options *o, const struct etcd__flag *flag, c
         etcd__set(o, flag->setting, flag->name, value);
 }
 
-/* etcd's own notice: this configuration will not start its later releases. */
+/* Returns etcd's deprecation notice for a flag that later etcd releases will reject. */
 static const char *deprecation_of(const struct etcd__flag *flag) {
     if (strcmp(flag->name, "max-snapshots") == 0)
         return ". In etcd, --max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8";
@@ -113,8 +113,8 @@ static void set_compaction(struct etcd__options *o) {
         set_retention(o, retention, is_by_revision);
 }
 
-/* Zero and less ask for the default. A value outside the setting's range becomes the nearest
- * one. */
+/* A value of zero or less selects the default. A value outside the setting's range is clamped,
+ * with a warning. */
 static void set_limit(struct etcd__options *o, enum setting_id id, const char *flag, int64_t value,
                       int64_t unit) {
     const struct setting *setting = &settings__table[id];
@@ -278,7 +278,7 @@ enum status settings_parse_etcd(const struct settings_source *source, char *cons
                                 FILE *warnings, struct settings *ret_settings,
                                 enum settings_request *ret_request, enum log_format *ret_format,
                                 char ret_error[SETTINGS_ERROR_BYTES_MAX]) {
-    char *held = NULL; /* the warnings, which would bury an error */
+    char *held = NULL; /* warnings are buffered, so that they cannot bury an error */
     size_t held_len = 0;
     struct etcd__options o = {.warnings = open_memstream(&held, &held_len)};
     CHECK(o.warnings != NULL);

@@ -32,7 +32,7 @@ bool etcd__parse_number(const char *text, int64_t *ret_number) {
     return true;
 }
 
-/* In nanoseconds. 0: the text does not begin with a unit. */
+/* Consumes a unit and returns it in nanoseconds. 0: the text does not begin with a unit. */
 static double take_unit(const char **text) {
     static const struct {
         const char *name;
