@@ -12,7 +12,7 @@
 
 struct submission {
     STAILQ_ENTRY(submission) link;
-    struct mg_request_info request; /* points into the next two */
+    struct mg_request_info request; /* points into `head` and `authorization` */
     char *head;
     char *authorization;
     struct node_viewer viewer;

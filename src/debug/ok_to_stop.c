@@ -12,14 +12,14 @@
 struct question {
     const struct node_report *report;
     const struct node_member *subject;
-    /* What another voter must show to count. */
+    /* Another voter counts toward the quorum only if its report is within these limits. */
     uint64_t age_ms_max;
     uint64_t applied_min;
     char answer[2048];
 };
 
-/* Why a member does not count, or NULL. A full member counts if the stopping one is full too, so
- * that a quota can be raised. */
+/* Returns why a member does not count toward the quorum, or NULL. A member with a full disk counts
+ * if the stopping member's disk is full too, so that a quota can be raised. */
 static const char *defect_of(const struct question *q, const struct node_member *member) {
     if (!member->is_connected)
         return "is unreachable";
@@ -33,7 +33,7 @@ static const char *defect_of(const struct question *q, const struct node_member 
     return member->digest.log.applied < q->applied_min ? "is behind" : NULL;
 }
 
-/* By name, as a node with a new volume shares it with its former identity. */
+/* Compares names, because a node with a new volume has the same name as its former identity. */
 static bool remains(const struct question *q, const struct node_member *member) {
     return member->is_voter && strcmp(member->name, q->subject->name) != 0;
 }
@@ -125,14 +125,14 @@ void debug__http_send_ok_to_stop(struct http_exchange *exchange,
     config->read_report(config->context, &report);
     struct question q = {.report = &report, .age_ms_max = UINT64_MAX};
     int code = judge(&q, &status, name);
-    /* A refusal needs no fresh reports. Only a yes waits for them. */
+    /* A refusal is sent at once. An approval waits for fresh reports from the peers. */
     bool is_open = code == 200 && q.subject->is_voter;
     q.applied_min = status.commit_index;
     if (is_open)
         code = answer(&q, 503, "the event loop of the node that was asked is stalled");
     while (is_open && waited_ms < WAIT_MS) {
         uint64_t last_at_ms = report.unix_ms;
-        q.age_ms_max = waited_ms; /* a new report was made after the last look */
+        q.age_ms_max = waited_ms; /* any new report was made after the previous poll */
         poll(NULL, 0, POLL_MS);
         waited_ms = clock_ms() - asked_at_ms;
         config->read_report(config->context, &report);

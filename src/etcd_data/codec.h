@@ -35,15 +35,15 @@ static inline struct bytes etcd__bytes_of(upb_StringView view) {
     return bytes_of(view.data, view.size);
 }
 
-/* False: its kind is unknown. */
+/* Returns false if the permission type is unknown. */
 bool etcd__permission_of(const authpb_Permission *from, struct kv_permission *ret_permission);
 
 /* STATUS_UNSUPPORTED: a server would refuse every login with this hash. */
 MUST_USE enum status etcd__password_check(struct bytes user, struct bytes hash,
                                           struct failure *failure);
 
-/* Whether the data of an entry is a request of the v2 API, and whether that is about a client's
- * key. */
+/* Whether an entry's data is a request of the v2 API. If so, `ret_is_client_key` says whether the
+ * request refers to a client's key. */
 bool etcd__is_v2(struct bytes data, upb_Arena *arena, bool *ret_is_client_key);
 
 #endif

@@ -17,9 +17,9 @@ struct loading {
     const struct etcd_database *database;
     const struct etcd_target *target;
     struct failure *failure;
-    record_loader *load; /* of the current bucket */
-    upb_Arena *arena;    /* of the current record */
-    int64_t revision;    /* of the last version */
+    record_loader *load; /* loads one record of the current bucket */
+    upb_Arena *arena;    /* holds the current decoded record */
+    int64_t revision;    /* the revision of the last version read */
     uint32_t sub;
 };
 
@@ -78,7 +78,7 @@ static enum status load_version(struct loading *l, struct bytes key, struct byte
     if (!etcd__revision_decode(key, &version))
         return STATUS_CORRUPT;
     enum status status = advance(l, version.item.mod_revision, version.sub);
-    bool is_bump = value.len == 0 && l->revision <= l->database->compact_revision; /* of etcdutl */
+    bool is_bump = value.len == 0 && l->revision <= l->database->compact_revision; /* by etcdutl */
     if (status != STATUS_OK || is_bump)
         return status;
     if (!decode_item(value, l->arena, &version))
@@ -208,7 +208,7 @@ static enum status load_revision(const struct loading *l) {
     return kv_load_revision(l->target->machine, revision > 0 ? revision : 1, compacted);
 }
 
-/* Alarms and authentication come late: they would refuse the leases. */
+/* Alarms and authentication are loaded after the leases, because they would block lease grants. */
 enum status etcd_database_load(const struct etcd_database *database,
                                const struct etcd_target *target, struct failure *failure) {
     struct loading l = {.database = database, .target = target, .failure = failure};

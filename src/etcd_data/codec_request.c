@@ -12,8 +12,8 @@ struct replay {
     const struct etcd_target *target;
     struct failure *failure;
     upb_Arena *arena;
-    struct kv_request request; /* with the header's user as its caller */
-    int64_t auth_revision;     /* in the header */
+    struct kv_request request; /* its caller is the user in the entry's header */
+    int64_t auth_revision;     /* copied from the entry's header */
     struct kv_response response;
 };
 
@@ -269,7 +269,7 @@ static enum status run_request(struct replay *r, const etcd_storage_Request *fro
     case KIND(role_grant): return run_role_grant(r, BODY(role_grant));
     case KIND(role_revoke): return run_role_revoke(r, BODY(role_revoke));
     case KIND(NOT_SET): return unsupported(r, "it holds an unknown kind of request");
-    default: return STATUS_OK; /* storage.proto lists those without effect */
+    default: return STATUS_OK; /* storage.proto lists the requests that have no effect */
     }
 }
 

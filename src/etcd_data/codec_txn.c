@@ -2,7 +2,7 @@
 
 #include "etcd_data/codec.h"
 
-/* An operation without content, which the check refuses. */
+/* Marks an empty operation, which kv_txn_check() rejects. */
 #define NO_OP ((enum kv_op_kind)(KV_OP_TXN + 1))
 
 struct kv_range etcd_range_of(const etcdserverpb_RangeRequest *from) {
@@ -41,7 +41,7 @@ struct kv_delete etcd_delete_of(const etcdserverpb_DeleteRangeRequest *from) {
     };
 }
 
-/* A value of another kind than the target counts as none. */
+/* Returns 0 if the comparison's value is of a different kind than its target. */
 static int64_t number_of(const etcdserverpb_Compare *from, enum kv_compare_target target) {
     switch (target) {
     case KV_COMPARE_VERSION: return etcdserverpb_Compare_version(from);

@@ -1,4 +1,4 @@
-/* etcd's operations as those of the data model, for requests from clients and from etcd's WAL. The
+/* Converts etcd's operations to kv operations, for requests from clients and from etcd's WAL. The
  * results borrow from the message and the arena, and are not checked yet (kv_txn_check()). */
 #ifndef PHALANX_ETCD_DATA_CODEC_TXN_H
 #define PHALANX_ETCD_DATA_CODEC_TXN_H

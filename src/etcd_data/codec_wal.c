@@ -125,7 +125,7 @@ static enum status take_record(struct etcd_wal *wal, uint64_t type, struct bytes
     case HARD_STATE: status = take_hard_state(wal, data, arena); break;
     case SNAPSHOT: status = take_snapshot(wal, data, arena); break;
     case CRC: status = data.len == 0 ? STATUS_OK : STATUS_CORRUPT; break;
-    default: break; /* a number from the file */
+    default: break; /* the type comes from the file, so it can be any number */
     }
     upb_Arena_Free(arena);
     return status;
@@ -142,7 +142,7 @@ struct frame {
     struct bytes data; /* empty if it is beyond the file */
 };
 
-/* The record's head is read by hand, because an incomplete record has to be judged too. */
+/* Parses the record header without upb, because incomplete records must be examined too. */
 static struct frame frame_at(struct bytes file, size_t offset) {
     enum { TYPE_TAG = 0x08, CRC_TAG = 0x10, DATA_TAG = 0x1a };
     struct wire_reader r = wire_reader_of(bytes_of(file.data + offset, file.len - offset));
@@ -185,8 +185,8 @@ static size_t written_end(struct bytes file) {
     return end;
 }
 
-/* An interrupted write stops within its frame, at the end of a sector or of the file. Where
- * anything follows a bad frame, that may have been acknowledged. */
+/* An interrupted write stops within its frame, at the end of a sector or of the file. A bad frame
+ * with data after it is not a torn write: the frame may have been acknowledged. */
 static bool is_torn(struct bytes file, size_t written, const struct frame *frame) {
     size_t stop = least((written + SECTOR_BYTES - 1) / SECTOR_BYTES * SECTOR_BYTES, file.len);
     return stop < (frame->is_valid ? frame->end : frame->head_end);
@@ -245,7 +245,7 @@ struct node_conversion etcd_wal_members(const struct etcd_wal *wal,
     struct node_conversion c = database->members;
     c.commit_term = database->applied_term;
     c.commit_index = database->applied_index;
-    uint64_t id = 0; /* of the last change */
+    uint64_t id = 0; /* the member that the last change affected */
     struct etcd_urls urls = database->urls;
     struct etcd__block block;
     upb_Arena *arena = etcd__arena_in(&block);

@@ -1,4 +1,4 @@
-/* The single values of a database. Numbers are big-endian. */
+/* Opens an etcd database and reads its metadata. Numbers are big-endian. */
 #include "etcd_data/database.h"
 
 #include "base/mix.h"
@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Pages are a multiple of this, so the length tells whether a checksum follows them. */
+/* The page size is a multiple of this, so the file length shows whether a checksum is appended. */
 #define SECTOR_BYTES ((size_t)512)
 
 /* The newest storage version that is known: 3.7. */

@@ -4,7 +4,7 @@
  * Unless a function says otherwise, it returns the status of a callback or of the machine, or:
  *
  * STATUS_CORRUPT      the file is corrupt or truncated.
- * STATUS_UNSUPPORTED  it is no such database, or holds something that cannot be kept.
+ * STATUS_UNSUPPORTED  the file is not such a database, or holds data that cannot be converted.
  *
  * For these two, `failure` names the cause. */
 #ifndef PHALANX_ETCD_DATA_DATABASE_H
@@ -15,7 +15,7 @@
 #include "kv/load.h"
 #include "node/node_conversion.h"
 
-/* A hash of each member's list of peer URLs. 0: it was removed. */
+/* A hash of each member's list of peer URLs. The hash of a removed member is 0. */
 struct etcd_urls {
     uint64_t ids[4 * MEMBERS_MAX], hashes[4 * MEMBERS_MAX];
     size_t count;
@@ -42,13 +42,13 @@ MUST_USE enum status etcd_database_open(struct bytes file, struct etcd_database 
 MUST_USE enum status etcd_database_verify(const struct etcd_database *database, kv_sink *progress,
                                           void *context, struct failure *failure);
 
-/* Where a database is loaded to: an empty machine, and the hooks of its base. */
+/* The destination of a load: an empty state machine, and callbacks into its underlying storage. */
 struct etcd_target {
     struct kv_machine *machine;
     void *context;
     enum status (*version)(void *context, const struct kv_loaded_version *version);
     enum status (*end_versions)(void *context);
-    enum status (*make_room)(void *context); /* after any other change */
+    enum status (*make_room)(void *context); /* called after any other change */
     bool ignores_passwords;                  /* nobody will log in */
 };
 
@@ -56,12 +56,12 @@ struct etcd_target {
 MUST_USE enum status etcd_database_load(const struct etcd_database *database,
                                         const struct etcd_target *target, struct failure *failure);
 
-/* Internal: take a member's JSON; empty: it is removed. False: another member has these URLs. */
+/* Internal: record a member's URLs (empty `json`: removed). False if another member has them. */
 bool etcd__urls_take(struct etcd_urls *urls, uint64_t id, struct bytes json);
-/* Internal: visit a bucket. One that is missing is empty. */
+/* Internal: visit each record of a bucket. A missing bucket is treated as empty. */
 MUST_USE enum status etcd__bucket_each(const struct etcd_database *database, const char *name,
                                        bolt_visit *visit, void *context, struct failure *failure);
-/* Internal: a revision as etcd stores it. False: it is none. */
+/* Internal: decode a revision in etcd's storage format. Returns false if it is invalid. */
 bool etcd__revision_decode(struct bytes bytes, struct kv_loaded_version *version);
 
 #endif

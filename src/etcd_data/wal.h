@@ -16,7 +16,7 @@ struct etcd_entry {
     struct bytes data; /* borrowed from its file */
 };
 
-/* Begin with zeros and `first_wanted`. */
+/* Zero-initialize this struct, then set `first_wanted`. */
 struct etcd_wal {
     raft_index first_wanted;    /* earlier entries are checked, and not kept */
     struct etcd_entry *entries; /* in order, with a gap where a snapshot was received */
@@ -27,9 +27,9 @@ struct etcd_wal {
     raft_index last_index;
     raft_term last_term;
     raft_index commit_index;
-    struct etcd_entry snapshot;      /* index and term of the newest committed one */
-    struct etcd_entry next_snapshot; /* one that no commit index has reached yet */
-    bool has_requests;               /* it holds more than the member changes of a new directory */
+    struct etcd_entry snapshot;      /* index and term of the newest committed snapshot */
+    struct etcd_entry next_snapshot; /* the last snapshot read, which may not be committed yet */
+    bool has_requests;               /* the log has more than a new directory's member changes */
     bool has_v2_keys;
     bool is_torn; /* the last write was interrupted, so it was never acknowledged */
     uint32_t crc; /* over the data of all records */
@@ -41,7 +41,7 @@ MUST_USE enum status etcd_wal_read(struct etcd_wal *wal, struct bytes file, bool
                                    struct failure *failure);
 void etcd_wal_close(struct etcd_wal *wal);
 
-/* The members of the database, with the changes that it has not applied. */
+/* Returns the database's members, updated by the WAL's unapplied membership changes. */
 struct node_conversion etcd_wal_members(const struct etcd_wal *wal,
                                         const struct etcd_database *database);
 

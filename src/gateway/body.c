@@ -1,22 +1,22 @@
 /* The memory of request bodies.
  *
  * A small body is read at once. A large one stays in its socket until all of it is reserved, so its
- * client is slowed down instead of refused, and partial bodies cannot wait for each other. Only
- * when the first pieces of those that wait fill their class too are bodies refused. */
+ * client is slowed down instead of refused, and partial bodies cannot deadlock. Bodies are refused
+ * only when the first bytes of the waiting bodies also fill ADMISSION_HTTP_BODIES. */
 #include "admission/gate.h"
 #include "gateway/request.h"
 #include "os/logger.h"
 
-/* For a body that is no stream, once it may be read. */
+/* Time limit for receiving a non-streaming body, counted from when the gateway may read it. */
 #define BODY_MS_MAX 60000
 
 /* A body of this size is never refused for lack of memory. */
 #define TINY_BYTES_MAX ADMISSION_HTTP_CALL_BYTES
 
-/* What a request may take in JSON beyond its size in base64. */
+/* Allowance for JSON syntax, on top of a request's size in base64. */
 #define JSON_OVERHEAD_BYTES (2 * MIB)
 
-/* Of a request stream, on their way to the server. */
+/* Reading a request stream pauses while this many bytes are queued for the gRPC server. */
 #define PENDING_BYTES_MAX (16 * KIB)
 
 /* A sender that falls ADMISSION_STALL_MS behind this rate has stalled. */
@@ -41,7 +41,7 @@ static size_t expected_bytes(const struct gateway__request *request) {
                                         : bytes_max(request);
 }
 
-/* What a stream has passed on does not count, as its client can leave that unread for ever. */
+/* A stream's bytes in `call.out` do not count, as its client can keep them queued indefinitely. */
 static bool is_large(const struct gateway__request *request) {
     bool is_stream = request->body_due_at_ms == UINT64_MAX;
     if (request->handler == gateway__serve_grpc)
@@ -63,7 +63,7 @@ static void update_upload(struct gateway__request *request) {
     if (request->is_body_complete || held > upload->bytes)
         admission_resize(upload, held);
     if (request->is_body_complete) {
-        admission_stop_awaiting(upload); /* it waits for the server */
+        admission_stop_awaiting(upload); /* the request now waits for the server, not the client */
     } else if (request->body_kept_up_at_ms == 0) {
         request->body_kept_up_at_ms = request->gateway->now_ms;
         admission_await_client(upload, request->gateway->now_ms);

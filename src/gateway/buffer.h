@@ -1,4 +1,4 @@
-/* A queue of bytes. All zeros is an empty one, and an empty one holds no memory. */
+/* A queue of bytes. A zeroed buffer is empty, and an empty buffer holds no memory. */
 #ifndef PHALANX_GATEWAY_BUFFER_H
 #define PHALANX_GATEWAY_BUFFER_H
 

@@ -11,7 +11,7 @@
 
 #define STOPPED "etcdserver: server stopped"
 
-/* A connection to the gRPC server. Where a result of nghttp2 is ignored below, it says that the
+/* A connection to the gRPC server. The nghttp2 errors that are ignored below mean that the
  * stream is closed, which on_stream_close() handles. */
 struct gateway__backend {
     LIST_ENTRY(gateway__backend) link;
@@ -27,7 +27,7 @@ static struct gateway__request *request_of(struct gateway__call *call) {
 
 /* ---- Ending ---------------------------------------------------------------------------------- */
 
-/* From here on no callback finds the call. */
+/* Unlinks the call from its stream, so that no later nghttp2 callback can reach the call. */
 static void detach(struct gateway__call *call, bool needs_reset) {
     struct gateway__backend *backend = call->backend;
     gateway__buffer_clear(&call->out);
@@ -192,7 +192,7 @@ static void backend_close(struct gateway__connection *connection) {
     free(backend);
 }
 
-/* NULL: there are no descriptors. */
+/* Returns NULL if the process is out of file descriptors. */
 static struct gateway__backend *backend_new(struct gateway *gateway) {
     static const struct gateway__protocol protocol = {.step = backend_step, .close = backend_close};
     int fd = rpc_server_connect(gateway->config.server);
@@ -219,7 +219,7 @@ static struct gateway__backend *choose_backend(struct gateway *gateway) {
         uint32_t limit =
             nghttp2_session_get_remote_settings(backend->session,
                                                 NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
-        /* Half of it, as the server counts a call for a moment after its end. */
+        /* Use half the limit, because the server still counts a call briefly after it ends. */
         if (backend->call_count <= limit / 2 &&
             nghttp2_session_check_request_allowed(backend->session))
             return backend;
@@ -250,7 +250,7 @@ static int32_t submit(struct gateway__backend *backend, struct gateway__call *ca
     return id;
 }
 
-/* As HTTP/2 counts them. The server takes 8 KiB, and may close the connection over more. */
+/* Counts header bytes as HTTP/2 does. Above 8 KiB, the server may close the connection. */
 static bool has_too_many_bytes(const char *path, const struct gateway__buffer *metadata) {
     size_t bytes = strlen(path) + metadata->len;
     for (struct gateway__field field = {0}; gateway__fields_next(metadata, &field);)

@@ -13,14 +13,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* For a client that sends no request, or reads nothing of a response. */
+/* Timeout for a client that sends no request, or reads nothing of a response. */
 #define IDLE_MS_MAX 75000
 
 /* Closing a socket with unread data resets it, and the client may lose the response. So what the
  * client still sends is dropped for this long. */
 #define LINGER_MS 2000
 
-/* Unsent bytes in the kernel. With megabytes there, a slow reader would look stalled. */
+/* Limit on unsent bytes in the kernel. With megabytes queued, a slow reader would look stalled. */
 #define UNSENT_BYTES_MAX (128 * 1024)
 
 /* ---- Reading and writing --------------------------------------------------------------------- */
@@ -82,7 +82,7 @@ static void connection_free(struct gateway__connection *connection) {
     LIST_REMOVE(connection, link);
     gateway->client_count -= connection->listener != NULL;
     gateway__tls_close(connection->tls);
-    /* close() alone would leave it in the epoll set while the listener holds a duplicate. */
+    /* close() alone would leave the socket in epoll while the listener holds a duplicate. */
     (void)epoll_ctl(gateway->epoll, EPOLL_CTL_DEL, connection->fd, NULL);
     close(connection->fd);
     gateway__buffer_clear(&connection->in);
@@ -149,7 +149,7 @@ void gateway__connection_schedule(struct gateway__connection *connection) {
 }
 
 void gateway__connection_on_events(struct gateway__connection *connection, uint32_t epoll_events) {
-    /* A read of TLS may have waited for room to write. */
+    /* Retry reading on any event: a TLS read may be waiting for a writable socket. */
     connection->is_readable = !connection->has_read_all;
     connection->has_hung_up |= (epoll_events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
     gateway__connection_schedule(connection);
@@ -185,7 +185,7 @@ struct gateway__connection *gateway__connection_new(struct gateway *gateway, int
     return connection;
 }
 
-/* By the first bytes and not by ALPN: some clients offer HTTP/2 and then speak HTTP/1.1. */
+/* Decides by the first bytes, not by ALPN: some clients offer HTTP/2 and then speak HTTP/1.1. */
 static bool choose_protocol(struct gateway__connection *connection) {
     const struct bytes preface = bytes_of_text("PRI * HTTP/2");
     const struct bytes first = gateway__buffer_bytes(&connection->in);
@@ -199,10 +199,10 @@ static bool choose_protocol(struct gateway__connection *connection) {
 }
 
 static void set_option(int fd, int level, int name, int value) {
-    (void)setsockopt(fd, level, name, &value, sizeof value); /* none of them is essential */
+    (void)setsockopt(fd, level, name, &value, sizeof value); /* no option is essential */
 }
 
-/* It stays empty if the client is gone. */
+/* Sets `connection->host`, which stays empty if the client has disconnected. */
 static void find_host(struct gateway__connection *connection) {
     struct sockaddr_storage address;
     socklen_t len = sizeof address;

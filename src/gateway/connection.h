@@ -26,29 +26,29 @@ struct gateway__connection {
     struct gateway__task task;
     LIST_ENTRY(gateway__connection) link;
     struct gateway *gateway;
-    const struct gateway_listener_config *listener; /* NULL: the gateway has connected */
+    const struct gateway_listener_config *listener; /* NULL for an outgoing connection */
     char host[INET6_ADDRSTRLEN];                    /* the client's address */
     admission_client client;
     int fd;
     struct ssl_st *tls; /* or NULL */
 
-    const struct gateway__protocol *protocol; /* NULL: it is being closed */
-    void *state;                              /* the protocol's */
+    const struct gateway__protocol *protocol; /* NULL: the connection is closing */
+    void *state;                              /* owned by the protocol */
     LIST_HEAD(, gateway__request) requests;
     struct gateway__buffer in;
     struct gateway__buffer out;
 
-    uint64_t active_at_ms; /* when it last sent something, or had nothing to send for a request */
-    uint64_t heard_at_ms;  /* when it last received something */
+    uint64_t active_at_ms; /* when data was last sent, or a request had nothing to send */
+    uint64_t heard_at_ms;  /* when data was last received */
     bool is_readable;
     bool has_hung_up;  /* the other side sends no more */
-    bool has_read_all; /* and `in` has received all that it sent */
-    bool is_draining;  /* it takes no further requests */
+    bool has_read_all; /* the other side has hung up, and all its data was read into `in` */
+    bool is_draining;  /* no further requests are accepted */
     bool is_shut_down; /* this side sends no more */
-    bool is_broken;    /* its next run frees it */
+    bool is_broken;    /* the connection is freed when its task next runs */
 };
 
-/* Both take the descriptor. A failure shows as a connection that closes. */
+/* Both functions take ownership of `fd`. On failure, the connection is closed. */
 void gateway__connection_accept(struct gateway_listener *listener, int fd, bool has_tls);
 struct gateway__connection *gateway__connection_new(struct gateway *gateway, int fd,
                                                     const struct gateway__protocol *protocol,
@@ -57,9 +57,9 @@ struct gateway__connection *gateway__connection_new(struct gateway *gateway, int
 void gateway__connection_schedule(struct gateway__connection *connection);
 void gateway__connection_on_events(struct gateway__connection *connection, uint32_t epoll_events);
 void gateway__connection_check_timeouts(struct gateway__connection *connection);
-/* Close it when its requests have ended. */
+/* Close the connection when its requests have ended. */
 void gateway__connection_drain(struct gateway__connection *connection);
-/* Close it with its next run, whatever is unsent. */
+/* Close the connection when its task next runs, discarding unsent data. */
 void gateway__connection_break(struct gateway__connection *connection);
 
 /* Close the protocol, and continue with another. The requests stay. */

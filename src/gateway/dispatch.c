@@ -1,4 +1,4 @@
-/* Chooses a request's handler by its path and its listener, and serves the pages that need none. */
+/* Chooses a request's handler by its path and its listener, and serves the simple pages. */
 #include "gateway/request.h"
 #include "gateway/routes.h"
 #include "rpc/server/server.h"
@@ -10,7 +10,7 @@
 #include <strings.h>
 #include <sys/resource.h>
 
-/* The page for Prometheus, about. */
+/* Approximate size of the /metrics page. */
 #define METRICS_BYTES (256 * KIB)
 
 /* ---- Browsers -------------------------------------------------------------------------------- */
@@ -22,7 +22,7 @@ static const char *authority_of(const struct gateway__request *request) {
     return authority != NULL ? authority : "";
 }
 
-/* Without the port and the brackets. */
+/* Copies the request's host name, without the port and IPv6 brackets. */
 static void copy_host(const struct gateway__request *request, char host[ADDRESS_BYTES_MAX]) {
     const char *authority = authority_of(request);
     bool has_brackets = authority[0] == '[';
@@ -40,7 +40,7 @@ static bool is_listed(const char *list, const char *name) {
     return false;
 }
 
-/* Against DNS rebinding, which TLS prevents by itself. */
+/* Protects against DNS rebinding. TLS prevents that attack, so TLS connections are not checked. */
 static bool has_allowed_host(const struct gateway__request *request) {
     const char *hosts = request->connection->listener->hosts;
     char host[ADDRESS_BYTES_MAX];
@@ -182,13 +182,13 @@ static void parse_target(struct gateway__request *request) {
     gateway__fields_add_query(&request->query, query);
 }
 
-/* The request was counted when its first header arrived, without a look at the limit. */
+/* Checks the request against the memory limit. Its first header charged it without a check. */
 static bool has_memory(struct gateway__request *request) {
     admission_release(&request->own_memory);
     if (admission_reserve(&request->own_memory, ADMISSION_HTTP_CALL_BYTES,
                           request->gateway->now_ms))
         return true;
-    admission_resize(&request->own_memory, ADMISSION_HTTP_CALL_BYTES); /* until it is reset */
+    admission_resize(&request->own_memory, ADMISSION_HTTP_CALL_BYTES); /* held until the reset */
     admission_count_refusal(request->gateway->admission, ADMISSION_HTTP_CALLS);
     return false;
 }

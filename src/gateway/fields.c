@@ -67,7 +67,7 @@ size_t gateway__fields_count(const struct gateway__buffer *fields, const char *n
     return count;
 }
 
-/* The byte that `text` begins to encode; 0: none. */
+/* Decodes the %XX escape at the start of `text`. Returns 0 if there is none. */
 static char escaped_byte(const char *text) {
     if (text[0] != '%' || !isxdigit((uint8_t)text[1]) || !isxdigit((uint8_t)text[2]))
         return 0;

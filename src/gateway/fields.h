@@ -1,5 +1,5 @@
 /* Headers, trailers or query parameters, kept in a buffer as names and values that each end with a
- * zero. Header names are in lower case, and those of HTTP/2 stand for the first line of HTTP/1.1:
+ * NUL. Header names are in lower case. HTTP/2 pseudo-headers represent the HTTP/1.1 request line:
  * ":method", ":path". */
 #ifndef PHALANX_GATEWAY_FIELDS_H
 #define PHALANX_GATEWAY_FIELDS_H
@@ -13,24 +13,24 @@ struct gateway__field {
 
 void gateway__fields_add(struct gateway__buffer *fields, const char *name, const char *value);
 void gateway__fields_add_number(struct gateway__buffer *fields, const char *name, uint64_t value);
-/* In base64, as gRPC wants it of names that end with "-bin". */
+/* Add the value in base64, which gRPC requires for names that end with "-bin". */
 void gateway__fields_add_binary(struct gateway__buffer *fields, const char *name,
                                 struct bytes value);
 /* Add the parameters of "a=1&b", decoded. Overwrites `query`. */
 void gateway__fields_add_query(struct gateway__buffer *fields, char *query);
 
-/* Advance `field`, which begins as all zeros. False: it was the last. */
+/* Advance `field`, which starts zeroed. Returns false if there are no more fields. */
 bool gateway__fields_next(const struct gateway__buffer *fields, struct gateway__field *field);
 /* The first value of this name, or NULL. */
 const char *gateway__fields_find(const struct gateway__buffer *fields, const char *name);
-/* How many have this name and this value; NULL: any value. */
+/* Count the fields with this name and value. A NULL `value` matches any value. */
 size_t gateway__fields_count(const struct gateway__buffer *fields, const char *name,
                              const char *value);
 
 /* Replace each %XX but %00 by its byte, in place. */
 void gateway__percent_decode(char *text);
 
-/* What follows `prefix` in `text`. NULL: it begins otherwise, or is NULL. */
+/* Returns the rest of `text` after `prefix`, or NULL if `text` is NULL or lacks the prefix. */
 const char *gateway__after(const char *text, const char *prefix);
 
 #endif

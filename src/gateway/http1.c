@@ -13,12 +13,12 @@
 struct http1 {
     llhttp_t parser;
     struct gateway__connection *connection;
-    struct gateway__request *request; /* NULL: between two */
-    bool is_parsed;                   /* to its end; the next one waits for the response */
-    bool is_last;                     /* on this connection */
-    bool is_in_chunk;                 /* of the response */
+    struct gateway__request *request; /* NULL between requests */
+    bool is_parsed;                   /* `request` is fully parsed; the next awaits its response */
+    bool is_last;                     /* the connection closes after this request */
+    bool is_in_chunk;                 /* a response chunk is partly written */
     bool has_request_line;
-    bool is_after_cr; /* in that line */
+    bool is_after_cr; /* the previous byte of the request line was a CR */
 };
 
 static struct gateway__request *request_of(const llhttp_t *parser) {
@@ -42,8 +42,8 @@ static int put_head(llhttp_t *parser, struct bytes part) {
                : 0;
 }
 
-/* Headers may end their lines without CR, chunks may not. on_value() and on_head_end() refuse what
- * else the older switch lets through. */
+/* Header lines may end without CR; chunk lines may not. Before llhttp 9, the option also accepts
+ * other malformed input, which on_value() and on_head_end() reject. */
 static void allow_bare_line_feeds(llhttp_t *parser, bool is_allowed) {
 #if LLHTTP_VERSION_MAJOR < 9
     llhttp_set_lenient_headers(parser, is_allowed);
@@ -59,7 +59,7 @@ static int on_begin(llhttp_t *parser) {
     return put_head(parser, bytes_of(":path", sizeof ":path"));
 }
 
-/* "Transfer-Encoding : chunked" could be the body's length to a proxy that is less strict. */
+/* Rejects spaces in names, because a lenient proxy might honor "Transfer-Encoding : chunked". */
 static int on_name(llhttp_t *parser, const char *data, size_t len) {
     int result = 0;
     for (size_t i = 0; i < len && result == 0; i++) {
@@ -90,7 +90,7 @@ static bool has_header(const struct gateway__request *request, const char *name,
     return found != NULL && strcasecmp(found, value) == 0;
 }
 
-/* What a proxy takes for one request must not be two here. */
+/* Prevents request smuggling: a proxy and this parser must agree on where a request ends. */
 static bool has_ambiguous_length(const llhttp_t *parser) {
     const struct gateway__request *request = request_of(parser);
     size_t lengths = gateway__fields_count(&request->headers, "content-length", NULL);

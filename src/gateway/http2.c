@@ -1,5 +1,5 @@
-/* HTTP/2 towards clients, by nghttp2: each stream is a request. Where a result of nghttp2 is
- * ignored, it says that the stream is closed, which on_stream_close() handles. */
+/* Serves HTTP/2 clients with nghttp2: each stream is a request. The nghttp2 errors that are
+ * ignored here mean that the stream is closed, which on_stream_close() handles. */
 #include "gateway/request.h"
 #include "gateway/session.h"
 
@@ -7,7 +7,7 @@
 
 #define STREAMS_MAX 4096
 
-/* What a client may send ahead: while its body may have to wait for memory, and later. */
+/* Stream windows: small while a body may still have to wait for memory, and wide afterwards. */
 #define WINDOW_BYTES (64 * KIB)
 #define WIDE_WINDOW_BYTES (256 * KIB)
 
@@ -135,7 +135,7 @@ static void send_head(nghttp2_session *session, struct gateway__request *request
 
 /* ---- The protocol ---------------------------------------------------------------------------- */
 
-/* A body that has come this far has its memory, or the server is reading it. */
+/* Renews the window, and widens it once the body must have its memory or be read by the server. */
 static void ask_for_more(nghttp2_session *session, struct gateway__request *request) {
     (void)nghttp2_session_consume_stream(session, request->stream_id, request->unconsumed_bytes);
     request->consumed_bytes += request->unconsumed_bytes;
@@ -147,7 +147,7 @@ static void ask_for_more(nghttp2_session *session, struct gateway__request *requ
 
 static void update(struct gateway__request *request) {
     nghttp2_session *session = ((struct http2 *)request->connection->state)->session;
-    if (request->is_aborted) { /* freed now: the reset may never leave */
+    if (request->is_aborted) { /* free the request now: RST_STREAM may never be sent */
         (void)nghttp2_submit_rst_stream(session, 0, request->stream_id, NGHTTP2_ENHANCE_YOUR_CALM);
         (void)on_stream_close(session, request->stream_id, 0, NULL);
         return;

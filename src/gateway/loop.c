@@ -11,19 +11,19 @@
 
 #define EVENTS_MAX 256
 
-/* Between two looks at the sockets. */
+/* Limit on the tasks that run between two polls of the sockets. */
 #define TASKS_MAX 256
 
 #define SWEEP_MS 500
 
-/* How long a stop waits for responses to leave. */
+/* How long shutdown waits for responses to be sent. */
 #define STOP_MS_MAX 1000
 
-/* At a stop, a connection stays open so long after its last response. Its client may have sent the
- * next request already. */
+/* During shutdown, a connection stays open this long after its last response, because its client
+ * may already have sent the next request. */
 #define GRACE_MS 250
 
-/* How often responses that wait for memory try again, and a stop looks at the connections. */
+/* Polling interval while requests wait for memory, and during shutdown. */
 #define RETRY_MS 10
 
 /* ---- Tasks ----------------------------------------------------------------------------------- */
@@ -58,7 +58,7 @@ struct gateway__arrival {
 };
 
 static void wake(struct gateway *gateway) {
-    (void)eventfd_write(gateway->wake, 1); /* fails only if it is readable already */
+    (void)eventfd_write(gateway->wake, 1); /* fails only if a wakeup is already pending */
 }
 
 void gateway_take(void *context, int fd, bool has_tls) {
@@ -76,7 +76,7 @@ void gateway_take(void *context, int fd, bool has_tls) {
     pthread_mutex_unlock(&gateway->lock);
 }
 
-/* True: the gateway is to stop. */
+/* Returns true if the gateway must stop. */
 static bool accept_arrivals(struct gateway *gateway) {
     pthread_mutex_lock(&gateway->lock);
     struct gateway__arrival *next = STAILQ_FIRST(&gateway->arrivals);
@@ -136,7 +136,7 @@ static void run_once(struct gateway *gateway) {
         if (events[i].data.ptr != NULL)
             gateway__connection_on_events(events[i].data.ptr, events[i].events);
         else
-            (void)eventfd_read(gateway->wake, &wakes); /* it only ends the wait */
+            (void)eventfd_read(gateway->wake, &wakes); /* the counter's value is not needed */
     }
     run_tasks(gateway);
     if (gateway->now_ms >= gateway->sweep_at_ms)

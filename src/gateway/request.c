@@ -86,7 +86,7 @@ static void abort_request(struct gateway__request *request) {
 void gateway__request_check_timeout(struct gateway__request *request) {
     if (gateway__body_is_overdue(request))
         abort_request(request);
-    /* The delay may be this thread's: look again when the connection has had its turn. */
+    /* This thread may have caused the delay, so check again after the connection's task has run. */
     if (request->connection->task.is_scheduled && request->stream_id == 0)
         return;
     if (admission_take_eviction(&request->upload_memory, request->gateway->now_ms))

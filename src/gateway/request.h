@@ -14,15 +14,15 @@
 #define GATEWAY__GRPC "application/grpc"
 #define GATEWAY__TOO_MANY "etcdserver: too many requests"
 
-/* Of a request's path and headers together. */
+/* Limit on the combined size of a request's path and headers. */
 #define GATEWAY__HEAD_BYTES_MAX (16 * KIB)
 
 struct gateway__response {
-    int status; /* 0: there is none yet */
+    int status; /* 0: there is no response yet */
     struct gateway__buffer headers;
-    struct gateway__buffer body; /* of a JSON stream: one message at a time */
+    struct gateway__buffer body; /* holds one message at a time for a JSON stream */
     struct gateway__buffer trailers;
-    bool is_stream;   /* its length is not known */
+    bool is_stream;   /* the body's length is not known in advance */
     bool is_complete; /* nothing is added any more */
     bool has_begun;   /* the protocol has sent the headers */
 };
@@ -34,10 +34,10 @@ struct gateway__request {
     struct gateway__connection *connection;
     int32_t stream_id;       /* HTTP/2; otherwise 0 */
     size_t unconsumed_bytes; /* HTTP/2: received, and not yet returned to the client's window */
-    size_t consumed_bytes;   /* HTTP/2: returned to it */
+    size_t consumed_bytes;   /* HTTP/2: already returned to the client's window */
     bool is_websocket;
     bool is_tunnel;  /* the debug server responds */
-    bool is_aborted; /* the protocol has to end it with an error */
+    bool is_aborted; /* the protocol must end the request with an error */
 
     struct gateway__buffer headers;
     char *path; /* decoded, without the query; NULL until the headers are complete */
@@ -45,8 +45,8 @@ struct gateway__request {
     struct gateway__buffer body;
     bool is_body_complete;
     uint64_t body_due_at_ms;     /* UINT64_MAX: the body is a stream */
-    size_t announced_bytes;      /* of the body, or of a stream's present message; 0: not known */
-    uint64_t body_kept_up_at_ms; /* of a large body: until when it has arrived fast enough */
+    size_t announced_bytes;      /* size of the body or current stream message; 0: unknown */
+    uint64_t body_kept_up_at_ms; /* a large body met the minimum rate up to this time */
 
     /* Runs after each change, until the response is complete. */
     void (*handler)(struct gateway__request *request);
@@ -62,9 +62,9 @@ struct gateway__request {
     const char *method_path;
     struct rpc_json_method method;
     struct gateway__splitter splitter;
-    struct rpc_json_printer *printer; /* of a large message; else NULL, and these are empty: */
-    struct gateway__buffer printed;   /* that message */
-    struct gateway__buffer text;      /* of a stream's message, until it is complete */
+    struct rpc_json_printer *printer; /* prints a large message; if NULL, both buffers are empty */
+    struct gateway__buffer printed;   /* the message being printed */
+    struct gateway__buffer text;      /* collects a stream message's JSON until it is complete */
     /* health.c */
     size_t next_check;
     bool has_failed_check;
@@ -73,41 +73,41 @@ struct gateway__request {
 /* ---- For protocols --------------------------------------------------------------------------- */
 
 struct gateway__request *gateway__request_new(struct gateway__connection *connection);
-/* Cancels its call. */
+/* Also cancels the request's gRPC call. */
 void gateway__request_free(struct gateway__request *request);
 
 /* The headers are complete: choose the handler, or refuse the request. */
 void gateway__dispatch(struct gateway__request *request);
 
-/* False: the server is behind or has no memory for it yet, and the client should wait. */
+/* Returns false if the client must wait: the server is behind, or the body is awaiting memory. */
 bool gateway__request_wants_body(const struct gateway__request *request);
 void gateway__request_put_body(struct gateway__request *request, struct bytes data);
 void gateway__request_end_body(struct gateway__request *request);
-/* Some of the response's body was taken. */
+/* Call this after taking bytes from `response.body`. */
 void gateway__request_on_sent(struct gateway__request *request);
 
 /* ---- For the loop ---------------------------------------------------------------------------- */
 
 void gateway__request_schedule(struct gateway__request *request);
-/* Ends it if its body is overdue, or its memory was taken away. */
+/* Ends the request if its body is overdue or its memory reservation was evicted. */
 void gateway__request_check_timeout(struct gateway__request *request);
 
 /* ---- body.c, for request.c ------------------------------------------------------------------- */
 
 void gateway__body_begin(struct gateway__request *request);
-/* After each change of `body` or `call.out`. */
+/* Updates the memory accounting. Call this after each change of `body` or `call.out`. */
 void gateway__body_charge(struct gateway__request *request);
-/* The time that it waits for memory does not count. */
+/* Time spent waiting for memory does not count toward the body's deadline. */
 bool gateway__body_is_overdue(struct gateway__request *request);
 void gateway__body_evict(struct gateway__request *request);
 
 /* ---- For handlers ---------------------------------------------------------------------------- */
 
-/* Whether the request has this memory. If not, it waits and is scheduled once it has; asking again
- * keeps its place, its class and its size. */
+/* Returns true if the memory is reserved. Otherwise the request waits, and is scheduled once the
+ * memory is granted. A repeated call keeps the original queue position, class and size. */
 bool gateway__reserve(struct gateway__request *request, struct admission_reservation *memory,
                       enum admission_class class, size_t bytes);
-/* The response has text that its client has to read. */
+/* Marks the response's memory as waiting for the client to read. */
 void gateway__await_reader(struct gateway__request *request);
 
 /* `name` is in lower case. NULL: there is no such header. */
@@ -120,7 +120,7 @@ void gateway__respond_text(struct gateway__request *request, int status, const c
 /* {"code":5,"message":"..."} with the status that belongs to the code. */
 void gateway__respond_error(struct gateway__request *request, enum rpc_code code,
                             const char *message);
-/* Add the same object to the response's body. */
+/* Append the JSON object of gateway__respond_error() to the response's body. */
 void gateway__put_error(struct gateway__request *request, enum rpc_code code, const char *message);
 /* The body follows until `response.is_complete`. */
 void gateway__begin_stream(struct gateway__request *request, int status, const char *type);
@@ -128,12 +128,12 @@ void gateway__begin_stream(struct gateway__request *request, int status, const c
 /* ---- The handlers ---------------------------------------------------------------------------- */
 
 void gateway__serve_method(struct gateway__request *request);
-/* Frees what that handler holds. */
+/* Frees the printer and buffers that gateway__serve_method() holds. */
 void gateway__stop_printing(struct gateway__request *request);
 void gateway__serve_grpc(struct gateway__request *request);
 void gateway__serve_health(struct gateway__request *request);
 void gateway__serve_checks(struct gateway__request *request);
-/* Whether it is /livez, /readyz, or one of their checks. */
+/* Whether `path` is /livez, /readyz, or one of their checks. */
 bool gateway__has_check(const char *path);
 
 #endif

@@ -8,7 +8,7 @@
 
 struct gateway__session_config {
     bool is_server;
-    uint32_t window_bytes; /* of each stream; the owner renews it */
+    uint32_t window_bytes; /* initial window of each stream; the session's owner renews it */
     uint32_t streams_max;
     void *context;
     nghttp2_on_begin_headers_callback on_begin_headers;

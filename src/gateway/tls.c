@@ -40,7 +40,7 @@ SSL *gateway__tls_accept(struct gateway_listener_config *listener, int fd) {
 
 void gateway__tls_close(SSL *tls) {
     if (tls != NULL && SSL_is_init_finished(tls))
-        (void)SSL_shutdown(tls); /* a client that does not read misses the notice */
+        (void)SSL_shutdown(tls); /* a client that does not read misses the close_notify */
     SSL_free(tls);
 }
 

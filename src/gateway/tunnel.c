@@ -1,5 +1,5 @@
-/* Passes one HTTP/1.1 request to the debug server, and its response back until that closes the
- * connection. The state of each of the two connections is the other one, or NULL after its end. */
+/* Forwards one HTTP/1.1 request to the debug server, and relays the response until the server
+ * disconnects. Each connection's `state` is the other connection, or NULL once that has closed. */
 #include "gateway/request.h"
 
 #include <errno.h>
@@ -30,7 +30,7 @@ static void close_side(struct gateway__connection *connection) {
     gateway__connection_schedule(other);
 }
 
-/* -1: it has failed already. */
+/* Starts a non-blocking connect. Returns the socket, or -1 on an immediate failure. */
 static int connect_to(uint16_t port) {
     const struct sockaddr_in address = {.sin_family = AF_INET,
                                         .sin_port = htons(port),

@@ -15,7 +15,7 @@
 /* Each command removes as many compacted versions as it adds, so compaction keeps up with any load.
  * It removes more while a member runs 2.0, or if disk space is short. */
 #define SWEEP_STEPS_MIN 4
-#define SWEEP_STEPS_IDLE 1000 /* of a command that does nothing else */
+#define SWEEP_STEPS_IDLE 1000 /* steps for a command that only sweeps */
 
 /* The approximate size of an entry in the log, besides its payload. */
 #define ENTRY_OVERHEAD_BYTES 64
@@ -249,7 +249,7 @@ static enum status apply_effect(struct kv_machine *m, const struct raft_entry *e
 
 static void finish(struct kv_machine *m, const struct raft_entry *entry,
                    struct kv_response *response) {
-    if (response->revision == 0) /* a retry gets the revision of the first time */
+    if (response->revision == 0) /* a retry keeps the revision of the original request */
         response->revision = m->meta.revision;
     response->term = entry->term;
     response->index = entry->index;

@@ -1,4 +1,4 @@
-/* A key in memory of its own, at which a walk continues after the state was flushed. */
+/* An owned copy of the key at which a scan resumes after the state was flushed. */
 #ifndef PHALANX_KV_BOOKMARK_H
 #define PHALANX_KV_BOOKMARK_H
 

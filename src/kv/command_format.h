@@ -1,4 +1,4 @@
-/* Writes as log entries, and the formats of those. Part of kv.h. */
+/* The encoding of writes as log entries, and the versions of that encoding. Part of kv.h. */
 #ifndef PHALANX_KV_COMMAND_FORMAT_H
 #define PHALANX_KV_COMMAND_FORMAT_H
 
@@ -15,21 +15,21 @@
 /* A command is what a log entry carries: versioned, at most ENTRY_BYTES_MAX, with the leader's
  * logged time inside. Ask for the size first, then encode into memory of that size. */
 size_t kv_command_size(const struct kv_request *request);
-/* The format that a reader of the command has to know. Members of the version before know one that
- * is lower: what needs more has to wait until all are upgraded. */
+/* The format that a member must support to read the command. A command that needs a newer format
+ * than some member supports has to wait until all members are upgraded. */
 unsigned kv_command_format(const struct kv_request *request);
-/* The newest format that a member of this version knows, "2.0.0" for example. Empty: of this
- * one. */
+/* The newest format that a member running `version` ("2.0.0", for example) supports. An empty
+ * string means the version of this build. */
 unsigned kv_format_of_version(const char *version);
 /* kv_request_is_freeing() of an entry's command. */
 bool kv_command_is_freeing(struct bytes payload);
-/* Its request's `wall_at_ms`. */
+/* The `wall_at_ms` of the command's request. */
 uint64_t kv_command_wall_at_ms(struct bytes payload);
-/* The origin of its revision, borrowed from the payload. An older command may lack any part. */
+/* The command's origin, borrowed from the payload. An older command may lack any field. */
 struct kv_origin kv_command_origin(struct bytes payload);
-/* Whether it sets a setting of the cluster. */
+/* Whether the command changes a cluster setting. */
 bool kv_command_is_setting(struct bytes payload);
-/* Whether it changes users or roles, or switches authentication. */
+/* Whether the command changes users or roles, or turns authentication on or off. */
 bool kv_command_is_auth_change(struct bytes payload);
 void kv_command_encode(const struct kv_request *request, uint64_t logged_ms, uint8_t *data,
                        size_t size);

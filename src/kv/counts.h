@@ -17,7 +17,7 @@ struct kv_count {
     uint8_t bounds[2 * KEY_BYTES_MAX]; /* the span's key, then its end */
 };
 
-/* Sets the span. False: it is too long to keep. */
+/* Sets the span. Returns false if the span is too long to store or has an empty end. */
 bool kv__count_set_span(struct kv_count *count, struct kv_span span);
 struct kv_span kv__count_span(const struct kv_count *count);
 

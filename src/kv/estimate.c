@@ -1,4 +1,4 @@
-/* The work that a write would take on the current state, found with a bounded look at its keys. */
+/* Estimates the work of a write on the current state, by a bounded scan of its keys. */
 #include "kv/lease.h"
 #include "kv/range.h"
 #include "kv/txn.h"
@@ -9,7 +9,7 @@
 
 struct estimate {
     struct kv_machine *m;
-    size_t change_work; /* beyond that of finding the keys */
+    size_t change_work; /* excludes the work of finding the keys */
 };
 
 static enum status add_change(void *context, struct bytes key) {
@@ -30,7 +30,7 @@ static enum status add_nothing(void *context, const struct kv_item *item) {
 
 static enum status walk(struct estimate *estimate, struct kv_range range, kv_item_visit *visit) {
     struct kv_machine *m = estimate->m;
-    if (range.revision > m->meta.revision) /* it may exist by then */
+    if (range.revision > m->meta.revision) /* the revision may exist when the write is applied */
         range.revision = 0;
     int64_t revision = kv__range_revision(m, &range);
     struct kv_walk keys = {.span = range.span,
@@ -67,7 +67,7 @@ static enum status add_op(struct estimate *estimate, const struct kv_op *op) {
     return STATUS_CORRUPT;
 }
 
-/* Both branches count, as the compares may have another result by the time it is applied. */
+/* Both branches count, as the compares may have another result when the transaction is applied. */
 static enum status add_txn(struct estimate *estimate, const struct kv_txn *txn) {
     enum status status = STATUS_OK;
     for (size_t i = 0; i < txn->compare_count && status == STATUS_OK; i++) {
@@ -106,7 +106,7 @@ static void count_range(void *count, const struct kv_span *span) {
     *(size_t *)count += span->end.len > 0;
 }
 
-/* Any range may cover all those keys. Visited as a read, a transaction shows all its spans. */
+/* Any range may cover all keys of the unapplied entries. KV_READ_TXN makes every span visited. */
 size_t kv_request_unseen_work(const struct kv_request *request, size_t entry_count,
                               size_t payload_bytes, size_t work) {
     const struct kv_request read = {.operation = KV_READ_TXN, .txn = request->txn};

@@ -12,8 +12,8 @@
 enum kv_inspection_kind {
     KV_INSPECT_USAGE,
     KV_INSPECT_LOCKS,
-    KV_INSPECT_LEASES,   /* all of them: the prefix is empty */
-    KV_INSPECT_VERSIONS, /* of one key: the prefix is that key */
+    KV_INSPECT_LEASES,   /* all leases: the prefix is empty */
+    KV_INSPECT_VERSIONS, /* the versions of one key: the prefix is that key */
     KV_INSPECT_READABLE, /* the keys that the caller may read; a login is enough */
 };
 
@@ -31,7 +31,7 @@ struct kv_request kv_inspection_request(struct kv_inspection *inspection, bool i
 
 /* ---- Usage ----------------------------------------------------------------------------------- */
 
-/* Of a key, or of several. Bytes are those of keys and values, without the store's overhead. */
+/* Usage of one or more keys. Byte counts cover keys and values, without the store's overhead. */
 struct kv_usage {
     struct bytes name;
     bool is_name_cut; /* the key is longer than KEY_BYTES_MAX */
@@ -44,7 +44,7 @@ struct kv_usage {
 };
 
 /* A key's folder ends at the first slash after the prefix. A slash that directly follows the prefix
- * ends none, so /a/b is in the folder /a/. */
+ * is skipped, so with an empty prefix /a/b is in the folder /a/. */
 struct kv_usage_report {
     struct kv_usage total;    /* the sum of `folders`, `unlisted` and `direct` */
     struct kv_usage unlisted; /* the folders beyond the limit */
@@ -63,12 +63,12 @@ struct kv_author {
     uint64_t at_ms; /* since 1970; 0: unknown */
     struct bytes user;
     struct bytes address;
-    const char *cause; /* of versions only */
+    const char *cause; /* used only when listing versions */
 };
 
 /* One version of a key. */
 struct kv_revision {
-    struct kv_item item; /* of a deletion: only its key and mod_revision */
+    struct kv_item item; /* a deletion has only `key` and `mod_revision` */
     bool is_deletion;
     struct kv_author author;
 };
@@ -88,9 +88,9 @@ struct kv_lease_use {
 /* A key in the queue of a lock. */
 struct kv_contender {
     struct bytes key;
-    struct bytes value;      /* its beginning */
-    int64_t revision;        /* that created the key */
-    struct kv_author author; /* of that revision */
+    struct bytes value;      /* the first bytes of the value */
+    int64_t revision;        /* the revision that created the key */
+    struct kv_author author; /* who created the key */
     struct kv_lease_ttl lease;
 };
 
@@ -98,7 +98,7 @@ struct kv_contender {
  * under NAME/ holds a queue's lock, even if it has another form: it blocks the others. */
 struct kv_lock {
     struct bytes name;
-    uint64_t held_at_ms; /* when the holder got it, since 1970; 0: unknown */
+    uint64_t held_at_ms; /* Unix time at which the holder acquired the lock; 0: unknown */
     bool is_single;
     bool is_held_longer; /* acquired before `held_at_ms`; the exact time is compacted */
     uint64_t waiter_count;
@@ -109,7 +109,7 @@ struct kv_lock {
 /* Whether the key holds a lock or waits for one, under a lease. */
 bool kv_item_is_lock(const struct kv_item *item);
 
-/* ---- Running one ----------------------------------------------------------------------------- */
+/* ---- Running an inspection ------------------------------------------------------------------- */
 
 /* The result. The fields of other kinds are empty. */
 struct kv_inspected {

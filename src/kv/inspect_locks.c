@@ -62,21 +62,21 @@ static enum status find_lock(void *context, const struct kv_item *item) {
     return status;
 }
 
-/* ---- The queue of one ------------------------------------------------------------------------ */
+/* ---- The queue of one lock ------------------------------------------------------------------- */
 
 struct position {
     int64_t created;
-    struct kv_place place; /* of the key's current version */
-    bool is_waiter;        /* a key of this very lock, or one that never expires */
+    struct kv_place place; /* locates the key's current version */
+    bool is_waiter;        /* the key belongs to this lock itself, or never expires */
 };
 
 struct queue {
     struct kv_walk walk;
     size_t folder_bytes;
     bool has_session; /* a key of this lock has a lease */
-    bool has_data;    /* a key is of no lock */
+    bool has_data;    /* some key is not a lock key */
     struct position oldest;
-    struct position first[WAITERS_MAX + 2]; /* the waiters in order, and one to drop */
+    struct position first[WAITERS_MAX + 2]; /* the oldest waiters in order, plus a spare slot */
     size_t first_count;
     uint64_t count;
 };
@@ -127,14 +127,14 @@ static enum status read_contender(struct kv_inspector *in, const struct position
     return status;
 }
 
-/* ---- When the holder got it ------------------------------------------------------------------ */
+/* ---- When the lock was acquired -------------------------------------------------------------- */
 
 /* The holder got the lock when it queued, or when the last older key was deleted. */
 struct handover {
     struct kv_inspector *in;
-    int64_t queued;   /* revisions: that created the holder's key, */
-    int64_t deletion; /* that deleted the key being walked after the visited version, */
-    int64_t held;     /* and the result so far */
+    int64_t queued;   /* the revision that created the holder's key */
+    int64_t deletion; /* the revision that deleted the visited key after the visited version */
+    int64_t held;     /* the revision at which the lock was acquired, as known so far */
 };
 
 static enum status note_release(void *context, const struct kv_version *version) {
@@ -176,9 +176,9 @@ static enum status date_lock(struct kv_inspector *in, const struct kv_span *span
     return status;
 }
 
-/* ---- All of them ----------------------------------------------------------------------------- */
+/* ---- All locks ------------------------------------------------------------------------------- */
 
-/* Its queue stays empty if the keys are data whose names happen to look like leases. */
+/* Leaves the lock's queue empty if the keys are data whose names happen to look like lease IDs. */
 static enum status read_lock(struct kv_inspector *in, struct kv_lock *lock) {
     struct arena *memory = &in->m->results;
     const struct bytes prefix =

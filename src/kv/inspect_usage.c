@@ -94,7 +94,7 @@ static enum status count_version(void *context, const struct kv_version *version
     return STATUS_OK;
 }
 
-/* The index alone has the size of a key without history. */
+/* For a key without history, the size comes from the index and no version is read. */
 static enum status measure(struct kv_inspector *in, size_t key_bytes, const struct kv_entry *entry,
                            struct kv_usage *key) {
     const struct kv_meta *meta = &in->m->meta;

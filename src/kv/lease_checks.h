@@ -1,4 +1,4 @@
-/* How far the keys of large leases are known to be permitted.
+/* Caches the progress of permission checks on the keys of large leases.
  *
  * To use a lease, a user needs the permission for all its keys. They are stored in the order in
  * which they were attached, so a check continues where the last one with the same permissions
@@ -13,7 +13,7 @@
 struct kv_place kv__lease_checked_until(struct kv_machine *m, int64_t lease,
                                         const struct kv_span_set *permitted);
 
-/* Remembers such a place, if there is memory for it. */
+/* Records that the keys attached before `until` are permitted. Does nothing if out of memory. */
 void kv__lease_note_checked(struct kv_machine *m, int64_t lease,
                             const struct kv_span_set *permitted, struct kv_place until);
 

@@ -17,7 +17,7 @@
 
 /* ---- Data of another store ----------------------------------------------------------------- */
 
-/* One change of a key. Of a delete, the item has only its key and modification revision. */
+/* One change of a key. For a delete, the item has only its key and modification revision. */
 struct kv_loaded_version {
     struct kv_item item;
     uint32_t sub; /* position among the changes of its revision */
@@ -49,14 +49,14 @@ MUST_USE enum status kv_load_auth(struct kv_machine *m, bool is_enabled, int64_t
 MUST_USE enum status kv_load_run(struct kv_machine *m, const struct kv_request *request,
                                  struct kv_response *ret_response);
 
-/* Replace `item` by the next key after it, at the newest revision. Begin with zeros. It is borrowed
+/* Advance `item`, which starts zeroed, to the next key at the newest revision. The item is borrowed
  * until the machine changes. STATUS_NOT_FOUND: there is no further key. */
 MUST_USE enum status kv_load_next_item(struct kv_machine *m, struct kv_item *item);
 
 /* ---- Where the history continues ----------------------------------------------------------- */
 
-/* Set the revision, which no version may exceed, and compact at `compact_revision` unless that has
- * happened. */
+/* Set the revision, which no version may exceed, and compact at `compact_revision` unless the
+ * history is already compacted that far. */
 MUST_USE enum status kv_load_revision(struct kv_machine *m, int64_t revision,
                                       int64_t compact_revision);
 

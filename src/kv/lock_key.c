@@ -43,7 +43,7 @@ enum kv_lock_form kv__lock_form(struct bytes key, int64_t lease, uint64_t value_
 
 /* ---- Records --------------------------------------------------------------------------------- */
 
-/* STATUS_NOT_FOUND: there is none yet. `ret_name` is set in any case. */
+/* STATUS_NOT_FOUND: the key has no origin record. `ret_name` is set in any case. */
 static enum status find_record(struct kv_machine *m, struct bytes key, int64_t create_revision,
                                struct kv_internal_key *ret_name, struct bytes *ret_record) {
     uint64_t revision = htobe64((uint64_t)create_revision);

@@ -6,14 +6,14 @@
 #include <bsd/sys/tree.h>
 #include <stdlib.h>
 
-/* Beyond this size, the cache is cleared. Its largest entry is not counted, so that always fits. */
+/* Beyond this size, the cache is cleared. The largest entry is not counted, so any entry fits. */
 #define KEPT_BYTES_MAX (4 * MIB)
 
 /* The rights of one list of roles. Only the machine's thread changes `users`. */
 struct role_list {
     RB_ENTRY(role_list) node;
-    uint8_t digest[SHA256_BYTES]; /* of the names */
-    size_t users;                 /* that refer to it, also in pins */
+    uint8_t digest[SHA256_BYTES]; /* hash of the role names */
+    size_t users;                 /* reference count, including the users cached in pins */
     struct kv_rights rights;
 };
 

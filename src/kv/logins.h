@@ -25,7 +25,7 @@ MUST_USE enum status kv__login_find(struct kv_machine *m, struct bytes name,
 /* Gives a user's rights to the machine of a new pin. If this fails, the pin reads them itself. */
 void kv__login_share(struct kv_machine *m, struct bytes name, struct kv_machine *pinned);
 
-/* On the machine's thread, also for a pin. */
+/* Call this on the state machine's thread, even for the logins of a pin. */
 void kv__logins_free(struct kv_logins *logins);
 
 #endif

@@ -1,19 +1,19 @@
 /* Finds the revision that the store had at a time.
  *
- * Dates are readings of the leader's clock, so they need not ascend. When that clock steps back,
- * nobody knows whether it was wrong before or is wrong now. Until it has made up for the step, a
- * revision therefore has two dates: its own, and the later one without the step. A time has a
- * revision only if both give the same. */
+ * Timestamps come from the leader's clock, so they need not ascend. When that clock steps back,
+ * nobody knows whether it was wrong before or is wrong now. Until the clock has caught up, a
+ * revision therefore has two timestamps: the recorded one, and the later one without the step. A
+ * time maps to a revision only if both timestamps select the same revision. */
 #include "kv/origin.h"
 #include "kv/version.h"
 
 struct search {
     uint64_t at_ms;
-    uint64_t lag_ms; /* of the clock, up to this date: */
+    uint64_t lag_ms; /* how far the clock has stepped back; applies until `lags_until_ms` */
     uint64_t lags_until_ms;
-    struct kv_stored_origin certain; /* it and all before it were written by `at_ms` */
-    struct kv_stored_origin next;    /* the one after that */
-    int64_t possible_revision;       /* the last one that may have been */
+    struct kv_stored_origin certain; /* this revision and all before it were written by `at_ms` */
+    struct kv_stored_origin next;    /* the origin that follows `certain` */
+    int64_t possible_revision;       /* the last revision that may have been written by `at_ms` */
 };
 
 static void consider(void *context, const struct kv_stored_origin *origin) {

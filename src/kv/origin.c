@@ -4,10 +4,10 @@
 
 enum part { PART_NEWEST = 0xfc, PART_OPEN = 0xfd, PART_USER = 0xfe, PART_PAGE = 0xff };
 
-/* Such a record has one page of LMDB to itself, and fills it. */
+/* A record of this size fills exactly one LMDB page. */
 #define PAGE_BYTES_MAX (4 * KIB - 16 - KV_SEAL_BYTES)
 
-/* A name is stored again after this many revisions, so compaction needs no reference counts. */
+/* A user name is stored again after this many revisions, so compaction needs no refcounts. */
 #define USER_REVISIONS INT64_C(65536)
 _Static_assert(USER_REVISIONS < KV_ORIGIN_USER_ID_MAX, "a free ID is always found");
 
