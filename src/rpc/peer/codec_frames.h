@@ -24,14 +24,14 @@ void rpc__map_start_pair(struct rpc__map *m, struct phalanx_v1_StartPair *messag
 /* A part that is missing, or of another length, stays zeros: it proves nothing. */
 void rpc__map_proof(struct rpc__map *m, struct phalanx_v1_Proof *message, struct rpc_proof *proof);
 
-/* Of another protocol version it decodes only the refusal: nothing else is certain to mean what we
- * think. */
+/* For a hello of another protocol version, decodes only the refusal: the other fields may have a
+ * different meaning there. */
 void rpc__map_hello(struct rpc__map *m, struct phalanx_v1_Hello *message, struct rpc_hello *hello);
 
-/* Decodes the kind. False: it is one of a later version. */
+/* Decodes the message kind. False: the kind is unknown to this version. */
 bool rpc__take_raft_kind(const struct phalanx_v1_RaftMessage *message, struct raft_message *raft);
 
-/* For a decoding, `raft` has its kind already. */
+/* When decoding, the kind of `raft` must already be set. */
 void rpc__map_raft(struct rpc__map *m, struct phalanx_v1_RaftMessage *message,
                    struct raft_message *raft);
 

@@ -1,4 +1,4 @@
-/* What other nodes say, checked: whatever arrives is hostile until it has passed here. */
+/* Decodes and validates frames from other nodes. Input is untrusted until it passes here. */
 #include "rpc/peer/codec_raft.h"
 
 #include "rpc/peer/codec_frames.h"
@@ -7,8 +7,8 @@
 
 #include <stdlib.h>
 
-/* What one message's frames may take once they are parsed, beside its bytes. An honest sender's are
- * far below: many frames come in 256 KiB at most, and an append has a bounded number of entries. */
+/* Memory limit for one message's parsed frames, excluding its raw bytes. Valid senders stay far
+ * below it: a batch of frames is at most 256 KiB, and an append has a bounded entry count. */
 #define PARSED_BYTES_MAX (4 * MIB)
 
 /* ---- Memory -------------------------------------------------------------------------------- */

@@ -4,7 +4,7 @@
 
 #include "rpc/server/call.h"
 
-/* Snapshots that arrive at a time. */
+/* Limit on snapshots being received concurrently. */
 #define RPC__INSTALLS_MAX 4
 
 extern const struct rpc_service rpc__peer_service;
@@ -15,7 +15,7 @@ struct rpc__links {
     LIST_HEAD(, rpc_link) list; /* accepted ones */
     size_t count;
     size_t dial_count;
-    unsigned dial_turn;  /* whose queue is next */
+    unsigned dial_turn;  /* picks the queue for the next outgoing link */
     atomic_int installs; /* open InstallSnapshot streams */
 };
 

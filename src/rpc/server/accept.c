@@ -21,7 +21,7 @@ static admission_client client_of(const struct rpc_call *call) {
     if (!call->endpoint->is_in_process)
         return rpc__connection_client(rpc__connection_of(call->grpc));
     char text[16] = "";
-    (void)rpc__in_process_metadata(call, RPC_CLIENT_NUMBER, text, sizeof text - 1); /* or 0 */
+    (void)rpc__in_process_metadata(call, RPC_CLIENT_NUMBER, text, sizeof text - 1); /* absent: 0 */
     return (admission_client)strtoul(text, NULL, 10);
 }
 

@@ -1,4 +1,4 @@
-/* Stage 1: a call arrives, and finds its method and its client. Then receive.h. */
+/* Stage 1: accepts a call and looks up its method and client. The next stage is receive.h. */
 #ifndef PHALANX_RPC_SERVER_ACCEPT_H
 #define PHALANX_RPC_SERVER_ACCEPT_H
 

@@ -48,7 +48,7 @@ static void *copy_place(void *place) {
 }
 
 static void forget_place(void *place) {
-    (void)place; /* the server's */
+    (void)place; /* the server owns this memory */
 }
 
 static int compare_places(void *a, void *b) {

@@ -4,7 +4,7 @@
 
 #include "rpc/server/call.h"
 
-/* For gRPC's server when it is made, and once it is. */
+/* The argument for creating a shard's gRPC server, and the setup to run after creation. */
 grpc_arg rpc__adoption_arg(struct rpc__shard *shard);
 void rpc__adoption_open(struct rpc__endpoint *endpoint);
 /* Any thread, while the server runs. Takes the descriptor over. */

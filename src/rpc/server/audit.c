@@ -7,7 +7,7 @@
 
 #define ID_BYTES_MAX sizeof "0123456789abcdef"
 
-/* What the subjects of a change of members point to. */
+/* Storage for the strings in the audit record of a membership change. */
 struct change_texts {
     struct rpc_change change;
     char id[ID_BYTES_MAX];

@@ -7,17 +7,17 @@
 
 #include <stdio.h>
 
-/* etcd's gateway sends it with each call. It speaks for many, and its certificate for none of
- * them. */
+/* etcd's gateway sends this header with each call. It proxies many clients, so its certificate must
+ * not be taken as their identity. */
 #define GATEWAY "grpcgateway-accept"
 
 /* ---- Who it is ------------------------------------------------------------------------------- */
 
-/* What the metadata says. Without data: nothing. */
+/* Credentials from the call's metadata. An absent entry has NULL data. */
 struct claims {
     struct bytes token;
     struct bytes authorization;
-    struct bytes member; /* of a forwarded call: what the other member says */
+    struct bytes member; /* the caller's identity, signed by the forwarding member */
     bool is_forwarded;
     bool is_gateway;
 };
@@ -80,8 +80,8 @@ static void set_login(struct rpc__caller *caller, const struct auth_login *login
     caller->login.caller.user = bytes_of(caller->login.user, len);
 }
 
-/* False: it was refused. Not so watches of etcd's clients: these would give up for good, but log in
- * again when the first answer says so. */
+/* False: the call was refused. An etcd watch with an invalid token is not refused, as its client
+ * would give up for good. The client logs in again if the first response reports the error. */
 static bool find_caller(struct rpc_call *call, const struct claims *claims) {
     struct auth_login login;
     login.caller = (struct kv_caller){0};
@@ -105,10 +105,10 @@ static bool find_caller(struct rpc_call *call, const struct claims *claims) {
 
 /* ---- What it may ----------------------------------------------------------------------------- */
 
-/* What came over a link is one request, also where clients have a stream for them. */
+/* A call that came over a link is a single request, even for a streaming method. */
 static void run_method(struct rpc_call *call) {
     const struct rpc__method *method = call->method;
-    if (rpc_call_is_revoked(call)) /* since it arrived */
+    if (rpc_call_is_revoked(call)) /* revoked after the call arrived */
         rpc__call_refuse(call, GRPC_STATUS_UNAUTHENTICATED, RPC_REVOKED_TEXT);
     else if (call->on_answer != NULL && method->shape != RPC__UNARY)
         rpc__kv_on_call(call);
@@ -122,7 +122,7 @@ static void on_verdict(void *asker, const struct rpc__answer *answer) {
         run_method(call);
     else if (call->endpoint != NULL &&
              call->users_version != atomic_load(&call->queue->server->users_version))
-        rpc__call_begin(call); /* the caller was identified by users that have changed since */
+        rpc__call_begin(call); /* retry: the users changed after the caller was identified */
     else
         rpc__call_refuse(call, answer->code, answer->detail);
 }
@@ -181,7 +181,7 @@ static bool refuse_if_behind(struct rpc_call *call) {
     return true;
 }
 
-/* The caller is known, where one is needed. */
+/* Checks the method's access rule, then runs it. The caller is already identified. */
 static void ask_right(struct rpc_call *call) {
     enum kv_right right = call->method->access == RPC__FOR_ROOT ? KV_RIGHT_ADMIN : KV_RIGHT_LOGIN;
     if (refuse_if_behind(call))
@@ -193,7 +193,7 @@ static void ask_right(struct rpc_call *call) {
                        call);
 }
 
-/* In gRPC's own words for what is larger than MESSAGE_BYTES_MAX. */
+/* Uses the same error text as gRPC does for an oversized message. */
 static bool refuse_if_large(struct rpc_call *call) {
     size_t bytes = call->payload != NULL ? grpc_byte_buffer_length(call->payload) : 0;
     if (bytes <= call->route->bytes_max)

@@ -12,8 +12,8 @@
  * Queue's thread. */
 void rpc__call_begin(struct rpc_call *call);
 
-/* The same for a request that came over a link. `caller` is what the other member says of who sent
- * it: rpc__caller_sign(). */
+/* The same for a request that came over a link. `caller` is the client's identity, as signed by the
+ * forwarding member with rpc__caller_sign(). */
 void rpc__call_begin_forwarded(struct rpc_call *call, struct bytes caller);
 /* The same for one that came over a client's stream, whose caller is known. */
 void rpc__call_begin_pipelined(struct rpc_call *call);

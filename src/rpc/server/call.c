@@ -50,7 +50,7 @@ size_t rpc__call_certificate_name(const struct rpc_call *call, uint8_t *name, si
     return rpc__credentials_common_name(call->grpc, name, capacity);
 }
 
-/* A message that came in several pieces becomes one, and the pieces go. */
+/* Returns the message as one slice, merging and freeing its pieces if there are several. */
 static const grpc_slice *message_of(struct rpc_call *call) {
     if (call->payload->data.raw.slice_buffer.count != 1) {
         grpc_slice whole = rpc__message_take(call->payload);

@@ -23,9 +23,9 @@
 enum rpc__phase {
     RPC__PHASE_FREE,
     RPC__PHASE_ARMED,    /* gRPC has it until a call arrives */
-    RPC__PHASE_OPEN,     /* here or with the holder, who owes an answer */
+    RPC__PHASE_OPEN,     /* the server or its handler has yet to respond */
     RPC__PHASE_RETURNED, /* on its way to its queue's thread, with the answer */
-    RPC__PHASE_ANSWERED, /* gRPC has it until the answer is away */
+    RPC__PHASE_ANSWERED, /* gRPC has it until the response is sent */
 };
 
 #define RPC__TRAILERS_MAX 3
@@ -36,14 +36,14 @@ struct rpc__answer {
     const char *detail; /* borrowed; NULL when OK */
     bool is_not_applied;
     grpc_slice body; /* taken over; empty unless the code is OK */
-    /* Of a large write: the method's appender adds these to the body. Borrowed; usually NULL. */
+    /* A large write's results, which the appender adds to the body. Borrowed; usually NULL. */
     const struct kv_result *results;
-    struct rpc__charge *charge; /* for a call inside the server: what its body counts in, or NULL */
-    /* Of a write that another node forwarded: its entry, and the cluster whose log has it. */
+    struct rpc__charge *charge; /* the body's charge, for a call inside the server; or NULL */
+    /* For a write forwarded by another node: its log entry and the ID of the cluster. */
     raft_index index; /* 0: none */
     raft_term term;
     uint64_t cluster_id;
-    uint64_t rights;        /* of rpc__ask_right(): as in kv_auth_response */
+    uint64_t rights;        /* set by rpc__ask_right(), as in kv_auth_response */
     uint64_t users_version; /* likewise: the decision is at least this current */
 };
 
@@ -55,13 +55,13 @@ struct rpc__origin {
     struct rpc__identity identity;
     const char *via;                        /* the way in, for the audit log */
     grpc_call *grpc;                        /* NULL: the stream is over */
-    const struct admission_ticket *message; /* the place of its present message at the gate */
+    const struct admission_ticket *message; /* admission ticket of the current message */
     size_t page_bytes;                      /* these two as in struct kv_request */
     bool skips_count;
 };
 
 struct rpc_call {
-    struct rpc__event event; /* its arrival, then its answer being away */
+    struct rpc__event event; /* fires on arrival, and again once the response is sent */
     struct rpc__queue *queue;
     LIST_ENTRY(rpc_call) place;     /* in its queue's list of delayed, sending or free calls */
     struct rpc__job returned;       /* sends its answer */
@@ -71,9 +71,9 @@ struct rpc_call {
     _Atomic enum rpc__phase phase;
     bool is_counted;         /* in server->in_flight */
     bool has_arrived;        /* it counts in queue->open_calls */
-    admission_client client; /* in whose name it takes memory */
+    admission_client client; /* the client that is charged for the call's memory */
     struct admission_reservation own_memory;
-    /* Its message while it is forwarded and waits at the gate, then a small response. */
+    /* Covers a forwarded message while it awaits admission, and later a small response. */
     struct admission_reservation memory;
 
     grpc_call *grpc;
@@ -82,11 +82,11 @@ struct rpc_call {
     grpc_metadata_array metadata;
     grpc_call_details details;
     struct rpc__receipt receipt; /* until it is answered */
-    rpc__handler *on_admitted;   /* of a forwarded call that waits */
+    rpc__handler *on_admitted;   /* runs when a forwarded call is admitted */
     struct rpc__event received;
     bool is_receiving;         /* gRPC has `received` */
     bool is_given_up;          /* it was answered without its message */
-    bool is_away;              /* so is that answer */
+    bool is_away;              /* the response is sent, or the client is gone */
     grpc_byte_buffer *payload; /* NULL: no message came */
     size_t message_bytes;
 
@@ -102,16 +102,16 @@ struct rpc_call {
     struct rpc__caller *caller; /* NULL: nobody has logged in */
     uint64_t users_version;     /* the server's, before the caller was checked */
     uint64_t spared_by;         /* rpc__tls_client_spared_by() when it began */
-    rpc__on_answer *on_answer;  /* of a call inside the server; else NULL */
+    rpc__on_answer *on_answer;  /* set only for a call inside the server */
     void *asker;
-    const struct rpc__origin *origin; /* of such a call; may be NULL */
-    bool is_forwarded;                /* such a call, by a stream of another node */
-    bool is_pipelined;                /* such a call, which counts like one that came alone */
+    const struct rpc__origin *origin; /* the stream behind an internal call; may be NULL */
+    bool is_forwarded;                /* an internal call that came over a peer link */
+    bool is_pipelined;                /* an internal call that counts as a separate call */
 
     bool is_write;             /* known once its answer is being sent */
     bool is_for_leader;        /* it counts in the server's demand */
-    bool has_request;          /* the next field is this call's */
-    struct kv_request request; /* points into the body, or into: */
+    bool has_request;          /* `request` is valid */
+    struct kv_request request; /* points into the body or `request_memory` */
     void *request_memory;      /* malloc'd; or NULL */
     max_align_t user[];        /* server->user_bytes */
 };
@@ -136,23 +136,23 @@ static inline grpc_op rpc__call_close_op(struct rpc_call *call) {
 /* A free call object of the queue. */
 struct rpc_call *rpc__call_new(struct rpc__queue *queue);
 
-/* A call inside the server, for a question that came in another way: over a stream. It is like one
- * that has just arrived from `caller` with this message, but `on_answer` gets its answer. Takes
- * references of its own to both. Queue's thread. */
+/* Creates a call inside the server for a request that came over a stream. It behaves like a call
+ * that just arrived from `caller` with `message`, but `on_answer` gets the response. Takes its own
+ * references to `caller` and `message`. Queue's thread. */
 struct rpc_call *rpc__call_inside(struct rpc__queue *queue, struct rpc__route *route,
                                   struct rpc__caller *caller, grpc_slice message,
                                   rpc__on_answer *on_answer, void *asker);
 
 /* The message that came with the call. Valid until it is answered. */
 struct bytes rpc__call_body(struct rpc_call *call);
-/* A reference to it, which may outlive the call. */
+/* Returns a new reference to the call's message, which may outlive the call. */
 grpc_slice rpc__call_message_ref(struct rpc_call *call);
 
 /* Whether the caller's user agent begins with `prefix`. */
 bool rpc__call_agent_is(const struct rpc_call *call, const char *prefix);
 
-/* Of the caller's time, kept for the answer to get there: whether nothing was applied is told by it
- * only, not by the caller's own clock. */
+/* Time reserved before the deadline for the response to reach the client. Only a response can tell
+ * the client that nothing was applied; its own timeout cannot. */
 #define RPC__RETURN_MS_MAX 100
 
 /* Negative once the deadline has passed; INT32_MAX if there is none. */
@@ -164,7 +164,7 @@ uint64_t rpc__call_wait_ms(const struct rpc_call *call);
 /* A copy that lives as long as this use of the call. */
 const char *rpc__call_keep_detail(struct rpc_call *call, const char *detail);
 
-/* What gRPC keeps of its metadata for as long as it lives. */
+/* The memory that gRPC holds for the call's metadata until the call ends. */
 size_t rpc__call_metadata_bytes(const struct rpc_call *call);
 
 /* Whether the client insists on a leader. */

@@ -6,11 +6,11 @@
 #include "rpc/server/call.h"
 #include "rpc/server/sender.h"
 
-/* A user, known by a token, a certificate, or another member's word. Shared by a stream and what is
- * asked on it. A client that writes has one even without a user, for its `sender`. */
+/* A user identified by a token, a certificate or a forwarding member. Shared by a stream and its
+ * requests. An anonymous client that writes also gets this struct, for `sender`. */
 struct rpc__caller {
     atomic_uint refs;
-    bool has_ended; /* its token is not valid. Nobody, who is told so with the first answer */
+    bool has_ended; /* invalid token: no user is set, and the first response reports it */
     struct auth_login login;
     struct kv_sender sender;
 };
@@ -18,12 +18,12 @@ struct rpc__caller {
 /* The call's caller, which is not shared yet. Makes one without a user if there is none. */
 struct rpc__caller *rpc__caller_own(struct rpc_call *call);
 
-/* NULL, which is nobody, is fine for these. */
+/* These accept NULL, which stands for an anonymous caller. */
 struct rpc__caller *rpc__caller_ref(struct rpc__caller *caller);
 void rpc__caller_unref(struct rpc__caller *caller);
 struct kv_caller rpc__caller_of(const struct rpc__caller *caller);
 
-/* Whether callers have to be asked for at all. */
+/* Whether authentication is enabled in this node's state. */
 bool rpc__has_auth(const struct rpc_server *server);
 
 /* Whether another member reports an `auth enable` that this node has yet to apply. */
@@ -40,8 +40,8 @@ const struct kv_response *rpc__stale_read_refusal(const struct rpc_call *call);
 /* Whether the call needs its caller's login, and that has ended since its check. Any thread. */
 bool rpc__call_has_lost_login(const struct rpc_call *call);
 
-/* What the node that a call is forwarded to is told of its caller; the text's owner is the caller
- * of this function. False: authentication is not enabled. */
+/* Writes the signed identity of the call's user to `ret_text`, for the node that the call is
+ * forwarded to. False: authentication is not enabled. */
 bool rpc__caller_sign(const struct rpc_call *call, char ret_text[static AUTH_TOKEN_BYTES_MAX]);
 
 #endif

@@ -8,7 +8,7 @@
 
 #define STALLED "the client receives this response too slowly, and others need its memory"
 
-/* For the whole process, as gRPC may free a slice after its server. */
+/* Process-wide, because gRPC may free a slice after its server has been freed. */
 static LIST_HEAD(, rpc__charge) watched;
 static pthread_mutex_t watched_lock = PTHREAD_MUTEX_INITIALIZER;
 
@@ -48,7 +48,7 @@ static void on_sent(void *context) {
     size_t len = GRPC_SLICE_LENGTH(piece->slice);
     grpc_slice_unref(piece->slice);
     admission_shrink_by(&piece->charge->memory, len);
-    if (piece->charge->memory.awaits_client) /* and was not evicted */
+    if (piece->charge->memory.awaits_client) /* false after an eviction */
         admission_note_progress(&piece->charge->memory, clock_ms());
     rpc__charge_unref(piece->charge);
     free(piece);
@@ -97,7 +97,7 @@ void rpc__charges_forget_call(const grpc_call *grpc) {
     pthread_mutex_unlock(&watched_lock);
 }
 
-/* Returns a reference to its call, or NULL. */
+/* Unlists one evicted charge and returns a reference to its call. NULL: there is none. */
 static grpc_call *take_evicted(bool *ret_is_of_write) {
     uint64_t now_ms = clock_ms();
     grpc_call *grpc = NULL;
@@ -121,7 +121,7 @@ void rpc__cancel_unread(grpc_call *grpc, bool is_of_write) {
                                        is_of_write ? GRPC_STATUS_ABORTED
                                                    : GRPC_STATUS_RESOURCE_EXHAUSTED,
                                        is_of_write ? RPC__RESPONSE_DROPPED : STALLED,
-                                       NULL); /* or it is over already */
+                                       NULL); /* the call may have ended already */
 }
 
 /* Without the lock: cancelling may free slices. */

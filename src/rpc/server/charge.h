@@ -21,7 +21,7 @@ struct rpc__charge {
     LIST_ENTRY(rpc__charge) link;
 };
 
-/* Empty, with one reference. The last reference releases the memory. NULL is fine to unref. */
+/* Returns an empty charge with one reference. The last unref frees it; unref accepts NULL. */
 struct rpc__charge *rpc__charge_new(struct admission *admission, enum admission_class class,
                                     admission_client client);
 struct rpc__charge *rpc__charge_ref(struct rpc__charge *charge);

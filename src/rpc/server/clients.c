@@ -10,7 +10,7 @@
 /* Streams cannot take all rows, so that a new heavy client always finds one. */
 #define STREAM_ROWS_MAX (NODE_CLIENT_ROWS_MAX / 4 * 3)
 
-/* What weighs as much as one call or message. */
+/* For eviction, this many bytes or microseconds weigh as much as one call or message. */
 #define BYTES_PER_WEIGHT (4 * KIB)
 #define WAIT_US_PER_WEIGHT 1000
 
@@ -25,7 +25,7 @@ struct rpc__clients {
     size_t count;
     size_t stream_row_count;
     uint64_t hashes[NODE_CLIENT_ROWS_MAX];
-    struct rpc__client_row rows[NODE_CLIENT_ROWS_MAX]; /* the first is that of the rest */
+    struct rpc__client_row rows[NODE_CLIENT_ROWS_MAX]; /* row 0 sums up all other clients */
 };
 
 struct rpc__clients *rpc__clients_new(void) {

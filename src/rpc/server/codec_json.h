@@ -19,8 +19,8 @@ struct upb_MessageDef;
 struct rpc_json_method {
     const struct upb_MessageDef *request;
     const struct upb_MessageDef *response;
-    bool sends_many;    /* the client does */
-    bool answers_many;  /* the server does */
+    bool sends_many;    /* client streaming */
+    bool answers_many;  /* server streaming */
     size_t objects_max; /* in a request, where four commas count as one; 0: no limit */
 };
 
@@ -28,15 +28,15 @@ struct rpc_json_method {
 bool rpc_json_find(const struct rpc_json *json, const char *path,
                    struct rpc_json_method *ret_method);
 
-/* A request out of JSON, in protobuf and malloc'd. An empty text is an empty message. NULL: it is
- * not that message; `ret_problem` says why. */
+/* Converts a JSON request to malloc'd protobuf. Empty text is an empty message. NULL: the text is
+ * not a valid request for the method; `ret_problem` says why. */
 #define RPC_JSON_PROBLEM_BYTES_MAX ((size_t)256)
 uint8_t *rpc_json_read(const struct rpc_json *json, const struct rpc_json_method *method,
                        struct bytes text, size_t *ret_len,
                        char ret_problem[static RPC_JSON_PROBLEM_BYTES_MAX]);
 
-/* A response as JSON, malloc'd. `before` and `after` are put around it. NULL: it is not that
- * message. */
+/* Converts a response to malloc'd JSON, between `before` and `after`. NULL: `message` is not a
+ * valid response for the method. */
 char *rpc_json_write(const struct rpc_json *json, const struct rpc_json_method *method,
                      struct bytes message, const char *before, const char *after, size_t *ret_len);
 

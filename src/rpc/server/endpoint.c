@@ -12,29 +12,29 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* What a client may send of a message before anybody asks for the rest; a part of the memory,
- * within these. Small messages need no question, and a long way to a node no more of them. */
+/* The flow-control window is 1/WINDOW_PART of the memory, within these bounds. Small messages need
+ * no window update, and a larger window saves round trips on high-latency links. */
 #define WINDOW_BYTES_MIN (64 * KIB)
 #define WINDOW_BYTES_MAX (512 * KIB)
 #define WINDOW_PART 2048
 // NOLINTNEXTLINE(misc-redundant-expression): the two limits are independent
 _Static_assert(ADMISSION_SMALL_BYTES_MAX <= WINDOW_BYTES_MIN, "a small message needs no question");
 
-/* Calls that one connection may have open at a time; its client holds back the rest, and reports no
- * error. The windows of all of them take a quarter of the memory. But there are never fewer than a
- * client needs that has a watch for each of its users: most windows are empty, and the guard closes
- * a connection that fills them all. */
+/* Limit on concurrent calls per connection; the client queues further calls without an error. Their
+ * windows add up to a quarter of the memory. The minimum is enough for a client with one watch for
+ * each of its users: most windows are empty, and the memory guard closes a connection that fills
+ * them all. */
 #define STREAMS_MIN ((size_t)2048)
 #define STREAMS_MAX ((size_t)16384)
 
 #define HANDSHAKE_MS_MAX 10000
 
-/* A silent connection is asked this often whether it is there, and has this long to say so. */
+/* The ping interval on an idle connection, and the time allowed for the reply. */
 #define KEEPALIVE_MS 30000
 #define KEEPALIVE_TIMEOUT_MS 10000
 
-/* So much of a stream's messages is kept back, to be written together. ADMISSION_STREAM_BYTES
- * has room for it. */
+/* gRPC buffers up to this many bytes of a stream's messages to write them together.
+ * ADMISSION_STREAM_BYTES includes this buffer. */
 #define TOGETHER_BYTES_MAX 4096
 
 /* Clients may ping this often, with or without calls. gRPC's own bound of 5 minutes cuts off those
@@ -279,7 +279,7 @@ static void on_fence(struct rpc__job *job) {
 }
 
 static void on_stopped(struct rpc__event *event, bool is_ok) {
-    (void)is_ok; /* there is no other way to stop */
+    (void)is_ok; /* a shutdown cannot fail */
     struct rpc__shard *shard = CONTAINER_OF(event, struct rpc__shard, stopped);
     /* A call that arrived before may still be in the queue, so the release goes behind it. */
     shard->fence.run = on_fence;

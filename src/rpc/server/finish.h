@@ -4,7 +4,7 @@
 
 #include "rpc/server/call.h"
 
-/* Its response has been sent, or its client is gone. */
+/* Ends a call whose response has been sent, or whose client is gone. */
 void rpc__call_finish(struct rpc_call *call);
 /* gRPC has given `call->received` back. */
 void rpc__call_stop_receiving(struct rpc_call *call);

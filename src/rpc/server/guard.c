@@ -1,4 +1,4 @@
-/* Against HTTP/2 rapid reset, and for memory given back.
+/* Defends against HTTP/2 rapid reset, and returns free memory to the system.
  *
  * A client that opens streams and resets them at once, as fast as it can, keeps gRPC's reading
  * thread from ever returning to us: some 13 KB a stream stay until it pauses, and stream limits and
@@ -35,22 +35,22 @@
 #define CAN_MEASURE true
 #endif
 
-/* Growth above what was usual lately that is looked into: what ten thousand calls take that have
- * arrived and that we do not know of yet. */
+/* Growth above the recent baseline that triggers a check. This is the memory of ten thousand calls
+ * that gRPC has received but not yet delivered. */
 #define SUSPICIOUS_BYTES (128 * MIB)
 
 /* A message is kept so many times at most: by gRPC, for the log, in the memtable, and while that is
  * flushed. When the disk is slow, most of it comes long after the message itself. */
 #define MESSAGE_COPIES 4
 
-/* What is usual moves by this part towards what is, each tick without growth: in about a second. */
+/* Each tick without growth moves the baseline 1/CALM_PART towards current use: about 1 s in all. */
 #define CALM_PART 16
 
 /* Growth for each byte received that no honest traffic causes; a reset stream has about 90. */
 #define SUSPICIOUS_FACTOR 16
 
-/* Growth for each byte that no traffic causes at all: who brought so little is not to blame. The
- * cause may have left already, while gRPC still works on what it sent. */
+/* No traffic causes this much growth per byte, so a connection that sent less is not to blame. The
+ * real cause may have disconnected while gRPC still processes its data. */
 #define POSSIBLE_FACTOR 1024
 
 /* Free memory that is worth a trim, and how often it is looked for. Less waits for TRIM_MS_MAX. */
@@ -66,7 +66,7 @@
 
 /* ---- Memory -------------------------------------------------------------------------------- */
 
-/* What is resident and no file's. 0: unknown. */
+/* Returns the resident memory that is not file-backed. 0: unknown. */
 static size_t memory_bytes(const struct rpc__guard *guard) {
     char text[128];
     ssize_t len = pread(guard->statm, text, sizeof text - 1, 0);
@@ -108,8 +108,8 @@ bool rpc__guard_is_worth_a_trim(const struct rpc__heap *trimmed, const struct rp
     return now->free_bytes > worth_bytes && changed_bytes > worth_bytes;
 }
 
-/* What malloc holds without using it, and gives back when told to. mallinfo2() walks through what
- * is free; so not at every tick. */
+/* Returns malloc's unused memory to the system. mallinfo2() walks the free lists, so this does not
+ * run at every tick. */
 static void trim(struct rpc__guard *guard, size_t bytes) {
     if (clock_ms() < guard->trim_at_ms)
         return;
@@ -127,7 +127,7 @@ static void trim(struct rpc__guard *guard, size_t bytes) {
     guard->trimmed.resident_bytes = memory_bytes(guard);
 }
 
-/* Of all messages since the start. Streams that are reset bring none. */
+/* Total bytes of messages received since the start. Reset streams add nothing. */
 static uint64_t message_bytes(const struct rpc__guard *guard) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
     uint64_t bytes = 0;
@@ -136,8 +136,8 @@ static uint64_t message_bytes(const struct rpc__guard *guard) {
     return bytes;
 }
 
-/* What the ledger explains. Requests count there before they have arrived, and a flood consists of
- * calls, so of these two only the calls that have delivered their message count. */
+/* The growth that the ledger explains. It counts requests before they arrive, and a flood consists
+ * of calls, so for these classes only calls that delivered their message count. */
 static size_t allowance(const struct rpc__guard *guard) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
     size_t bytes = SUSPICIOUS_BYTES + 2 * ADMISSION_CALL_BYTES * atomic_load(&server->in_flight);
@@ -148,8 +148,8 @@ static size_t allowance(const struct rpc__guard *guard) {
     return bytes;
 }
 
-/* What the bounds of everything else have let through, whoever sent it. Large responses are counted
- * exactly, so they need less of a margin. */
+/* Whether the process uses over 3/4 of its memory despite all other limits. Large responses are
+ * counted exactly, so they need less of a margin. */
 static bool is_too_much(const struct rpc__guard *guard, size_t bytes) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
     size_t response_bytes = admission_used(server->admission, ADMISSION_PAGES) +
@@ -158,14 +158,14 @@ static bool is_too_much(const struct rpc__guard *guard, size_t bytes) {
     return bytes / 3 > server->memory_bytes / 4;
 }
 
-/* It is more than any one request, or it can explain a growth that nothing else does. */
+/* True if the undelivered bytes exceed any one request, or account for unexplained growth. */
 bool rpc__guard_is_guilty(uint64_t debt_bytes, size_t unexplained_bytes, size_t ledger_bytes) {
     return debt_bytes > LARGE_MESSAGE_BYTES_MAX ||
            (debt_bytes > unexplained_bytes / POSSIBLE_FACTOR && unexplained_bytes > ledger_bytes);
 }
 
-/* First what nobody uses goes. When that is not enough, so does the connection with the most data
- * stuck in gRPC. */
+/* First releases unused memory. If that is not enough, closes the connection with the most data
+ * stuck in gRPC, provided that it is to blame. */
 static void relieve(struct rpc__guard *guard, size_t unexplained_bytes) {
     const struct rpc_server *server = CONTAINER_OF(guard, const struct rpc_server, guard);
     struct rpc__debtor debtor = rpc__connections_mark();

@@ -13,13 +13,13 @@ struct rpc__heap {
     size_t free_bytes;
 };
 
-/* Zeroed at first. The memory's fields are its thread's. */
+/* Starts zeroed. Only the guard's thread uses the memory measurements. */
 struct rpc__guard {
     struct worker worker;
     int statm;                   /* open on /proc/self/statm; -1: nothing can be watched */
     size_t last_bytes;           /* at the last tick */
-    size_t calm_bytes;           /* what was usual lately; 0: unknown */
-    uint64_t calm_message_bytes; /* messages that had arrived by then */
+    size_t calm_bytes;           /* baseline of recent memory use; 0: unknown */
+    uint64_t calm_message_bytes; /* message bytes received as of that baseline */
     struct rpc__heap trimmed;    /* after the last trim */
     uint64_t trimmed_at_ms;
     uint64_t trim_at_ms;
@@ -29,13 +29,13 @@ struct rpc__guard {
     bool is_suspicious; /* the last tick marked what the connections had received */
 };
 
-/* Around the time in which a server answers. */
+/* The guard runs for as long as the server serves requests. */
 void rpc__guard_start(struct rpc__guard *guard);
 void rpc__guard_stop(struct rpc__guard *guard);
 
-/* Its judgement, without a clock. First it notes what memory there is, and how many bytes of
- * messages have come; returns by how much there is more than the last time, 0 for a little. Then it
- * tells how much is neither usual nor explained by these messages. */
+/* The guard's decisions, which need no clock. rpc__guard_note() records memory use and message
+ * bytes received, and returns the growth since its last call, or 0 up to 1 MiB.
+ * rpc__guard_unexplained() returns the use above the baseline that messages do not explain. */
 size_t rpc__guard_note(struct rpc__guard *guard, size_t bytes, uint64_t message_bytes);
 size_t rpc__guard_unexplained(const struct rpc__guard *guard, uint64_t message_bytes);
 bool rpc__guard_is_worth_a_trim(const struct rpc__heap *trimmed, const struct rpc__heap *now,

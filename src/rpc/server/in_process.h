@@ -13,7 +13,7 @@ struct rpc_call;
 /* That name for a JSON request. As in etcd it authenticates nobody; it only goes into origins. */
 #define RPC_JSON_CLIENT_NAME "phalanx-json-client-name-bin"
 
-/* In whose name the call takes memory: rpc_client_of_socket(), in decimal. */
+/* The client to charge for the call's memory: rpc_client_of_socket(), in decimal. */
 #define RPC_CLIENT_NUMBER "phalanx-client-number"
 
 /* The client on an accepted connection; 0 for -1. Any thread. */

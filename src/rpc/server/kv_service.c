@@ -10,7 +10,7 @@
 /* While others fill REQUESTS_MAX, this many more are accepted from clients with few in flight. */
 #define EXTRA_REQUESTS (REQUESTS_MAX / 8)
 
-/* Renewals count as few also when a busy follower forwards them. */
+/* Whether the call may use EXTRA_REQUESTS. Lease renewals may, even from a busy follower. */
 static bool is_one_of_few(const struct rpc_call *call) {
     return call->method->shape == RPC__BIDI_STREAM ||
            admission_has_few_requests(call->queue->server->admission, call->client);
@@ -80,7 +80,7 @@ void rpc__kv_hand_over(struct rpc_call *call) {
     }
     call->is_for_leader = (kv_request_is_write(&call->request) || !call->request.is_stale) &&
                           !rpc_call_is_forwarded(call);
-    /* Once taken, it may be answered before this returns. */
+    /* An accepted call may get its response before on_request() returns. */
     enum status status = handlers->on_request(handlers->context, call, &call->request, wait_ms);
     if (status != STATUS_OK)
         rpc__call_refuse_status(call, status, NULL);
@@ -104,7 +104,7 @@ void rpc_reply(struct rpc_call *call, const struct kv_response *response) {
         rpc__kv_reply(call, response);
 }
 
-/* Without its results, which are appended. */
+/* Encodes the response without its results, which are appended later. */
 static struct rpc__error encode_head(const struct rpc_call *call,
                                      const struct kv_response *response, grpc_slice *ret_body) {
     const struct kv_result blank = {0};

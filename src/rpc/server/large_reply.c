@@ -20,7 +20,7 @@
 /* The longest that a large read waits and runs, whatever its deadline says. */
 #define WAIT_MS_MAX 300000
 
-/* The longest that it waits for its client to receive earlier responses. */
+/* The longest that a large read waits for its client to receive earlier responses. */
 #define YIELD_MS_MAX 1000
 
 /* Values that just fit the limit are served with their keys and encoding. */
@@ -100,8 +100,8 @@ static enum status refuse_too_large(struct building *b, size_t bytes, size_t lim
                    "limit%s",
                    (bytes + MIB - 1) / MIB, limit / MIB, reason,
                    b->reply->copies == 1 ? ", or RangeStream" : "");
-    /* The follower repeats the read, and serves it itself once it has caught up. Only the leader
-     * serves that of a lease. */
+    /* The follower retries the read, and serves it locally once it has caught up. Lease reads are
+     * excluded, because only the leader serves them. */
     bool is_temporary = rpc_call_is_forwarded(b->reply->call) &&
                         b->reply->call->request.operation != KV_LEASE_READ &&
                         bytes <= limit * RELAYED_COPIES;
@@ -126,7 +126,7 @@ static enum status reserve(struct building *b, size_t response_bytes) {
     size_t list_max = admission_limit(reply->memory->admission, ADMISSION_LISTS);
     size_t bytes_max = list_max > ADMISSION_PAGE_BYTES_MAX ? list_max : ADMISSION_PAGE_BYTES_MAX;
     size_t limit = least(bytes_max / reply->copies, RESPONSE_BYTES_MAX);
-    size_t bytes = response_bytes + b->held_bytes / reply->copies; /* which are not relayed */
+    size_t bytes = response_bytes + b->held_bytes / reply->copies; /* held bytes are not copied */
     if (bytes > least(limit + EXCESS_BYTES_MAX, RESPONSE_BYTES_MAX))
         return refuse_too_large(b, bytes, limit);
     bytes = least(bytes * reply->copies, bytes_max);

@@ -34,8 +34,8 @@ void rpc_large_reply_close(struct rpc_large_reply *reply);
 /* False: its deadline has passed, or its client has cancelled it. */
 bool rpc_large_reply_is_wanted(const struct rpc_large_reply *reply, uint64_t now_ms);
 
-/* True: do not run it yet. gRPC sends a connection's responses largely in order, so a watch event
- * would wait for all that are built. */
+/* True: do not run the reply yet. gRPC sends a connection's responses largely in order, so a watch
+ * event would wait behind every response already built. */
 bool rpc_large_reply_yields(const struct rpc_large_reply *reply, size_t running_count,
                             uint64_t now_ms);
 

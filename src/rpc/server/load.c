@@ -1,4 +1,4 @@
-/* What clients do. Calls that fail take the lock, and a few hundred a second of the others. */
+/* Client load statistics. Failed calls take the lock, as do a few hundred samples per second. */
 #include "rpc/server/load.h"
 
 #include "base/mix.h"
@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-/* Each queue looks at a call every few milliseconds. While fewer come, it looks at all. */
+/* Each queue samples one call every few milliseconds. At lower rates it samples every call. */
 #define SAMPLE_MS_MIN 4
 #define SAMPLE_MS_MAX 16
 #define GAP_MAX 4096
@@ -16,7 +16,7 @@
 /* After a pause this long, the load that the gap was chosen for is over. */
 #define PAUSE_MS 250
 
-/* Each of these counts for its client, as samples would miss a few heavy calls among many. */
+/* Calls this large or slow are always counted, as sampling would miss a few among many. */
 #define HEAVY_BYTES (64 * KIB)
 #define HEAVY_WAIT_US 100000
 
@@ -96,11 +96,11 @@ static void set_gap(struct rpc__sampling *sampling, uint64_t now_ms) {
         sampling->gap_max = 2 * sampling->gap_max + 1;
     else if (elapsed_ms > SAMPLE_MS_MAX)
         sampling->gap_max /= 2;
-    /* Gaps of one length could leave out a part of clients that have a rhythm. */
+    /* The gap is random, because a fixed gap could always miss clients with periodic traffic. */
     sampling->gap = mix_next(&sampling->random) % (sampling->gap_max + 1);
 }
 
-/* For how many a call or message stands, itself included; 0: it is not looked at. */
+/* Returns how many calls or messages this sample represents. 0: this one is not sampled. */
 static uint64_t sample(struct rpc__sampling *sampling, uint64_t now_ms) {
     if (now_ms - sampling->last_ms > PAUSE_MS)
         sampling->passed = sampling->gap = sampling->gap_max = 0;
@@ -220,7 +220,7 @@ static void read_failures(struct rpc_server *server, uint64_t now_ms, struct nod
 void rpc_server_read_load(struct rpc_server *server, struct node_load *load) {
     struct rpc__load *from = &server->load;
     pthread_mutex_lock(&from->lock);
-    uint64_t now_ms = clock_ms(); /* not before what is in the lists */
+    uint64_t now_ms = clock_ms(); /* read under the lock, so that no entry is newer */
     uint64_t span_ms = heavy_hitters_span_ms(from->begun_ms, now_ms);
     read_failures(server, now_ms, load);
     load->read_count = rpc__prefixes_read(&from->prefixes[false], now_ms, span_ms, load->reads);

@@ -1,4 +1,4 @@
-/* What load.c is told of calls and messages. On their queue's thread. */
+/* Records calls and messages in the load statistics. Runs on their queue's thread. */
 #ifndef PHALANX_RPC_SERVER_LOAD_H
 #define PHALANX_RPC_SERVER_LOAD_H
 

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-/* A right that is asked for, with its span. */
+/* A pending permission check, with its key range. */
 struct question {
     rpc__on_answer *on_verdict;
     void *asker;
@@ -53,7 +53,7 @@ static struct rpc__route *route_of(struct rpc_server *server, const struct rpc_s
     CHECK(!"the service is registered");
 }
 
-/* The state of this node decides, so that it also can when there is no leader. */
+/* The check uses this node's local state, so it also works without a leader. */
 void rpc__ask_right(struct rpc__queue *queue, const struct rpc_service *service,
                     struct rpc__caller *caller, enum kv_right right, const struct kv_span *span,
                     rpc__on_answer *on_verdict, void *asker) {
@@ -67,7 +67,7 @@ void rpc__ask_right(struct rpc__queue *queue, const struct rpc_service *service,
     struct rpc_call *call = rpc__call_inside(queue, route_of(queue->server, service), caller,
                                              grpc_empty_slice(), on_answer, question);
     call->request = request;
-    /* A client can leave and ask again, so its questions count like requests. Those that follow a
+    /* A client can disconnect and retry, so its permission checks count as requests. Checks after a
      * change of users come all at once, and are bounded by the open streams. */
     size_t bytes = span != NULL ? span->key.len + span->end.len : 0;
     rpc__receive_part(call, bytes);

@@ -90,7 +90,7 @@ static void on_woken(struct rpc__event *event, bool is_ok) {
     send_returned(queue);
 }
 
-/* A call to nowhere, on a channel that is dead from birth. */
+/* Creates a dummy call on a channel that never connects. Its empty batches wake the queue. */
 static grpc_call *waker_new(grpc_completion_queue *cq) {
     grpc_channel *channel = grpc_lame_client_channel_create("", GRPC_STATUS_UNAVAILABLE, "");
     grpc_call *waker = grpc_channel_create_call(channel, NULL, GRPC_PROPAGATE_DEFAULTS, cq,
@@ -130,13 +130,13 @@ void rpc__timer_clear(struct rpc__timer *timer) {
     timer->is_set = false;
 }
 
-/* When the thread has to look again, if nothing comes. */
+/* Returns when the earliest timer is due, or infinity if no timer is set. */
 static gpr_timespec next_look(struct rpc__queue *queue) {
     const struct rpc__timer *first = RB_MIN(rpc__timers, &queue->timers);
     return first != NULL ? first->at : gpr_inf_future(GPR_CLOCK_MONOTONIC);
 }
 
-/* One at a time: what it runs may set others. */
+/* Runs at most one due timer, because its callback may set other timers. */
 static bool run_timer(struct rpc__queue *queue, gpr_timespec now) {
     struct rpc__timer *first = RB_MIN(rpc__timers, &queue->timers);
     if (first == NULL || gpr_time_cmp(first->at, now) > 0)
@@ -167,8 +167,8 @@ static void run_later(struct rpc__queue *queue) {
     }
 }
 
-/* The holder may run the replica here, which only one thread can do at a time. So the responses are
- * sent afterwards, when other threads can run it again. */
+/* on_pause() may run the replica, which only one thread can do at a time. So the responses are sent
+ * afterwards, when other threads can run the replica again. */
 static void pause_queue(struct rpc__queue *queue) {
     const struct rpc_handlers *handlers = &queue->server->handlers;
     queue->unsettled = 0;
@@ -224,7 +224,7 @@ static void *run(void *argument) {
         run_timers(queue);
         run_later(queue);
     }
-    own_queue = NULL; /* of a server that never started, run() drains on its owner's thread */
+    own_queue = NULL; /* if the server never started, this is its owner's thread */
     return NULL;
 }
 

@@ -47,8 +47,8 @@ bool rpc__queue_is_own(const struct rpc__queue *queue);
 /* Any thread. */
 void rpc__queue_post(struct rpc__queue *queue, struct rpc__job *job);
 
-/* Queue's thread: run it once the present event is handled, so that what several calls leave behind
- * is sent together. */
+/* Queue's thread: runs the job after the current event, so that the output of several calls is sent
+ * together. */
 void rpc__queue_run_later(struct rpc__queue *queue, struct rpc__job *job);
 
 /* Queue's thread. A timer that is set already is set anew. */

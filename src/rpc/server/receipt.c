@@ -50,7 +50,7 @@ static void on_admit(struct rpc__job *job) {
     queue->receipts.is_admitting = false;
 }
 
-/* Not at once, as the caller may be in the middle of another call. */
+/* Defers admission, because the caller may be in the middle of another call. */
 static void admit_later(struct rpc__queue *queue) {
     struct rpc__receipts *receipts = &queue->receipts;
     if (receipts->is_admitting || !admission_gate_has_waiting(&receipts->gate))
@@ -67,7 +67,7 @@ static void describe(struct rpc__receipt *receipt, const struct rpc_server *serv
     receipt->ticket.message_bytes = bytes;
 }
 
-/* False: it waits. */
+/* False: the message has to wait for admission. */
 static bool try_to_enter(struct rpc__queue *queue, struct rpc__receipt *receipt) {
     if (admission_gate_enter(&queue->receipts.gate, &receipt->ticket))
         return true;

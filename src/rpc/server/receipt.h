@@ -16,19 +16,19 @@ struct rpc__receipt {
     uint64_t waited_ms;            /* once it is admitted */
     LIST_ENTRY(rpc__receipt) link; /* while it is timed */
     bool is_timed;                 /* it holds memory for a sender that may be slow */
-    /* Its sender has stalled while others wait. NULL: it is a stream's, which may be silent. */
+    /* Called if the sender stalls while others wait. NULL for streams, which may be idle. */
     void (*on_stalled)(struct rpc__receipt *receipt);
     unsigned ticks;
 };
 
-/* A stream's, to receive its next message. */
+/* A stream's request for admission to receive its next message. */
 struct rpc__turn {
     struct rpc__receipt receipt;
     struct rpc__queue *queue;
     void (*run)(struct rpc__turn *turn); /* starts to receive, and returns */
 };
 
-/* The queue's thread's. */
+/* A queue's admission state. Only the queue's thread uses it. */
 struct rpc__receipts {
     LIST_HEAD(, rpc__receipt) timed;
     struct rpc__timer tick;
@@ -38,13 +38,13 @@ struct rpc__receipts {
 };
 
 void rpc__receipts_init(struct rpc__queue *queue);
-/* For a call's message of this size, which may be ADMISSION_SIZE_UNKNOWN. `on_admitted` follows, at
- * once or later. */
+/* Requests admission for a call's message; `bytes` may be ADMISSION_SIZE_UNKNOWN. `on_admitted`
+ * runs at once or later. */
 void rpc__receipt_enter(struct rpc_call *call, size_t bytes,
                         void (*on_admitted)(struct rpc__receipt *receipt));
 /* Count the message of a call inside the server; with an origin, it is part of that stream's. */
 void rpc__receive_part(struct rpc_call *call, size_t bytes);
-/* Whether it holds memory for a sender that may be slow. */
+/* Starts or stops timing a receipt that holds memory for a possibly slow sender. */
 void rpc__receipt_set_timed(struct rpc__queue *queue, struct rpc__receipt *receipt, bool is_timed);
 /* Run a stream's turn once there is memory for its next message: at once, or later. */
 void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
@@ -54,7 +54,7 @@ void rpc__turn_take(struct rpc__turn *turn, const struct rpc__route *route,
 MUST_USE bool rpc__turn_take_again(struct rpc__turn *turn);
 /* The message is here. */
 void rpc__receipt_arrive(struct rpc__queue *queue, struct rpc__receipt *receipt, size_t bytes);
-/* It needs no memory any more, and waits for none. May be repeated. */
+/* Releases the receipt's memory, or cancels its wait. May be repeated. */
 void rpc__receipt_leave(struct rpc__queue *queue, struct rpc__receipt *receipt);
 
 #endif

@@ -8,8 +8,8 @@
 #include "rpc/server/use.h"
 #include "rpc/transport/connections.h"
 
-/* With the answer, its message comes to an end without having come; the call is given back after
- * both. */
+/* Refuses a call whose message has stalled. The response also ends the pending receive, and the
+ * call is recycled once both have completed. */
 static void give_up(struct rpc__receipt *receipt) {
     struct rpc_call *call = CONTAINER_OF(receipt, struct rpc_call, receipt);
     if (rpc__call_is_json(call)) /* the gateway has all of it, so the delay is the server's */
@@ -22,7 +22,7 @@ static void give_up(struct rpc__receipt *receipt) {
 }
 
 static void on_message(struct rpc__event *event, bool is_ok) {
-    (void)is_ok; /* then there is no message */
+    (void)is_ok; /* on failure, the payload is NULL */
     struct rpc_call *call = CONTAINER_OF(event, struct rpc_call, received);
     bool is_given_up = call->is_given_up;
     rpc__call_stop_receiving(call);
@@ -32,7 +32,7 @@ static void on_message(struct rpc__event *event, bool is_ok) {
     rpc__receipt_set_timed(call->queue, &call->receipt, false);
     rpc__receipt_arrive(call->queue, &call->receipt, call->message_bytes);
     rpc__use_begin(call);
-    if (call->payload == NULL) { /* as with a reset stream, which must not explain any traffic */
+    if (call->payload == NULL) { /* e.g. a reset stream: its traffic counts as undelivered */
         rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the request has no body");
         return;
     }

@@ -6,8 +6,8 @@
 /* A huge page. Faults of small pages would cost more than reading and encoding do. */
 #define PIECE_BYTES (2 * MIB)
 
-/* malloc saves the page faults of one page after another. But malloc_trim() does not shrink the
- * arenas of other threads, so it would keep the memory of a burst. */
+/* Buffers use malloc, which avoids page faults, until large responses total this much.
+ * malloc_trim() does not shrink other threads' arenas, so they would keep a burst's memory. */
 #define HEAP_BYTES_MAX (4 * MIB)
 #define MAPPED_BYTES_MIN (16 * KIB)
 

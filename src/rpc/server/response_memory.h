@@ -1,11 +1,11 @@
-/* Which memory a response counts in. Any thread. */
+/* Charges responses to their memory class. Any thread. */
 #ifndef PHALANX_RPC_SERVER_RESPONSE_MEMORY_H
 #define PHALANX_RPC_SERVER_RESPONSE_MEMORY_H
 
 #include "rpc/server/call.h"
 #include "rpc/server/reply_buffer.h"
 
-/* Whether its client must not be told to repeat it: it is a write, or changes the cluster. */
+/* Whether the call is a write or changes the cluster, so its client must not be told to retry. */
 bool rpc__call_may_have_changed(const struct rpc_call *call);
 /* Whether a write's response of this size should leave its results to `rpc__answer.results`. */
 bool rpc__is_large_write(const struct rpc_call *call, size_t bytes);

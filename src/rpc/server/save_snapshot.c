@@ -6,8 +6,8 @@
 #include "rpc/server/send.h"
 #include "rpc/transport/tls_clients.h"
 
-/* A caller that takes nothing for this long is given up: what it holds open, such as a read
- * transaction, costs others. */
+/* A client that reads nothing for this long is dropped, because the resources that it holds open,
+ * such as a read transaction, affect other clients. */
 #define UNREAD_MS_MAX 60000
 
 struct rpc_stream {
@@ -61,7 +61,7 @@ static struct rpc_stream *stream_new(struct rpc_call *call) {
     saved->spared_by = spared_by;
     saved->may_be_of_1_0 = may_be_of_1_0;
     rpc__blocking_init(&saved->blocking, stream);
-    rpc__stream_ref(stream); /* the writer's */
+    rpc__stream_ref(stream); /* released by rpc_stream_finish() */
     return saved;
 }
 
@@ -80,7 +80,7 @@ void rpc__snapshot_on_call(struct rpc_call *call) {
     handlers->snapshots.on_save(handlers->snapshots.context, stream);
 }
 
-/* Whether the client has taken nothing for too long, or holds up what the writer does besides. */
+/* Whether the client has read nothing for too long, or blocks the writer's other work. */
 static bool has_to_go(struct rpc__blocking *blocking, uint64_t waited_ms) {
     const struct rpc_stream *stream = CONTAINER_OF(blocking, struct rpc_stream, blocking);
     return waited_ms >= UNREAD_MS_MAX ||

@@ -10,15 +10,15 @@ void rpc__call_respond(struct rpc_call *call, const struct rpc__answer *answer);
 /* The same with only a body, or only an error. */
 void rpc__call_respond_with(struct rpc_call *call, grpc_slice body);
 void rpc__call_fail(struct rpc_call *call, struct rpc__error error);
-/* The server's own refusal: not applied, for certain. */
+/* Fails the call, and tells the client that the request was certainly not applied. */
 void rpc__call_refuse(struct rpc_call *call, grpc_status_code code, const char *detail);
 /* The same in the words of the call's API. */
 void rpc__call_refuse_status(struct rpc_call *call, enum status status, const char *detail);
 
-/* UNAVAILABLE while the server stops; false: it does not. */
+/* Refuses the call with UNAVAILABLE during shutdown. False: the call was not refused. */
 bool rpc__refuse_if_draining(struct rpc_call *call);
 
-/* For a method whose request has no fields. False: the message is one. */
+/* Validates the request of a method that takes no fields. False: the call was not refused. */
 bool rpc__refuse_unless_empty(struct rpc_call *call);
 
 /* When memory is short: cancels calls whose responses are not read. Queue's thread. */
@@ -26,8 +26,8 @@ void rpc__calls_cancel_evicted(struct rpc__queue *queue, uint64_t now_ms);
 /* Sends the responses that were delayed or held back. Queue's thread. */
 void rpc__delayed_drain(struct rpc__queue *queue);
 
-/* The op that ends a call, and what it borrows until its batch has started. Clients of our own API
- * are always told who leads. So is who fails by etcd's API, as it may be our command line. */
+/* Storage that a call's final op borrows until its batch has started. The trailers name the leader
+ * on the native API, and on etcd API errors, as the client may be our CLI. */
 struct rpc__ending {
     grpc_metadata trailer[RPC__TRAILERS_MAX];
     grpc_slice detail;

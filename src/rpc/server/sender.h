@@ -20,7 +20,7 @@ void rpc__sender_find(struct rpc_call *call);
 struct bytes rpc__sender_encode(const struct rpc_call *call,
                                 uint8_t memory[static RPC__SENDER_BYTES_MAX]);
 
-/* Take a member's word for it. Invalid bytes leave the sender unknown. */
+/* Sets the sender as reported by a forwarding member. Invalid bytes leave it unknown. */
 void rpc__sender_take(struct rpc_call *call, struct bytes encoded);
 
 #endif

@@ -19,7 +19,7 @@
  * Past it gRPC ends calls that it picks itself: the last resort. */
 #define GRPC_QUOTA_PARTS (ADMISSION_PARTS / 2)
 
-/* What a server counts with that was not told. */
+/* The memory size assumed if none is configured. */
 #define MEMORY_BYTES_UNKNOWN ((size_t)8 << 30)
 
 /* How long a stop waits for answers to leave. */
@@ -111,8 +111,8 @@ void rpc_server_drain(struct rpc_server *server) {
     rpc__dismiss_streams(server);
 }
 
-/* Answers already given are on their way for an instant; a caller that does not take its own is not
- * waited for longer than this. */
+/* Waits for pending responses to be sent. A client that does not read its response delays the
+ * shutdown by at most SEND_MS_MAX. */
 static void wait_until_sent(struct rpc_server *server) {
     for (int waited_ms = 0; waited_ms < SEND_MS_MAX; waited_ms++) {
         if (atomic_load(&server->in_flight) == 0 && atomic_load(&server->streams) == 0)

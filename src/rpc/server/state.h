@@ -23,15 +23,15 @@
 /* At a stop, a client that has sent nothing for this long has finished its requests. */
 #define RPC__QUIET_MS 100
 
-/* At a stop, clients that do not wait for their responses never become quiet. */
+/* Limit on holding responses at shutdown: clients that do not wait for them never go quiet. */
 #define RPC__HOLD_MS_MAX 500
 
 /* Which calls and messages of a queue load.c looks at. */
 struct rpc__sampling {
     uint64_t random;
-    uint64_t passed;  /* since the last one that was looked at */
-    uint64_t gap;     /* the next one is so many further */
-    uint64_t gap_max; /* 0: each is looked at */
+    uint64_t passed;  /* calls and messages since the last sample */
+    uint64_t gap;     /* how many to skip between samples */
+    uint64_t gap_max; /* 0: everything is sampled */
     uint64_t last_ms;
 };
 
@@ -46,7 +46,7 @@ struct rpc__queue {
      * queue. */
     _Atomic(struct rpc__job *) returned;
     struct rpc__event woken;
-    grpc_call *waker; /* goes nowhere: an empty batch on it is an event */
+    grpc_call *waker; /* dummy call: an empty batch on it wakes the queue */
 
     _Atomic(struct rpc__job *) jobs;  /* what other threads ask for, likewise */
     atomic_uint visitors;             /* threads that are handing something over */
@@ -59,14 +59,14 @@ struct rpc__queue {
     atomic_size_t open_calls;      /* arrived, and neither ended nor turned into a stream */
     struct rpc__timers timers;     /* the thread's own */
     unsigned unsettled;            /* events since the last on_pause() */
-    uint64_t pause_at_us;          /* the latest time for the next; 0: there were no events */
+    uint64_t pause_at_us;          /* deadline for the next on_pause(); 0: no events yet */
     bool is_pausing;               /* on_pause() runs, and `returned` is sent after it */
     struct rpc__job shortage;      /* memory is short */
     atomic_bool is_shortage_posted;
     struct rpc__timer leaderless; /* while there are streams that need a leader */
-    struct rpc__job users_job;    /* users or roles have changed, */
+    struct rpc__job users_job;    /* posted when users or roles change */
     atomic_bool is_users_job_posted;
-    struct rpc__timer users_changed; /* which the streams are told for many changes at once */
+    struct rpc__timer users_changed; /* notifies the streams once per batch of changes */
     struct rpc__sampling sampling;
     struct rpc__burst burst;
     struct rpc__receipts receipts;
@@ -97,7 +97,7 @@ struct rpc__registration {
     void *state; /* from its open() */
 };
 
-/* Requests that only the leader can answer, of this node's own clients. By whether they write. */
+/* Requests from this node's clients that need the leader. Index 0: reads; 1: writes. */
 struct rpc__demand {
     _Atomic uint64_t counts[2];
     _Atomic uint64_t taken_us[2]; /* all together */
@@ -108,7 +108,7 @@ struct rpc__load {
     pthread_mutex_t lock;
     uint64_t begun_ms;
     struct heavy_hitters failures;    /* by method, code and reason */
-    struct heavy_hitters prefixes[2]; /* by whether they are written */
+    struct heavy_hitters prefixes[2]; /* index 0: reads; 1: writes */
     struct rpc__clients *clients;
 };
 
@@ -139,7 +139,7 @@ struct rpc__port {
     struct rpc_server *server;
     struct rpc__listener *listener;
     struct rpc_http_handlers http;
-    bool has_scheme[2]; /* these two by whether the connection has TLS */
+    bool has_scheme[2]; /* in both arrays, index 0 is plaintext and 1 is TLS */
     struct rpc__endpoint *endpoints[2];
 };
 
@@ -173,13 +173,13 @@ struct rpc_server {
     struct rpc__route routes[NODE_METHODS_MAX]; /* the first is that of unknown paths */
     size_t route_count;
 
-    atomic_size_t in_flight; /* KV requests accepted and not yet answered; at most REQUESTS_MAX */
+    atomic_size_t in_flight; /* KV requests in flight; at most REQUESTS_MAX + EXTRA_REQUESTS */
     struct admission *admission;
     struct admission_reservation lease_memory;
-    atomic_size_t streams; /* open ones, of stream.h */
+    atomic_size_t streams; /* open streams (stream.h) */
     struct rpc__demand demand;
     struct rpc__load load;
-    atomic_int snapshots; /* open streams of them */
+    atomic_int snapshots; /* open snapshot streams */
 
     _Atomic uint64_t cluster_id; /* of this node, once known */
     _Atomic raft_id member_id;
@@ -195,12 +195,12 @@ struct rpc_server {
     size_t hold_count; /* rpc__server_hold() */
 };
 
-/* Around the life of anything whose events may start further batches, such as a stream. The queues
- * stay until the last has released the server, as its last touch of it. */
+/* Anything whose events may start further batches, such as a stream, holds the server. The queues
+ * stay until the last release. A holder must not touch the server after releasing it. */
 void rpc__server_hold(struct rpc_server *server);
 void rpc__server_release(struct rpc_server *server);
 
-/* A reference of the caller's own. */
+/* Returns the leader's address, or an empty slice. The caller must unref it. */
 grpc_slice rpc__leader_ref(struct rpc_server *server);
 
 bool rpc__is_leaderless(struct rpc_server *server);

@@ -72,7 +72,7 @@ static void identify(struct rpc__stream *stream, const struct rpc_call *call) {
 
 /* ---- Waking the thread --------------------------------------------------------------------- */
 
-/* With the lock: whether the caller has to post the job once it has let go of it. */
+/* Requires the lock. Returns whether the caller must post the job after unlocking. */
 static bool is_to_post(struct rpc__stream *stream) {
     if (stream->is_down || stream->is_posted)
         return false;
@@ -109,7 +109,7 @@ void rpc__stream_unref(struct rpc__stream *stream) {
     free(stream);
 }
 
-/* No batch is under way, and from now on none will be. */
+/* Marks a closed stream as down if no batch or job is pending. No batch can start afterwards. */
 static bool try_to_come_down(struct rpc__stream *stream) {
     if (!stream->is_closed || stream->is_receiving || stream->is_sending)
         return false;
@@ -126,7 +126,7 @@ static bool try_to_come_down(struct rpc__stream *stream) {
 static void come_down(struct rpc__stream *stream) {
     struct rpc_server *server = stream->server;
     bool is_ended = stream->has_sent_end || stream->was_cancelled; /* by this server */
-    /* Otherwise its owner may still be about to end it. */
+    /* Read the end status only if is_ended: otherwise the owner may still be setting it. */
     rpc__use_ended(server, stream->route, is_ended ? stream->end_code : GRPC_STATUS_CANCELLED,
                    is_ended ? stream->end_detail : NULL);
     if (stream->row != NULL)
@@ -175,7 +175,7 @@ static void cancel_if_due(struct rpc__stream *stream) {
                                        stream->end_detail != NULL ? stream->end_detail : "", NULL);
 }
 
-/* After each event. The stream may be gone afterwards. */
+/* Does the stream's pending work after each event. May free the stream. */
 static void go_on(struct rpc__stream *stream) {
     if (try_to_come_down(stream)) {
         come_down(stream);
@@ -231,7 +231,7 @@ static void on_received(struct rpc__event *event, bool is_ok) {
 }
 
 static void on_closed(struct rpc__event *event, bool is_ok) {
-    (void)is_ok; /* always */
+    (void)is_ok; /* always true */
     struct rpc__stream *stream = CONTAINER_OF(event, struct rpc__stream, closed);
     stream->is_handled = true;
     stream->is_closed = true;

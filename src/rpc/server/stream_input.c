@@ -40,7 +40,7 @@ static void deliver(struct rpc__stream *stream) {
     grpc_byte_buffer *body = stream->body;
     stream->body = NULL;
     pthread_mutex_lock(&stream->lock);
-    stream->wants_message = false; /* whoever has asked again has asked for this one */
+    stream->wants_message = false; /* this message also satisfies repeated receive requests */
     pthread_mutex_unlock(&stream->lock);
     rpc__stream_count_message(stream, &stream->route->use.received_bytes, body);
     grpc_slice message = rpc__message_take(body);

@@ -27,7 +27,7 @@ struct out_message {
 
 /* ---- Messages -------------------------------------------------------------------------------- */
 
-/* With the lock. NULL: it is not worth it. */
+/* Requires the lock. NULL: the message is too large, or the backlog too short, to pack. */
 static struct out_message *message_pack(struct rpc__stream *stream, const grpc_slice *pieces,
                                         size_t count) {
     size_t size = sizeof(struct out_message) + sizeof *pieces;
@@ -207,7 +207,7 @@ enum status rpc__stream_send_rest(struct rpc__stream *stream, const grpc_slice *
 }
 
 void rpc__stream_respond(struct rpc__stream *stream, grpc_slice message) {
-    (void)send_pieces(stream, &message, 1, true); /* or nobody waits for it */
+    (void)send_pieces(stream, &message, 1, true); /* fails only if the stream is ending or down */
     grpc_slice_unref(message);
 }
 

@@ -9,20 +9,20 @@
 
 struct rpc__stream {
     const struct rpc__stream_kind *kind;
-    struct rpc_server *server; /* until it is down */
+    struct rpc_server *server; /* valid until `is_down` is set */
     struct rpc__queue *queue;  /* likewise */
     struct rpc__route *route;  /* likewise */
     struct rpc__caller *caller;
     struct rpc__origin origin;
-    struct rpc__client_row *row; /* until it is down; NULL: it is no client's */
+    struct rpc__client_row *row; /* valid until `is_down`; NULL: not a client's stream */
     struct admission *admission;
     admission_client client;
     grpc_call *grpc;
     struct admission_reservation own_memory;
-    atomic_uint refs; /* the room's, and the owner's */
+    atomic_uint refs; /* initially one for this module and one for the owner */
 
-    /* The thread's own. */
-    LIST_ENTRY(rpc__stream) place; /* in its queue's */
+    /* Only the queue's thread uses these fields. */
+    LIST_ENTRY(rpc__stream) place; /* in queue->streams */
     struct rpc__event sent;
     struct rpc__event received;
     struct rpc__event closed;
@@ -34,15 +34,15 @@ struct rpc__stream {
     size_t sending_shared_bytes;
     struct admission_reservation body_memory; /* while `body` waits at the gate, or is held */
     bool is_sending;
-    bool is_receiving;  /* or waits for its turn */
-    bool is_over_limit; /* its last message */
+    bool is_receiving;  /* also set while waiting for admission */
+    bool is_over_limit; /* no memory could be reserved for the last message */
     bool has_heard_all;
     bool has_sent_end;
     bool was_cancelled;
     bool is_closed;
-    bool is_handled;       /* one of its events is: afterwards the thread looks for what is due */
-    bool needs_leader;     /* its client insists on one */
-    uint64_t told_version; /* of the users, at the last on_users_changed() */
+    bool is_handled;       /* an event handler is running, and will do pending work */
+    bool needs_leader;     /* the client requires a leader */
+    uint64_t told_version; /* users_version at the last on_users_changed() */
 
     pthread_mutex_t lock;
     struct rpc__job job;
@@ -51,7 +51,7 @@ struct rpc__stream {
     bool is_down; /* nothing may be started on the call any more */
     bool wants_message;
     bool is_refused; /* somebody waits for on_room() */
-    bool is_woken;   /* and on_wake() was not called yet */
+    bool is_woken;   /* a call of on_wake() is pending */
     bool is_ending;
     bool is_cancelling;
     grpc_status_code end_code;
@@ -59,11 +59,11 @@ struct rpc__stream {
     STAILQ_HEAD(, out_message) out;
     struct rpc__packer packer; /* empty while `out` is */
     unsigned held_count;       /* messages that gRPC was last allowed to keep back */
-    size_t out_bytes;          /* with what is being sent */
+    size_t out_bytes;          /* queued bytes, including the message being sent */
     size_t out_shared_bytes;
     struct admission_reservation out_memory;    /* for the bytes that are not shared */
     struct admission_reservation events_memory; /* stands for the shared ones, and holds nothing */
-    size_t wanted_bytes;                        /* of watch events; 0: it waits for none */
+    size_t wanted_bytes;                        /* memory awaited for watch events, or 0 */
     uint64_t waits_since_ms;
     int64_t watch_count;
 
