@@ -14,7 +14,7 @@ static bool is_heard(const struct node_report *report, size_t position) {
     return position == 0 || (member->is_connected && member->digest_age_ms != NODE_UNKNOWN);
 }
 
-/* NULL: they are not known. */
+/* Returns a member's backup settings, or NULL if they are unknown. */
 static const struct node_archive *settings_of(const struct node_report *report, size_t position) {
     const struct node_archive *archive = &report->members[position].digest.archive;
     return is_heard(report, position) && archive->has_settings ? archive : NULL;

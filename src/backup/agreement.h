@@ -14,16 +14,16 @@ enum backup_verdict {
 };
 
 struct backup_agreement {
-    enum backup_verdict verdict;      /* about the first member of the report */
-    bool has_silent_member;           /* one does not report its settings, as in 2.2 */
+    enum backup_verdict verdict;      /* applies to the report's first member */
+    bool has_silent_member;           /* some member reports no settings, as in 2.2 */
     char base_holder[NAME_BYTES_MAX]; /* a peer that sees a base at this URL; empty: none */
 };
 
 /* Whether `reader` finds and decrypts what `writer` uploads. */
 bool backup__can_read(const struct node_archive *reader, const struct node_archive *writer);
 
-/* Compares this member's backup settings with the others'. Those that most connected members can
- * read win, and a key always wins against none. `ret_problem` explains a tie or a difference. */
+/* Compares this member's backup settings with the others'. The settings that most connected members
+ * can read win, and a key always beats no key. `ret_problem` explains a tie or a difference. */
 struct backup_agreement backup__compare_members(const struct node_report *report,
                                                 struct failure *ret_problem);
 

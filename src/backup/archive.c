@@ -75,7 +75,7 @@ void backup_refuse_plaintext(struct backup_archive *archive) {
 
 static enum status try_writing(struct backup_archive *a, bool deletes) {
     char name[32] = "check-config";
-    if (deletes) /* members that check at the same time must not delete each other's */
+    if (deletes) /* a random name keeps concurrent checks from deleting each other's object */
         snprintf(name, sizeof name, "check-config-%08" PRIx32, (uint32_t)backup__new_id(0));
     if (!backup__seal(&a->keys, name, bytes_of_text(""), &a->sealed))
         return FAILURE(&a->failure, STATUS_NO_MEMORY, "out of memory");

@@ -46,10 +46,10 @@ bool backup_was_used_by(const struct backup_archive *archive, const char *data_d
 void backup_refuse_plaintext(struct backup_archive *archive);
 
 /* Check that the store can be used, and that a key decrypts the newest base. In a bucket, this
- * writes, reads and deletes one object. `deletes`: the last must be allowed too. */
+ * writes, reads and deletes one object. A failed delete is an error only if `deletes` is set. */
 MUST_USE enum status backup_check(struct backup_archive *archive, bool deletes);
 
-/* Read the names of one cluster's objects; 0: of all. The functions below work on them. */
+/* List one cluster's objects, or all if `cluster_id` is 0. The functions below use the listing. */
 MUST_USE enum status backup_list(struct backup_archive *archive, uint64_t cluster_id);
 
 struct backup_point {
@@ -77,7 +77,7 @@ raft_index backup_last_index(const struct backup_archive *archive, uint64_t clus
 MUST_USE enum status backup_label(struct backup_archive *archive, uint64_t cluster_id,
                                   char ret_label[NAME_BYTES_MAX]);
 
-/* Describes a listed cluster from its objects' names. Lacks the heartbeat, and a label of 2.3. */
+/* Describes a listed cluster from object names only: no heartbeat, and no label stored by 2.3. */
 struct node_archived backup_describe(const struct backup_archive *archive, uint64_t cluster_id);
 
 uint64_t backup_hash_label(const char *label);
@@ -85,7 +85,7 @@ uint64_t backup_hash_label(const char *label);
 struct backup_survey {
     const struct node_archived *clusters; /* valid until the next visit */
     size_t count;
-    uint64_t cost;         /* of the listing: 1 for a small directory, and more for a bucket */
+    uint64_t cost;         /* relative listing cost: 1 for a small directory, more for a bucket */
     bool is_missing;       /* the directory does not exist: it is new, or not mounted */
     bool lacks_own_folder; /* no heartbeat was written, as its folder is missing */
 };
@@ -98,8 +98,8 @@ MUST_USE enum status backup_visit(struct backup_archive *archive, const struct n
 struct backup_totals {
     uint64_t objects;
     uint64_t bytes;
-    int64_t revision; /* the highest */
-    uint64_t at_ms;   /* when that was written */
+    int64_t revision; /* the highest revision */
+    uint64_t at_ms;   /* when that revision was written */
 };
 struct backup_totals backup_totals(const struct backup_archive *archive);
 
@@ -119,8 +119,8 @@ MUST_USE enum status backup_history(struct backup_archive *archive,
                                     const struct backup_history_query *query);
 
 struct backup_target {
-    uint64_t cluster_id;               /* 0: the only one */
-    int64_t revision;                  /* stop after the entry that made it; 0: not given */
+    uint64_t cluster_id;               /* 0: the archive's only cluster */
+    int64_t revision;                  /* stop once this revision is reached; 0: not given */
     uint64_t at_ms;                    /* stop before the first later entry; 0: not given */
     struct store_directory *directory; /* NULL: build a scratch state */
     bool is_replacing;                 /* as store_restore_new_replacing() */

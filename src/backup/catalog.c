@@ -26,7 +26,7 @@ static bool add_object(void *context, const char *name, uint64_t bytes) {
         object = (struct backup_object){.cluster_id = is_in_folder ? strtoull(name, NULL, 16) : 0,
                                         .kind = BACKUP_OTHER};
     if (object.cluster_id == 0)
-        return true; /* somebody else's */
+        return true; /* not a backup object */
     object.bytes = bytes;
     return object.kind < BACKUP_CLAIM
                ? append(&a->objects, &a->count, &a->capacity, &object)

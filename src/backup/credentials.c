@@ -31,7 +31,7 @@ static bool parse_json(struct bytes text, struct backup_s3_document *document) {
     return is_valid;
 }
 
-/* The caller frees it. */
+/* Builds the form body of an STS request. The caller frees the result. */
 static char *make_form(const struct backup_issuer *issuer) {
     char *role = backup__http_escape(issuer->role);
     char *name = backup__http_escape(issuer->session_name);
@@ -117,6 +117,6 @@ enum status backup__refresh(struct backup_session *session, struct backup_http *
     free(body.data);
     if (status == STATUS_OK || clock_ms() >= session->ends_at_ms)
         return status;
-    session->refresh_at_ms = clock_ms() + REFRESH_AGAIN_MS; /* the old ones still work */
+    session->refresh_at_ms = clock_ms() + REFRESH_AGAIN_MS; /* the old credentials still work */
     return STATUS_OK;
 }

@@ -10,7 +10,7 @@
 struct backup_session {
     struct backup_credentials credentials;
     uint64_t refresh_at_ms;
-    uint64_t ends_at_ms; /* 0: none were fetched, or the store has refused them */
+    uint64_t ends_at_ms; /* expiry; 0: no credentials were fetched, or the store refused them */
 };
 
 /* Make `session->credentials` current. STATUS_UNAVAILABLE: another attempt may succeed. */

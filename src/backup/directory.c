@@ -39,7 +39,7 @@ static bool sync_parent(const char *path) {
     int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return false;
-    bool is_synced = fsync(fd) == 0 || errno == EINVAL; /* some network file systems cannot */
+    bool is_synced = fsync(fd) == 0 || errno == EINVAL; /* some network mounts lack this fsync */
     return close(fd) == 0 && is_synced;
 }
 
@@ -60,7 +60,7 @@ static int fd_of(DIR *entries) {
     return fd;
 }
 
-/* Remove what killed processes were writing. A failure only costs space. */
+/* Remove temporary files left by killed processes. A failure only costs space. */
 static void sweep(const char *folder) {
     DIR *entries = opendir(folder);
     struct stat info;
@@ -117,7 +117,7 @@ static enum status put(struct backup_storage *storage, const char *name, struct 
     enum status status = check_mount(d, folder);
     if (status == STATUS_IO)
         return status;
-    if (status == STATUS_NOT_FOUND && storage->needs_folder) /* the bases are gone with it */
+    if (status == STATUS_NOT_FOUND && storage->needs_folder) /* the bases are gone too */
         return FAILURE(storage->failure, STATUS_IO,
                        "%s has disappeared: it was deleted, or is no longer mounted", folder);
     if (!d->has_swept)
@@ -199,7 +199,7 @@ static enum status list(struct backup_storage *storage, const char *prefix,
     return status;
 }
 
-/* The directory, or the nearest one above it that exists. */
+/* Checks that the directory, or its nearest existing ancestor, is writable. */
 static enum status check(struct backup_storage *storage) {
     char memory[PATH_MAX];
     char *path = path_of(storage, "", memory);

@@ -6,7 +6,7 @@
 #include "backup/buffer.h"
 #include "node/shared_key.h"
 
-/* Call it before the other functions, any number of times. */
+/* Call before the other functions. Repeated calls are safe. */
 void backup__init_format(void);
 
 /* ---- Names --------------------------------------------------------------------------------- */
@@ -31,7 +31,7 @@ enum backup_kind {
 struct backup_object {
     uint64_t cluster_id;
     uint64_t first; /* segment: its first index; base: its count of parts; part: its number */
-    struct backup_point end; /* of a part, only the time of its base */
+    struct backup_point end; /* a part sets only `at_ms`, to the time of its base */
     uint64_t id;             /* a writer's tag, then random; a base shares it with its parts */
     enum backup_kind kind;
     /* Not in the name: */
@@ -57,7 +57,7 @@ static inline uint32_t backup__writer_of(const struct backup_object *object) {
 
 #define BACKUP_KEYS_MAX ((size_t)8)
 
-/* The first encrypts, and all decrypt. Without any, objects are not encrypted. */
+/* The first key encrypts, and any key can decrypt. Without keys, objects are not encrypted. */
 struct backup_keys {
     size_t count;
     uint8_t keys[BACKUP_KEYS_MAX][SHARED_KEY_BYTES];
@@ -80,11 +80,11 @@ MUST_USE const char *backup__unseal(const struct backup_keys *keys, const char *
 
 /* ---- Segments ------------------------------------------------------------------------------ */
 
-/* The state after an entry, and when a member reached it. It precedes the entries that it dates. */
+/* The state after an entry, and when it was reached. A mark precedes the entries that it dates. */
 struct backup_mark {
     struct backup_point point;
     uint64_t hash;
-    uint64_t late_ms;       /* how much earlier they may have been acknowledged */
+    uint64_t late_ms;       /* how much earlier the entries may have been acknowledged */
     uint64_t applied_at_ms; /* on clock_ms(); not stored */
 };
 

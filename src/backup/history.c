@@ -12,7 +12,7 @@ struct history {
     bool has_hole;
     int64_t until; /* the last revision that is wanted */
     bool is_of_deletes;
-    int64_t first;   /* of deletes: all revisions from here to before `missing` were searched */
+    int64_t first;   /* deletes only: the revisions in [first, missing) were all searched */
     int64_t missing; /* 0: none is missing yet */
 };
 
@@ -81,7 +81,7 @@ static enum status search(struct backup_replay *r, const struct raft_entry *entr
     return status;
 }
 
-/* Searches before a base's compaction, where it has only the last version of each key. */
+/* Searches below a base's compaction revision, where only each key's last version remains. */
 static enum status search_compacted(struct backup_replay *r) {
     struct history *h = r->context;
     int64_t compact_revision = backup__meta_of(r)->compact_revision;
@@ -127,7 +127,7 @@ static enum status on_state(struct backup_replay *r, const struct raft_entry *en
                                             : search_compacted(r);
     if (status == STATUS_OK)
         status = search(r, entry);
-    if (status != STATUS_OK) /* no fault of an object, which would be skipped */
+    if (status != STATUS_OK) /* report STATUS_IO, since the replay would skip a corrupt object */
         return FAILURE(&r->archive->failure, STATUS_IO, "cannot read the temporary copy: %s",
                        status_text(status));
     return h->next > h->until ? STATUS_ABORTED : STATUS_OK;

@@ -27,7 +27,7 @@ struct transfer {
 struct backup_http {
     CURLM *multi; /* keeps the connections open */
     struct transfer transfers[2];
-    uint64_t took_ms[2]; /* the last two responses */
+    uint64_t took_ms[2]; /* latencies of the last two responses */
     const char *ca_file;
     const atomic_bool *is_cancelled;
 };
@@ -148,7 +148,7 @@ static void take_response(struct backup_http *http, struct transfer *t,
 
 /* ---- The race ------------------------------------------------------------------------------ */
 
-/* Until one transfer has a response, or the last one has failed. */
+/* Runs the request, hedged if it stalls, until one transfer has a response or all have failed. */
 static CURLcode race(struct backup_http *http, const struct backup_request *request,
                      struct curl_slist *headers, struct backup_response *response) {
     struct transfer *first = &http->transfers[0];
@@ -181,7 +181,7 @@ static CURLcode race(struct backup_http *http, const struct backup_request *requ
             moved_at_ms = clock_ms();
             patience_ms = HEDGE_AGAIN_MS;
         }
-        (void)curl_multi_poll(http->multi, NULL, 0, POLL_MS, NULL); /* the next round tells */
+        (void)curl_multi_poll(http->multi, NULL, 0, POLL_MS, NULL); /* the next pass sees errors */
     }
     return CURLE_ABORTED_BY_CALLBACK;
 }

@@ -22,9 +22,9 @@ struct backup_header {
 struct backup_request {
     const char *method;
     const char *url;
-    const char *shown_url; /* in failures */
+    const char *shown_url; /* the URL to print in error messages */
     bool skips_proxy;
-    long timeout_ms; /* 0: as long as an object may take */
+    long timeout_ms; /* 0: the default, long enough to transfer an object */
     size_t header_count;
     struct backup_header headers[BACKUP_HEADERS_MAX];
     struct bytes body;
@@ -38,7 +38,7 @@ struct backup_response {
 
 struct backup_http;
 
-/* Borrows both. `ca_file` may be empty. */
+/* Borrows both arguments. `ca_file` may be empty. */
 struct backup_http *backup__http_new(const char *ca_file, const atomic_bool *is_cancelled);
 void backup__http_free(struct backup_http *http);
 

@@ -32,13 +32,13 @@ struct backup_archive {
     } notes;
     uint64_t listed_cluster_id; /* 0: all */
 
-    struct node_archived *clusters; /* of the last backup_visit() */
-    bool has_own_folder;            /* the visitor's heartbeat belongs in this archive */
+    struct node_archived *clusters; /* the result of the last backup_visit() */
+    bool has_own_folder;            /* this cluster's heartbeat belongs in this archive */
 };
 
 /* ---- Objects (archive.c) ------------------------------------------------------------------- */
 
-/* Into a->content. STATUS_NOT_FOUND: it is missing. STATUS_CORRUPT: it cannot be decoded. */
+/* Reads an object into a->content. STATUS_NOT_FOUND: missing. STATUS_CORRUPT: undecodable. */
 MUST_USE enum status backup__read(struct backup_archive *a, struct backup_object *object);
 MUST_USE enum status backup__write(struct backup_archive *a, const struct backup_object *object,
                                    struct bytes content);
@@ -50,7 +50,7 @@ static inline bool backup__is_fault(enum status status) {
     return status == STATUS_NOT_FOUND || status == STATUS_CORRUPT;
 }
 
-/* Mark an object as corrupt, and say so. Returns STATUS_CORRUPT. */
+/* Mark an object as corrupt, and record `problem` in a->failure. Returns STATUS_CORRUPT. */
 enum status backup__reject(struct backup_archive *a, struct backup_object *object,
                            const char *problem);
 void backup__warn(const struct backup_archive *a, const char *text);
@@ -64,10 +64,10 @@ void backup__release(struct backup_archive *a);
 MUST_USE enum status backup__list_bases(struct backup_archive *a, uint64_t cluster_id);
 MUST_USE enum status backup__list_seals(struct backup_archive *a, uint64_t cluster_id);
 
-/* Whether it is a base of this cluster that has all its parts and no known fault. */
+/* Whether `object` is a base of this cluster that has all its parts and no known fault. */
 bool backup__is_usable_base(const struct backup_archive *a, const struct backup_object *object,
                             uint64_t cluster_id);
-/* The usable one with the highest index; NULL: none. */
+/* Returns the usable base with the highest index, or NULL. */
 struct backup_object *backup__newest_base(const struct backup_archive *a, uint64_t cluster_id);
 struct backup_span backup__span_from(const struct backup_archive *a,
                                      const struct backup_object *base);
@@ -80,10 +80,10 @@ uint64_t backup__bytes_after(const struct backup_archive *a, const struct backup
 struct backup_manifest {
     uint64_t logged_ms; /* upper bound for the base's logged time; UINT64_MAX: unknown */
     uint64_t
-        entry_logged_ms; /* and after this one, which a restart cannot take back; 0: not known */
+        entry_logged_ms; /* lower bound for that time, which holds across restarts; 0: unknown */
     bool has_label;
     char label[NAME_BYTES_MAX];
-    bool is_current; /* when read: this release would write it so, with these keys */
+    bool is_current; /* set on read: the manifest matches this release and encryption key */
 };
 
 MUST_USE enum status backup__write_manifest(struct backup_archive *a,
@@ -95,7 +95,7 @@ MUST_USE enum status backup__read_manifest(struct backup_archive *a, struct back
 
 /* ---- The lineage (lineage.c) ---------------------------------------------------------------- */
 
-/* The highest rank in the listing that is not withdrawn; 0: none. */
+/* Returns the highest rank among the cluster's listed seals that are not withdrawn; 0: none. */
 uint64_t backup__seal_of(const struct backup_archive *a, uint64_t cluster_id);
 MUST_USE enum status backup__write_seal(struct backup_archive *a, struct node_seal seal,
                                         bool is_withdrawn);
@@ -115,8 +115,8 @@ MUST_USE enum status backup__check_base(struct backup_archive *a, struct backup_
 
 /* ---- Verifying (verify.c) ------------------------------------------------------------------ */
 
-/* Read the listed segments after `*verified`, without applying them, and advance it. A fault means
- * that they do not lead to `last_index`. */
+/* Read the listed segments after `*verified`, without applying them, and advance `*verified`.
+ * STATUS_NOT_FOUND or STATUS_CORRUPT: the readable segments do not reach `last_index`. */
 MUST_USE enum status backup__read_back(struct backup_archive *a, struct backup_point *verified,
                                        raft_index last_index);
 

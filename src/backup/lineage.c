@@ -41,7 +41,7 @@ uint64_t backup__seal_of(const struct backup_archive *a, uint64_t cluster_id) {
     return rank;
 }
 
-/* The one with the highest `first`, and among those the same one for every reader; NULL: none. */
+/* Returns the note of this kind with the highest `first`, or NULL. Readers break ties alike. */
 static const struct backup_object *find(const struct backup_archive *a, uint64_t cluster_id,
                                         enum backup_kind kind) {
     const struct backup_object *found = NULL;
@@ -110,8 +110,8 @@ enum status backup__write_seal(struct backup_archive *a, struct node_seal seal, 
                                                          .end.index = is_withdrawn});
 }
 
-/* The source and the predecessor are stated once. They come first, so a cluster that has facts has
- * them too. */
+/* Writes the source and predecessor notes, once each. They are written before the facts note, so a
+ * cluster that has a facts note has them too. */
 static enum status state_descent(struct backup_archive *a, uint64_t cluster_id,
                                  const struct node_facts *facts) {
     const struct backup_object source = {.cluster_id = cluster_id,
@@ -128,7 +128,7 @@ static enum status state_descent(struct backup_archive *a, uint64_t cluster_id,
                                          .id = facts->predecessor.cluster_id};
     enum status status = STATUS_OK;
     if (facts->source.seal == 0 && !facts->has_predecessor)
-        return STATUS_OK; /* it was not restored, or has yet to survey the archive */
+        return STATUS_OK; /* the cluster was not restored, or has yet to survey the archive */
     if (source.id != 0 && !find(a, cluster_id, BACKUP_SOURCE))
         status = backup__write_note(a, &source);
     if (status == STATUS_OK && facts->has_predecessor && !find(a, cluster_id, BACKUP_PREDECESSOR))

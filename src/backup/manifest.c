@@ -49,9 +49,9 @@ enum status backup_label(struct backup_archive *archive, uint64_t cluster_id,
                          char ret_label[NAME_BYTES_MAX]) {
     struct backup_manifest manifest = {0};
     enum status status = STATUS_NOT_FOUND;
-    archive->total_bytes = 0; /* this is no progress to show */
+    archive->total_bytes = 0; /* disables progress reports */
     for (size_t i = archive->count; i-- > 0 && (status == STATUS_OK || backup__is_fault(status));) {
-        struct backup_object base = archive->objects[i]; /* the listing learns of no fault */
+        struct backup_object base = archive->objects[i]; /* a copy, to leave the listing as is */
         if (base.kind != BACKUP_BASE || base.cluster_id != cluster_id)
             continue;
         status = backup__read_manifest(archive, &base, &manifest);

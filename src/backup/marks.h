@@ -18,10 +18,10 @@ struct backup_marks {
 /* The mark's index must be higher than those of all earlier marks. */
 void backup__marks_add(struct backup_marks *marks, const struct backup_mark *mark);
 
-/* Forget those up to `index`. The newest always stays. */
+/* Drops the marks up to `index`. The newest mark always stays. */
 void backup__marks_drop(struct backup_marks *marks, raft_index index);
 
-/* The first at or after `index`; NULL: none. */
+/* Returns the first mark at or after `index`, or NULL. */
 const struct backup_mark *backup__marks_find(const struct backup_marks *marks, raft_index index);
 
 #endif

@@ -41,7 +41,7 @@ enum backup_origin_state backup__read_origin(const struct backup_origin *origin)
                                                           : BACKUP_ORIGIN_COPY;
 }
 
-/* In place, which keeps the inode. */
+/* Overwrites the file in place, to keep its inode. */
 void backup__write_origin(const struct backup_origin *origin, enum backup_origin_state state) {
     uint8_t data[ORIGIN_BYTES];
     uint64_t inode;

@@ -7,8 +7,8 @@
 #include <stdint.h>
 
 enum backup_origin_state {
-    BACKUP_ORIGIN_NONE,    /* it has not seen a base of this cluster at this destination */
-    BACKUP_ORIGIN_RUNNING, /* or it crashed */
+    BACKUP_ORIGIN_NONE,    /* the node has seen no base of this cluster at this destination */
+    BACKUP_ORIGIN_RUNNING, /* the node is running, or has crashed */
     BACKUP_ORIGIN_STOPPED, /* stopped gracefully, so the directory may be moved */
     BACKUP_ORIGIN_COPY,    /* copied from a running node, or from one that ran on afterward */
 };

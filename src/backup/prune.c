@@ -26,7 +26,7 @@ static enum status find_oldest(struct backup_archive *a, uint64_t expired_ms,
     return STATUS_OK;
 }
 
-/* `oldest` is the first base to keep. Parts without a manifest are of an interrupted upload. */
+/* `oldest` is the first base to keep. Parts without a manifest come from an interrupted upload. */
 static bool is_expired(const struct backup_archive *a, const struct backup_object *object,
                        const struct backup_object *oldest) {
     if (object->kind == BACKUP_BASE)
@@ -47,7 +47,7 @@ static bool is_expired_note(const struct backup_object *note, const struct backu
     return !is_needed && note->end.index < oldest->end.index;
 }
 
-/* Manifests come first in the listing, so no base is ever listed without what it needs. */
+/* Manifests sort first and so are deleted first: no listed base lacks its parts or segments. */
 enum status backup__prune(struct backup_archive *a, uint64_t expired_ms, uint32_t writer) {
     struct backup_object *oldest = NULL;
     enum status status = find_oldest(a, expired_ms, &oldest);
@@ -89,7 +89,7 @@ static size_t end_of_run(const struct backup_archive *a, size_t first) {
     return end;
 }
 
-/* Replace segments from `*next` on by one, and advance `*next`. A replay skips repeated entries. */
+/* Merge segments from `*next` on into a pack, and advance `*next`. Replays skip duplicates. */
 static enum status merge_some(struct backup_archive *a, size_t *next, size_t end, uint32_t writer) {
     size_t first = *next;
     struct backup_object pack = a->objects[first];
@@ -100,7 +100,7 @@ static enum status merge_some(struct backup_archive *a, size_t *next, size_t end
     while (*next < end && content.len < BACKUP_CONTENT_BYTES && status == STATUS_OK) {
         struct backup_object *segment = &a->objects[(*next)++];
         status = backup__read(a, segment);
-        /* Encrypting it would vouch for content that anybody could have written. */
+        /* Encrypting a plaintext segment would authenticate data that anybody could write. */
         if (status == STATUS_OK && is_unauthenticated(a))
             status = STATUS_STALE;
         if (status == STATUS_OK && !backup__append(&content, backup__bytes(&a->content)))

@@ -112,7 +112,7 @@ static enum status apply_segment(struct backup_replay *r, struct backup_object *
     return STATUS_OK;
 }
 
-/* As far as the listed segments lead. */
+/* Applies the listed segments up to the target or the first gap. */
 static enum status apply_listed(struct backup_replay *r) {
     struct backup_archive *a = r->archive;
     enum status status = STATUS_OK;
@@ -165,8 +165,8 @@ enum status backup__choose_cluster(struct backup_replay *r) {
     return STATUS_OK;
 }
 
-/* The newest one before the target. A base at the target's revision may hold later changes of users
- * or leases, so an earlier one is better if its segments lead there. */
+/* Returns the newest base before the target. A base at the target's revision may hold later user or
+ * lease changes, so an earlier base is preferred if its segments reach the target. */
 static struct backup_object *choose_base(const struct backup_replay *r) {
     const struct backup_target *target = &r->target;
     struct backup_object *same = NULL;
@@ -200,8 +200,8 @@ static void warn_of_order(const struct backup_replay *r, const struct backup_poi
     backup__warn(r->archive, warning.text);
 }
 
-/* A date in the future is certainly wrong, so such entries count as older than those after them. Of
- * other dates that are out of order, either may be wrong. */
+/* A timestamp in the future is certainly wrong, so its entry counts as older than the following
+ * entries. If two past timestamps are out of order, either may be wrong, so the replay stops. */
 static enum status apply_to_target(struct backup_replay *r) {
     enum status status = backup__apply_segments(r);
     while (status == STATUS_OK && r->next_ms != 0) {

@@ -7,19 +7,19 @@
 struct backup_replay {
     struct backup_archive *archive;
     struct backup_target target;
-    raft_index last_index; /* in the archive, when the replay began */
-    int64_t from_revision; /* backup__replay_spans() may skip what is before it */
+    raft_index last_index; /* the archive's last index when the replay began */
+    int64_t from_revision; /* backup__replay_spans() may skip earlier revisions */
     struct store_restore *restore;
-    uint64_t reached_ms;       /* of the last applied entry */
-    uint64_t at_ms;            /* the same, but not after the target */
-    uint64_t commanded_ms;     /* of the last applied command that has its own time */
-    uint64_t next_ms;          /* of the next entry, if it is later than the target; else 0 */
-    raft_index misdated_index; /* entries before it are not later than the target */
+    uint64_t reached_ms;       /* time of the last applied entry */
+    uint64_t at_ms;            /* time of the last applied entry not dated after the target */
+    uint64_t commanded_ms;     /* time of the last applied command that has a timestamp */
+    uint64_t next_ms;          /* time of the next entry if it is after the target; else 0 */
+    raft_index misdated_index; /* entries below this index count as not later than the target */
     bool has_warned_of_clock;
     bool is_store_down; /* the last read failed, and not because of the object */
     size_t fault_count;
-    kv_entry_visit *visit; /* before each entry; may be NULL */
-    /* After each entry, and with NULL after each base; may be NULL. */
+    kv_entry_visit *visit; /* called before each entry; may be NULL */
+    /* Called after each entry, and with a NULL entry after each base. May be NULL. */
     enum status (*on_state)(struct backup_replay *r, const struct raft_entry *entry);
     void *context;
 };

@@ -9,7 +9,7 @@
 #include <poll.h>
 #include <sodium.h>
 
-/* The pauses add up to about 20 s, or to 1 s for an impatient caller. */
+/* The retry delays add up to about 20 s, or to 1 s if `is_impatient` is set. */
 #define ATTEMPTS 9U
 #define IMPATIENT_ATTEMPTS 5U
 #define BACKOFF_MS 100U /* doubles with each attempt */

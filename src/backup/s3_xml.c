@@ -8,14 +8,14 @@ struct parser {
     struct backup_s3_document *document;
     bool has_failed;
     struct text_writer writer;
-    char text[BACKUP_XML_TEXT_BYTES]; /* of the innermost element */
+    char text[BACKUP_XML_TEXT_BYTES]; /* the innermost element's text */
     char key[BACKUP_XML_TEXT_BYTES];
     uint64_t size;
 };
 
 void backup__take_field(struct backup_s3_document *document, const char *name, const char *text) {
     struct backup_credentials *credentials = document->credentials;
-    int len = (int)strcspn(text, "\r\n"); /* it may become a header */
+    int len = (int)strcspn(text, "\r\n"); /* one line only: the value may go into a header */
     if (strcmp(name, "Code") == 0)
         (void)snprintf(document->code, sizeof document->code, "%.*s", len, text);
     if (!credentials)

@@ -8,23 +8,23 @@
 #define BACKUP_XML_TEXT_BYTES BACKUP_VALUE_BYTES_MAX
 
 struct backup_s3_document {
-    /* Set by the caller. `visit` receives the keys with the prefix, without it; it may be NULL. */
+    /* Set by the caller. The optional `visit` gets each key under `prefix`, minus the prefix. */
     const char *prefix;
     backup_name_visit *visit;
     void *context;
-    struct backup_credentials *credentials; /* receives them; may be NULL */
+    struct backup_credentials *credentials; /* receives parsed credentials; may be NULL */
 
     bool is_listing;
     bool is_truncated;
-    char token[BACKUP_XML_TEXT_BYTES]; /* for the next page */
-    char code[64];                     /* of an error; its message may quote credentials */
+    char token[BACKUP_XML_TEXT_BYTES]; /* continuation token for the next page */
+    char code[64];                     /* error code only: the message may quote credentials */
     char expiration[64];
 };
 
 /* Store a field of an error or of credentials. Others are ignored. */
 void backup__take_field(struct backup_s3_document *document, const char *name, const char *text);
 
-/* False: it is malformed, or `visit` failed. */
+/* Returns false if the XML is malformed or `visit` failed. */
 bool backup__parse_s3(struct bytes xml, struct backup_s3_document *document);
 
 #endif

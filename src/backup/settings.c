@@ -22,7 +22,7 @@ static char *trim(char *text) {
     return text;
 }
 
-/* False: it is empty. */
+/* Copies and trims `text`. Returns false if the result is empty. */
 static bool set_value(char value[BACKUP_VALUE_BYTES_MAX], const char *text) {
     (void)snprintf(value, BACKUP_VALUE_BYTES_MAX, "%s", text ? text : "");
     return *trim(value) != '\0';
@@ -36,7 +36,7 @@ static bool consists_of(const char *text, const char *characters) {
     return text[strspn(text, characters)] == '\0';
 }
 
-/* False: errno says why not. */
+/* Visits each line of a file. Returns false, with errno set, if the file cannot be read. */
 static bool each_line(const char *path, void (*visit)(void *context, char *line), void *context) {
     char line[BACKUP_VALUE_BYTES_MAX];
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -95,7 +95,7 @@ static void drop_final_slashes(char *text) {
         text[len - 1] = '\0';
 }
 
-/* Self-hosted servers seldom have a DNS name for each bucket. A dot would break TLS. */
+/* Self-hosted servers seldom have a DNS name per bucket. A dot in a bucket name breaks TLS. */
 static bool is_path_style(const char *host, const char *bucket) {
     char choice[BACKUP_VALUE_BYTES_MAX];
     if (read_variable("AWS_S3_FORCE_PATH_STYLE", choice))
@@ -172,7 +172,7 @@ enum status backup__read_sse(const struct backup_location *location, struct back
 
 struct profile {
     char name[BACKUP_VALUE_BYTES_MAX];
-    bool is_current; /* the lines belong to it */
+    bool is_current; /* the parser is in this profile's section */
     struct backup_credentials *credentials;
 };
 
@@ -202,7 +202,7 @@ static void read_profile(struct backup_credentials *credentials) {
         set_value(profile.name, "default");
     if (!read_variable("AWS_SHARED_CREDENTIALS_FILE", path) && home)
         (void)snprintf(path, sizeof path, "%s/.aws/credentials", home);
-    (void)each_line(path, read_profile_line, &profile); /* the credentials then stay empty */
+    (void)each_line(path, read_profile_line, &profile); /* on failure, no credentials */
 }
 
 static void read_token_line(void *token, char *line) {
@@ -286,8 +286,8 @@ enum status backup__read_credentials(const char *region, struct backup_credentia
                    : FAILURE(failure, STATUS_INVALID,
                              "no S3 credentials: AWS_ACCESS_KEY_ID needs AWS_SECRET_ACCESS_KEY");
     }
-    /* Unlike in AWS's SDKs the file comes first: version 2.2 used it also where EKS adds a
-     * token. */
+    /* Unlike in the AWS SDKs, the credentials file takes precedence over a web identity. This is
+     * compatible with version 2.2, which uses the file even where EKS injects a token. */
     read_profile(ret_credentials);
     if (*ret_credentials->key_id && *ret_credentials->secret)
         return STATUS_OK;

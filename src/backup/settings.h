@@ -14,7 +14,7 @@ struct backup_bucket {
     char prefix[BACKUP_URL_BYTES_MAX + 1]; /* with a final slash, or empty */
     char region[BACKUP_VALUE_BYTES_MAX];
     char ca_file[BACKUP_VALUE_BYTES_MAX]; /* empty: libcurl's default */
-    char sse[BACKUP_VALUE_BYTES_MAX];     /* empty: the bucket's default; likewise the next */
+    char sse[BACKUP_VALUE_BYTES_MAX];     /* this and `kms_key_id` are empty for bucket defaults */
     char kms_key_id[BACKUP_VALUE_BYTES_MAX];
 };
 
@@ -33,15 +33,15 @@ struct backup_credentials {
 
 /* A service that gives temporary credentials. */
 struct backup_issuer {
-    const char *name; /* for failures; NULL: there is none */
+    const char *name; /* shown in error messages; NULL: there is no issuer */
     char url[2 * BACKUP_VALUE_BYTES_MAX];
-    char token[BACKUP_VALUE_BYTES_MAX]; /* proves who asks; may be empty for a container */
-    char role[BACKUP_VALUE_BYTES_MAX];  /* of STS; empty: it is a container's endpoint */
+    char token[BACKUP_VALUE_BYTES_MAX]; /* authenticates the caller; optional for a container */
+    char role[BACKUP_VALUE_BYTES_MAX];  /* the role ARN for STS; empty for a container endpoint */
     char session_name[BACKUP_VALUE_BYTES_MAX];
 };
 
 /* Sets the credentials or their issuer from the first source that the environment names: keys, a
- * web identity, a profile in the credentials file, or a container's endpoint. Uses no network. */
+ * profile in the credentials file, a web identity, or a container's endpoint. Uses no network. */
 MUST_USE enum status backup__read_credentials(const char *region,
                                               struct backup_credentials *ret_credentials,
                                               struct backup_issuer *ret_issuer,

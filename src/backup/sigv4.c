@@ -56,7 +56,7 @@ static void hash_request(const struct backup_request *request, const char *path,
     free(text);
 }
 
-/* Each part of the scope, and then the text, is authenticated with the result before it. */
+/* Chains HMACs over each part of the scope and then the text. Each result is the next key. */
 static void sign(const char *secret, const char *scope, const char *text, char ret_hex[HEX_BYTES]) {
     char key[BACKUP_VALUE_BYTES_MAX + sizeof "AWS4"];
     int key_len = snprintf(key, sizeof key, "AWS4%s", secret);

@@ -18,7 +18,7 @@ struct backup_storage {
                        struct backup_buffer *ret_bytes);
     /* Succeeds for a missing object too. */
     enum status (*remove)(struct backup_storage *storage, const char *name);
-    /* In any order. `prefix` is empty, or a cluster's folder with its slash and perhaps more. */
+    /* Lists objects in any order. `prefix` is empty, or starts with a cluster's folder and "/". */
     enum status (*list)(struct backup_storage *storage, const char *prefix,
                         backup_name_visit *visit, void *context);
     /* Whether a put can succeed, without making one. NULL: unknown. */
@@ -26,13 +26,13 @@ struct backup_storage {
     void (*free)(struct backup_storage *storage);
     struct failure *failure;
     bool is_directory;
-    uint64_t device;          /* on which a cluster's directory was last seen; 0: none was */
+    uint64_t device;          /* the device that last held a cluster's directory; 0: none yet */
     uint64_t destination;     /* a hash of the path, or of bucket and prefix */
     bool is_impatient;        /* set by the caller: retry less, for probes and repeated tasks */
     bool needs_folder;        /* set by the caller: a put must not create a cluster's folder */
     int64_t clock_ahead_ms;   /* the store's clock minus this machine's, at the last put */
     atomic_bool is_cancelled; /* set by any thread: calls end as soon as they can */
-    bool is_missing;          /* a directory: the last listing found no root */
+    bool is_missing;          /* directories only: the last listing found no root directory */
 };
 
 /* `path` is what follows the URL's scheme. */

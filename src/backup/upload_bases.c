@@ -11,8 +11,8 @@
 #define BASE_MS ((uint64_t)86400 * 1000)
 #define REPLAY_BYTES_MIN (256 * MIB) /* fewer bytes of segments replay in seconds */
 #define MERGE_SEGMENTS 600
-#define REREAD_INTERVALS 12    /* of verification, before the same base is read again */
-#define REREAD_BYTES_PER_MS 10 /* on average, at most */
+#define REREAD_INTERVALS 12    /* verification intervals before the same base is read again */
+#define REREAD_BYTES_PER_MS 10 /* limit on the average rate of rereading */
 #define BACKOFF_MS_MAX 300000
 #define SEGMENTS_POLL_MS 20
 #define LAG_POLL_MS 1000
@@ -63,8 +63,8 @@ static void warn_of_same_disk(struct backup_uploader *u) {
     CHECK(pthread_rwlock_unlock(&u->node_lock) == 0);
 }
 
-/* Waits until the segments that a base covers are uploaded. Otherwise the archive would have a gap
- * before the base, for good if this leader failed. STATUS_STALE: it is no longer in charge. */
+/* Waits until the segments that a base covers are uploaded, or a leader failure would leave a
+ * permanent gap before the base. STATUS_STALE: this node no longer uploads as the leader. */
 static enum status await_segments(struct backup_uploader *u, raft_index last) {
     struct backup_archive *a = u->bases.archive;
     uint64_t failures_total = backup__look(u).failures_total;
@@ -92,7 +92,7 @@ static enum status take_base(struct backup_uploader *u, const struct backup_shar
     CHECK(pthread_rwlock_rdlock(&u->node_lock) == 0);
     (void)snprintf(manifest.label, sizeof manifest.label, "%s", u->config.label);
     CHECK(pthread_rwlock_unlock(&u->node_lock) == 0);
-    enum status status = await_segments(u, seen->flushed_index); /* or the parts are in vain */
+    enum status status = await_segments(u, seen->flushed_index); /* avoids wasted part uploads */
     if (status == STATUS_OK)
         status = backup__upload_parts(u, &base);
     if (status == STATUS_OK)
@@ -111,7 +111,7 @@ static enum status take_base(struct backup_uploader *u, const struct backup_shar
 
 /* ---- Upkeep -------------------------------------------------------------------------------- */
 
-/* Logs a corrupt object. Older ones cannot be repaired, and verification handles newer ones. */
+/* Logs a corrupt object. Verification handles it, unless it predates the base (unrepairable). */
 static enum status tolerate(struct backup_uploader *u, const struct backup_shared *seen,
                             enum status status) {
     const struct backup_archive *a = u->bases.archive;
@@ -248,8 +248,8 @@ static bool is_due(const struct backup_uploader *u, const struct backup_shared *
     return is_in_charge(seen) && due[kind];
 }
 
-/* A check lists the archive before each task. Returns the check's status: the task's own failure
- * delays no other. */
+/* Runs a task if it is due, after a check has listed the archive. Returns the check's status, so
+ * that a failed task does not delay the other tasks. */
 static enum status attempt(struct backup_uploader *u, enum backup_upkeep kind, bool *is_listed) {
     struct backup_task *task = &u->upkeep[kind];
     struct backup_shared seen = backup__look(u);
@@ -307,7 +307,7 @@ static void tend(struct backup_uploader *u) {
         u->bases.due_at_ms = clock_ms() + LAG_POLL_MS;
 }
 
-/* A leader that stops right after its start still needs its position. */
+/* A leader that stops right after startup must still find out how far the archive reaches. */
 void *backup__run_bases(void *uploader) {
     struct backup_uploader *u = uploader;
     while (backup__wait(u, &u->bases))

@@ -10,7 +10,7 @@
 #define BUCKET_CHECK_MS 10000
 #define BUCKET_IDLE_CHECK_MS 60000
 
-/* A listing reads a whole directory, so the next waits this many times as long as it took. */
+/* A listing reads the whole directory, so the next check waits this multiple of its duration. */
 #define REST 10
 
 /* A network file system may take this long to show a new file. */
@@ -34,7 +34,7 @@ bool backup__is_check_due(const struct backup_uploader *u, const struct backup_s
 
 /* ---- What every member checks -------------------------------------------------------------- */
 
-/* The file may be mounted after the start. The other thread uses no key before `has_keys`. */
+/* The key file may be mounted after startup. The segment thread uses no key before `has_keys`. */
 static enum status read_keys(struct backup_uploader *u) {
     struct backup_archive *a = u->bases.archive;
     CHECK(pthread_rwlock_rdlock(&u->node_lock) == 0);
@@ -162,7 +162,7 @@ static enum status check_newest(struct backup_archive *a, bool is_base, uint64_t
 }
 
 /* Keeps a leader without a key out of an encrypted archive. A cluster without a base may have been
- * restored from another one, so then all clusters count, which lists the archive again. */
+ * restored from another cluster, so in that case all clusters are listed and checked. */
 static enum status check_plaintext(struct backup_archive *a, const struct backup_shared *seen,
                                    bool has_base) {
     enum status status = check_newest(a, true, seen->cluster_id);
@@ -279,7 +279,7 @@ static enum status check_as_leader(struct backup_uploader *u, const struct backu
     if (status != STATUS_OK)
         return status;
 
-    /* After a gap the segments lead on from a base that is still to come. */
+    /* After a gap, new segments continue from a base that is not uploaded yet. */
     bool awaits_base = seen->has_position && seen->unprotected_from_ms != 0;
     if (base && !awaits_base)
         continue_span(u, seen, base, is_first);

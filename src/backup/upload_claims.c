@@ -122,7 +122,7 @@ static enum status check_history(struct backup_uploader *u, const struct backup_
 enum status backup__check_rivals(struct backup_uploader *u, const struct backup_shared *seen) {
     struct backup_archive *a = u->bases.archive;
     bool is_void = find_note(a, BACKUP_VOID, seen->writer) != NULL;
-    if (is_void) { /* the followers give up their positions with the leader's */
+    if (is_void) { /* the followers discard their archive positions when the leader does */
         struct backup_shared *shared = backup__lock(u);
         shared->has_position = false;
         shared->shipped_index = 0;

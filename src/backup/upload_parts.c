@@ -60,7 +60,7 @@ static void *read_state(void *context) {
     return NULL;
 }
 
-/* Until the stream ends, whether or not it is complete. */
+/* Uploads parts until the stream ends, whether or not the snapshot is complete. */
 static enum status upload_stream(struct backup_archive *a, int fd, struct backup_object *base,
                                  struct store_restore *checker) {
     uint8_t data[16 * KIB];

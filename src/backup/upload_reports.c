@@ -76,7 +76,7 @@ static void take_position(struct backup_uploader *u, const struct node_archive *
     if (told->verified_at_ms != 0 && told->verified_at_ms != shared->verified_unix_ms) {
         uint64_t age_ms = clock_unix_ms() - least(told->verified_at_ms, clock_unix_ms());
         shared->verified_unix_ms = told->verified_at_ms;
-        shared->verified_at_ms = clock_ms() - age_ms; /* only differences of it are used */
+        shared->verified_at_ms = clock_ms() - age_ms; /* may wrap; only differences are used */
     }
     backup__marks_drop(&u->marks, told->index);
 }

@@ -136,8 +136,8 @@ static void work(struct backup_uploader *u) {
     backup__finish(u, &u->segments, status, BACKUP_SHORT_BACKOFF_MS);
 }
 
-/* A member may not upload just after its start, or while its settings differ. If it stops then, it
- * waits until the archive shows that a leader has uploaded its entries. */
+/* A member cannot upload just after startup, or while its settings differ. If it shuts down in that
+ * state, it waits until the archive shows that a leader has uploaded its entries. */
 static void await_leader(struct backup_uploader *u) {
     struct backup_archive *a = u->segments.archive;
     const struct backup_shared seen = backup__look(u);

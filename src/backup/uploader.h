@@ -17,7 +17,7 @@ struct backup_uploader_config {
     struct backup_location location;
     uint64_t retention_ms;       /* 0: delete nothing */
     uint64_t verify_interval_ms; /* 0: only after a fault, and on request */
-    const char *label;           /* of the cluster */
+    const char *label;           /* the cluster's label */
     const char *data_dir;
     struct store_log *log;
     struct state_refs *states;

@@ -21,7 +21,7 @@ struct backup_task {
     struct backup_archive *archive;
     _Atomic uint64_t due_at_ms; /* any thread may set 0, to end a pause */
     uint64_t backoff_ms;
-    struct failure problem; /* of its last attempt; under the mutex */
+    struct failure problem; /* the last attempt's error; guarded by the mutex */
 };
 
 /* The leader's tasks beside segments and checks, in the order in which they run. */
@@ -41,8 +41,8 @@ enum backup_upkeep {
 struct backup_shared {
     /* From the replica. */
     uint64_t cluster_id;
-    raft_term term;        /* of the last applied entry */
-    raft_index term_index; /* the first applied one that was seen in that term */
+    raft_term term;        /* the term of the last applied entry */
+    raft_index term_index; /* the first applied index seen in that term */
     raft_index applied_index;
     raft_index flushed_index;
     raft_index last_index;
@@ -59,38 +59,38 @@ struct backup_shared {
     /* From the other members. */
     struct backup_agreement agreement;
     bool is_leader_barred;   /* the leader does not upload to this member's archive */
-    uint64_t leader_base_id; /* 0: it has none */
+    uint64_t leader_base_id; /* 0: the leader has no base */
 
     /* This member's own view of the archive. */
-    bool has_keys; /* they are read, if there are any */
+    bool has_keys; /* the configured keys, if any, are loaded */
     bool is_admitted;
     bool is_check_wanted;
     bool can_read_base;
-    uint64_t base_id; /* 0: it has seen none */
+    uint64_t base_id; /* 0: this member has seen no base */
 
     /* The archive, as this node or the leader has last seen it. */
     bool has_position;
     uint32_t writer; /* the tag of this cluster's objects, passed on from leader to leader */
     raft_index shipped_index;
-    uint64_t from_ms; /* the newest span, since 1970; 0: none */
+    uint64_t from_ms; /* start of the newest span, in Unix time; 0: no span */
     uint64_t until_ms;
     uint64_t verified_unix_ms; /* writes up to this time are verified */
     uint64_t verified_at_ms;   /* 0: not yet */
 
     /* On the leader. */
-    struct backup_object base; /* the newest, with the bytes of its parts */
+    struct backup_object base; /* the newest base; `bytes` is the total size of its parts */
     uint64_t base_logged_ms;
     uint64_t base_seen_at_ms; /* when this member first knew of `base_id` */
     uint64_t bytes_since_base;
     uint64_t unmerged_count;
-    uint64_t uploaded_at_ms; /* the last segment */
+    uint64_t uploaded_at_ms; /* when the last segment was uploaded */
     uint64_t late_at_ms;     /* when a segment last took over 2 s; 0: never */
-    uint64_t base_requests;  /* so far */
+    uint64_t base_requests;  /* number of bases requested so far */
     uint64_t served_requests;
-    raft_index asked_index;       /* that an operator's base must hold */
-    uint64_t unprotected_from_ms; /* since then the new segments have had no base; 0: they have */
+    raft_index asked_index;       /* a base requested by an operator must include this index */
+    uint64_t unprotected_from_ms; /* since when new segments have lacked a base; 0: they have one */
     uint64_t clock_error_ms;      /* a clock error still to be noted in the archive; 0: none */
-    bool is_store_clock_noted;    /* since the newest base */
+    bool is_store_clock_noted;    /* clock skew to the store was noted since the newest base */
     bool is_verification_wanted;
     bool is_confirmed; /* an operator has run `backup now`, which overrides the copy checks */
     uint64_t failures_total;
@@ -99,14 +99,14 @@ struct backup_shared {
 
 /* Only for the thread that takes bases. */
 struct backup_checks {
-    raft_term term; /* of the last successful check */
+    raft_term term; /* the term at the last successful check */
     bool has_led;   /* that check ran on a leader whose settings agree */
     uint64_t at_ms;
     uint64_t took_ms;
     raft_index applied_index;
     size_t object_count;
-    uint64_t behind_since_ms; /* the leader's base is not visible yet; 0: it is */
-    raft_index visible_index; /* uploaded so long ago that a listing must show it */
+    uint64_t behind_since_ms; /* since when the leader's base is not visible; 0: it is visible */
+    raft_index visible_index; /* entries up to here are old enough that a listing must show them */
     raft_index sampled_index; /* becomes `visible_index` once a listing must show it */
     uint64_t sampled_at_ms;
     bool is_pruning_due;
@@ -117,10 +117,10 @@ struct backup_checks {
 
 /* What this leader has read back. Only for the thread that takes bases. */
 struct backup_verified {
-    uint64_t base_id;        /* 0: none, or it is in doubt */
-    uint64_t base_at_ms;     /* when that was read */
-    struct backup_point end; /* of the segments */
-    raft_term term;          /* `end` counts only while these two stay the same */
+    uint64_t base_id;        /* the verified base; 0: none, or it must be read again */
+    uint64_t base_at_ms;     /* when that base was read */
+    struct backup_point end; /* the end of the verified segments */
+    raft_term term;          /* `end` is valid only while `term` and `gaps_total` are unchanged */
     uint64_t gaps_total;
 };
 
@@ -129,16 +129,16 @@ struct backup_uploader {
     pthread_t segments_thread;
     pthread_t bases_thread;
     struct backup_task segments;
-    struct backup_task bases; /* its checks, without which no upkeep runs */
+    struct backup_task bases; /* the base thread's checks, which must pass before upkeep runs */
     struct backup_task upkeep[BACKUP_UPKEEP_COUNT];
     struct backup_checks checks;
     struct backup_verified verified;
     uint64_t wall_offset_ms; /* the wall clock minus clock_ms(); for the replica's thread */
-    bool awaits_flush;       /* likewise */
+    bool awaits_flush;       /* only for the replica's thread */
     atomic_bool is_stopping;
     atomic_bool has_checks_ended;
     pthread_rwlock_t node_lock; /* read-locked while a thread uses the pointers in `config` */
-    pthread_mutex_t mutex;      /* for what follows; never held during I/O */
+    pthread_mutex_t mutex;      /* guards the fields below; never held during I/O */
     struct backup_shared shared;
     struct failure disagreement;
     struct backup_marks marks;
@@ -156,7 +156,7 @@ bool backup__wait(struct backup_uploader *u, const struct backup_task *task);
 
 #define BACKUP_SHORT_BACKOFF_MS 4000
 
-/* A bucket may list a new object so much later, also to the node that wrote it. */
+/* A bucket may take this long to list a new object, even for the node that wrote it. */
 #define BACKUP_LAG_MS 5000
 
 /* Record and log how a task ended. After a failure it pauses for up to `backoff_ms_max`. */
@@ -171,7 +171,7 @@ MUST_USE enum status backup__read_log(struct backup_uploader *u, raft_index firs
 uint64_t backup__lag_ms(const struct backup_uploader *u);
 bool backup__is_late(const struct backup_uploader *u);
 
-/* Under the mutex: note a jump since the last call. */
+/* Records any jump of the wall clock since the last call. The caller holds the mutex. */
 void backup__watch_wall_clock(struct backup_uploader *u);
 
 /* Request a base, and continue the segments after the base's index, or after `index_max` if that is
@@ -187,7 +187,7 @@ MUST_USE enum status backup__check(struct backup_uploader *u, const struct backu
  * original has proof that the other is the copy, it voids the copy's objects.
  *
  * STATUS_PRECONDITION  this cluster must not upload.
- * STATUS_BUSY          it goes on. */
+ * STATUS_BUSY          a copy was found, but this cluster keeps uploading. */
 MUST_USE enum status backup__check_rivals(struct backup_uploader *u,
                                           const struct backup_shared *seen);
 /* Write this cluster's claim, unless the listing has it. */

@@ -8,8 +8,8 @@
 
 /* ---- The whole archive --------------------------------------------------------------------- */
 
-/* Pruning deletes a base's manifest before anything that the base needs. What is missing once the
- * manifest is gone too is no fault: STATUS_STALE. */
+/* Pruning deletes a base's manifest before anything that the base needs. So if the manifest is gone
+ * too, a missing object was pruned, and the result is STATUS_STALE instead of a fault. */
 static enum status excuse_pruning(struct backup_archive *a, struct backup_object base,
                                   enum status status) {
     if (status != STATUS_NOT_FOUND)
@@ -66,7 +66,7 @@ enum status backup__replay_spans(struct backup_replay *r) {
     return status;
 }
 
-/* For an object that no replay has needed. */
+/* Checks an object that no replay has read. */
 static enum status check_object(struct backup_archive *a, size_t position) {
     struct backup_object *object = &a->objects[position];
     if (object->kind == BACKUP_BASE) {
@@ -113,7 +113,7 @@ enum status backup__read_back(struct backup_archive *a, struct backup_point *ver
             next += c.entry.index == next;
         if (next > segment->end.index)
             *verified = segment->end;
-        if (backup__is_fault(status)) { /* another may hold the same */
+        if (backup__is_fault(status)) { /* another segment may hold the same entries */
             fault = a->failure;
             status = STATUS_OK;
         }

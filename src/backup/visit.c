@@ -16,7 +16,7 @@ static const char *print_heartbeat_name(char name[BACKUP_NAME_BYTES], uint64_t c
 
 /* ---- Writing ------------------------------------------------------------------------------- */
 
-/* A heartbeat must not begin a folder at a wrong URL, or where a mount is missing. */
+/* A heartbeat must not create a folder at a wrong URL, or where a mount is missing. */
 static enum status find_own_folder(struct backup_archive *a, const struct node_visit *visit) {
     enum status status = backup__list_bases(a, visit->cluster_id);
     a->has_own_folder = a->count > 0;
@@ -69,7 +69,7 @@ static enum status read_seal(struct backup_archive *a, uint64_t cluster_id,
     return status;
 }
 
-/* Any change of a heartbeat counts, also under another key. */
+/* Hashes the raw heartbeat, so that a change shows even if it is encrypted with an unknown key. */
 static enum status read_heartbeat(struct backup_archive *a, struct node_archived *cluster) {
     char name[BACKUP_NAME_BYTES];
     print_heartbeat_name(name, cluster->activity.cluster_id);

@@ -6,7 +6,7 @@ struct failure {
     char text[1024]; /* empty: the status says it all */
 };
 
-/* Set the text. The arguments may include the old one. A longer text is truncated. */
+/* Set the text, truncating it to fit. The arguments may include the previous text. */
 __attribute__((format(printf, 2, 3))) void failure_print(struct failure *failure,
                                                          const char *format, ...);
 

@@ -8,7 +8,7 @@
 #define IP_V6_BYTES 16
 
 struct ip {
-    uint8_t len; /* one of the above; 0: there is no address */
+    uint8_t len; /* IP_V4_BYTES or IP_V6_BYTES; 0: there is no address */
     uint8_t data[IP_V6_BYTES];
 };
 
@@ -22,7 +22,7 @@ static inline bool ip_of_bytes(struct bytes bytes, struct ip *ret_ip) {
     return true;
 }
 
-/* An IPv4-mapped address becomes IPv4. Other text gives no address. */
+/* Parses an address. An IPv4-mapped address becomes IPv4. Invalid text gives a `len` of 0. */
 struct ip ip_parse(const char *text);
 
 /* Returns `ret_text`, which is empty if there is no address. */

@@ -63,7 +63,7 @@ static size_t key_len(const char *text) {
     if (len < KEY_LEN_MIN)
         return 0;
     bool is_hex = !memchr(text, '/', len) && has_long_hex(text, len);
-    /* Only an encoding ends with its padding. */
+    /* Valid trailing padding identifies the text as base64. */
     bool is_padded = text[len] == '=' && strchr("=\",: ", text[len + 1]) && len % 4 >= 2;
     return is_hex || is_padded || is_random(text, len) ? len : 0;
 }

@@ -9,8 +9,8 @@
  * host's name. `line` has room for `capacity` bytes, and is cut if it outgrows them. */
 void secret_hide(char *line, size_t capacity);
 
-/* `path` if it looks like one, having a slash or a dot; else "(hidden)". For settings that name the
- * file of a secret, which may have any form. */
+/* Returns `path` if it contains a slash or a dot, else "(hidden)". Use it for settings that name a
+ * secret's file: an operator may have given the secret itself, which can have any form. */
 const char *secret_path_shown(const char *path);
 
 #endif

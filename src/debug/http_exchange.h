@@ -11,17 +11,17 @@ struct mg_request_info;
 struct http_output {
     uint8_t *data; /* malloc'd */
     size_t len;
-    bool is_broken; /* there was no memory for some of them */
+    bool is_broken; /* some output was lost because memory ran out */
 };
 
 struct http_exchange {
     const struct mg_request_info *request;
-    const struct node_viewer *viewer; /* NULL: it came over the port */
+    const struct node_viewer *viewer; /* NULL: the request arrived on the HTTP port */
     struct http_output output;
-    void *stream; /* the handler's state, malloc'd; NULL: it is no stream */
+    void *stream; /* the handler's state, malloc'd; NULL: the response is not a stream */
 };
 
-/* Whether its method is GET or HEAD. */
+/* Whether the request's method is GET or HEAD. */
 bool http__is_allowed(const struct mg_request_info *request);
 
 #endif

@@ -30,9 +30,9 @@
 struct parked {
     TAILQ_ENTRY(parked) link;
     int fd;
-    struct mg_context *web; /* gets the socket back with its request; NULL: sending a response */
+    struct mg_context *web; /* takes the socket back once the request is in; NULL: responding */
     struct http_exchange exchange;
-    size_t sent_bytes; /* of the exchange's output */
+    size_t sent_bytes; /* how much of the exchange's output has been sent */
     uint64_t deadline_ms;
 };
 
@@ -41,10 +41,10 @@ TAILQ_HEAD(parked_list, parked);
 struct http_parking {
     const struct http_server_config *config;
     struct worker worker;
-    bool is_stopped;             /* under the worker's mutex, like the next */
+    bool is_stopped;             /* the worker's mutex guards this and `arrivals` */
     struct parked_list arrivals; /* the oldest first */
-    struct parked_list parked;   /* the thread's own */
-    sem_t ended;                 /* the thread does nothing more */
+    struct parked_list parked;   /* used only by the parking thread */
+    sem_t ended;                 /* posted when the parking thread has finished */
     atomic_uint stream_count;
 };
 
@@ -154,7 +154,7 @@ static void *run(void *context) {
 
 /* ---- On civetweb's workers ------------------------------------------------------------------- */
 
-/* False: there is no memory or descriptor for it, and civetweb keeps the connection. */
+/* Returns false if memory or file descriptors ran out. civetweb then keeps the connection. */
 static bool park(struct http_parking *parking, const struct mg_connection *connection,
                  const struct parked *state) {
     struct parked *parked = malloc(sizeof *parked);
@@ -176,8 +176,8 @@ static bool park(struct http_parking *parking, const struct mg_connection *conne
 void http__parking_await_request(struct http_parking *parking,
                                  const struct mg_connection *connection) {
     struct pollfd readable = {.fd = mg_socket_of(connection), .events = POLLIN};
-    (void)poll(&readable, 1, FIRST_BYTES_MS); /* has_request() tells */
-    if (!has_request(readable.fd))            /* on failure, the worker waits for it */
+    (void)poll(&readable, 1, FIRST_BYTES_MS); /* has_request() checks the outcome */
+    if (!has_request(readable.fd))            /* if parking fails, the worker waits */
         (void)park(parking, connection, &(struct parked){.web = mg_get_context(connection)});
 }
 

@@ -15,7 +15,7 @@
     "Referrer-Policy: no-referrer\r\n" \
     "Cross-Origin-Resource-Policy: same-origin\r\n"
 
-/* The page and what it loads; anything else has nothing to load. */
+/* Content security policies: dashboard assets may load from this origin, others load nothing. */
 #define ASSET_POLICY \
     "Content-Security-Policy: default-src 'self'; base-uri 'none'; form-action 'none'; " \
     "frame-ancestors 'none'\r\n"
@@ -25,8 +25,8 @@ static void put_date(struct text_writer *w) {
     char date[64] = "";
     time_t now = time(NULL);
     struct tm utc = {0};
-    (void)gmtime_r(&now, &utc);                                                     /* or zeros */
-    (void)strftime(date, sizeof date, "Date: %a, %d %b %Y %H:%M:%S GMT\r\n", &utc); /* it fits */
+    (void)gmtime_r(&now, &utc);
+    (void)strftime(date, sizeof date, "Date: %a, %d %b %Y %H:%M:%S GMT\r\n", &utc);
     text_put(w, date);
 }
 

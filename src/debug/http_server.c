@@ -23,12 +23,12 @@
 #define LISTEN_BYTES_MAX (ADDRESS_BYTES_MAX + 16)
 
 struct http_server {
-    struct http_server_config config; /* without its address */
+    struct http_server_config config; /* `address` is not valid after startup */
     struct mg_context *web;
     struct http_parking *parking;
     atomic_uint waiting_count;
     pthread_t starter;
-    char reason[HTTP_REASON_BYTES_MAX]; /* why it did not start, in civetweb's words */
+    char reason[HTTP_REASON_BYTES_MAX]; /* civetweb's error message if startup failed */
 };
 
 /* ---- Callbacks ------------------------------------------------------------------------------- */
@@ -80,7 +80,7 @@ static int on_request(struct mg_connection *connection) {
     return 1;
 }
 
-/* What civetweb refuses by itself, such as a malformed request. 0: it is answered. */
+/* Responds to requests that civetweb rejects, such as malformed ones. Result 0 means handled. */
 static int on_error(struct mg_connection *connection, int code, const char *reason) {
     struct http_exchange exchange = {.request = mg_get_request_info(connection)};
     (void)reason; /* may quote the request */
@@ -124,8 +124,8 @@ static struct mg_context *start_at(struct http_server *server, const char *host,
     return mg_start(&callbacks, server, options);
 }
 
-/* civetweb's "+8080" is IPv6 and IPv4. A host without IPv6 cannot listen there; IPv4 alone is all
- * of its addresses. */
+/* In civetweb, "+8080" listens on both IPv6 and IPv4. That fails on a host without IPv6, where the
+ * server falls back to IPv4 only. */
 static struct mg_context *start(struct http_server *server, const char *address) {
     if (strncmp(address, "localhost:", strlen("localhost:")) == 0) /* needs no /etc/hosts */
         return start_at(server, "127.0.0.1", strchr(address, ':'));
@@ -137,7 +137,7 @@ static struct mg_context *start(struct http_server *server, const char *address)
                                                                   : start_at(server, "", port);
 }
 
-/* civetweb tells the reason in words only. */
+/* Derives a status from civetweb's error message, as civetweb gives no error code. */
 static enum status explain(const char *reason, char ret_reason[static HTTP_REASON_BYTES_MAX]) {
     bool is_about_threads = strstr(reason, "thread") != NULL;
     (void)snprintf(ret_reason, HTTP_REASON_BYTES_MAX, "%s", /* may be cut */
@@ -159,7 +159,7 @@ enum status http_server_new(const struct http_server_config *config,
     server->parking = http__parking_new(&server->config);
     mg_init_library(0);
     server->web = start(server, config->address);
-    /* It starts with fewer workers if it cannot create all. */
+    /* civetweb starts even if it cannot create all workers. Treat that as a failure. */
     if (!server->web || strstr(server->reason, "thread")) {
         enum status status = explain(server->reason, ret_reason);
         http_server_free(server);

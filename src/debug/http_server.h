@@ -15,10 +15,10 @@
 #define HTTP_METRICS "text/plain; version=0.0.4; charset=utf-8"
 #define HTTP_EVENTS "text/event-stream; charset=utf-8"
 
-/* The request line and the headers together. */
+/* Size limit for the request line and the headers together. */
 #define HTTP_HEAD_BYTES_MAX ((size_t)16384)
 
-/* Streams that are open at one time. */
+/* Limit on concurrently open streams. */
 #define HTTP_STREAMS_MAX 64
 
 /* One request and its response. */
@@ -31,15 +31,15 @@ const char *http_path(const struct http_exchange *exchange);
 const char *http_query(const struct http_exchange *exchange); /* empty: there is none */
 const char *http_header(const struct http_exchange *exchange, const char *name); /* or NULL */
 
-/* The IP address of the client; empty if the request was submitted. */
+/* The IP address of the client. For a submitted request, this is the viewer's address. */
 const char *http_client(const struct http_exchange *exchange);
 
 bool http_header_has(const struct http_exchange *exchange, const char *name, const char *part);
 bool http_is_head(const struct http_exchange *exchange);
 
-/* Whether it came without a connection (http_submit.h). */
+/* Whether the request was submitted without an HTTP connection (http_submit.h). */
 bool http_is_submitted(const struct http_exchange *exchange);
-/* Who has submitted it; NULL: it came over the port. */
+/* Returns who submitted the request, or NULL if it arrived on the HTTP port. */
 const struct node_viewer *http_viewer(const struct http_exchange *exchange);
 
 /* Decodes a parameter of the query into `buffer`, and adds a final zero. If it is absent,
@@ -48,7 +48,7 @@ MUST_USE bool http_parameter(const struct http_exchange *exchange, const char *n
                              size_t capacity, struct bytes *ret_value);
 
 /* Responds with 421 or 403 if the request may come from another site's page (origin.h), and then
- * returns true. `hosts` are further names of this server, with commas. */
+ * returns true. `hosts` is a comma-separated list of additional names for this server. */
 bool http_refuse_other_sites(struct http_exchange *exchange, const char *hosts);
 
 /* ---- Responses ------------------------------------------------------------------------------- */
@@ -57,7 +57,7 @@ struct http_response {
     int code;
     const char *type;
     struct bytes body;
-    const char *etag; /* of a file of the dashboard, which browsers may cache; else NULL */
+    const char *etag; /* set for dashboard files, which browsers may cache; else NULL */
     bool is_gzip;     /* `body` is compressed */
 };
 
@@ -81,16 +81,16 @@ typedef void http_handler(void *context, struct http_exchange *exchange);
 struct http_server_config {
     const char *address; /* host:port; "[::]:8080" is dual-stack; port 0: a free one */
     void *context;
-    http_handler *on_request; /* on several threads at once */
-    /* Whether on_request() may wait for this request. Only some workers take those. Optional. */
+    http_handler *on_request; /* called on several threads concurrently */
+    /* Optional: whether on_request() may block on this request. Only some workers may block. */
     bool (*may_wait)(const struct http_exchange *exchange);
-    /* About ten times a second while a stream's client keeps up, always on the same thread. */
+    /* Called about every 100 ms while a stream's client keeps up, always on the same thread. */
     void (*on_stream)(void *context, struct http_exchange *exchange, void *state);
 };
 
 #define HTTP_REASON_BYTES_MAX ((size_t)256)
 
-/* Serves from here on. After a failure, `ret_reason` says more.
+/* Starts the server. After a failure, `ret_reason` holds the error message.
  *
  * STATUS_BUSY       the port is taken.
  * STATUS_INVALID    the address is malformed, or does not belong to this host.
