@@ -52,7 +52,7 @@ int main(int argc, char **argv) {
     const char *called = (const char *)getauxval(AT_EXECFN);
     if (!realpath(called, self))
         fail(called);
-    if (strpbrk(self, ":;")) { /* they separate the loader's directories */
+    if (strpbrk(self, ":;")) { /* the loader splits its library path at these characters */
         fprintf(stderr, "phalanx: cannot run %s: move it to a path without ':' or ';'\n", self);
         return EXIT_CANNOT_RUN;
     }

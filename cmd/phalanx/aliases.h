@@ -4,10 +4,10 @@
 
 #include <stddef.h>
 
-/* The command that the first words are an alias for, and their count. NULL: no alias. */
+/* Returns the command that the leading words are an alias for, or NULL. Outputs their count. */
 const char *cli_alias_command(const char *const *words, size_t count, size_t *ret_words);
 
-/* Our flag for this name of `len` bytes, both without dashes. NULL: it is no alias. */
+/* Returns the flag that `name` is an alias for, or NULL. Neither name has leading dashes. */
 const char *cli_alias_flag(const char *name, size_t len);
 
 #endif

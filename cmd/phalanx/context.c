@@ -61,7 +61,7 @@ static enum cli_exit fail(const char *name, const char *path) {
     return CLI_EXIT_ERROR;
 }
 
-/* Empty: there is none. */
+/* Returns the name of the context selected by `context use`, or an empty string. */
 static const char *current_name(char target[static PATH_MAX]) {
     char path[PATH_MAX];
     ssize_t len = readlink(path_of("", CURRENT, path), target, PATH_MAX - 1);
@@ -152,7 +152,7 @@ bool cli_context_apply(struct cli_flags *flags) {
     FILE *file = text_file_open(fd);
     forget_credentials();
     bool is_read = take_lines(file, path);
-    (void)fclose(file); /* both were only read */
+    (void)fclose(file); /* read-only, so errors from either close are harmless */
     (void)close(fd);
     cli_flags_read_variables(flags);
     is_applied = setenv("PHALANX_CONTEXT", name, true) == 0;
@@ -198,7 +198,7 @@ static bool write_variable(FILE *file, size_t index, const char *value) {
 }
 
 static bool write_variables(FILE *file, const struct cli_flags *flags) {
-    /* As in a connection, the server's names count if the CLI's own are unset. */
+    /* As when connecting, fall back to the server's variables if the CLI's are unset. */
     bool has_own_key = *variable(variables[CLUSTER_KEY]) || *variable(variables[CLUSTER_KEY_FILE]);
     const char *key = variable(has_own_key ? variables[CLUSTER_KEY] : "CLUSTER_KEY");
     const char *key_file = variable(has_own_key ? variables[CLUSTER_KEY_FILE] : "CLUSTER_KEY_FILE");

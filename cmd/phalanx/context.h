@@ -11,7 +11,7 @@
  * Credentials must not reach another cluster. So a context replaces the variables of all
  * credentials, and the current one applies only if no address is given. Flags always win.
  *
- * False: it cannot be read, and a line on stderr says why. */
+ * Returns false, and prints the reason to stderr, if the context cannot be read. */
 MUST_USE bool cli_context_apply(struct cli_flags *flags);
 
 /* Whether a context has put this NAME=value into the environment, and it may hold a secret. Child

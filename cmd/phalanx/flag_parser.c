@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* CLI_FLAG_COUNT: there is none of that name. */
+/* Returns CLI_FLAG_COUNT if no flag has this name or alias. */
 static enum cli_flag flag_named(const char *name, size_t len) {
     const char *alias = cli_alias_flag(name, len);
     if (alias != NULL) {
@@ -24,7 +24,7 @@ struct parser {
     const char *const *words;
     size_t count;
     size_t next;
-    const char **arguments; /* so far */
+    const char **arguments; /* positional arguments parsed so far */
     size_t argument_count;
     bool has_bare_prefix; /* -prefix came without a value */
     struct cli_flags flags;
@@ -32,7 +32,7 @@ struct parser {
     size_t error_size;
 };
 
-/* Without the flag's value, which may be a password. */
+/* Sets the error message. The flag's value is omitted, because it may be a password. */
 static bool fail(struct parser *p, const char *word, const char *what, const char *more) {
     snprintf(p->error, p->error_size, "%.*s: %s%s", (int)strcspn(word, "=:"), word, what, more);
     return false;
@@ -76,7 +76,7 @@ static bool fail_without_value(struct parser *p, enum cli_flag flag) {
     return false;
 }
 
-/* The word just taken is a flag. */
+/* Parses the flag `word`, and consumes the next word if that is the flag's value. */
 static bool parse_flag(struct parser *p, const char *word) {
     const char *name = name_of(word);
     size_t len = strcspn(name, "=");

@@ -45,7 +45,7 @@ FILE *cli_spool_create(const char *command) {
     return fd >= 0 ? fdopen(fd, "w+") : NULL;
 }
 
-/* Other users may create files in the directory too, and must not choose what is written. */
+/* Opens only this user's files, so that others who share the directory cannot inject values. */
 FILE *cli_spool_open(const char *name) {
     struct stat info;
     (void)snprintf(path, sizeof path, "%s/%s", directory(), name);
@@ -75,5 +75,5 @@ void cli_spool_close(FILE *spool, bool deletes) {
     if (spool && (deletes || is_temporary))
         (void)unlink(path);
     if (spool)
-        (void)fclose(spool); /* what was to be kept is synced */
+        (void)fclose(spool); /* cli_spool_keep() has already synced a kept file */
 }

@@ -18,7 +18,7 @@ struct job {
     struct backup_archive *archive;
     struct backup_target target;
     struct store_restore *restore;
-    uint64_t at_ms; /* of the last entry in `restore` */
+    uint64_t at_ms; /* time of the last entry applied to `restore` */
     uint64_t change_count;
 };
 
@@ -142,7 +142,7 @@ static enum cli_exit fail(const struct job *job, const char *subject, const char
     return CLI_EXIT_ERROR;
 }
 
-/* False: reading has failed, and stderr says why and what remains. */
+/* Returns false if reading failed, after printing the error and the restorable spans to stderr. */
 static bool finish_reading(struct job *job, enum status status) {
     failure_print(&job->reporter.failure, "%s", backup_problem(job->archive));
     if (cli_sources_finish(&job->reporter, status))
@@ -230,7 +230,7 @@ static void print_change(void *context, const struct kv_event *event,
     struct job *job = context;
     job->change_count++;
     cli_print_change(job->flags, event, origin);
-    (void)cli_output_flush(); /* the replay may go on for long; a failure shows at the end */
+    (void)cli_output_flush(); /* the replay can be slow; write errors are reported at exit */
 }
 
 static enum cli_exit history(struct job *job) {

@@ -1,4 +1,4 @@
-/* backup now: the leader uploads a new base, and this waits for it. */
+/* backup now: asks the leader to upload a new base snapshot, and waits for the upload. */
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
 #include "phalanx/output/output.h"

@@ -15,8 +15,8 @@
 
 struct client {
     struct node_client_row sum;
-    uint32_t members; /* a bit for each member that it uses */
-    double share;     /* its fractions of all measures, added up */
+    uint32_t members; /* one bit for each member that the client uses */
+    double share;     /* sum of the client's fractions of each metric's total */
 };
 _Static_assert(MEMBERS_MAX <= 32, "a bit for each");
 
@@ -24,7 +24,7 @@ struct survey {
     struct cli_flags flags; /* for asking one member */
     struct rpc_members members;
     bool is_counted[MEMBERS_MAX];
-    struct rpc_outcome failures[MEMBERS_MAX]; /* of members that are not counted */
+    struct rpc_outcome failures[MEMBERS_MAX]; /* why each uncounted member is missing */
     struct node_clients response;
     struct client *clients;
     size_t count;
@@ -118,7 +118,7 @@ static void ask_member(struct survey *s, const struct cli_caller *first, size_t 
 static bool ask_all(struct survey *s, struct cli_caller *caller) {
     size_t relay = 0;
     for (size_t member = 0; member < s->members.count; member++)
-        s->is_counted[member] = s->members.members[member].is_invited; /* it has not started */
+        s->is_counted[member] = s->members.members[member].is_invited; /* not started yet */
     for (size_t i = 0; i < cli_caller_count(caller); i++) {
         struct rpc_outcome outcome;
         ask(s, caller, i, 0, &outcome);
@@ -293,7 +293,7 @@ static void print_certificates(const struct survey *s) {
 /* Returns whether all members are counted. */
 static bool warn_of_missing(const struct survey *s) {
     bool is_complete = true;
-    (void)cli_output_flush(); /* keeps both outputs in order; a failure shows at the end */
+    (void)cli_output_flush(); /* keeps stdout before stderr; errors are reported at exit */
     for (size_t i = 0; i < s->members.count; i++) {
         const struct rpc_member *member = &s->members.members[i];
         if (s->is_counted[i])

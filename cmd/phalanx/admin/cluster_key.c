@@ -37,13 +37,13 @@ enum cli_exit cli_run_keygen(const struct cli_invocation *invocation) {
 /* ---- cert ------------------------------------------------------------------------------------ */
 
 struct file {
-    const char *field; /* in the output */
+    const char *field; /* field name in the JSON output */
     const char *name;
     const char *suffix;
     const char *text;
     mode_t mode;
     char path[PATH_MAX];
-    char temporary[PATH_MAX + 8]; /* empty: there is none */
+    char temporary[PATH_MAX + 8]; /* path of the temporary file, or empty */
 };
 
 enum { FILE_CA, FILE_CERTIFICATE, FILE_KEY, FILE_COUNT };
@@ -90,7 +90,7 @@ static bool write_temporary(struct file *file) {
 /* Programs may be reloading these files, so all are complete before the first is replaced. */
 static bool write_files(struct file *files, const char *directory) {
     const struct file *failed = NULL;
-    (void)mkdir(directory, 0777); /* mostly it exists, and otherwise the first file fails */
+    (void)mkdir(directory, 0777); /* usually exists; other errors surface at the first write */
     for (size_t i = 0; i < FILE_COUNT && failed == NULL; i++)
         failed = write_temporary(&files[i]) ? NULL : &files[i];
     for (size_t i = 0; i < FILE_COUNT && failed == NULL; i++)
@@ -131,7 +131,7 @@ static bool read_key(struct cluster_key *ret_key) {
     return false;
 }
 
-/* The name is part of two file names, which must not be that of the CA. */
+/* The name is used in NAME.pem and NAME.key, so it must not collide with ca.pem. */
 static bool is_file_name(const char *name) {
     return strchr(name, '/') == NULL && strcasecmp(name, "ca") != 0;
 }

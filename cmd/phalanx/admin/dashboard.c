@@ -24,13 +24,13 @@ struct dashboard {
     struct address local;
     sigset_t stops;
     char prefix[sizeof "/" + 32]; /* the slash and the token */
-    pthread_mutex_t mutex;        /* over the caller */
+    pthread_mutex_t mutex;        /* protects `caller` */
     struct cli_caller *caller;
 };
 
 struct fetch {
     struct bytes request;
-    struct bytes response; /* until the caller's next request */
+    struct bytes response; /* valid until the caller's next request */
 };
 
 static void attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
@@ -96,7 +96,7 @@ static void on_request(void *context, struct http_exchange *exchange) {
 
 static void print_url(const struct dashboard *dashboard, int port) {
     char url[2 * ADDRESS_BYTES_MAX];
-    (void)snprintf(url, sizeof url, /* it fits */
+    (void)snprintf(url, sizeof url, /* the buffer is large enough */
                    dashboard->local.has_brackets ? "http://[%s]:%d%s/" : "http://%s:%d%s/",
                    dashboard->local.host, port, dashboard->prefix);
     struct json json = {.w = cli_stdout()};
@@ -158,8 +158,8 @@ enum cli_exit cli_run_dashboard(const struct cli_invocation *invocation) {
     uint64_t token[2];
     CHECK(getentropy(token, sizeof token) == 0);
     (void)snprintf(dashboard.prefix, sizeof dashboard.prefix, "/%016" PRIx64 "%016" PRIx64,
-                   token[0], token[1]); /* it fits */
-    /* Before the first thread starts, as threads inherit what is blocked. */
+                   token[0], token[1]); /* the buffer is large enough */
+    /* Block the signals before any thread starts, because threads inherit the signal mask. */
     sigemptyset(&dashboard.stops);
     sigaddset(&dashboard.stops, SIGINT);
     sigaddset(&dashboard.stops, SIGTERM);

@@ -11,9 +11,9 @@ struct health {
     const char *address;
     enum cli_exit end;
     uint64_t took_ms;
-    char problem[400];          /* empty: it is healthy */
-    struct node_finding backup; /* without a text: nothing is known to be wrong */
-    struct node_finding tls;    /* likewise */
+    char problem[400];          /* empty if the server is healthy */
+    struct node_finding backup; /* backup problem; the text is empty if none is known */
+    struct node_finding tls;    /* TLS problem; the text is empty if none is known */
     struct node_archive archive;
 };
 
@@ -47,7 +47,7 @@ static void print(const struct cli_flags *flags, const struct health *health) {
     } else if (is_healthy) {
         print_healthy(health);
     }
-    (void)cli_output_flush(); /* keeps both outputs in order; a failure shows at the end */
+    (void)cli_output_flush(); /* keeps stdout before stderr; errors are reported at exit */
     if (*health->backup.text)
         cli_error("health: warning: %s", health->backup.text);
     if (*health->tls.text)
@@ -97,7 +97,7 @@ static void ask_for_findings(void *context, struct rpc_client *client, uint64_t 
     free(report);
 }
 
-/* By default only a warning: a probe must not restart nodes because an object store is down. */
+/* Findings only warn by default: a probe must not restart nodes over an object store outage. */
 static void examine_findings(struct cli_caller *caller, size_t index, bool is_strict,
                              struct health *health) {
     struct rpc_outcome outcome;
@@ -119,7 +119,7 @@ static void examine_findings(struct cli_caller *caller, size_t index, bool is_st
                  outcome.detail);
 }
 
-/* `cluster_id` is that of the servers before this one, or 0. */
+/* `cluster_id` holds the first cluster ID that a server reported, or 0 if none has yet. */
 static struct health examine(struct cli_caller *caller, size_t index, bool is_strict,
                              uint64_t *cluster_id) {
     struct health health = {.address = cli_caller_address(caller, index)};

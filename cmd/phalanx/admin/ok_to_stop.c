@@ -12,7 +12,7 @@
 struct question {
     const struct cli_flags *flags;
     char request[64 + 3 * NAME_BYTES_MAX];
-    long code;         /* HTTP's */
+    long code;         /* HTTP status code */
     char answer[2048]; /* the body's first line */
 };
 

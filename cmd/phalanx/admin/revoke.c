@@ -18,7 +18,7 @@ static void attempt(void *revocation, struct rpc_client *client, uint64_t timeou
 }
 
 static enum cli_exit send_revocation(void *revocation, struct cli_caller *caller) {
-    return cli_caller_read(caller, "cert revoke", true, attempt, revocation); /* may be repeated */
+    return cli_caller_read(caller, "cert revoke", true, attempt, revocation); /* safe to retry */
 }
 
 static bool read_certificate(const char *path, struct node_certificate *ret_certificate) {

@@ -9,11 +9,11 @@
 #define ATTEMPT_MS_MIN 500
 #define PAUSE_MS 100
 
-/* When the timeout is divided among addresses, a name with several nodes counts this often. */
+/* Number of nodes assumed behind a name with several hosts, when dividing the timeout. */
 #define NODES_PER_NAME 3
 
 struct search {
-    struct cli_flags flags; /* with the timeout of one attempt */
+    struct cli_flags flags; /* a copy whose timeout covers one attempt */
     struct cli_snapshot_source best;
     const char *asked; /* the last address asked, with its outcome below */
     struct rpc_outcome outcome;

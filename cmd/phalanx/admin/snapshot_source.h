@@ -7,7 +7,7 @@
 struct cli_snapshot_source {
     char address[ADDRESS_BYTES_MAX];
     char route[CLI_ROUTE_BYTES_MAX]; /* the chosen node, if the name has several */
-    bool is_current;                 /* it had every acknowledged write when it was chosen */
+    bool is_current;                 /* the server had every acknowledged write when chosen */
     uint64_t applied_index;
     uint64_t last_index; /* the end of the longest log among the servers that responded */
 };

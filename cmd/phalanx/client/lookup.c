@@ -1,4 +1,4 @@
-/* getaddrinfo() has no time limit, so it runs on a thread that may be left behind. */
+/* getaddrinfo() has no timeout, so it runs on a thread that is detached if it takes too long. */
 #include "phalanx/client/lookup.h"
 
 #include "base/address.h"
@@ -15,7 +15,7 @@
 struct job {
     struct address address;
     struct cli_lookup result;
-    atomic_bool is_left; /* set by the first thread to finish; the second frees this */
+    atomic_bool is_left; /* set by the first thread to finish; the second frees the job */
 };
 
 static void leave(struct job *job) {

@@ -10,8 +10,8 @@ struct cli_probe {
     struct node_status status;
 };
 
-/* A cli_attempt with a struct cli_probe. RPC_OK: a linearizable read succeeded, and the server
- * itself has reached its revision. */
+/* A cli_attempt whose context is a struct cli_probe. RPC_OK means that a linearizable read
+ * succeeded, and that the server itself has reached the revision of that read. */
 void cli_probe_attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,
                        struct rpc_outcome *ret_outcome);
 

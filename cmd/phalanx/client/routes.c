@@ -11,7 +11,7 @@
 /* Once all routes are connecting, each is polled for this long in turn. */
 #define GLANCE_MS 10
 
-/* After every route has failed, the name is resolved again, but not more often. */
+/* Minimum interval between DNS lookups. The name is resolved again once every route has failed. */
 #define LOOKUP_INTERVAL_MS 1000
 
 struct route {
@@ -23,7 +23,7 @@ struct route {
 struct cli_routes {
     char address[ADDRESS_BYTES_MAX];
     struct rpc_credentials *credentials;
-    uint64_t lookup_at_ms; /* the earliest time for the next one; UINT64_MAX: never */
+    uint64_t lookup_at_ms; /* earliest time of the next DNS lookup; UINT64_MAX: never */
     bool is_stale;
     bool has_several;
     size_t count; /* at least 1 */
@@ -42,7 +42,7 @@ static void clear(struct cli_routes *routes) {
 static bool add(struct cli_routes *routes, const char *text) {
     struct route *route = &routes->list[routes->count];
     *route = (struct route){0};
-    (void)snprintf(route->text, sizeof route->text, "%s", text); /* it has the same size */
+    (void)snprintf(route->text, sizeof route->text, "%s", text); /* a route always fits */
     if (rpc_client_new(routes->address, &route->client) != STATUS_OK)
         return false;
     if (text[0] != '\0')
@@ -166,5 +166,5 @@ void cli_routes_choose(struct cli_routes *routes, uint64_t timeout_ms) {
     while (is_waiting && clock_ms() + GLANCE_MS < end_at_ms)
         is_waiting = try_each(routes, GLANCE_MS, clock_ms() + timeout_ms / 2 > end_at_ms);
     if (!rpc_client_is_connected(cli_routes_client(routes)))
-        (void)try_each(routes, 0, true); /* the attempt tells if none is connected */
+        (void)try_each(routes, 0, true); /* if no route connects, the request reports the error */
 }

@@ -28,7 +28,7 @@ bool cli_routes_give_up(struct cli_routes *routes);
 /* The current route as ip:port; empty: gRPC resolves the name. */
 const char *cli_routes_current(const struct cli_routes *routes);
 
-/* From now on, uses only this result of cli_routes_current(). */
+/* Restricts all later requests to `route`, a value returned by cli_routes_current(). */
 void cli_routes_pin(struct cli_routes *routes, const char *route);
 
 #endif

@@ -11,7 +11,7 @@
 
 /* ---- The cluster key ------------------------------------------------------------------------- */
 
-/* NULL: it is unset or empty. */
+/* Returns the environment variable, or NULL if it is unset or blank. */
 static const char *variable(const char *name) {
     const char *text = getenv(name);
     return text && text[strspn(text, " \t\r\n")] != '\0' ? text : NULL;

@@ -25,7 +25,7 @@ _Static_assert(sizeof(struct header) == BLOCK_BYTES, "a header is one block");
 
 static const char zeros[2 * BLOCK_BYTES];
 
-/* An error shows when the file is closed. */
+/* Appends a file to the archive. Write errors are detected when the archive is closed. */
 static void put_file(gzFile out, const char *folder, const char *name, const char *text) {
     size_t len = strlen(text);
     struct header header = {.mode = "0000600",
@@ -65,7 +65,7 @@ static void put_json(gzFile out, const char *folder, const char *name, const cha
     json_object_put(page);
 }
 
-/* Each member's folder has its name, truncated, and its identity, as two names can be equal. */
+/* The folder name has the member's truncated name and its identity, since names can collide. */
 static void put_member(gzFile out, const struct doctor_member *m) {
     char folder[72];
     (void)snprintf(folder, sizeof folder, "%.*s-%016" PRIx64 "/",

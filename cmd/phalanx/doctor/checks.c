@@ -131,7 +131,7 @@ static void check_state(struct doctor *d, const struct doctor_member *m) {
     }
 }
 
-/* An alert is left out if a check has just found the same. */
+/* Whether the problem behind this alert has already been reported. */
 static bool is_known(const struct doctor *d, const struct node_finding *finding) {
     static const char *const checks[][2] = {
         {"PhalanxNoLeader", "quorum"},       {"PhalanxNoLeader", "waiting"},

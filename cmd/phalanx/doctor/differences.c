@@ -8,7 +8,7 @@
 /* Tolerated skew, on top of the measurement error. More distorts revision and restore times. */
 #define CLOCK_SKEW_MS 2000
 
-/* These describe a machine, so they may differ. */
+/* These settings are specific to a machine, so they may differ between members. */
 static const char local_settings[] =
     " NODE_ID NODE_REGION PEERS CLUSTER DATA_DIR JOIN_EXISTING BOOTSTRAP_EXPECT SEEDS BIND_PORT "
     "TLS_NAME HTTP_HOSTS DEBUG_HOSTS MEMORY_MB GRPC_THREADS ";
@@ -17,7 +17,7 @@ static const char *const local_words[] = {"ADDR",        "LISTEN_",   "ADVERTISE
                                           "TLS_KEY",     "DIAL_KEY",  "JWT_",       "GOSSIP_KEY",
                                           "CLUSTER_KEY", "BACKUP_KEY"};
 
-/* A difference in any other setting is a note. */
+/* Settings whose mismatch is a warning. Other non-local settings only produce a note. */
 static const struct {
     const char *names;
     const char *effect;
@@ -41,7 +41,7 @@ struct comparison {
     const char *setting; /* may be NULL */
     enum doctor_severity severity;
     const char *action;
-    struct bytes values[DOCTOR_MEMBERS_MAX]; /* without data: not known */
+    struct bytes values[DOCTOR_MEMBERS_MAX]; /* one per member; NULL data means unknown */
 };
 
 static bool agree(const struct comparison *c, size_t a, size_t b) {
@@ -89,7 +89,7 @@ static void compare(struct doctor *d, const struct comparison *c) {
     }
 }
 
-/* `prefix` is NAME and the equals sign. A final slash changes no URL. */
+/* Returns the value after `prefix` ("NAME="), without trailing slashes, so that URLs match. */
 static struct bytes find_setting(const char *lines, const char *prefix) {
     while (lines && strncmp(lines, prefix, strlen(prefix)) != 0) {
         lines = strchr(lines, '\n');

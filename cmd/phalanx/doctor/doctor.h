@@ -11,7 +11,7 @@
 enum doctor_page {
     DOCTOR_STATUS,
     DOCTOR_SETTINGS,
-    DOCTOR_METRICS, /* this one and the next are read only for a bundle */
+    DOCTOR_METRICS, /* this page and those below are read only for a bundle */
     DOCTOR_LOG,
     DOCTOR_HISTORY,
     DOCTOR_PAGE_COUNT,
@@ -22,15 +22,15 @@ struct doctor_member {
     char name[NAME_BYTES_MAX]; /* empty while `identity` is 0 */
     char address[ADDRESS_BYTES_MAX];
     bool was_asked;
-    struct rpc_outcome failure; /* of the first request that failed */
+    struct rpc_outcome failure; /* outcome of the first failed request */
 
-    struct node_report *report;   /* NULL: it has not responded, and the rest is unset */
-    struct node_clients *clients; /* NULL unless it has a cluster key, and has listed them */
+    struct node_report *report;   /* NULL: no response, and the fields below are unset */
+    struct node_clients *clients; /* NULL without a cluster key, or if the request failed */
     struct node_status status;
     char version[VERSION_BYTES_MAX];
     char *pages[DOCTOR_PAGE_COUNT]; /* NULL: not read. Nodes before 2.3 serve none */
     bool has_clock;
-    int64_t clock_ms;        /* its wall clock minus this process's clock_ms() */
+    int64_t clock_ms;        /* the member's wall clock minus this process's clock_ms() */
     uint64_t clock_error_ms; /* the uncertainty of `clock_ms` */
     int64_t clock_ahead_ms;  /* relative to the members' median; set by doctor_compare() */
 };
@@ -40,14 +40,14 @@ enum doctor_severity { DOCTOR_CRITICAL, DOCTOR_WARNING, DOCTOR_NOTE };
 
 struct doctor_problem {
     enum doctor_severity severity;
-    char check[32];              /* its kind, or the name of an alert */
+    char check[32];              /* name of the check or alert */
     char member[NAME_BYTES_MAX]; /* empty: the cluster */
     char setting[64];            /* may be empty */
     struct failure text;
     struct failure action;
 };
 
-/* The addresses of -addr, and the members of their clusters. */
+/* Limit on entries: the addresses in -addr plus the members of their clusters. */
 #define DOCTOR_MEMBERS_MAX ((size_t)64)
 
 struct doctor {
@@ -82,7 +82,7 @@ static inline bool doctor_is_silent(const struct doctor_member *m) {
            (m->failure.code == RPC_UNAVAILABLE || m->failure.code == RPC_DEADLINE_EXCEEDED);
 }
 
-/* Its name, or else its address. */
+/* Returns the member's name, or its address if the name is unknown. */
 static inline const char *doctor_name_of(const struct doctor_member *m) {
     return *m->name ? m->name : m->address;
 }

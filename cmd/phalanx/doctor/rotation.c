@@ -8,7 +8,7 @@
 #define NAMED_MAX 5
 
 struct rotation {
-    char lists[LAST_STEP + 1][2 * PKI_FINGERPRINT_BYTES]; /* after each step */
+    char lists[LAST_STEP + 1][2 * PKI_FINGERPRINT_BYTES]; /* the key list after each step */
     bool knows_old_key;                                   /* false: assume the second key is old */
 };
 
@@ -34,7 +34,7 @@ static bool find_rotation(const struct doctor *d, struct rotation *r) {
     return r->lists[0][0] != '\0';
 }
 
-/* The last step that all members have taken, of those that report their keys. */
+/* Returns the last step completed by every member that reports its keys. */
 static int find_step(const struct doctor *d, const struct rotation *r) {
     int lowest = LAST_STEP - 1;
     for (size_t i = 0; i < d->member_count; i++)
@@ -44,7 +44,7 @@ static int find_step(const struct doctor *d, const struct rotation *r) {
     return lowest;
 }
 
-/* Lists clients of the old key. Key holders count only after step 2, as they switch with it. */
+/* Lists clients of the old key. Cluster key holders switch in step 2, so only block step 3. */
 static void name_old_clients(const struct doctor_member *m, const char *old_key, int next_step,
                              struct failure *names, size_t *count) {
     for (size_t i = 0; i < m->clients->certificate_count; i++) {
@@ -59,7 +59,7 @@ static void name_old_clients(const struct doctor_member *m, const char *old_key,
     }
 }
 
-/* False: `ret_why` says what stands against the next step. */
+/* Whether the next step is safe. If not, `ret_why` gives the reason. */
 static bool is_safe(const struct doctor *d, const struct rotation *r, int step,
                     struct failure *ret_why) {
     struct failure names = {0};

@@ -5,7 +5,7 @@
 #include <json-c/json.h>
 #include <stdlib.h>
 
-#define REPORT_MS 1000 /* between two reports of a node */
+#define REPORT_MS 1000 /* interval between a node's status reports */
 
 static const char *const paths[DOCTOR_PAGE_COUNT] = {
     [DOCTOR_STATUS] = "/debug/status",   [DOCTOR_SETTINGS] = "/debug/settings",
@@ -15,7 +15,7 @@ static const char *const paths[DOCTOR_PAGE_COUNT] = {
 
 /* ---- The list of members ------------------------------------------------------------------- */
 
-/* Adds it if it is new. NULL: the list is full. */
+/* Finds or adds the member with this identity. Returns NULL if the list is full. */
 static struct doctor_member *member_of(struct doctor *d, uint64_t identity) {
     for (size_t i = 0; i < d->member_count && identity != 0; i++)
         if (d->members[i].identity == identity)
@@ -85,7 +85,7 @@ static void read_page(struct doctor_member *m, enum doctor_page page, struct rpc
     free(text);
 }
 
-/* The page tells the time of the node's last report, and how long its loop has not run. */
+/* Reads the peers, and estimates the node's clock from its last report time and loop stall. */
 static void read_status_page(struct doctor *d, struct doctor_member *m, struct rpc_client *client,
                              uint64_t timeout_ms) {
     uint64_t asked_at_ms = clock_ms();
@@ -163,7 +163,7 @@ static struct rpc_outcome ask(struct doctor *d, struct cli_caller *caller, size_
     return outcome;
 }
 
-/* Through a given address first, because a tunnel may be the only route into the cluster. */
+/* Tries relaying through the -addr servers first: a tunnel may be the only route to the member. */
 static void ask_member(struct doctor *d, struct cli_caller *first,
                        const struct rpc_outcome *outcomes, struct doctor_member *m) {
     char address[ADDRESS_BYTES_MAX];

@@ -1,4 +1,4 @@
-/* export, import: all keys of one moment, a line each. */
+/* export, import: all keys at one revision, one key per line. */
 #include "base/container.h"
 #include "kv/inspect.h"
 #include "phalanx/argument.h"
@@ -28,10 +28,10 @@ struct export {
     bool has_begun;
     /* With -before: */
     struct cli_deletes deletes;
-    bool undoes_delete;          /* the time is that of a delete of these keys */
-    bool follows_deletes;        /* others came shortly before it */
-    struct cli_pager changes;    /* the keys that were written since */
-    const struct kv_item *newer; /* the next of them */
+    bool undoes_delete;          /* -before equals the time of a delete under the prefix */
+    bool follows_deletes;        /* other deletes happened shortly before that time */
+    struct cli_pager changes;    /* keys written after the exported revision */
+    const struct kv_item *newer; /* the next key from `changes` */
     uint64_t newer_count;
 };
 
@@ -84,10 +84,10 @@ static bool note_delete(struct cli_deletes *deletes, const struct cli_delete *de
     return delete->at_ms < at_ms;
 }
 
-/* Only so many revisions before the delete are searched for earlier ones. */
+/* Number of revisions before the delete that are searched for earlier deletes. */
 #define EARLIER_REVISIONS 10000
 
-/* With the time of a delete, the export is meant to undo it, and not to replace newer values. */
+/* If -before is the time of a delete, finds keys written since, so that an import spares them. */
 static enum cli_exit find_changes(struct export *export, struct cli_caller *caller,
                                   int64_t revision) {
     export->deletes.caller = caller;
@@ -122,7 +122,7 @@ static enum cli_exit print_page(struct export *export, const struct kv_result *p
         bytes += item->key.len + item->value.len;
     }
     cli_progress_add(&export->progress, page->item_count, bytes);
-    return cli_output_flush() ? CLI_EXIT_OK : CLI_EXIT_ERROR; /* the reason is told at the end */
+    return cli_output_flush() ? CLI_EXIT_OK : CLI_EXIT_ERROR; /* the error is printed at exit */
 }
 
 /* Near the quota, the import would displace the history of the keys that the export lacks. */
@@ -188,7 +188,7 @@ enum cli_exit cli_run_export(const struct cli_invocation *invocation) {
                             .deletes = {"export", flags, .prefix = prefix.bytes,
                                         .visit = note_delete}};
     enum cli_exit end = cli_caller_run(flags, export_pages, &export);
-    if (end != CLI_EXIT_OK && !isatty(STDOUT_FILENO)) /* for the import that reads this */
+    if (end != CLI_EXIT_OK && !isatty(STDOUT_FILENO)) /* tell a downstream import */
         printf("%s" CLI_EXPORT_FAILURE_LINE, flags->is_json && export.has_begun ? "\n" : "");
     free(memory);
     cli_argument_free(&prefix);

@@ -11,7 +11,7 @@
 
 void cli_export_begin(const struct cli_flags *flags, int64_t revision, bool is_long);
 void cli_export_item(const struct cli_flags *flags, const struct kv_item *item, bool is_first);
-/* Whether to leave out a key of the past that an import would revive without its lease. */
+/* Whether to omit a key of an earlier revision that an import would recreate without its lease. */
 bool cli_export_omits(const struct cli_flags *flags, const struct kv_item *item);
 /* Ends the export, and warns if cli_export_omits() has left out keys. */
 void cli_export_end(const struct cli_flags *flags, uint64_t omitted_count);

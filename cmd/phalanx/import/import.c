@@ -12,9 +12,9 @@ struct import {
     const struct cli_invocation *invocation;
     struct cli_sources sources;
     struct kv_machine *machine;
-    struct kv_item item; /* the last one that was read */
+    struct kv_item item; /* the last item read */
     struct cli_copy copy;
-    enum cli_exit lease_end; /* of the last lease that was granted */
+    enum cli_exit lease_end; /* result of the last lease grant or renewal */
 };
 
 /* ---- The file -------------------------------------------------------------------------------- */

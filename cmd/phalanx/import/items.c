@@ -111,7 +111,7 @@ static enum cli_exit take_line(struct cli_items *items) {
             "must be a key, a tab and a value as `phalanx export` writes them, but has no tab");
     if (key[0] == '\0')
         return cli_items_refuse(items, "the key is empty");
-    bool is_exported = strstr(key, "\\x") || strstr(value, "\\x"); /* no spreadsheet escapes so */
+    bool is_exported = strstr(key, "\\x") || strstr(value, "\\x"); /* spreadsheets write no \x */
     if (items->encoding == CLI_RAW && !is_exported)
         warn_of_doubts(items, key, value);
     if (!decode(items->encoding, key, &op.put.key) ||
@@ -146,9 +146,9 @@ static enum cli_exit read_items(struct cli_items *items) {
 
 struct import {
     const struct cli_flags *flags;
-    const char *name; /* of the input */
+    const char *name; /* name of the input, for messages */
     int fd;
-    bool is_unfinished; /* the cluster failed, and the writes may have cost history */
+    bool is_unfinished; /* a request failed, and the writes may have forced a compaction */
 };
 
 static enum cli_exit import_items(void *context, struct cli_caller *caller) {
@@ -202,8 +202,8 @@ static bool ends_with_failure(int fd) {
     return has_failed;
 }
 
-/* A pipe is read to its end before the first write. It may come from an export of the history that
- * the writes push out of a full store, and then the spool is the only copy. */
+/* Spools the whole pipe before the first write. The input may be an export of history that the
+ * writes force a full store to compact, and then the spool is the only copy. */
 static enum cli_exit import_pipe(struct import *import, FILE *spool) {
     char piece[64 * KIB];
     ssize_t len;

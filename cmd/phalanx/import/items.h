@@ -17,7 +17,7 @@ enum cli_exit cli_import_text(const struct cli_invocation *invocation);
 
 struct cli_items {
     FILE *in;
-    char *line; /* with its line feed, and a zero behind it */
+    char *line; /* NUL-terminated; includes the line feed */
     size_t len;
     size_t capacity;
     uint64_t line_number;

@@ -9,15 +9,15 @@
 
 struct reader {
     struct cli_items *items;
-    size_t at; /* in the current line */
+    size_t at; /* offset in the current line */
     struct json_tokener *tokener;
-    enum cli_exit end; /* of the first failure */
+    enum cli_exit end; /* exit status of the first failure */
     bool has_warned;
 };
 
-/* Who wrote an item. */
+/* The format of an item, which depends on the tool that wrote it. */
 enum dialect {
-    DIALECT_UNKNOWN, /* its fields tell */
+    DIALECT_UNKNOWN, /* detect the dialect from the item's fields */
     DIALECT_PLAIN,
     DIALECT_ETCD,   /* key and value in base64; an empty value is left out */
     DIALECT_CONSUL, /* the value in base64; an empty one may be null */
@@ -110,7 +110,7 @@ static void warn_once(struct reader *r, const char *doubt) {
     r->has_warned = true;
 }
 
-/* From 1; 0: it has no such field. */
+/* Returns the 1-based position of the field in `item`, or 0 if the field is absent. */
 static size_t position_of(struct json_object *item, const char *wanted) {
     size_t position = 0;
     json_object_object_foreach(item, name, value) {
@@ -184,7 +184,7 @@ static bool put_item(struct reader *r, struct json_object *item, enum dialect di
     return r->end == CLI_EXIT_OK;
 }
 
-/* After its opening bracket. */
+/* Imports an array of items. The opening bracket is already consumed. */
 static bool read_array(struct reader *r, enum dialect dialect) {
     while (peek(r) != ']') {
         struct json_object *item = NULL;
@@ -223,7 +223,7 @@ static bool is_empty_response(struct json_object *object) {
            json_object_object_get(header ? header : object, "revision");
 }
 
-/* After its opening brace: an object that has a list of items, or is an item. */
+/* Imports an object that is an item or has a list of items. The opening brace is consumed. */
 static void read_object(struct reader *r) {
     struct json_object *object = json_object_new_object();
     bool has_list = false;

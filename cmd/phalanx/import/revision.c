@@ -8,7 +8,7 @@
 
 struct raising {
     struct revision_floor floor;
-    const char *obstacle; /* NULL: it was raised */
+    const char *obstacle; /* the missing prerequisite for raising the revision, or NULL */
 };
 
 static void attempt(void *context, struct rpc_client *client, uint64_t timeout_ms,

@@ -139,7 +139,7 @@ enum cli_exit cli_run_locks(const struct cli_invocation *invocation) {
     return cli_inspect(invocation, KV_INSPECT_LOCKS, print);
 }
 
-/* ---- For those who wait ---------------------------------------------------------------------- */
+/* ---- Reporting the holder to a waiter -------------------------------------------------------- */
 
 struct lookup {
     struct kv_inspection inspection;

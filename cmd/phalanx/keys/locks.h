@@ -5,8 +5,8 @@
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
 
-/* Prints a line about the holder of the queue `prefix` on stderr. Where the server cannot tell
- * more, it names only the key of `holder`, which may borrow from the caller. */
+/* Prints the holder of the lock queue `prefix` to stderr. If the server gives no details, prints
+ * only the key of `holder`. `holder` may point into the last response of `caller`. */
 void cli_lock_report(struct cli_caller *caller, const struct cli_invocation *invocation,
                      const char *action, struct bytes prefix, const struct kv_item *holder);
 

@@ -8,7 +8,7 @@
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
-/* A server before 2.3 has no origins, so `unknown` is its response. */
+/* Sends the request. Servers before 2.3 have no origins, so `unknown` replaces their response. */
 static enum cli_exit ask(struct cli_caller *caller, const char *command,
                          const struct kv_request *request, const struct kv_response *unknown,
                          struct kv_response *ret_response) {
@@ -20,7 +20,7 @@ static enum cli_exit ask(struct cli_caller *caller, const char *command,
     return CLI_EXIT_OK;
 }
 
-/* Keys in one request for origins, besides the last one. */
+/* Limit on the total size of the keys in one origins request, excluding the last key. */
 #define ORIGIN_KEY_BYTES_MAX (64 * KIB)
 
 enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
@@ -145,7 +145,7 @@ static void explain_missing(const char *command, const char *time, const struct 
                   command, time, advice);
 }
 
-/* False: the moment has no revision, and a line says why. */
+/* Returns false, and prints the reason to stderr, if the time selects no single revision. */
 static bool check_moment(const char *command, uint64_t at_ms, const struct kv_moment *moment) {
     char time[BACKUP_TIME_BYTES];
     backup_print_time(time, at_ms);

@@ -15,17 +15,17 @@ enum cli_exit cli_origins_visit(struct cli_caller *caller, const char *command,
 
 /* Time, user, address and cause, with tabs between. */
 void cli_origin_print(FILE *out, const struct kv_origin *origin);
-/* The member "origin", which is null if it is unknown. */
+/* Writes the JSON field "origin", which is null if the origin is unknown. */
 void cli_origin_json(struct json *json, const struct kv_origin *origin);
 
-/* One line of `watch` and `history`, as text or JSON. `origin` NULL: without it. */
+/* Prints one line of `watch` or `history`, as text or JSON. A NULL `origin` is omitted. */
 void cli_print_change(const struct cli_flags *flags, const struct kv_event *event,
                       const struct kv_origin *origin);
 
 /* Whether -rev, -time or -before asks for an earlier state. */
 bool cli_reads_past(const struct cli_flags *flags);
 
-/* The revision that those flags select; 0: none is given. On failure, stderr says why. */
+/* Finds the revision for -rev, -time or -before; 0 if none is given. Prints errors to stderr. */
 enum cli_exit cli_revision_find(struct cli_caller *caller, const char *command,
                                 const struct cli_flags *flags, int64_t *ret_revision);
 

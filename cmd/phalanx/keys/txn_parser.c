@@ -17,7 +17,7 @@ struct parser {
     struct cli_words words;
 };
 
-/* What is wrong, in words; NULL: nothing. */
+/* An error message, or NULL on success. */
 typedef const char *problem;
 
 static bool is_word(struct bytes text, const char *word) {
@@ -44,7 +44,7 @@ static bool find_target(struct bytes name, enum kv_compare_target *ret_target) {
     return false;
 }
 
-/* The rest of a sign that does not exist, such as >=, must not become part of the value. */
+/* Rejects unsupported operators such as >=, whose tail would otherwise be read as the value. */
 static problem take_relation(struct cli_words *words, enum kv_relation *ret_relation) {
     static const struct {
         const char *sign;
@@ -88,18 +88,18 @@ static problem parse_compare(struct parser *p) {
 /* An option of an operation. A list of them ends with a NULL name. */
 struct option {
     const char *name;
-    bool *is_on;     /* either this, */
-    int64_t *number; /* or this with its base */
+    bool *is_on;     /* destination of a boolean option, or NULL */
+    int64_t *number; /* destination of a numeric option in `base`, or NULL */
     int base;
 };
 
 struct operands {
     struct bytes words[2];
     size_t count;
-    bool has_doubtful; /* one of them may be an unknown option or a comment */
+    bool has_doubtful; /* an operand may be an unknown option or a comment */
 };
 
-/* With one dash or two. NULL: the next word is none of them, and stays in the line. */
+/* Consumes an option with one or two dashes. Returns NULL and consumes nothing if none matches. */
 static const struct option *take_option(struct cli_words *words, const struct option *options) {
     struct cli_words rest = *words;
     if (!cli_words_skip(&rest, "--") && !cli_words_skip(&rest, "-"))
@@ -116,7 +116,7 @@ static const struct option *take_option(struct cli_words *words, const struct op
 
 static problem set_option(struct cli_words *words, const struct option *option) {
     if (option->number) {
-        (void)cli_words_skip(words, "="); /* or a blank */
+        (void)cli_words_skip(words, "="); /* a blank may precede the value instead */
         return cli_words_take_number(words, option->base, option->number)
                    ? "the option needs a number"
                    : NULL;
@@ -167,12 +167,12 @@ static problem parse_put(struct parser *p, struct kv_put *put) {
                                                                     : wrong;
 }
 
-/* Of a get or a delete, besides those for the span. */
+/* Maximum number of options of a get or delete, excluding -prefix and -from-key. */
 #define OPTIONS_MAX 3
 
 static problem parse_span(struct parser *p, const struct option options[static OPTIONS_MAX],
                           struct kv_span *span) {
-    const struct bytes zero = bytes_of("", 1); /* the first key, and the end that is none */
+    const struct bytes zero = bytes_of("", 1); /* the smallest key; as a range end, unbounded */
     bool is_prefix = false;
     bool is_from_key = false;
     struct option all[OPTIONS_MAX + 3] = {{"prefix", .is_on = &is_prefix},
@@ -234,7 +234,7 @@ static problem parse_content(struct parser *p) {
     return wrong == NULL && cli_words_peek(&p->words) >= 0 ? TOO_MANY_WORDS : wrong;
 }
 
-/* The part that this line begins by a keyword. PART_COMPARES: it does not. */
+/* Returns the part that a `then` or `else` line begins, or PART_COMPARES for any other line. */
 static enum part keyword_of(struct bytes line) {
     struct cli_words words = {.line = line};
     enum part part = PART_COMPARES;
@@ -267,8 +267,8 @@ static struct bytes take_line(struct bytes *text) {
     return line;
 }
 
-/* Room for what each line may have at most. A word needs one more byte than the text has, a prefix
- * as many again for its end; there is a blank or a quote beside each. */
+/* Allocates for the worst case. A word needs its length plus a NUL, which the adjacent blank or
+ * quote accounts for. A prefix needs the same length again for its range end. */
 static void make_room(struct cli_txn *txn, struct bytes text) {
     size_t lines = 1;
     for (size_t i = 0; i < text.len; i++)

@@ -46,7 +46,7 @@ static bool take_digits(struct bytes *text, size_t count, int base, uint32_t *re
     return true;
 }
 
-/* Returns its length. 0: there is no such character. */
+/* Encodes `code` as UTF-8. Returns the length, or 0 if the code point is invalid. */
 static size_t put_utf8(uint32_t code, uint8_t *to) {
     static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
     if (code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff))
@@ -58,7 +58,7 @@ static size_t put_utf8(uint32_t code, uint8_t *to) {
     return more + 1;
 }
 
-/* What follows a backslash. Returns the bytes written; 0: it is no escape. */
+/* Decodes the escape after a backslash. Returns the number of bytes written, or 0 if invalid. */
 static size_t take_escape(struct bytes *text, uint8_t *to) {
     static const char letters[] = "abfnrtv\\\"";
     static const uint8_t meanings[] = "\a\b\f\n\r\t\v\\\"";
@@ -135,7 +135,7 @@ const char *cli_words_take_number(struct cli_words *words, int base, int64_t *re
         return wrong;
     char *end = NULL;
     errno = 0;
-    *ret_number = strtoll((const char *)word.data, &end, base); /* it ends with a zero */
+    *ret_number = strtoll((const char *)word.data, &end, base); /* the word is NUL-terminated */
     bool is_number = word.len > 0 && errno == 0 && end == (const char *)word.data + word.len;
     return is_number ? NULL
                      : "only a value is compared with a string; all other targets need a number";

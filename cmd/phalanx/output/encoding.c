@@ -45,7 +45,7 @@ static bool decode_base64(const char *text, size_t len, uint8_t *data, size_t *r
     return sodium_base642bin(data, len, text, len, NULL, ret_len, NULL, variant) == 0;
 }
 
-/* What follows a backslash. Returns how many characters it has; 0: nothing that we write. */
+/* Decodes the escape after a backslash. Returns the characters consumed, or 0 if invalid. */
 static size_t decode_escape(struct bytes text, uint8_t *ret_byte) {
     switch (text.len == 0 ? '\0' : text.data[0]) {
     case 'n': *ret_byte = '\n'; return 1;

@@ -16,7 +16,7 @@ struct search {
     int64_t from;
     int64_t valueless; /* the last revision with a delete that came without its value */
     bool is_over;
-    enum cli_exit end; /* of reading origins */
+    enum cli_exit end; /* result of reading the origins */
 };
 
 static void tell(void *context, const struct kv_event *event, const struct kv_origin *origin) {
@@ -104,7 +104,7 @@ static void watch(void *context, struct rpc_client *client, uint64_t timeout_ms,
 
 enum cli_exit cli_deletes_live(struct cli_deletes *d, int64_t from) {
     struct search s = {d, cli_caller_new_beside(d->caller, d->flags), .from = from};
-    CHECK(s.origin_caller != NULL); /* the addresses are those of the first */
+    CHECK(s.origin_caller != NULL); /* the same addresses were valid for `d->caller` */
     enum cli_exit end = cli_caller_read(d->caller, d->command, true, watch, &s);
     cli_caller_free(s.origin_caller);
     return end == CLI_EXIT_OK ? s.end : end;

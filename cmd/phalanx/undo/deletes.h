@@ -1,5 +1,5 @@
 /* Finds the deletes under a prefix, with the values that they removed: in the cluster's history,
- * and before its compaction in the backup. */
+ * and in the backup for revisions that are compacted. */
 #ifndef PHALANX_CLI_DELETES_H
 #define PHALANX_CLI_DELETES_H
 
@@ -36,10 +36,10 @@ struct cli_deletes {
     int64_t backup_next;
 };
 
-/* These return as cli_caller_etcd(). The first checks read permission, also for the backup. */
+/* These return as cli_caller_etcd(). The read permission checked here also covers the backup. */
 enum cli_exit cli_deletes_begin(struct cli_deletes *deletes);
 enum cli_exit cli_deletes_live(struct cli_deletes *deletes, int64_t from);
-/* `cluster_id` 0: the running one. */
+/* Searches the backup of `cluster_id`; 0 selects the running cluster. */
 enum cli_exit cli_deletes_archived(struct cli_deletes *deletes, uint64_t cluster_id, int64_t from);
 
 /* `phalanx undo -revisions`, after cli_deletes_begin(). */

@@ -18,20 +18,20 @@ struct group {
     uint64_t count;
     bool is_of_lease;
     bool is_bulk;
-    bool is_interleaved; /* with the deletes of another client */
+    bool is_interleaved; /* another client's deletes may lie between `first` and `last` */
     char client[CLI_CLIENT_BYTES];
 };
 
 struct groups {
-    struct group *list; /* by their last revision */
+    struct group *list; /* sorted by last revision */
     size_t count;
 };
 
 struct listing {
     struct cli_deletes deletes;
     struct groups groups;
-    struct group revision; /* that is being read */
-    size_t left;           /* of the limit */
+    struct group revision; /* the deletes of the revision being read */
+    size_t left;           /* how many more groups the limit allows */
     bool has_more;
     uint64_t printed;
     struct json json;
@@ -68,7 +68,7 @@ static void add_group(struct listing *l, struct group added) {
     CHECK(groups->list != NULL);
     groups->list[groups->count++] = added;
     l->has_more |= groups->count > l->left;
-    if (groups->count > l->left + GROUPS_USUAL) /* those beyond the limit may still continue */
+    if (groups->count > l->left + GROUPS_USUAL) /* extra groups are kept, as they may grow */
         remove_group(groups, 0);
 }
 
@@ -177,12 +177,12 @@ static void print_group(struct listing *l, const struct group *group) {
     free(command);
 }
 
-/* The newest first. */
+/* Prints the groups, newest first. */
 static void print_groups(struct listing *l) {
     for (; l->groups.count > 0 && l->left > 0; l->left--, l->printed++)
         print_group(l, &l->groups.list[--l->groups.count]);
     l->groups.count = 0;
-    (void)cli_output_flush(); /* the backup may take long; a failure shows at the end */
+    (void)cli_output_flush(); /* reading the backup can be slow; errors are reported at exit */
 }
 
 /* ---- The command ----------------------------------------------------------------------------- */

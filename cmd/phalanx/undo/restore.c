@@ -17,7 +17,7 @@
 #define BATCH_KEYS (16 * LIST_KEYS)
 #define BATCH_BYTES (256 * KIB)
 
-#define SHOWN_USUAL 20 /* keys of each fate */
+#define SHOWN_USUAL 20 /* default number of keys printed per outcome */
 
 enum fate { RESTORED, PRESENT, DELETED_AGAIN, LOCK, LEASE_ENDED, FATE_COUNT };
 static const struct {
@@ -37,7 +37,7 @@ struct record {
     int64_t lease;
     uint32_t key_len;
     uint32_t value_len;
-    uint32_t is_chosen; /* else it only overrules an earlier delete, and has no value */
+    uint32_t is_chosen; /* 0: the record has no value, and only supersedes an earlier delete */
     uint32_t is_later;  /* the key was created after the first chosen revision */
 };
 
@@ -58,7 +58,7 @@ struct undo {
     uint64_t counts[FATE_COUNT];
     struct cli_progress progress;
     struct json json;
-    struct kv_op puts[BATCH_KEYS]; /* with one lease; each key and its value are one allocation */
+    struct kv_op puts[BATCH_KEYS]; /* all share one lease; a key and its value share a buffer */
     size_t put_count;
     size_t put_bytes;
     struct kv_compare absences[BATCH_KEYS];
@@ -130,7 +130,7 @@ static enum cli_exit save_all(struct undo *u) {
                                           : "the backup lacks it: see `phalanx backup list`");
         return CLI_EXIT_ERROR;
     }
-    /* The rest matters only for later deletes of the same keys. */
+    /* The remaining revisions matter only because they may have deleted the same keys again. */
     if (d->flags->cluster_id != 0 && d->flags->cluster_id != d->cluster_id &&
         cli_deletes_archived(d, 0, missing) == CLI_EXIT_OK && d->backup_next > 0)
         missing = d->backup_next;
@@ -152,7 +152,7 @@ static void tell(struct undo *u, struct bytes key, enum fate fate) {
         json_text(&u->json, "reason", fates[fate].name);
         json_close(&u->json, '}');
     } else if (!flags->is_json && is_shown) {
-        cli_progress_close(&(struct cli_progress){.is_shown = u->progress.is_shown}); /* its line */
+        cli_progress_close(&(struct cli_progress){.is_shown = u->progress.is_shown});
         fputs(fate == RESTORED ? "restore\t" : "skip\t", stdout);
         cli_print_line_bytes(stdout, key, flags->encoding);
         printf(fate == RESTORED ? "\n" : "\t%s\n", fates[fate].reason);
@@ -202,7 +202,7 @@ static enum cli_exit send_puts(struct undo *u) {
     return has_ended ? CLI_EXIT_OK : end;
 }
 
-/* False: the spool ends, cleanly or not. The caller frees the key, and with it the value. */
+/* Returns false at EOF or on error. The caller frees the key, whose allocation holds the value. */
 static bool read_record(FILE *spool, struct record *ret_record, struct kv_item *ret_item) {
     if (fread(ret_record, sizeof *ret_record, 1, spool) != 1)
         return false;
@@ -236,7 +236,7 @@ static bool is_deleted_again(const struct undo *u, struct bytes key, int64_t rev
                                          u->later_count, sizeof *u->laters, find_later);
 }
 
-/* Takes the item's memory. */
+/* Queues a put for the item, or skips it. Takes ownership of the item's memory. */
 static enum cli_exit take_item(struct undo *u, const struct record *record,
                                const struct kv_item *item) {
     size_t bytes = item->key.len + item->value.len;
@@ -302,7 +302,7 @@ static enum cli_exit pass(struct undo *u, bool writes) {
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
-/* Check that the spool is whole and has a chosen delete, and find the later ones. */
+/* Checks that the spool is complete and has a selected delete, and indexes the later deletes. */
 static enum cli_exit survey(struct undo *u) {
     struct record record;
     struct kv_item item;
@@ -330,7 +330,7 @@ static enum cli_exit survey(struct undo *u) {
 
 static bool confirm(const struct undo *u) {
     char reply[8] = "";
-    (void)cli_output_flush(); /* a failure shows at the end */
+    (void)cli_output_flush(); /* write errors are reported at exit */
     (void)fprintf(stderr, "Restore %" PRIu64 " keys? [y/N] ", u->counts[RESTORED]);
     if (!fgets(reply, sizeof reply, stdin) || !isatty(STDIN_FILENO))
         (void)fputc('\n', stderr);
