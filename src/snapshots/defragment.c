@@ -25,13 +25,13 @@
 struct job {
     struct replica_snapshot flushed;
     struct callback replaced;
-    sem_t resumed; /* the loop has handled one of these two */
+    sem_t resumed; /* posted when the loop has handled `flushed` or `replaced` */
     struct snapshots *snapshots;
     struct rpc_call *call;
     struct state_ref *old;
     struct store_defragment *defragment;
-    struct store_state *copy; /* once it is the current state */
-    enum status status;       /* of what another thread last did for the job */
+    struct store_state *copy; /* set once the copy is the current state */
+    enum status status;       /* result of the last step that another thread ran */
 };
 
 static void wait_for_loop(struct job *job) {

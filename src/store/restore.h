@@ -41,8 +41,8 @@ MUST_USE enum status store_restore_open(const char *path, struct store_directory
 MUST_USE enum status store_restore_new(struct store_directory *directory, const char *name,
                                        struct store_restore **ret_restore);
 
-/* The same for a directory that has data. It stays in use until store_restore_install() sets it
- * aside. */
+/* Like store_restore_new(), for a directory that has data. The old data stays in use until
+ * store_restore_install() sets it aside. */
 MUST_USE enum status store_restore_new_replacing(struct store_directory *directory,
                                                  const char *name,
                                                  struct store_restore **ret_restore);

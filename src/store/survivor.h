@@ -10,14 +10,14 @@ struct store_survivor;
 struct store_survivor_info {
     bool is_version_1;
     uint64_t id;
-    uint64_t cluster_id; /* 0: it never belonged to one */
+    uint64_t cluster_id; /* 0: the node never belonged to a cluster */
     char name[NAME_BYTES_MAX];
     struct raft_configuration configuration; /* the newest in its log */
     raft_index first_index;
     raft_index last_index;
     raft_term last_term;
     bool is_log_corrupt;    /* beyond last_index; store_survivor_problem() says where */
-    uint64_t written_at_ms; /* wall clock, of the log's last write */
+    uint64_t written_at_ms; /* wall-clock time of the last write to the log */
 };
 
 /* `is_locked`: this process holds the directory's lock. Otherwise servers are locked out until the

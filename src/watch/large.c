@@ -5,7 +5,7 @@ static bool is_empty(struct kv_positions positions) {
     return positions.first == positions.end;
 }
 
-/* The watcher has all that it wants of its large revision. */
+/* Advances a watcher that needs no more events from its large revision. */
 static void pass_revision(struct watcher *watcher) {
     watch__watcher_move(watcher, WATCH_BEHIND, watcher->next + 1);
     watch__watcher_advance(watcher, watcher->next);
@@ -97,7 +97,7 @@ static const struct watcher *lower_of(const struct watcher *lowest, const struct
                                                                                     : lowest;
 }
 
-/* Reads go upwards like those for watchers that are behind, and take along all that they meet. */
+/* Like catch-up reads, these reads sweep upwards and serve every watcher in their range. */
 static const struct watcher *choose_watcher(const struct watch_engine *engine) {
     const struct watcher *above = NULL;
     const struct watcher *lowest = NULL;
@@ -146,7 +146,7 @@ bool watch__plan_part(struct watch_engine *engine, struct watch_read *ret_read) 
 struct selection {
     const struct interest *interest;
     struct kv_positions positions;
-    const struct kv_event **events; /* has space for all of the read */
+    const struct kv_event **events; /* has space for all events of the read */
     size_t count;
 };
 
@@ -226,7 +226,7 @@ static void send_part(struct watcher *watcher, const struct watch_history *histo
                                       .is_repeat = watcher->stream->content == engine->content,
                                       .history = history};
     bool is_first = watcher->stream->owner != watcher;
-    if (part.count == 0 && !part.has_more) { /* its last event is gone */
+    if (part.count == 0 && !part.has_more) { /* the watcher's last event was compacted */
         end_compacted(watcher, history);
     } else if (part.count == 0 || watch__send_part(watcher, &part)) {
         engine->events_total += part.count;

@@ -4,13 +4,13 @@
 
 #include "rpc/server/call.h"
 
-/* It has arrived; its answer is being sent. Queue's thread. */
+/* Call these on the queue's thread: _begin when a call arrives, _end when its response is sent. */
 void rpc__use_begin(struct rpc_call *call);
-/* After the beginning: a call inside the server is one of its method's. */
+/* After rpc__use_begin(): counts an internal call as a pipelined call of its method. */
 void rpc__use_count(struct rpc_call *call);
 void rpc__use_end(struct rpc_call *call, const struct rpc__answer *answer);
 
-/* A call has ended, or a stream that it became. `detail` may be NULL. Any thread. */
+/* Records the end of a call or of its stream. `detail` may be NULL. Any thread. */
 void rpc__use_ended(struct rpc_server *server, struct rpc__route *route, grpc_status_code code,
                     const char *detail);
 

@@ -9,16 +9,16 @@
 
 #include <stdlib.h>
 
-/* Requests of a stream that are not handled yet; then it receives no more. */
+/* A stream stops receiving while it has this many unhandled requests. */
 #define REQUESTS_IN_PROGRESS_MAX 16
 
-/* What may wait for a client before its watchers fall back to history. */
+/* Limit on the bytes queued for a client. Beyond it, its watchers fall back to history. */
 #define QUEUE_BYTES_MAX (1 * MIB)
 
-/* Every stream that was admitted may have so much of watchers: a few, with ordinary keys. */
+/* Watcher memory guaranteed to every admitted stream: enough for a few with ordinary keys. */
 #define ASSURED_BYTES (2 * KIB)
 
-/* An answer is cut into pieces of about this size, as etcd's are at the largest request. */
+/* Responses are split into pieces of about this size. etcd also splits at its request limit. */
 #define PIECE_BYTES_MAX REQUEST_BYTES_MAX
 
 /* ---- Streams --------------------------------------------------------------------------------- */
@@ -50,7 +50,7 @@ static void on_wake(struct rpc__stream *stream) {
     receive_next(rpc__stream_user(stream));
 }
 
-/* The client still wants answers. */
+/* The stream stays open, because the client still expects responses. */
 static void on_half_close(struct rpc__stream *stream) {
     (void)stream;
 }
@@ -60,7 +60,7 @@ static void on_room(struct rpc__stream *stream) {
     watch->handlers->on_room(watch->client);
 }
 
-/* Clients open another stream, and are checked from the beginning. */
+/* The client then opens a new stream, where its permissions are checked again. */
 static void end_for_rights(struct rpc_watch *watch) {
     rpc__stream_end(watch->stream, GRPC_STATUS_UNAVAILABLE,
                     "the user's permissions have changed: open the watch again");
@@ -75,8 +75,8 @@ static void on_rights(void *asker, const struct rpc__answer *answer) {
     rpc__stream_unref(watch->stream);
 }
 
-/* If the client's own rights are others now, the stream ends. What it may watch is found out when
- * it opens the next one. A verdict that is on its way may be older than the change: it is awaited
+/* Ends the stream if this client's permissions have changed; its watches are checked again on its
+ * next stream. A permission check in flight may predate the change, so its result is awaited
  * first. */
 static void on_users_changed(struct rpc__stream *stream) {
     struct rpc_watch *watch = rpc__stream_user(stream);
@@ -170,7 +170,7 @@ void rpc_watch_freed(struct rpc_watch *watch, size_t bytes) {
 
 /* ---- What a client may watch ----------------------------------------------------------------- */
 
-/* While the state machine is asked. Its memory is as long as the wish's key and end are. */
+/* A watch request that awaits its permission check. `span` stores the key and the range end. */
 struct wish {
     struct rpc_watch *watch;
     struct watch_wish wish;
@@ -188,7 +188,7 @@ static void begin_to_watch(struct rpc_watch *watch, const struct watch_wish *wis
                                   : &(struct watch_wish){.lacks_memory = true});
 }
 
-/* Clients give up a refused watcher for good, so a failure that may pass ends the stream. */
+/* Clients never retry a refused watcher, so a transient failure ends the stream instead. */
 static void refuse(struct rpc_watch *watch, const struct rpc__answer *answer) {
     bool may_pass = answer->code == GRPC_STATUS_UNAVAILABLE ||
                     answer->code == GRPC_STATUS_DEADLINE_EXCEEDED ||
@@ -305,7 +305,7 @@ static size_t bytes_of_event(const struct kv_event *event, bool has_previous) {
     return has_previous ? bytes + event->previous.key.len + event->previous.value.len : bytes;
 }
 
-/* How many events from here on are one piece: at least one. */
+/* Returns how many events, starting at `from`, go into one piece: at least one. */
 static size_t measure_piece(const struct watch_answer *answer, size_t from) {
     size_t bytes = 0;
     size_t end = from;
@@ -318,7 +318,7 @@ static size_t measure_piece(const struct watch_answer *answer, size_t from) {
     return end - from;
 }
 
-/* Counts a large piece for the first stream that gets it, until the last one has sent it. */
+/* Charges a large piece to the first stream that gets it, until all streams have sent it. */
 static grpc_slice charge(const struct rpc__stream *stream, grpc_slice piece) {
     size_t len = GRPC_SLICE_LENGTH(piece);
     if (len <= RPC__SHARED_BYTES_MIN)
@@ -331,7 +331,7 @@ static grpc_slice charge(const struct rpc__stream *stream, grpc_slice piece) {
     return piece;
 }
 
-/* One that has collected parts could wait for itself; it sends them as fragments instead. */
+/* A stream with collected parts could wait for its own memory, so it sends fragments instead. */
 static bool may_encode(struct rpc_watch *watch, const struct watch_answer *answer, size_t from) {
     size_t bytes = 0;
     for (size_t i = from; i < answer->count; i++)

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-/* A run keeps its whole piece in memory, so one that is a smaller part of it is copied. */
+/* A subslice keeps its whole piece in memory, so less than 1/SHARED_PART of a piece is copied. */
 #define SHARED_PART 4
 
 struct rpc__encoded_event {
@@ -105,7 +105,7 @@ grpc_slice rpc__watch_encoding_make(const struct rpc__watch_encoding *encoding,
     return piece;
 }
 
-/* All its events are then found in this piece, where they are one run. */
+/* Afterwards all events of the list map to this piece, where they are contiguous. */
 void rpc__watch_encoding_keep(struct rpc__watch_encoding *encoding,
                               const struct rpc__event_list *list, grpc_slice piece) {
     const struct watch_history *history = list->history;

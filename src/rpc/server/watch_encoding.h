@@ -26,7 +26,7 @@ struct rpc__event_list {
 typedef grpc_slice rpc__events_encoder(const struct kv_event *const *events, size_t count,
                                        bool has_previous);
 
-/* The list as a part of a piece that was kept. False: it needs a new piece. */
+/* Returns the list as a subslice of a kept piece. False: the list needs a new piece. */
 MUST_USE bool rpc__watch_encoding_share(const struct rpc__watch_encoding *encoding,
                                         const struct rpc__event_list *list, grpc_slice *ret_piece);
 

@@ -30,7 +30,7 @@ static size_t append(struct rpc__watch_pieces *to, const struct rpc__watch_piece
     return bytes;
 }
 
-/* The parts so far are counted already. There has to be room for another like this one. */
+/* The collected parts are already charged. Memory must remain for another part of this size. */
 static bool can_collect(struct rpc_watch *watch, const struct watch_answer *answer, size_t bytes) {
     struct rpc__watch_parts *parts = &watch->parts;
     size_t json_bytes = watch->is_http ? JSON_FACTOR * (parts->bytes + bytes) : 0;

@@ -24,7 +24,7 @@ struct rpc__index {
 
 /* ---- Made once ------------------------------------------------------------------------------ */
 
-/* A file comes after those that it imports: protoc wrote them. */
+/* protoc orders the descriptor set so that each file comes after its imports. */
 static void add_symbols(struct rpc__index *index, const file_proto *proto) {
     upb_Status problem;
     upb_Status_Clear(&problem);

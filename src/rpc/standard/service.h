@@ -15,7 +15,7 @@ struct rpc__health {
 
 struct rpc__standard {
     struct rpc__health health;
-    struct rpc__index *index; /* of the descriptors, for reflection */
+    struct rpc__index *index; /* descriptor index, for reflection */
 };
 
 struct rpc__standard *rpc__standard_of(const struct rpc_server *server);

@@ -39,7 +39,7 @@ static void target_of(const char *address, char *ret_target) {
 
 /* ---- Channels ------------------------------------------------------------------------------ */
 
-/* What gRPC's own estimate begins with. */
+/* The initial value of gRPC's own estimate of the flow-control window. */
 #define WINDOW_BYTES (4 * MIB)
 
 static grpc_arg text_arg(const char *key, const char *text) {
@@ -50,14 +50,14 @@ grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *cred
                                const struct rpc__channel_config *config) {
     CHECK(rpc__address_is_valid(address));
     grpc_arg args[] = {
-        /* After an outage the first attempt should find the server soon; the core adds a fifth. */
+        /* Short backoffs reconnect quickly after an outage. gRPC adds up to 20 % of jitter. */
         rpc__integer_arg("grpc.initial_reconnect_backoff_ms", 100),
         rpc__integer_arg(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 400),
         /* Despite its name, how long one attempt to connect may take: two round trips around the
          * world, and one lost packet. */
         rpc__integer_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 2000),
         rpc__integer_arg(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, 1000),
-        /* A machine that vanished is otherwise kept for many minutes. */
+        /* Without keepalives, a connection to a dead host stays open for many minutes. */
         rpc__integer_arg(GRPC_ARG_KEEPALIVE_TIME_MS, (int)config->keepalive_ms),
         rpc__integer_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, (int)config->keepalive_timeout_ms),
         /* gRPC 1.83 uses this instead, also for the pings that size a window and may wait long. */
@@ -74,9 +74,9 @@ grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *cred
         /* A proxy that the environment names is not meant for us. */
         rpc__integer_arg(GRPC_ARG_ENABLE_HTTP_PROXY, 0),
         rpc__integer_arg(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
-        /* Tells this version from those before: see rpc_stream_may_be_of_1_0(). */
+        /* Distinguishes this client from older versions: see rpc_stream_may_be_of_1_0(). */
         text_arg(GRPC_ARG_PRIMARY_USER_AGENT_STRING, "phalanx"),
-        {.key = NULL}, /* room for the next two */
+        {.key = NULL}, /* slots for the two optional arguments below */
         {.key = NULL},
     };
     grpc_channel_args channel_args = {.num_args = sizeof args / sizeof args[0] - 2, .args = args};

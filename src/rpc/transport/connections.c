@@ -24,67 +24,67 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Never more than so many are kept from clients: threads of HTTP, segments of the log, a second
- * state while a snapshot is installed, connections to and from nodes, name look-ups. */
+/* At most this many descriptors are withheld from clients, for HTTP threads, log segments, a second
+ * state while a snapshot is installed, peer connections and DNS lookups. */
 #define KEPT_MAX ((size_t)256)
 
-/* Who has sent no more than this said hello and never asked for anything. */
+/* A client that has sent at most this many bytes has only connected, and sent no request. */
 #define HELLO_BYTES_MAX 160
 
-/* A connection that was silent for less is not closed to let another one in. */
+/* Minimum idle times before a connection may be closed to admit a new one. */
 #define NEVER_ASKED_MS_MIN 1000
 #define SILENT_MS_MIN 10000
 
-/* So many are closed at a time: looking for them takes a system call or two for each there is. */
+/* Idle connections are closed in batches: a search costs one or two system calls per socket. */
 #define CLOSED_AT_ONCE 16
 
 #define LOGGED_EVERY_MS 10000
 
-/* A message explains this much traffic: it may have been JSON, and has headers and frames. */
+/* The traffic that a delivered message accounts for, allowing for JSON, headers and frames. */
 #define TRAFFIC_FACTOR 2
 #define TRAFFIC_BYTES_PER_MESSAGE 1024
 
-/* What earlier messages explain beyond their own traffic covers a request that is on its way. */
+/* Limit on the unused traffic allowance of earlier messages. It covers one request in flight. */
 #define CREDIT_BYTES_MAX ((int64_t)REQUEST_BYTES_MAX)
 
 /* By descriptor. A cookie names a socket for ever, so that a descriptor used again is noticed. */
 static struct connection {
     _Atomic uint64_t cookie;          /* 0: none was accepted, or it is being closed */
-    _Atomic(const void *) owner;      /* whom it was accepted for */
-    _Atomic uint64_t explained_bytes; /* by messages, since the last mark */
+    _Atomic(const void *) owner;      /* as passed to rpc__connection_enter() */
+    _Atomic uint64_t explained_bytes; /* traffic allowance earned since the last mark */
     _Atomic uint64_t remote;          /* a hash of the other end's address and port */
     _Atomic uint64_t hello;           /* a hash of its ClientHello's random value; 0: none */
-    atomic_bool is_aliased; /* a newer one has the same other end, and its messages count there */
-    /* The guard's: which socket the last mark saw, its traffic, and how much was unexplained. */
+    atomic_bool is_aliased; /* messages count for a newer connection from the same address */
+    /* Guard thread only: the socket at the last mark, its traffic, and the unexplained part. */
     uint64_t marked_cookie;
     uint64_t received_bytes;
     int64_t debt_bytes;
     /* Under `charge_lock`: the socket that holds memory, which may have been closed since. */
     uint64_t charged_cookie;
-    struct admission_reservation memory; /* empty: none does */
+    struct admission_reservation memory; /* empty: no socket is charged */
     LIST_ENTRY(connection) hello_link;   /* under `hello_lock` */
 } connections[OPEN_FILES_MAX];
 
-/* Each descriptor that has had a ClientHello, by the last one. */
+/* Hash table of connections, keyed by the last ClientHello on their descriptor. */
 #define HELLO_BUCKETS 4093
 static LIST_HEAD(, connection) hellos[HELLO_BUCKETS];
 static pthread_mutex_t hello_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static pthread_mutex_t charge_lock = PTHREAD_MUTEX_INITIALIZER;
 static atomic_size_t open_count;
-static atomic_size_t memory_limit; /* in connections like the newest */
+static atomic_size_t memory_limit; /* in connections, at the newest connection's size */
 
 static atomic_size_t connections_end; /* above the highest descriptor ever accepted */
 
-/* Below the first, everybody is accepted. Up to the second, others are closed for it. */
+/* Descriptors from `crowded_from` on evict idle connections; from `full_from` on they must. */
 static atomic_size_t crowded_from = OPEN_FILES_MAX;
 static atomic_size_t full_from = OPEN_FILES_MAX;
 
-/* By the other end's port: how many links of nodes a connection carries. Two connections may share
- * a port; then neither is closed. */
+/* The number of peer links on a connection, indexed by remote port. If two connections share a
+ * port, neither is closed. */
 static _Atomic uint8_t links_by_port[65536];
 
-/* Descriptors by their `remote`, in the first of PROBES places that was free. */
+/* Hash table of descriptors, keyed by `remote`, with linear probing over PROBES slots. */
 #define PLACES (2 * OPEN_FILES_MAX)
 #define PROBES 16
 static _Atomic int descriptors[PLACES];
@@ -100,8 +100,8 @@ static uint64_t cookie_of(int fd) {
     return getsockopt(fd, SOL_SOCKET, SO_COOKIE, &cookie, &len) == 0 ? cookie : 0;
 }
 
-/* A descriptor of our own for the connection, which then cannot become another one under our hands.
- * -1: it is gone. */
+/* Duplicates the connection's descriptor, so that reuse of the number cannot affect the caller.
+ * Returns -1 if the connection is gone or cannot be duplicated. */
 static int connection_open(size_t index) {
     uint64_t cookie = atomic_load(&connections[index].cookie);
     int fd = cookie == 0 ? -1 : fcntl((int)index, F_DUPFD_CLOEXEC, 0);
@@ -117,7 +117,7 @@ static int connection_open(size_t index) {
 static struct tcp_info info_of(int fd) {
     struct tcp_info info = {0};
     socklen_t len = sizeof info;
-    (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len); /* on failure the zeros show */
+    (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len); /* stays zero on failure */
     return info;
 }
 
@@ -159,7 +159,7 @@ static bool is_open_at(int fd, size_t place) {
            cookie_of(fd) == cookie;
 }
 
-/* Without a place, its calls count as the server's own, and the guard leaves it alone. */
+/* If no slot is free, the connection's calls count as the server's, and the guard skips it. */
 static void remember(int fd) {
     const struct sockaddr_in6 end = other_end(fd);
     uint64_t remote = remote_of(&end.sin6_addr, ntohs(end.sin6_port));
@@ -238,7 +238,7 @@ bool rpc__connection_of_hello(struct bytes random, struct rpc__socket *ret_socke
     return count == 1;
 }
 
-/* Without a free descriptor it risks the race that a duplicate avoids, as it must not stay open. */
+/* The socket must not stay open, so if duplication fails, this risks a descriptor reuse race. */
 bool rpc__connection_end(struct rpc__socket socket) {
     int copy = fcntl(socket.fd, F_DUPFD_CLOEXEC, 0);
     socket.fd = copy >= 0 ? copy : socket.fd;
@@ -250,7 +250,7 @@ bool rpc__connection_end(struct rpc__socket socket) {
 
 /* ---- Memory ---------------------------------------------------------------------------------- */
 
-/* With the lock. */
+/* The caller holds `charge_lock`. */
 static void uncharge(size_t index) {
     struct admission_reservation *memory = &connections[index].memory;
     if (memory->bytes == 0)
@@ -324,7 +324,7 @@ struct rpc__debtor rpc__connections_mark(void) {
     return most;
 }
 
-/* What it has sent already is thrown away too: gRPC would read all of it. */
+/* Also discards the data that the socket has received, because gRPC would read all of it. */
 void rpc__connection_shed(size_t index) {
     char rest[16384];
     int fd = connection_open(index);
@@ -363,8 +363,8 @@ static void insert(struct silent *silent, size_t index, uint64_t silent_ms) {
     silent->longest[at].silent_ms = silent_ms;
 }
 
-/* For how long nothing was said on it, either way; 0: not long enough. Those that never asked for
- * anything come before all others. */
+/* Returns the time without traffic in either direction; 0: too short for eviction. Connections that
+ * never sent a request get an offset, so that they are evicted first. */
 static uint64_t silence_of(const struct tcp_info *info) {
     uint64_t silent_ms = info->tcpi_last_data_recv < info->tcpi_last_data_sent
                              ? info->tcpi_last_data_recv
@@ -388,7 +388,7 @@ static void find_silent(struct silent *ret_silent) {
     }
 }
 
-/* gRPC reads the end of it, and closes it. */
+/* Only shuts the socket down. gRPC then reads EOF and closes the descriptor. */
 static void close_silent(size_t index) {
     int fd = connection_open(index);
     if (fd < 0)
@@ -431,7 +431,7 @@ void rpc__connections_bound(const struct admission *admission) {
     atomic_store(&full_from, end + kept / 4);
 }
 
-/* Each one that is let in above the bound has closed others, so there are never many of them. */
+/* Each connection admitted above the limit evicts others, so the excess stays small. */
 static bool has_place(size_t index) {
     return index < atomic_load(&crowded_from) || make_room() || index < atomic_load(&full_from);
 }

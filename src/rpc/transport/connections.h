@@ -7,14 +7,14 @@
 
 #include <grpc/grpc.h>
 
-/* Clients leave a quarter of all descriptors, up to a bound, to this process. */
+/* Sets the limits. A quarter of all descriptors, up to a maximum, is withheld from clients. */
 void rpc__connections_bound(const struct admission *admission);
-/* A connection was accepted for `owner`. False: there is no place for it, not even that of one that
- * was silent for a while. Any thread, like all of these. */
+/* Registers a connection accepted for `owner`. False: the descriptor limit is reached, and no idle
+ * connection can be evicted. Any thread may call these functions, unless noted. */
 MUST_USE bool rpc__connection_enter(const void *owner, int fd);
-/* Its protocol is known: take its memory. False: there is none, likewise. */
+/* Reserves memory once the protocol is known. False: none is free, and no connection is idle. */
 MUST_USE bool rpc__connection_admit(struct admission *admission, int fd, bool has_tls);
-/* Give back the memory of those that have been closed, which gRPC does not report. */
+/* Releases the memory of closed connections. gRPC does not report when it closes one. */
 void rpc__connections_sweep(void);
 /* The client on a descriptor; 0 for -1. */
 admission_client rpc__connection_client(int fd);
@@ -23,16 +23,16 @@ void rpc__connection_delivered(admission_client client, size_t bytes);
 /* The descriptor of the connection that brought a call; -1: unknown. gRPC may have closed it, and
  * another connection may have it. */
 int rpc__connection_of(grpc_call *call);
-/* The same by gRPC's name for the call's other end. */
+/* Like rpc__connection_of(), but takes gRPC's peer string. */
 int rpc__connection_of_peer(const char *peer);
-/* End all of this owner's, as if the process were gone. Who reads from them closes them. */
+/* Shuts down all connections of `owner`, as if the process had exited. Readers close them. */
 void rpc__connections_cut(const void *owner);
-void rpc__connections_refused(void); /* one, for want of a descriptor */
-void rpc__connections_closed(void);  /* one that was silent, to make place for others */
-/* A link of another node goes to this port of its own: its connection is not closed for others. */
+void rpc__connections_refused(void); /* counts a refusal for lack of descriptors */
+void rpc__connections_closed(void);  /* counts the eviction of an idle connection */
+/* Sets or clears eviction protection for a peer link's connection, given its remote port. */
 void rpc__connection_keep(uint16_t port, bool is_kept);
 
-/* A connection, also once another one has its descriptor. */
+/* Identifies a connection, even after its descriptor has been reused. */
 struct rpc__socket {
     int fd;
     uint64_t cookie;
@@ -42,17 +42,17 @@ struct rpc__socket {
 void rpc__connection_note_hello(int fd, struct bytes random);
 MUST_USE bool rpc__connection_of_hello(struct bytes random, struct rpc__socket *ret_socket);
 bool rpc__connection_is_open(struct rpc__socket socket);
-/* Whoever reads from it closes it. False: it is closed already. */
+/* Shuts the socket down; its reader closes the descriptor. False: it was already closed. */
 bool rpc__connection_end(struct rpc__socket socket);
 
 struct rpc__debtor {
     size_t index;
     uint64_t debt_bytes;         /* sent beyond its delivered messages; 0: there is no debtor */
     uint64_t received_bytes;     /* since the last mark */
-    uint64_t all_received_bytes; /* the same of all clients together */
+    uint64_t all_received_bytes; /* sent by all clients since the last mark */
 };
-/* Of the clients that have sent anything since the last call, the one with the highest debt. The
- * guard's thread. */
+/* Returns the client with the highest debt among those that have sent data since the last call.
+ * Call it on the guard's thread. */
 struct rpc__debtor rpc__connections_mark(void);
 void rpc__connection_shed(size_t index);
 

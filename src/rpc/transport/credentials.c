@@ -40,7 +40,7 @@ struct rpc_credentials {
 };
 
 static atomic_bool has_peers;
-static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER; /* of reloads */
+static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER; /* serializes reloads */
 
 /* ---- A node's own certificate -------------------------------------------------------------- */
 
@@ -216,7 +216,7 @@ enum status rpc_credentials_new(const struct rpc_tls *tls,
         free(c);
         return STATUS_INVALID;
     }
-    (void)check_own(&c->tls, &c->loaded, c->refusal); /* there is no better one to use */
+    (void)check_own(&c->tls, &c->loaded, c->refusal); /* no other certificate to fall back to */
     worker_start(&c->worker, "certificates", run, c);
     *ret_credentials = c;
     return STATUS_OK;
@@ -308,7 +308,7 @@ static void follow_contexts(void) {
     CHECK(SSL_CTX_get_ex_new_index(0, NULL, note_context, NULL, NULL) >= 0);
 }
 
-/* With the lock. */
+/* The caller holds the worker's lock. */
 static grpc_ssl_pem_key_cert_pair pair_of(const struct rpc_credentials *c) {
     return (grpc_ssl_pem_key_cert_pair){.private_key = c->loaded.files.data[RPC__TLS_KEY],
                                         .cert_chain = c->loaded.files.data[RPC__TLS_CERTIFICATE]};
@@ -367,7 +367,7 @@ grpc_slice rpc__credentials_token(const char *token) {
 
 /* ---- The other side of a call -------------------------------------------------------------- */
 
-/* NULL: it has shown none. */
+/* NULL: the other side presented no certificate. */
 static const char *certificate_of(grpc_auth_context *context) {
     grpc_auth_property_iterator certificates =
         grpc_auth_context_find_properties_by_name(context, GRPC_X509_PEM_CERT_PROPERTY_NAME);

@@ -58,5 +58,5 @@ void rpc__socket_file_remove(const struct rpc__socket_file *file) {
     struct stat about;
     if (S_ISSOCK(file->about.st_mode) && lstat(file->address.sun_path, &about) == 0 &&
         about.st_dev == file->about.st_dev && about.st_ino == file->about.st_ino)
-        (void)unlink(file->address.sun_path); /* or the next start does */
+        (void)unlink(file->address.sun_path); /* on failure, the next start removes the file */
 }

@@ -16,7 +16,7 @@
 struct verifier {
     grpc_tls_certificate_verifier_external table; /* gRPC points to it */
     SSL_CTX *context;
-    struct rpc__tls_rules rules; /* with texts of its own */
+    struct rpc__tls_rules rules; /* owns its strings */
 };
 
 static int verify(void *argument, grpc_tls_custom_verification_check_request *request,
@@ -33,11 +33,11 @@ static int verify(void *argument, grpc_tls_custom_verification_check_request *re
         *ret_code = GRPC_STATUS_UNAUTHENTICATED;
         *ret_detail = gpr_strdup(detail);
     }
-    return true; /* it is done, without the callback */
+    return true; /* verification is complete, so the callback is not used */
 }
 
 static void cancel(void *argument, grpc_tls_custom_verification_check_request *request) {
-    (void)argument, (void)request; /* none is ever in progress */
+    (void)argument, (void)request; /* verification is synchronous: nothing to cancel */
 }
 
 static const char *copy_of(const char *text) {
@@ -76,7 +76,7 @@ static void use_verifier(grpc_tls_credentials_options *options, SSL_CTX *context
     grpc_tls_certificate_verifier *made =
         grpc_tls_certificate_verifier_external_create(&verifier->table);
     grpc_tls_credentials_options_set_certificate_verifier(options, made);
-    grpc_tls_credentials_options_set_verify_server_cert(options, false); /* ours does it all */
+    grpc_tls_credentials_options_set_verify_server_cert(options, false); /* verify() does that */
     grpc_tls_certificate_verifier_release(made);
 }
 
@@ -90,7 +90,7 @@ typedef int security_callback(const SSL *ssl, const SSL_CTX *context, int operat
 
 static security_callback *default_security;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static SSL_CTX *model; /* has the settings; under the lock */
+static SSL_CTX *model; /* holds the protocol settings; guarded by `lock` */
 
 /* Other libraries in this process run TLS on a socket. */
 static bool is_new_grpc_client(const SSL *ssl) {

@@ -14,7 +14,7 @@ struct use {
     struct use *next;
     struct node_client_certificate shown;
     uint64_t closed_at_ms;
-    bool is_replaced; /* the same user has connected from there with another certificate */
+    bool is_replaced; /* the user has connected from the same host with another certificate */
 };
 
 struct connection {
@@ -22,8 +22,8 @@ struct connection {
     const struct rpc_tls *listener;
     X509 *leaf;
     STACK_OF(X509) * chain; /* as the client has sent it; a resumed session needs none */
-    struct use *use;        /* NULL: it is a node */
-    /* What the last check went by. */
+    struct use *use;        /* NULL: the other side is a node */
+    /* The credentials' generation and the chain's expiry at the last check. */
     uint64_t generation;
     uint64_t valid_until_s; /* 0: it was not checked here yet */
 };
@@ -103,7 +103,7 @@ uint64_t rpc_client_certificates_end_s(void) {
 
 /* ---- Connections ----------------------------------------------------------------------------- */
 
-/* With the lock, like the next. A certificate that is gone cannot be checked against a new list. */
+/* This and set_connection() need `lock`. A freed certificate counts as revoked by a new list. */
 static bool is_revoked(size_t fd) {
     uint64_t version = rpc__tls_revocations_version(), spared = atomic_load(&spared_by[fd]);
     if (spared == 0 || spared == version)
@@ -118,7 +118,7 @@ static void set_connection(int fd, struct connection *connection, bool may_be_re
     connections[fd] = connection;
     atomic_store(&clients_by_fd[fd], rpc__connection_client(fd));
     atomic_store(&spared_by[fd], may_be_revoked ? UINT64_MAX : 0);
-    (void)is_revoked((size_t)fd); /* notes the version that spares it */
+    (void)is_revoked((size_t)fd); /* updates `spared_by` */
     if (atomic_load(&connections_end) <= (size_t)fd)
         atomic_store(&connections_end, (size_t)fd + 1);
 }
@@ -173,7 +173,7 @@ void rpc__tls_clients_add(SSL *ssl, struct rpc__socket socket, const char *host)
     bool is_listed = is_client(connection->listener, leaf);
     pthread_mutex_lock(&lock);
     connection->use = is_listed ? use_begin(&certificate, host) : NULL;
-    if (rpc__connection_is_open(socket)) /* else the descriptor may be another one's */
+    if (rpc__connection_is_open(socket)) /* otherwise the descriptor may have been reused */
         set_connection(socket.fd, connection,
                        certificate.issued_at_ms != NODE_ISSUED_BY_KEY_HOLDER);
     pthread_mutex_unlock(&lock);
@@ -188,7 +188,7 @@ void rpc__tls_clients_add_expired(SSL *ssl, X509 *leaf, const char *host) {
     pthread_mutex_unlock(&lock);
 }
 
-/* With the lock. */
+/* The caller holds `lock`. */
 static void check(struct connection *connection, SSL_CTX *context, uint64_t generation) {
     char reason[RPC__REASON_BYTES_MAX];
     bool is_due = connection->generation != generation ||
@@ -218,7 +218,7 @@ uint64_t rpc__tls_client_spared_by(admission_client client) {
     uint64_t spared = atomic_load(&spared_by[fd]);
     if (atomic_load(&clients_by_fd[fd]) == client)
         return spared;
-    bool is_unknown = fd != 0 && rpc__connection_client((int)fd) != client; /* it is gone already */
+    bool is_unknown = fd != 0 && rpc__connection_client((int)fd) != client; /* the client left */
     return is_unknown ? rpc__tls_revocations_version() : 0;
 }
 

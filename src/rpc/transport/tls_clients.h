@@ -19,7 +19,7 @@ void rpc__tls_clients_add(struct ssl_st *ssl, struct rpc__socket socket, const c
 /* A handshake fails because `leaf` has expired. It counts as used while its client keeps trying. */
 void rpc__tls_clients_add_expired(struct ssl_st *ssl, struct x509_st *leaf, const char *host);
 
-/* Closes the connections of a listener that `context`, its newest, would refuse. `generation`
+/* Closes a listener's connections if its newest context, `context`, would refuse them. `generation`
  * changes with the context. */
 void rpc__tls_clients_check(struct ssl_ctx_st *context, uint64_t generation);
 

@@ -231,7 +231,7 @@ static bool check_ciphers(const char *list, char ret_problem[static RPC_PROBLEM_
 
 static void add_cipher(char names[static CIPHERS_BYTES_MAX], const char *name) {
     size_t len = strlen(names);
-    if (strncmp(name, "TLS_", 4) != 0) /* those are of TLS 1.3 */
+    if (strncmp(name, "TLS_", 4) != 0) /* names with this prefix are TLS 1.3 suites */
         snprintf(names + len, CIPHERS_BYTES_MAX - len, "%s:", name);
 }
 

@@ -23,7 +23,7 @@
 
 static _Atomic uint64_t failures_total;
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* of what follows */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards the variables below */
 
 static struct logged {
     char host_and_reason[ADDRESS_TEXT_BYTES + sizeof RPC__REJECTED_CLIENT + REASON_TEXT_BYTES];
@@ -41,7 +41,7 @@ void rpc__tls_count_outgoing(void) {
     atomic_fetch_add(&failures_total, 1);
 }
 
-/* With the lock. NULL: this pair was logged lately, or too many others were. */
+/* The caller holds `lock`. NULL: this pair was logged recently, or too many others were. */
 static struct logged *find_unused(const char *host_and_reason, uint64_t now_ms) {
     struct logged *unused = NULL;
     for (size_t i = 0; i < LOGGED_MAX; i++) {
@@ -106,7 +106,7 @@ struct handshake {
     struct rpc__socket socket;
     char address[ADDRESS_TEXT_BYTES];
     char reason[REASON_TEXT_BYTES]; /* empty: none is known yet */
-    const char *outcome;            /* if it fails */
+    const char *outcome;            /* logged if the handshake fails */
 };
 
 static int handshake_index;

@@ -80,8 +80,8 @@ static bool is_same_host(struct bytes name, const char *host) {
     return name.len == strlen(host) && strncasecmp((const char *)name.data, host, name.len) == 0;
 }
 
-/* As gRPC matches a server's name: a final dot is optional, and a wildcard stands for one label,
- * also before a single one. */
+/* Matches a server name as gRPC does: a final dot is optional, and a wildcard stands for one label,
+ * even if only one label follows it. */
 static bool covers_host(struct bytes name, const char *host) {
     char plain[RPC__ITEM_BYTES_MAX];
     size_t len = strlen(host);
@@ -269,7 +269,7 @@ static const char *failure_of(int error, bool is_server) {
     }
 }
 
-/* It names the certificate at fault, which may be a CA's. */
+/* The reason names the certificate at fault, which may be a CA's. */
 static void explain_chain(X509_STORE_CTX *store, int error, bool is_server, char *ret_reason) {
     char subject[NAME_SHOWN_BYTES], issuer[NAME_SHOWN_BYTES];
     X509 *culprit = X509_STORE_CTX_get_current_cert(store);

@@ -11,12 +11,12 @@
 /* What a certificate needs besides a valid chain to a trusted CA that revokes none of its links.
  * Lists have commas. A rule is off if it is NULL or empty. */
 struct rpc__tls_rules {
-    bool is_server;     /* its key usage, if it limits that, includes serverAuth; else clientAuth */
+    bool is_server;     /* key usage, if restricted, must allow serverAuth; false: clientAuth */
     bool trusts_any_ca; /* skip the chain, and check only the leaf certificate */
     const char *common_names; /* the CN must be one of these */
     const char *hosts;        /* a SAN must match one of these */
     const char *node_name;    /* a SAN must be exactly this */
-    const char *dialled;      /* it must be valid for one of these, as a server's */
+    const char *dialled;      /* a server's certificate must be valid for one of these hosts */
 };
 
 /* Verifies the certificate in `store`, which knows the CAs and the purpose. Returns X509_V_OK, or
@@ -39,7 +39,7 @@ int rpc__tls_verify_pem(SSL_CTX *context, const char *chain, const struct rpc__t
 bool rpc__tls_is_revoked_by_cluster(const X509 *certificate);
 uint64_t rpc__tls_revocations_version(void);
 
-/* NULL: there is none, or one is invalid. Stops at a zero, as gRPC does. */
+/* NULL: `pem` has no certificate, or an invalid one. Stops at a zero byte, as gRPC does. */
 STACK_OF(X509) * rpc__tls_parse_certificates(const char *pem);
 
 /* Subject, issuer, serial number and expiry of the first certificate, for the log. */

@@ -33,7 +33,7 @@ enum status store__env_status(int result) {
     case ENOMEM: return STATUS_NO_MEMORY;
     case MDB_CORRUPTED:
     case MDB_PAGE_NOTFOUND: complaints++; return report(result, STATUS_CORRUPT);
-    case MDB_INVALID: /* of the meta pages, which were checked before LMDB saw them */
+    case MDB_INVALID: /* concerns the meta pages, which were checked before LMDB saw them */
     case MDB_INCOMPATIBLE:
     case MDB_VERSION_MISMATCH: return report(result, STATUS_UNSUPPORTED);
     default: return result < 0 ? report(result, STATUS_IO) : STATUS_IO;

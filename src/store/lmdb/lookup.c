@@ -45,8 +45,8 @@ static void prefetch(struct bytes bytes) {
         __builtin_prefetch(bytes.data + at);
 }
 
-/* A pinned lookup sees pages that later commits have replaced. The guard compared those then, and
- * forgot their checksums. LMDB does not reuse them while the transaction is open. */
+/* A pinned lookup sees pages that later commits have replaced. The guard verified them at the
+ * commit and dropped their checksums. LMDB does not reuse them while the transaction is open. */
 static bool is_valid(const struct store_lookup *lookup, const struct store_page *page) {
     uint32_t sum = load(&lookup->sums[page->number]);
     if (sum == STORE_SUM_NONE)
@@ -77,7 +77,7 @@ static enum status open_page(struct store_lookup *lookup, uint64_t number, bool 
 struct way {
     bool is_strict;
     uint64_t page;
-    uint64_t next; /* the first page after all below this one; STORE_PAGE_NONE: there is none */
+    uint64_t next; /* root of the subtree that follows `page`; STORE_PAGE_NONE: there is none */
 };
 
 static enum status step_down(const struct store_lookup *lookup, const struct store_page *page,
@@ -134,8 +134,8 @@ static struct bytes value_of(struct store_lookup *lookup, const struct store_nod
     return node->value;
 }
 
-/* The leaf that store__lookup_expect() found, or the root. If it found it for another key with the
- * same hash, the record is not there, so the strict lookup follows. */
+/* Returns the leaf that store__lookup_expect() found, or the root. After a hash collision the leaf
+ * may lack the record, and the strict lookup from the root follows. */
 static uint64_t first_page(const struct store_lookup *lookup, struct bytes key) {
     uint32_t hash = kv__crc32c(0, key);
     const struct store_expected *expected = &lookup->expected[hash % STORE_EXPECTED_MAX];
@@ -199,7 +199,7 @@ void store__lookup_expect(struct store_lookup *lookup, struct bytes key) {
     for (unsigned depth = 1; depth < lookup->shown.main.depth; depth++)
         if (open_page(lookup, way.page, false, &page) != STATUS_OK || page.is_leaf ||
             step_down(lookup, &page, key, &way) != STATUS_OK)
-            return; /* the lookup itself reports the damage */
+            return; /* the lookup itself reports the corruption */
     if (way.page >= lookup->shown.count)
         return;
     uint32_t hash = kv__crc32c(0, key);

@@ -19,7 +19,7 @@
 
 /* The leaf page that a prefetch found for a key that will soon be looked up. */
 struct store_expected {
-    uint32_t hash; /* of the key */
+    uint32_t hash; /* CRC32C of the key */
     uint32_t leaf; /* 0: none */
 };
 

@@ -18,8 +18,8 @@ struct store_restore {
     bool is_replacing;
     bool has_entries_1;        /* the base is a directory of version 1.0, and so are the entries */
     uint64_t source_id;        /* the cluster of a survivor; 0: the base is something else */
-    uint64_t bumped_family;    /* as it was before the bump; 0: there was none */
-    struct node_source source; /* of a stream too */
+    uint64_t bumped_family;    /* family_of() just before the revision bump; 0: no bump */
+    struct node_source source; /* also set if the base is a stream */
     size_t voter_count;
     struct node_conversion conversion;
     char name[NAME_BYTES_MAX];
@@ -155,7 +155,7 @@ enum status store_restore_copy(struct store_restore *restore, struct store_survi
         status = finish_entry(restore);
     restore->source.cluster_id = restore->source_id = survivor->info.cluster_id;
     restore->has_entries_1 = survivor->info.is_version_1;
-    /* An empty store of version 1.0 had revision 0, and conditional writes in its log count so. */
+    /* In version 1.0 an empty store has revision 0; conditional writes in its log rely on it. */
     if (status == STATUS_OK && restore->has_entries_1)
         status = kv_load_revision(store_restore_machine(restore), copy.origin->meta.revision, 0);
     return status;
@@ -303,7 +303,7 @@ static enum status stage(struct store_restore *restore, enum store_restore_role 
         restore->bumped_family != 0 ? restore->bumped_family : family_of(restore, false);
     uint8_t memory[2][NOTE_BYTES];
     struct store_log_head head;
-    if (meta->applied_index == 0) /* the members need an entry */
+    if (meta->applied_index == 0) /* the configuration needs a log index */
         kv_load_position(machine, 1, 1);
     enum status status = kv_load_configuration(machine, NULL);
     const struct store_note notes[] = {note_of(restore, role, meta, family, memory[0]),

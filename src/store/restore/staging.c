@@ -64,7 +64,7 @@ static bool mark(const char *path) {
     return join(path, STORE_RESTORE_FOLDER, name) && store__directory_make(name) == STATUS_OK;
 }
 
-/* An empty directory would be a blank node, so it gets its name only once it has the mark. */
+/* An empty directory would start as a blank node, so it is marked under a temporary name. */
 static bool create_marked(const char *path) {
     char parent[PATH_MAX];
     char base[PATH_MAX];

@@ -1,4 +1,4 @@
-/* A survivor, as the files of this folder share it. */
+/* Internals of a survivor (a stopped node's data directory), shared within this folder. */
 #ifndef PHALANX_STORE_RESTORE_SURVIVOR_H
 #define PHALANX_STORE_RESTORE_SURVIVOR_H
 

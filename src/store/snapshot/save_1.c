@@ -11,7 +11,7 @@ struct wrapping {
     struct kv_machine *machine;
     kv_record_visit *visit;
     void *context;
-    enum kv_table table; /* that is being copied */
+    enum kv_table table; /* the table that is being copied */
     uint64_t part_count;
     uint8_t record[KV_RECORD_1_BYTES_MAX];
 };

@@ -11,7 +11,7 @@ struct store_shared_view {
 };
 
 struct pin {
-    struct store_lookup lookup; /* first: the context of the operations */
+    struct store_lookup lookup; /* must be first: the operations cast the pin to it */
     struct store_state *state;
     struct store_shared_view *view;
 };

@@ -27,7 +27,7 @@ MUST_USE enum status store__copy_extend(struct store_copy *copy, struct store_re
 /* Repeats a flush that the source has completed. The next store__copy_extend() reports failures. */
 void store__copy_follow(struct store_copy *copy, const struct kv_flush *flush);
 
-/* Adds the meta record of a settled source. STATUS_CORRUPT: it does not describe the copy. */
+/* Copies the source's meta record, between flushes. STATUS_CORRUPT: the copy does not match. */
 MUST_USE enum status store__copy_finish(struct store_copy *copy, struct store_reader *source);
 
 #endif

@@ -20,7 +20,7 @@
 struct store_defragment {
     struct store_directory *directory;
     struct store_state *source;
-    struct store_copy copy; /* no target: it has replaced the source */
+    struct store_copy copy; /* its target is NULL once the copy has replaced the source */
     char source_path[PATH_MAX];
     char copy_path[PATH_MAX];
 };

@@ -16,8 +16,8 @@ MUST_USE enum status store__draft_new(struct store_directory *directory, const c
 /* Does not remove its files. */
 void store__draft_free(struct store_draft *draft);
 
-/* Save page checksums in its folder `path`, so that opening it need not read all of it again.
- * Before the first record; the caller verifies the records and their totals. */
+/* Save page checksums in the draft's folder `path`, so that opening the state need not read it all.
+ * Call this before the first record; the caller verifies the records and their totals. */
 MUST_USE enum status store__draft_keep_sums(struct store_draft *draft, const char *path);
 
 /* Write a sealed record whose key is greater than all that were written or flushed. */
@@ -26,7 +26,7 @@ MUST_USE enum status store__draft_append(struct store_draft *draft, struct bytes
 
 /* Start the machine on the records so far, which `meta` describes. Once. */
 MUST_USE enum status store__draft_start(struct store_draft *draft, const struct kv_meta *meta);
-/* NULL: it was not started. */
+/* NULL: store__draft_start() has not been called. */
 struct kv_machine *store__draft_machine(const struct store_draft *draft);
 
 /* Write the machine's memtable, and let the machine see what was appended. */
