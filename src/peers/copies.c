@@ -1,5 +1,5 @@
-/* Copies of a member's data directory: the inquiry of this node's start, and the probe of another
- * node's earlier start. replica/handshake.h has the rules. */
+/* Detects copies of a member's data directory: runs this node's start inquiry, and probes whether a
+ * peer's earlier process still runs. replica/handshake.h has the rules. */
 #include "peers/internal.h"
 
 #include "os/clock.h"
@@ -30,8 +30,8 @@ static void end_silent_connections(struct peers_link *link) {
     }
 }
 
-/* Followers exchange no Raft messages, and version 2.2 reports no held index. A digest tells as
- * much, since a node applies only what its log holds. */
+/* Followers exchange no Raft messages, and version 2.2 reports no held index. The digest's applied
+ * index serves instead, since a node applies only what its log holds. */
 static void follow_digest(const struct peers_link *link) {
     start_history_held(&link->peers->memory, link->peer->id, link->peer->digest.log.applied);
 }
@@ -48,7 +48,7 @@ static void tell_held(struct peers *peers, raft_id id, raft_index index) {
             peers__link_note(link, bytes_of(bytes, w.len));
 }
 
-/* Shares what disconnected members held, as the leader may be gone when a copy of one starts. */
+/* Shares disconnected members' held indexes: the leader may be gone when a copied node starts. */
 static void share_held(struct peers *peers) {
     for (size_t i = 0; i < peers->peer_count; i++) {
         struct peers_peer *peer = &peers->peers[i];

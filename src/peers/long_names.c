@@ -15,7 +15,7 @@ static bool has_long_name(const struct peers *peers) {
     return name_is_long(peers->config.identity->name);
 }
 
-/* The peer logs the reason. The name is only a label for that line. */
+/* The peer logs the reason. The truncated name only labels that log line. */
 static void send_refusal(struct peers_link *link) {
     const struct peers *peers = link->peers;
     struct rpc_hello hello = {.software_version = PHALANX_VERSION,

@@ -12,7 +12,7 @@ struct peers_problem {
 void peers__problem_note(struct peers_problem *problem, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Add to a list with semicolons, unless the text is empty or expired, or does not fit. */
+/* Both append to a semicolon-separated list, unless the text is empty, expired or too long. */
 void peers__problem_put(const struct peers_problem *problem, struct text_writer *w);
 void peers__problem_put_text(const char *text, struct text_writer *w);
 

@@ -138,7 +138,7 @@ void pki_ca_fingerprint(const struct pki_ca *config, char ret_text[static PKI_FI
     signer_close(&ca);
 }
 
-/* NULL: it is neither an IP address nor a DNS name. */
+/* Returns NULL if `host` is neither an IP address nor a DNS name. */
 static GENERAL_NAME *name_of_host(char *host) {
     host[strcspn(host, "%")] = '\0'; /* the zone of an IPv6 address */
     size_t len = strlen(host);

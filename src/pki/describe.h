@@ -9,8 +9,8 @@ struct x509_st; /* OpenSSL's X509 */
 uint64_t pki_expires_at_s(const struct x509_st *certificate);
 struct node_certificate pki_describe(const struct x509_st *certificate);
 
-/* Describes the first certificate in `pem`. Returns NULL if all others in the text are CA
- * certificates, and otherwise what is wrong with the text. */
+/* Describes the first certificate in `pem`. Returns NULL if that certificate is not a CA's and all
+ * the others are. Otherwise returns what is wrong with the text. */
 const char *pki_describe_pem(const char *pem, struct node_certificate *ret_certificate);
 
 #endif

@@ -13,7 +13,7 @@
 #define FILE_BYTES_MAX (64 * MIB)
 #define PIPE_BYTES_MAX MIB
 
-/* The shortest private key, of Ed25519, has so many characters in base64. */
+/* The length in base64 of the shortest private key (Ed25519). */
 #define KEY_CHARACTERS_MIN 64
 #define BASE64 "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="
 
@@ -56,7 +56,7 @@ static char *copy_text(const char *text, size_t *ret_len) {
     return content;
 }
 
-/* Also a pipe, whose size is not known. */
+/* `path` may also be a pipe, whose size is not known. */
 static char *read_file(const char *path, size_t *ret_len) {
     struct stat about;
     if (stat(path, &about) != 0)

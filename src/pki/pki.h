@@ -19,7 +19,7 @@
 /* A CA with a P-256 key. The same seed gives the same key and subject everywhere. Its certificates
  * differ in their serial numbers and signatures, and are interchangeable. */
 struct pki_ca {
-    const char *name; /* its common name is this, followed by its key's fingerprint */
+    const char *name; /* the common name is `name` followed by the key's fingerprint */
     uint8_t seed[PKI_SEED_BYTES];
 };
 
@@ -31,7 +31,7 @@ struct pki_request {
     /* DNS names and IP addresses with commas, shorter than PKI_HOSTS_BYTES_MAX. Other items and
      * repetitions are left out. NULL: the certificate is valid only for clients. */
     const char *hosts;
-    uint64_t expires_at_s; /* since 1970. It is valid from 1970, whatever a verifier's clock says */
+    uint64_t expires_at_s; /* Unix time; validity starts in 1970, as a verifier's clock may lag */
 };
 
 /* PEM texts. */
@@ -61,7 +61,7 @@ bool pki_names_issuer(const char *pem, const char *ca_name);
 /* Every node's certificate has this DNS name, and no client's has. */
 #define CLUSTER_KEY_NODE_NAME "phalanx.internal"
 
-/* The CA is named after the setting, so that a refusal which shows the issuer points to it. */
+/* The CA is named after the setting, so an error that shows the issuer also names the setting. */
 #define CLUSTER_KEY_CA_NAME "CLUSTER_KEY"
 
 /* The first key signs, and all are trusted. The position of `none` applies to TLS as to gossip. */

@@ -18,11 +18,11 @@
 
 /* Positions in bytes are values of raft_log.appended_bytes. */
 struct raft_catch_up {
-    raft_index goal_index; /* of the current round; 0: the peer has the whole log */
+    raft_index goal_index; /* the current round's last entry; 0: the peer has the whole log */
     uint64_t goal_bytes;
     uint64_t begun_at_ms;
     uint64_t done_bytes; /* the goal of the last complete round */
-    uint64_t pace_bytes; /* what it receives within an election timeout; 0: no round is complete */
+    uint64_t pace_bytes; /* bytes the peer receives per election timeout; 0: no complete round */
     bool was_slow;       /* the last round exceeded the timeout, and the peer still lags */
 };
 

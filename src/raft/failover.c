@@ -11,8 +11,8 @@
 #include "base/deadline.h"
 #include "raft/internal.h"
 
-/* As shares of an election timeout: a margin for voters that heard the leader a little later, one
- * turn, and the pauses before a voter repeats its first pre-vote, or a split vote. */
+/* Divisors of the election timeout: a margin for voters that heard the leader a little later, one
+ * voter's turn, the pause before a second pre-vote, and the pause after a split vote. */
 #define MARGIN_SHARE 32
 #define TURN_SHARE 12
 #define REPEAT_SHARE 3
@@ -49,7 +49,7 @@ void raft__turn_yield(struct raft *r, raft_id candidate) {
         r->election_deadline_ms = until_ms;
 }
 
-/* Of two candidates of one term, one tries again early if neither wins. */
+/* If neither of two candidates in a term wins, the candidate with the lower ID retries early. */
 void raft__rival_seen(struct raft *r, raft_id rival) {
     uint64_t again_at_ms = r->now_ms + r->election_timeout_ms / SPLIT_SHARE;
     if (r->status.role == RAFT_CANDIDATE && r->self < rival)

@@ -7,11 +7,11 @@
 
 #include <stdlib.h>
 
-/* Also on fewer cores: a thread may wait for the disk, and a short read should not wait for a long
- * one. One client gets half of them. */
+/* The count is the same on fewer cores: a thread may wait for the disk, and a short read should not
+ * wait for a long read. One client gets at most half of the threads. */
 #define THREADS 8
 
-/* What the replica reads itself. More takes longer than handing the read to a thread. */
+/* Limit on a read that the replica runs itself. A larger read takes longer than the handoff. */
 #define INLINE_WORK (128 * KIB)
 
 #define RETRY_MS 4
@@ -23,8 +23,8 @@ enum { NEW_READS, GRANTED_READS, WAITING_READS, QUEUES };
 
 struct read {
     struct admission_entry entry;
-    struct replica_request *request; /* gone once it has its response */
-    struct rpc_large_reply reply;    /* without a call for an inspection of the dashboard */
+    struct replica_request *request; /* invalid once the response is sent */
+    struct rpc_large_reply reply;    /* reply.call is NULL for the dashboard's inspections */
     bool is_inspection;
 };
 
@@ -33,7 +33,7 @@ struct reader {
     struct worker worker;
     bool is_started;
     bool has_work;     /* under the worker's mutex */
-    struct read *read; /* NULL: it is idle */
+    struct read *read; /* NULL: the thread is idle */
     struct kv_pin *pin;
     struct state_ref *state;
     bool has_responded;
@@ -44,7 +44,7 @@ struct reader {
 struct readers {
     struct readers_config config;
     struct replica *replica;
-    struct admission *admission; /* once a read has waited for memory */
+    struct admission *admission; /* NULL until a read has waited for memory */
     struct reader threads[THREADS];
     struct admission_queue queues[QUEUES];
     size_t next_queue;

@@ -23,14 +23,14 @@ struct readers;
 struct readers_config {
     struct event_queue *event_queue;
     struct state_refs *states;
-    /* NULL for a request of the server itself, of which only inspections come here. */
+    /* Returns NULL for the server's own requests. Among those, the threads run only inspections. */
     struct rpc_call *(*call_of)(struct replica_request *request);
-    size_t retained_bytes_max; /* no read starts while pins keep more of flushed memtables */
+    size_t retained_bytes_max; /* no read starts while pinned flushed memtables exceed this */
 };
 
 /* Threads start when they are first needed. STATUS_NO_MEMORY. */
 MUST_USE enum status readers_new(const struct readers_config *config, struct readers **ret_readers);
-/* Once they are not busy. Like the next two, it accepts NULL. */
+/* The readers must not be busy. This function and the next two accept NULL. */
 void readers_free(struct readers *readers);
 bool readers_are_busy(const struct readers *readers);
 /* Reads that have not finished a few seconds from now are refused. */
@@ -38,7 +38,7 @@ void readers_stop(struct readers *readers);
 
 struct replica_read_ports readers_ports(struct readers *readers);
 
-/* After each run of the replica, whose machine reads `state`. */
+/* Call this after each run of the replica. `state` is what the replica's state machine reads. */
 void readers_run(struct readers *readers, struct replica *replica, struct state_ref *state);
 uint64_t readers_deadline_ms(const struct readers *readers);
 

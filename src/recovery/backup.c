@@ -8,9 +8,9 @@
 struct merge {
     struct recovery *recovery;
     struct store_survivor *survivor;
-    const struct raft_entry *archived; /* that is being compared */
+    const struct raft_entry *archived; /* the backup entry that is being compared */
     raft_index conflict_index;         /* the first entry in which the log differs; 0: none */
-    bool is_same_term;                 /* there */
+    bool is_same_term;                 /* log and backup have the same term at conflict_index */
     bool is_store_down;
 };
 

@@ -44,7 +44,7 @@ enum status recovery__identify_etcd(struct recovery *r) {
     return status;
 }
 
-/* In place, the lifecycle finds the newest log among a majority later. */
+/* For an in-place conversion, the lifecycle module later finds the newest log among a majority. */
 static enum status check_quorum(struct recovery *r, const struct etcd_member *all,
                                 const struct etcd_member *newest) {
     const struct etcd_database *database = &newest->database;
@@ -114,7 +114,7 @@ static enum status drop_alarms(struct recovery *r, struct kv_machine *machine) {
         recovery__warn(r, "etcd's alarm NOSPACE is not carried over");
     if (meta->alarms & KV_ALARM_BIT(KV_ALARM_CORRUPT)) {
         failure_print(r->failure, "etcd has raised the alarm CORRUPT, so this data may be wrong");
-        if (r->sources->is_in_place) /* every member has it, so none can help */
+        if (r->sources->is_in_place) /* every member has the alarm, so --rejoin cannot help */
             return FAILURE(r->failure, STATUS_CORRUPT, "%s. Resolve it in etcd", r->failure->text);
         status = recovery__loss(r, STATUS_CORRUPT, false, "Use a snapshot from before the alarm");
     }

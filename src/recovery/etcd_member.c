@@ -106,7 +106,7 @@ static enum status read_wal(struct recovery *r, const char *folder, struct etcd_
                                     : status;
 }
 
-/* A follower logs a snapshot from its leader before it replaces its database by it. */
+/* A follower records its leader's snapshot in the WAL before the snapshot replaces the database. */
 static enum status open_received(struct recovery *r, const char *snap, struct etcd_member *member) {
     char name[32];
     char path[PATH_MAX];

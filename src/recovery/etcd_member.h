@@ -15,12 +15,12 @@ struct etcd_member {
     struct etcd_database database;
     struct mapped_file *wal_files;
     size_t wal_file_count;
-    struct etcd_wal wal; /* its entries after database.applied_index follow that without a gap */
+    struct etcd_wal wal; /* the entries continue from database.applied_index without a gap */
     uint64_t written_at_ms;
     bool has_v2_keys;
 };
 
-/* `member` is zeros, and is closed in any case. */
+/* `member` must be zeroed. The caller closes it, even after a failure. */
 MUST_USE enum status recovery__etcd_open(struct recovery *r, const char *path,
                                          struct etcd_member *member);
 void recovery__etcd_close(struct etcd_member *member);

@@ -9,7 +9,7 @@
 /* One reading of the sources. */
 struct recovery {
     const struct recovery_sources *sources;
-    const char *target_path; /* this process has its lock; NULL: there is none */
+    const char *target_path; /* locked by this process; NULL: there is no target */
     struct store_restore *restore;
     struct recovery_result result;
     struct failure *failure;
@@ -17,7 +17,7 @@ struct recovery {
     uint64_t total_bytes;
 };
 
-/* Each gives r->restore its base and applies the log. */
+/* Each function loads the base state into r->restore and applies the log, if there is one. */
 MUST_USE enum status recovery__read_snapshot(struct recovery *r);
 MUST_USE enum status recovery__read_survivors(struct recovery *r);
 MUST_USE enum status recovery__read_etcd(struct recovery *r);
@@ -78,8 +78,8 @@ bool recovery__find_member(const char *path, char ret_member[PATH_MAX]);
 MUST_USE enum status recovery__kind_of(const char *path, enum recovery_kind *ret_kind,
                                        struct failure *failure);
 
-/* If the directory has data of an etcd, record that Phalanx's data supersedes it, and whether that
- * is the conversion of `member` (start.c). */
+/* If the directory has etcd data, records that Phalanx's data supersedes it. Also records `member`
+ * as the converted member, or removes that record if its ID is 0 (start.c). */
 MUST_USE enum status recovery__supersede_etcd(const char *directory,
                                               const struct recovery_etcd_member *member);
 

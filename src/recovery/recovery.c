@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-/* More than any cluster writes. */
+/* An upper bound on the write rate of any cluster. */
 #define REVISIONS_PER_MS 1000
 
 int64_t recovery_safe_bump(uint64_t written_at_ms) {

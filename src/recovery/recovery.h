@@ -20,7 +20,7 @@ struct recovery_sources {
     bool accepts_minority;  /* warn if acknowledged writes may be in files that are not given */
     bool accepts_loss;      /* the same, and also if a log is corrupt or etcd reported corruption */
     bool ignores_passwords; /* do not refuse hashes that cannot be used */
-    bool is_in_place; /* one member of etcd, which agrees with the others once they are converted */
+    bool is_in_place;       /* converts one etcd member; the converted members reconcile later */
     struct backup_archive *backup; /* adds its entries to data directories; NULL: none */
     void *context;
     void (*warn)(void *context, const char *text);
@@ -45,9 +45,9 @@ struct recovery_etcd_member {
 
 struct recovery_result {
     enum recovery_kind kind;
-    const char *path; /* of the source with the newest data */
-    /* Of a RECOVERY_SNAPSHOT, what the file says. Otherwise the same for the state that was read,
-     * with version 0. Both before any bump. */
+    const char *path; /* the source with the newest data */
+    /* For a RECOVERY_SNAPSHOT, the file's metadata. Otherwise this describes the state that was
+     * read, with version 0. Neither includes the revision bump. */
     struct store_snapshot_info info;
     uint64_t entry_count;        /* applied from a log */
     uint64_t backup_entry_count; /* applied from the backup */
@@ -69,18 +69,18 @@ MUST_USE enum status recovery_read(const struct recovery_sources *sources,
                                    struct store_restore **ret_scratch,
                                    struct recovery_result *ret_result, struct failure *failure);
 
-/* For recovery_target.bump: recovery_safe_bump(). */
+/* As recovery_target.bump, selects a bump of at least recovery_safe_bump(). */
 #define RECOVERY_BUMP_SAFE ((int64_t)-1)
 
 /* More revisions than a cluster can have made since the wall time `written_at_ms` (0: unknown). It
  * grows with time, so a second recovery from the same source also passes the first one. */
 int64_t recovery_safe_bump(uint64_t written_at_ms);
 
-/* The bump with which `revision` passes all that any listed cluster can have reached. */
+/* The bump that raises `revision` above any that a cluster listed in `archive` can have reached. */
 int64_t recovery_backup_bump(const struct backup_archive *archive, int64_t revision);
 
 struct recovery_target {
-    /* Without data; or one of the sources, whose data is then set aside. */
+    /* Either holds no data, or is one of the sources, whose data is then set aside. */
     struct store_directory *directory;
     const char *name; /* NULL: the first start names the node */
     int64_t bump;     /* 0: none */
@@ -106,7 +106,7 @@ enum recovery_wish {
 MUST_USE enum status recovery_at_start(struct store_directory *directory, enum recovery_wish wish,
                                        const char *wal_dir, struct failure *failure);
 
-/* The member of etcd that the node in this directory was. --rejoin and a recovery end that. */
+/* The etcd member that this node was converted from. --rejoin and a recovery erase the record. */
 struct recovery_etcd_member recovery_converted_member(const char *directory);
 
 /* STATUS_UNSUPPORTED: another version wrote the directory, which is left unchanged. */

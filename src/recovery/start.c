@@ -112,7 +112,7 @@ static void log_progress(void *context, uint64_t done_bytes, uint64_t total_byte
               log_u64("done_bytes", done_bytes), log_u64("total_bytes", total_bytes));
 }
 
-/* The result advertises its state, so that other restored nodes start no cluster beside it. */
+/* The rebuilt node advertises its state, so that other restored nodes start no second cluster. */
 static enum status rebuild(struct store_directory *directory,
                            const struct recovery_sources *sources, const char *name,
                            bool has_served, struct failure *failure) {
@@ -172,8 +172,8 @@ static raft_index unused_index(const char *directory) {
     return index;
 }
 
-/* If etcd's log has changed since the conversion, that is stale, and is set aside unless a cluster
- * has used it. Otherwise the node keeps its promises. A forced start converts again, to bump. */
+/* If etcd's log has changed, the conversion is stale, and is set aside unless a cluster has used
+ * it. Otherwise the node keeps its state. A forced start converts again, to bump the revision. */
 static enum status review_conversion(struct store_directory *directory,
                                      const struct recovery_sources *sources,
                                      struct failure *failure) {
@@ -232,11 +232,11 @@ static enum status convert_etcd(struct store_directory *directory, struct recove
     return status == STATUS_OK ? remove_mark(path, CONVERTING) : status;
 }
 
-/* A conversion that a start refused has left the empty folder of a restore. */
+/* A refused conversion leaves an empty restore/. store_log_open() reports it if rmdir() fails. */
 static enum status ignore_etcd(const char *directory) {
     char path[PATH_MAX];
     if (recovery__has(directory, CONVERTING))
-        (void)rmdir(recovery__join(directory, "restore", path)); /* else the log's store names it */
+        (void)rmdir(recovery__join(directory, "restore", path));
     return recovery__supersede_etcd(directory, &(struct recovery_etcd_member){0});
 }
 
@@ -278,7 +278,7 @@ enum status recovery_at_start(struct store_directory *directory, enum recovery_w
             wish == RECOVERY_REJOIN ? ignore_etcd(path) : convert_etcd(directory, sources, failure);
     if (status == STATUS_OK && forces_new_cluster)
         status = force_new_cluster(directory, sources, failure);
-    if (status == STATUS_OK && !process_is_started_again()) /* which drops the flag */
+    if (status == STATUS_OK && !process_is_started_again()) /* a self-restart drops the flag */
         status = forces_new_cluster ? put_mark(path, FORCED, "") : remove_mark(path, FORCED);
     return status;
 }

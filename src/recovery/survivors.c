@@ -39,7 +39,7 @@ static enum status open_one(struct recovery *r, struct survivor *s) {
     return recovery__loss(r, STATUS_CORRUPT, false, "Leave this directory out");
 }
 
-/* The newest log comes first afterwards. */
+/* Opens all sources, and moves the source with the newest log to all[0]. */
 static enum status open_all(struct recovery *r, struct survivor *all) {
     for (size_t i = 0; i < r->sources->count; i++) {
         all[i].path = r->sources->paths[i];
@@ -59,7 +59,7 @@ static enum status open_all(struct recovery *r, struct survivor *all) {
     return STATUS_OK;
 }
 
-/* Of the voters with `right`: a joint configuration has two sets. */
+/* Checks the quorum among the voters with `right`: a joint configuration has two voter sets. */
 static enum status check_quorum(struct recovery *r, const struct survivor *all, unsigned right) {
     const struct raft_configuration *configuration = &all->info->configuration;
     size_t voters = 0;
@@ -76,7 +76,7 @@ static enum status check_quorum(struct recovery *r, const struct survivor *all, 
     return recovery__check_quorum(r, given, voters);
 }
 
-/* Finds a valid state. Any member's will do if the log continues it, as all of it is committed. */
+/* Finds a valid state that the log continues. Any member's will do, as states are committed. */
 static enum status find_state(struct recovery *r, const struct survivor *all,
                               const struct survivor **ret_base) {
     for (size_t i = 0; i < r->sources->count; i++) {

@@ -15,8 +15,8 @@
 /* The most checkpoint entries before a transfer. Leases that expire first are included first. */
 #define TRANSFER_ENTRIES_MAX 64
 
-/* Checkpoints are in logged time, which a new leader continues from the last command. While there
- * are any, an idle leader logs the time at this interval. */
+/* Checkpoints are in logged time, which a new leader continues from the last command. While
+ * checkpoints exist, an idle leader logs the time at this interval. */
 #define LOG_TIME_MS 5000
 
 /* ---- Following the state --------------------------------------------------------------------- */
@@ -67,13 +67,13 @@ void replica__lease_applied(struct replica *r, raft_index index,
 
 /* ---- Clients' requests ----------------------------------------------------------------------- */
 
-/* A new leader applies all that is committed before it looks at checkpoints. So their removal need
- * not be applied here, where it may wait behind a large entry. */
+/* A new leader applies all committed entries before it reads checkpoints. So a checkpoint's removal
+ * need only be committed here: applying it may wait behind a large entry. */
 static bool is_being_renewed(const struct replica *r, const struct lease_timer *timer) {
     return timer->checkpoint == LEASE_CHECKPOINT_OUTDATED || timer->removal_index > r->commit_to;
 }
 
-/* NULL: it is no renewal, or this node has no such lease. */
+/* Returns NULL if the request is not a renewal, or this node has no timer for the lease. */
 static struct lease_timer *renewed_by(struct replica *r, const struct kv_request *request) {
     bool is_renewal = request->operation == KV_LEASE_RENEW && replica_leads(r);
     return is_renewal ? leases_find(&r->leases, request->lease) : NULL;

@@ -72,7 +72,7 @@ static enum status stop_at_auth_change(void *context, const struct raft_entry *e
     return is_change ? STATUS_OVERLOAD : STATUS_OK;
 }
 
-/* Whether this node had applied anything before its start, and has applied that again. */
+/* Whether this node had applied entries before its start, and has applied them again. */
 static bool has_replayed(const struct replica *r) {
     bool had_state = r->config.machine.meta.applied_index > 0 || r->config.raft.commit_index > 0;
     return had_state && kv_machine_meta(r->machine)->applied_index >= r->config.raft.commit_index;

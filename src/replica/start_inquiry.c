@@ -15,7 +15,7 @@ void start_inquiry_begin(struct start_inquiry *inquiry, struct start_history *me
     memory->is_asking = count_others(configuration, self) > 0 && !PLANTED(copy_does_not_ask);
 }
 
-/* Whether this peer has cleared the node; 0: any peer. */
+/* Whether peer `id` has cleared this node's start. An `id` of 0 matches any peer. */
 static bool has_cleared(const struct start_history *memory, raft_id id) {
     const struct handshake *handshake;
     LIST_FOREACH (handshake, &memory->handshakes, link)

@@ -10,7 +10,7 @@
 /* The estimated work of all unapplied entries, besides one large write. Less than a second. */
 #define BACKLOG_WORK_MAX (128 * KV_STEP_WORK)
 
-/* What one run spends on estimates. */
+/* Limit on the work that one run of the replica spends on estimates. */
 #define MEASURING_WORK_MAX (8 * KV_STEP_WORK)
 
 /* Dequeues a request. Its time in the queue does not count against its time to commit. */
@@ -63,7 +63,7 @@ static bool must_give_up(const struct replica *r) {
     return r->is_stopping || raft_status(r->raft)->role != RAFT_LEADER;
 }
 
-/* A leader that is not ready does not have the state that the writes will meet. */
+/* Estimates wait until the leader is ready and has the state that the writes will apply to. */
 void replica__write_queue_run(struct replica *r) {
     if (must_give_up(r)) {
         give_up(r, &r->large_writes);

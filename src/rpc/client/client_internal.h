@@ -1,4 +1,4 @@
-/* What the files of the client half share. */
+/* Declarations shared by the files of the RPC client. */
 #ifndef PHALANX_RPC_CLIENT_INTERNAL_H
 #define PHALANX_RPC_CLIENT_INTERNAL_H
 
@@ -14,26 +14,26 @@
 #include <stdatomic.h>
 #include <sys/queue.h>
 
-/* One call. The core writes what is received in here until its completion comes out of the queue;
- * afterwards it is kept for the next call. */
+/* One call. gRPC core writes received data here until the call's completion leaves the queue. The
+ * struct is then reused for the next call. */
 struct rpc__attempt {
-    atomic_bool is_handed_over; /* to the core, until it comes out; for the race detector to see */
-    LIST_ENTRY(rpc__attempt) link; /* of the client while under way, else of the idle ones */
+    atomic_bool is_handed_over;    /* gRPC core owns the attempt; for the race detector */
+    LIST_ENTRY(rpc__attempt) link; /* in the client's `underway` or the queue's `idle` */
     struct rpc_client *client;
     void *tag;
     grpc_call *call;
     struct rpc__call_end end;
-    grpc_byte_buffer *answer; /* NULL: none came */
-    grpc_slice joined;        /* the answer, when it came in several pieces */
+    grpc_byte_buffer *answer; /* NULL: no response arrived */
+    grpc_slice joined;        /* the response, if it arrived in several slices */
 };
 
 LIST_HEAD(rpc__attempts, rpc__attempt);
 
 struct rpc_queue {
     grpc_completion_queue *completions;
-    struct rpc__memory *memory;    /* of the newest decoded answer */
+    struct rpc__memory *memory;    /* holds the newest decoded response */
     struct rpc__attempt *finished; /* the newest completion borrows from it; or NULL */
-    pthread_mutex_t lock;          /* over `idle`, and the clients' `underway` */
+    pthread_mutex_t lock;          /* guards `idle` and the clients' `underway` */
     struct rpc__attempts idle;
     size_t client_count;
 };
@@ -44,18 +44,18 @@ struct rpc_client {
     char address[ADDRESS_BYTES_MAX];
     char route[ADDRESS_BYTES_MAX]; /* empty: none */
     struct rpc_credentials *credentials;
-    uint64_t generation; /* of the credentials, when the channel was made */
+    uint64_t generation; /* the credentials' generation when the channel was created */
     grpc_channel *channel;
-    grpc_slice token; /* of a login; empty: none */
+    grpc_slice token; /* the login token; empty: none */
     char member[17];  /* the value of RPC__MEMBER; empty: none */
     struct rpc__attempts underway;
 };
 
-/* Metadata that goes with every call of this client: writes it, and returns how much it is, 0 or 1.
- * It borrows from the client. */
+/* Writes the metadata that every call of this client carries (the login token), and returns the
+ * number of entries, 0 or 1. The metadata borrows from the client. */
 size_t rpc__client_metadata(const struct rpc_client *client, grpc_metadata *ret_metadata);
 
-/* What another node hands on has up to four marks. */
+/* A forwarded call carries up to four metadata entries. */
 #define RPC__CLIENT_METADATA_MAX 4
 
 /* `count` entries of `metadata` go with the call, besides the client's own. Takes `body`.

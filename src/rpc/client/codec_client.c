@@ -8,7 +8,7 @@
 #include <stdalign.h>
 #include <stdlib.h>
 
-/* Room for a request or an answer with a short value, so that most need no allocation. */
+/* Fits a request or a response with a short value, so that most messages need no allocation. */
 #define BLOCK_BYTES ((size_t)2048)
 
 struct rpc__memory {

@@ -13,32 +13,32 @@
 #include <grpc/slice.h>
 
 grpc_slice rpc__change_encode(const struct rpc_change *change);
-/* NULL: `ret_change` is filled. Else what is wrong with it, a static sentence for people. */
+/* Fills `ret_change` and returns NULL, or returns a static error message. */
 const char *rpc__change_decode(enum rpc_change_kind kind, struct bytes body,
                                struct rpc_change *ret_change);
 
 grpc_slice rpc__members_encode(const struct rpc_members *members);
-/* STATUS_CORRUPT: not that message, or beyond a bound. */
+/* STATUS_CORRUPT: the message is malformed or exceeds a limit. */
 MUST_USE enum status rpc__members_decode(struct bytes body, struct rpc_members *ret_members);
 
 grpc_slice rpc__report_encode(const struct node_report *report);
-/* Likewise; what the message does not carry is 0. */
+/* Fails like rpc__members_decode(). Fields that the message does not carry are 0. */
 MUST_USE enum status rpc__report_decode(struct bytes body, struct node_report *ret_report);
 
 grpc_slice rpc__wish_encode(const struct placement_wish *wish);
 /* As rpc__change_decode(). */
 const char *rpc__wish_decode(struct bytes body, struct placement_wish *ret_wish);
 
-/* Of the report: `placement`, and the members' names, regions and who leads. */
+/* Encodes the report's `placement`, the members' names and regions, and which member leads. */
 grpc_slice rpc__placement_encode(const struct node_report *report);
 MUST_USE enum status rpc__placement_decode(struct bytes body, struct node_report *ret_report);
 
 grpc_slice rpc__read_rule_encode(struct bytes prefix, struct bytes mode);
-/* As rpc__change_decode(); what is filled is borrowed from `body`. */
+/* Returns NULL or a static error message. The outputs borrow from `body`. */
 const char *rpc__read_rule_decode(struct bytes body, struct bytes *ret_prefix,
                                   struct bytes *ret_mode);
 
-/* Of the report: `reads`, and the members' names and regions. */
+/* Encodes the report's `reads`, and the members' names and regions. */
 grpc_slice rpc__read_rules_encode(const struct node_report *report);
 MUST_USE enum status rpc__read_rules_decode(struct bytes body, struct node_report *ret_report);
 
@@ -49,7 +49,7 @@ grpc_slice rpc__taking_encode(const struct node_backup_taking *taking);
 bool rpc__taking_decode(struct bytes body, struct node_backup_taking *ret_taking);
 
 grpc_slice rpc__clients_encode(const struct node_clients *clients);
-/* False: it is not that message. */
+/* Returns false for a malformed message. */
 bool rpc__clients_decode(struct bytes body, struct node_clients *ret_clients);
 
 grpc_slice rpc__floor_encode(const struct revision_floor *floor);
@@ -59,7 +59,7 @@ const char *rpc__floor_decode(struct bytes body, struct revision_floor *ret_floo
 #define RPC__REVOCATION_BYTES_MAX (KEY_BYTES_MAX + NODE_SERIAL_LEN_MAX + 16)
 
 grpc_slice rpc__revocation_encode(const struct revocation *revocation);
-/* Writes it with revocation_put(). Returns NULL, or a static text that says what is wrong. */
+/* Writes the revocation to `w` with revocation_put(). Returns NULL or a static error message. */
 const char *rpc__revocation_decode(struct bytes body, struct wire_writer *w);
 
 /* GetPage. The decoded HTTP message lies in `body`. False: the body is malformed. */

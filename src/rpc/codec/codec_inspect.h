@@ -13,7 +13,7 @@ struct upb_Arena;
 
 grpc_slice rpc__inspection_encode(const struct kv_request *request);
 
-/* Completes an inspection that has its kind, and makes its request. Both borrow from `body`.
+/* Fills `inspection`, whose kind must be set, and builds its request. Both borrow from `body`.
  * Returns what is wrong with the message, or NULL. */
 const char *rpc__inspection_decode(struct bytes body, struct kv_inspection *inspection,
                                    struct kv_request *ret_request);
@@ -21,7 +21,7 @@ const char *rpc__inspection_decode(struct bytes body, struct kv_inspection *insp
 grpc_slice rpc__inspected_encode(enum kv_inspection_kind kind,
                                  const struct kv_inspected *inspected);
 
-/* The result borrows from `body` and `arena`. False: it is not that message, or `arena` is NULL. */
+/* The result borrows from `body` and `arena`. False: `body` is malformed, or `arena` is NULL. */
 MUST_USE bool rpc__inspected_decode(enum kv_inspection_kind kind, struct bytes body,
                                     struct upb_Arena *arena, struct kv_inspected *ret_inspected);
 

@@ -17,7 +17,7 @@
 
 /* ---- Requests ------------------------------------------------------------------------------ */
 
-/* By `is_stale`. An unknown consistency counts as the strictest, as the unset value does. */
+/* Indexed by `is_stale`. An unknown or unset consistency counts as the strictest. */
 static const int32_t consistencies[] = {phalanx_v1_CONSISTENCY_UNSPECIFIED,
                                         phalanx_v1_CONSISTENCY_STALE};
 

@@ -6,13 +6,13 @@
 
 #include "rpc/codec/codec_map.h"
 
-/* `request` has its operation. After a decoding the caller frees `request->changes`. */
+/* `request->operation` must be set. After decoding, the caller frees `request->changes`. */
 void rpc__map_kv_request(struct rpc__map *m, struct bytes body, struct kv_request *request);
 
 void rpc__map_kv_response(struct rpc__map *m, struct bytes body, enum kv_operation operation,
                           struct kv_response *response);
 
-/* The same item in scans and watches. */
+/* Maps a KeyValue, which both scans and watches use. */
 void rpc__map_item(struct rpc__map *m, struct phalanx_v1_KeyValue *message, struct kv_item *item);
 
 #endif

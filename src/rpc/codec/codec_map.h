@@ -21,9 +21,9 @@
 struct rpc__map {
     bool is_decoding;
     upb_Arena *arena;
-    const char *problem;         /* of a decoding: a static text; NULL: the message is valid */
+    const char *problem;         /* a static decoding error; NULL: the message is valid */
     void *root;                  /* the outermost message */
-    const upb_MiniTable *layout; /* of an encoding: that of `root` */
+    const upb_MiniTable *layout; /* the layout of `root`, when encoding */
 };
 
 /* ---- Whole messages -------------------------------------------------------------------------- */
@@ -133,7 +133,7 @@ bool rpc__map_take_text(struct rpc__map *m, upb_StringView view, char *ret_text,
 unsigned rpc__map_find(const int32_t *numbers, size_t count, int32_t number);
 void rpc__map_limit(struct rpc__map *m, size_t *count, size_t count_max);
 
-/* Both end the process without memory, as gRPC does. The array is zeroed, and never NULL. */
+/* Both abort when out of memory, as gRPC does. The array is zeroed, and never NULL. */
 void *rpc__allocated(void *memory);
 void *rpc__array_new(upb_Arena *arena, size_t count, size_t size);
 

@@ -8,11 +8,11 @@
 
 #include <stdlib.h>
 
-/* Room for a part without its strings. */
+/* Arena space for one pipelined response, excluding its strings. */
 #define BLOCK_BYTES 1024
 
-/* What a part takes beside its strings: tags, lengths and numbers, each of at most 10 bytes, and
- * the same of the messages around it. */
+/* The encoded size of a pipelined request or response without its strings: tags, lengths and
+ * numbers of at most 10 bytes each, including those of the enclosing messages. */
 #define HEAD_BYTES_MAX ((size_t)160)
 
 /* ---- Parts ----------------------------------------------------------------------------------- */
@@ -69,7 +69,7 @@ struct rpc__pipelined {
     const phalanx_v1_PipelinedRequest *const *requests;
     size_t count;
     size_t next;
-    struct bytes portion;    /* of the message, which `requests` were parsed from */
+    struct bytes portion;    /* the part of the message that `requests` were parsed from */
     struct wire_reader rest; /* requests that are not parsed yet */
 };
 
@@ -109,7 +109,7 @@ static bool parse_next_portion(struct rpc__pipelined *pipelined) {
     return parse_portion(pipelined);
 }
 
-/* No request of a malformed message begins, so one of several portions is parsed twice. */
+/* No request of a malformed message may start, so a multi-portion message is parsed twice. */
 struct rpc__pipelined *rpc__pipeline_request_parse(struct bytes body) {
     struct rpc__pipelined *pipelined = rpc__allocated(calloc(1, sizeof *pipelined));
     pipelined->arena = rpc__allocated(upb_Arena_New());

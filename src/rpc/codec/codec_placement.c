@@ -1,16 +1,16 @@
-/* The messages about the leader's place, as bytes and back. */
+/* Encodes and decodes the messages for leader placement. */
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/codec/codec_map.h"
 
 #include "phalanx/v1/cluster.upb.h"
 
-/* ---- What operators want --------------------------------------------------------------------- */
+/* ---- SetPlacement ---------------------------------------------------------------------------- */
 
 static const int32_t modes[] = {[PLACEMENT_AUTO] = phalanx_v1_PLACEMENT_MODE_AUTO,
                                 [PLACEMENT_PINNED] = phalanx_v1_PLACEMENT_MODE_PINNED,
                                 [PLACEMENT_OFF] = phalanx_v1_PLACEMENT_MODE_OFF};
 
-/* Each name of the list in turn; false: there are no more. */
+/* Takes the next name from a comma-separated list. Returns false at the end. */
 static bool next_place(const char **at, upb_StringView *ret_name) {
     size_t len = strcspn(*at, ",");
     *ret_name = upb_StringView_FromDataAndSize(*at, len);
@@ -18,7 +18,7 @@ static bool next_place(const char **at, upb_StringView *ret_name) {
     return len > 0;
 }
 
-/* False: too long, or not a list of names. */
+/* Joins the names with commas. Returns false if the list is too long or a name is invalid. */
 static bool join_places(const upb_StringView *names, size_t count,
                         char ret_places[static PLACES_BYTES_MAX]) {
     size_t len = 0;
@@ -66,9 +66,9 @@ const char *rpc__wish_decode(struct bytes body, struct placement_wish *ret_wish)
     return rpc__map_finish(&m);
 }
 
-/* ---- Where it is and should be --------------------------------------------------------------- */
+/* ---- GetPlacement ---------------------------------------------------------------------------- */
 
-/* `place` NULL: an encoding has none for this member. */
+/* `place` is NULL when encoding a member that has no placement data. */
 static void map_place(struct rpc__map *m, phalanx_v1_Place *message, struct node_member *member,
                       struct node_place *place) {
     RPC__MAP(Place, id, member->identity);

@@ -1,10 +1,10 @@
-/* The messages about who answers reads, as bytes and back. */
+/* Encodes and decodes the messages for read rules, which say which members serve reads. */
 #include "rpc/codec/codec_cluster.h"
 #include "rpc/codec/codec_map.h"
 
 #include "phalanx/v1/cluster.upb.h"
 
-/* ---- What operators change ------------------------------------------------------------------- */
+/* ---- SetReadRule ----------------------------------------------------------------------------- */
 
 grpc_slice rpc__read_rule_encode(struct bytes prefix, struct bytes mode) {
     struct rpc__map m;

@@ -1,15 +1,15 @@
-/* What the server says, as bytes for gRPC to send.
+/* Encodes the server's responses for gRPC to send.
  *
- * Messages are built in a block on the stack. Where the bytes are few they lie there too and are
- * copied out, so that a common answer costs no more memory than its slice; where they may be many,
- * they get an arena of their own, which the slice takes with it. */
+ * Messages are built in a block on the stack. A short response is also encoded there and copied
+ * out, so that it allocates only its slice. A response that may be long is encoded in a separate
+ * arena, which the slice owns. */
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_kv.h"
 
 #include "phalanx/v1/cluster.upb.h"
 #include "phalanx/v1/kv.upb.h"
 
-/* The block has room for any message with a value of this length, and its bytes. */
+/* The block fits any message with a value of up to SHORT_VALUE_BYTES_MAX, and its encoding. */
 #define BLOCK_BYTES 2048
 #define SHORT_VALUE_BYTES_MAX ((size_t)512)
 

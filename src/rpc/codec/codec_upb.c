@@ -27,7 +27,7 @@ upb_Arena *rpc__parser_init(struct rpc__parser *parser, size_t bytes_max) {
     return upb_Arena_Init(parser->block, sizeof parser->block, &parser->alloc);
 }
 
-/* Room for an arena in which upb doubles one buffer, in place, until it holds so many bytes. */
+/* The size of an arena in which upb can double one buffer in place until it holds `bytes`. */
 static size_t block_bytes(size_t bytes) {
     size_t size = 256;
     while (size < bytes)
@@ -42,7 +42,7 @@ grpc_slice rpc__encode(const void *message, const upb_MiniTable *layout, size_t 
     size_t size = 0;
     char *data = NULL;
     upb_EncodeStatus status = upb_Encode(message, layout, 0, arena, &data, &size);
-    CHECK(status == kUpb_EncodeStatus_Ok); /* or the bound is wrong */
+    CHECK(status == kUpb_EncodeStatus_Ok); /* fails if `bytes_max` is too small */
     if (size > block_bytes(0) / 2)
         return grpc_slice_new_with_user_data(data, size, free, block);
     grpc_slice copy = grpc_slice_malloc_large(size); /* the block would be many times as large */
@@ -54,7 +54,7 @@ grpc_slice rpc__encode(const void *message, const upb_MiniTable *layout, size_t 
 /* upb parses this much of a message's end in a buffer of its own. */
 #define UPB_TAIL_BYTES ((size_t)16)
 
-/* Where one with the same bytes occurs more than once, any of them will do. */
+/* If the same bytes occur more than once in the body's tail, any occurrence will do. */
 struct bytes rpc__bytes_in_body(struct bytes body, const char *data, size_t len) {
     uintptr_t at = (uintptr_t)data;
     uintptr_t start = (uintptr_t)body.data;

@@ -7,7 +7,7 @@
 
 struct rpc__field {
     uint64_t number;
-    struct bytes content; /* of a string or a nested message; otherwise empty */
+    struct bytes content; /* the bytes of a string or a nested message; otherwise empty */
 };
 
 /* False: the message has ended, or is malformed, which sets `has_failed`. */

@@ -17,7 +17,7 @@
 
 #include <stdlib.h>
 
-/* With the largest item on top, a page stays below the 4 MiB that gRPC clients accept. */
+/* This size plus the largest item stays below the 4 MiB that gRPC clients accept. */
 #define PAGE_BYTES (512 * KIB)
 
 /* A page that is forwarded to the leader is bounded by its limit alone. So the limit starts low,
@@ -75,7 +75,7 @@ static void drop_message(struct listing *l) {
     }
 }
 
-/* The length of the first items that make a message. Only a sorted range has more than those. */
+/* The byte length of the items for the next message. Only a sorted page needs several messages. */
 static size_t part_len(struct bytes items) {
     struct wire_reader r = wire_reader_of(items);
     while (r.len > 0 && items.len - r.len < 2 * PAGE_BYTES) {
@@ -118,8 +118,8 @@ static void send_message(struct rpc__stream *stream) {
         ask_for_page(l);
 }
 
-/* The first page fixes the revision. With a limit it also has the count; otherwise that is the
- * number of items. */
+/* The first page fixes the revision. With a limit, that page also has the total count; otherwise
+ * the count is the sum of all pages' items. */
 static void summarize(struct listing *l, const struct kv_response *page) {
     int64_t items = (int64_t)page->result.item_count;
     if (l->summary.revision == 0) {
@@ -180,7 +180,7 @@ static void on_over(struct rpc__stream *stream) {
 }
 
 static void on_drain(struct rpc__stream *stream) {
-    (void)stream; /* it ends with its last page, or with the first that is refused */
+    (void)stream; /* the stream ends with its last page, or with the first refused page */
 }
 
 static void on_free(struct rpc__stream *stream) {
@@ -190,7 +190,7 @@ static void on_free(struct rpc__stream *stream) {
 
 static const struct rpc__stream_kind kind = {
     .user_bytes = sizeof(struct listing),
-    .request_copies = 2, /* its span, and the request for a page */
+    .request_copies = 2, /* the listing's span, and the request for a page */
     .on_room = send_message,
     .on_drain = on_drain,
     .on_over = on_over,

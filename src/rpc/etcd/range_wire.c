@@ -29,7 +29,7 @@ enum {
     OP_TXN = BYTES(4),
     STREAM_RANGE = BYTES(1),
     LEASE_KEY = BYTES(5),
-    LIST_ITEM = BYTES(2), /* of leases, users and roles */
+    LIST_ITEM = BYTES(2), /* in lists of leases, users and roles */
     LEASE_ID = NUMBER(1),
 };
 
@@ -44,12 +44,12 @@ static const struct {
 
 /* ---- Writing --------------------------------------------------------------------------------- */
 
-/* Zero is left out. */
+/* The encoded size of a number field. Zero is omitted. */
 static size_t number_bytes(int64_t number) {
     return number == 0 ? 0 : 2 + (size_t)(63 - __builtin_clzll((uint64_t)number)) / 7;
 }
 
-/* So is an empty string. */
+/* The encoded size of a length-delimited field. An empty string is omitted. */
 static size_t field_bytes(size_t len) {
     return number_bytes((int64_t)len) + len;
 }
@@ -145,7 +145,7 @@ static void put_lease_key(struct wire_writer *w, const struct kv_item *item) {
     put_string(w, LEASE_KEY, item->key);
 }
 
-/* It has either a name or a lease. */
+/* `item` has either a name or a lease ID. */
 static void put_listed(struct wire_writer *w, const struct kv_item *item) {
     put_number(w, LIST_ITEM, (int64_t)(item->key.len + number_bytes(item->lease)));
     wire_put(w, item->key.data, item->key.len);

@@ -16,10 +16,10 @@ struct rpc__etcd_page {
     struct bytes last_key;
 };
 
-/* False: it is malformed, or its items are not adjacent. */
+/* Returns false if the message is malformed, or its items are not adjacent. */
 MUST_USE bool rpc__etcd_page_parse(struct bytes message, struct rpc__etcd_page *ret_page);
 
-/* What makes a RangeStreamResponse of the RangeResponse of `bytes` that follows it. */
+/* The tag and length that wrap a RangeResponse of `bytes` bytes in a RangeStreamResponse. */
 grpc_slice rpc__etcd_page_prefix(size_t bytes);
 
 #endif

@@ -136,7 +136,7 @@ static const struct rpc__method methods[] = {
      .on_call = rpc__kv_on_call, .flags = RPC__PIPELINED | RPC__AUDITED,
      .codec = AUTH_READ(KV_AUTH_LOGIN, .decode_auth = rpc__etcd_decode_login),
      .on_response = rpc__etcd_login_on_response},
-    /* The machine would refuse the next two, but only root may make this node hash passwords. */
+    /* The next two check for root before the state machine does: only root may cause hashing. */
     {"/etcdserverpb.Auth/UserAdd", RPC__UNARY, RPC__FOR_ROOT, RPC__SMALL,
      .on_call = rpc__etcd_password_on_call, .flags = RPC__PIPELINED | RPC__AUDITED,
      .codec = AUTH_CHANGE(KV_USER_ADD, .decode_auth = rpc__etcd_decode_user_add,

@@ -1,4 +1,4 @@
-/* etcd's API: its state on a server, and the handlers and codecs that its rows name. */
+/* etcd's API: its state on a server, and the handlers and codecs in its method table. */
 #ifndef PHALANX_RPC_ETCD_SERVICE_H
 #define PHALANX_RPC_ETCD_SERVICE_H
 
@@ -13,7 +13,7 @@ extern const struct rpc__appender rpc__etcd_delete_appender;
 struct rpc__etcd_limits {
     size_t txn_ops_max;
     size_t request_bytes_max;
-    size_t txn_fields_max; /* of a transaction, its operations and all nested ones */
+    size_t txn_fields_max; /* counts a transaction's fields, including all nested operations */
 };
 
 struct rpc__etcd {
@@ -52,20 +52,20 @@ enum rpc__etcd_variant {
     RPC__ETCD_USER_CHANGE_PASSWORD,
 };
 
-/* The codec in a row. Each method sets what its handler uses. */
+/* The codec of an entry in the method table. Each method sets the fields its handler uses. */
 struct rpc__etcd_codec {
     rpc__etcd_decoder *decode;
     rpc__etcd_auth_decoder *decode_auth;
-    enum kv_operation operation; /* of an Auth method, with one of the next two */
+    enum kv_operation operation; /* Auth methods set this, and either `change` or `read` */
     enum kv_auth_change_kind change;
     enum kv_auth_read_kind read;
     rpc__etcd_checker *check;
     rpc__etcd_encoder *encode;
     enum rpc__etcd_variant variant;
-    bool has_text_errors; /* their code is UNKNOWN, as in etcd's Lock and Election */
+    bool has_text_errors; /* errors have the code UNKNOWN, as in etcd's Lock and Election */
 };
 
-/* An empty codec for NULL, and for a row that has none. */
+/* Returns an empty codec if `method` is NULL or has no codec. */
 const struct rpc__etcd_codec *rpc__etcd_codec_of(const struct rpc__method *method);
 
 static inline bool rpc__etcd_is(const struct rpc__method *method, enum rpc__etcd_variant variant) {

@@ -11,7 +11,7 @@
 
 #define CLOCK_SKEW_MS_MAX 300000
 
-/* What operators want of the whole cluster. */
+/* Makes call->request a write of the cluster setting `name`. Copies `value`. */
 static void take_setting(struct rpc_call *call, const char *name, const void *value, size_t len) {
     uint8_t *copy = malloc(len);
     CHECK(copy != NULL);

@@ -51,7 +51,7 @@ static void send_report(struct rpc_call *call, const struct node_viewer *viewer)
     rpc__call_respond_with(call, codec->encode_report(&report));
 }
 
-/* GetReport, and others that ask for a part of the same. Only the read rules name keys. */
+/* Handles GetReport, GetPlacement and GetReadRules. Only the read rules reveal key names. */
 void rpc__report_on_call(struct rpc_call *call) {
     const struct rpc__native_codec *codec = call->method->codec;
     if (codec->encode_report == rpc__read_rules_encode)

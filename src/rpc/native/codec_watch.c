@@ -21,7 +21,7 @@ grpc_slice rpc__watch_encode_revision(int64_t revision) {
 
 grpc_slice rpc__watch_encode_events(const struct kv_event *const *events, size_t count,
                                     bool has_previous) {
-    (void)has_previous; /* the message has no place for them */
+    (void)has_previous; /* WatchResponse has no field for previous values */
     struct rpc__map m;
     phalanx_v1_WatchResponse *response = RPC__MAP_NEW(&m, WatchResponse);
     phalanx_v1_Change **changes = phalanx_v1_WatchResponse_resize_changes(response, count, m.arena);

@@ -10,7 +10,7 @@ extern const struct rpc__api rpc__native_api;
 /* Fills call->request with a cluster setting. Returns what is wrong with the message, or NULL. */
 typedef const char *rpc__setting_decoder(struct rpc_call *call, struct bytes body);
 
-/* The codec in a row. Each method sets one field. */
+/* The codec of an entry in the method table. Each method sets one field. */
 struct rpc__native_codec {
     enum kv_operation operation;
     enum rpc_change_kind change;

@@ -12,7 +12,7 @@ struct search {
     rpc__on_viewer *then;
     struct node_viewer viewer;
     struct node_report report;
-    size_t rule; /* that is asked about; the first has no prefix, and stands for the role root */
+    size_t rule; /* the rule being checked; rule 0 has no prefix, and stands for the root role */
 };
 
 static void on_verdict(void *asker, const struct rpc__answer *answer) {

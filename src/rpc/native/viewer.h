@@ -9,7 +9,7 @@ struct rpc_call;
 /* Responds to the call, or hands it over. `viewer` is borrowed for the call. */
 typedef void rpc__on_viewer(struct rpc_call *call, const struct node_viewer *viewer);
 
-/* Asks the state machine, and then calls `then` or refuses the call. Queue's thread. */
+/* Checks the caller's permissions, then calls `then` or refuses. Runs on the queue's thread. */
 void rpc__viewer_find(struct rpc_call *call, rpc__on_viewer *then);
 
 #endif

@@ -203,7 +203,7 @@ void rpc__map_raft(struct rpc__map *m, phalanx_v1_RaftMessage *message, struct r
     case RAFT_LEASE: MAP_BODY(lease, map_lease); break;
     case RAFT_LEASE_ANSWER: MAP_BODY(lease_answer, map_lease); break;
     case RAFT_LEASE_BACK: MAP_BODY(lease_back, map_lease); break;
-    case RAFT_TIMEOUT_NOW: /* it has no fields, and a decoded message has it already */
+    case RAFT_TIMEOUT_NOW: /* the body has no fields, and already exists when decoding */
         CHECK(RPC__CHANGE(RaftMessage, mutable_timeout_now) != NULL);
         break;
     }
