@@ -8,6 +8,7 @@
 #include "server/settings/etcd/stored_members.h"
 #include "store/defragment.h"
 #include "store/restart.h"
+#include "store/survivor.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -198,6 +199,27 @@ enum status server__read_notes(struct server *s) {
     return STATUS_OK;
 }
 
+/* The first node of a cluster that grew may have settings that name no other node. With its data
+ * set aside, it would serve a new, empty cluster beside the real one. */
+static enum status check_rejoin(struct server *s, struct failure *failure) {
+    struct settings settings = *s->settings;
+    settings_take_stored_members(&settings, false);
+    if (!settings_is_alone(&settings) || settings.joins_existing)
+        return STATUS_OK;
+    struct store_survivor *survivor;
+    enum status status = store_survivor_open(settings.data_dir, true, &survivor);
+    struct store_survivor_info info = *store_survivor_info(survivor);
+    store_survivor_close(survivor);
+    if (status != STATUS_OK || (info.is_log_corrupt && info.configuration.count < 2))
+        status = store_directory_members(s->directory, &info.configuration);
+    if (status != STATUS_OK || info.configuration.count < 2)
+        return STATUS_OK;
+    return FAILURE(
+        failure, STATUS_PRECONDITION,
+        "--rejoin would start an empty cluster, because the settings name no other member: "
+        "set PEERS, SEEDS or --initial-cluster, or use a new data directory");
+}
+
 /* --rejoin sets aside a directory of any version, so the format is checked after it. */
 static enum status prepare_directory(struct server *s) {
     struct failure failure = {0};
@@ -205,9 +227,11 @@ static enum status prepare_directory(struct server *s) {
     if (wish == RECOVERY_FORCE && s->settings->backup_url[0] != '\0')
         log_warn("--force-new-cluster does not read the backup, which may have newer writes; "
                  "`phalanx recover` does");
-    enum status status =
-        recovery_at_start(s->directory, s->settings->is_rejoining ? RECOVERY_REJOIN : wish,
-                          *s->settings->etcd_wal_dir ? s->settings->etcd_wal_dir : NULL, &failure);
+    enum status status = s->settings->is_rejoining ? check_rejoin(s, &failure) : STATUS_OK;
+    if (status == STATUS_OK)
+        status = recovery_at_start(s->directory, s->settings->is_rejoining ? RECOVERY_REJOIN : wish,
+                                   *s->settings->etcd_wal_dir ? s->settings->etcd_wal_dir : NULL,
+                                   &failure);
     if (status == STATUS_OK)
         status = set_aside(s);
     if (status == STATUS_OK)

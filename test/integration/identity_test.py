@@ -5,6 +5,7 @@ import os
 import re
 
 from support import expect, main, test
+from support.cluster import Cluster
 from support.server import with_fault
 from support.story import wait_until
 
@@ -95,6 +96,26 @@ def rejoins_with_a_log_that_is_damaged(story):
     expect_refused(server, status=12)
     server.start("--rejoin")
     expect(key_of(server) is None)
+
+
+@test
+def a_member_that_is_told_of_no_others_refuses_to_rejoin(story):
+    """The first node of a cluster that grew has such settings, as under kubeadm."""
+    cluster = Cluster(story, 3).start()
+    cluster.leader().client().put("key", b"value")
+    cluster.wait_until_all_follow()
+    member = cluster.leader()
+    expect(member.terminate() == 0)
+    alone = story.server(member.data_dir, NODE_ID=member.name)
+    for log_is_corrupt in (False, True):
+        if log_is_corrupt:
+            os.truncate(member.data_dir / "log/data.mdb", 5000)
+        alone.launch("--rejoin")
+        wait_until(lambda: alone.is_serving() or not alone.is_running(), 20, "a start or an end")
+        expect(not alone.is_running() and alone.exit_status() == 2, alone.log())
+        expect("PEERS" in alone.log() and "--initial-cluster" in alone.log(), alone.log())
+        expect(not list(member.data_dir.glob("aside-*")))
+    member.launch("--rejoin").wait_for_log("set aside the contents")
 
 
 @test
