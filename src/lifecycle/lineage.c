@@ -84,12 +84,12 @@ static bool is_replaced(const struct lifecycle_survey *survey, const struct node
 }
 
 /* Whether the cluster was active since `then`. A heartbeat that is corrupt, or under a retired key,
- * counts only if an automatic restore has already chosen the cluster. */
-static bool has_lived(const struct lifecycle_survey *survey, const struct node_activity *then) {
-    const struct node_archived *cluster = lifecycle__archived(survey, then->cluster_id);
+ * counts only if an automatic restore has chosen the cluster since then. */
+static bool has_lived(const struct node_archived *cluster, const struct node_activity *then,
+                      bool is_chosen) {
     return cluster && !lifecycle__is_silent(cluster, then) &&
            (cluster->activity.revision > then->revision || cluster->is_heartbeat_valid ||
-            is_replaced(survey, cluster, 0));
+            is_chosen);
 }
 
 static enum relation relate(const struct lifecycle_survey *survey,
@@ -101,7 +101,8 @@ static enum relation relate(const struct lifecycle_survey *survey,
                                                              : relate_automatic(cluster, from);
     const struct node_archived *source = lifecycle__archived(survey, facts->source_then.cluster_id);
     const struct node_archived *before = lifecycle__archived(survey, facts->predecessor.cluster_id);
-    if (has_lived(survey, &facts->predecessor) || has_lived(survey, &facts->source_then))
+    if (has_lived(before, &facts->predecessor, is_replaced(survey, before, 0)) ||
+        has_lived(source, &facts->source_then, false))
         return facts->has_outlived && !PLANTED(outliving_is_ignored) ? RELATION_NONE
                                                                      : RELATION_BRANCH;
     bool is_next = source && (!before || before == source);

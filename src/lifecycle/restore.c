@@ -16,6 +16,9 @@
 /* Between two replays, after one has failed. */
 #define REPLAY_RETRIES 300
 
+/* Nodes reconnect when they enter a cluster, and may see each other before they see its voters. */
+#define RECONNECT_RETRIES 25
+
 /* ---- The nodes ------------------------------------------------------------------------------- */
 
 static bool is_blank(const struct lifecycle_known *peer) {
@@ -55,6 +58,7 @@ static bool are_all_lost(const struct lifecycle *l) {
  * for entries which nobody has. */
 bool lifecycle__seems_stranded(const struct lifecycle *l) {
     return l->config.restores_backup && l->standing.is_empty && are_all_lost(l) &&
+           l->now_ms >= lifecycle__after(l, l->replica_at_ms, RECONNECT_RETRIES) &&
            lifecycle__count_blank(l, false) > 1 && !PLANTED(empty_member_is_survivor);
 }
 

@@ -34,6 +34,7 @@ struct node {
     const char *problem; /* of the archive */
     struct node_archived archive[3];
     size_t archive_count;
+    bool is_archive_slow; /* a visit ends only when the test repeats it */
     struct node_visit visit;
 
     struct lifecycle *l;
@@ -95,6 +96,8 @@ static inline void empty_directory(void) {
 
 static inline void visit(const struct node_visit *asked) {
     node.visit = *asked;
+    if (node.is_archive_slow)
+        return;
     if (asked->written.rank != 0 || asked->withdrawn.rank != 0)
         node.archive[0].seal = asked->written.rank;
     tell((struct lifecycle_event){.kind = LIFECYCLE_EVENT_VISITED,

@@ -428,6 +428,25 @@ static void the_lineage_chooses_the_source(void **unused) {
     }
 }
 
+static void a_lost_heartbeat_does_not_turn_a_rollback_into_a_drill(void **unused) {
+    (void)unused;
+    given_lost_cluster(true);
+    struct node_archived *source = &node.archive[0], *automatic = source + 1, *manual = source + 2;
+    node.archive_count = 3;
+    *manual = *automatic = *source;
+    automatic->activity.cluster_id = LOST + 1;
+    automatic->facts.source = (struct node_source){LOST, 21, 1};
+    manual->activity.cluster_id = LOST + 2;
+    manual->facts.source = (struct node_source){LOST, 21, 0};
+    manual->facts.source_then = source->activity;
+    manual->facts.predecessor = automatic->activity;
+    source->seal = 1;
+    source->activity.heartbeat = 0;
+    source->is_heartbeat_valid = false;
+    start_all_blank();
+    assert_waits_for("0000000000000006 and 0000000000000007");
+}
+
 static void a_successor_with_a_new_label_does_not_bring_its_source_back(void **unused) {
     (void)unused;
     given_lost_cluster(true);
@@ -574,6 +593,23 @@ static void a_node_that_receives_its_first_snapshot_asks_for_no_operator(void **
     assert_waits_for("phalanx member add a");
 }
 
+static void two_nodes_that_have_just_joined_wait_for_a_sole_voter_to_reconnect(void **unused) {
+    (void)unused;
+    given_lost_cluster(true);
+    node.archive[0].facts.voter_count = 1;
+    node.config.expect = node.config.name_count = 1;
+    node.is_archive_slow = true;
+    join_blank(restored(1, 1, 10));
+    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_DISCONNECTED, .disconnected = 2});
+    meet(3, 0, blank);
+    node.is_archive_slow = false;
+    visit(&node.visit);
+    elapse(20 * RETRY_MS);
+    assert_int_equal(status()->phase, LIFECYCLE_SERVING);
+    elapse(LONG_MS);
+    assert_true(has_done(LIFECYCLE_ACTION_SET_ASIDE));
+}
+
 static void a_node_without_an_entry_waits_for_every_voter_of_the_archive(void **unused) {
     (void)unused;
     given_lost_cluster(true);
@@ -618,6 +654,7 @@ int main(void) {
         TEST(a_backup_without_a_complete_base_means_waiting),
         TEST(the_archive_says_how_many_nodes_must_be_blank),
         TEST(the_lineage_chooses_the_source),
+        TEST(a_lost_heartbeat_does_not_turn_a_rollback_into_a_drill),
         TEST(a_successor_with_a_new_label_does_not_bring_its_source_back),
         TEST(a_source_without_heartbeats_gets_time_to_object),
         TEST(a_seal_is_withdrawn_if_the_source_returns_or_the_restore_ends),
@@ -627,6 +664,7 @@ int main(void) {
         TEST(a_successor_or_a_later_restore_seals_too),
         TEST(a_blank_node_that_joins_a_restored_cluster_asks_for_a_vote),
         TEST(a_node_that_receives_its_first_snapshot_asks_for_no_operator),
+        TEST(two_nodes_that_have_just_joined_wait_for_a_sole_voter_to_reconnect),
         TEST(a_node_without_an_entry_waits_for_every_voter_of_the_archive),
         TEST(a_node_without_an_entry_becomes_blank_once_all_others_are),
     };
