@@ -208,7 +208,7 @@ static void become_leader(struct raft *r) {
     r->status.role = RAFT_LEADER;
     r->status.leader = r->self;
     r->status.is_leader_ready = false;
-    r->elected_ms = r->now_ms;
+    r->elected_ms = r->fit_at_ms = r->now_ms;
     r->short_timeouts = 0;
     r->lease_floor_round = r->round;
     r->transferee = 0;

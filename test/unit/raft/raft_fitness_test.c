@@ -140,6 +140,22 @@ static void leader_that_is_slow_just_before_the_others_stays(void **state) {
     solo_stop(&s);
 }
 
+static void new_leader_that_is_slow_waits_for_a_timeout_too(void **state) {
+    (void)state;
+    struct solo s;
+    const struct raft_fitness fast = {.write_ms = 2};
+    solo_start_as_leader(&s, 3);
+    write_slowly(&s, 70, 6);
+    for (raft_id id = 2; id <= 3; id++) {
+        struct raft_message answer = from_heartbeat_answer(id, 1, 1, SOLO_TIMEOUT_MS);
+        answer.heartbeat_answer.fitness = fast;
+        assert_int_equal(solo_receive(&s, answer), STATUS_OK);
+    }
+    assert_int_equal(target_within(2, &s, (struct raft_fitness[]){fast, fast}, 2), 0);
+    assert_int_not_equal(target(&s, (struct raft_fitness[]){fast, fast}, 2), 0);
+    solo_stop(&s);
+}
+
 static void leader_that_writes_more_at_a_time_stays(void **state) {
     (void)state;
     struct solo s;
@@ -240,6 +256,7 @@ int main(void) {
         cmocka_unit_test(leader_that_writes_far_more_slowly_transfers_leadership),
         cmocka_unit_test(leader_among_equally_slow_ones_stays),
         cmocka_unit_test(leader_that_is_slow_just_before_the_others_stays),
+        cmocka_unit_test(new_leader_that_is_slow_waits_for_a_timeout_too),
         cmocka_unit_test(leader_that_writes_more_at_a_time_stays),
         cmocka_unit_test(one_slow_write_is_chance),
         cmocka_unit_test(leader_whose_write_hangs_transfers_leadership_within_a_timeout),
