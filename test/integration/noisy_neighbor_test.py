@@ -185,5 +185,19 @@ def connections_are_limited_by_their_memory_and_the_limit_is_reported(story):
     wait_until(lambda: server.metric("phalanx_connections_open") < 10, 20, "that their memory is free")
 
 
+@test
+def a_call_that_seems_expired_on_arrival_is_left_to_the_clients_clock(story):
+    """While gRPC sends others' large responses, its cached time lags, and so do the deadlines of new calls."""
+    host, port = story.server().start().address.split(":")
+    message = etcd_kv.PutRequest(key=b"k").SerializeToString()
+    with socket.create_connection((host, int(port)), timeout=patient(30)) as connection:
+        connection.sendall(HELLO + begin_call(1, "/etcdserverpb.KV/Put", "grpc-timeout", "1m"))
+        time.sleep(0.5)
+        began = time.monotonic()
+        connection.sendall(frame(DATA, END_STREAM, 1, len(message).to_bytes(5, "big") + message))
+        expect(read_to_the_trailers(connection) == 0)
+        expect(time.monotonic() - began >= 0.2, "the timeout came at once")
+
+
 if __name__ == "__main__":
     main()

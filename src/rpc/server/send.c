@@ -153,7 +153,8 @@ static bool is_direct(const struct rpc_call *call) {
 }
 
 /* Programs for etcd expect the error of their own clock at their deadline, such as Go's
- * context.DeadlineExceeded. This node and the leader have each kept a part of that time. */
+ * context.DeadlineExceeded. This node and the leader have each kept a part of that time.
+ * `deadline` can be early: gRPC adds the timeout to a cached time, which lags while it is busy. */
 static bool delay_timeout(struct rpc_call *call) {
     const struct rpc__answer *answer = &call->answer;
     const char *text = answer->detail != NULL ? rpc__api(call)->delayed_timeout : NULL;
@@ -162,12 +163,11 @@ static bool delay_timeout(struct rpc_call *call) {
     bool tells_outcome = answer->is_not_applied && rpc__call_wait_ms(call) > 0;
     if (tells_outcome || atomic_load(&call->queue->server->is_draining))
         return false;
-    int64_t left_ms = rpc__ms_until(call->deadline);
-    if (left_ms > 3 * RPC__RETURN_MS_MAX || left_ms <= -RPC__RETURN_MS_MAX)
+    if (rpc__ms_until(call->deadline) > 3 * RPC__RETURN_MS_MAX)
         return false;
     call->delay.run = on_delay_over;
     LIST_INSERT_HEAD(&call->queue->delayed, call, place);
-    rpc__timer_set(call->queue, &call->delay, (uint64_t)(left_ms + RPC__RETURN_MS_MAX));
+    rpc__timer_set(call->queue, &call->delay, (uint64_t)4 * RPC__RETURN_MS_MAX);
     return true;
 }
 
