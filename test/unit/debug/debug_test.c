@@ -422,8 +422,11 @@ static void fits_its_page_with_the_largest_values(void **state) {
     static struct debug_notes notes;
     fill_note(&notes, debug__print_past_load);
     fill_finding(&notes, &view.report.findings.list[0]);
-    memset(&view.status.is_ready, 1, sizeof view.status.is_ready);
-    memset(&view.status.disk_is_full, 1, sizeof view.status.disk_is_full);
+    struct node_status *s = &view.status; /* 0xff is no valid bool */
+    s->is_ready = s->disk_is_full = s->is_etcd_learner = s->is_transfer_term = true;
+    s->is_catching_up = s->is_new = s->cannot_vote_yet = s->is_cluster_full = true;
+    s->has_space_alarm = s->has_corrupt_alarm = true;
+    s->lineage.is_sealed = s->lineage.is_unchecked = true;
     print(debug__print_status);
     print(debug__print_metrics);
     print(debug__print_index);

@@ -213,7 +213,7 @@ static void a_lease_with_foreign_keys_cannot_be_ended_or_joined(void **state) {
 
 /* Reads of the state for a transaction by ann that attaches this many keys to a lease with 100. */
 static uint64_t reads_to_attach(struct applier *r, size_t count) {
-    static char keys[8][8];
+    static char keys[8][32];
     struct kv_op ops[8];
     for (size_t i = 0; i < count; i++) {
         snprintf(keys[i], sizeof keys[i], "box/%zu", i);
@@ -234,7 +234,7 @@ static void given_a_lease_with_100_keys(struct applier *r) {
                                      .ttl_s = 60};
     assert_string_equal(say(applier_write(r, &grant)), OK);
     for (int i = 100; i < 200; i++) {
-        char key[8];
+        char key[16];
         snprintf(key, sizeof key, "box/%d", i);
         struct kv_op ops[] = {a_put(key, "")};
         ops[0].put.lease = 7;

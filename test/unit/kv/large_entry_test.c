@@ -105,7 +105,7 @@ static void a_revocation_shows_only_when_it_is_complete(void **state) {
 /* Of every six keys, three are long and share a record. One in five has no lease. */
 static uint64_t hash_after_mixed_revocation(size_t step_work, bool is_flushed) {
     struct applier *r = applier_new();
-    char key[KEY_BYTES_MAX + 8];
+    char key[KEY_BYTES_MAX + 16];
     applier_grant(r, LEASE, 60);
     for (int i = 0; i < KEYS; i++) {
         int width = i % 6 < 3 ? 1 : (int)KEY_BYTES_MAX;

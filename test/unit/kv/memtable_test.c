@@ -425,7 +425,7 @@ static void keeps_many_keys_in_order_that_begin_alike(void **state) {
 }
 
 static void a_place_stays_valid_when_nodes_are_added(void **state) {
-    char key[8];
+    char key[16];
     put(*state, "k500", "r");
     put(*state, "k900", "r");
     struct kv_memtable_place place = kv__memtable_seek(*state, bytes_of_text("k500"));

@@ -272,7 +272,7 @@ static void a_value_to_keep_may_be_deleted_before(void **state) {
 static void ranges_over_too_many_keys_are_refused(void **state) {
     struct applier *r = *state;
     struct kv_op ops[121];
-    char key[8];
+    char key[16];
     for (int i = 0; i < 3000; i++) {
         (void)snprintf(key, sizeof key, "k%d", i);
         applier_put(r, key, "");

@@ -328,6 +328,7 @@ static void a_restart_finishes_an_entry_that_was_flushed_in_part(void **state) {
     assert_true(memory_base_is_partial(w->base));
     world_boot(w);
     assert_int_equal(meta_of(w)->key_count, KEYS);
+    world_power_off(w);
     world_lead(w);
     world_settle(w);
     assert_int_equal(meta_of(w)->key_count, 0);

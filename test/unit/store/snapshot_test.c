@@ -193,7 +193,7 @@ static enum status collect_and_flush(void *context, struct bytes chunk) {
 }
 
 static void delete_large(struct state_fixture *f) {
-    char key[16];
+    char key[24];
     for (int i = 0; i < 10; i++) {
         (void)snprintf(key, sizeof key, "large-%d", i);
         state_delete(f, key);
@@ -217,7 +217,7 @@ static enum status delete_meanwhile(void *context, struct bytes chunk) {
 /* On a disk of its own, which is full. False: there is none. */
 static bool open_full(struct state_fixture *f, void **state) {
     static uint8_t large[300000];
-    char key[16];
+    char key[24];
     if (!temporary_mount(*state, 8 * MIB))
         return false;
     state_open(f, *state);
