@@ -4,7 +4,9 @@
 #include "rpc/codec/codec.h"
 #include "rpc/codec/codec_pipeline.h"
 #include "rpc/etcd/codec_auth.h"
+#include "rpc/etcd/codec_queue.h"
 #include "rpc/etcd/codec_watch.h"
+#include "rpc/etcd/range_wire.h"
 #include "rpc/native/codec_watch.h"
 
 static void read_etcd(const struct rpc__method *method, struct bytes body) {
@@ -22,6 +24,19 @@ static void read_etcd(const struct rpc__method *method, struct bytes body) {
     else
         CHECK(error.detail != NULL);
     free(memory);
+}
+
+static void read_etcd_others(const struct rpc__method *method, struct bytes body) {
+    struct rpc__candidate candidate;
+    struct rpc__etcd_page page;
+    if (rpc__etcd_is(method, RPC__ETCD_MEMBER_ADD) ||
+        rpc__etcd_is(method, RPC__ETCD_MEMBER_UPDATE) ||
+        rpc__etcd_is(method, RPC__ETCD_MEMBER_REMOVE))
+        (void)rpc__etcd_decode_change(method, body, &(struct rpc_change){0});
+    if (rpc__etcd_decode_candidate(method, body, &candidate))
+        CHECK(candidate.name.len + candidate.value.len <= body.len);
+    if (rpc__etcd_page_parse(body, &page))
+        CHECK(page.items.len <= body.len);
 }
 
 static void read_native(enum kv_operation operation, struct bytes body) {
@@ -50,7 +65,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     if (len == 0)
         return 0;
     const struct bytes body = bytes_of(data + 1, len - 1);
-    read_etcd(&rpc__etcd_service.methods[data[0] % rpc__etcd_service.method_count], body);
+    const struct rpc__method *method =
+        &rpc__etcd_service.methods[data[0] % rpc__etcd_service.method_count];
+    read_etcd(method, body);
+    read_etcd_others(method, body);
     for (size_t i = 0; i < sizeof operations / sizeof operations[0]; i++)
         read_native(operations[i], body);
     read_streams(body);
