@@ -94,8 +94,11 @@ board: ## regenerate the Grafana dashboard, deploy/grafana.json
 workflows: ## check the GitHub workflows with actionlint; needs micromamba
 	"$$(test/foreign/tools.sh conda actionlint)/actionlint" .github/workflows/*.yml
 
+# The release build takes some libraries from Debian, so it runs on the image's base.
+RELEASE_BASE = $(if $(filter archive dist% release%,$(GOALS)),--build-arg $(shell sed -n 's/^ARG BASE/BASE/p' Dockerfile))
+
 in-container: ## run GOALS= in the pinned Debian container of the workflows; needs Docker
-	docker build --tag phalanx-ci - <.ci/Dockerfile
+	docker build --tag phalanx-ci $(RELEASE_BASE) - <.ci/Dockerfile
 	docker run --rm --init $(DOCKER_OPTIONS) --env CI --volume /tmp --volume '$(CURDIR):/src' \
 	  phalanx-ci make $(GOALS)
 
@@ -204,6 +207,11 @@ upgrade: build ## test a rolling upgrade from the previous versions under load
 etcd-e2e: programs ## run etcd's black-box suites on phalanx-etcd; CONTROL=1 runs them on etcd
 	scripts/setup.sh test
 	test/foreign/etcd/e2e/run.py $(if $(CONTROL),--etcd)
+
+etcd-examples: programs ## run the manual's examples with those that need etcd and etcdctl; needs Go
+	scripts/setup.sh test
+	etcd=$$(test/foreign/tools.sh etcd) && export PATH=$$etcd:$$PATH && \
+	  /usr/bin/python3 -B test/integration/docs_test.py && /usr/bin/python3 -B test/integration/stored_data_test.py
 
 etcd-tests: programs ## run etcd's own integration tests on Phalanx nodes; needs Go
 	scripts/setup.sh test
@@ -314,6 +322,9 @@ dist-test: build dist ## test the archive and its package in empty and bare Debi
 	scripts/setup.sh suite
 	scripts/setup.sh debootstrap
 	test/dist/run.sh
+
+release-tag: ## check that the tag agrees with the version and the changelog; for the release workflow
+	scripts/release.sh tag
 
 release-files: dist ## collect this architecture's archives, package and SBOM in build/release
 	scripts/release.sh files

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The steps of a release, which .github/workflows/release.yml runs for a tag.
 #
+#   release.sh tag       check that GITHUB_REF_NAME agrees with the version and the changelog
 #   release.sh files     copy what `make dist` built to build/release, with the SBOM and checksums
 #   release.sh image     build and push this architecture's image
 #   release.sh publish   join both images under one tag, push the chart, and create the GitHub
@@ -41,13 +42,17 @@ collect_files() {
     write_checksums
 }
 
+check_tag() {
+    [ "${GITHUB_REF_NAME:?}" = "v$version" ] ||
+        fail "the tag is $GITHUB_REF_NAME, but CMakeLists.txt has version $version"
+    grep -qxF "## $version" CHANGELOG.md || fail "CHANGELOG.md needs the heading '## $version'"
+}
+
 # Sets `image`. Nothing is pushed for a tag that disagrees with the sources.
 log_in() {
     : "${GITHUB_REPOSITORY:?}" "${GITHUB_REF_NAME:?}" "${GITHUB_SHA:?}" "${GITHUB_SERVER_URL:?}" \
         "${GITHUB_ACTOR:?}" "${GH_TOKEN:?}"
-    [ "$GITHUB_REF_NAME" = "v$version" ] ||
-        fail "the tag is $GITHUB_REF_NAME, but CMakeLists.txt has version $version"
-    grep -qxF "## $version" CHANGELOG.md || fail "CHANGELOG.md needs the heading '## $version'"
+    check_tag
     image=$registry/${GITHUB_REPOSITORY,,} # image names are in lower case
     docker login "$registry" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
 }
@@ -86,13 +91,15 @@ publish() {
         "$image:$version-"{amd64,arm64}
     helm push "$files/phalanx-$version.tgz" "oci://$image/charts" # it uses Docker's login
     awk -v heading="## $version" '/^## / { is_in = $0 == heading; next } is_in' CHANGELOG.md |
+        sed -E "s,\]\(([^):#]+[)#]),]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/v$version/\1,g" |
         gh release create "v$version" --repo "$GITHUB_REPOSITORY" --verify-tag \
             --title "Phalanx $version" --notes-file - $files/*
 }
 
 case "${1:-}" in
+    tag) check_tag ;;
     files) collect_files ;;
     image) log_in; push_image ;;
     publish) log_in; publish ;;
-    *) fail "usage: scripts/release.sh files|image|publish" ;;
+    *) fail "usage: scripts/release.sh tag|files|image|publish" ;;
 esac

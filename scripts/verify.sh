@@ -35,6 +35,7 @@ check workflows make workflows
 check upgrade make upgrade
 check arm64 make arm64 TESTS='/(record|command|memtable|lmdb_sums|etcd_file|rpc_codec)'
 check installers make installers
+check examples make etcd-examples
 check backup-s3 make backup-s3
 check etcd-e2e make etcd-e2e
 check robustness make robustness

@@ -1,9 +1,11 @@
 # A tag vX.Y.Z builds, tests and publishes that version. scripts/release.sh lists the results.
+# A manual run is a rehearsal: it builds and tests the files, and publishes nothing.
 name: release
 
 on:
   push:
     tags: ["v[0-9]+.[0-9]+.[0-9]+"]
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -11,6 +13,7 @@ permissions:
 jobs:
   files:
     strategy:
+      fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
@@ -19,6 +22,8 @@ jobs:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
+      - if: github.event_name == 'push'
+        run: make release-tag
       - run: make in-container GOALS='dist-test release-files' DOCKER_OPTIONS=--privileged
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
@@ -28,6 +33,7 @@ jobs:
 
   image:
     needs: files
+    if: github.event_name == 'push'
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]

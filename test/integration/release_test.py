@@ -8,7 +8,7 @@ import subprocess
 from support import expect, main, test
 from support.story import ROOT
 
-CHANGELOG = "# Changelog\n\n## 9.8.7\n\n- new\n\n## 9.8.6\n\n- old\n"
+CHANGELOG = "# Changelog\n\n## 9.8.7\n\n- [new](docs/a.md#b)\n\n## 9.8.6\n\n- old\n"
 STAND_IN = """#!/bin/sh
 echo "${0##*/} $*" >>calls
 case "${0##*/} $1" in
@@ -53,7 +53,7 @@ def a_tag_is_published_under_the_name_of_the_repository(story):
     checkout = Checkout(story)
     for architecture in ("amd64", "arm64"):
         checkout.add_files(architecture)
-    for step in ("image", "publish"):
+    for step in ("tag", "image", "publish"):
         done = checkout.release(step)
         expect(done.returncode == 0, done)
     calls = checkout.read("calls")
@@ -62,7 +62,8 @@ def a_tag_is_published_under_the_name_of_the_repository(story):
         expect(call in calls, call, "is not in", calls)
     expect("secret" not in calls, "the token is in a command line")
     expect(f"\n  repository: {IMAGE}\n" in checkout.read("build/chart/values.yaml"))
-    expect(checkout.read("notes").strip() == "- new", checkout.read("notes"))
+    notes = checkout.read("notes").strip()
+    expect(notes == "- [new](https://forge.invalid/Some-Owner/Fork/blob/v9.8.7/docs/a.md#b)", notes)
     checked = subprocess.check_output(["sha256sum", "--check", "SHA256SUMS"], cwd=checkout.root / "build/release")
     expect(checked.count(b": OK") == 9, checked)
 
@@ -78,7 +79,8 @@ def an_incomplete_release_publishes_nothing(story):
     expect_refusal(checkout.release("image", tag="v9.8.8"), "CMakeLists.txt has version 9.8.7")
     expect_refusal(checkout.release("publish"), "linux-arm64.tar.gz is missing")
     (checkout.root / "CHANGELOG.md").write_text(CHANGELOG.replace("9.8.7", "9.8.7, not yet released"))
-    expect_refusal(checkout.release("image"), "CHANGELOG.md needs the heading")
+    for step in ("tag", "image"):
+        expect_refusal(checkout.release(step), "CHANGELOG.md needs the heading")
 
 
 if __name__ == "__main__":
