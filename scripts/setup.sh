@@ -132,7 +132,8 @@ case "${1:-all}" in
     test) wanted=("${test_packages[@]}") ;;
     lint) wanted=("${lint_packages[@]}") ;;
     suite)
-        wanted=("${test_packages[@]}" "${lint_packages[@]}" "${browser_packages[@]}" spin dpkg-dev)
+        wanted=("${test_packages[@]}" "${lint_packages[@]}" "${browser_packages[@]}" spin dpkg-dev
+            fish man-db zsh)
         command -v go >/dev/null || wanted+=(golang-go)
         command -v npm >/dev/null || wanted+=(npm)
         ;;

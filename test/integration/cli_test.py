@@ -4,7 +4,6 @@ import base64
 import json
 import os
 import pty
-import shutil
 import signal
 import socket
 import subprocess
@@ -16,7 +15,7 @@ from support.cluster import Port
 from support.proto import kv
 from support.shell import (ERROR, NOT_FOUND, OK, PRECONDITION, UNAVAILABLE, UNKNOWN, USAGE, Shell,
                            run)
-from support.story import CLI, is_soon, slowness, wait_until
+from support.story import CLI, is_soon, require, slowness, wait_until
 
 COMMANDS = ("put", "get", "delete", "scan", "watch", "history", "txn", "lock", "elect", "lease grant",
             "lease revoke", "lease keep-alive", "lease list", "lease show", "compact", "export",
@@ -427,11 +426,8 @@ def completion_scripts_parse_in_their_shells(story):
     for shell in ("bash", "zsh", "fish"):
         script = subprocess.run([CLI, "completion", shell], capture_output=True, check=True).stdout
         expect(b"snapshot" in script and b"prev-revision" in script, shell)
-        if shutil.which(shell):
-            done = subprocess.run([shell, "-n"], input=script, capture_output=True, check=False)
-            expect(done.returncode == 0, shell, done.stderr)
-        else:
-            story.say("not parsed, as there is no", shell)
+        done = subprocess.run([require(shell), "-n"], input=script, capture_output=True, check=False)
+        expect(done.returncode == 0, shell, done.stderr)
 
 
 # ---- Snapshots ----------------------------------------------------------------------------------

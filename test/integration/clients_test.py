@@ -13,9 +13,9 @@ from support.cluster import STEADY
 from support.pages import PYTHON, Session
 from support.secure_cluster import run_examples
 from support.server import DIE_WITH_THE_TEST
-from support.story import ROOT, require, require_module
+from support.story import ROOT, missing, require, require_module
 
-FETCH_SECONDS = 60
+FETCH_SECONDS = 300
 BINARY = bytes(range(256))
 
 
@@ -26,10 +26,10 @@ def fetched(story, name, command, **options):
         done = subprocess.run(command, capture_output=True, text=True, timeout=FETCH_SECONDS,
                               check=False, **options)
     except subprocess.TimeoutExpired:
-        raise Skip(f"{name} did not arrive within {FETCH_SECONDS} s") from None
+        raise missing(f"{name} did not arrive within {FETCH_SECONDS} s") from None
     if done.returncode != 0:
         story.say(done.stderr[-1000:])
-        raise Skip(f"{name} cannot be fetched")
+        raise missing(f"{name} cannot be fetched")
 
 
 def grpcurl(story):

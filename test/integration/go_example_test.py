@@ -9,7 +9,7 @@ import time
 
 from support import expect, main, test
 from support.secure_cluster import without_first_node
-from support.story import ROOT, Skip, require
+from support.story import ROOT, Skip, missing, require
 
 EXAMPLE = ROOT / "docs/examples/go"
 END = time.monotonic() + 200  # a first build compiles gRPC
@@ -44,7 +44,7 @@ def the_go_example_builds_and_talks_to_a_server(story):
     for words in (["go", "mod", "download"], *recipe()):
         done = attempt(story, folder, *words)
         if done.returncode != 0 and words[0] == "go":
-            raise Skip(f"modules of Go cannot be had: {done.stderr[-300:]}")
+            raise missing(f"modules of Go cannot be had: {done.stderr[-300:]}")
         expect(done.returncode == 0, words, done.stderr)
     server = story.server().start()
     done = attempt(story, folder, "go", "run", ".", f"127.0.0.1:1,{server.address}")

@@ -91,11 +91,10 @@ def manual_pages_tell_every_command_and_setting(story):
     expect(len(flags) > 100, flags)
     for flag in flags:
         expect(re.search(rf"^\.B .*{flag}\b", page, re.MULTILINE), flag)
-    if shutil.which("man"):
-        for name in PAGES:
-            done = subprocess.run(["man", "--warnings", "-l", BUILD / "manual" / name], text=True,
-                                  capture_output=True, env={**os.environ, "MANWIDTH": "120"})
-            expect(done.returncode == 0 and done.stderr == "", name, done.stderr)
+    for name in PAGES:
+        done = subprocess.run([require("man"), "--warnings", "-l", BUILD / "manual" / name], text=True,
+                              capture_output=True, env={**os.environ, "MANWIDTH": "120"})
+        expect(done.returncode == 0 and done.stderr == "", name, done.stderr)
 
 
 @test

@@ -49,9 +49,13 @@ def require_module(name):
     return importlib.util.find_spec(name) or _lack(f"Python module {name}")
 
 
+def missing(problem):
+    """The exception for a package that is not installed or cannot be fetched."""
+    return FileNotFoundError(problem) if IS_CI else Skip(problem)
+
+
 def _lack(what):
-    problem = f"there is no {what}; scripts/setup.sh suite installs it"
-    raise FileNotFoundError(problem) if IS_CI else Skip(problem)
+    raise missing(f"there is no {what}; scripts/setup.sh suite installs it")
 
 
 def expect(condition, *told):
