@@ -7,7 +7,7 @@
  *     404  there is no such member
  *
  * For a voter, only reports that peers sent after the request arrived count, because a rolling
- * restart asks right after it has restarted one of them. Waiting for them takes up to 2 s. */
+ * restart asks right after it has restarted one of them. Waiting for them takes at most 3.5 s. */
 #ifndef PHALANX_DEBUG_OK_TO_STOP_H
 #define PHALANX_DEBUG_OK_TO_STOP_H
 
