@@ -45,8 +45,9 @@ void etcd_raft_begin(struct world *w, size_t voter_count);
 /* One election, append or replication, at random. */
 void etcd_raft_step(struct world *w);
 void etcd_raft_kill(struct etcd_node *node);
-/* Whether the machines in `alive` could elect a leader. */
-bool etcd_raft_can_elect(const struct etcd *etcd, unsigned alive);
+/* Whether the machines in `alive` could elect a leader, and are a majority of the committed voters.
+ * A minority can win an election under an older configuration, but cannot keep committing. */
+bool etcd_raft_has_quorum(const struct etcd *etcd, unsigned alive);
 /* Whether `log` has the entry that `other` has at `index`. */
 bool etcd_log_has(const struct etcd_log *log, const struct etcd_log *other, raft_index index);
 

@@ -134,7 +134,7 @@ void etcd_end(struct world *w) {
         converted |= (unsigned)(!w->machines[i].is_lost && w->etcd->nodes[i].converted_digest) << i;
     }
     w->is_careless = w->etcd->has_split;
-    w->needs_operator = !etcd_raft_can_elect(w->etcd, converted);
+    w->needs_operator = !etcd_raft_has_quorum(w->etcd, converted);
     for (size_t i = 0; i < ETCD_MACHINES; i++) /* or one that has promised is down for good */
         w->needs_operator |= w->machines[i].is_lost && w->etcd->nodes[i].converted_digest != 0;
 }

@@ -48,7 +48,9 @@ static unsigned votes_for(const struct etcd *etcd, size_t candidate, unsigned re
     return (votes >> candidate & 1) && is_majority(votes, voters) ? votes : 0;
 }
 
-bool etcd_raft_can_elect(const struct etcd *etcd, unsigned alive) {
+bool etcd_raft_has_quorum(const struct etcd *etcd, unsigned alive) {
+    if (!is_majority(alive, etcd->committed.entries[etcd->committed.last].voters))
+        return false;
     for (size_t i = 0; i < ETCD_MACHINES; i++)
         if (votes_for(etcd, i, alive) != 0)
             return true;
