@@ -21,7 +21,7 @@ static void encode_entry(struct wire_writer *w, const struct kv_entry *entry) {
 static enum status decode_entry(struct wire_reader r, struct kv_entry *ret_entry) {
     struct kv_entry entry = {.place.revision = (int64_t)wire_get_varint(&r)};
     entry.place.sub = (uint32_t)wire_get_varint(&r);
-    entry.create_revision = entry.place.revision - (int64_t)wire_get_varint(&r);
+    entry.create_revision = (int64_t)((uint64_t)entry.place.revision - wire_get_varint(&r));
     entry.version = (int64_t)wire_get_varint(&r);
     entry.lease = (int64_t)wire_get_varint(&r);
     entry.value_bytes = wire_get_varint(&r);
@@ -40,7 +40,7 @@ static enum status decode_entry(struct wire_reader r, struct kv_entry *ret_entry
 static struct kv_place next_place(struct wire_reader *path, int64_t from) {
     if (path->len == 0)
         return (struct kv_place){0};
-    struct kv_place place = {.revision = from - (int64_t)wire_get_varint(path)};
+    struct kv_place place = {.revision = (int64_t)((uint64_t)from - wire_get_varint(path))};
     place.sub = (uint32_t)wire_get_varint(path);
     return place;
 }

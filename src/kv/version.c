@@ -40,7 +40,7 @@ static void put_back(struct wire_writer *w, int64_t from, struct kv_place to) {
 }
 
 static struct kv_place get_back(struct wire_reader *r, int64_t from) {
-    struct kv_place place = {.revision = from - (int64_t)wire_get_varint(r)};
+    struct kv_place place = {.revision = (int64_t)((uint64_t)from - wire_get_varint(r))};
     place.sub = (uint32_t)wire_get_varint(r);
     return place;
 }
@@ -107,7 +107,7 @@ enum status kv__version_decode(struct bytes key, struct bytes record,
     uint8_t flags = wire_get_u8(&r);
     version.is_tombstone = flags & FLAG_TOMBSTONE;
     if (!version.is_tombstone) {
-        version.create_revision = revision - (int64_t)wire_get_varint(&r);
+        version.create_revision = (int64_t)((uint64_t)revision - wire_get_varint(&r));
         version.version = (int64_t)wire_get_varint(&r);
         version.lease = (int64_t)wire_get_varint(&r);
     }
