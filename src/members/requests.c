@@ -34,7 +34,7 @@ struct asked_change {
  * former self, which may still be a member. */
 enum sought {
     SOUGHT_NEWCOMER, /* a connected node that is no member yet */
-    SOUGHT_ELECT,    /* the node that is to vote: a learner first */
+    SOUGHT_ELECT,    /* the node that is to vote: a learner first; of several, the connected one */
     SOUGHT_MEMBER,
 };
 
@@ -67,7 +67,7 @@ static raft_id resolve(struct members *m, const struct rpc_member_name *name, en
         count = count_called(m, name->name, true, &id);
     if (sought != SOUGHT_NEWCOMER && count == 0)
         count = count_called(m, name->name, false, &id);
-    if (count == 0)
+    if (count == 0 || (count > 1 && sought == SOUGHT_ELECT))
         return peers_find(m->config.peers, name->name);
     return count == 1 ? id : 0;
 }

@@ -190,6 +190,30 @@ def replace(cluster, node):
 
 
 @test
+def a_learner_that_lost_its_data_is_promoted_by_name(story):
+    """Two learners have that name then, and the promotion removes the lost one."""
+    cluster = story.cluster(3, **STEADY).start()
+    leader = cluster.leader()
+    node = cluster.others(leader)[0]
+    membership.remove(node, cluster.leader)
+
+    def succeeds(change):
+        try:
+            return order(leader, change, node.name) is not None
+        except CallFailed:
+            return False
+    for _ in range(2):
+        node.kill()
+        node.wipe()
+        node.launch().wait_for_log("joining a cluster", 20)
+        wait_until(lambda: succeeds("Add"), 20, "that it is a learner")
+    wait_until(lambda: succeeds("Promote"), 20, "that it is promoted")
+    listed = leader.client().call("phalanx.v1.ClusterService/ListMembers",
+                                  messages.ListMembersRequest(), messages.ListMembersResponse)
+    expect(len(listed.members) == 3 and voters(leader) == ["a", "b", "c"], listed)
+
+
+@test
 def a_new_member_follows_a_leader_that_the_start_of_the_log_does_not_name(story):
     """The log takes several messages, and the first of them names only the founders."""
     cluster = story.cluster(3, **STEADY).start()
