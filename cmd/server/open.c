@@ -45,12 +45,14 @@ static enum status open_directory(struct server *s) {
     return status;
 }
 
-static enum status set_aside(struct server *s) {
+static enum status set_aside(struct server *s, bool must_join) {
     char name[STORE_ASIDE_NAME_BYTES] = "";
     if (!s->settings->is_rejoining)
         return STATUS_OK;
-    enum status status = store_directory_set_aside(s->directory, name);
-    if (status == STATUS_OK) /* the operator's word: it is as blank as an empty directory */
+    enum status status = must_join ? store_directory_mark_given_up(s->directory) : STATUS_OK;
+    if (status == STATUS_OK)
+        status = store_directory_set_aside(s->directory, name);
+    if (status == STATUS_OK && !must_join) /* from now on it is like an empty directory */
         status = store_directory_regain(s->directory);
     if (!open_failed(s, "cannot set aside the contents of the data directory", status) && *name)
         log_warn("set aside the contents of the data directory: start without --rejoin from now on",
@@ -199,20 +201,24 @@ enum status server__read_notes(struct server *s) {
     return STATUS_OK;
 }
 
-/* The first node of a cluster that grew may have settings that name no other node. With its data
- * set aside, it would serve a new, empty cluster beside the real one. */
-static enum status check_rejoin(struct server *s, struct failure *failure) {
-    struct settings settings = *s->settings;
-    settings_take_stored_members(&settings, false);
-    if (!settings_is_alone(&settings) || settings.joins_existing)
-        return STATUS_OK;
+static bool has_other_members(struct server *s) {
     struct store_survivor *survivor;
-    enum status status = store_survivor_open(settings.data_dir, true, &survivor);
+    enum status status = store_survivor_open(s->settings->data_dir, true, &survivor);
     struct store_survivor_info info = *store_survivor_info(survivor);
     store_survivor_close(survivor);
     if (status != STATUS_OK || (info.is_log_corrupt && info.configuration.count < 2))
         status = store_directory_members(s->directory, &info.configuration);
-    if (status != STATUS_OK || info.configuration.count < 2)
+    return status == STATUS_OK && info.configuration.count > 1;
+}
+
+/* The first node of a cluster that grew may still have settings to bootstrap alone. With its data
+ * set aside, it would serve a new, empty cluster beside the real one. */
+static enum status check_rejoin(struct server *s, bool *ret_must_join, struct failure *failure) {
+    struct settings settings = *s->settings;
+    settings_take_stored_members(&settings, false);
+    *ret_must_join = settings_has_gossip(&settings) && settings.bootstrap_expect == 1 &&
+                     (store_directory_is_given_up(s->directory) || has_other_members(s));
+    if (!settings_is_alone(&settings) || !has_other_members(s))
         return STATUS_OK;
     return FAILURE(
         failure, STATUS_PRECONDITION,
@@ -227,13 +233,15 @@ static enum status prepare_directory(struct server *s) {
     if (wish == RECOVERY_FORCE && s->settings->backup_url[0] != '\0')
         log_warn("--force-new-cluster does not read the backup, which may have newer writes; "
                  "`phalanx recover` does");
-    enum status status = s->settings->is_rejoining ? check_rejoin(s, &failure) : STATUS_OK;
+    bool must_join = false;
+    enum status status =
+        s->settings->is_rejoining ? check_rejoin(s, &must_join, &failure) : STATUS_OK;
     if (status == STATUS_OK)
         status = recovery_at_start(s->directory, s->settings->is_rejoining ? RECOVERY_REJOIN : wish,
                                    *s->settings->etcd_wal_dir ? s->settings->etcd_wal_dir : NULL,
                                    &failure);
     if (status == STATUS_OK)
-        status = set_aside(s);
+        status = set_aside(s, must_join);
     if (status == STATUS_OK)
         status = recovery_check_format(s->directory, &failure);
     if (status == STATUS_PRECONDITION)

@@ -25,9 +25,9 @@ static const char *fixed_reason(const struct lifecycle *l) {
     }
     if (!l->joins_only || l->verdict.obstacle != LIFECYCLE_OBSTACLE_NONE)
         return NULL;
-    return l->config.joins_existing ? "waiting for a member of the existing cluster"
-                                    : "its log was corrupt or its restore superseded: it waits for "
-                                      "its cluster to add it as a new node";
+    return l->config.joins_existing
+               ? "waiting for a member of the existing cluster"
+               : "its data was set aside: it waits for its cluster to add it as a new node";
 }
 
 /* The autopilot adds a node within this time, if it ever does. */

@@ -33,6 +33,10 @@ static bool has(const struct store_directory *directory, const char *name) {
     return store__directory_join(directory, name, path) == STATUS_OK && store__path_exists(path);
 }
 
+enum status store_directory_mark_given_up(struct store_directory *directory) {
+    return put_mark(directory, MARK);
+}
+
 bool store_directory_is_given_up(const struct store_directory *directory) {
     return has(directory, MARK);
 }
@@ -91,7 +95,7 @@ enum status store_directory_give_up(struct store_directory *directory,
                                     char ret_name[STORE_ASIDE_NAME_BYTES]) {
     char name[STORE_ASIDE_NAME_BYTES + sizeof "/" MARK];
     bool was_in_sync = !store_directory_is_given_up(directory);
-    enum status status = put_mark(directory, MARK);
+    enum status status = store_directory_mark_given_up(directory);
     if (status == STATUS_OK)
         status = store_directory_set_aside(directory, ret_name);
     if (status != STATUS_OK || *ret_name == '\0')

@@ -60,6 +60,8 @@ MUST_USE enum status store_directory_set_aside(struct store_directory *directory
  * and store_directory_is_given_up() is true. */
 MUST_USE enum status store_directory_give_up(struct store_directory *directory,
                                              char ret_name[STORE_ASIDE_NAME_BYTES]);
+/* Only the first step of that: the mark. */
+MUST_USE enum status store_directory_mark_given_up(struct store_directory *directory);
 bool store_directory_is_given_up(const struct store_directory *directory);
 /* Remove the mark, because the new node is in sync: it has applied the entry that admitted it. */
 MUST_USE enum status store_directory_regain(struct store_directory *directory);

@@ -143,5 +143,30 @@ def a_cloned_cluster_stops_when_gossip_finds_the_original(story):
     expect_serving(nodes, b"after a restart")
 
 
+@test
+def a_member_that_could_bootstrap_alone_waits_for_its_cluster_after_a_rejoin(story):
+    """The first node of a cluster that grew by gossip may still have BOOTSTRAP_EXPECT=1."""
+    ports = [free_udp_port() for _ in range(3)]
+    seeds = ",".join(f"127.0.0.1:{port}" for port in ports)
+    nodes = [
+        story.server(NODE_ID=f"n{port}", CLUSTER=f"grown-{ports[0]}", SEEDS=seeds, BIND_ADDR="127.0.0.1",
+                     BIND_PORT=port, BOOTSTRAP_EXPECT=3, **TIMINGS).launch() for port in ports]
+    first = nodes[0]
+    for node in nodes:
+        node.wait_until_ready(60)
+    first.client().put("key", b"value")
+    for node in nodes:
+        expect(node.terminate() == 0)
+    first.settings.update(BOOTSTRAP_EXPECT=1)
+    for flags in (["--rejoin"], [], ["--rejoin"]):
+        first.launch(*flags).wait_for_log("became leader|waits for its cluster")
+        expect("became leader" not in first.log(), flags, first.log())
+        expect(first.terminate() == 0)
+    for node in nodes:
+        node.launch()
+    first.wait_until_ready(60)
+    expect(first.get("key").value == b"value")
+
+
 if __name__ == "__main__":
     main()

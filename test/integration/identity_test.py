@@ -107,7 +107,8 @@ def a_member_that_is_told_of_no_others_refuses_to_rejoin(story):
     member = cluster.leader()
     expect(member.terminate() == 0)
     alone = story.server(member.data_dir, NODE_ID=member.name)
-    for log_is_corrupt in (False, True):
+    for joins_existing, log_is_corrupt in (("on", False), ("off", False), ("off", True)):
+        alone.settings.update(JOIN_EXISTING=joins_existing)
         if log_is_corrupt:
             os.truncate(member.data_dir / "log/data.mdb", 5000)
         alone.launch("--rejoin")
