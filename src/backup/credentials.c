@@ -1,6 +1,5 @@
 #include "backup/credentials.h"
 
-#include "backup/s3_xml.h"
 #include "backup/times.h"
 #include "base/check.h"
 #include "os/clock.h"
@@ -13,8 +12,7 @@
 /* Uploads wait for a refresh, so one that is not needed yet gives up after this time. */
 #define EARLY_REFRESH_MS 1000L
 
-/* Parses a container endpoint's JSON, which has the same field names as the XML of STS. */
-static bool parse_json(struct bytes text, struct backup_s3_document *document) {
+bool backup__parse_json(struct bytes text, struct backup_s3_document *document) {
     struct json_tokener *tokener = json_tokener_new();
     CHECK(tokener != NULL);
     struct json_object *object =
@@ -74,7 +72,7 @@ static enum status take(struct backup_session *session, const struct backup_issu
     struct backup_s3_document document = {.credentials = &credentials};
     struct bytes body = backup__bytes(response->body);
     bool is_parsed = body.len > 0 && (*issuer->role ? backup__parse_s3(body, &document)
-                                                    : parse_json(body, &document));
+                                                    : backup__parse_json(body, &document));
     if (response->code / 100 != 2) {
         bool is_temporary = backup__is_temporary(response->code) ||
                             strcmp(document.code, "IDPCommunicationError") == 0 ||

@@ -4,7 +4,7 @@
 #define PHALANX_BACKUP_CREDENTIALS_H
 
 #include "backup/http.h"
-#include "backup/settings.h"
+#include "backup/s3_xml.h"
 
 /* Starts as zeros. Moments are on clock_ms(). */
 struct backup_session {
@@ -16,5 +16,8 @@ struct backup_session {
 /* Make `session->credentials` current. STATUS_UNAVAILABLE: another attempt may succeed. */
 MUST_USE enum status backup__refresh(struct backup_session *session, struct backup_http *http,
                                      const char *region, struct failure *failure);
+
+/* Parses a container endpoint's JSON, which has the same field names as the XML of STS. */
+bool backup__parse_json(struct bytes text, struct backup_s3_document *document);
 
 #endif
