@@ -133,7 +133,7 @@ case "${1:-all}" in
     lint) wanted=("${lint_packages[@]}") ;;
     suite)
         wanted=("${test_packages[@]}" "${lint_packages[@]}" "${browser_packages[@]}" spin dpkg-dev
-            fish man-db zsh)
+            fish lintian man-db zsh)
         command -v go >/dev/null || wanted+=(golang-go)
         command -v npm >/dev/null || wanted+=(npm)
         ;;

@@ -124,9 +124,9 @@ def the_debian_package_installs_and_runs(story):
     node.start()
     put = run(root / "usr/bin/phalanx", "put", "installed", "yes", "-addr", node.address)
     expect(put == "revision 2\n", put)
-    if shutil.which("lintian"):
-        found = run("lintian", "--fail-on", "none", "--tag-display-limit", "0", package)
-        expect("\nE: " not in "\n" + found, found)
+    require("lintian")
+    found = run("lintian", "--fail-on", "none", "--tag-display-limit", "0", package)
+    expect("\nE: " not in "\n" + found, found)
 
 
 if __name__ == "__main__":
