@@ -101,7 +101,7 @@ def sigterm_under_load_loses_no_write_and_ends_all_streams(story):
     for watch in watches:
         values_until_the_end(watch)
     ledger.verify(server.start())
-    expect(ledger.unanswered == 0, ledger.unanswered, "writes were applied without a response")
+    expect(ledger.unanswered == 0, ledger.unanswered, "writes were applied without a response", load.failures)
 
 
 @test
