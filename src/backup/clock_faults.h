@@ -16,8 +16,8 @@ void backup__warn_of_clock(const struct backup_archive *a, uint64_t error_ms,
 /* Warn of the first fault that the listed names of a cluster show. False: they show none. */
 bool backup__warn_of_listed_clock(const struct backup_archive *a, uint64_t cluster_id);
 
-/* Search the next segments for the first command after `index` whose time is at most `at_ms`.
- * `ret_point` gets its index, or 0 if there is none, and the revision of its mark. */
+/* Search the next few segments for the first command after `index` with a timestamp <= `at_ms`.
+ * `ret_point` gets its index (0: none) and the revision of the backup_mark that covers it. */
 MUST_USE enum status backup__find_earlier(struct backup_archive *a, uint64_t cluster_id,
                                           raft_index index, uint64_t at_ms,
                                           struct backup_point *ret_point);

@@ -45,7 +45,8 @@ static bool is_dated_later(const struct backup_replay *r, const struct backup_ma
     return r->target.at_ms > 0 && mark->point.at_ms > r->target.at_ms;
 }
 
-/* Whether to stop before `entry` for -time. An inexact date matters only for a command. */
+/* Whether a restore with -time stops before `entry`. If its timestamp is too imprecise to tell, the
+ * restore stops before a command, and continues past other entries. */
 static bool stops_before(const struct backup_replay *r, const struct raft_entry *entry,
                          const struct backup_mark *date) {
     char time[BACKUP_TIME_BYTES];

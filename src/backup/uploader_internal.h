@@ -178,9 +178,10 @@ void backup__watch_wall_clock(struct backup_uploader *u);
  * lower. */
 void backup__start_span(struct backup_uploader *u, raft_index index_max, bool is_gap);
 
-/* Compare the archive with this member's view of it, and allow or forbid uploads. On a leader, the
- * archive of `u->bases` keeps the cluster's listing. STATUS_STALE: that listing lags. */
 bool backup__is_check_due(const struct backup_uploader *u, const struct backup_shared *seen);
+
+/* Compare the archive with this member's view of it, and allow or forbid uploads. A leader keeps
+ * the list of objects in `u->bases.archive`. STATUS_STALE: the list lacks a recent base backup. */
 MUST_USE enum status backup__check(struct backup_uploader *u, const struct backup_shared *seen);
 
 /* Checks the leader's listing for a copy of this cluster that writes to the same archive. Once the

@@ -313,7 +313,7 @@ struct kv_request {
     bool is_freeing;       /* txn: it has no puts */
     bool may_be_large;     /* txn: kv_txn_may_be_large(); not part of the command */
     bool has_budget;       /* txn: the limits of budget.h apply; needs KV_FORMAT_2_2 */
-    bool sweeps_little;    /* removes only the required old versions; unknown to 2.0 */
+    bool sweeps_little;    /* one cleanup step per added version; needs KV_FORMAT_2_1 */
     bool has_origin;       /* `wall_at_ms`, user and `sender` are stored; needs KV_FORMAT_2_3 */
     bool has_lock_origins; /* origins are kept for lock keys (lock_key.h); needs KV_FORMAT_2_4 */
     uint64_t wall_at_ms;   /* when the write was proposed; needs KV_FORMAT_2_2; 0: unset */

@@ -219,7 +219,7 @@ static bool holds_secret(enum setting_id id, const char *path) {
     return is_secret;
 }
 
-/* The output of --check-config names every setting, so its empty values are no lost secrets. */
+/* A file with every setting is --check-config output, where empty secrets are normal. */
 static bool names_every_setting(const struct settings_source *source) {
     for (enum setting_id id = 0; id < SETTING_COUNT; id++)
         if (!given_text(source, id))

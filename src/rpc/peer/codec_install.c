@@ -27,7 +27,7 @@ grpc_slice rpc__install_head_encode(const struct rpc_install_head *head) {
     return rpc__map_encode(&m);
 }
 
-/* Like RPC__MAP_PARSE, in bounded memory: the parts of a oneof can replace each other for ever. */
+/* Like RPC__MAP_PARSE, with a limited arena: each repetition of a oneof field allocates again. */
 static phalanx_v1_InstallSnapshotRequest *parse(struct rpc__map *m, struct rpc__parser *parser,
                                                 struct bytes body) {
     *m = (struct rpc__map){.is_decoding = true,

@@ -60,7 +60,7 @@ grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *cred
         /* Without keepalives, a connection to a dead host stays open for many minutes. */
         rpc__integer_arg(GRPC_ARG_KEEPALIVE_TIME_MS, (int)config->keepalive_ms),
         rpc__integer_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, (int)config->keepalive_timeout_ms),
-        /* gRPC 1.83 uses this instead, also for the pings that size a window and may wait long. */
+        /* Replaces the keepalive timeout in gRPC 1.83, and also limits slow BDP pings. */
         rpc__integer_arg("grpc.http2.ping_timeout_ms",
                          config->has_fixed_window ? (int)config->keepalive_timeout_ms : 60000),
         rpc__integer_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
