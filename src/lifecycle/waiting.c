@@ -27,7 +27,8 @@ static const char *fixed_reason(const struct lifecycle *l) {
         return NULL;
     return l->config.joins_existing
                ? "waiting for a member of the existing cluster"
-               : "its data was set aside: it waits for its cluster to add it as a new node";
+               : "its log was corrupt or its restore superseded, or --rejoin was used: "
+                 "it waits for its cluster to add it as a new node";
 }
 
 /* The autopilot adds a node within this time, if it ever does. */
@@ -169,9 +170,8 @@ static void explain_verdict(const struct lifecycle *l, char *text) {
     case LIFECYCLE_OBSTACLE_UNFIT:
         SAY(text,
             "this node was restored and needs a majority, but %s has set its data aside or is "
-            "older "
-            "than version 2.3. If no other member serves, start it once with this version and "
-            "--rejoin",
+            "older than version 2.3. If no other member serves, start it once with this version "
+            "and --rejoin, without BOOTSTRAP_EXPECT=1",
             name);
         break;
     case LIFECYCLE_OBSTACLE_ETCD:
