@@ -49,11 +49,11 @@ static enum status set_aside(struct server *s, bool must_join) {
     char name[STORE_ASIDE_NAME_BYTES] = "";
     if (!s->settings->is_rejoining)
         return STATUS_OK;
-    enum status status = must_join ? store_directory_mark_given_up(s->directory) : STATUS_OK;
+    enum status status = store_directory_set_aside(s->directory, name);
+    /* Marked afterwards: an interrupted move must not look like the repair of a corrupt log. */
     if (status == STATUS_OK)
-        status = store_directory_set_aside(s->directory, name);
-    if (status == STATUS_OK && !must_join) /* from now on it is like an empty directory */
-        status = store_directory_regain(s->directory);
+        status = must_join ? store_directory_mark_given_up(s->directory)
+                           : store_directory_regain(s->directory);
     if (!open_failed(s, "cannot set aside the contents of the data directory", status) && *name)
         log_warn("set aside the contents of the data directory: start without --rejoin from now on",
                  log_text("data_dir", s->settings->data_dir), log_text("folder", name));

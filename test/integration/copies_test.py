@@ -8,6 +8,7 @@ import time
 from support import expect, main, test
 from support.cluster import TIMINGS, Port
 from support.copies import copy_of, expect_serving, expect_stopped
+from support.server import with_fault
 from support.story import patient, wait_until
 
 
@@ -158,6 +159,8 @@ def a_member_that_could_bootstrap_alone_waits_for_its_cluster_after_a_rejoin(sto
     for node in nodes:
         expect(node.terminate() == 0)
     first.settings.update(BOOTSTRAP_EXPECT=1)
+    first.launch("--rejoin", under=with_fault("/^rename", "signal=KILL:when=1")).exit_status()
+    expect(first.launch().exit_status() == 14, "an interrupted --rejoin must be repeated", first.log())
     for flags in (["--rejoin"], [], ["--rejoin"]):
         first.launch(*flags).wait_for_log("became leader|waits for its cluster")
         expect("became leader" not in first.log(), flags, first.log())
