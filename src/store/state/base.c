@@ -1,5 +1,4 @@
 /* The state as the base of the replica's machine, and of its pins (kv/pin.h). */
-#include "os/memory.h"
 #include "store/internal.h"
 
 #include <stdlib.h>
@@ -83,7 +82,7 @@ static enum status base_renew(void *context) {
 
 void store_state_warm(const struct store_state *state) {
     uint64_t pages = atomic_load(&state->env->used_pages);
-    if (pages * state->env->page_bytes > least(WARM_BYTES_MAX, memory_limit_bytes("") / 2))
+    if (pages * state->env->page_bytes > least(WARM_BYTES_MAX, state->cache_bytes))
         return;
     for (uint64_t page = 0; page < pages; page += STORE_EXTENT_PAGES)
         store__env_expect(state->env, page, least(STORE_EXTENT_PAGES, pages - page));
@@ -121,6 +120,5 @@ struct kv_base store_state_base(struct store_state *state) {
         .next = base_next,
         .pin = base_pin,
     };
-    state->cache_bytes = memory_limit_bytes("") / 2;
     return (struct kv_base){.ops = &ops, .context = state};
 }

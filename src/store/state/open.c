@@ -1,5 +1,6 @@
 #include "os/clock.h"
 #include "os/logger.h"
+#include "os/memory.h"
 #include "store/internal.h"
 #include "store/lmdb/ahead.h"
 
@@ -221,6 +222,7 @@ struct store_state *store__state_new(void) {
     CHECK(pthread_mutex_init(&state->mutex, NULL) == 0);
     clock_cond_init(&state->settled);
     state->is_settled = true;
+    state->cache_bytes = memory_limit_bytes("") / 2;
     return state;
 }
 
