@@ -64,5 +64,7 @@ struct gateway {
 /* Both may be repeated. */
 void gateway__schedule(struct gateway *gateway, struct gateway__task *task);
 void gateway__unschedule(struct gateway *gateway, struct gateway__task *task);
+/* Runs a bounded number of scheduled tasks, so that no socket starves. */
+void gateway__run_tasks(struct gateway *gateway);
 
 #endif

@@ -40,7 +40,7 @@ void gateway__unschedule(struct gateway *gateway, struct gateway__task *task) {
     task->is_scheduled = false;
 }
 
-static void run_tasks(struct gateway *gateway) {
+void gateway__run_tasks(struct gateway *gateway) {
     for (int i = 0; i < TASKS_MAX && !TAILQ_EMPTY(&gateway->tasks); i++) {
         struct gateway__task *task = TAILQ_FIRST(&gateway->tasks);
         gateway__unschedule(gateway, task);
@@ -138,7 +138,7 @@ static void run_once(struct gateway *gateway) {
         else
             (void)eventfd_read(gateway->wake, &wakes); /* the counter's value is not needed */
     }
-    run_tasks(gateway);
+    gateway__run_tasks(gateway);
     if (gateway->now_ms >= gateway->sweep_at_ms)
         sweep(gateway);
     resume_waiting(gateway);
@@ -164,7 +164,7 @@ static void *run(void *argument) {
     }
     while (!LIST_EMPTY(&gateway->connections)) {
         for_each_connection(gateway, gateway__connection_break);
-        run_tasks(gateway);
+        gateway__run_tasks(gateway);
     }
     return NULL;
 }

@@ -65,11 +65,8 @@ static void run_until_idle(struct gateway *gateway, int client) {
     do {
         if (epoll_wait(gateway->epoll, &event, 1, 0) == 1)
             gateway__connection_on_events(event.data.ptr, event.events);
-        while (!TAILQ_EMPTY(&gateway->tasks)) {
-            struct gateway__task *task = TAILQ_FIRST(&gateway->tasks);
-            gateway__unschedule(gateway, task);
-            task->run(task);
-        }
+        while (!TAILQ_EMPTY(&gateway->tasks))
+            gateway__run_tasks(gateway);
     } while (read(client, response, sizeof response) > 0);
 }
 
