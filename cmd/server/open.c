@@ -49,11 +49,11 @@ static enum status set_aside(struct server *s, bool must_join) {
     char name[STORE_ASIDE_NAME_BYTES] = "";
     if (!s->settings->is_rejoining)
         return STATUS_OK;
-    enum status status = store_directory_set_aside(s->directory, name);
-    /* Marked afterwards: an interrupted move must not look like the repair of a corrupt log. */
+    enum status status = must_join ? store_directory_mark_rejoining(s->directory) : STATUS_OK;
     if (status == STATUS_OK)
-        status = must_join ? store_directory_mark_given_up(s->directory)
-                           : store_directory_regain(s->directory);
+        status = store_directory_set_aside(s->directory, name);
+    if (status == STATUS_OK && !must_join) /* from now on it is like an empty directory */
+        status = store_directory_regain(s->directory);
     if (!open_failed(s, "cannot set aside the contents of the data directory", status) && *name)
         log_warn("set aside the contents of the data directory: start without --rejoin from now on",
                  log_text("data_dir", s->settings->data_dir), log_text("folder", name));
@@ -201,14 +201,18 @@ enum status server__read_notes(struct server *s) {
     return STATUS_OK;
 }
 
-static bool has_other_members(struct server *s) {
+static bool may_have_other_members(struct server *s) {
     struct store_survivor *survivor;
     enum status status = store_survivor_open(s->settings->data_dir, true, &survivor);
     struct store_survivor_info info = *store_survivor_info(survivor);
     store_survivor_close(survivor);
-    if (status != STATUS_OK || (info.is_log_corrupt && info.configuration.count < 2))
-        status = store_directory_members(s->directory, &info.configuration);
-    return status == STATUS_OK && info.configuration.count > 1;
+    if (store_directory_is_rejoining(s->directory) || info.configuration.count > 1)
+        return true;
+    if (status == STATUS_OK && !info.is_log_corrupt)
+        return false;
+    if (store_directory_members(s->directory, &info.configuration) == STATUS_OK)
+        return info.configuration.count > 1;
+    return status != STATUS_NOT_FOUND; /* there is a log, and no store tells its members */
 }
 
 /* The first node of a cluster that grew may still have settings to bootstrap alone. With its data
@@ -217,8 +221,8 @@ static enum status check_rejoin(struct server *s, bool *ret_must_join, struct fa
     struct settings settings = *s->settings;
     settings_take_stored_members(&settings, false);
     *ret_must_join = settings_has_gossip(&settings) && settings.bootstrap_expect == 1 &&
-                     (store_directory_is_given_up(s->directory) || has_other_members(s));
-    if (!settings_is_alone(&settings) || !has_other_members(s))
+                     (store_directory_is_given_up(s->directory) || may_have_other_members(s));
+    if (!settings_is_alone(&settings) || !may_have_other_members(s))
         return STATUS_OK;
     return FAILURE(
         failure, STATUS_PRECONDITION,

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #define MARK "given-up"
+#define REJOINING "rejoining"
 #define MARK_MODE 0640
 
 /* ---- Marks --------------------------------------------------------------------------------- */
@@ -33,22 +34,32 @@ static bool has(const struct store_directory *directory, const char *name) {
     return store__directory_join(directory, name, path) == STATUS_OK && store__path_exists(path);
 }
 
-enum status store_directory_mark_given_up(struct store_directory *directory) {
-    return put_mark(directory, MARK);
-}
-
-bool store_directory_is_given_up(const struct store_directory *directory) {
-    return has(directory, MARK);
-}
-
-enum status store_directory_regain(struct store_directory *directory) {
+static enum status remove_mark(const struct store_directory *directory, const char *name) {
     char path[PATH_MAX];
-    enum status status = store__directory_join(directory, MARK, path);
+    enum status status = store__directory_join(directory, name, path);
     if (status != STATUS_OK)
         return status;
     if (unlink(path) != 0)
         return errno == ENOENT ? STATUS_OK : STATUS_IO;
     return store__parent_sync(path);
+}
+
+enum status store_directory_mark_rejoining(struct store_directory *directory) {
+    return put_mark(directory, REJOINING);
+}
+
+bool store_directory_is_rejoining(const struct store_directory *directory) {
+    return has(directory, REJOINING);
+}
+
+bool store_directory_is_given_up(struct store_directory *directory) {
+    return has(directory, MARK) ||
+           (has(directory, REJOINING) && store__aside_check(directory) != STATUS_BUSY);
+}
+
+enum status store_directory_regain(struct store_directory *directory) {
+    enum status status = remove_mark(directory, MARK);
+    return status == STATUS_OK ? remove_mark(directory, REJOINING) : status;
 }
 
 /* ---- What was given up before -------------------------------------------------------------- */
@@ -95,7 +106,7 @@ enum status store_directory_give_up(struct store_directory *directory,
                                     char ret_name[STORE_ASIDE_NAME_BYTES]) {
     char name[STORE_ASIDE_NAME_BYTES + sizeof "/" MARK];
     bool was_in_sync = !store_directory_is_given_up(directory);
-    enum status status = store_directory_mark_given_up(directory);
+    enum status status = put_mark(directory, MARK);
     if (status == STATUS_OK)
         status = store_directory_set_aside(directory, ret_name);
     if (status != STATUS_OK || *ret_name == '\0')

@@ -60,10 +60,12 @@ MUST_USE enum status store_directory_set_aside(struct store_directory *directory
  * and store_directory_is_given_up() is true. */
 MUST_USE enum status store_directory_give_up(struct store_directory *directory,
                                              char ret_name[STORE_ASIDE_NAME_BYTES]);
-/* Only the first step of that: the mark. */
-MUST_USE enum status store_directory_mark_given_up(struct store_directory *directory);
-bool store_directory_is_given_up(const struct store_directory *directory);
-/* Remove the mark, because the new node is in sync: it has applied the entry that admitted it. */
+/* Call before store_directory_set_aside(), if the new node may only join. The directory then counts
+ * as given up, except while the move is unfinished: the operator has to repeat that. */
+MUST_USE enum status store_directory_mark_rejoining(struct store_directory *directory);
+bool store_directory_is_rejoining(const struct store_directory *directory);
+bool store_directory_is_given_up(struct store_directory *directory);
+/* Remove the marks, because the new node is in sync: it has applied the entry that admitted it. */
 MUST_USE enum status store_directory_regain(struct store_directory *directory);
 
 /* The members according to the newest state in the directory, for when the log is damaged. Opens no

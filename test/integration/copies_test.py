@@ -122,15 +122,21 @@ def free_udp_port():
         return probe.getsockname()[1]
 
 
-@test
-def a_cloned_cluster_stops_when_gossip_finds_the_original(story):
-    ports = [free_udp_port() for _ in range(6)]
+def start_by_gossip(story, ports):
+    """Three members on the first of `ports`, all of which are seeds."""
     seeds = ",".join(f"127.0.0.1:{port}" for port in ports)
     nodes = [story.server(NODE_ID=f"n{number}", CLUSTER=f"copies-{ports[0]}", SEEDS=seeds,
                           BIND_ADDR="127.0.0.1", BIND_PORT=ports[number], BOOTSTRAP_EXPECT=3,
                           **TIMINGS).launch() for number in range(3)]
     for node in nodes:
         node.wait_until_ready(60)
+    return nodes
+
+
+@test
+def a_cloned_cluster_stops_when_gossip_finds_the_original(story):
+    ports = [free_udp_port() for _ in range(6)]
+    nodes = start_by_gossip(story, ports)
     expect_serving(nodes, b"before")
     copies = [copy_of(story, node, BIND_PORT=ports[3 + n]) for n, node in enumerate(nodes)]
 
@@ -144,31 +150,44 @@ def a_cloned_cluster_stops_when_gossip_finds_the_original(story):
     expect_serving(nodes, b"after a restart")
 
 
-@test
-def a_member_that_could_bootstrap_alone_waits_for_its_cluster_after_a_rejoin(story):
+def stopped_after_growing(story):
     """The first node of a cluster that grew by gossip may still have BOOTSTRAP_EXPECT=1."""
-    ports = [free_udp_port() for _ in range(3)]
-    seeds = ",".join(f"127.0.0.1:{port}" for port in ports)
-    nodes = [
-        story.server(NODE_ID=f"n{port}", CLUSTER=f"grown-{ports[0]}", SEEDS=seeds, BIND_ADDR="127.0.0.1",
-                     BIND_PORT=port, BOOTSTRAP_EXPECT=3, **TIMINGS).launch() for port in ports]
-    first = nodes[0]
-    for node in nodes:
-        node.wait_until_ready(60)
-    first.client().put("key", b"value")
+    nodes = start_by_gossip(story, [free_udp_port() for _ in range(3)])
+    nodes[0].client().put("key", b"value")
     for node in nodes:
         expect(node.terminate() == 0)
-    first.settings.update(BOOTSTRAP_EXPECT=1)
-    first.launch("--rejoin", under=with_fault("/^rename", "signal=KILL:when=1")).exit_status()
-    expect(first.launch().exit_status() == 14, "an interrupted --rejoin must be repeated", first.log())
+    nodes[0].settings.update(BOOTSTRAP_EXPECT=1)
+    return nodes
+
+
+def expect_waiting_after_a_rejoin(node):
     for flags in (["--rejoin"], [], ["--rejoin"]):
-        first.launch(*flags).wait_for_log("became leader|waits for its cluster")
-        expect("became leader" not in first.log(), flags, first.log())
-        expect(first.terminate() == 0)
-    for node in nodes:
+        node.launch(*flags).wait_for_log("became leader|waits for its cluster")
+        expect("became leader" not in node.log(), flags, node.log())
+        expect(node.terminate() == 0)
+
+
+@test
+def a_member_that_could_bootstrap_alone_waits_for_its_cluster_after_a_rejoin(story):
+    first, *others = stopped_after_growing(story)
+    for rename in (1, 2, 2):  # killed with nothing moved, then with the log, then with the state too
+        first.launch("--rejoin", under=with_fault("/^rename", f"signal=KILL:when={rename}")).exit_status()
+        expect(first.launch().exit_status() == 14, "an interrupted --rejoin must be repeated", first.log())
+    expect(not list(first.data_dir.glob("*/data.mdb")), "a store has not moved")
+    expect_waiting_after_a_rejoin(first)
+    for node in (first, *others):
         node.launch()
     first.wait_until_ready(60)
     expect(first.get("key").value == b"value")
+    wait_until(lambda: not (first.data_dir / "rejoining").exists(), 20, "that the marker is removed")
+
+
+@test
+def a_member_whose_membership_is_unreadable_does_not_bootstrap_after_a_rejoin(story):
+    first = stopped_after_growing(story)[0]
+    for store in first.data_dir.glob("*/data.mdb"):
+        store.write_bytes(store.read_bytes()[:5000])
+    expect_waiting_after_a_rejoin(first)
 
 
 if __name__ == "__main__":

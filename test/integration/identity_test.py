@@ -107,10 +107,10 @@ def a_member_that_is_told_of_no_others_refuses_to_rejoin(story):
     member = cluster.leader()
     expect(member.terminate() == 0)
     alone = story.server(member.data_dir, NODE_ID=member.name)
-    for joins_existing, log_is_corrupt in (("on", False), ("off", False), ("off", True)):
+    for joins_existing, corrupt in (("on", "none"), ("off", "none"), ("off", "log"), ("off", "*")):
         alone.settings.update(JOIN_EXISTING=joins_existing)
-        if log_is_corrupt:
-            os.truncate(member.data_dir / "log/data.mdb", 5000)
+        for store in member.data_dir.glob(f"{corrupt}/data.mdb"):
+            os.truncate(store, 5000)
         alone.launch("--rejoin")
         wait_until(lambda: alone.is_serving() or not alone.is_running(), 20, "a start or an end")
         expect(not alone.is_running() and alone.exit_status() == 2, alone.log())
