@@ -45,14 +45,20 @@ static enum status open_directory(struct server *s) {
     return status;
 }
 
-static enum status set_aside(struct server *s, bool must_join) {
+struct rejoin {
+    bool had_others; /* the node was, or may have been, one of several members */
+    bool must_join;  /* and its settings would let it bootstrap alone */
+};
+
+static enum status set_aside(struct server *s, struct rejoin rejoin) {
     char name[STORE_ASIDE_NAME_BYTES] = "";
     if (!s->settings->is_rejoining)
         return STATUS_OK;
-    enum status status = must_join ? store_directory_mark_rejoining(s->directory) : STATUS_OK;
+    enum status status =
+        rejoin.had_others ? store_directory_mark_rejoining(s->directory) : STATUS_OK;
     if (status == STATUS_OK)
         status = store_directory_set_aside(s->directory, name);
-    if (status == STATUS_OK && !must_join) /* from now on it is like an empty directory */
+    if (status == STATUS_OK && !rejoin.must_join) /* from now on it is like an empty directory */
         status = store_directory_regain(s->directory);
     if (!open_failed(s, "cannot set aside the contents of the data directory", status) && *name)
         log_warn("set aside the contents of the data directory: start without --rejoin from now on",
@@ -210,19 +216,23 @@ static bool may_have_other_members(struct server *s) {
         return true;
     if (status == STATUS_OK && !info.is_log_corrupt)
         return false;
-    if (store_directory_members(s->directory, &info.configuration) == STATUS_OK)
+    enum status of_state = store_directory_members(s->directory, &info.configuration);
+    if (of_state == STATUS_OK)
         return info.configuration.count > 1;
-    return status != STATUS_NOT_FOUND; /* there is a log, and no store tells its members */
+    return status != STATUS_NOT_FOUND || of_state != STATUS_NOT_FOUND; /* a store is unreadable */
 }
 
 /* The first node of a cluster that grew may still have settings to bootstrap alone. With its data
  * set aside, it would serve a new, empty cluster beside the real one. */
-static enum status check_rejoin(struct server *s, bool *ret_must_join, struct failure *failure) {
+static enum status check_rejoin(struct server *s, struct rejoin *ret_rejoin,
+                                struct failure *failure) {
+    if (!may_have_other_members(s))
+        return STATUS_OK;
     struct settings settings = *s->settings;
     settings_take_stored_members(&settings, false);
-    *ret_must_join = settings_has_gossip(&settings) && settings.bootstrap_expect == 1 &&
-                     (store_directory_is_given_up(s->directory) || may_have_other_members(s));
-    if (!settings_is_alone(&settings) || !may_have_other_members(s))
+    ret_rejoin->had_others = true;
+    ret_rejoin->must_join = settings_has_gossip(&settings) && settings.bootstrap_expect == 1;
+    if (!settings_is_alone(&settings))
         return STATUS_OK;
     return FAILURE(
         failure, STATUS_PRECONDITION,
@@ -237,15 +247,14 @@ static enum status prepare_directory(struct server *s) {
     if (wish == RECOVERY_FORCE && s->settings->backup_url[0] != '\0')
         log_warn("--force-new-cluster does not read the backup, which may have newer writes; "
                  "`phalanx recover` does");
-    bool must_join = false;
-    enum status status =
-        s->settings->is_rejoining ? check_rejoin(s, &must_join, &failure) : STATUS_OK;
+    struct rejoin rejoin = {0};
+    enum status status = s->settings->is_rejoining ? check_rejoin(s, &rejoin, &failure) : STATUS_OK;
     if (status == STATUS_OK)
         status = recovery_at_start(s->directory, s->settings->is_rejoining ? RECOVERY_REJOIN : wish,
                                    *s->settings->etcd_wal_dir ? s->settings->etcd_wal_dir : NULL,
                                    &failure);
     if (status == STATUS_OK)
-        status = set_aside(s, must_join);
+        status = set_aside(s, rejoin);
     if (status == STATUS_OK)
         status = recovery_check_format(s->directory, &failure);
     if (status == STATUS_PRECONDITION)

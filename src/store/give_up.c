@@ -49,12 +49,12 @@ enum status store_directory_mark_rejoining(struct store_directory *directory) {
 }
 
 bool store_directory_is_rejoining(const struct store_directory *directory) {
-    return has(directory, REJOINING);
+    return has(directory, REJOINING) || has(directory, MARK);
 }
 
 bool store_directory_is_given_up(struct store_directory *directory) {
-    return has(directory, MARK) ||
-           (has(directory, REJOINING) && store__aside_check(directory) != STATUS_BUSY);
+    return has(directory, REJOINING) ? store__aside_check(directory) != STATUS_BUSY
+                                     : has(directory, MARK);
 }
 
 enum status store_directory_regain(struct store_directory *directory) {
@@ -107,6 +107,8 @@ enum status store_directory_give_up(struct store_directory *directory,
     char name[STORE_ASIDE_NAME_BYTES + sizeof "/" MARK];
     bool was_in_sync = !store_directory_is_given_up(directory);
     enum status status = put_mark(directory, MARK);
+    if (status == STATUS_OK) /* so that the next start finishes an interrupted move */
+        status = remove_mark(directory, REJOINING);
     if (status == STATUS_OK)
         status = store_directory_set_aside(directory, ret_name);
     if (status != STATUS_OK || *ret_name == '\0')
@@ -140,14 +142,14 @@ enum status store_directory_members(struct store_directory *directory,
     bool is_found;
     enum status status = store__state_any(directory, &is_found, &generation);
     if (status != STATUS_OK || !is_found)
-        return STATUS_NOT_FOUND;
+        return status == STATUS_OK ? STATUS_NOT_FOUND : status;
     store__state_name(generation, name);
     (void)snprintf(file, sizeof file, "%s/data.mdb", name);
     status = store__directory_join(directory, file, path);
     if (status == STATUS_OK)
         status = store__env_prove(directory, name, path, &options);
     if (status != STATUS_OK || members.count == 0)
-        return STATUS_NOT_FOUND;
+        return status == STATUS_OK ? STATUS_NOT_FOUND : status;
     *ret_members = members;
     return STATUS_OK;
 }

@@ -60,16 +60,16 @@ MUST_USE enum status store_directory_set_aside(struct store_directory *directory
  * and store_directory_is_given_up() is true. */
 MUST_USE enum status store_directory_give_up(struct store_directory *directory,
                                              char ret_name[STORE_ASIDE_NAME_BYTES]);
-/* Call before store_directory_set_aside(), if the new node may only join. The directory then counts
+/* Call before store_directory_set_aside(), if the node had other members. The directory then counts
  * as given up, except while the move is unfinished: the operator has to repeat that. */
 MUST_USE enum status store_directory_mark_rejoining(struct store_directory *directory);
-bool store_directory_is_rejoining(const struct store_directory *directory);
+bool store_directory_is_rejoining(const struct store_directory *directory); /* has either mark */
 bool store_directory_is_given_up(struct store_directory *directory);
 /* Remove the marks, because the new node is in sync: it has applied the entry that admitted it. */
 MUST_USE enum status store_directory_regain(struct store_directory *directory);
 
 /* The members according to the newest state in the directory, for when the log is damaged. Opens no
- * store. STATUS_NOT_FOUND: no intact state has a configuration. */
+ * store. STATUS_NOT_FOUND: there is no state, or it has no configuration yet. */
 MUST_USE enum status store_directory_members(struct store_directory *directory,
                                              struct raft_configuration *ret_members);
 

@@ -98,25 +98,64 @@ def rejoins_with_a_log_that_is_damaged(story):
     expect(key_of(server) is None)
 
 
-@test
-def a_member_that_is_told_of_no_others_refuses_to_rejoin(story):
-    """The first node of a cluster that grew has such settings, as under kubeadm."""
+def stopped_member(story):
     cluster = Cluster(story, 3).start()
     cluster.leader().client().put("key", b"value")
     cluster.wait_until_all_follow()
     member = cluster.leader()
-    expect(member.terminate() == 0)
-    alone = story.server(member.data_dir, NODE_ID=member.name)
-    for joins_existing, corrupt in (("on", "none"), ("off", "none"), ("off", "log"), ("off", "*")):
-        alone.settings.update(JOIN_EXISTING=joins_existing)
-        for store in member.data_dir.glob(f"{corrupt}/data.mdb"):
-            os.truncate(store, 5000)
-        alone.launch("--rejoin")
-        wait_until(lambda: alone.is_serving() or not alone.is_running(), 20, "a start or an end")
-        expect(not alone.is_running() and alone.exit_status() == 2, alone.log())
-        expect("PEERS" in alone.log() and "--initial-cluster" in alone.log(), alone.log())
-        expect(not list(member.data_dir.glob("aside-*")))
+    for node in cluster:
+        expect(node.terminate() == 0)
+    return member
+
+
+def expect_no_rejoin_alone(story, member, **settings):
+    asides = set(member.data_dir.glob("aside-*"))
+    alone = story.server(member.data_dir, NODE_ID=member.name, **settings).launch("--rejoin")
+    wait_until(lambda: alone.is_serving() or not alone.is_running(), 20, "a start or an end")
+    expect(not alone.is_running() and alone.exit_status() == 2, alone.log())
+    expect("PEERS" in alone.log() and "--initial-cluster" in alone.log(), alone.log())
+    expect(set(member.data_dir.glob("aside-*")) == asides)
+
+
+def member_after_log_repair(story):
+    member = stopped_member(story)
+    os.truncate(member.data_dir / "log/data.mdb", 5000)
+    member.launch().wait_for_log("msg=serving")
+    member.kill()
+    return member
+
+
+@test
+def a_member_that_is_told_of_no_others_refuses_to_rejoin(story):
+    """The first node of a cluster that grew has such settings, as under kubeadm."""
+    member = stopped_member(story)
+    expect_no_rejoin_alone(story, member, JOIN_EXISTING="on")
+    expect_no_rejoin_alone(story, member)
+    for store in sorted(member.data_dir.glob("*/data.mdb")):  # the log, then the state too
+        os.truncate(store, 5000)
+        expect_no_rejoin_alone(story, member)
+    (member.data_dir / "log/data.mdb").unlink()
+    expect_no_rejoin_alone(story, member)
     member.launch("--rejoin").wait_for_log("set aside the contents")
+
+
+@test
+def a_member_refuses_to_rejoin_alone_during_a_log_repair(story):
+    expect_no_rejoin_alone(story, member_after_log_repair(story))
+
+
+@test
+def a_member_refuses_to_finish_an_interrupted_rejoin_alone(story):
+    member = stopped_member(story)
+    expect(kill_at(member, "rename", 3) and not list(member.data_dir.glob("*/data.mdb")))
+    expect_no_rejoin_alone(story, member)
+
+
+@test
+def an_interrupted_rejoin_is_not_taken_for_a_log_repair(story):
+    member = member_after_log_repair(story)
+    expect(kill_at(member, "rename", 2))
+    expect_refused(member, "--rejoin", "interrupted", status=14)
 
 
 @test
