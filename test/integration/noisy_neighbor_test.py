@@ -191,8 +191,8 @@ def a_call_that_seems_expired_on_arrival_is_left_to_the_clients_clock(story):
     host, port = story.server().start().address.split(":")
     message = etcd_kv.PutRequest(key=b"k").SerializeToString()
     with socket.create_connection((host, int(port)), timeout=patient(30)) as connection:
-        connection.sendall(HELLO + begin_call(1, "/etcdserverpb.KV/Put", "grpc-timeout", "1m"))
-        time.sleep(0.5)
+        connection.sendall(HELLO + begin_call(1, "/etcdserverpb.KV/Put", "grpc-timeout", "500m"))
+        time.sleep(1.5)  # gRPC 1.83 itself ends a call that expires before the server accepts it
         began = time.monotonic()
         connection.sendall(frame(DATA, END_STREAM, 1, len(message).to_bytes(5, "big") + message))
         expect(read_to_the_trailers(connection) == 0)
