@@ -62,9 +62,10 @@ async function elections() {
   const first = election.campaign('first');
   await first.wait();
   const second = election.campaign('second');
+  const elected = second.wait(); // it would miss an election that ends before resign() returns
   assert.strictEqual(await election.leader(), 'first');
   await first.resign();
-  await second.wait();
+  await elected;
   assert.strictEqual(await election.leader(), 'second');
   await second.resign();
 }
