@@ -107,8 +107,11 @@ async function watches() {
 }
 
 (async () => {
-  for (const story of [keys, transactions, leases, locks, elections, watches])
+  for (const story of [keys, transactions, leases, locks, elections, watches]) {
+    const limit = setTimeout(() => assert.fail(`${story.name} did not finish`), 300000);
     await story();
+    clearTimeout(limit);
+  }
   client.close();
   console.log('all is well');
   process.exit(0);
