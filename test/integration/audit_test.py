@@ -11,6 +11,7 @@ import time
 
 import grpc
 from support import expect, main, test
+from support.backup import Archive, start, take_base
 from support.reflection import methods
 from support.scene import ask, enable, login
 from support.server import DIE_WITH_THE_TEST
@@ -162,6 +163,14 @@ def a_noisy_client_hides_no_refusal_of_another_and_its_lost_lines_are_counted(st
     noise.stop()
     node.wait_for_log("msg=alert name=PhalanxAuditLost")
     expect(node.metric("phalanx_audit_lines_lost_total") > 0)
+
+
+@test
+def backup_now_has_one_line_however_often_it_polls(story):
+    node = start(story, Archive(story))
+    for count in (1, 2):
+        take_base(node)
+        expect(len(lines(node, action="TakeBackup")) == count, lines(node))
 
 
 @test

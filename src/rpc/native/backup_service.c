@@ -12,6 +12,7 @@ void rpc__backup_on_call(struct rpc_call *call) {
         rpc__call_refuse(call, GRPC_STATUS_INVALID_ARGUMENT, "the body is not a TakeBackupRequest");
         return;
     }
+    call->is_poll = ticket != 0;
     enum status status = handlers->on_backup
                              ? handlers->on_backup(handlers->context, ticket, &taking)
                              : STATUS_PRECONDITION;

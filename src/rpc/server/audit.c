@@ -95,6 +95,8 @@ static bool is_logged(const struct rpc_call *call, const struct rpc__answer *ans
         return false;
     if (!(call->method->flags & RPC__AUDITED))
         return is_denial(call->route, answer) && !is_probe(call);
+    if (call->is_poll)
+        return answer->code != GRPC_STATUS_OK;
     return !is_login(call) || answer->code == GRPC_STATUS_INVALID_ARGUMENT ||
            answer->code == GRPC_STATUS_UNKNOWN;
 }

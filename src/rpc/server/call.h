@@ -110,6 +110,7 @@ struct rpc_call {
 
     bool is_write;             /* known once its answer is being sent */
     bool is_for_leader;        /* it counts in the server's demand */
+    bool is_poll;              /* it only asks for the progress of an earlier, audited call */
     bool has_request;          /* `request` is valid */
     struct kv_request request; /* points into the body or `request_memory` */
     void *request_memory;      /* malloc'd; or NULL */
