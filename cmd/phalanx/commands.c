@@ -254,8 +254,9 @@ const struct cli_command cli_commands[] = {
      "-data-dir is a new directory, or one of the DIRs, whose data is then set aside.",
      1, SIZE_MAX, BUILDING | BIT(NO_BUMP) | BIT(ALLOW_PLAINTEXT), cli_run_recover},
     {"backup now", "", NULL, "upload a new base of the backup, and wait for it",
-     "It also confirms that a moved data directory, or an empty folder, may be used.", 0, 0, ASKING,
-     cli_run_backup_now},
+     "It also confirms that a moved data directory, or an empty folder, may be used.\n"
+     "-timeout applies to each request for the progress, not to the whole upload.",
+     0, 0, ASKING, cli_run_backup_now},
     {"backup list", "URL", NULL, "show the revisions and times that a backup can restore",
      BACKUP_URL, 1, 1, BIT(OUTPUT) | BIT(CLUSTER), cli_run_backup_list},
     {"backup verify", "URL", NULL, "read a whole backup, replay it and compare state hashes",
