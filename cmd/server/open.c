@@ -212,7 +212,7 @@ static bool may_have_other_members(struct server *s) {
     enum status status = store_survivor_open(s->settings->data_dir, true, &survivor);
     struct store_survivor_info info = *store_survivor_info(survivor);
     store_survivor_close(survivor);
-    if (store_directory_is_rejoining(s->directory) || info.configuration.count > 1)
+    if (store_directory_had_others(s->directory) || info.configuration.count > 1)
         return true;
     if (status == STATUS_OK && !info.is_log_corrupt)
         return false;

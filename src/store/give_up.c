@@ -48,7 +48,7 @@ enum status store_directory_mark_rejoining(struct store_directory *directory) {
     return put_mark(directory, REJOINING);
 }
 
-bool store_directory_is_rejoining(const struct store_directory *directory) {
+bool store_directory_had_others(const struct store_directory *directory) {
     return has(directory, REJOINING) || has(directory, MARK);
 }
 

@@ -63,7 +63,7 @@ MUST_USE enum status store_directory_give_up(struct store_directory *directory,
 /* Call before store_directory_set_aside(), if the node had other members. The directory then counts
  * as given up, except while the move is unfinished: the operator has to repeat that. */
 MUST_USE enum status store_directory_mark_rejoining(struct store_directory *directory);
-bool store_directory_is_rejoining(const struct store_directory *directory); /* has either mark */
+bool store_directory_had_others(const struct store_directory *directory); /* has either mark */
 bool store_directory_is_given_up(struct store_directory *directory);
 /* Remove the marks, because the new node is in sync: it has applied the entry that admitted it. */
 MUST_USE enum status store_directory_regain(struct store_directory *directory);
