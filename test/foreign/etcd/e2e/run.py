@@ -26,7 +26,10 @@ NEVER = {
     "e2e/TestEtcdPeerLocalAddr",  # it dials a public address
     "e2e/TestEtcdExampleConfig",  # it reads a file that the module does not contain, and fails on etcd too
 }
-ALONE = "e2e/TestWatchDelayFor"  # these allow a latency of 150 ms under their own load
+# These test that large reads delay a watch by at most 150 ms. They run alone and on tmpfs: the limit includes a put's
+# fdatasync, and one stall of a shared disk exceeds it, on etcd too.
+ALONE = "e2e/TestWatchDelayFor"
+ON_TMPFS = ["sh", "-c", 'mount -t tmpfs tmpfs "$TMPDIR" && "$@"', "sh"]
 # The PID namespace ends every process that a test leaves behind.
 ISOLATED = ["unshare", *([] if os.geteuid() == 0 else ["--map-root-user"]), "--net", "--pid", "--kill-child",
             "--mount-proc", "sh", "-c", 'ip link set lo up && "$@"', "sh"]
@@ -78,7 +81,8 @@ def run(work, test, timeout_s):
     started = time.monotonic()
     with log.open("w") as out, tempfile.TemporaryDirectory() as temporary:
         subprocess.run(
-            [*ISOLATED, WORK / f"{suite}.test", "-test.v", f"-test.run=^{name}$", f"-test.timeout={timeout_s}s"],
+            [*ISOLATED, *(ON_TMPFS if test.startswith(ALONE) else []),
+             WORK / f"{suite}.test", "-test.v", f"-test.run=^{name}$", f"-test.timeout={timeout_s}s"],
             cwd=directory, env={**os.environ, "TMPDIR": temporary}, stdin=subprocess.DEVNULL, stdout=out,
             stderr=out, check=False)
     shutil.rmtree(directory)
@@ -117,7 +121,6 @@ def main():
     together = [test for test in chosen if not test.startswith(ALONE)]
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         counts = collections.Counter(pool.map(lambda test: run(work, test, options.timeout), together))
-    os.sync()  # else the first synced write of the next test waits for all that was written before
     counts.update(run(work, test, options.timeout) for test in chosen if test.startswith(ALONE))
     print(f"etcd-e2e: {counts['PASS']} passed, {counts['FAIL']} failed, {counts['SKIP']} skipped themselves, "
           f"{len(matching) - len(chosen)} left out, in {time.monotonic() - started:.0f} s; logs are in {work}/logs")
