@@ -101,6 +101,7 @@ def one_full_follower_does_not_fail_the_others(story):
     cluster.start()
     fill_until(cluster["a"], lambda: request(small.port.number, "/health")[0] == 503)
     wait_until(lambda: "PhalanxDiskFull" in findings(cluster["a"]), 20, "the finding")
+    wait_until(lambda: cluster.leader() is not small, 60, "that it follows, even if it won the first election")
     cluster["a"].put("still", "served")
     for node in cluster.others(small):
         wait_until(lambda node=node: request(node.port.number, "/health")[0] == 200 and
