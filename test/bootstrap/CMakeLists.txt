@@ -27,6 +27,8 @@ add_test(NAME bootstrap/a_drop_survives_a_crash COMMAND bootstrap-sim --seed 504
 add_test(NAME bootstrap/the_later_of_two_restores_wins COMMAND bootstrap-sim --story --seed 5265)
 add_test(NAME bootstrap/a_drill_stays_one_under_a_new_key COMMAND bootstrap-sim --story --seed 7389)
 add_test(NAME bootstrap/a_cut_off_joiner_stays COMMAND bootstrap-sim --story --seed 697)
+add_test(NAME bootstrap/an_operator_resolves_an_abandoned_seal
+  COMMAND bootstrap-sim --story --seed 261655649)
 add_test(NAME bootstrap/planted_bugs_are_caught
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/caught.sh $<TARGET_FILE:bootstrap-sim-planted>)
 set_tests_properties(bootstrap/one_cluster_in_every_run bootstrap/planted_bugs_are_caught

@@ -125,12 +125,19 @@ static bool is_voter(struct world *w, const struct machine *m, const struct clus
            raft_configuration_find(&cluster->configuration, machine_identity(w, m)->id);
 }
 
+/* A later restore of its source seals the cluster, which notices only at its next survey. */
+static bool has_later_seal(struct world *w, const struct cluster *cluster) {
+    const struct node_source *from = &cluster->base.source;
+    const struct folder *source = archive_folder(w, from->cluster_id);
+    return from->seal != 0 && source && source->now.seal > from->seal;
+}
+
 bool story_is_settled(struct world *w) {
     struct story *story = w->story;
     const struct cluster *cluster = story->current;
     size_t count = 0;
     bool is_well = cluster && cluster->leader && has_base(w, cluster) &&
-                   archive_is_reachable(w, cluster->leader);
+                   archive_is_reachable(w, cluster->leader) && !has_later_seal(w, cluster);
     for (size_t i = 0; i < w->machine_count && is_well; i++)
         if (story_is_production(&w->machines[i])) {
             is_well = is_voter(w, &w->machines[i], cluster);
