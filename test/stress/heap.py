@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import subprocess
+import time
 
 from support import Skip, expect
 from support.preload import preloading
@@ -43,7 +44,15 @@ class ProbedServer:
         self.server = story.server(HEAP_PROBE=path, **probe, **settings).launch()
         wait_until(self.server.is_serving, 20, "that it serves")
         self.server.http("/health")
-        self._idle_bytes = self._shared.heap_bytes - self._shared.ledger_bytes
+        self._idle_bytes = self._resting_bytes() - self._shared.ledger_bytes
+
+    def _resting_bytes(self):
+        """The heap between requests: a request's buffers are freed only after its response is sent."""
+        def unchanged():
+            before = self._shared.heap_bytes
+            time.sleep(0.01)
+            return not self.is_working() and self._shared.heap_bytes == before and before
+        return wait_until(unchanged, 20, "that the node is idle")
 
     def agrees_with_metrics(self):
         """While a client is connected."""
@@ -60,9 +69,8 @@ class ProbedServer:
         return (self._shared.uncharged_bytes - self._idle_bytes) / MIB
 
     def heap(self):
-        """At present. The request makes the server allocate, and so the probe report."""
-        self.server.http("/health")
-        return (self._shared.heap_bytes - self._idle_bytes) / MIB
+        """As soon as the node is idle."""
+        return (self._resting_bytes() - self._idle_bytes) / MIB
 
     def charged(self, but=None, only=None):
         """At present, by the metrics: without the class `but`, or of the class `only`."""

@@ -21,15 +21,15 @@ void libc_free(void *memory) __asm__("__libc_free");
 struct shared {
     /* From the server's symbol table: admission_new(), and admission_used_total(). */
     uint64_t new_offset, new_size, total_offset;
-    /* As of the last allocation. */
+    /* The heap at present, and the ledger as of the last allocation. */
     _Atomic int64_t heap_bytes, ledger_bytes;
     /* The highest heap, and the highest heap minus ledger. The test resets them. */
     _Atomic int64_t peak_bytes, uncharged_bytes;
 };
 
-static struct shared *shared;
+static struct shared early; /* libraries allocate before start() runs */
+static struct shared *shared = &early;
 static uintptr_t program_address;
-static _Atomic int64_t heap_bytes;
 static void *_Atomic ledger;
 
 static int note_program(struct dl_phdr_info *info, size_t size, void *context) {
@@ -48,6 +48,7 @@ __attribute__((constructor)) static void start(void) {
     close(file);
     dl_iterate_phdr(note_program, NULL);
     shared = map;
+    shared->heap_bytes = early.heap_bytes;
 }
 
 static void raise_to(_Atomic int64_t *peak, int64_t value) {
@@ -62,17 +63,16 @@ static void compare(void) {
         uintptr_t address;
         size_t (*call)(const void *ledger);
     } used_total = {program_address + shared->total_offset};
-    int64_t before = heap_bytes;
+    int64_t before = shared->heap_bytes;
     int64_t charged = (int64_t)used_total.call(ledger);
-    int64_t after = heap_bytes;
-    atomic_store_explicit(&shared->heap_bytes, after, memory_order_relaxed);
+    int64_t after = shared->heap_bytes;
     atomic_store_explicit(&shared->ledger_bytes, charged, memory_order_relaxed);
     raise_to(&shared->peak_bytes, after);
     raise_to(&shared->uncharged_bytes, (before < after ? before : after) - charged);
 }
 
 static void *count(void *memory) {
-    heap_bytes += (int64_t)malloc_usable_size(memory);
+    shared->heap_bytes += (int64_t)malloc_usable_size(memory);
     if (ledger != NULL)
         compare();
     return memory;
@@ -85,13 +85,13 @@ void *malloc(size_t size) {
 void *calloc(size_t nmemb, size_t size) {
     void *memory = count(libc_calloc(nmemb, size));
     uintptr_t caller = (uintptr_t)__builtin_return_address(0) - program_address;
-    if (shared != NULL && ledger == NULL && caller - shared->new_offset < shared->new_size)
+    if (ledger == NULL && caller - shared->new_offset < shared->new_size)
         ledger = memory;
     return memory;
 }
 
 void *realloc(void *ptr, size_t size) {
-    heap_bytes -= (int64_t)malloc_usable_size(ptr);
+    shared->heap_bytes -= (int64_t)malloc_usable_size(ptr);
     return count(libc_realloc(ptr, size));
 }
 
@@ -111,6 +111,6 @@ int posix_memalign(void **memptr, size_t alignment, size_t size) {
 void free(void *ptr) {
     if (ptr != NULL && ptr == ledger)
         ledger = NULL;
-    heap_bytes -= (int64_t)malloc_usable_size(ptr);
+    shared->heap_bytes -= (int64_t)malloc_usable_size(ptr);
     libc_free(ptr);
 }
