@@ -192,6 +192,8 @@ def visit(port, request, version=None, protocols=()):
             connection = stack.enter_context(context.wrap_socket(connection))
         connection.sendall(request)
         expect(connection.recv(1), "no response")
+        while b"Connection: close" in request and connection.recv(4096):
+            pass  # OpenSSL caches a session only after an orderly close
 
 
 @test
@@ -202,10 +204,12 @@ def closed_connections_leave_nothing_in_the_tables_of_libraries(story):
     node = ProbedServer(story, **certificate.settings(TLS_CLIENT_AUTH="off"))
     port = int(node.server.address.rpartition(":")[2])
     get = b"GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    last_get = b"GET /health HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
     preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
     ways = [(node.server.debug_port, get)] + [
         (port, request, version, protocols) for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3)
         for request, protocols in ((get, ["http/1.1"]), (preface, ["h2"]), (preface, ["h2", "http/1.1"]))]
+    ways += [(port, last_get, ssl.TLSVersion.TLSv1_2, ["http/1.1"])] * 3  # a cached session takes only 1 KiB
     for way in ways:
         visit(*way)
     before = node.heap()
