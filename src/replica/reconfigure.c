@@ -37,19 +37,28 @@ bool replica__is_heard(const struct replica *r, raft_id id) {
            peer.acked_ms + r->config.raft.election_timeout_ms >= r->now_ms;
 }
 
+static bool is_awaited(const struct replica *r, raft_id id) {
+    struct raft_peer_status peer;
+    return !replica__peer_is_gone(r, id) && raft_peer_status(r->raft, id, &peer) && peer.is_awaited;
+}
+
 /* A new voter that was never heard would block the very change that adds it. */
 static enum status check_quorum(const struct replica *r, struct replica_change *change) {
-    size_t voters = 0, well = 0;
+    size_t voters = 0, well = 0, awaited = 0;
     for (size_t i = 0; i < change->target.count; i++) {
         const struct raft_member *member = &change->target.members[i];
         if (member->rights != RAFT_VOTER_NEW)
             continue;
         voters++;
         well += replica__is_heard(r, member->id);
+        awaited += is_awaited(r, member->id);
     }
     if (voters == 0)
         return explain(change, STATUS_PRECONDITION, "no voter would remain");
-    if (well <= voters / 2)
+    bool is_early = well <= voters / 2 || !replica_leads(r);
+    change->is_waiting =
+        is_early && well + awaited > voters / 2 && r->now_ms < change->waits_until_ms;
+    if (well <= voters / 2 && !change->is_waiting)
         return explain(change, STATUS_PRECONDITION,
                        "only %zu of the %zu remaining voters are reachable: no quorum", well,
                        voters);
@@ -216,6 +225,8 @@ static enum status configure(struct replica *r, struct replica_change *change) {
     enum status status = make_target(r, change);
     if (status == STATUS_OK && change->kind != REPLICA_CHANGE_CONFIGURE)
         status = check_quorum(r, change);
+    if (change->is_waiting)
+        return status;
     if (status == STATUS_OK && change->setting.len > 0)
         status = set_value(r, change);
     if (status != STATUS_OK || change->kind == REPLICA_CHANGE_SET)
@@ -273,17 +284,15 @@ static enum status transfer(struct replica *r, struct replica_change *change) {
     return status;
 }
 
-void replica__change(struct replica *r, struct replica_change *change) {
+static void try_change(struct replica *r, struct replica_change *change) {
     enum status status = STATUS_NOT_LEADER;
     bool is_transfer = change->kind == REPLICA_CHANGE_TRANSFER;
     change->is_waiting = false;
-    change->waits_until_ms =
-        least(change->deadline_ms, r->now_ms + r->config.raft.election_timeout_ms);
     if (r->is_stopping)
         status = explain(change, STATUS_UNAVAILABLE, "the server is stopping");
     else if (r->writes == NODE_WRITES_SEALED && !is_transfer)
         status = explain(change, STATUS_PRECONDITION, NODE_SEALED_TEXT);
-    else if (r->change)
+    else if (r->change && r->change != change)
         status = explain(change, STATUS_BUSY, "another membership change is in progress");
     else if (raft_status(r->raft)->role == RAFT_LEADER)
         status = is_transfer ? transfer(r, change) : configure(r, change);
@@ -294,6 +303,12 @@ void replica__change(struct replica *r, struct replica_change *change) {
     change->index = raft_configuration(r->raft)->index;
     change->term = raft_status(r->raft)->term;
     r->change = change;
+}
+
+void replica__change(struct replica *r, struct replica_change *change) {
+    change->waits_until_ms =
+        least(change->deadline_ms, r->now_ms + r->config.raft.election_timeout_ms);
+    try_change(r, change);
 }
 
 /* ---- Complete it ----------------------------------------------------------------------------- */
@@ -311,17 +326,10 @@ static bool is_configured(const struct replica *r) {
            r->change->value_index <= kv_machine_meta(r->machine)->applied_index;
 }
 
-static void retry_transfer(struct replica *r) {
-    bool leads = raft_status(r->raft)->role == RAFT_LEADER;
-    enum status status = leads ? transfer(r, r->change) : STATUS_NOT_LEADER;
-    if (status != STATUS_OK)
-        finish(r, r->change, status);
-}
-
 void replica__change_watch(struct replica *r) {
     if (r->change && r->change->is_waiting)
-        retry_transfer(r);
-    if (!r->change)
+        try_change(r, r->change);
+    if (!r->change || r->change->is_waiting)
         return;
     bool is_transfer = r->change->kind == REPLICA_CHANGE_TRANSFER;
     bool is_lost = raft_status(r->raft)->role != RAFT_LEADER && !is_transfer;

@@ -123,7 +123,7 @@ struct replica_change {
     raft_index index;
     raft_term term;
     raft_index value_index;  /* the entry that carries `value`; 0: none */
-    bool is_waiting;         /* a transfer, for the member to catch up, */
+    bool is_waiting;         /* for members to catch up, or to respond to a new leader, */
     uint64_t waits_until_ms; /* and is refused then */
 };
 

@@ -420,6 +420,50 @@ static void refuses_what_would_leave_no_quorum(void **state) {
     world_free(w);
 }
 
+static struct world *given_a_new_leader(void) {
+    struct world *w = given_a_leader_of(3);
+    world_depose(w);
+    world_lead_again(w);
+    return w;
+}
+
+static void a_new_leader_waits_for_the_first_responses(void **state) {
+    (void)state;
+    struct world *w = given_a_new_leader();
+    struct replica_change change = world_change_of(REPLICA_CHANGE_REMOVE, 8);
+    change_begins(w, &change);
+    world_agree(w, 9);
+    assert_int_equal(w->changes_done, 0);
+    assert_true(votes(w, 8));
+    world_elapse_with(w, 200, 0);
+    assert_int_equal(w->changes_done, 1);
+    assert_int_equal(change.status, STATUS_OK);
+    assert_null(member(w, 8));
+    world_free(w);
+}
+
+static void a_new_leader_refuses_after_an_election_timeout(void **state) {
+    (void)state;
+    struct world *w = given_a_new_leader();
+    struct replica_change change = world_change_of(REPLICA_CHANGE_REMOVE, 8);
+    change_begins(w, &change);
+    world_elapse_with(w, 1500, 9);
+    assert_says(&change, STATUS_PRECONDITION, "only 1 of the 2 remaining voters");
+    assert_true(votes(w, 8));
+    world_free(w);
+}
+
+static void a_waiting_change_ends_with_the_leadership(void **state) {
+    (void)state;
+    struct world *w = given_a_new_leader();
+    struct replica_change change = world_change_of(REPLICA_CHANGE_REMOVE, 9);
+    change_begins(w, &change);
+    world_depose(w);
+    assert_int_equal(change.status, STATUS_NOT_LEADER);
+    assert_true(votes(w, 9));
+    world_free(w);
+}
+
 static void refuses_to_remove_the_last_voter(void **state) {
     (void)state;
     struct world *w = given_a_leader_of(1);
@@ -577,6 +621,9 @@ int main(void) {
         cmocka_unit_test(refuses_to_promote_who_has_nothing_of_a_short_log),
         cmocka_unit_test(a_transfer_waits_for_a_slow_member_while_writes_go_on),
         cmocka_unit_test(refuses_what_would_leave_no_quorum),
+        cmocka_unit_test(a_new_leader_waits_for_the_first_responses),
+        cmocka_unit_test(a_new_leader_refuses_after_an_election_timeout),
+        cmocka_unit_test(a_waiting_change_ends_with_the_leadership),
         cmocka_unit_test(refuses_to_remove_the_last_voter),
         cmocka_unit_test(refuses_a_second_change_at_a_time),
         cmocka_unit_test(refuses_transfers_that_make_no_sense),
