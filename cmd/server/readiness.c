@@ -14,10 +14,10 @@
 #define ALONE_ELECTIONS 3
 
 bool readiness_awaits_promotion(const struct server *s, const struct node_status *status) {
-    if (status->role != NODE_LEARNER || s->replica == NULL)
+    if (s->replica == NULL)
         return false;
     const struct raft_configuration *members = replica_configuration(s->replica);
-    for (size_t i = 0; i < members->count; i++)
+    for (size_t i = 0; status->role == NODE_LEARNER && i < members->count; i++)
         if (members->members[i].id != status->identity &&
             strcmp(members->members[i].name, status->name) == 0)
             return true;

@@ -75,6 +75,8 @@ void members_set(struct members *m, const struct raft_configuration *members) {
         runner->has_news = true;
         runner->removed_at_ms = clock_ms();
     }
+    if (!members->is_joint)
+        m->settled = *members;
     members__roster_load(m);
     runner->look_at_ms = 0;
 }

@@ -109,7 +109,7 @@ void members__list(struct members *m, struct rpc_members *ret_members) {
         to->member_id = entry->id;
         to->peer_urls = entry->peer_urls;
         to->client_urls = entry->client_urls;
-        to->is_to_vote = !to->is_voter && members_is_to_vote(m, to->id);
+        to->is_to_vote = members_is_to_vote(m, to->id);
         if (invitation_read(from->members[i].name, &invitation))
             fill_invited(&invitation, to);
     }

@@ -77,7 +77,8 @@ bool members_may_meet_strangers(const struct members *m);
 
 /* A node's ID in etcd's API; 0 for 0. */
 uint64_t members_etcd_id(struct members *m, raft_id identity);
-/* Whether MemberAdd added this learner as a voter: it is promoted as soon as it has caught up. */
+/* Whether MemberAdd added this node as a voter, and its promotion is not complete. Until the joint
+ * configuration has ended, the cluster still needs a majority of the old voters. */
 bool members_is_to_vote(struct members *m, raft_id identity);
 
 /* In each round of the loop, at members_deadline_ms() at the latest: change what is to be

@@ -112,11 +112,18 @@ uint64_t members_etcd_id(struct members *m, raft_id identity) {
     return identity == m->config.identity->id ? m->own_id : identity;
 }
 
-bool members_is_to_vote(struct members *m, raft_id identity) {
-    const struct raft_member *placeholder =
-        raft_configuration_find(replica_configuration(m->replica), members_etcd_id(m, identity));
+static bool is_to_vote_in(const struct raft_configuration *members, raft_id identity, uint64_t id) {
+    const struct raft_member *member = raft_configuration_find(members, identity);
+    const struct raft_member *placeholder = raft_configuration_find(members, id);
     struct invitation invitation;
-    return placeholder && invitation_read(placeholder->name, &invitation) && invitation.is_to_vote;
+    return (!member || member->rights == RAFT_LEARNER) && placeholder &&
+           invitation_read(placeholder->name, &invitation) && invitation.is_to_vote;
+}
+
+bool members_is_to_vote(struct members *m, raft_id identity) {
+    uint64_t id = members_etcd_id(m, identity);
+    return is_to_vote_in(replica_configuration(m->replica), identity, id) ||
+           is_to_vote_in(&m->settled, identity, id);
 }
 
 void members__roster_dial(struct members *m) {

@@ -4,10 +4,25 @@
 from support import expect, main, proto, test
 from support.etcd_member import CONTROL, Member, bootstrap, grow, initial_cluster, skip_on_etcd
 from support.scene import ask
+from support.server import with_fault
 from support.story import wait_until
 
 EXIT_REMOVED = 0 if CONTROL else 10
 LONGEST_HOST = ".".join(["a" * 63] * 3 + ["b" * 51, "localhost"])
+
+
+@test
+def a_member_can_fail_once_the_third_is_listed_as_started(story):
+    a, b, c = (Member(story, name) for name in "abc")
+    bootstrap(a)
+    a.member("Add", peerURLs=b.peer_urls())
+    b.join(a, under=with_fault("fdatasync", "delay_exit=200000"))  # prolongs the joint configuration
+    wait_until(lambda: "b" in a.members(), 60, "that b has started")
+    a.wait_for_writes().member("Add", peerURLs=c.peer_urls())
+    c.join(a, b)
+    wait_until(lambda: "c" in a.members(), 60, "that c has started")
+    a.kill()
+    c.wait_for_writes()
 
 
 @test
