@@ -183,7 +183,7 @@ static enum status check_origin(struct backup_uploader *u, const struct backup_s
     /* A folder that only lacks parts of its base is shared all the same, and gets a new base. */
     if (a->count == 0 && a->notes.count == 0 && *seen->agreement.base_holder)
         return refuse_folder(a, seen->agreement.base_holder);
-    if (seen->has_position || seen->is_confirmed)
+    if (seen->has_position || backup__look(u).is_confirmed) /* perhaps during the listing */
         return STATUS_OK;
     if (has_base && state == BACKUP_ORIGIN_COPY)
         return FAILURE(&a->failure, STATUS_PRECONDITION,

@@ -4,12 +4,14 @@
 import os
 import shutil
 import subprocess
+import threading
 import time
 
 from support import expect, main, test
 from support.backup import (KEY, OTHER_KEY, Archive, Clock, is_encrypted, lead, long_test, now, progress, put, start,
                             take_base, wait_for_warning, wait_until_archived)
 from support.cluster import STEADY
+from support.s3 import Bucket
 from support.shell import Shell
 from support.story import Skip, wait_until
 
@@ -200,6 +202,25 @@ def a_copy_of_a_running_node_uploads_nothing(story):
     server.kill()
     take_base(copy)
     expect(wait_until_archived(copy) and archive.keys() == {"key": "copy"})
+
+
+@test
+def backup_now_confirms_a_copy_during_a_slow_check(story):
+    bucket, is_listing = Bucket(story, 1000), threading.Event()
+    archive = Archive(story, **bucket.settings)
+    server = put(start(story, archive, **SMALL), "original")
+    copy = copy_running(story, archive, server)
+    server.kill()
+    wait_for_warning(copy.start(), "is a copy")
+
+    def delay_s(request):
+        if "?" not in request.path:
+            return 0
+        is_listing.set()
+        return 0.3
+    bucket.delay_s = delay_s
+    wait_until(is_listing.is_set, 60, "the next check")
+    take_base(copy)
 
 
 @long_test
