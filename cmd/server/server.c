@@ -369,6 +369,8 @@ static void serve(struct server *s) {
                                               .on_reload = on_reload,
                                               .context = s};
     const struct rpc_handlers rpc = server__handlers(s);
+    if (!s->replica)
+        publish_alone(s);
     rpc_server_handle(s->rpc, &rpc);
     rpc_server_start(s->rpc);
     peers_start(s->peers, s->rpc);

@@ -6,6 +6,7 @@ import time
 from support import expect, main, membership, test
 from support.client import CallFailed, insist
 from support.proto import cluster as messages
+from support.server import with_fault
 from support.story import wait_until
 
 # Long enough for several elections, if there were any to win.
@@ -97,6 +98,14 @@ def a_wiped_node_comes_back_in_its_own_place(story):
     cluster.leader(among=survivors).put("key", "value")
     for node in survivors:
         expect(node.get("key-99").value == b"value")
+
+
+@test
+def the_first_status_of_a_blank_node_has_its_identity(story):
+    slow_main_thread = [word for word in with_fault("write", "delay_exit=300000") if word != "-f"]
+    node = story.cluster(3)["a"].launch(under=slow_main_thread)
+    node.wait_for_log("msg=serving")
+    expect(node.client().status().identity != 0)
 
 
 if __name__ == "__main__":
