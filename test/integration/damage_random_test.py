@@ -7,6 +7,7 @@ A few rounds here; PHALANX_ROUNDS=200 for a long run."""
 import os
 import threading
 import time
+from random import Random
 
 from support import expect, main, membership, test
 from support.client import CallFailed, Client, insist
@@ -32,7 +33,7 @@ class Reader:
     """Asks one node for one key after the other, whatever happens to it; any answer has to be right."""
 
     def __init__(self, story, node):
-        self.random = story.random
+        self.random = Random(story.random.random())  # its number of draws depends on timing
         self.address = node.address
         self.answers = 0
         self.wrong = None
