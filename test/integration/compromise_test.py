@@ -2,6 +2,7 @@
 """The steps of "After a compromise", as docs/users.md prints them, lock an intruder out."""
 
 import os
+import re
 import shutil
 import subprocess
 
@@ -50,10 +51,16 @@ def the_printed_steps_lock_out_a_member_and_its_secrets(story):
         expect(done.returncode == 0, step, done)
         return done.stdout
 
+    def losses(node):
+        return len(re.findall("peer lost.* peer=node-3", node.log()))
+
+    before = {node: losses(node) for node in kept}
     run(replace_key)
     key = (home / "cluster.key").read_text().strip()
     for node in kept:
         node.wait_for_log("key files reloaded")
+    wait_until(lambda: all(losses(node) > before[node] for node in kept), 30, "that node-3 is cut off")
+    expect(ask(story, kept[0], key, "put", "k", "v", "-timeout", "60s").status == 0)
     expect("node-3" not in run(remove_member).splitlines()[-1])
     joiner = keyed.launch(nodes.another("joiner", **files_in(stolen)))
     run(replace_secrets)

@@ -2,7 +2,6 @@
 
 import json
 import re
-import socket
 import time
 
 from support import expect, main, test
@@ -40,6 +39,7 @@ def an_older_copy_stops_and_the_original_moves(story):
     copy = copy_of(story, node)
     for _ in range(5):
         expect_serving([node], b"after the copy")
+        wait_until(lambda: has_acknowledged(cluster.leader(), node), 20, "that the node has the write")
     node.kill()
     expect_stopped(copy.launch(), "has acknowledged entries that it lacks")
 
@@ -116,10 +116,10 @@ def a_frozen_member_moves_and_stops_when_it_thaws(story):
     expect_serving([moved, *cluster.others(node)], b"after the move")
 
 
-def free_udp_port():
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
+def reserve_port(story):
+    port = Port()
+    story.at_end(port.end)
+    return port.number
 
 
 def start_by_gossip(story, ports):
@@ -135,7 +135,7 @@ def start_by_gossip(story, ports):
 
 @test
 def a_cloned_cluster_stops_when_gossip_finds_the_original(story):
-    ports = [free_udp_port() for _ in range(6)]
+    ports = [reserve_port(story) for _ in range(6)]
     nodes = start_by_gossip(story, ports)
     expect_serving(nodes, b"before")
     copies = [copy_of(story, node, BIND_PORT=ports[3 + n]) for n, node in enumerate(nodes)]
@@ -152,7 +152,7 @@ def a_cloned_cluster_stops_when_gossip_finds_the_original(story):
 
 def stopped_after_growing(story):
     """The first node of a cluster that grew by gossip may still have BOOTSTRAP_EXPECT=1."""
-    nodes = start_by_gossip(story, [free_udp_port() for _ in range(3)])
+    nodes = start_by_gossip(story, [reserve_port(story) for _ in range(3)])
     nodes[0].client().put("key", b"value")
     for node in nodes:
         expect(node.terminate() == 0)

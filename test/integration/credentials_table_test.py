@@ -122,7 +122,7 @@ def the_cluster_key_and_the_certificates_that_it_issues(story):
     expires_at = time.time() + life_s
     files = issue(story, "bob")
     by_file, by_user = Row(story, node, "by file", files), Row(story, node, "by user", issue(story, "root"))
-    holder = subprocess.Popen([CLI, "watch", KEY, "-addr", node.address, "-timeout", "1s"], stdout=subprocess.PIPE,
+    holder = subprocess.Popen([CLI, "watch", KEY, "-addr", node.address, "-timeout", "2m"], stdout=subprocess.PIPE,
                               stderr=subprocess.DEVNULL, env={"PHALANX_CLUSTER_KEY": f"{OLD},{NEW}"})
     story.at_end(holder.wait)
     story.at_end(holder.kill)

@@ -83,7 +83,8 @@ def limited_address_space_lowers_the_quota(story):
     fill(server, 500000)
     expect_quota(server, quota_bytes, 2 * MIB)
     expect(server.terminate() == 0)
-    expect_quota(server.start(under=limited), quota_bytes, 2 * MIB)
+    server.start(under=limited).wait_for_status(lambda status: status.disk_is_full, 60, "that it knows its quota")
+    expect_quota(server, quota_bytes, 2 * MIB)
     recover(server)
     next(stream(server.client(), "Maintenance/Defragment"))
 

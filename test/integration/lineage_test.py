@@ -108,7 +108,7 @@ def old_volumes_that_return_are_sealed(story):
     lose(node)
     volume.rename(node.data_dir)
     expect_sealed(story, node.start(), "old")
-    node.kill()
+    expect(node.terminate() == 0)  # it refuses writes at once, and stores the seal afterward
     hidden = archive.path.rename(story.directory / "hidden")
     expect_sealed(story, node.start(), "old")
     node.kill()

@@ -68,8 +68,8 @@ def a_change_of_members_right_after_an_election_harms_nothing(story):
         membership.remove(leaves, cluster.leader)  # what was refused may be under way
         expect(leaves.exit_status() == 10, "who was removed stops by itself")
         leaves.wipe()
-        leaves.launch()
-        admit(cluster, leaves)
+        leaves.launch().wait_for_log("joining a cluster", 20)
+        membership.admit(leaves, cluster.leader)
         cluster.wait_until_all_follow()
         clients.wait_for(20)
     clients.stop()
@@ -141,8 +141,8 @@ def a_member_that_was_away_follows_one_that_only_a_lost_member_could_introduce(s
     membership.remove(new, lambda: leader)
     expect(new.exit_status() == 10)
     new.wipe()
-    new.launch()
-    admit(cluster, new, leader)
+    new.launch().wait_for_log("joining a cluster", 20)
+    membership.admit(new, lambda: leader)
     membership.remove(leaves, lambda: leader)
     expect(leaves.exit_status() == 10)
     for value in ("new", "newer", "newest"):  # each waits for the disk of `new`: so does what it was told

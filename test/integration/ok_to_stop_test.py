@@ -38,8 +38,12 @@ def a_member_counts_only_while_it_could_elect_a_leader(story):
     expect_yes(story, leader)
 
     other.pause()  # its connections stay open, and its last report is fresh
+    cluster.hole([other], [leader])  # a report that is still in the proxy stays there
+    last.get("key")  # a round trip through the proxy and the leader's loop
     expect(leader.http("/ok-to-stop")[0] == 503)
     other.kill()
+    cluster.cut([other], [leader])
+    cluster.heal()
     expect_no(story, last, f"{other.name} is unreachable")
     expect_no(story, last, f"{leader.name} cannot stop", leader.name)
     expect_yes(story, leader, other.name)

@@ -88,6 +88,8 @@ def a_certificate_names_its_user_at_every_node(story):
         done = ask(story, servers[0], root, *step.split())
         expect(done.status == 0, step, done)
     for server in servers:  # two of them ask the third, with a certificate of their own
+        wait_until(lambda: "PERMISSION_DENIED" in ask(story, server, node, "get", "k").err, 20,
+                   "that it has enabled authentication")
         expect(ask(story, server, root, "put", "k", "v").status == 0)
         expect(ask(story, server, ann, "get", "k").out == "v")
         for certificate, words in ((ann, ("put", "k", "x")), (node, ("get", "k"))):
@@ -245,7 +247,7 @@ def says_when_certificates_run_out(story):
     server = story.server(**node.settings(TLS_NAME=NAME)).launch()
     server.wait_for_log("msg=serving", 20)
     expect(server.is_serving())
-    left_s = end_told_by(server) - time.time()
+    left_s = wait_until(lambda: end_told_by(server), 20, "the first report") - time.time()
     expect(86400 < left_s <= 2 * 86400, left_s)
     expect(re.search("level=warn.*expires soon.*days_left=[12]", server.log()), server.log())
     before = end_told_by(server)

@@ -4,6 +4,7 @@
 import time
 
 from support import expect, main, test
+from support.scene import ask
 from support.shell import OK, Shell, run
 from support.story import patient, wait_until
 
@@ -16,6 +17,8 @@ def a_token_in_use_at_one_member_is_valid_at_all_and_expires_at_all(story):
     sh = Shell(busy.address)
     for step in ("user add root:a -timeout 60s", "user grant root root", "auth enable"):
         sh.ok(*step.split())
+    wait_until(lambda: all("user name is empty" in ask(node.standing_client(), "Maintenance/Status")
+                           for node in cluster), 20, "that all members have enabled authentication")
     token = sh.ok("login", "root", stdin=b"a\n").decode().strip()
 
     def is_valid(node):

@@ -187,10 +187,10 @@ def what_does_not_fit_stays_saved(story):
     time, (listed,) = sh.deleted_at("app/0000"), sh.deletes("app/")
     dump = sh.ok("export", "-before", time)
     sh.fails(ERROR, "import", stdin=dump[:dump.index(b"app/0500")], says=["truncated"])
-    status, err = sh.recipe(time, "-timeout 500ms")
+    status, err = sh.recipe(time, "-timeout 3s")
     (saved,) = sh.saved.iterdir()
     expect(status != OK and str(saved) in err and saved.read_bytes() == dump, status, err)
-    status, _, err = sh(*words_of(listed), "-yes", "-timeout", "1s")
+    status, _, err = sh(*words_of(listed), "-yes", "-timeout", "3s")
     expect(status != OK and b"repeat the command" in err, status, err)
 
     sh.ok("delete", "app/0000")
