@@ -99,6 +99,7 @@ class Session:
         folders = [os.path.dirname(program) for program in self.programs.values() if program]
         self.environment = {
             "HOME": str(self.directory), "LC_ALL": "C.UTF-8",
+            "BCRYPT_COST": "4",  # passwords are hashed at a low priority, and the commands have default timeouts
             "PATH": ":".join([str(self.directory / "build/bin"), *folders, os.environ["PATH"]]),
             "PHALANX_ADDR": self.here("127.0.0.1:9000"), **SANITIZERS, **dict(environment)}
         self.shell = None
