@@ -15,9 +15,10 @@ LONGEST_HOST = ".".join(["a" * 63] * 3 + ["b" * 51, "localhost"])
 def a_member_can_fail_once_the_third_is_listed_as_started(story):
     a, b, c = (Member(story, name) for name in "abc")
     bootstrap(a)
-    a.member("Add", peerURLs=b.peer_urls())
+    b_id = a.member("Add", peerURLs=b.peer_urls(), isLearner=True).member.ID
     b.join(a, under=with_fault("fdatasync", "delay_exit=200000"))  # prolongs the joint configuration
     wait_until(lambda: "b" in a.members(), 60, "that b has started")
+    a.promote(b_id)
     a.wait_for_writes().member("Add", peerURLs=c.peer_urls())
     c.join(a, b)
     wait_until(lambda: "c" in a.members(), 60, "that c has started")
