@@ -58,6 +58,12 @@ class Row:
                 found["open"] = one.works(self.token())
             expect(set(found.values()) == {is_accepted}, self.name, type(one).__name__, found)
 
+    def expect_expired(self):
+        """If the certificate expires during the server's periodic check, the next one closes the rest."""
+        calls = [one for one in self.open if not isinstance(one, STREAMS)]
+        wait_until(lambda: not any(one.works(None) for one in calls), 10, "that the connections are closed")
+        self.expect(False)
+
 
 def start(story, *flags, keys="", **settings):
     """The node's cli() is root's."""
@@ -143,7 +149,7 @@ def the_cluster_key_and_the_certificates_that_it_issues(story):
         expect_refused(story, node, files[:1])
     wait_until(lambda: node.metric("phalanx_certificates_invalid") == 1, 20, "the alert")
     sleep_until(expires_at)
-    expired.expect(False)
+    expired.expect_expired()
     old = Row(story, node, "of the old key", issue(story, "bob"))
     rotate(node, file, NEW, OLD)
     new = Row(story, node, "of the new key", issue(story, "bob", keys=f"{NEW},{OLD}"))
@@ -182,7 +188,7 @@ def certificates_of_your_own_ca(story):
     expect_empty_files_are_refused(story, node, second.ca)
 
     sleep_until(expires_at)
-    expired.expect(False)
+    expired.expect_expired()
     node.cli("cert", "revoke", issued["file"].cert)
     node.cli("cert", "revoke", "user", "-all")
     rows["file"].expect(False)
