@@ -5,7 +5,7 @@ import re
 import time
 
 from support import expect, main, test
-from support.cluster import TIMINGS, Port
+from support.cluster import TIMINGS, reserve_port
 from support.copies import copy_of, expect_serving, expect_stopped
 from support.server import with_fault
 from support.story import patient, wait_until
@@ -69,9 +69,8 @@ def a_move_waits_for_the_leader_until_that_is_lost(story):
     expect_serving([node, follower], b"before the move")
     moved = copy_of(story, node, stays_paused=True)
     node.kill()
-    nowhere = Port()
-    story.at_end(nowhere.end)
-    moved.settings["PEERS"] = re.sub(f"{leader.name}=[^,]*", f"{leader.name}=127.0.0.1:{nowhere.number}",
+    nowhere = reserve_port(story)
+    moved.settings["PEERS"] = re.sub(f"{leader.name}=[^,]*", f"{leader.name}=127.0.0.1:{nowhere}",
                                      moved.settings["PEERS"])
 
     def has_had_election():  # as it may on a busy machine; then there may be nothing to wait for
@@ -114,12 +113,6 @@ def a_frozen_member_moves_and_stops_when_it_thaws(story):
     node.resume()
     expect_stopped(node, "older copy")
     expect_serving([moved, *cluster.others(node)], b"after the move")
-
-
-def reserve_port(story):
-    port = Port()
-    story.at_end(port.end)
-    return port.number
 
 
 def start_by_gossip(story, ports):

@@ -104,7 +104,7 @@ def who_was_removed_waits_after_a_restart_and_can_be_brought_back(story):
     expect(hears.is_running() and away.is_running(), hears.log(), away.log())
     expect(voters(leader) == sorted({node.name for node in cluster} - {hears.name, away.name}))
     for node in (hears, away):
-        admit(cluster, node, leader)
+        admit(node, leader)
         wait_until(lambda: node.http("/ready")[0] == 200, 20, "that it is ready")
         expect(node.client().get("key").value == b"value")
         expect(node.terminate() == 0, node.log())
@@ -114,13 +114,13 @@ def who_was_removed_waits_after_a_restart_and_can_be_brought_back(story):
     expect(hears.exit_status() == 10, hears.log())
 
 
-def admit(cluster, node, leader=None):
+def admit(node, leader):
     """A wiped node comes in as a learner, and votes once it has caught up."""
     end = time.monotonic() + patient(60)
     for step in ("Add", "Promote"):
         while True:
             try:
-                order(leader or cluster.leader(), step, node.name)
+                order(leader, step, node.name)
                 break
             except CallFailed as failed:
                 if "already" in str(failed):

@@ -36,6 +36,13 @@ class Port:
         self._socket.close()
 
 
+def reserve_port(story):
+    """The number of a Port that is held until the test ends."""
+    port = Port()
+    story.at_end(port.end)
+    return port.number
+
+
 class Node(Server):
     """A Server (server.py) with a name, of a cluster."""
 

@@ -7,7 +7,7 @@ import os
 import grpc
 
 from support.client import CallFailed, Client
-from support.cluster import Port
+from support.cluster import reserve_port
 from support.scene import ask
 from support.server import Server
 from support.story import ROOT, SERVER, Skip, expect, tick_ms, wait_until
@@ -44,9 +44,7 @@ class Member(Server):
             "listen_peer_urls": self.peer_url, "initial_advertise_peer_urls": self.peer_url, **flags}
 
     def new_url(self):
-        port = Port()
-        self.story.at_end(port.end)
-        return f"http://127.0.0.1:{port.number}"
+        return f"http://127.0.0.1:{reserve_port(self.story)}"
 
     def use_tls(self, client_authority, peer_authority):
         """Mutual TLS on both listeners."""

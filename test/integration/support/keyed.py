@@ -3,7 +3,7 @@
 import json
 import time
 
-from support.cluster import TIMINGS, Port
+from support.cluster import TIMINGS, reserve_port
 from support.story import expect, wait_until
 from support.threads import Threads
 
@@ -41,20 +41,15 @@ class Nodes(list):
     def __init__(self, story, count, **settings):
         super().__init__()
         self.story = story
-        self.seed = self._port()
+        self.seed = reserve_port(story)
         self.settings = {"SEEDS": f"127.0.0.1:{self.seed}", "BOOTSTRAP_EXPECT": count,
                          "CLUSTER": f"keyed-{self.seed}", "BIND_ADDR": "127.0.0.1", **TIMINGS, **settings}
         self.extend(self.another(f"n{number}") for number in range(count))
         self[0].settings["BIND_PORT"] = self.seed
 
-    def _port(self):
-        port = Port()
-        self.story.at_end(port.end)
-        return port.number
-
     def another(self, name, **settings):
-        return self.story.server(**{**self.settings, "NODE_ID": name, "BIND_PORT": self._port(),
-                                    "GRPC_ADDR": f"127.0.0.1:{self._port()}", **settings})
+        return self.story.server(**{**self.settings, "NODE_ID": name, "BIND_PORT": reserve_port(self.story),
+                                    "GRPC_ADDR": f"127.0.0.1:{reserve_port(self.story)}", **settings})
 
     def start(self):
         for node in self:
