@@ -16,6 +16,9 @@
 bool readiness_awaits_promotion(const struct server *s, const struct node_status *status) {
     if (s->replica == NULL)
         return false;
+    /* A node that was waiting waits for the commit. A learner that was ready stays ready. */
+    if (s->status.cannot_vote_yet && status->is_promoting)
+        return true;
     const struct raft_configuration *members = replica_configuration(s->replica);
     for (size_t i = 0; status->role == NODE_LEARNER && i < members->count; i++)
         if (members->members[i].id != status->identity &&

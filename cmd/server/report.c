@@ -272,7 +272,7 @@ static bool is_in_reach(const void *context, raft_id id) {
 static void fill_cluster(struct server *s, const struct raft_configuration *members) {
     struct node_report *report = &s->reporter.report;
     struct tolerance tolerance = tolerance_of(members, is_in_reach, report);
-    report->is_joint = members->is_joint;
+    report->is_joint = s->replica && replica_is_changing_voters(s->replica);
     report->quorum = tolerance.quorum;
     report->voters_in_reach = tolerance.in_reach;
     report->failures_left = tolerance.failures_left;

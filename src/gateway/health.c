@@ -153,14 +153,14 @@ static void note(struct gateway__request *request, const struct check *check, co
 /* False: it waits for a read. */
 static bool try_check(struct gateway__request *request, const struct check *check) {
     char problem[PROBLEM_BYTES_MAX] = "";
+    const struct node_status status = status_of(request);
     switch (check->kind) {
     case IS_SOUND:
-        note(request, check,
-             status_of(request).has_corrupt_alarm ? "alarm activated: CORRUPT" : "");
+        note(request, check, status.has_corrupt_alarm ? "alarm activated: CORRUPT" : "");
         break;
     case IS_NO_LEARNER:
         note(request, check,
-             status_of(request).role == NODE_LEARNER ? "not supported for learner" : "");
+             status.role == NODE_LEARNER || status.is_promoting ? "not supported for learner" : "");
         break;
     case READS_HERE:
     case READS_EVERYWHERE:

@@ -70,7 +70,8 @@ static void fill_about(const struct members *m, struct rpc_member *to) {
 static void fill_member(const struct members *m, const struct raft_member *from, raft_id leader,
                         struct rpc_member *to) {
     *to = (struct rpc_member){.id = from->id,
-                              .is_voter = (from->rights & RAFT_VOTER_BOTH) != 0,
+                              .is_voter = (from->rights & RAFT_VOTER_BOTH) != 0 &&
+                                          !replica_is_promoting(m->replica, from->id),
                               .is_leader = from->id == leader};
     snprintf(to->name, sizeof to->name, "%s", from->name);
     find_address(m, from->id, to->address);
@@ -95,7 +96,7 @@ static void fill_invited(const struct invitation *invitation, struct rpc_member 
 void members__list(struct members *m, struct rpc_members *ret_members) {
     const struct raft_configuration *from = replica_configuration(m->replica);
     *ret_members = (struct rpc_members){.configuration_index = from->index,
-                                        .is_joint = from->is_joint,
+                                        .is_joint = replica_is_changing_voters(m->replica),
                                         .term = replica_raft(m->replica)->term,
                                         .leader = replica_leader(m->replica)};
     members__roster_load(m);

@@ -368,7 +368,7 @@ struct node_report {
     char address[ADDRESS_BYTES_MAX]; /* of this node, for clients and for other nodes */
     uint64_t election_timeout_ms;
     uint64_t heartbeat_ms;
-    bool is_joint; /* in a joint configuration: a membership change is under way */
+    bool is_joint; /* a change of voters is in progress */
     uint32_t quorum;
     uint32_t voters_in_reach;  /* connected voters, including this node if it votes */
     uint32_t failures_left;    /* voters that may still fail before writes stop */

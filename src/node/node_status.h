@@ -32,6 +32,7 @@ struct node_status {
     uint64_t member_id;
     uint64_t leader_member_id;
     bool is_etcd_learner;
+    bool is_promoting; /* its own promotion to a voter is not committed yet */
     uint64_t cluster_id;
     enum node_role role;
     uint64_t term;
@@ -39,9 +40,9 @@ struct node_status {
     uint64_t leader;                  /* its identity; 0: none known */
     char leader_name[NAME_BYTES_MAX]; /* empty: none known */
     char leader_address[ADDRESS_BYTES_MAX];
-    uint32_t voter_count; /* in the newest configuration of its log; both 0: none yet */
-    uint32_t learner_count;
-    uint64_t first_index; /* first entry kept in the log */
+    uint32_t voter_count;   /* in the newest configuration of its log; both 0: none yet */
+    uint32_t learner_count; /* with those whose promotion is in progress */
+    uint64_t first_index;   /* first entry kept in the log */
     uint64_t last_index;
     uint64_t commit_index;
     uint64_t applied_index;

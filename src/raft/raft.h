@@ -481,6 +481,10 @@ uint64_t raft_deadline_ms(const struct raft *r);
 
 const struct raft_status *raft_status(const struct raft *r);
 const struct raft_configuration *raft_configuration(const struct raft *r); /* the newest */
+/* For operators: whether a change of voters is in progress, and whether it promotes this member.
+ * Until the final configuration is committed, an election may need a majority of the old voters. */
+bool raft_is_changing_voters(const struct raft *r);
+bool raft_is_promoting(const struct raft *r, raft_id id);
 bool raft_peer_status(const struct raft *r, raft_id id, struct raft_peer_status *ret_status);
 /* Whether this node may not vote yet: after its start, or while read leases that it granted
  * last. */

@@ -16,11 +16,14 @@ static enum node_role role_of(const struct replica *r) {
     return NODE_FOLLOWER;
 }
 
+/* Without a leader, every vote that an election may need is counted. */
 static void count_members(const struct replica *r, struct node_status *status) {
     const struct raft_configuration *members = raft_configuration(r->raft);
     status->voter_count = 0;
     for (size_t i = 0; i < members->count; i++)
-        status->voter_count += (members->members[i].rights & RAFT_VOTER_BOTH) != 0;
+        status->voter_count +=
+            (members->members[i].rights & RAFT_VOTER_BOTH) != 0 &&
+            (status->leader == 0 || !raft_is_promoting(r->raft, members->members[i].id));
     status->learner_count = (uint32_t)members->count - status->voter_count;
 }
 
@@ -29,6 +32,7 @@ static void fill_raft(struct replica *r, struct node_status *status) {
     const struct raft_member *leader =
         raft_configuration_find(raft_configuration(r->raft), raft->leader);
     status->role = role_of(r);
+    status->is_promoting = raft_is_promoting(r->raft, r->config.identity.id);
     status->cannot_vote_yet = status->role == NODE_FOLLOWER && raft_is_silent(r->raft, r->now_ms);
     status->term = raft->term;
     status->is_transfer_term = raft->transfer_term == raft->term;
@@ -94,6 +98,14 @@ void replica__publish(struct replica *r) {
 
 const struct raft_configuration *replica_configuration(const struct replica *r) {
     return raft_configuration(r->raft);
+}
+
+bool replica_is_changing_voters(const struct replica *r) {
+    return raft_is_changing_voters(r->raft);
+}
+
+bool replica_is_promoting(const struct replica *r, raft_id id) {
+    return raft_is_promoting(r->raft, id);
 }
 
 const struct raft_status *replica_raft(const struct replica *r) {

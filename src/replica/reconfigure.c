@@ -220,7 +220,7 @@ static enum status set_value(struct replica *r, struct replica_change *change) {
 }
 
 static enum status configure(struct replica *r, struct replica_change *change) {
-    if (raft_configuration(r->raft)->is_joint)
+    if (raft_is_changing_voters(r->raft))
         return explain(change, STATUS_BUSY, "another membership change is in progress");
     enum status status = make_target(r, change);
     if (status == STATUS_OK && change->kind != REPLICA_CHANGE_CONFIGURE)

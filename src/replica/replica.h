@@ -471,6 +471,8 @@ MUST_USE enum status replica_setting(struct replica *replica, struct bytes name,
 /* For status pages and tools; borrowed until the next run. */
 const struct raft_configuration *
 replica_configuration(const struct replica *replica); /* the newest */
+bool replica_is_changing_voters(const struct replica *replica);
+bool replica_is_promoting(const struct replica *replica, raft_id id);
 const struct raft_status *replica_raft(const struct replica *replica);
 raft_id replica_leader(const struct replica *replica); /* 0: none known */
 /* This node leads, and has applied everything from before its term. */

@@ -36,7 +36,7 @@ def keys_of(member):
 @test
 def a_majority_starts_from_its_newest_log_and_a_late_member_joins(story):
     ahead, middle, behind = stored_members(story)
-    behind.run().wait_for_log(WAITS, 60)
+    behind.run(under=with_fault("fdatasync", "delay_exit=50000")).wait_for_log(WAITS, 60)  # prolongs the promotion
     middle.run()
     expect(keys_of(behind)["acknowledged"] == keys_of(middle)["acknowledged"] < 100)
     expect("uncommitted" not in keys_of(ahead.run()))

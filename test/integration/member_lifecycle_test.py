@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
 """Clusters grow, move and shrink as etcd's do. `make kubeadm` also runs these tests on etcd."""
 
+import contextlib
+
 from support import expect, main, proto, test
+from support.as_etcd import request
 from support.etcd_member import CONTROL, Member, bootstrap, grow, initial_cluster, skip_on_etcd
 from support.scene import ask
 from support.server import with_fault
@@ -11,8 +14,7 @@ EXIT_REMOVED = 0 if CONTROL else 10
 LONGEST_HOST = ".".join(["a" * 63] * 3 + ["b" * 51, "localhost"])
 
 
-@test
-def a_member_can_fail_once_the_third_is_listed_as_started(story):
+def lose_a_member_once_the_third(story, has_joined):
     a, b, c = (Member(story, name) for name in "abc")
     bootstrap(a)
     b_id = a.member("Add", peerURLs=b.peer_urls(), isLearner=True).member.ID
@@ -21,9 +23,23 @@ def a_member_can_fail_once_the_third_is_listed_as_started(story):
     a.promote(b_id)
     a.wait_for_writes().member("Add", peerURLs=c.peer_urls())
     c.join(a, b)
-    wait_until(lambda: "c" in a.members(), 60, "that c has started")
+    wait_until(lambda: has_joined(a, c), 60, "that c has joined")
     a.kill()
     c.wait_for_writes()
+
+
+@test
+def a_member_can_fail_once_the_third_is_listed_as_started(story):
+    lose_a_member_once_the_third(story, lambda first, third: third.name in first.members())
+
+
+@test
+def a_member_can_fail_once_the_third_is_ready(story):
+    def is_ready(_, third):
+        with contextlib.suppress(OSError):
+            return request(int(third.address.rpartition(":")[2]), "/readyz")[0] == 200
+        return False
+    lose_a_member_once_the_third(story, is_ready)
 
 
 @test

@@ -57,6 +57,48 @@ static void a_promotion_goes_through_a_joint_configuration(void **state) {
     net_free(net);
 }
 
+/* Crashes the leader after each message or disk sync of a promotion in turn. */
+static void a_voter_can_fail_once_any_member_reports_the_promotion_as_done(void **state) {
+    (void)state;
+    size_t done = 0, lost = 0;
+    for (size_t steps = 0; steps < 30; steps++) {
+        struct net *net = given_a_leader(3, 2);
+        assert_int_equal(net_configure(net, 1, "1 2 3l"), STATUS_OK);
+        net_elapse(net, 500);
+        assert_int_equal(net_configure(net, 1, "1 2 3"), STATUS_OK);
+        for (size_t i = 0; i < steps; i++)
+            (void)(net_deliver_one(net) || net_sync(net, 1) || net_sync(net, 2) ||
+                   net_sync(net, 3));
+        bool is_done = false;
+        for (raft_id id = 1; id <= 3; id++) {
+            const struct raft *raft = net_node(net, id)->raft;
+            assert_false(raft_is_promoting(raft, 2));
+            is_done |= rights(net, id, 3) == RAFT_VOTER_NEW && !raft_is_promoting(raft, 3);
+        }
+        net_drop(net, 1, 2);
+        net_drop(net, 1, 3);
+        net_crash(net, 1);
+        net_elapse(net, 10000);
+        assert_true(!is_done || net_leader(net) != 0);
+        done += is_done;
+        lost += net_leader(net) == 0;
+        net_free(net);
+    }
+    assert_true(done > 0 && lost > 0);
+}
+
+static void a_finished_promotion_stays_finished_after_a_restart(void **state) {
+    (void)state;
+    struct net *net = given_a_leader(3, 2);
+    assert_int_equal(net_configure(net, 1, "1 2 3"), STATUS_OK);
+    net_elapse(net, 500);
+    net_crash(net, 2);
+    net_restart(net, 2);
+    assert_true(net_commit_index(net, 2) < configuration(net, 2)->index);
+    assert_false(raft_is_changing_voters(net_node(net, 2)->raft));
+    net_free(net);
+}
+
 /* ---- Joint ----------------------------------------------------------------------------------- */
 
 static void both_halves_must_agree_while_joint(void **state) {
@@ -329,6 +371,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_learner_comes_by_one_entry_and_catches_up),
         cmocka_unit_test(a_promotion_goes_through_a_joint_configuration),
+        cmocka_unit_test(a_voter_can_fail_once_any_member_reports_the_promotion_as_done),
+        cmocka_unit_test(a_finished_promotion_stays_finished_after_a_restart),
         cmocka_unit_test(both_halves_must_agree_while_joint),
         cmocka_unit_test(all_members_can_be_replaced_at_once),
         cmocka_unit_test(a_new_leader_ends_a_joint_configuration_it_finds),
