@@ -12,8 +12,24 @@
 
 #define BIT(flag) CLI_FLAG_BIT(CLI_FLAG_##flag)
 
-#define ASKING CLI_CONNECTION_FLAGS
-#define WRITING (ASKING | BIT(PREV_REVISION) | BIT(REQUEST_ID) | BIT(HEX) | BIT(BASE64))
+/* A command's flags. OWN gives a flag the help text that is true for this command. */
+#define OWN(flag, help) \
+    { CLI_FLAG_##flag, help }
+#define FLAG(flag) OWN(flag, NULL)
+#define FLAGS(...) \
+    (const struct cli_option[]) { \
+        __VA_ARGS__, FLAG(HELP), FLAG(COUNT) \
+    }
+#define NO_FLAGS \
+    (const struct cli_option[]) { \
+        FLAG(HELP), FLAG(COUNT) \
+    }
+
+#define ENDPOINT \
+    FLAG(ADDR), FLAG(CONTEXT), FLAG(TLS_CERT), FLAG(TLS_KEY), FLAG(TLS_CA), FLAG(TLS_NAME)
+#define ASKING ENDPOINT, FLAG(USER), FLAG(OUTPUT), FLAG(TIMEOUT)
+#define ENCODINGS FLAG(HEX), FLAG(BASE64)
+#define WRITING ASKING, FLAG(PREV_REVISION), FLAG(REQUEST_ID), ENCODINGS
 /* Nodes and how to name them; shared by the commands that change the cluster. */
 #define NODE_NAMES \
     "Name a node by its NODE_ID, or as id:HEX with the identity that `phalanx members` shows.\n" \
@@ -21,19 +37,18 @@
     "refuses the change, 4 if the change did not start (for example, while another is in\n" \
     "progress), and 5 if its outcome is unknown."
 
-#define READING (ASKING | BIT(CONSISTENCY) | BIT(HEX) | BIT(BASE64))
+#define READING ASKING, FLAG(CONSISTENCY), ENCODINGS
 
 #define POINT \
-    (BIT(OUTPUT) | BIT(REVISION) | BIT(TIME) | BIT(BEFORE) | BIT(CLUSTER) | BIT(ALLOW_PLAINTEXT))
+    FLAG(OUTPUT), FLAG(REVISION), FLAG(TIME), FLAG(BEFORE), FLAG(CLUSTER), FLAG(ALLOW_PLAINTEXT)
 #define BACKUP_URL \
     "URL is the servers' BACKUP_URL. BACKUP_KEY or BACKUP_KEY_FILE, and the AWS_* variables,\n" \
     "are read as a server reads them."
 
 /* Of commands that read snapshots and data directories, and of those that build one. */
-#define OFFLINE (BIT(ACCEPT_LOSS) | BIT(WAL_DIR))
+#define OFFLINE FLAG(ACCEPT_LOSS), FLAG(WAL_DIR)
 #define BUILDING \
-    (OFFLINE | BIT(OUTPUT) | BIT(DATA_DIR) | BIT(NODE_ID) | BIT(BUMP_REVISION) | \
-     BIT(MARK_COMPACTED))
+    OFFLINE, FLAG(OUTPUT), FLAG(DATA_DIR), FLAG(NODE_ID), FLAG(BUMP_REVISION), FLAG(MARK_COMPACTED)
 
 const struct cli_command cli_commands[] = {
     {"put", "KEY VALUE", NULL, "set a key",
@@ -42,22 +57,27 @@ const struct cli_command cli_commands[] = {
      "a put is retried only if it was certainly not applied.\n"
      "With -ttl the key expires after that time; `phalanx lease keep-alive` renews it.\n"
      "Puts with -ttl or -lease carry no request ID.",
-     2, 2, WRITING | BIT(TTL) | BIT(LEASE), cli_run_put},
+     2, 2,
+     FLAGS(WRITING, OWN(TTL, "delete the key after TIME, such as 30s, unless its lease is renewed"),
+           FLAG(LEASE)),
+     cli_run_put},
     {"get", "KEY", NULL, "print a key's value",
      "Prints the raw value, followed by a newline on a terminal.\n"
      "Exits with 3 if the key does not exist.",
-     1, 1, READING | BIT(REV) | BIT(TIME) | BIT(BEFORE), cli_run_get},
+     1, 1, FLAGS(READING, FLAG(REV), FLAG(TIME), FLAG(BEFORE)), cli_run_get},
     {"delete", "KEY", NULL, "delete a key",
      "Prints the revision, and with -prefix the number of keys deleted, all in one revision.\n"
      "During an upgrade from 2.1, or on a full disk, more than 131,072 keys are deleted in\n"
      "batches, which requires read permission.\n"
      "Exits with 3 if the key does not exist.",
-     1, 1, WRITING | BIT(IS_PREFIX) | BIT(DRY_RUN), cli_run_delete},
+     1, 1, FLAGS(WRITING, FLAG(IS_PREFIX), FLAG(DRY_RUN)), cli_run_delete},
     {"scan", "[START [END]]", NULL, "print keys and values in order",
      "From START (inclusive) to END (exclusive). Each line has a key, a tab and the value.\n"
      "Unprintable bytes appear as \\xHH, a backslash as \\\\. Keys are read in pages: each page\n"
      "is consistent, but concurrent writes may or may not appear.",
-     0, 2, READING | BIT(LIMIT) | BIT(PREFIX) | BIT(KEYS_ONLY) | BIT(REV) | BIT(TIME) | BIT(BEFORE),
+     0, 2,
+     FLAGS(READING, OWN(LIMIT, "print at most N keys; 0 (default): all"), FLAG(PREFIX),
+           FLAG(KEYS_ONLY), FLAG(REV), FLAG(TIME), FLAG(BEFORE)),
      cli_run_scan},
     {"watch", "KEY", NULL, "print each change of a key as it happens",
      "Each line has the revision, put or delete, the key and the value, separated by tabs and\n"
@@ -66,12 +86,14 @@ const struct cli_command cli_commands[] = {
      "CMD runs once per change, in order. It gets the value on stdin, and the variables\n"
      "PHALANX_WATCH_REVISION, PHALANX_WATCH_EVENT (put or delete), PHALANX_WATCH_KEY and,\n"
      "with -origin, PHALANX_WATCH_ORIGIN.",
-     1, 1, ASKING | BIT(HEX) | BIT(BASE64) | BIT(IS_PREFIX) | BIT(FROM) | BIT(EXEC) | BIT(ORIGIN),
+     1, 1,
+     FLAGS(ASKING, ENCODINGS, FLAG(IS_PREFIX), FLAG(FROM),
+           OWN(EXEC, "run a shell command for each change"), FLAG(ORIGIN)),
      cli_run_watch},
     {"history", "KEY", NULL, "print the versions of a key",
      "Prints the key as of the last compaction, then each change in order, in the format of\n"
      "`phalanx watch`. Exits with 3 if the key has no history.",
-     1, 1, ASKING | BIT(HEX) | BIT(BASE64) | BIT(ORIGIN), cli_run_history},
+     1, 1, FLAGS(ASKING, ENCODINGS, FLAG(ORIGIN)), cli_run_history},
     {"undo", "PREFIX", NULL, "list recent deletes, and restore their keys",
      "Lists the deletes under PREFIX, each with the command that undoes it. That command shows\n"
      "what would return, and asks. It skips newer values, locks, and keys whose lease has ended.\n"
@@ -79,15 +101,18 @@ const struct cli_command cli_commands[] = {
      "Compacted history is read from the backup: -backup, BACKUP_URL, or else the server's URL,\n"
      "with BACKUP_KEY or BACKUP_KEY_FILE and the AWS_* variables.",
      1, 1,
-     ASKING | BIT(HEX) | BIT(BASE64) | BIT(REVISIONS) | BIT(BY) | BIT(YES) | BIT(DRY_RUN) |
-         BIT(LIMIT) | BIT(BACKUP) | BIT(CLUSTER) | BIT(ALLOW_PLAINTEXT),
+     FLAGS(ASKING, ENCODINGS, FLAG(REVISIONS), FLAG(BY), FLAG(YES), FLAG(DRY_RUN),
+           OWN(LIMIT, "list N entries (50); with -revisions, restore at most N keys (all)"),
+           FLAG(BACKUP), OWN(CLUSTER, "read this cluster's backup; default: follow the restores"),
+           FLAG(ALLOW_PLAINTEXT)),
      cli_run_undo},
     {"du", "[PREFIX]", NULL, "show what fills the store, by folder and key",
      "Sums the keys that begin with PREFIX by folder, which ends at the next slash. LIVE counts\n"
      "the current keys and values, HISTORY the old versions and deleted keys that compaction\n"
      "discards. Lists the 50 largest folders and the 10 largest keys, or -limit of each, up to\n"
      "1000. It needs read permission for PREFIX. Without -timeout the scan may take 5 minutes.",
-     0, 1, READING | BIT(LIMIT), cli_run_du},
+     0, 1, FLAGS(READING, OWN(LIMIT, "list N folders (50) and N keys (10), at most 1000")),
+     cli_run_du},
     {"txn", "[LINE...]", NULL, "compare, then change several keys at once",
      "A transaction has three parts: comparisons, operations if all succeed, and operations if\n"
      "not. Give them on stdin as for etcdctl, one per line with an empty line after each part,\n"
@@ -97,43 +122,47 @@ const struct cli_command cli_commands[] = {
      "Operations: put KEY VALUE [-lease=ID], get KEY [END], delete KEY [END], with -prefix or\n"
      "-from-key in place of END. Quote words with spaces: 'literally', or \"with \\n escapes\".\n"
      "Exits with 6 if a comparison failed; the operations after `else` were then applied.",
-     0, SIZE_MAX, ASKING | BIT(HEX) | BIT(BASE64), cli_run_txn},
+     0, SIZE_MAX, FLAGS(ASKING, ENCODINGS), cli_run_txn},
     {"lock", "NAME [-- CMD...]", NULL, "run a command while holding a lock",
      "Waits for the lock, runs CMD, and exits with its status. Without CMD it prints the key and\n"
      "its revision, and holds the lock until Ctrl-C. etcd clients queue for the same locks.\n"
      "CMD gets PHALANX_LOCK_KEY and PHALANX_LOCK_REVISION. Use the revision as a fencing token:\n"
      "it grows with each holder, and a paused holder may outlive its lock. If the lock is lost,\n"
-     "CMD gets SIGTERM. SIGINT and SIGTERM are forwarded to it.\n"
-     "-ttl (10s): how long the lock stays held after its holder crashes.",
-     1, SIZE_MAX, ASKING | BIT(TTL) | BIT(WAIT), cli_run_lock},
+     "CMD gets SIGTERM. SIGINT and SIGTERM are forwarded to it.",
+     1, SIZE_MAX,
+     FLAGS(ASKING, OWN(TTL, "how long the lock stays held after its holder crashes (10s)"),
+           FLAG(WAIT)),
+     cli_run_lock},
     {"locks", "[PREFIX]", NULL, "list locks and elections with their holders and queues",
      "Shows who holds each lock whose name begins with PREFIX, since when, the TTL of its lease,\n"
      "and who waits. This includes the locks and elections of etcd's clients. It needs read\n"
      "permission for PREFIX, and lists at most 1000 locks.",
-     0, 1, READING | BIT(LIMIT), cli_run_locks},
+     0, 1, FLAGS(READING, OWN(LIMIT, "list at most N locks (1000)")), cli_run_locks},
     {"elect", "NAME [VALUE [-- CMD...]]", NULL, "campaign in a leader election, or observe it",
      "Like `phalanx lock`, but the leader's key holds VALUE for others to read. Without VALUE it\n"
      "prints the leader's value, and again whenever the leader changes.",
-     1, SIZE_MAX, ASKING | BIT(TTL) | BIT(WAIT), cli_run_elect},
+     1, SIZE_MAX,
+     FLAGS(ASKING, OWN(TTL, "how long a leader stays elected after it crashes (10s)"), FLAG(WAIT)),
+     cli_run_elect},
     {"lease grant", "TIME", NULL, "create a lease",
      "The lease expires after TIME unless it is renewed. Keys put with -lease are deleted with "
      "it.",
-     1, 1, ASKING, cli_run_lease_grant},
-    {"lease revoke", "ID", NULL, "revoke a lease and delete its keys", NULL, 1, 1, ASKING,
+     1, 1, FLAGS(ASKING), cli_run_lease_grant},
+    {"lease revoke", "ID", NULL, "revoke a lease and delete its keys", NULL, 1, 1, FLAGS(ASKING),
      cli_run_lease_revoke},
     {"lease keep-alive", "ID", NULL, "renew a lease until Ctrl-C",
-     "Exits with 3 if the lease has expired or was revoked.", 1, 1, ASKING,
+     "Exits with 3 if the lease has expired or was revoked.", 1, 1, FLAGS(ASKING),
      cli_run_lease_keep_alive},
-    {"lease list", "", NULL, "list all leases", NULL, 0, 0, ASKING, cli_run_lease_list},
+    {"lease list", "", NULL, "list all leases", NULL, 0, 0, FLAGS(ASKING), cli_run_lease_list},
     {"lease show", "ID", NULL, "print the remaining TTL of a lease, and its keys", NULL, 1, 1,
-     ASKING | BIT(HEX) | BIT(BASE64), cli_run_lease_show},
+     FLAGS(ASKING, ENCODINGS), cli_run_lease_show},
     {"compact", "REVISION", NULL, "discard the history before a revision",
      "Reads and watches of older revisions then fail. The servers also compact automatically.", 1,
-     1, ASKING, cli_run_compact},
+     1, FLAGS(ASKING), cli_run_compact},
     {"export", "", NULL, "print all keys as of one revision",
      "One line per key, as `phalanx scan` prints them and `phalanx import` reads them. Leases and\n"
      "other metadata are omitted. -o json prints one object with all items.",
-     0, 0, ASKING | BIT(HEX) | BIT(BASE64) | BIT(PREFIX) | BIT(REV) | BIT(TIME) | BIT(BEFORE),
+     0, 0, FLAGS(ASKING, ENCODINGS, FLAG(PREFIX), FLAG(REV), FLAG(TIME), FLAG(BEFORE)),
      cli_run_export},
     {"import", "[FILE]", NULL, "import keys from etcd, a file or stdin",
      "FILE is a snapshot or a stopped member's data directory, of etcd or Phalanx. With -source\n"
@@ -145,90 +174,94 @@ const struct cli_command cli_commands[] = {
      "JSON. After a failure, the keys before the reported line are stored.\n"
      "A put may be retried, so no other client should write the same keys during the import.",
      0, 1,
-     ASKING | BIT(HEX) | BIT(BASE64) | BIT(SOURCE) | BIT(SOURCE_USER) | BIT(FOLLOW) | BIT(MERGE) |
-         BIT(REPLACE) | OFFLINE,
+     FLAGS(ASKING, ENCODINGS, FLAG(SOURCE), FLAG(SOURCE_USER), FLAG(FOLLOW), FLAG(MERGE),
+           FLAG(REPLACE), OFFLINE),
      cli_run_import},
     {"health", "", NULL, "check that each server can serve requests",
      "Makes a linearizable read at every address given. Exits with 0 when all are healthy, with 4\n"
      "when one is unreachable or has no quorum, and with 1 for a full disk or an alarm.",
-     0, 0, ASKING | BIT(STRICT), cli_run_health},
+     0, 0, FLAGS(ASKING, FLAG(STRICT), FLAG(ALL_MEMBERS)), cli_run_health},
     {"ok-to-stop", "[NODE]", NULL, "check that the cluster keeps its quorum if a member stops now",
      "Without NODE, it is about the server at -addr. Exits with 0 for yes, 75 for not now, 6 if\n"
      "the cluster has fewer than three voters, and 3 if NODE is not a member.",
-     0, 1, ASKING | BIT(WAIT), cli_run_ok_to_stop},
+     0, 1, FLAGS(ASKING, OWN(WAIT, "wait up to TIME for a yes; default: ask once")),
+     cli_run_ok_to_stop},
     {"doctor", "", NULL, "compare all members, and say what is wrong and what to do",
      "Checks versions, settings, clocks, certificates, the backup and the alerts. Needs no\n"
      "quorum.\n"
      "Exits with 1 if it finds a problem, and with 4 if no server responds.",
-     0, 0, ASKING | BIT(BUNDLE), cli_run_doctor},
+     0, 0, FLAGS(ASKING, FLAG(BUNDLE)), cli_run_doctor},
     {"status", "", NULL, "print the status of each server",
      "Queries every address given. JSON output has one object per line. With -all, one server\n"
      "reports the cluster's problems, most severe first, and the last status of every node;\n"
      "`!` marks a value that is out of range.",
-     0, 0, ASKING | BIT(ALL), cli_run_status},
+     0, 0,
+     FLAGS(ASKING, OWN(ALL, "one server's report on every node, with the alerts"),
+           FLAG(ALL_MEMBERS)),
+     cli_run_status},
     {"top", "", NULL, "show every node, refreshed each second",
      "Shows `phalanx status -all` until q or Ctrl-C, or once if the output is not a terminal.\n"
      "Latencies are in milliseconds over the last ten seconds; RTT is from the queried server.",
-     0, 0, ASKING, cli_run_top},
+     0, 0, FLAGS(ASKING), cli_run_top},
     {"clients", "", NULL, "show the load of each user and address, for the whole cluster",
      "Calls, stream messages, bytes and waiting time of the last five minutes, and the watches\n"
      "that are open now; the heaviest client first. It asks every member, at an address in -addr\n"
      "or else at its own, and warns of those that it has to leave out. Needs the role root.",
-     0, 0, ASKING, cli_run_clients},
+     0, 0, FLAGS(ASKING), cli_run_clients},
     {"dashboard", "[HOST:PORT]", NULL, "show the dashboard in a browser, with these credentials",
      "Serves the dashboard of the server on a loopback port (default 127.0.0.1:0) until Ctrl-C,\n"
      "and prints its URL, which contains a secret token. Pages travel over the client port, so it\n"
      "works with TLS, with authentication and with DEBUG_ADDR=off.",
-     0, 1, ASKING, cli_run_dashboard},
+     0, 1, FLAGS(ASKING), cli_run_dashboard},
     {"members", "", NULL, "list the cluster's members",
      "Shows the leader's view: each member's match index, its replication lag in entries, and the\n"
      "time since its last contact. Without a leader, any server reports what it knows.",
-     0, 0, ASKING, cli_run_members},
+     0, 0, FLAGS(ASKING), cli_run_members},
     {"member add", "NODE", NULL, "add a node as a learner",
      "A learner replicates all data but does not vote. The node must be running and "
      "connected.\n" NODE_NAMES,
-     1, 1, ASKING, cli_run_member_add},
+     1, 1, FLAGS(ASKING), cli_run_member_add},
     {"member promote", "NODE", NULL, "promote a learner to a voter",
      "The learner must have caught up. The same change removes an unreachable member of that\n"
      "name.\n" NODE_NAMES,
-     1, 1, ASKING, cli_run_member_promote},
+     1, 1, FLAGS(ASKING), cli_run_member_promote},
     {"member remove", "NODE", NULL, "remove a member", "The node then shuts down.\n" NODE_NAMES, 1,
-     1, ASKING, cli_run_member_remove},
+     1, FLAGS(ASKING), cli_run_member_remove},
     {"member replace", "OLD NEW", NULL, "replace a member with a learner",
-     "Promotes NEW and removes OLD in one membership change.\n" NODE_NAMES, 2, 2, ASKING,
+     "Promotes NEW and removes OLD in one membership change.\n" NODE_NAMES, 2, 2, FLAGS(ASKING),
      cli_run_member_replace},
     {"transfer-leader", "[NODE]", NULL, "transfer leadership",
      "To NODE, or to the best voter. Automatic leader placement then pauses for an hour.\n"
      "`phalanx leader pin` moves the leader permanently.\n" NODE_NAMES,
-     0, 1, ASKING, cli_run_transfer_leader},
+     0, 1, FLAGS(ASKING), cli_run_transfer_leader},
     {"leader pin", "PLACE[,PLACE...]", NULL, "pin the leader to a region or node",
-     "Give regions or node names. The first one with a healthy voter leads.", 1, 1, ASKING,
+     "Give regions or node names. The first one with a healthy voter leads.", 1, 1, FLAGS(ASKING),
      cli_run_leader_pin},
     {"leader auto", "", NULL, "place the leader where client latency is lowest",
      "This is the default. The leader moves once another node would have cut client latency by\n"
      "15 % for LEADER_MOVE_S. It does not move if all RTTs are short.",
-     0, 0, ASKING, cli_run_leader_auto},
-    {"leader off", "", NULL, "turn off automatic leader placement", NULL, 0, 0, ASKING,
+     0, 0, FLAGS(ASKING), cli_run_leader_auto},
+    {"leader off", "", NULL, "turn off automatic leader placement", NULL, 0, 0, FLAGS(ASKING),
      cli_run_leader_off},
     /* After its group, whose commands begin with the same word. */
     {"leader", "", NULL, "show the leader, and the latency with other leaders",
      "A star marks the leader. A node's cost is the mean latency of all client requests if it\n"
      "were the leader. Every node computes this once per second.",
-     0, 0, ASKING, cli_run_leader},
+     0, 0, FLAGS(ASKING), cli_run_leader},
     {"reads set", "[PREFIX] MODE", NULL, "choose which members serve linearizable reads",
      "For the keys that begin with PREFIX, or for all keys without their own rule. MODE:\n"
      "  near        the leader, and members that a write waits for in any case: the default\n"
      "  leader      the leader alone\n"
      "  everywhere  all members; a write then waits for the farthest\n"
      "  lhr,fra     the members in these regions, or with these names",
-     1, 2, ASKING | BIT(HEX) | BIT(BASE64), cli_run_reads_set},
+     1, 2, FLAGS(ASKING, ENCODINGS), cli_run_reads_set},
     {"reads remove", "PREFIX", NULL, "remove the rule for these keys",
-     "Exits with 6 if there is no such rule.", 1, 1, ASKING | BIT(HEX) | BIT(BASE64),
+     "Exits with 6 if there is no such rule.", 1, 1, FLAGS(ASKING, ENCODINGS),
      cli_run_reads_remove},
     /* After its group, as above. */
     {"reads", "", NULL, "show which members serve linearizable reads locally",
      "Also shows the write latency to these members and to a quorum.", 0, 0,
-     ASKING | BIT(HEX) | BIT(BASE64), cli_run_reads},
+     FLAGS(ASKING, ENCODINGS), cli_run_reads},
     {"snapshot save", "FILE", NULL, "save a snapshot of a server's state to a file",
      "The file appears only once it is complete, verified and synced. It replaces an older\n"
      "snapshot, but no other kind of file.\n"
@@ -236,119 +269,127 @@ const struct cli_command cli_commands[] = {
      "Without one, the newest state is saved with a warning; -consistency linearizable exits with\n"
      "4.\n"
      "-timeout applies to the confirmation, and to each chunk.",
-     1, 1, ASKING | BIT(CONSISTENCY), cli_run_snapshot_save},
+     1, 1,
+     FLAGS(ASKING, OWN(CONSISTENCY, "linearizable: require a quorum; stale: do not wait for one")),
+     cli_run_snapshot_save},
     {"snapshot inspect", "FILE | DIR...", NULL, "verify a snapshot and print its summary",
      "Accepts the same sources as `snapshot restore`. All but a Phalanx snapshot need space for a\n"
      "temporary copy in TMPDIR.",
-     1, SIZE_MAX, BIT(OUTPUT) | OFFLINE, cli_run_snapshot_inspect},
+     1, SIZE_MAX, FLAGS(FLAG(OUTPUT), OFFLINE), cli_run_snapshot_inspect},
     {"snapshot restore", "FILE | DIR...", NULL, "create a data directory from a snapshot",
      "The source is a snapshot, or the data directories of a majority of stopped members, of\n"
      "Phalanx since 1.0 or of etcd 3.4 to 3.7. History, leases and users are kept. If the old\n"
      "cluster kept writing after the snapshot, add -bump-revision 1000000000 -mark-compacted.\n"
      "Restore the same source on every member, or on one that the others then join.",
-     1, SIZE_MAX, BUILDING, cli_run_snapshot_restore},
+     1, SIZE_MAX, FLAGS(BUILDING), cli_run_snapshot_restore},
     {"recover", "DIR...", NULL, "create a cluster from the survivors of a lost quorum",
      "Reads the data directories of stopped members and applies the newest log to its end. Writes\n"
      "that only the lost members had are gone, so the revision is bumped and watchers list again.\n"
      "With BACKUP_URL set, the writes in the continuous backup are kept too.\n"
      "-data-dir is a new directory, or one of the DIRs, whose data is then set aside.",
-     1, SIZE_MAX, BUILDING | BIT(NO_BUMP) | BIT(ALLOW_PLAINTEXT), cli_run_recover},
+     1, SIZE_MAX, FLAGS(BUILDING, FLAG(NO_BUMP), FLAG(ALLOW_PLAINTEXT)), cli_run_recover},
     {"backup now", "", NULL, "upload a new base of the backup, and wait for it",
      "It also confirms that a moved data directory, or an empty folder, may be used.\n"
      "-timeout applies to each request for the progress, not to the whole upload.",
-     0, 0, ASKING, cli_run_backup_now},
+     0, 0, FLAGS(ASKING), cli_run_backup_now},
     {"backup list", "URL", NULL, "show the revisions and times that a backup can restore",
-     BACKUP_URL, 1, 1, BIT(OUTPUT) | BIT(CLUSTER), cli_run_backup_list},
+     BACKUP_URL, 1, 1, FLAGS(FLAG(OUTPUT), FLAG(CLUSTER)), cli_run_backup_list},
     {"backup verify", "URL", NULL, "read a whole backup, replay it and compare state hashes",
      "Exits with 1 if an object is missing or corrupt. Needs space for the state in "
      "TMPDIR.\n" BACKUP_URL,
-     1, 1, BIT(OUTPUT) | BIT(CLUSTER) | BIT(ALLOW_PLAINTEXT), cli_run_backup_verify},
+     1, 1, FLAGS(FLAG(OUTPUT), FLAG(CLUSTER), FLAG(ALLOW_PLAINTEXT)), cli_run_backup_verify},
     {"backup restore", "URL", NULL, "create a data directory from any point in a backup",
      "Restores the newest point unless -revision or -time is given. The revision is bumped, so\n"
      "watchers list again. Restore one node; the others join it with empty "
      "directories.\n" BACKUP_URL,
-     1, 1, POINT | BIT(DATA_DIR) | BIT(NODE_ID) | BIT(NO_BUMP), cli_run_backup_restore},
+     1, 1, FLAGS(POINT, FLAG(DATA_DIR), FLAG(NODE_ID), FLAG(NO_BUMP)), cli_run_backup_restore},
     {"backup export", "URL", NULL, "print keys as they were at a point in a backup",
      "  phalanx backup export URL -prefix app/ -time '10m ago' | phalanx import\n"
      "Leases are omitted. Needs space for the state in TMPDIR.\n" BACKUP_URL,
-     1, 1, POINT | BIT(PREFIX) | BIT(HEX) | BIT(BASE64), cli_run_backup_export},
+     1, 1, FLAGS(POINT, FLAG(PREFIX), ENCODINGS), cli_run_backup_export},
     {"backup history", "URL KEY", NULL, "show who changed a key and when, as far back as a backup",
      "Includes versions that the cluster has compacted. Exits with 3 if the backup has none.\n"
      "Needs space for the state in TMPDIR.\n" BACKUP_URL,
-     2, 2, BIT(OUTPUT) | BIT(CLUSTER) | BIT(ALLOW_PLAINTEXT) | BIT(HEX) | BIT(BASE64),
+     2, 2, FLAGS(FLAG(OUTPUT), FLAG(CLUSTER), FLAG(ALLOW_PLAINTEXT), ENCODINGS),
      cli_run_backup_history},
     {"keygen", "", NULL, "print a new random key",
-     "For CLUSTER_KEY, GOSSIP_KEY or BACKUP_KEY. Needs no server.", 0, 0, 0, cli_run_keygen},
+     "For CLUSTER_KEY, GOSSIP_KEY or BACKUP_KEY. Needs no server.", 0, 0, NO_FLAGS, cli_run_keygen},
     {"cert revoke", "FILE|USER", NULL, "revoke a client certificate, or all of a user's",
      "FILE is the certificate in PEM. With -all, the argument is a user, and all certificates\n"
      "that were issued to that user so far are revoked. Their connections end within 3 seconds.\n"
      "It cannot be undone: issue a new certificate instead.",
-     1, 1, ASKING | BIT(ALL), cli_run_cert_revoke},
+     1, 1, FLAGS(ASKING, OWN(ALL, "revoke all certificates that were issued to USER so far")),
+     cli_run_cert_revoke},
     {"cert", "NAME", NULL, "issue a client certificate from the cluster key",
      "Writes ca.pem, NAME.pem and NAME.key, for etcdctl or any gRPC client. Needs no server, only\n"
      "PHALANX_CLUSTER_KEY or PHALANX_CLUSTER_KEY_FILE. NAME is the user once authentication is\n"
      "enabled. The certificate expires after -ttl, by default 365d. See also `cert revoke`.",
-     1, 1, BIT(TTL) | BIT(DIR) | BIT(OUTPUT), cli_run_cert},
+     1, 1, FLAGS(OWN(TTL, "how long the certificate is valid (365d)"), FLAG(DIR), FLAG(OUTPUT)),
+     cli_run_cert},
     {"login", "USER", NULL, "log in, and print a token for further commands",
      "  export PHALANX_TOKEN=$(phalanx login ann)\n"
      "Every server of the cluster accepts the token, until 5 minutes after its last use there.\n"
      "Without a terminal, the password is the first line of stdin. Long-running programs should\n"
      "use PHALANX_USER=NAME:PASSWORD, with which they log in again automatically.",
-     1, 1, ASKING & ~BIT(USER), cli_run_login},
+     1, 1, FLAGS(ENDPOINT, FLAG(OUTPUT), FLAG(TIMEOUT)), cli_run_login},
     {"auth enable", "", NULL, "require authentication",
      "Requires a user root with the role root, which has all permissions:\n"
      "  phalanx user add root\n"
      "  phalanx user grant root root\n"
      "Every request then needs a login, on every API and node.",
-     0, 0, ASKING, cli_run_auth_enable},
+     0, 0, FLAGS(ASKING), cli_run_auth_enable},
     {"auth disable", "", NULL, "stop requiring authentication",
-     "Users, roles and permissions are kept.", 0, 0, ASKING, cli_run_auth_disable},
-    {"auth status", "", NULL, "print whether authentication is enabled", NULL, 0, 0, ASKING,
+     "Users, roles and permissions are kept.", 0, 0, FLAGS(ASKING), cli_run_auth_disable},
+    {"auth status", "", NULL, "print whether authentication is enabled", NULL, 0, 0, FLAGS(ASKING),
      cli_run_auth_status},
     {"user add", "USER[:PASSWORD]", NULL, "add a user",
      "Asks for the password unless it is given. Without a terminal, it is the first line of\n"
      "stdin. At most 72 bytes.",
-     1, 1, ASKING | BIT(NO_PASSWORD), cli_run_user_add},
+     1, 1, FLAGS(ASKING, FLAG(NO_PASSWORD)), cli_run_user_add},
     {"user password", "USER", NULL, "change a user's password",
-     "This invalidates all tokens of the user.", 1, 1, ASKING, cli_run_user_password},
-    {"user delete", "USER", NULL, "delete a user", NULL, 1, 1, ASKING, cli_run_user_delete},
+     "This invalidates all tokens of the user.", 1, 1, FLAGS(ASKING), cli_run_user_password},
+    {"user delete", "USER", NULL, "delete a user", NULL, 1, 1, FLAGS(ASKING), cli_run_user_delete},
     {"user grant", "USER ROLE", NULL, "grant a role to a user",
-     "The role root has all permissions.", 2, 2, ASKING, cli_run_user_grant},
-    {"user revoke", "USER ROLE", NULL, "revoke a role from a user", NULL, 2, 2, ASKING,
+     "The role root has all permissions.", 2, 2, FLAGS(ASKING), cli_run_user_grant},
+    {"user revoke", "USER ROLE", NULL, "revoke a role from a user", NULL, 2, 2, FLAGS(ASKING),
      cli_run_user_revoke},
-    {"user list", "", NULL, "list all users", NULL, 0, 0, ASKING, cli_run_user_list},
-    {"user show", "USER", NULL, "list the roles of a user", NULL, 1, 1, ASKING, cli_run_user_show},
-    {"role add", "ROLE", NULL, "add a role without permissions", NULL, 1, 1, ASKING,
+    {"user list", "", NULL, "list all users", NULL, 0, 0, FLAGS(ASKING), cli_run_user_list},
+    {"user show", "USER", NULL, "list the roles of a user", NULL, 1, 1, FLAGS(ASKING),
+     cli_run_user_show},
+    {"role add", "ROLE", NULL, "add a role without permissions", NULL, 1, 1, FLAGS(ASKING),
      cli_run_role_add},
-    {"role delete", "ROLE", NULL, "delete a role, and revoke it from all users", NULL, 1, 1, ASKING,
-     cli_run_role_delete},
+    {"role delete", "ROLE", NULL, "delete a role, and revoke it from all users", NULL, 1, 1,
+     FLAGS(ASKING), cli_run_role_delete},
     {"role grant", "ROLE read|write|readwrite KEY [END]", NULL, "grant a permission to a role",
      "One key, the range from KEY to END (exclusive), or with -prefix all that begin with KEY:\n"
      "  phalanx role grant reader read config/ -prefix\n"
      "  phalanx role grant operator readwrite '' -prefix",
-     3, 4, ASKING | BIT(HEX) | BIT(BASE64) | BIT(IS_PREFIX), cli_run_role_grant},
+     3, 4, FLAGS(ASKING, ENCODINGS, FLAG(IS_PREFIX)), cli_run_role_grant},
     {"role revoke", "ROLE KEY [END]", NULL, "revoke a permission from a role",
      "Give KEY, END and -prefix as they were granted.", 2, 3,
-     ASKING | BIT(HEX) | BIT(BASE64) | BIT(IS_PREFIX), cli_run_role_revoke},
-    {"role list", "", NULL, "list all roles", NULL, 0, 0, ASKING, cli_run_role_list},
+     FLAGS(ASKING, ENCODINGS, FLAG(IS_PREFIX)), cli_run_role_revoke},
+    {"role list", "", NULL, "list all roles", NULL, 0, 0, FLAGS(ASKING), cli_run_role_list},
     {"role show", "ROLE", NULL, "list the permissions of a role", NULL, 1, 1,
-     ASKING | BIT(HEX) | BIT(BASE64), cli_run_role_show},
+     FLAGS(ASKING, ENCODINGS), cli_run_role_show},
     {"context save", "NAME", NULL, "save an address and its credentials under a name",
      "Saves -addr, -user and the -tls flags, or their variables, and PHALANX_CLUSTER_KEY or its\n"
      "_FILE, in a file that only you can read. -context NAME then stands for them.",
-     1, 1, ASKING & ~(BIT(OUTPUT) | BIT(TIMEOUT)), cli_run_context_save},
+     1, 1, FLAGS(ENDPOINT, FLAG(USER)), cli_run_context_save},
     {"context use", "NAME", NULL, "use a context whenever no address is given",
-     "The name none ends that.", 1, 1, 0, cli_run_context_use},
-    {"context list", "", NULL, "list the contexts; a star marks the one in use", NULL, 0, 0, 0,
-     cli_run_context_list},
-    {"context delete", "NAME", NULL, "delete a context", NULL, 1, 1, 0, cli_run_context_delete},
-    {"version", "", NULL, "print the program's version", NULL, 0, 0, BIT(OUTPUT), cli_run_version},
+     "The name none ends that.", 1, 1, NO_FLAGS, cli_run_context_use},
+    {"context list", "", NULL, "list the contexts; a star marks the one in use", NULL, 0, 0,
+     NO_FLAGS, cli_run_context_list},
+    {"context delete", "NAME", NULL, "delete a context", NULL, 1, 1, NO_FLAGS,
+     cli_run_context_delete},
+    {"version", "", NULL, "print the program's version", NULL, 0, 0, FLAGS(FLAG(OUTPUT)),
+     cli_run_version},
     {"completion", "SHELL", "bash zsh fish", "print a shell completion script",
      "bash: source <(phalanx completion bash)\n"
      "zsh:  source <(phalanx completion zsh)\n"
      "fish: phalanx completion fish | source",
-     1, 1, 0, cli_run_completion},
-    {"help", "[COMMAND]", NULL, "print help, for one command or all", NULL, 0, 2, 0, cli_run_help},
+     1, 1, NO_FLAGS, cli_run_completion},
+    {"help", "[COMMAND]", NULL, "print help, for one command or all", NULL, 0, 2, NO_FLAGS,
+     cli_run_help},
     {.name = NULL},
 };
 
@@ -377,6 +418,14 @@ const struct cli_command *cli_command_find(const char *const *words, size_t coun
         return command;
     }
     return NULL;
+}
+
+bool cli_command_takes(const struct cli_command *command, enum cli_flag flag) {
+    for (const struct cli_option *option = command->options; option->flag != CLI_FLAG_COUNT;
+         option++)
+        if (option->flag == flag)
+            return true;
+    return false;
 }
 
 bool cli_command_is_group(const char *word) {
@@ -423,37 +472,7 @@ static enum cli_exit run_none(const struct cli_flags *flags, const char *const *
     return CLI_EXIT_USAGE;
 }
 
-/* The only command that takes a flag; NULL: several do. */
-static const struct cli_command *only_taker(uint64_t flag) {
-    const struct cli_command *taker = NULL;
-    for (const struct cli_command *command = cli_commands; command->name != NULL; command++) {
-        if ((command->flags & flag) == 0)
-            continue;
-        if (taker != NULL)
-            return NULL;
-        taker = command;
-    }
-    return taker;
-}
-
-static void refuse_flag(const struct cli_command *command, enum cli_flag flag) {
-    const char *name = cli_flag_info(flag)->name;
-    const struct cli_command *taker = only_taker(CLI_FLAG_BIT(flag));
-    if (taker != NULL)
-        cli_error("%s: takes no -%s; `phalanx %s` does", command->name, name, taker->name);
-    else
-        cli_error("%s: takes no -%s; see `phalanx help %s`", command->name, name, command->name);
-}
-
-/* A flag that the command does not take is an error, as it would be ignored in silence. */
 static bool flags_fit(const struct cli_command *command, const struct cli_flags *flags) {
-    uint64_t excess = flags->given & ~(command->flags | BIT(HELP));
-    for (unsigned i = 0; i < CLI_FLAG_COUNT; i++) {
-        if ((excess & CLI_FLAG_BIT(i)) == 0)
-            continue;
-        refuse_flag(command, (enum cli_flag)i);
-        return false;
-    }
     if ((flags->given & BIT(HEX)) == 0 || (flags->given & BIT(BASE64)) == 0)
         return true;
     cli_error("%s: give either -hex or -base64, not both", command->name);
@@ -489,11 +508,12 @@ static enum cli_exit run_words(struct cli_flags *flags, const char *const *words
         return CLI_EXIT_OK;
     }
     if (!flags_fit(command, flags) || !arguments_fit(command, count - named) ||
-        ((command->flags & BIT(CONTEXT)) != 0 && !cli_context_apply(flags)) ||
-        ((command->flags & BIT(USER)) != 0 && !cli_login_complete(flags)))
+        (cli_command_takes(command, CLI_FLAG_CONTEXT) && !cli_context_apply(flags)) ||
+        (cli_command_takes(command, CLI_FLAG_USER) && !cli_login_complete(flags)))
         return refuse(command, flags);
     struct cli_invocation invocation = {command, flags, words + named, count - named};
-    return command->run(&invocation);
+    return flags->wants_all_members ? cli_run_at_all_members(&invocation)
+                                    : command->run(&invocation);
 }
 
 enum cli_exit cli_run(size_t count, const char *const *words) {

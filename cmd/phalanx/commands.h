@@ -25,7 +25,7 @@ struct cli_command {
     const char *details; /* lines for its help; or NULL */
     size_t arguments_min;
     size_t arguments_max;
-    uint64_t flags; /* set of those it takes, besides -help */
+    const struct cli_option *options; /* its flags, ending with CLI_FLAG_COUNT */
     enum cli_exit (*run)(const struct cli_invocation *invocation);
 };
 
@@ -39,11 +39,16 @@ size_t cli_words_matched(const char *name, const char *const *words, size_t coun
 const struct cli_command *cli_command_find(const char *const *words, size_t count,
                                            size_t *ret_words);
 
+bool cli_command_takes(const struct cli_command *command, enum cli_flag flag);
+
 /* Whether a command's first word is `word`, as in "snapshot". */
 bool cli_command_is_group(const char *word);
 
 /* Run a command line: the words after the program's name. */
 enum cli_exit cli_run(size_t count, const char *const *words);
+
+/* Runs the command with the addresses of all members in place of -addr. */
+enum cli_exit cli_run_at_all_members(const struct cli_invocation *invocation);
 
 enum cli_exit cli_run_put(const struct cli_invocation *invocation);
 enum cli_exit cli_run_get(const struct cli_invocation *invocation);

@@ -18,10 +18,10 @@ static void print_first_words(void) {
     }
 }
 
-static void print_flag_words(uint64_t flags) {
-    for (unsigned i = 0; i < CLI_FLAG_COUNT; i++)
-        if ((flags & CLI_FLAG_BIT(i)) != 0)
-            printf(" -%s", cli_flag_info((enum cli_flag)i)->name);
+static void print_flag_words(const struct cli_command *command) {
+    for (const struct cli_option *option = command->options; option->flag != CLI_FLAG_COUNT;
+         option++)
+        printf(" -%s", cli_flag_info(option->flag)->name);
 }
 
 /* ---- bash, and zsh by its bash mode -------------------------------------------------------- */
@@ -42,7 +42,7 @@ static void print_bash_command(const struct cli_command *c) {
         printf("%s", second);
     if (c->choices != NULL)
         printf(" %s", c->choices);
-    print_flag_words(c->flags | CLI_FLAG_BIT(CLI_FLAG_HELP));
+    print_flag_words(c);
     if (!has_same_first_word(c, c + 1))
         printf("\" ;;\n");
 }
@@ -101,13 +101,12 @@ static void print_fish_text(const char *text) {
     putchar('\'');
 }
 
-static void print_fish_flags(const char *seen, uint64_t flags) {
-    for (unsigned i = 0; i < CLI_FLAG_COUNT; i++) {
-        const struct cli_flag_info *info = cli_flag_info((enum cli_flag)i);
-        if ((flags & CLI_FLAG_BIT(i)) == 0)
-            continue;
+static void print_fish_flags(const char *seen, const struct cli_command *command) {
+    for (const struct cli_option *option = command->options; option->flag != CLI_FLAG_COUNT;
+         option++) {
+        const struct cli_flag_info *info = cli_flag_info(option->flag);
         printf("complete -c phalanx -n '__fish_seen_subcommand_from %s' -o %s", seen, info->name);
-        print_fish_text(info->help);
+        print_fish_text(cli_option_help(option));
         if (info->argument != NULL)
             printf(" -r");
         if (info->choices != NULL)
@@ -125,7 +124,7 @@ static void print_fish_command(const struct cli_command *c) {
         if (c->choices != NULL)
             printf("complete -c phalanx -f -n '__fish_seen_subcommand_from %s' -a '%s'\n", c->name,
                    c->choices);
-        print_fish_flags(c->name, c->flags);
+        print_fish_flags(c->name, c);
         return;
     }
     int len = (int)strcspn(c->name, " ");
@@ -134,7 +133,7 @@ static void print_fish_command(const struct cli_command *c) {
            second + 1);
     print_fish_text(c->summary);
     putchar('\n');
-    print_fish_flags(second + 1, c->flags);
+    print_fish_flags(second + 1, c);
 }
 
 static void print_fish(void) {

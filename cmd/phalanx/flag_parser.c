@@ -32,6 +32,12 @@ struct parser {
     size_t error_size;
 };
 
+/* The command that the arguments so far name, or NULL. */
+static const struct cli_command *command_of(const struct parser *p) {
+    size_t named = 0;
+    return cli_command_find(p->arguments, p->argument_count, &named);
+}
+
 /* Sets the error message. The flag's value is omitted, because it may be a password. */
 static bool fail(struct parser *p, const char *word, const char *what, const char *more) {
     snprintf(p->error, p->error_size, "%.*s: %s%s", (int)strcspn(word, "=:"), word, what, more);
@@ -39,21 +45,24 @@ static bool fail(struct parser *p, const char *word, const char *what, const cha
 }
 
 static bool fail_unknown(struct parser *p, const char *word, const char *name, size_t len) {
-    const char *meant = cli_suggest_flag(name, len);
+    const char *meant = cli_suggest_flag(command_of(p), name, len);
     if (meant == NULL)
         return fail(p, word, "unknown flag", " (after -- everything is an argument)");
     return fail(p, word, "unknown flag; did you mean -", meant);
 }
 
-/* Resolves two ambiguous flags. -prefix takes no value after a command whose argument is the
- * prefix, and -rev means -from for a watch, as in etcdctl. */
+/* Returns the flag that this name means for the command. Before the command's name, and if the
+ * command has no such flag, that is the first one of the name. */
 static enum cli_flag choose_meaning(const struct parser *p, enum cli_flag flag) {
-    size_t named = 0;
-    const struct cli_command *command = cli_command_find(p->arguments, p->argument_count, &named);
-    uint64_t taken = command != NULL ? command->flags : 0;
-    if (flag == CLI_FLAG_PREFIX && (taken & CLI_FLAG_BIT(CLI_FLAG_IS_PREFIX)))
-        return CLI_FLAG_IS_PREFIX;
-    return flag == CLI_FLAG_REV && (taken & CLI_FLAG_BIT(CLI_FLAG_FROM)) ? CLI_FLAG_FROM : flag;
+    const struct cli_command *command = command_of(p);
+    if (command == NULL || flag == CLI_FLAG_COUNT)
+        return flag;
+    for (const struct cli_option *option = command->options; option->flag != CLI_FLAG_COUNT;
+         option++)
+        if (strcmp(cli_flag_info(option->flag)->name, cli_flag_info(flag)->name) == 0 ||
+            (flag == CLI_FLAG_REV && option->flag == CLI_FLAG_FROM)) /* etcdctl's watch --rev */
+            return option->flag;
+    return flag;
 }
 
 static const char *name_of(const char *word) {
@@ -83,6 +92,7 @@ static bool parse_flag(struct parser *p, const char *word) {
     enum cli_flag flag = choose_meaning(p, flag_named(name, len));
     if (flag == CLI_FLAG_COUNT)
         return fail_unknown(p, word, name, len);
+    p->flags.given |= CLI_FLAG_BIT(flag);
     const char *text = name[len] == '=' ? name + len + 1 : NULL;
     if (text == NULL && cli_flag_info(flag)->argument == NULL)
         text = "true";
@@ -95,7 +105,6 @@ static bool parse_flag(struct parser *p, const char *word) {
     const char *wanted = cli_flags_set(&p->flags, flag, text);
     if (wanted != NULL)
         return fail(p, word, "must be ", wanted);
-    p->flags.given |= CLI_FLAG_BIT(flag);
     return true;
 }
 
@@ -103,14 +112,43 @@ static bool parse_flag(struct parser *p, const char *word) {
 static bool take_prefix_as_etcdctl(struct parser *p) {
     bool is_get = cli_words_matched("get", p->arguments, p->argument_count) > 0;
     bool is_scan = cli_words_matched("scan", p->arguments, p->argument_count) > 0;
+    if (is_get && (p->flags.given & CLI_FLAG_BIT(CLI_FLAG_PREFIX)))
+        p->arguments[0] = "scan";
     if (p->has_bare_prefix) {
         if (!(is_get || is_scan) || p->argument_count != 2 || p->flags.prefix != NULL)
             return fail_without_value(p, CLI_FLAG_PREFIX);
         p->flags.prefix = p->arguments[--p->argument_count];
-        p->flags.given |= CLI_FLAG_BIT(CLI_FLAG_PREFIX);
     }
-    if (is_get && p->flags.prefix != NULL)
-        p->arguments[0] = "scan";
+    return true;
+}
+
+/* The only command that takes a flag; NULL: several do. */
+static const struct cli_command *only_taker(enum cli_flag flag) {
+    const struct cli_command *taker = NULL;
+    for (const struct cli_command *command = cli_commands; command->name != NULL; command++) {
+        if (!cli_command_takes(command, flag))
+            continue;
+        if (taker != NULL)
+            return NULL;
+        taker = command;
+    }
+    return taker;
+}
+
+/* Refuses a flag that the command does not declare. This replaces any error about its value. */
+static bool check_declared(const struct parser *p, size_t error_size) {
+    const struct cli_command *command = p->flags.wants_help ? NULL : command_of(p);
+    for (enum cli_flag flag = 0; command != NULL && flag < CLI_FLAG_COUNT; flag++) {
+        if (!(p->flags.given & CLI_FLAG_BIT(flag)) || cli_command_takes(command, flag))
+            continue;
+        const struct cli_command *taker = only_taker(flag);
+        (void)snprintf(p->error, error_size,
+                       choose_meaning(p, flag) != flag ? "%s: write -%s after the command's name"
+                       : taker                         ? "%s: takes no -%s; `phalanx %s` does"
+                                                       : "%s: takes no -%s; see `phalanx help %s`",
+                       command->name, cli_flag_info(flag)->name, (taker ? taker : command)->name);
+        return false;
+    }
     return true;
 }
 
@@ -140,7 +178,8 @@ bool cli_flags_parse(size_t count, const char *const *words, struct cli_flags *r
         else if (!parse_flag(&p, word))
             p.error_size = 0; /* the first error is kept */
     }
-    bool is_valid = p.error_size > 0 && take_prefix_as_etcdctl(&p);
+    bool is_valid = take_prefix_as_etcdctl(&p) && p.error_size > 0;
+    is_valid &= check_declared(&p, error_size);
     *ret_flags = p.flags;
     *ret_argument_count = p.argument_count;
     return is_valid;

@@ -272,24 +272,20 @@ static const struct {
     [CLI_FLAG_REQUEST_ID] = {{"request-id", "CLIENT:SEQ", NULL,
                               "request ID that makes a retry of this write idempotent; or none"},
                              .set = set_request_id},
-    [CLI_FLAG_LIMIT] = {{"limit", "N", NULL, "at most N keys; 0 (default): all"},
-                        NUMBER(limit, "a number of keys, or 0: all")},
+    [CLI_FLAG_LIMIT] = {{"limit", "N", NULL, NULL}, NUMBER(limit, "a number")},
     [CLI_FLAG_PREFIX] = {{"prefix", "P", NULL, "only keys that begin with P"}, .set = set_prefix},
     [CLI_FLAG_IS_PREFIX] = {{"prefix", NULL, NULL, "all keys that begin with KEY"},
                             SWITCH(is_prefix)},
     [CLI_FLAG_FROM] = {{"from", "REV", NULL, "start at this revision; 0 (default): the next one"},
                        NUMBER(from, "a revision, or 0: the next one")},
-    [CLI_FLAG_EXEC] = {{"exec", "CMD", NULL, "run a shell command for each change"},
-                       TEXT(exec, "a command")},
+    [CLI_FLAG_EXEC] = {{"exec", "CMD", NULL, NULL}, TEXT(exec, "a command")},
     [CLI_FLAG_REV] = {{"rev", "N", NULL, "read at this revision, if it is not compacted"},
                       NUMBER(revision, "a revision, or 0: the newest")},
-    [CLI_FLAG_TTL] = {{"ttl", "TIME", NULL, "time to live unless renewed, such as 30s"},
-                      .set = set_ttl},
+    [CLI_FLAG_TTL] = {{"ttl", "TIME", NULL, NULL}, .set = set_ttl},
     [CLI_FLAG_WAIT] = {{"wait", "TIME", NULL, "give up after TIME and exit with 75; 0: at once"},
                        .set = set_wait},
     [CLI_FLAG_LEASE] = {{"lease", "ID", NULL, "attach the key to this lease"}, .set = set_lease},
-    [CLI_FLAG_ALL] = {{"all", NULL, NULL, "status: every node; cert revoke: all of a user's"},
-                      SWITCH(wants_all)},
+    [CLI_FLAG_ALL] = {{"all", NULL, NULL, NULL}, SWITCH(wants_all)},
     [CLI_FLAG_KEYS_ONLY] = {{"keys-only", NULL, NULL, "omit the values"}, SWITCH(keys_only)},
     [CLI_FLAG_DRY_RUN] = {{"dry-run", NULL, NULL, "list the keys, and change nothing"},
                           SWITCH(is_dry_run)},
@@ -339,15 +335,26 @@ static const struct {
                          .set = set_before},
     [CLI_FLAG_ORIGIN] = {{"origin", NULL, NULL, "show the time, user, client address and cause"},
                          SWITCH(wants_origin)},
-    [CLI_FLAG_REVISIONS] = {{"revisions", "N[-M]", NULL, "undo the deletes of these revisions"},
+    [CLI_FLAG_REVISIONS] = {{"revisions", "N[-M]", NULL, "undo the changes of these revisions"},
                             .set = set_revisions},
-    [CLI_FLAG_BY] = {{"by", "CLIENT", NULL, "only the deletes of this client"},
+    [CLI_FLAG_BY] = {{"by", "CLIENT", NULL, "only the changes of this client"},
                      TEXT(by, "a client, as `phalanx undo` lists it")},
     [CLI_FLAG_YES] = {{"yes", NULL, NULL, "do not ask for confirmation"}, SWITCH(is_confirmed)},
     [CLI_FLAG_BACKUP] = {{"backup", "URL", NULL, "read compacted history from here, or none"},
                          TEXT(backup_url, "a URL, or none")},
     [CLI_FLAG_CLUSTER] = {{"cluster", "ID", NULL, "which cluster, if the backup holds several"},
                           .set = set_cluster},
+    [CLI_FLAG_ALL_MEMBERS] = {{"cluster", NULL, NULL,
+                               "query every member, at its advertised address"},
+                              SWITCH(wants_all_members)},
+    [CLI_FLAG_ALL_CHANGES] = {{"all-changes", NULL, NULL, "list and revert puts and creations too"},
+                              SWITCH(wants_all_changes)},
+    [CLI_FLAG_INCLUDE_LOCKS] = {{"include-locks", NULL, NULL,
+                                 "do not skip keys that look like locks"},
+                                SWITCH(includes_locks)},
+    [CLI_FLAG_CHECK] = {{"check", "CMD", NULL, "register only while this shell command succeeds"},
+                        TEXT(check, "a command")},
+    [CLI_FLAG_ONCE] = {{"once", NULL, NULL, "write the current keys, and exit"}, SWITCH(is_once)},
     [CLI_FLAG_ALLOW_PLAINTEXT] = {{"allow-plaintext", NULL, NULL,
                                    "read unencrypted objects although a key is set"},
                                   SWITCH(allows_plaintext)},
@@ -364,6 +371,10 @@ static const struct {
 
 const struct cli_flag_info *cli_flag_info(enum cli_flag flag) {
     return &table[flag].info;
+}
+
+const char *cli_option_help(const struct cli_option *option) {
+    return option->help != NULL ? option->help : table[option->flag].info.help;
 }
 
 const char *cli_flags_set(struct cli_flags *flags, enum cli_flag flag, const char *text) {

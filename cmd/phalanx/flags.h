@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* Flags may share a name. The command decides which one is meant: see its options. */
 enum cli_flag {
     CLI_FLAG_ADDR,
     CLI_FLAG_CONTEXT,
@@ -59,6 +60,11 @@ enum cli_flag {
     CLI_FLAG_YES,
     CLI_FLAG_BACKUP,
     CLI_FLAG_CLUSTER,
+    CLI_FLAG_ALL_MEMBERS,
+    CLI_FLAG_ALL_CHANGES,
+    CLI_FLAG_INCLUDE_LOCKS,
+    CLI_FLAG_CHECK,
+    CLI_FLAG_ONCE,
     CLI_FLAG_ALLOW_PLAINTEXT,
     CLI_FLAG_STRICT,
     CLI_FLAG_BUNDLE,
@@ -69,6 +75,7 @@ enum cli_flag {
 
 /* A set of flags, by their numbers. */
 #define CLI_FLAG_BIT(flag) (UINT64_C(1) << (flag))
+_Static_assert(CLI_FLAG_COUNT <= 64, "a set of flags has 64 bits");
 
 /* Those of every command that calls a server. */
 #define CLI_CONNECTION_FLAGS \
@@ -129,6 +136,11 @@ struct cli_flags {
     const char *by;         /* a client, as `undo` lists it; NULL: any */
     const char *backup_url; /* NULL: not given */
     bool is_confirmed;
+    bool wants_all_members;
+    bool wants_all_changes;
+    bool includes_locks;
+    const char *check; /* a shell command; NULL: none */
+    bool is_once;
     bool allows_plaintext;
     bool is_strict;
     const char *bundle; /* a path; NULL: not given */
@@ -141,9 +153,16 @@ struct cli_flag_info {
     const char *name;     /* without dashes */
     const char *argument; /* what follows it, such as "N"; NULL: nothing */
     const char *choices;  /* words to choose from, with spaces between; or NULL */
-    const char *help;
+    const char *help;     /* NULL: each command has its own */
 };
 const struct cli_flag_info *cli_flag_info(enum cli_flag flag);
+
+/* A flag as one command declares it. */
+struct cli_option {
+    enum cli_flag flag;
+    const char *help; /* NULL: the flag's usual text */
+};
+const char *cli_option_help(const struct cli_option *option);
 
 /* Whole seconds of "30s", "5m", "2h", or "30"; a part of a second counts as one. */
 MUST_USE bool cli_parse_ttl(const char *text, int64_t *ret_ttl_s);

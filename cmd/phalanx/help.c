@@ -27,30 +27,31 @@ static const struct {
 
 #define SECTION_COUNT (sizeof sections / sizeof sections[0])
 
-static void print_flags(const char *title, uint64_t flags) {
-    if (flags != 0)
-        printf("\n%s\n", title);
-    for (unsigned i = 0; i < CLI_FLAG_COUNT; i++) {
-        if ((flags & CLI_FLAG_BIT(i)) == 0)
+static void print_flags(const char *title, const struct cli_command *command, uint64_t shown) {
+    for (const struct cli_option *option = command->options; option->flag != CLI_FLAG_COUNT;
+         option++) {
+        if ((shown & CLI_FLAG_BIT(option->flag)) == 0)
             continue;
-        const struct cli_flag_info *info = cli_flag_info((enum cli_flag)i);
+        if (title != NULL)
+            printf("\n%s\n", title);
+        title = NULL;
+        const struct cli_flag_info *info = cli_flag_info(option->flag);
         int width = printf("  -%s %s", info->name, info->argument == NULL ? "" : info->argument);
-        printf("%*s  %s\n", width < 26 ? 26 - width : 0, "", info->help);
+        printf("%*s  %s\n", width < 26 ? 26 - width : 0, "", cli_option_help(option));
     }
 }
 
 static void print_command(const struct cli_command *command) {
     const char *example = cli_example_of(command->name);
-    uint64_t flags = command->flags | CLI_FLAG_BIT(CLI_FLAG_HELP);
     printf("phalanx %s%s%s [flags]: %s\n", command->name, command->arguments[0] == '\0' ? "" : " ",
            command->arguments, command->summary);
     printf("\nExample: phalanx %s%s%s\n", command->name, example[0] == '\0' ? "" : " ", example);
     if (command->details != NULL)
         printf("\n%s\n", command->details);
-    print_flags("Flags, of this command:", flags & ~COMMON_FLAGS);
+    print_flags("Flags, of this command:", command, ~COMMON_FLAGS);
     print_flags(
         "Flags, common; all go before or after the arguments, with one dash or two; -- ends them:",
-        flags & COMMON_FLAGS);
+        command, COMMON_FLAGS);
 }
 
 static size_t section_of(const struct cli_command *command) {

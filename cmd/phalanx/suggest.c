@@ -1,7 +1,5 @@
 #include "phalanx/suggest.h"
 
-#include "phalanx/commands.h"
-
 #include <stdint.h>
 #include <string.h>
 
@@ -131,13 +129,13 @@ const char *cli_suggest_command(const char *const *words, size_t count) {
 
 /* ---- Flags --------------------------------------------------------------------------------- */
 
-const char *cli_suggest_flag(const char *name, size_t len) {
+const char *cli_suggest_flag(const struct cli_command *command, const char *name, size_t len) {
     for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++)
         if (strlen(flags[i].theirs) == len && memcmp(flags[i].theirs, name, len) == 0)
             return flags[i].ours;
     for (unsigned i = 0; i < CLI_FLAG_COUNT; i++) {
         const char *ours = cli_flag_info((enum cli_flag)i)->name;
-        if (is_slip(name, len, ours, strlen(ours)))
+        if (is_slip(name, len, ours, strlen(ours)) && (!command || cli_command_takes(command, i)))
             return ours;
     }
     return NULL;

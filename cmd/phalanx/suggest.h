@@ -3,12 +3,12 @@
 #ifndef PHALANX_CLI_SUGGEST_H
 #define PHALANX_CLI_SUGGEST_H
 
-#include <stddef.h>
+#include "phalanx/commands.h"
 
 /* The command that these words, which name none, may have meant; NULL: no idea. */
 const char *cli_suggest_command(const char *const *words, size_t count);
 
-/* The flag, without dashes, that a name may have meant; NULL: no idea. */
-const char *cli_suggest_flag(const char *name, size_t len);
+/* The flag, without dashes, that a name may have meant; NULL: no idea. `command` may be NULL. */
+const char *cli_suggest_flag(const struct cli_command *command, const char *name, size_t len);
 
 #endif

@@ -96,6 +96,32 @@ static void a_flag_without_its_value_says_what_is_missing(void **state) {
     assert_non_null(strstr(p.error, "needs a value"));
 }
 
+static void the_command_decides_what_a_flag_means(void **state) {
+    (void)state;
+    struct parsed p;
+    assert_true(PARSE(&p, "endpoint", "status", "--cluster", "-w", "table"));
+    assert_true(p.flags.wants_all_members);
+    assert_true(PARSE(&p, "backup", "list", "--cluster", "1f", "url"));
+    assert_int_equal(p.flags.cluster_id, 0x1f);
+    assert_true(PARSE(&p, "-prefix", "delete", "scan"));
+    assert_string_equal(p.flags.prefix, "delete");
+    assert_true(PARSE(&p, "cert", "-all", "revoke", "ann"));
+    assert_false(PARSE(&p, "members", "--cluster"));
+    assert_non_null(strstr(p.error, "members: takes no -cluster"));
+    assert_false(PARSE(&p, "put", "k", "v", "-limt"));
+    assert_null(strstr(p.error, "-limit"));
+}
+
+static void each_flag_of_a_command_has_help_and_a_unique_name(void **state) {
+    (void)state;
+    for (const struct cli_command *c = cli_commands; c->name != NULL; c++)
+        for (const struct cli_option *a = c->options; a->flag != CLI_FLAG_COUNT; a++) {
+            assert_non_null(cli_option_help(a));
+            for (const struct cli_option *b = c->options; b != a; b++)
+                assert_string_not_equal(cli_flag_info(a->flag)->name, cli_flag_info(b->flag)->name);
+        }
+}
+
 static void times_need_a_unit_and_stay_in_range(void **state) {
     (void)state;
     struct parsed p;
@@ -224,6 +250,8 @@ int main(void) {
         cmocka_unit_test(a_flag_takes_the_next_word_even_with_a_dash),
         cmocka_unit_test(an_unknown_flag_is_named),
         cmocka_unit_test(a_flag_without_its_value_says_what_is_missing),
+        cmocka_unit_test(the_command_decides_what_a_flag_means),
+        cmocka_unit_test(each_flag_of_a_command_has_help_and_a_unique_name),
         cmocka_unit_test(times_need_a_unit_and_stay_in_range),
         cmocka_unit_test(numbers_are_whole_and_not_negative),
         cmocka_unit_test(a_request_id_is_two_numbers_from_one),
