@@ -14,9 +14,10 @@ ctest --test-dir build --output-on-failure --no-tests=error \
 
 # A test says "skipped NAME: why"; Python's unittest "NAME ... skipped 'why'".
 awk '/^[0-9]+\/[0-9]+ Testing: / { test = $3 }
-    /^skipped|\.\.\. skipped / { reasons[++count] = "  " test ": " $0 }
+    /^skipped|\.\.\. skipped |^\[  SKIPPED \] [a-z_]+$/ { reasons[++count] = "  " test ": " $0 }
     END {
         if (count) print "\nSkipped, as this machine lacks something:"
         for (i = 1; i <= count; i++) print reasons[i]
-    }' build/Testing/Temporary/LastTest.log
+        if (count && ENVIRON["CI"] == "true") { print "CI=true allows no skipped test."; exit 1 }
+    }' build/Testing/Temporary/LastTest.log || status=1
 exit $status

@@ -40,6 +40,7 @@ class Server:
     def __init__(self, name, process, port, debug_port=None):
         self.name = name
         self.process = process
+        self.is_stopped = False
         self.port = port
         self.debug_port = debug_port
 
@@ -130,6 +131,10 @@ class Server:
         raise RuntimeError("no flush came to its end")
 
     def stop(self):
+        """A measurement is void if the server exited during it."""
+        if self.process.poll() is not None and not self.is_stopped:
+            raise RuntimeError(f"{self.name} exited by itself with status {self.process.returncode}")
+        self.is_stopped = True
         self.process.terminate()
         try:
             self.process.wait(STOP_SECONDS)
@@ -137,6 +142,7 @@ class Server:
             self.kill()
 
     def kill(self):
+        self.is_stopped = True
         self.process.kill()
         self.process.wait()
 

@@ -177,7 +177,7 @@ def backup_now_has_one_line_however_often_it_polls(story):
 def a_line_that_standard_error_does_not_take_is_counted(story):
     node = story.server(BCRYPT_COST=4, TICK_MS=10)
     reader, writer = os.pipe()
-    process = subprocess.Popen([*DIE_WITH_THE_TEST, SERVER], env=node.environment(), stderr=writer)
+    process = story.launch("the server", [*DIE_WITH_THE_TEST, SERVER], env=node.environment(), stderr=writer)
     story.at_end(lambda: (process.kill(), process.wait(), os.close(writer)))
     with open(reader, encoding="utf-8") as log:
         serving = next(line for line in log if " msg=serving " in line)

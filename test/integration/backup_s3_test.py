@@ -15,7 +15,7 @@ import urllib.parse
 from support import expect, main, test
 from support.backup import SEEDS, Archive, Writers, long_test, put, start, wait_for_warning, wait_until_archived
 from support.s3 import SECRET, Bucket, Handler
-from support.story import SKIPPED, slowness, wait_until
+from support.story import skip_script, slowness, wait_until
 
 KMS_KEY = "arn:aws:kms:us-east-1:111122223333:key/1234"
 
@@ -190,8 +190,7 @@ def isolate():
     command = ["unshare", "--net", *(["--map-root-user"] if os.geteuid() != 0 else []),
                "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
     if subprocess.run([*command, "true"], check=False).returncode != 0:
-        print("skipped: cannot create a network namespace")
-        sys.exit(SKIPPED)
+        skip_script("cannot create a network namespace")
     os.execvpe(command[0], [*command, sys.executable, *sys.argv], os.environ | {"BACKUP_TEST_IS_ISOLATED": "1"})
 
 

@@ -13,9 +13,10 @@ from support.cluster import STEADY
 from support.pages import PYTHON, Session
 from support.secure_cluster import run_examples
 from support.server import DIE_WITH_THE_TEST
-from support.story import ROOT, missing, require, require_module
+from support.story import ROOT, require, require_module
 
-FETCH_SECONDS = 300
+FETCH_SECONDS = 600
+GRPCURL = "1.9.3"
 BINARY = bytes(range(256))
 
 
@@ -26,10 +27,10 @@ def fetched(story, name, command, **options):
         done = subprocess.run(command, capture_output=True, text=True, timeout=FETCH_SECONDS,
                               check=False, **options)
     except subprocess.TimeoutExpired:
-        raise missing(f"{name} did not arrive within {FETCH_SECONDS} s") from None
+        raise Skip(f"{name} did not arrive within {FETCH_SECONDS} s") from None
     if done.returncode != 0:
         story.say(done.stderr[-1000:])
-        raise missing(f"{name} cannot be fetched")
+        raise Skip(f"{name} cannot be fetched")
 
 
 def grpcurl(story):
@@ -37,8 +38,11 @@ def grpcurl(story):
     if shutil.which("grpcurl"):
         return shutil.which("grpcurl")
     if not shutil.which("micromamba"):
-        raise Skip("grpcurl needs micromamba, which Debian lacks")
-    install = [ROOT / "test/foreign/tools.sh", "conda", "grpcurl"]
+        go = subprocess.check_output([ROOT / "test/foreign/tools.sh", "go"], text=True).strip() + "/go"
+        fetched(story, "grpcurl", [go, "install", f"github.com/fullstorydev/grpcurl/cmd/grpcurl@v{GRPCURL}"],
+                env={**os.environ, "GOBIN": str(story.directory)})
+        return str(story.directory / "grpcurl")
+    install = [ROOT / "test/foreign/tools.sh", "conda", f"grpcurl={GRPCURL}"]
     fetched(story, "grpcurl", install)
     return subprocess.check_output(install, text=True).strip() + "/grpcurl"
 

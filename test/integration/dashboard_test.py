@@ -13,7 +13,7 @@ from support.pages import Session
 from support.queue import grant, start_lock
 from support.scene import enable
 from support.server import DIE_WITH_THE_TEST
-from support.story import CLI, ROOT, Skip, is_soon, wait_until
+from support.story import CLI, ROOT, is_soon, wait_until
 from support.users import READER
 
 REGIONS = ("jnb", "lhr", "ord", "sin", "fra")
@@ -315,6 +315,9 @@ def a_new_leader_shows_within_two_seconds(story):
     viewed = cluster.others(leader)[0]
     browser = look_at(story, viewed)
     leader = shown_leader(browser, cluster)
+    while leader is viewed:  # after an election on a busy machine
+        story.cli("transfer-leader", cluster.others(viewed)[0].name, "-addr", viewed.address)
+        leader = shown_leader(browser, cluster)
     browser.evaluate(WATCH)
     delays = []
     while len(delays) < 3 and leader is not viewed:  # a busy machine gets another chance
@@ -324,8 +327,6 @@ def a_new_leader_shows_within_two_seconds(story):
             break
         leader.launch()
         leader = cluster.wait_until_all_follow()
-    if not delays:
-        raise Skip("the node that is looked at leads by now")
     story.say("shown", delays, "s after the election")
     expect(is_soon(min(delays), 2), delays)
     expect(browser.evaluate(IS_MARKED), "it was loaded again")

@@ -53,8 +53,10 @@ class DebugTest(unittest.TestCase):
     @classmethod
     def tearDownClass(cls):
         cls.server.send_signal(signal.SIGTERM)
-        cls.server.communicate(timeout=patient(20))
+        _, log = cls.server.communicate(timeout=patient(20))
         cls.folder.cleanup()
+        if cls.server.returncode != 0:
+            raise AssertionError(f"the server exited with {cls.server.returncode}: {log}")
 
     @classmethod
     def get(cls, path, method="GET", host="127.0.0.1", body=None):

@@ -9,10 +9,10 @@ import time
 
 from support import expect, main, test
 from support.secure_cluster import without_first_node
-from support.story import ROOT, Skip, missing, require
+from support.story import ROOT, Skip, require
 
 EXAMPLE = ROOT / "docs/examples/go"
-END = time.monotonic() + 200  # a first build compiles gRPC
+END = time.monotonic() + 800  # a first build compiles gRPC
 
 
 def attempt(story, folder, *words, **variables):
@@ -24,7 +24,7 @@ def attempt(story, folder, *words, **variables):
         done = subprocess.run(words, cwd=folder, env=environment, capture_output=True, text=True,
                               timeout=max(1, END - time.monotonic()))
     except subprocess.TimeoutExpired:
-        raise Skip(f"this machine is too slow for {words[:2]}") from None
+        raise AssertionError(f"{words[:2]} timed out") from None
     return done
 
 
@@ -44,7 +44,7 @@ def the_go_example_builds_and_talks_to_a_server(story):
     for words in (["go", "mod", "download"], *recipe()):
         done = attempt(story, folder, *words)
         if done.returncode != 0 and words[0] == "go":
-            raise missing(f"modules of Go cannot be had: {done.stderr[-300:]}")
+            raise Skip(f"modules of Go cannot be had: {done.stderr[-300:]}")
         expect(done.returncode == 0, words, done.stderr)
     server = story.server().start()
     done = attempt(story, folder, "go", "run", ".", f"127.0.0.1:1,{server.address}")

@@ -13,7 +13,7 @@ from support.client import CallFailed
 from support.cluster import STEADY, Port
 from support.scene import ask, stream
 from support.shell import Shell
-from support.story import IS_INSTRUMENTED, Skip, wait_until
+from support.story import IS_INSTRUMENTED, NotApplicable, wait_until
 
 MIB = 1 << 20
 
@@ -75,7 +75,7 @@ def the_quota_is_exceeded_by_little_and_a_restart_adds_nothing(story):
 @test
 def limited_address_space_lowers_the_quota(story):
     if IS_INSTRUMENTED:
-        raise Skip("a sanitizer needs terabytes of address space")
+        raise NotApplicable("a sanitizer needs terabytes of address space")
     limited = ["env", "MALLOC_ARENA_MAX=1", "prlimit", f"--as={900 * MIB}"]
     server = story.server(HISTORY_MINUTES=60).start(under=limited)
     quota_bytes = (900 // 4 - 80) * MIB // 4 * 3

@@ -7,7 +7,7 @@ import re
 import shutil
 import subprocess
 
-from support import Skip, expect, main, test
+from support import NotApplicable, Skip, expect, main, test
 from support.story import CLI, ROOT, SERVER, require
 
 BUILD = pathlib.Path(SERVER).resolve().parents[1]
@@ -32,7 +32,7 @@ def run(*command, **options):
 def require_build():
     """The binaries may have been built by other means, or elsewhere."""
     if not (BUILD / "cmake_install.cmake").exists() or not shutil.which("cmake"):
-        raise Skip(f"{BUILD} is no build folder of CMake")
+        raise NotApplicable(f"{BUILD} is no build folder of CMake")
     if not (BUILD / "manual/phalanx.1").exists():
         raise Skip("the manual was not built")
     if not os.access(BUILD, os.W_OK):  # CMake notes there what it installs

@@ -35,8 +35,8 @@ class Terminals:
         self.processes = []
         for terminal, command in enumerate(terminals(name)):
             with open(self.directory / f"terminal-{terminal}.log", "wb") as log:
-                self.processes.append(subprocess.Popen(
-                    [*DIE_WITH_THE_TEST, "bash", "-c", command], cwd=self.directory,
+                self.processes.append(story.launch(
+                    f"terminal {terminal}", [*DIE_WITH_THE_TEST, "bash", "-c", command], cwd=self.directory,
                     env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
         story.at_end(self.end)
 

@@ -6,7 +6,7 @@ import signal
 import subprocess
 
 from support import expect, main, test
-from support.story import IS_INSTRUMENTED, SERVER, Skip
+from support.story import IS_INSTRUMENTED, SERVER, NotApplicable
 
 
 def output_of(*command):
@@ -16,7 +16,8 @@ def output_of(*command):
 @test
 def each_fatal_signal_logs_the_stack_and_ends_the_process(story):
     if IS_INSTRUMENTED:
-        raise Skip("the sanitizer reports fatal signals")
+        raise NotApplicable("the sanitizer reports fatal signals")
+    story.plans_crash = True
     for number in (signal.SIGSEGV, signal.SIGABRT, signal.SIGILL, signal.SIGFPE):
         server = story.server(LOG_FORMAT="json").launch(under=["prlimit", "--core=0"])
         server.wait_for_log('"msg":"serving"')

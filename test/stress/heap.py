@@ -8,7 +8,7 @@ import re
 import subprocess
 import time
 
-from support import Skip, expect
+from support import NotApplicable, expect
 from support.preload import preloading
 from support.story import IS_INSTRUMENTED, SERVER, wait_until
 
@@ -33,7 +33,7 @@ class ProbedServer:
     def __init__(self, story, **settings):
         table = subprocess.run(["nm", "-S", SERVER], capture_output=True, text=True, check=False).stdout
         if IS_INSTRUMENTED or not table:
-            raise Skip("the server has a sanitizer's allocator, or no symbols")
+            raise NotApplicable("the server has a sanitizer's allocator, or no symbols")
         path = story.directory / f"heap-{len(story.servers)}"
         path.write_bytes(bytes(ctypes.sizeof(_Shared)))
         with path.open("r+b") as file:

@@ -7,7 +7,7 @@ import subprocess
 from support import expect, main, test
 from support.etcd_member import PROGRAM, Member, bootstrap, grow, initial_cluster
 from support.shell import NOT_FOUND, Shell
-from support.story import SERVER, Skip, wait_until
+from support.story import SERVER, NotApplicable, wait_until
 from support.tls import Authority
 
 PREVIOUS = pathlib.Path(os.environ["PHALANX_PREVIOUS"])
@@ -72,7 +72,7 @@ def a_mixed_cluster_grows_under_a_leader_of_the_version_before(story):
 @test
 def large_requests_wait_for_the_last_member(story):
     if not IS_FROM_2_1:
-        raise Skip("the previous version takes large requests")
+        raise NotApplicable("the previous version takes large requests")
     members = bootstrap(*(previous(story, name) for name in "abc"))
     line = b"large\t" + b"v" * (5 << 20)
     for member in members:
@@ -85,7 +85,7 @@ def large_requests_wait_for_the_last_member(story):
 
 def upgrade_with_tls(story, client_authority, peer_authority):
     if IS_FROM_2_1:
-        raise Skip("with TLS, all members of 2.1 stop for an upgrade: see listeners_test.py")
+        raise NotApplicable("with TLS, all members of 2.1 stop for an upgrade: see listeners_test.py")
     members = bootstrap(*(previous(story, name).use_tls(client_authority, peer_authority) for name in "abc"))
     for member in members + members:  # the second round restarts an upgraded cluster
         upgrade(member, members)

@@ -106,7 +106,9 @@ func (s *store) stop() {
 	s.spentBefore = s.cpu()
 	for _, p := range s.procs {
 		p.Process.Kill()
-		p.Wait()
+		if err := p.Wait(); err == nil || err.Error() != "signal: killed" {
+			panic(fmt.Sprintf("a member exited by itself: %v", p.ProcessState))
+		}
 	}
 	s.procs = nil
 	if s.main != nil {

@@ -28,13 +28,18 @@ command that replays it (PHALANX_SEED). `story.rounds(n)` is n, or PHALANX_ROUND
     story.cluster(5, NAME=value)   that many nodes, and the links between them (cluster.py, links.py)
     Clients(History(story), it)    record what they do; history.check() judges it (history.py)
     story.disk(megabytes)          a filesystem of its own, which can lose its power (disk.py)
-    raise Skip("why")              exit status 77 when nothing else ran
+    raise Skip("why")              the script exits with 77, or fails if CI=true
+    raise NotApplicable("why")     the test means nothing for this program, such as etcd
     require("strace")              its path; without it, skips, or fails if CI=true (story.py)
+
+A server's exit fails the test, unless the test caused it with kill() or terminate(), or waited for it
+with exit_status(). A crash always does, unless the test sets `story.plans_crash` or, for a crash on
+files that it corrupts, `story.plans_corruption`.
 
 PHALANX_SERVER and PHALANX_CLI name the binaries; the default is build/bin. Start servers from the
 script's main thread: they die with it. Everything listens on loopback.
 """
 
-from support.story import Skip, Story, expect, main, test
+from support.story import NotApplicable, Skip, Story, expect, main, test
 
-__all__ = ["Skip", "Story", "expect", "main", "test"]
+__all__ = ["NotApplicable", "Skip", "Story", "expect", "main", "test"]

@@ -5,7 +5,6 @@ through the proxy of links.py only. Names are a, b, c, ..."""
 
 import collections
 import shutil
-import signal
 import socket
 import string
 
@@ -52,7 +51,6 @@ class Node(Server):
         self.port = Port()
         self.front = cluster.links.lead_to(name, self.port.number)
         self.is_paused = False
-        self.is_ended = False  # by the test
         data_dir = cluster.story.directory / f"data-{name}-{self.port.number}"
         super().__init__(cluster.story, data_dir,
                          {"NODE_ID": name, "GRPC_ADDR": f"127.0.0.1:{self.port.number}",
@@ -67,9 +65,9 @@ class Node(Server):
         self.address = f"127.0.0.1:{self.port.number}"
         return is_so
 
-    def http(self, path, timeout=60):
+    def http_now(self, path, timeout=60):
         expect(self.is_serving(), self.name, "does not serve")
-        return super().http(path, timeout)
+        return super().http_now(path, timeout)
 
     def events(self):
         expect(self.is_serving(), self.name, "does not serve")
@@ -77,14 +75,6 @@ class Node(Server):
 
     def is_up(self):
         return self.is_running() and not self.is_paused
-
-    def launch(self, *arguments, under=()):
-        self.is_ended = False
-        return super().launch(*arguments, under=under)
-
-    def send_signal(self, number):
-        self.is_ended = self.is_ended or number in (signal.SIGKILL, signal.SIGTERM, signal.SIGINT)
-        super().send_signal(number)
 
     def pause(self):
         super().pause()
@@ -159,9 +149,8 @@ class Cluster(Group):
 
     def expect_sound(self):
         """Nobody ended of itself."""
-        for node in self:
-            has_ended = node.process is not None and not node.is_running() and not node.is_ended
-            expect(not has_ended, node.name, "ended by itself:", node.log()[-2000:])
+        exits = self.story.unplanned_exits()
+        expect(not exits, *exits)
 
     # ---- Starting
 

@@ -10,7 +10,7 @@ from support.client import CallFailed, Client
 from support.cluster import reserve_port
 from support.scene import ask
 from support.server import Server
-from support.story import ROOT, SERVER, Skip, expect, tick_ms, wait_until
+from support.story import ROOT, SERVER, NotApplicable, expect, tick_ms, wait_until
 
 from support import proto
 
@@ -23,7 +23,7 @@ TRANSIENT = ("unhealthy cluster", "no leader", "leader changed")
 
 def skip_on_etcd(why):
     if CONTROL:
-        raise Skip(why)
+        raise NotApplicable(why)
 
 
 class Member(Server):

@@ -5,6 +5,7 @@ import itertools
 import subprocess
 
 from support.client import CallFailed
+from support.exits import is_crash
 from support.server import require_strace
 from support.shell import Shell
 from support.story import expect, patient, wait_until
@@ -20,6 +21,7 @@ def killed_at(system_call, number, command, fault="signal=KILL"):
     """strace ends it at the number-th such call; returns whether it came so far."""
     done = subprocess.run([*_strace(system_call, number, fault), *command], capture_output=True,
                           timeout=patient(60), check=False)
+    expect(not is_crash(done.returncode), "it crashed:", done)
     return done.returncode != 0
 
 

@@ -103,8 +103,21 @@ class Mesh(Group):
     def end(self):
         for node in self:
             node.close()
+        exited = [region for region in ADDRESSES if self._has_exited(region)]
         self.keeper.stdin.close()
         expect(self.keeper.wait(timeout=300) == 0, "the mesh was not taken down")
+        expect(not exited, "these nodes exited by themselves:", *exited)
+
+    def _has_exited(self, region):
+        """The script deletes the PID file of a node that it stops."""
+        pid_file = self.directory / f"{region}.pid"
+        if not pid_file.exists():
+            return False
+        try:
+            with open(f"/proc/{int(pid_file.read_text())}/stat", encoding="utf-8") as stat:
+                return stat.read().rpartition(")")[2].split()[0] == "Z"
+        except FileNotFoundError:
+            return True
 
     def pin(self, region):
         """Returns when it leads. Members report their regions shortly after they connect."""

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import tempfile
 
-from support.story import IS_CI, ROOT, SKIPPED
+from support.story import ROOT, skip_script
 
 
 def _make():
@@ -31,9 +31,7 @@ try:
     import google.protobuf  # noqa: F401
     import grpc  # noqa: F401
 except ImportError as missing:
-    print(f"skipped: {missing} for {sys.executable}; scripts/setup.sh test installs it for "
-          "Debian's python3")
-    sys.exit(1 if IS_CI else SKIPPED)
+    skip_script(f"{missing} for {sys.executable}; scripts/setup.sh test installs it for Debian's python3")
 
 _make()
 kv = importlib.import_module("phalanx.v1.kv_pb2")

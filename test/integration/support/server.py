@@ -1,5 +1,6 @@
 """One phalanx-server and its directory, through any number of starts."""
 
+import contextlib
 import ctypes
 import functools
 import json
@@ -14,9 +15,14 @@ import urllib.error
 import urllib.request
 
 from support.client import CallFailed, Client, insist
-from support.story import SANITIZERS, SERVER, Skip, expect, patient, require, wait_until
+from support.story import SANITIZERS, SERVER, Skip, expect, observing_since, patient, require, wait_until
 
 PR_SET_CHILD_SUBREAPER = 36
+
+# These pages show the report that a node makes once a second.
+REPORT_PAGES = ("/metrics", "/debug/status")
+STATUS_INTERVAL_S = 0.02  # a report copies the status, which can be this old
+STALLED_S = 3  # a node whose status is this old makes no reports
 
 # What detaches itself from a server, such as its tracer, becomes our child.
 ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)
@@ -65,6 +71,7 @@ class Server:
         self._log_path = story.directory / f"server-{len(story.servers) + 1}.log"
         self._log_start = 0  # of the newest start
         self._clients = []
+        self._report_is_after = 0  # the node has published a report that it made after this time
 
     # ---- Starting
 
@@ -82,9 +89,9 @@ class Server:
             require_strace()
         with open(self._log_path, "ab") as log:
             self._log_start = log.tell()
-            self.process = subprocess.Popen(
-                [*DIE_WITH_THE_TEST, *under, self.program, *arguments], env=self.environment(),
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+            self.process = self.story.launch(
+                f"the server of {self.data_dir}", [*DIE_WITH_THE_TEST, *under, self.program, *arguments],
+                env=self.environment(), stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
         return self
 
     def start(self, *arguments, under=(), seconds=20):
@@ -113,14 +120,18 @@ class Server:
         return self.process is not None and self.process.poll() is None
 
     def exit_status(self, seconds=20):
-        """Waits for its end; negative: minus the signal that killed it."""
+        """Waits for an exit that the test has provoked; negative: minus the signal that killed it."""
+        self.process.planned_exit(patient(seconds))
+        return self._wait_until_gone(seconds)
+
+    def _wait_until_gone(self, seconds=20):
         status = self.process.wait(timeout=patient(seconds))
         wait_until(lambda: group_is_gone(self.process.pid), seconds, "the end of what traces it")
         self._close_clients()
         return status
 
     def send_signal(self, number):
-        os.kill(self.process.pid, number)
+        self.process.send_signal(number)
 
     def pause(self):
         """Returns when it stands still: a signal only asks for that."""
@@ -141,19 +152,21 @@ class Server:
         """kill -9, and wait until it is gone."""
         if self.is_running():
             self.send_signal(signal.SIGKILL)
-        return self.exit_status()
+        return self._wait_until_gone()
 
     def terminate(self, number=signal.SIGTERM, seconds=20):
         """Asks it to stop; returns the exit status."""
         self.send_signal(number)
-        return self.exit_status(seconds)
+        return self._wait_until_gone(seconds)
 
     def end(self):
         self._close_clients()
         if self.process is None:
             return
         if self.is_running() or not group_is_gone(self.process.pid):  # else it may be another's by now
-            os.killpg(self.process.pid, signal.SIGKILL)  # with whatever traces it
+            self.process.kill()
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self.process.pid, signal.SIGKILL)  # with whatever traces it
         self.process.wait()
         wait_until(lambda: group_is_gone(self.process.pid), 20, "the end of what traces it")
 
@@ -196,7 +209,31 @@ class Server:
         return json.loads(result.out)
 
     def http(self, path, timeout=60):
-        """GET on the debug port: (status, text)."""
+        """GET on the debug port: (status, text). A page reflects all that happened before this call, or
+        before the wait_until that polls it."""
+        if path in REPORT_PAGES:
+            self.wait_for_report()
+        return self.http_now(path, timeout)
+
+    def wait_for_report(self):
+        if self._report_is_after >= observing_since():
+            return
+        asked_at = time.monotonic()
+        time.sleep(STATUS_INTERVAL_S)
+        if before := self._report_time_ms():
+            wait_until(lambda: self._report_time_ms() != before, 20, "a new report")
+        self._report_is_after = asked_at
+
+    def _report_time_ms(self):
+        """By the node's clock. None if the node is stalled or serves no metrics."""
+        text = self.http_now("/metrics")[1]
+        values = dict(re.findall(r"\nphalanx_(clock|status_age)_seconds (\S+)", text))
+        if len(values) < 2 or float(values["status_age"]) > STALLED_S:
+            return None
+        return round((float(values["clock"]) - float(values["status_age"])) * 1000)
+
+    def http_now(self, path, timeout=60):
+        """The same as http(), without waiting for a new report."""
         try:
             with urllib.request.urlopen(f"http://127.0.0.1:{self.debug_port}{path}",
                                         timeout=timeout) as answer:

@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 
+from support.exits import is_crash
 from support.story import CLI, expect
 
 # How it ends.
@@ -15,6 +16,7 @@ def run(*arguments, stdin=b"", **environment):
     inherited = {key: value for key, value in os.environ.items() if not key.startswith("PHALANX_")}
     done = subprocess.run([CLI, *arguments], input=stdin, capture_output=True, timeout=300,
                           env={**inherited, **environment}, check=False)
+    expect(not is_crash(done.returncode), "the CLI crashed:", done)
     return done.returncode, done.stdout, done.stderr
 
 

@@ -11,8 +11,11 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import traceback
+
+from support import exits
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 SERVER = os.environ.get("PHALANX_SERVER", str(ROOT / "build/bin/phalanx-server"))
@@ -35,7 +38,11 @@ CliResult = collections.namedtuple("CliResult", "status out err")
 
 
 class Skip(Exception):
-    """This machine cannot run the test; the text says why."""
+    """This machine cannot run the test; the text says why. With CI=true, the test fails."""
+
+
+class NotApplicable(Exception):
+    """The test does not apply to the program under test, such as etcd or a build with sanitizers."""
 
 
 def require(program):
@@ -49,13 +56,14 @@ def require_module(name):
     return importlib.util.find_spec(name) or _lack(f"Python module {name}")
 
 
-def missing(problem):
-    """The exception for a package that is not installed or cannot be fetched."""
-    return FileNotFoundError(problem) if IS_CI else Skip(problem)
+def skip_script(why):
+    """Ends a script of which no test can run on this machine."""
+    print(f"{'FAILED' if IS_CI else 'skipped'}: {why}")
+    sys.exit(1 if IS_CI else SKIPPED)
 
 
 def _lack(what):
-    raise missing(f"there is no {what}; scripts/setup.sh suite installs it")
+    raise Skip(f"there is no {what}; scripts/setup.sh suite installs it")
 
 
 def expect(condition, *told):
@@ -104,11 +112,27 @@ def pause_after(waited):
     time.sleep(min(max(0.01, waited / 10), 0.1))
 
 
+class _Wait(threading.local):
+    began_at = None  # of the wait_until whose condition this thread is evaluating
+
+
+_wait = _Wait()
+
+
+def observing_since():
+    """An observation counts if it is newer than this: the start of the current wait, or else now."""
+    return _wait.began_at or time.monotonic()
+
+
 def wait_until(condition, seconds, what):
     """Returns the condition's first true value. On a busy machine it may take longer."""
     began = time.monotonic()
     while True:
-        value = condition()
+        outer, _wait.began_at = _wait.began_at, began
+        try:
+            value = condition()
+        finally:
+            _wait.began_at = outer
         if value:
             return value
         took = time.monotonic() - began
@@ -123,6 +147,9 @@ class Story:
         self.random = random.Random(f"{seed}/{name}")
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="phalanx-test-"))
         self.servers = []
+        self.plans_crash = False  # the test makes a server die of a fatal signal
+        self.plans_corruption = False  # the test corrupts files, on which LMDB may crash
+        self._processes = []
         self._ends = []  # undone in reverse order
 
     def say(self, *words):
@@ -133,6 +160,25 @@ class Story:
 
     def at_end(self, undo):
         self._ends.append(undo)
+
+    def launch(self, name, command, **options):
+        """Like subprocess.Popen, for a server: the test fails if it exits unplanned."""
+        process = exits.ServerProcess(command, **options)
+        self._processes.append((name, process))
+        return process
+
+    def unplanned_exits(self):
+        """The logs also show the crashes of servers that a script or a shell has started."""
+        found = [f"{name} {process.describe_exit()}" for name, process in self._processes
+                 if process.has_failed() and not (self.plans_crash and exits.is_crash(process.returncode))]
+        patterns = [] if self.plans_crash else [exits.FATAL_SIGNAL]
+        if not self.plans_corruption:
+            patterns.append(exits.RESTART_AFTER_CRASH)
+        for depth in range(3):
+            for log in self.directory.glob("*/" * depth + "*.log"):
+                if log.parent.name != "log" and log.is_file() and (crash := exits.crash_in(log.read_bytes(), patterns)):
+                    found.append(f"{log.name}: {crash}")
+        return found
 
     def server(self, data_dir=None, **settings):
         from support.server import Server
@@ -172,16 +218,24 @@ class Story:
         environment = {**os.environ, **{key: str(value) for key, value in environment.items()}}
         done = subprocess.run([CLI, *map(str, arguments)], input=stdin, capture_output=True,
                               timeout=timeout, env=environment)
+        expect(not exits.is_crash(done.returncode), "the CLI crashed:", done)
         return CliResult(done.returncode, done.stdout.decode(errors="replace"),
                          done.stderr.decode(errors="replace"))
 
     def end(self):
+        """Ends what the test started. Returns the reasons why the test fails although its checks passed."""
+        problems = []
         for undo in reversed(self._ends):
             try:
                 undo()
-            except Exception:  # the rest still has to end
+            except Exception as error:  # the rest still has to end
                 traceback.print_exc()
-        shutil.rmtree(self.directory, ignore_errors=True)
+                problems.append(f"the cleanup raised {type(error).__name__}")
+        return problems + self.unplanned_exits()
+
+    def print_logs(self):
+        for server in self.servers:
+            print(f"---- log of {server.data_dir}\n{server.log(everything=True)[-9000:]}", flush=True)
 
 
 # ---- Running a script's tests -------------------------------------------------------------------
@@ -204,24 +258,36 @@ def _out_of_time(*_):
     raise TimeoutError(f"the tests of this script took longer than {TIME_LIMIT_S} s")
 
 
-def run(function, seed):
-    """Tells how it ended, in a line that begins with ok, skipped or FAILED."""
-    story = Story(function.__name__, seed)
+def _outcome(function, story):
     began = time.monotonic()
     try:
         function(story)
-        return f"ok {function.__name__} ({time.monotonic() - began:.1f} s)"
-    except Skip as skip:
-        return f"skipped {function.__name__}: {skip}"
+        return f"ok {story.name} ({time.monotonic() - began:.1f} s)"
+    except NotApplicable as why:
+        return f"not applicable {story.name}: {why}"
+    except Skip as why:
+        return f"FAILED {story.name}: CI=true allows no skip: {why}" if IS_CI else f"skipped {story.name}: {why}"
     except BaseException as error:
         traceback.print_exc()
-        for server in story.servers:
-            print(f"---- log of {server.data_dir}\n{server.log(everything=True)[-9000:]}", flush=True)
+        story.print_logs()
         if not isinstance(error, (Exception, KeyboardInterrupt)):
             raise
-        return f"FAILED {function.__name__}"
+        return f"FAILED {story.name}"
+
+
+def run(function, seed):
+    """Tells how it ended, in a line that begins with ok, not applicable, skipped or FAILED."""
+    story = Story(function.__name__, seed)
+    try:
+        try:
+            outcome = _outcome(function, story)
+        finally:
+            problems = story.end()
+        if problems and not outcome.startswith("FAILED"):
+            story.print_logs()
+        return f"FAILED {story.name}: {'; '.join(problems)}" if problems else outcome
     finally:
-        story.end()
+        shutil.rmtree(story.directory, ignore_errors=True)
 
 
 def main():
@@ -231,6 +297,8 @@ def main():
             sys.exit(f"there is no {binary}: build it, or set PHALANX_SERVER and PHALANX_CLI")
     chosen = [function for function in _tests
               if len(sys.argv) == 1 or function.__name__ in sys.argv[1:]]
+    if unknown := set(sys.argv[1:]) - {function.__name__ for function in chosen}:
+        sys.exit(f"this script has no test {', '.join(sorted(unknown))}")
     print(f"replay: PHALANX_SEED={seed} python3 {' '.join(sys.argv)}", flush=True)
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background job ignores it
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
@@ -244,4 +312,4 @@ def main():
     if not results or any(result.startswith("FAILED") for result in results):
         print(f"replay: PHALANX_SEED={seed} python3 {' '.join(sys.argv)}", flush=True)
         sys.exit(1)
-    sys.exit(SKIPPED if all(result.startswith("skipped") for result in results) else 0)
+    sys.exit(SKIPPED if any(result.startswith("skipped") for result in results) else 0)

@@ -83,11 +83,13 @@ def run(work, test, timeout_s):
         subprocess.run(
             [*ISOLATED, *(ON_TMPFS if test.startswith(ALONE) else []),
              WORK / f"{suite}.test", "-test.v", f"-test.run=^{name}$", f"-test.timeout={timeout_s}s"],
-            cwd=directory, env={**os.environ, "TMPDIR": temporary}, stdin=subprocess.DEVNULL, stdout=out,
-            stderr=out, check=False)
+            cwd=directory, stdin=subprocess.DEVNULL, stdout=out, stderr=out, check=False,
+            env={**os.environ, "TMPDIR": temporary, "EXPECT_DEBUG": "true"})  # prints the members' logs
     shutil.rmtree(directory)
-    results = re.findall(rf"^--- (PASS|SKIP|FAIL): {name} ", log.read_text(errors="replace"), re.MULTILINE)
-    result = results[-1] if results else "FAIL"
+    output = log.read_text(errors="replace")
+    results = re.findall(rf"^--- (PASS|SKIP|FAIL): {name} ", output, re.MULTILINE)
+    has_crashed = "fatal signal; this process exits" in output
+    result = results[-1] if results and not has_crashed else "FAIL"
     print(f"{result} {test} {time.monotonic() - started:.0f} s\n", end="", flush=True)  # one write
     return result
 

@@ -252,9 +252,21 @@ func (m *Member) Launch() error {
 	n.ended = ended
 	go func(process *exec.Cmd) {
 		process.Wait()
+		m.panicIfFailed(process.ProcessState)
 		close(ended)
 	}(n.process)
 	return m.waitUntilItListens()
+}
+
+// The other members would hide this one's failure from the test.
+func (m *Member) panicIfFailed(state *os.ProcessState) {
+	const removed = 10
+	status := state.Sys().(syscall.WaitStatus)
+	if state.Success() || state.ExitCode() == removed || status.Signal() == syscall.SIGKILL {
+		return
+	}
+	text, _ := os.ReadFile(m.DataDir + ".log")
+	panic(fmt.Sprintf("%s: %v\n%s", m.Name, state, text))
 }
 
 func (m *Member) settings() []string {

@@ -1,0 +1,81 @@
+#!/usr/bin/env python3
+"""The harness fails a test that would otherwise hide a crash, an exit or a skip."""
+
+import os
+import pathlib
+import subprocess
+import sys
+import textwrap
+
+from support import expect, main, test
+
+SCRIPT = """
+import os, signal, subprocess
+from support import Skip, main, test
+from support.story import wait_until
+
+def signalled_server(story, number):
+    server = story.server(TICK_MS=10).start(under=["prlimit", "--core=0"])
+    os.kill(server.process.pid, number)
+    wait_until(lambda: not server.is_running(), 20, "its exit")
+    return server
+
+@test
+def passes(story):
+    pass
+
+@test
+def subject(story):
+{body}
+
+main()
+"""
+
+
+def run_case(body, is_ci=False):
+    """Runs a script with this test. Returns its exit status and the test's result line."""
+    done = subprocess.run([sys.executable, "-c", SCRIPT.format(body=textwrap.indent(body, "    "))],
+                          cwd=pathlib.Path(__file__).parent, env={**os.environ, "CI": str(is_ci).lower()},
+                          capture_output=True, text=True, check=False)
+    return done.returncode, next(line for line in done.stdout.splitlines() if " subject" in line)
+
+
+@test
+def an_unplanned_exit_fails_the_test(_story):
+    for body, reason in (
+            ("signalled_server(story, signal.SIGSEGV)", "the server of"),
+            ("signalled_server(story, signal.SIGABRT).exit_status()", "died of SIGABRT"),
+            ("signalled_server(story, signal.SIGKILL).start()", "died of SIGKILL"),
+            ("signalled_server(story, signal.SIGKILL).kill()", "died of SIGKILL"),
+            ("signalled_server(story, signal.SIGTERM).terminate()", "exited with status 0"),
+            ("(story.directory / 'a.log').write_text('x.c:1: CHECK failed: y')", "a.log: CHECK failed"),
+            ("story.at_end(lambda: 1 / 0)", "the cleanup raised")):
+        status, line = run_case(body)
+        expect(status == 1 and line.startswith("FAILED") and reason in line, body, status, line)
+
+
+@test
+def a_planned_exit_passes(_story):
+    status, line = run_case("server = signalled_server(story, signal.SIGKILL)\n"
+                            "server.exit_status(), server.start().kill(), server.start().terminate(), server.start()")
+    expect(status == 0 and line.startswith("ok"), status, line)
+
+
+@test
+def a_script_with_a_skipped_test_does_not_pass(_story):
+    expect(run_case("raise Skip('no root')")[0] == 77)
+    expect(run_case("raise Skip('no root')", is_ci=True)[0] == 1)
+
+
+@test
+def a_metric_reflects_what_happened_before_it_was_read(story):
+    server = story.server(TICK_MS=10).start()
+    for _ in range(2):
+        before = server.metric("phalanx_connections_open")
+        for _ in range(5):
+            server.client().get("key")
+        expect(server.metric("phalanx_connections_open") >= before + 5)
+
+
+if __name__ == "__main__":
+    main()
