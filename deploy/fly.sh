@@ -320,11 +320,12 @@ deploy() { # flag...
 
 # ---- Updates
 
-# Prints up, down, or unreachable if Fly.io cannot run a command there.
+# Prints up, unready if the server runs but does not serve, down, or unreachable if Fly.io cannot run a
+# command there. Machines are updated in the alphabetical order of these words.
 condition() { # machine
     case $(on_machine "$1" 'health.sh; echo health=$?' 2>/dev/null) in
         *health=1 | *health=1$'\r') echo down ;;
-        *health=*) echo up ;;
+        *health=*) on_machine "$1" "phalanx health" >/dev/null 2>&1 && echo up || echo unready ;;
         *) echo unreachable ;;
     esac
 }
@@ -361,6 +362,23 @@ can_restart_all() {
     done
 }
 
+# A machine that does not serve may have been broken by this very image or these secrets, also in an
+# earlier run. No other is risked then, unless an updated one serves. A lost host is no such sign.
+can_risk_another() {
+    local machine machines
+    for machine in $updated; do
+        [ "$(condition "$machine")" != up ] || return 0
+    done
+    machines=$(list machine id host_status | awk '$2 != "unreachable" { print $1 }') || return
+    for machine in $machines; do
+        [ "$(condition "$machine")" != up ] || continue
+        echo "machine $machine does not serve, so the update could break the others too. See" \
+            "'fly logs --app $app --machine $machine', then deploy a working image, or see" \
+            "'Replace a machine' in docs/deployment.md"
+        return 1
+    done
+}
+
 # Updates the first of $pending that the cluster can spare, and removes it there. A machine that
 # is down goes first, since the update may repair it, and its checks may never pass.
 update_next() {
@@ -371,10 +389,13 @@ update_next() {
     for machine in $(printf %s "$states" | sort -s -k1,1 | tr ' ' :); do
         state=${machine%:*} machine=${machine#*:}
         refusal=$(can_spare "$machine" "$state" 2>&1) || continue
+        [ "$state" != up ] || refusal=$(can_risk_another 2>&1) || return
         say "updating machine $machine, which is $state"
         flags=(--image "$image" --update-only --only-machines "$machine")
         [ "$state" != down ] || flags+=(--strategy immediate)
-        if ! deploy "${flags[@]}"; then
+        if deploy "${flags[@]}"; then
+            updated="$updated $machine"
+        else
             [ "$state" != up ] || fail "the update of machine $machine failed; see 'fly logs --app $app --machine $machine'"
             not_updated="$not_updated $machine"
         fi
@@ -386,7 +407,7 @@ update_next() {
 
 # A plain `fly deploy` restarts every machine, however many others are down.
 roll_out() {
-    local pending=$1 commands refusal deadline label
+    local pending=$1 updated='' commands refusal deadline label
     commands=$(replacements 2>/dev/null) || true
     [ "$(grep -c . <<<"$commands")" -lt 2 ] ||
         fail "no machine was restarted, because that would cost the quorum. Give the votes of the lost machines to" \

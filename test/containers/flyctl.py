@@ -251,6 +251,7 @@ class Flyctl:
 
     def machine_list(self, _):
         return as_json([{"id": one.id, "name": "misty-sun", "state": one.state, "region": one.region,
+                         "host_status": "unreachable" if one.is_host_down else "ok",
                          "private_ip": one.ip, "config": {"mounts": [{"volume": one.volume.id, "name": "nested"}]},
                          "events": [{"id": "nested", "type": "start"}]} for one in self.app.machines])
 

@@ -11,18 +11,29 @@ from support.story import ROOT, require
 
 KEY = "5a" * 32
 
-# Its state is in files in $HOME. Those named `refusal` and `unhealthy` change its answers.
+# Its state is in files in $HOME. Those named `refusal`, `unhealthy` and `lost_hosts` change its answers.
+# The images `exits`, `crashes` and `isolates` break a machine.
 FLY = r"""#!/bin/sh
 cd "$HOME"; touch secrets machines volumes; echo "$*" >>calls
 json() {
     echo [
     while read -r id region; do
         printf '    {\n        "%s": "%s",\n        "region": "%s",\n' "$1" "${id%%=*}" "$region"
+        printf '        "host_status": "%s",\n' "$(grep -qsxF "$id" lost_hosts && echo unreachable || echo ok)"
         printf '        "state": "started"\n    },\n'
     done
     echo ]
 }
+[ "$1" != ssh ] || ! grep -qsx "$6" lost_hosts || exit 1
+[ "$1" != ssh ] || case "$(cat "image-$6" 2>/dev/null) $*" in
+    exits*health.sh*) echo health=1; exit ;;
+    isolates*health.sh*) ;;
+    exits* | crashes* | isolates*) exit 1 ;;
+esac
 case $* in
+    deploy*--only-machines*)
+        ! grep -qsx "${11}" lost_hosts && echo "$8" >"image-${11}" &&
+            case $8 in exits | crashes | isolates) [ "${13}" = immediate ] ;; esac ;;
     "secrets list"*) json name <secrets ;;
     "secrets import"*) cat >>secrets ;;
     "storage create"*) printf 'AWS_ACCESS_KEY_ID=tid\nAWS_SECRET_ACCESS_KEY=a+b$c\n' >>secrets ;;
@@ -122,6 +133,26 @@ def restarts_nothing_that_the_cluster_cannot_spare(story):
     expect([line[-2:] for line in laptop.read("calls").splitlines() if "--only-machines" in line] == ["m4", "m5"])
     laptop.write(unhealthy="")
     laptop.succeed("app")
+
+
+@test
+def breaks_only_one_machine_however_often_it_deploys_a_bad_image(story):
+    laptop = Laptop(story)
+    laptop.succeed("app")
+
+    def machines_with(image):
+        return [path.name for path in laptop.home.glob("image-*") if path.read_text().strip() == image]
+
+    for image in ("exits", "crashes", "isolates"):
+        for _ in range(2):
+            done = laptop.run("app", "--image", image)
+            expect(done.returncode == 1 and machines_with(image) == ["image-m1"], machines_with(image), done.stderr)
+        laptop.succeed("app", "--image", "good")
+        expect(len(machines_with("good")) == 5)
+
+    laptop.write(lost_hosts="m3\n")
+    expect("could not be updated: m3" in laptop.run("app", "--image", "next").stderr)
+    expect(len(machines_with("next")) == 4)
 
 
 @test
