@@ -11,6 +11,7 @@
 #   scripts/mesh.sh hole A [B]          nothing passes from A to B
 #   scripts/mesh.sh heal [A [B]]        it passes again
 #   scripts/mesh.sh link A B RTT JITTER LOSS REORDER     milliseconds and per cent
+#   scripts/mesh.sh rate A B MBIT       limit each direction to MBIT Mbit/s; 0: unlimited
 #   scripts/mesh.sh kill|stop|start|wipe A...            SIGKILL, SIGTERM, start, lose the data
 #   scripts/mesh.sh pause|resume A...                    as if the machine slept
 #   scripts/mesh.sh exec A COMMAND...   run it in a region, or in `ops`
@@ -21,6 +22,9 @@
 # (./data-mesh); MESH (phalanx) begins the namespaces' names, for two at once.
 # The servers' settings may be given in the environment, and those of one region
 # in MESH_DIR/REGION.env, NAME=value a line. Needs root.
+#
+# TCP uses CUBIC, whatever the host's default is. MESH_TCP=bbr changes that, and
+# MESH_TCP="lock cubic" keeps programs from selecting BBR.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -84,8 +88,11 @@ make_namespace() { # place
 configure_namespace() { # place
     local name
     name=$(namespace "$1")
-    ip -n "$name" link set mesh0 mtu $mtu up
-    ip -n "$name" addr add "${address[$1]}/64" dev mesh0 nodad
+    ip -n "$name" link set mesh0 mtu $mtu txqueuelen 10000 up
+    ip -n "$name" addr add "${address[$1]}/64" dev mesh0 nodad noprefixroute
+    # A route can name any algorithm; the namespace's sysctl only those that the host lists.
+    # shellcheck disable=SC2086
+    ip -n "$name" route add fdaa::/64 dev mesh0 congctl ${MESH_TCP:-cubic}
 }
 
 describe_network() {
@@ -174,7 +181,8 @@ is_running() { # region
 given_settings() { # region
     local name
     for name in PEERS TICK_MS ELECTION HEARTBEAT LOG_LEVEL LEASE_READS STATE_FLUSH_MS LOG_KEEP_ENTRIES \
-        LOG_KEEP_MB GOSSIP_KEY AUTOPILOT_REPLACE AUTOPILOT_DEAD_S LEADER_MOVE_S START_FLAGS; do
+        LOG_KEEP_MB GOSSIP_KEY AUTOPILOT_REPLACE AUTOPILOT_DEAD_S LEADER_MOVE_S START_FLAGS \
+        CLUSTER_KEY MEMORY_MB; do
         [ -z "${!name:-}" ] || echo "$name=${!name}"
     done
     [ ! -f "$directory/$1.env" ] || cat "$directory/$1.env"
@@ -303,7 +311,7 @@ case ${1:-} in
     show) tell show ;;
     cut | hole) tell "$1" "${2:?which place?}" "${3:-all}" ;;
     heal) tell heal "${2:-all}" "${3:-all}" ;;
-    link) tell "$@" ;;
+    link | rate) tell "$@" ;;
     kill | stop | start | wipe | pause | resume) each_node "$@" ;;
     exec) in_place "${2:?where?}" "${@:3}" ;;
     *) sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//p}' "${BASH_SOURCE[0]}" >&2; exit 2 ;;

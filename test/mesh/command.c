@@ -5,9 +5,10 @@
 
 #define WORDS_MAX 7
 
-/* Milliseconds, and per cent. */
+/* Milliseconds, per cent, and Mbit/s. */
 #define DELAY_MAX 60000.0
 #define PERCENT_MAX 100.0
+#define RATE_MAX 100000.0
 
 struct words {
     char *word[WORDS_MAX];
@@ -67,6 +68,10 @@ static void set_quality(struct mesh_way *way, const struct mesh_way *like) {
     way->jitter_us = like->jitter_us;
     way->loss_ppm = like->loss_ppm;
     way->reorder_ppm = like->reorder_ppm;
+}
+
+static void set_rate(struct mesh_way *way, const struct mesh_way *like) {
+    way->rate_kbit = like->rate_kbit;
 }
 
 static void set_cut(struct mesh_way *way, const struct mesh_way *like) {
@@ -156,6 +161,11 @@ bool mesh_command_run(struct mesh_network *network, char *line, struct text_writ
     if (is_way || strcmp(name, "link") == 0)
         return read_quality(&words, &like, answer) &&
                run_ways(network, &words, !is_way, set_quality, &like, answer);
+    if (strcmp(name, "rate") == 0) {
+        if (words.count != 4 || !read_number(words.word[3], RATE_MAX, 1000, &like.rate_kbit))
+            return refuse(answer, "wants two places and Mbit/s: ", name);
+        return run_ways(network, &words, true, set_rate, &like, answer);
+    }
     like.is_cut = strcmp(name, "heal") != 0;
     bool is_hole = strcmp(name, "hole") == 0;
     if (is_hole || strcmp(name, "cut") == 0 || !like.is_cut)

@@ -60,6 +60,6 @@ void mesh_network_send(struct mesh_network *network, size_t from, size_t len, ui
         network->strays++;
         return;
     }
-    if (mesh_way_admit(&network->ways[from][to], &network->random, now_us, &due_us))
+    if (mesh_way_admit(&network->ways[from][to], &network->random, len, now_us, &due_us))
         mesh_delays_add(network->delays, len, to, due_us);
 }

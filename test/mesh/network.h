@@ -11,8 +11,8 @@
 #define MESH_PLACES_MAX 32
 #define MESH_NAME_BYTES ((size_t)32) /* with the final zero */
 
-/* Under way at once: two seconds of 8 MB a second, in packets of a kilobyte. */
-#define MESH_PACKETS_MAX ((size_t)16384)
+/* Under way at once: two seconds of 16 MB a second, in packets of a kilobyte. */
+#define MESH_PACKETS_MAX ((size_t)32768)
 
 struct mesh_place {
     char name[MESH_NAME_BYTES];

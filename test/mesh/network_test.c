@@ -81,6 +81,21 @@ static void a_packet_takes_half_of_the_round_trip(void **state) {
     world_free(world);
 }
 
+static void a_bandwidth_limit_spaces_packets_and_drops_the_excess(void **state) {
+    (void)state;
+    struct world *world = world_new();
+    assert_false(obeys(world, "rate jnb lhr fast"));
+    assert_true(obeys(world, "rate jnb lhr 0.384")); /* one packet per millisecond */
+    for (unsigned i = 0; i < 200; i++)
+        leave(world, 0, 0x11, (uint8_t)i, 0);
+    for (unsigned i = 0; i <= 100; i++) {
+        assert_int_equal(take(world, i * 1000 + 999, 1), -1);
+        assert_int_equal(take(world, i * 1000 + 1000, 1), i);
+    }
+    assert_int_equal(world->network.ways[0][1].lost, 99);
+    world_free(world);
+}
+
 static void jitter_keeps_the_order_and_its_bounds(void **state) {
     (void)state;
     struct world *world = world_new();
@@ -225,6 +240,7 @@ static void shows_what_each_way_does(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_packet_takes_half_of_the_round_trip),
+        cmocka_unit_test(a_bandwidth_limit_spaces_packets_and_drops_the_excess),
         cmocka_unit_test(jitter_keeps_the_order_and_its_bounds),
         cmocka_unit_test(reordered_packets_are_overtaken_and_none_is_lost),
         cmocka_unit_test(loss_is_about_what_was_asked_for),

@@ -6,6 +6,7 @@
 #include "sim/random.h"
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct mesh_way {
@@ -13,15 +14,17 @@ struct mesh_way {
     uint64_t jitter_us;   /* up to this is added, anew for each packet */
     uint64_t loss_ppm;    /* packets in a million that never arrive */
     uint64_t reorder_ppm; /* packets in a million that later ones overtake */
+    uint64_t rate_kbit;   /* the bandwidth in kbit/s; 0: unlimited */
     bool is_cut;
+    uint64_t idle_at_ns;  /* when the last queued packet will have left */
     uint64_t last_due_us; /* of those in order */
     uint64_t passed;      /* packets */
-    uint64_t lost;        /* packets, by chance and by the cut */
+    uint64_t lost;        /* packets, by chance, by the cut and from a full queue */
 };
 
 /* When a packet that enters now comes out. Packets stay in order, whatever their jitter, except
  * those chosen to be late. False: it never comes out. */
-MUST_USE bool mesh_way_admit(struct mesh_way *way, struct sim_random *random, uint64_t now_us,
-                             uint64_t *ret_due_us);
+MUST_USE bool mesh_way_admit(struct mesh_way *way, struct sim_random *random, size_t bytes,
+                             uint64_t now_us, uint64_t *ret_due_us);
 
 #endif

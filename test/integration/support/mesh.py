@@ -65,18 +65,23 @@ def _require_namespaces():
 
 
 class Mesh(Group):
-    """Made anew, and gone with the story. Settings as in the servers' environment."""
+    """Made anew, and gone with the story. Settings as in the servers' environment; `regional` has
+    further ones by region."""
 
-    def __init__(self, story, **settings):
+    def __init__(self, story, regional=None, **settings):
         _require()
         super().__init__({machine(region): RemoteNode(machine(region), f"[{address}]:9000")
                           for region, address in ADDRESSES.items()})
         self.story = story
+        self.quality = QUALITY
         self.name = f"m{os.getpid()}"
         self.directory = story.directory / "mesh"
         self.environment = {**os.environ, "MESH": self.name, "MESH_DIR": str(self.directory),
                             "PHALANX_BIN": os.path.dirname(SERVER),
                             **{name: str(value) for name, value in settings.items()}}
+        self.directory.mkdir(exist_ok=True)
+        for region, own in (regional or {}).items():
+            self.configure(region, **own)
         self.keeper = self._keep()
         story.at_end(self.end)
         self.run("up")
@@ -118,6 +123,18 @@ class Mesh(Group):
                 return stat.read().rpartition(")")[2].split()[0] == "Z"
         except FileNotFoundError:
             return True
+
+    def configure(self, region, **settings):
+        """Adds settings for the next start of the region's node."""
+        with open(self.directory / f"{region}.env", "a") as file:
+            file.writelines(f"{name}={value}\n" for name, value in settings.items())
+
+    def degrade(self, loss, mbit=0):
+        """Sets the loss in per cent and the bandwidth of all links between regions."""
+        self.quality = (QUALITY[0], str(loss), QUALITY[2] if loss else "0")
+        for pair, ms in ROUND_TRIPS.items():
+            self.run("link", *pair, str(ms), *self.quality)
+            self.run("rate", *pair, str(mbit))
 
     def pin(self, region):
         """Returns when it leads. Members report their regions shortly after they connect."""
@@ -168,7 +185,7 @@ class Mesh(Group):
 
     def slow_down(self, node, added_ms=1000):
         self._for_each_other(node, lambda region, other: (
-            "link", region, other, str(round_trip(region, other) + added_ms), *QUALITY))
+            "link", region, other, str(round_trip(region, other) + added_ms), *self.quality))
 
     def mend(self, node):
         self._for_each_other(node, lambda region, other: ("heal", region, other))
