@@ -19,6 +19,14 @@ enum node_etcd_role {
     NODE_ETCD_MAY_VOTE = NODE_ETCD_VOTER | NODE_ETCD_ELECTOR,
 };
 
+/* A member of an etcd cluster that was converted in place, and the end of its log. */
+struct node_etcd_log {
+    uint64_t cluster_id;
+    uint64_t id; /* 0: there is none */
+    uint64_t last_term;
+    uint64_t last_index;
+};
+
 struct node_conversion {
     uint64_t commit_term; /* term of the last entry that the member knew to be committed */
     uint64_t commit_index;

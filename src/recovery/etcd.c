@@ -32,14 +32,15 @@ static bool is_snapshot(const struct etcd_member *member) {
     return member->wal_file_count == 0 || (!wal->has_requests && wal->snapshot.term == 1);
 }
 
-static struct recovery_etcd_member identity_of(const struct etcd_wal *w) {
-    return (struct recovery_etcd_member){w->cluster_id, w->member_id, w->last_term, w->last_index};
+static struct node_etcd_log identity_of(const struct etcd_wal *w) {
+    return (struct node_etcd_log){w->cluster_id, w->member_id, w->last_term, w->last_index};
 }
 
 enum status recovery__identify_etcd(struct recovery *r) {
     struct etcd_member member = {0};
     enum status status = recovery__etcd_open(r, r->sources->paths[0], &member);
     r->result.etcd_member = identity_of(&member.wal);
+    r->result.is_complete = !is_snapshot(&member);
     recovery__etcd_close(&member);
     return status;
 }

@@ -22,7 +22,7 @@ MUST_USE enum status recovery__read_snapshot(struct recovery *r);
 MUST_USE enum status recovery__read_survivors(struct recovery *r);
 MUST_USE enum status recovery__read_etcd(struct recovery *r);
 
-/* Sets only result.etcd_member, from the one source. */
+/* Sets only result.etcd_member, and result.is_complete unless the one source is a snapshot. */
 MUST_USE enum status recovery__identify_etcd(struct recovery *r);
 
 static inline const struct kv_meta *recovery__meta(const struct recovery *r) {
@@ -81,6 +81,6 @@ MUST_USE enum status recovery__kind_of(const char *path, enum recovery_kind *ret
 /* If the directory has etcd data, records that Phalanx's data supersedes it. Also records `member`
  * as the converted member, or removes that record if its ID is 0 (start.c). */
 MUST_USE enum status recovery__supersede_etcd(const char *directory,
-                                              const struct recovery_etcd_member *member);
+                                              const struct node_etcd_log *member);
 
 #endif

@@ -21,6 +21,8 @@ struct recovery_sources {
     bool accepts_loss;      /* the same, and also if a log is corrupt or etcd reported corruption */
     bool ignores_passwords; /* do not refuse hashes that cannot be used */
     bool is_in_place;       /* converts one etcd member; the converted members reconcile later */
+    uint64_t quota_bytes;   /* in place: the limit of the state; 0: none */
+    uint64_t reserve_bytes; /* in place: what the stores preallocate when they open */
     struct backup_archive *backup; /* adds its entries to data directories; NULL: none */
     void *context;
     void (*warn)(void *context, const char *text);
@@ -33,14 +35,6 @@ enum recovery_kind {
     RECOVERY_DIRECTORY,
     RECOVERY_ETCD_SNAPSHOT,
     RECOVERY_ETCD_DIRECTORY,
-};
-
-/* A member of an etcd cluster that was converted in place, and the end of its log. */
-struct recovery_etcd_member {
-    uint64_t cluster_id;
-    uint64_t id; /* 0: there is none */
-    raft_term last_term;
-    raft_index last_index;
 };
 
 struct recovery_result {
@@ -56,7 +50,7 @@ struct recovery_result {
     bool is_complete;       /* the sources hold every write that their cluster acknowledged */
     uint64_t written_at_ms; /* when the source was last written; 0: unknown */
     int64_t bump;           /* added to the revision */
-    struct recovery_etcd_member etcd_member;
+    struct node_etcd_log etcd_member;
     char aside[STORE_ASIDE_NAME_BYTES]; /* the folder with the data that was replaced, or empty */
 };
 
@@ -107,7 +101,7 @@ MUST_USE enum status recovery_at_start(struct store_directory *directory, enum r
                                        const char *wal_dir, struct failure *failure);
 
 /* The etcd member that this node was converted from. --rejoin and a recovery erase the record. */
-struct recovery_etcd_member recovery_converted_member(const char *directory);
+struct node_etcd_log recovery_converted_member(const char *directory);
 
 /* STATUS_UNSUPPORTED: another version wrote the directory, which is left unchanged. */
 MUST_USE enum status recovery_check_format(struct store_directory *directory,

@@ -3,7 +3,7 @@
  *
  *     etcd-converting  a start began to convert member/, and the next one may try again
  *     etcd-superseded  size and time of member/snap/db when Phalanx's data took its place
- *     etcd-member      the struct recovery_etcd_member that was converted, in hexadecimal numbers
+ *     etcd-member      the struct node_etcd_log that was converted, in hexadecimal numbers
  *     forced           the previous start had --force-new-cluster */
 #include "os/logger.h"
 #include "os/mapped_file.h"
@@ -71,15 +71,15 @@ static bool is_superseded(const char *directory) {
     return is_same;
 }
 
-struct recovery_etcd_member recovery_converted_member(const char *directory) {
+struct node_etcd_log recovery_converted_member(const char *directory) {
     char path[PATH_MAX];
-    struct recovery_etcd_member m = {0};
+    struct node_etcd_log m = {0};
     FILE *mark = fopen(recovery__join(directory, MEMBER, path), "re");
     bool is_read =
         mark && fscanf(mark, MEMBER_FORMAT, &m.cluster_id, &m.id, &m.last_term, &m.last_index) == 4;
     if (mark)
         (void)fclose(mark); /* only read from */
-    return is_read ? m : (struct recovery_etcd_member){0};
+    return is_read ? m : (struct node_etcd_log){0};
 }
 
 static enum status put_stamp(const char *directory) {
@@ -89,8 +89,7 @@ static enum status put_stamp(const char *directory) {
                : STATUS_OK;
 }
 
-enum status recovery__supersede_etcd(const char *directory,
-                                     const struct recovery_etcd_member *member) {
+enum status recovery__supersede_etcd(const char *directory, const struct node_etcd_log *member) {
     char text[2 * STAMP_BYTES];
     (void)snprintf(text, sizeof text, MEMBER_FORMAT, member->cluster_id, member->id,
                    member->last_term, member->last_index);
@@ -178,7 +177,7 @@ static enum status review_conversion(struct store_directory *directory,
                                      const struct recovery_sources *sources,
                                      struct failure *failure) {
     const char *path = store_directory_path(directory);
-    const struct recovery_etcd_member then = recovery_converted_member(path);
+    const struct node_etcd_log then = recovery_converted_member(path);
     struct recovery r = {.sources = sources, .failure = failure, .result.etcd_member = then};
     char aside[STORE_ASIDE_NAME_BYTES] = "";
     if (then.id == 0 || !has_own_data(path))
@@ -237,7 +236,7 @@ static enum status ignore_etcd(const char *directory) {
     char path[PATH_MAX];
     if (recovery__has(directory, CONVERTING))
         (void)rmdir(recovery__join(directory, "restore", path));
-    return recovery__supersede_etcd(directory, &(struct recovery_etcd_member){0});
+    return recovery__supersede_etcd(directory, &(struct node_etcd_log){0});
 }
 
 /* ---- --force-new-cluster ------------------------------------------------------------------- */
