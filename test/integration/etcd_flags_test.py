@@ -50,6 +50,21 @@ def without_flags_it_listens_where_etcd_does(story):
 
 
 @test
+def native_variables_override_etcds_defaults_and_yield_to_its_flags(story):
+    native = {"TICK_MS": "200", "HEARTBEAT": "2", "ELECTION": "30", "LOG_LEVEL": "debug"}
+    settings, ignored = check(story, **native)
+    agree(settings, **native)
+    expect(not ignored, ignored)
+    agree(check(story, TICK_MS="1000")[0], TICK_MS=1000, HEARTBEAT=1, ELECTION=10)
+    agree(check(story, "--election-timeout=5000", TICK_MS="200")[0], TICK_MS=200, ELECTION=25)
+
+    settings, ignored = check(story, "--heartbeat-interval=50", "--election-timeout=600", "--log-level=warn",
+                              DATA_DIR="other", **native)
+    agree(settings, TICK_MS=50, HEARTBEAT=1, ELECTION=12, LOG_LEVEL="warn", DATA_DIR="default.etcd")
+    expect(set(ignored) == {"DATA_DIR", *native}, ignored)
+
+
+@test
 def says_how_it_is_used_and_which_version_it_starts(story):
     done = call(story, "--help")
     expect(done.returncode == 0 and done.stdout.startswith("Starts phalanx-server"), done)
@@ -131,7 +146,7 @@ def flags_win_over_variables_and_settings_of_etcd_over_ours(story):
         NODE_REGION="here")
     agree(settings, NODE_ID="b", PEERS="a=x:1,b=y:1", CLUSTER="mine", ADVERTISE_ADDR="y:1", TICK_MS=200,
           HEARTBEAT=1, ELECTION=15, HISTORY_MINUTES=90, NODE_REGION="here")
-    expect(unequal == [], unequal)
+    expect(unequal == ["NODE_ID"], unequal)
     for retention, minutes in (("0", 0), ("72", 4320), ("10s", 1), ("45m", 45)):
         agree(check(story, ETCD_AUTO_COMPACTION_RETENTION=retention)[0], HISTORY_MINUTES=minutes)
 

@@ -24,12 +24,23 @@ void etcd__set_number(struct etcd__options *o, enum setting_id id, const char *f
     etcd__set(o, id, flag, text);
 }
 
+/* Returns the native environment variable, or NULL if it is unset or empty. */
+static const char *variable_of(const struct etcd__options *o, enum setting_id id) {
+    const char *text = o->native.variable(o->native.context, settings__table[id].name);
+    return text && text[0] != '\0' ? text : NULL;
+}
+
+/* A flag of etcd overrides a native variable, but the flag's default does not. */
+static bool is_left_to_variable(struct etcd__options *o, enum setting_id id, const char *flag) {
+    return variable_of(o, id) && !etcd__has(o, flag);
+}
+
 const char *etcd__setting(const struct etcd__options *o, enum setting_id id) {
     const char *text = settings__flag_value(&o->native, id);
     if (!text)
         text = o->derived[id];
     if (!text)
-        text = o->native.variable(o->native.context, settings__table[id].name);
+        text = variable_of(o, id);
     return text && text[0] != '\0' ? text : NULL;
 }
 
@@ -76,10 +87,17 @@ static void treat(struct etcd__options *o, const struct etcd__flag *flag, const 
 static void set_timing(struct etcd__options *o) {
     int64_t tick_ms = etcd__number(o, "heartbeat-interval", 100);
     int64_t election_ms = etcd__number(o, "election-timeout", 1000);
-    etcd__set_number(o, SETTING_TICK_MS, "heartbeat-interval", tick_ms);
-    etcd__set_number(o, SETTING_HEARTBEAT, NULL, 1);
+    if (!is_left_to_variable(o, SETTING_TICK_MS, "heartbeat-interval"))
+        etcd__set_number(o, SETTING_TICK_MS, "heartbeat-interval", tick_ms);
+    else if (etcd__has(o, "election-timeout") &&
+             !etcd__parse_number(variable_of(o, SETTING_TICK_MS), &tick_ms))
+        etcd__refuse(o, "election-timeout", " needs a whole number in TICK_MS");
+    if (!is_left_to_variable(o, SETTING_HEARTBEAT, "heartbeat-interval"))
+        etcd__set_number(o, SETTING_HEARTBEAT, "heartbeat-interval", 1);
     if (tick_ms <= 0)
         return; /* the native parser refuses it */
+    if (is_left_to_variable(o, SETTING_ELECTION, "election-timeout"))
+        return;
     if (election_ms / tick_ms < 2)
         etcd__refuse(o, "election-timeout",
                      "=%" PRId64 ": must be at least twice --heartbeat-interval", election_ms);
@@ -183,11 +201,22 @@ static void set_logging(struct etcd__options *o) {
     const char *format = etcd__text(o, "log-format", NULL);
     if (strcasestr(level, "panic") || strcasecmp(level, "fatal") == 0)
         level = "error";
-    etcd__set(o, SETTING_LOG_LEVEL, "log-level",
-              strcasecmp(level, "warning") == 0 ? "warn" : level);
+    if (!is_left_to_variable(o, SETTING_LOG_LEVEL, "log-level"))
+        etcd__set(o, SETTING_LOG_LEVEL, "log-level",
+                  strcasecmp(level, "warning") == 0 ? "warn" : level);
     if (format)
         etcd__set(o, SETTING_LOG_FORMAT, "log-format",
                   strcasecmp(format, "console") == 0 ? "logfmt" : format);
+}
+
+static void warn_of_overridden_variables(struct etcd__options *o) {
+    for (enum setting_id id = 0; id < SETTING_COUNT; id++) {
+        const char *variable = variable_of(o, id);
+        if (variable && o->derived[id] && strcmp(variable, o->derived[id]) != 0)
+            fprintf(o->warnings, "phalanx-etcd: %s is ignored: it follows from etcd's %s%s\n",
+                    settings__table[id].name, o->origins[id] ? "--" : "flags",
+                    o->origins[id] ? o->origins[id] : "");
+    }
 }
 
 static void translate(struct etcd__options *o) {
@@ -202,6 +231,7 @@ static void translate(struct etcd__options *o) {
     etcd__translate_cluster(o);
     etcd__translate_security(o);
     etcd__translate_advertised(o);
+    warn_of_overridden_variables(o);
 }
 
 /* ---- Into the native parser ---------------------------------------------------------------- */
