@@ -4,6 +4,7 @@
 
 #include "base/failure.h"
 #include "kv/kv.h"
+#include "node/node_conversion.h"
 
 #include "etcd/authpb.upb.h"
 #include "etcd_storage/storage.upb.h"
@@ -34,6 +35,9 @@ static inline void *etcd__array(upb_Arena *arena, size_t count, size_t size) {
 static inline struct bytes etcd__bytes_of(upb_StringView view) {
     return bytes_of(view.data, view.size);
 }
+
+/* `from` may be NULL, which gives no members. */
+struct node_conversion etcd__members_of(const etcd_storage_Members *from);
 
 /* Returns false if the permission type is unknown. */
 bool etcd__permission_of(const authpb_Permission *from, struct kv_permission *ret_permission);

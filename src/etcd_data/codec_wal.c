@@ -63,7 +63,8 @@ static enum status take_entry(struct etcd_wal *wal, struct bytes data, upb_Arena
     wal->has_requests |= !entry.is_member_change;
     wal->has_v2_keys |= etcd__is_v2(entry.data, arena, &is_v2_key) && is_v2_key;
     drop_from(wal, entry.index);
-    return entry.index >= wal->first_wanted ? keep(wal, &entry) : STATUS_OK;
+    return entry.index >= wal->first_wanted || entry.is_member_change ? keep(wal, &entry)
+                                                                      : STATUS_OK;
 }
 
 /* A snapshot from the leader replaces a log that is shorter or contradicts it. */
@@ -72,6 +73,7 @@ static void commit_snapshot(struct etcd_wal *wal) {
         wal->next_snapshot.index <= wal->snapshot.index)
         return;
     wal->snapshot = wal->next_snapshot;
+    wal->snapshot_members = wal->next_members;
     if (wal->last_index > wal->snapshot.index)
         return;
     wal->last_index = wal->snapshot.index;
@@ -85,6 +87,7 @@ static enum status take_snapshot(struct etcd_wal *wal, struct bytes data, upb_Ar
         return STATUS_CORRUPT;
     snapshot->index = etcd_storage_Snapshot_index(from);
     snapshot->term = etcd_storage_Snapshot_term(from);
+    wal->next_members = etcd__members_of(etcd_storage_Snapshot_members(from));
     for (size_t i = 0; i < wal->count; i++)
         if (wal->entries[i].index == snapshot->index && wal->entries[i].term != snapshot->term) {
             wal->last_index = snapshot->index - 1;

@@ -5,8 +5,6 @@
 #include "base/sha256.h"
 
 #include <endian.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* The page size is a multiple of this, so the file length shows whether a checksum is appended. */
@@ -18,7 +16,6 @@
 struct opening {
     struct etcd_database database;
     struct failure *failure;
-    struct bytes raft_members; /* JSON that begins with Raft's list of voters; empty before 3.5 */
 };
 
 static uint64_t number_at(const uint8_t *data) {
@@ -74,8 +71,6 @@ static enum status take_meta(void *context, struct bytes key, struct bytes value
     struct opening *o = context;
     if (is(key, "consistent_index"))
         return take_number(value, &o->database.applied_index);
-    if (is(key, "confState"))
-        o->raft_members = value;
     if (is(key, "term"))
         return take_number(value, &o->database.applied_term);
     if (is(key, "scheduledCompactRev") || is(key, "finishedCompactRev"))
@@ -96,22 +91,14 @@ static enum status take_auth(void *context, struct bytes key, struct bytes value
     return status;
 }
 
-/* Before 3.5.20, etcd did not record a promotion in the member itself. */
-static bool is_raft_voter(struct bytes json, uint64_t id) {
-    char digits[21];
-    size_t len = (size_t)snprintf(digits, sizeof digits, "%" PRIu64, id);
-    const uint8_t *end = json.len > 0 ? memchr(json.data, ']', json.len) : NULL;
-    return end && memmem(json.data, (size_t)(end - json.data), digits, len);
-}
-
 bool etcd__urls_take(struct etcd_urls *urls, uint64_t id, struct bytes json) {
     const uint8_t *at = json.len > 0 ? memmem(json.data, json.len, "\"peerURLs\":[", 12) : NULL;
     const uint8_t *end = at ? memmem(at, json.len - (size_t)(at - json.data), "\"]", 2) : NULL;
     uint64_t hash = end ? mix_fnv(MIX_FNV_BASIS, bytes_of(at, (size_t)(end - at))) : 0;
     size_t place = urls->count;
+    bool is_shared = false;
     for (size_t i = 0; i < urls->count; i++) {
-        if (hash != 0 && urls->hashes[i] == hash && urls->ids[i] != id)
-            return false;
+        is_shared |= hash != 0 && urls->hashes[i] == hash && urls->ids[i] != id;
         place = urls->ids[i] == id ? i : place;
     }
     if (place < sizeof urls->ids / sizeof *urls->ids) {
@@ -119,21 +106,26 @@ bool etcd__urls_take(struct etcd_urls *urls, uint64_t id, struct bytes json) {
         urls->ids[place] = id;
         urls->hashes[place] = hash;
     }
-    return true;
+    return !is_shared;
 }
 
-/* The key is the ID in hexadecimal digits, the value compact JSON. */
+/* A member's key is its ID in hexadecimal digits. 0: the key is invalid. */
+static uint64_t member_id_of(struct bytes key) {
+    char digits[17] = "";
+    if (key.len < sizeof digits)
+        memcpy(digits, key.data, key.len);
+    return strtoull(digits, NULL, 16);
+}
+
+/* The value is compact JSON. */
 static enum status take_member(void *context, struct bytes key, struct bytes value) {
     static const char learner[] = "\"isLearner\":true";
     struct opening *o = context;
-    char digits[17] = "";
-    if (key.len >= sizeof digits)
+    uint64_t id = member_id_of(key);
+    if (id == 0)
         return STATUS_CORRUPT;
-    memcpy(digits, key.data, key.len);
-    uint64_t id = strtoull(digits, NULL, 16);
     (void)etcd__urls_take(&o->database.urls, id, value);
-    bool is_voter = !memmem(value.data, value.len, learner, sizeof learner - 1) ||
-                    is_raft_voter(o->raft_members, id);
+    bool is_voter = !memmem(value.data, value.len, learner, sizeof learner - 1);
     node_conversion_set(&o->database.members, id, NODE_ETCD_MEMBER | is_voter * NODE_ETCD_MAY_VOTE);
     return STATUS_OK;
 }
@@ -157,6 +149,25 @@ enum status etcd__bucket_each(const struct etcd_database *database, const char *
         failure_print(failure, "the file is corrupt: bucket \"%s\" has an invalid page or record",
                       name);
     return status;
+}
+
+struct member_walk {
+    const struct node_conversion *members;
+    etcd_member_visit *visit;
+    void *context;
+};
+
+static enum status visit_member(void *context, struct bytes key, struct bytes json) {
+    const struct member_walk *walk = context;
+    uint64_t id = member_id_of(key);
+    return node_conversion_roles(walk->members, id) != 0 ? walk->visit(walk->context, id, json)
+                                                         : STATUS_OK;
+}
+
+enum status etcd_database_each_member(const struct etcd_database *database,
+                                      etcd_member_visit *visit, void *context) {
+    struct member_walk walk = {&database->members, visit, context};
+    return etcd__bucket_each(database, "members", visit_member, &walk, &(struct failure){0});
 }
 
 enum status etcd_database_open(struct bytes file, struct etcd_database *ret_database,

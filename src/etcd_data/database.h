@@ -29,7 +29,7 @@ struct etcd_database {
     int64_t compact_revision;
     bool has_auth;
     int64_t auth_revision;
-    struct node_conversion members; /* as of applied_index */
+    struct node_conversion members; /* as of applied_index; see etcd_wal_correct_members() */
     struct etcd_urls urls;
     bool has_removed_members;
 };
@@ -37,6 +37,11 @@ struct etcd_database {
 /* Borrows `file` for as long as the database is used. */
 MUST_USE enum status etcd_database_open(struct bytes file, struct etcd_database *ret_database,
                                         struct failure *failure);
+
+/* Visit the stored name and URLs, as a JSON object, of each member in `database->members`. */
+typedef enum status etcd_member_visit(void *context, uint64_t id, struct bytes json);
+MUST_USE enum status etcd_database_each_member(const struct etcd_database *database,
+                                               etcd_member_visit *visit, void *context);
 
 /* Compare the checksum, if there is one. `progress` receives what was read. */
 MUST_USE enum status etcd_database_verify(const struct etcd_database *database, kv_sink *progress,

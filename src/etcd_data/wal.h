@@ -18,7 +18,7 @@ struct etcd_entry {
 
 /* Zero-initialize this struct, then set `first_wanted`. */
 struct etcd_wal {
-    raft_index first_wanted;    /* earlier entries are checked, and not kept */
+    raft_index first_wanted;    /* of earlier entries, only member changes are kept */
     struct etcd_entry *entries; /* in order, with a gap where a snapshot was received */
     size_t count;
     size_t capacity;
@@ -29,7 +29,8 @@ struct etcd_wal {
     raft_index commit_index;
     struct etcd_entry snapshot;      /* index and term of the newest committed snapshot */
     struct etcd_entry next_snapshot; /* the last snapshot read, which may not be committed yet */
-    bool has_requests;               /* the log has more than a new directory's member changes */
+    struct node_conversion snapshot_members, next_members; /* of these two; empty before 3.5 */
+    bool has_requests; /* the log has more than a new directory's member changes */
     bool has_v2_keys;
     bool is_torn; /* the last write was interrupted, so it was never acknowledged */
     uint32_t crc; /* over the data of all records */
@@ -40,6 +41,13 @@ struct etcd_wal {
 MUST_USE enum status etcd_wal_read(struct etcd_wal *wal, struct bytes file, bool is_last,
                                    struct failure *failure);
 void etcd_wal_close(struct etcd_wal *wal);
+
+/* Replace the database's members with Raft's: those of the last snapshot, updated by the applied
+ * changes since. The database's own list can hold members that a restore or --force-new-cluster has
+ * dropped. etcd 3.4 keeps a snapshot's members only in the .snap file of that snapshot, given as
+ * `snapshot_file`. If that file is needed but missing or invalid, the database's list stays. */
+void etcd_wal_correct_members(const struct etcd_wal *wal, struct bytes snapshot_file,
+                              struct etcd_database *database);
 
 /* Returns the database's members, updated by the WAL's unapplied membership changes. */
 struct node_conversion etcd_wal_members(const struct etcd_wal *wal,

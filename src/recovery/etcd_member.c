@@ -116,6 +116,18 @@ static enum status open_received(struct recovery *r, const char *snap, struct et
     return open_database(r, recovery__join(snap, name, path), &member->received, member);
 }
 
+static void correct_members(const char *snap, struct etcd_member *member) {
+    char name[48];
+    char path[PATH_MAX];
+    struct mapped_file file = {0};
+    (void)snprintf(name, sizeof name, "%016" PRIx64 "-%016" PRIx64 ".snap",
+                   member->wal.snapshot.term, member->wal.snapshot.index);
+    bool has_file = mapped_file_open(recovery__join(snap, name, path), &file) == STATUS_OK;
+    etcd_wal_correct_members(&member->wal, has_file ? file.bytes : (struct bytes){0},
+                             &member->database);
+    mapped_file_close(&file);
+}
+
 /* Afterwards the WAL's last index and term are those of the data that can be built. */
 static enum status check_continuity(struct recovery *r, struct etcd_member *member) {
     struct etcd_wal *wal = &member->wal;
@@ -172,6 +184,8 @@ enum status recovery__etcd_open(struct recovery *r, const char *path, struct etc
         status = open_received(r, snap, member);
     if (status == STATUS_OK)
         status = check_wal_presence(r, member);
+    if (status == STATUS_OK)
+        correct_members(is_directory ? snap : path, member);
     member->has_v2_keys = member->wal.has_v2_keys || (is_directory && has_v2_keys(snap));
     return status == STATUS_OK ? check_continuity(r, member) : status;
 }

@@ -25,6 +25,7 @@ def run(*command):
 class Member:
     def __init__(self, story, name):
         self.name = name
+        self._story = story
         self._ports = Port(), Port()
         self.address, peer = (f"127.0.0.1:{port.number}" for port in self._ports)
         self.peer_url = f"http://{peer}"
@@ -46,7 +47,8 @@ class Member:
     def launch(self, program=ETCD, *flags):
         cheap = ["--bcrypt-cost=4"] if program == ETCD else []
         with open(self._log, "ab") as log:
-            self.process = subprocess.Popen(
+            self.process = self._story.launch(
+                self.name,
                 [*DIE_WITH_THE_TEST, program, *self._identity(), f"--listen-peer-urls={self.peer_url}",
                  f"--listen-client-urls=http://{self.address}",
                  f"--advertise-client-urls=http://{self.address}", *cheap, *flags],

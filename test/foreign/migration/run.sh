@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Migrations with real programs, which are installed first:
 #
-#   run.sh etcd [CASE...]    round trips with each release in RELEASES; without CASE, whole clusters too
+#   run.sh etcd [CASE...]    round trips with each release in RELEASES; without CASE, also whole clusters and `past`
+#   run.sh past [CASE...]    directories that were once restored or recovered, also of old patch releases
 #   run.sh kubernetes        a running control plane moves from etcd to Phalanx
 #   run.sh 1.0               data and the CLI of version 1.0.0, which is built from the history
 #   run.sh fixtures          rewrites the archives in test/integration/stored
@@ -29,6 +30,14 @@ case ${1:-} in
             /usr/bin/python3 etcd_test.py "${@:2}"
             [ $# -gt 1 ] || /usr/bin/python3 in_place_test.py
         done
+        [ $# -gt 1 ] || ./run.sh past
+        ;;
+    past)
+        for version in ${RELEASES:-3.4.3 3.4.16 3.5.5 3.5.36 3.6.17 3.7.4}; do
+            echo "etcd $version"
+            PHALANX_ETCD_BIN=$(../tools.sh etcd "$version")
+            /usr/bin/python3 past_test.py "${@:2}"
+        done
         ;;
     kubernetes)
         PHALANX_ETCD_BIN=$(../tools.sh etcd)
@@ -49,7 +58,7 @@ case ${1:-} in
         /usr/bin/python3 bench.py
         ;;
     *)
-        echo "usage: run.sh etcd [CASE...] | kubernetes | 1.0 | fixtures | bench" >&2
+        echo "usage: run.sh etcd [CASE...] | past [CASE...] | kubernetes | 1.0 | fixtures | bench" >&2
         exit 2
         ;;
 esac

@@ -4,6 +4,7 @@
 #include "base/url.h"
 #include "etcd_data/database.h"
 #include "os/mapped_file.h"
+#include "recovery/etcd_check.h"
 #include "server/settings/peer_list.h"
 
 #include <limits.h>
@@ -62,7 +63,7 @@ static bool add_member(struct settings *settings, yaml_document_t *member) {
     return true;
 }
 
-static enum status take_member(void *settings, struct bytes id, struct bytes json) {
+static enum status take_member(void *settings, uint64_t id, struct bytes json) {
     yaml_parser_t parser;
     yaml_document_t member;
     bool is_taken = false;
@@ -87,16 +88,21 @@ static bool names_a_part_of(const struct settings *given, const struct settings 
     return given->peer_count < stored->peer_count;
 }
 
+/* A member whose host was renamed is recognized by its peer URL, and takes its new name. */
+static bool find_self(struct settings *stored) {
+    for (size_t i = 0; i < stored->peer_count && !settings__peer_find(stored, stored->node_id); i++)
+        if (strcmp(stored->peers_list[i].address, stored->advertise_peer_address) == 0)
+            memcpy(stored->peers_list[i].name, stored->node_id, NAME_BYTES_MAX);
+    return settings__peer_find(stored, stored->node_id) != NULL;
+}
+
 static void take_members(struct settings *settings, const struct etcd_database *database,
                          bool is_converting) {
     size_t voters = node_conversion_count(&database->members, NODE_ETCD_VOTER);
     struct settings stored = *settings;
-    struct bolt_bucket bucket;
     stored.peer_count = 0;
-    bool is_usable =
-        bolt_bucket_find(&database->bolt, "members", &bucket) == STATUS_OK &&
-        bolt_bucket_each(&database->bolt, &bucket, take_member, &stored) == STATUS_OK &&
-        settings__peer_find(&stored, settings->node_id);
+    bool is_usable = etcd_database_each_member(database, take_member, &stored) == STATUS_OK &&
+                     find_self(&stored);
     bool has_moved = strcmp(stored.advertise_peer_address, settings->advertise_peer_address) != 0;
     if (is_usable && ((is_converting && !has_moved) || names_a_part_of(settings, &stored))) {
         *settings = stored;
@@ -122,6 +128,10 @@ void settings_take_stored_members(struct settings *settings, bool is_converting)
     if (settings_has_gossip(settings) || mapped_file_open(path, &file) != STATUS_OK)
         return;
     bool is_valid = etcd_database_open(file.bytes, &database, &failure) == STATUS_OK;
+    /* Without a readable WAL, the database's own list is all that is known. */
+    (void)recovery_etcd_members(settings->data_dir,
+                                *settings->etcd_wal_dir ? settings->etcd_wal_dir : NULL,
+                                &database.members);
     if (is_valid && (is_converting || database.members.count > 1))
         take_members(settings, &database, is_converting);
     else if (!is_valid && settings_is_alone(settings))
