@@ -35,6 +35,7 @@ static void add_peer(struct raft *r, raft_id id) {
     CHECK(r->peer_count < MEMBERS_MAX);
     size_t at = r->peer_count++;
     raft__progress_init(&r->peers[at], id, r->log.last_index + 1);
+    r->peers[at].is_inherited = !r->status.is_leader_ready;
     r->peer_questions[at].count = 0;
     r->told_commit_index[at] = 0;
     r->match_at_heartbeat[at] = 0;

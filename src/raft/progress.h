@@ -35,6 +35,7 @@ struct raft_progress {
     uint64_t round_sent_ms;       /* when that round was sent */
     uint64_t election_timeout_ms; /* as the peer declared it */
     struct raft_fitness fitness;  /* as the peer last reported it */
+    bool is_inherited;            /* it was a member when this leader was elected */
     bool is_lost;                 /* the connection broke, and the leader heard nothing since */
     struct raft_catch_up catch_up;
     /* A ring, oldest first; a probe is the only one. */

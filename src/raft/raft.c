@@ -284,8 +284,8 @@ bool raft_peer_status(const struct raft *r, raft_id id, struct raft_peer_status 
                                                 .in_flight_bytes = peer->window_bytes,
                                                 .acked_ms = peer->acked_ms,
                                                 .fitness = peer->fitness};
-        ret_status->is_awaited =
-            peer->acked_ms == 0 && r->now_ms < r->elected_ms + r->election_timeout_ms;
+        ret_status->is_awaited = peer->is_inherited && peer->match_index < r->noop_index &&
+                                 r->now_ms < r->elected_ms + r->election_timeout_ms;
         raft__grant_describe(r, id, ret_status);
         return true;
     }

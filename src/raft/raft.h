@@ -412,7 +412,7 @@ struct raft_peer_status {
     size_t in_flight; /* appends sent and not yet answered */
     size_t in_flight_bytes;
     uint64_t acked_ms; /* when it was last heard, on the clock of the events; 0: not in this term */
-    bool is_awaited;   /* not heard yet, by a leader elected less than an election timeout ago */
+    bool is_awaited;   /* a leader in its first election timeout does not know its progress yet */
     struct raft_fitness fitness;
     raft_sets lease_sets; /* what its read lease is for; 0: it surely has none */
     /* How long entries have waited for it alone, because it had a read lease, in this term. A wait

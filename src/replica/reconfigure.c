@@ -42,6 +42,13 @@ static bool is_awaited(const struct replica *r, raft_id id) {
     return !replica__peer_is_gone(r, id) && raft_peer_status(r->raft, id, &peer) && peer.is_awaited;
 }
 
+/* A new leader knows nothing of its members until they respond in its term. So a change that it
+ * would refuse for that reason waits, and is refused only after an election timeout. */
+static void wait_if(const struct replica *r, struct replica_change *change, bool is_early) {
+    change->is_waiting =
+        is_early && r->now_ms < change->waits_until_ms && !PLANTED(new_leader_refuses);
+}
+
 /* A new voter that was never heard would block the very change that adds it. */
 static enum status check_quorum(const struct replica *r, struct replica_change *change) {
     size_t voters = 0, well = 0, awaited = 0;
@@ -51,18 +58,15 @@ static enum status check_quorum(const struct replica *r, struct replica_change *
             continue;
         voters++;
         well += replica__is_heard(r, member->id);
-        awaited += is_awaited(r, member->id);
+        awaited += !replica__is_heard(r, member->id) && is_awaited(r, member->id);
     }
     if (voters == 0)
         return explain(change, STATUS_PRECONDITION, "no voter would remain");
-    bool is_early = well <= voters / 2 || !replica_leads(r);
-    change->is_waiting =
-        is_early && well + awaited > voters / 2 && r->now_ms < change->waits_until_ms;
-    if (well <= voters / 2 && !change->is_waiting)
-        return explain(change, STATUS_PRECONDITION,
-                       "only %zu of the %zu remaining voters are reachable: no quorum", well,
-                       voters);
-    return STATUS_OK;
+    if (well > voters / 2)
+        return STATUS_OK;
+    wait_if(r, change, well + awaited > voters / 2);
+    return explain(change, STATUS_PRECONDITION,
+                   "only %zu of the %zu remaining voters are reachable: no quorum", well, voters);
 }
 
 static enum status check_caught_up(const struct replica *r, struct replica_change *change,
@@ -112,7 +116,8 @@ static enum status replace_namesake(const struct replica *r, struct replica_chan
         const struct raft_member *other = &change->target.members[i];
         if (other->id == member->id || strcmp(other->name, member->name) != 0)
             continue;
-        if (replica__is_heard(r, other->id) && other->id != change->member)
+        wait_if(r, change, is_awaited(r, other->id) && other->id != change->member);
+        if (change->is_waiting || (replica__is_heard(r, other->id) && other->id != change->member))
             return explain(change, STATUS_PRECONDITION,
                            "%016" PRIx64 ", which has the same name, is still reachable",
                            other->id);
@@ -128,6 +133,8 @@ static enum status promote(const struct replica *r, struct replica_change *chang
     if (member->rights == RAFT_VOTER_NEW)
         return explain(change, STATUS_EXISTS, "it is already a voter");
     enum status status = check_caught_up(r, change, id);
+    wait_if(r, change,
+            status != STATUS_OK && is_awaited(r, id) && !PLANTED(learner_is_not_awaited));
     if (status != STATUS_OK)
         return status;
     member->rights = RAFT_VOTER_NEW;
@@ -220,13 +227,12 @@ static enum status set_value(struct replica *r, struct replica_change *change) {
 }
 
 static enum status configure(struct replica *r, struct replica_change *change) {
-    if (raft_is_changing_voters(r->raft))
+    wait_if(r, change, !replica_leads(r) && change->kind != REPLICA_CHANGE_CONFIGURE);
+    if (change->is_waiting || raft_is_changing_voters(r->raft))
         return explain(change, STATUS_BUSY, "another membership change is in progress");
     enum status status = make_target(r, change);
     if (status == STATUS_OK && change->kind != REPLICA_CHANGE_CONFIGURE)
         status = check_quorum(r, change);
-    if (change->is_waiting)
-        return status;
     if (status == STATUS_OK && change->setting.len > 0)
         status = set_value(r, change);
     if (status != STATUS_OK || change->kind == REPLICA_CHANGE_SET)
@@ -268,12 +274,13 @@ static enum status transfer(struct replica *r, struct replica_change *change) {
     struct raft_event event = {.kind = RAFT_EVENT_TRANSFER, .now_ms = r->now_ms};
     if (change->member == 0)
         change->member = replica__successor(r);
+    wait_if(r, change, change->member == 0 && !replica_leads(r));
     if (change->member == 0)
         return explain(change, STATUS_PRECONDITION, "no other voter is reachable");
-    change->is_waiting = is_voter_behind(r, change->member);
-    if (change->is_waiting)
-        return r->now_ms < change->waits_until_ms ? STATUS_OK
-                                                  : check_caught_up(r, change, change->member);
+    if (is_voter_behind(r, change->member)) {
+        change->is_waiting = r->now_ms < change->waits_until_ms;
+        return check_caught_up(r, change, change->member);
+    }
     event.transferee = change->member;
     set_next_leader(r, change, change->member);
     if (change->member == raft_status(r->raft)->leader)
@@ -296,10 +303,11 @@ static void try_change(struct replica *r, struct replica_change *change) {
         status = explain(change, STATUS_BUSY, "another membership change is in progress");
     else if (raft_status(r->raft)->role == RAFT_LEADER)
         status = is_transfer ? transfer(r, change) : configure(r, change);
-    if (status != STATUS_OK) {
+    if (status != STATUS_OK && !change->is_waiting) {
         finish(r, change, status);
         return;
     }
+    change->detail[0] = '\0';
     change->index = raft_configuration(r->raft)->index;
     change->term = raft_status(r->raft)->term;
     r->change = change;

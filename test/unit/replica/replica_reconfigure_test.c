@@ -453,6 +453,36 @@ static void a_new_leader_refuses_after_an_election_timeout(void **state) {
     world_free(w);
 }
 
+static void a_new_leader_promotes_once_it_hears_the_learner(void **state) {
+    (void)state;
+    struct world *w = given_a_leader_of(3);
+    carried_out(w, REPLICA_CHANGE_ADD, 10);
+    world_depose(w);
+    world_lead_again(w);
+    struct replica_change change = world_change_of(REPLICA_CHANGE_PROMOTE, 10);
+    change_begins(w, &change);
+    world_agree(w, 10);
+    assert_int_equal(w->changes_done, 1);
+    world_elapse_with(w, 200, 0);
+    assert_int_equal(change.status, STATUS_OK);
+    assert_true(votes(w, 10));
+    world_free(w);
+}
+
+static void a_new_leader_does_not_take_a_slow_namesake_for_dead(void **state) {
+    (void)state;
+    struct world *w = given_a_learner_named_as_9();
+    world_depose(w);
+    world_lead_again(w);
+    world_agree(w, 9);
+    struct replica_change change = world_change_of(REPLICA_CHANGE_PROMOTE, 10);
+    change_begins(w, &change);
+    world_elapse_with(w, 200, 0);
+    assert_says(&change, STATUS_PRECONDITION, "is still reachable");
+    assert_true(votes(w, 9));
+    world_free(w);
+}
+
 static void a_waiting_change_ends_with_the_leadership(void **state) {
     (void)state;
     struct world *w = given_a_new_leader();
@@ -623,6 +653,8 @@ int main(void) {
         cmocka_unit_test(refuses_what_would_leave_no_quorum),
         cmocka_unit_test(a_new_leader_waits_for_the_first_responses),
         cmocka_unit_test(a_new_leader_refuses_after_an_election_timeout),
+        cmocka_unit_test(a_new_leader_promotes_once_it_hears_the_learner),
+        cmocka_unit_test(a_new_leader_does_not_take_a_slow_namesake_for_dead),
         cmocka_unit_test(a_waiting_change_ends_with_the_leadership),
         cmocka_unit_test(refuses_to_remove_the_last_voter),
         cmocka_unit_test(refuses_a_second_change_at_a_time),
