@@ -163,6 +163,7 @@ struct node_placement {
     uint64_t held;      /* the member to which an operator transferred leadership lately; 0: none */
     uint64_t better;    /* the member that should lead instead; 0: none */
     uint64_t better_ms; /* for how long that has been so */
+    uint64_t unserved;  /* a running member that `better` can serve and the leader cannot; or 0 */
     uint64_t
         moves_in_ms;    /* when the leader will move there; NODE_UNKNOWN: something is in the way */
     size_t place_count; /* one for each member */
