@@ -94,7 +94,7 @@ static void fill_invited(const struct invitation *invitation, struct rpc_member 
 
 /* A node and its placeholder are listed as one member. */
 void members__list(struct members *m, struct rpc_members *ret_members) {
-    const struct raft_configuration *from = replica_configuration(m->replica);
+    const struct raft_configuration *from = replica_reported_configuration(m->replica);
     *ret_members = (struct rpc_members){.configuration_index = from->index,
                                         .is_joint = replica_is_changing_voters(m->replica),
                                         .term = replica_raft(m->replica)->term,

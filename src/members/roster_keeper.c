@@ -1,5 +1,6 @@
 /* Keeps this node's roster current: reads the stored one, and adds what the members advertise. The
  * leader writes the result back. */
+#include "base/plant.h"
 #include "members/internal.h"
 #include "members/invitation.h"
 #include "os/clock.h"
@@ -88,7 +89,7 @@ static void take_profile(const struct members *m, struct roster_entry *entry) {
 }
 
 void members__roster_load(struct members *m) {
-    const struct raft_configuration *members = replica_configuration(m->replica);
+    const struct raft_configuration *members = replica_reported_configuration(m->replica);
     struct kv_setting stored;
     bool is_read = read_stored(m, &stored) && roster_decode(stored.value, &m->roster);
     m->roster_index = is_read ? stored.index : UINT64_MAX;
@@ -123,7 +124,7 @@ static bool is_to_vote_in(const struct raft_configuration *members, raft_id iden
 bool members_is_to_vote(struct members *m, raft_id identity) {
     uint64_t id = members_etcd_id(m, identity);
     return is_to_vote_in(replica_configuration(m->replica), identity, id) ||
-           is_to_vote_in(&m->settled, identity, id);
+           (is_to_vote_in(&m->settled, identity, id) && !PLANTED(started_before_commit));
 }
 
 void members__roster_dial(struct members *m) {

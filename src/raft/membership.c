@@ -162,23 +162,24 @@ void raft__configuration_committed(struct raft *r) {
         raft__step_down(r, RAFT_STEP_DOWN_REMOVED);
 }
 
-/* A restart loses the commit index, so only an entry of the current leader counts as uncommitted.
- * Otherwise the last change would seem to be in progress again. */
-bool raft_is_changing_voters(const struct raft *r) {
+const struct raft_configuration *raft_reported_configuration(const struct raft *r) {
     raft_index index = r->configuration.index;
-    return r->configuration.is_joint ||
-           (r->configuration_before.is_joint && index > r->status.commit_index &&
-            r->status.leader != 0 && raft__log_term(&r->log, index) == r->status.term);
+    if (PLANTED(new_term_ends_promotion) && index > r->status.commit_index &&
+        (r->status.leader == 0 || raft__log_term(&r->log, index) != r->status.term))
+        return &r->configuration;
+    return r->configuration_before.is_joint && index > r->status.commit_index
+               ? &r->configuration_before
+               : &r->configuration;
+}
+
+bool raft_is_changing_voters(const struct raft *r) {
+    return raft_reported_configuration(r)->is_joint;
 }
 
 bool raft_is_promoting(const struct raft *r, raft_id id) {
-    if (id == r->status.leader || !raft_is_changing_voters(r))
-        return false;
-    const struct raft_member *member =
-        raft_configuration_find(r->configuration.is_joint ? &r->configuration
-                                                          : &r->configuration_before,
-                                id);
-    return member && member->rights == RAFT_VOTER_NEW;
+    const struct raft_member *member = raft_configuration_find(raft_reported_configuration(r), id);
+    return raft_is_changing_voters(r) && member && member->rights == RAFT_VOTER_NEW &&
+           !PLANTED(voter_before_commit);
 }
 
 /* ---- Transfer of leadership (thesis 3.10) ---------------------------------------------------- */

@@ -481,8 +481,10 @@ uint64_t raft_deadline_ms(const struct raft *r);
 
 const struct raft_status *raft_status(const struct raft *r);
 const struct raft_configuration *raft_configuration(const struct raft *r); /* the newest */
-/* For operators: whether a change of voters is in progress, and whether it promotes this member.
- * Until the final configuration is committed, an election may need a majority of the old voters. */
+/* For operators: the members, whether a change of voters is in progress, and whether it promotes
+ * this member. Until the final configuration is committed, an election may need a majority of the
+ * old voters. So the joint configuration is reported until this node knows of that commit. */
+const struct raft_configuration *raft_reported_configuration(const struct raft *r);
 bool raft_is_changing_voters(const struct raft *r);
 bool raft_is_promoting(const struct raft *r, raft_id id);
 bool raft_peer_status(const struct raft *r, raft_id id, struct raft_peer_status *ret_status);

@@ -18,7 +18,7 @@ static enum node_role role_of(const struct replica *r) {
 
 /* Without a leader, every vote that an election may need is counted. */
 static void count_members(const struct replica *r, struct node_status *status) {
-    const struct raft_configuration *members = raft_configuration(r->raft);
+    const struct raft_configuration *members = raft_reported_configuration(r->raft);
     status->voter_count = 0;
     for (size_t i = 0; i < members->count; i++)
         status->voter_count +=
@@ -98,6 +98,11 @@ void replica__publish(struct replica *r) {
 
 const struct raft_configuration *replica_configuration(const struct replica *r) {
     return raft_configuration(r->raft);
+}
+
+const struct raft_configuration *replica_reported_configuration(const struct replica *r) {
+    return PLANTED(replacement_in_two_steps) ? raft_configuration(r->raft)
+                                             : raft_reported_configuration(r->raft);
 }
 
 bool replica_is_changing_voters(const struct replica *r) {

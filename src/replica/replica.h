@@ -471,6 +471,7 @@ MUST_USE enum status replica_setting(struct replica *replica, struct bytes name,
 /* For status pages and tools; borrowed until the next run. */
 const struct raft_configuration *
 replica_configuration(const struct replica *replica); /* the newest */
+const struct raft_configuration *replica_reported_configuration(const struct replica *replica);
 bool replica_is_changing_voters(const struct replica *replica);
 bool replica_is_promoting(const struct replica *replica, raft_id id);
 const struct raft_status *replica_raft(const struct replica *replica);

@@ -179,8 +179,8 @@ def dies_for_good(machines):
                 if machine is not leader and told[machine.name].is_voter)
     dead.kill()
     living = [machine for machine in machines if machine is not dead]
-    wait_for_members(living, lambda told: dead.name not in told and len(voters_among(told)) == 5,
-                     "that it is replaced")
+    told = wait_for_members(living, lambda told: dead.name not in told, "that it is replaced")
+    expect(len(voters_among(told)) == 5, told)
     dead.launch()
     expect(dead.exit_status() == 10, "who was replaced stops:", dead.log()[-2000:])
 

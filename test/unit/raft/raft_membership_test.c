@@ -87,7 +87,8 @@ static void a_voter_can_fail_once_any_member_reports_the_promotion_as_done(void 
     assert_true(done > 0 && lost > 0);
 }
 
-static void a_finished_promotion_stays_finished_after_a_restart(void **state) {
+/* Its log looks the same as if the final configuration had reached no other member. */
+static void a_node_that_lost_its_commit_index_awaits_the_leader(void **state) {
     (void)state;
     struct net *net = given_a_leader(3, 2);
     assert_int_equal(net_configure(net, 1, "1 2 3"), STATUS_OK);
@@ -95,6 +96,8 @@ static void a_finished_promotion_stays_finished_after_a_restart(void **state) {
     net_crash(net, 2);
     net_restart(net, 2);
     assert_true(net_commit_index(net, 2) < configuration(net, 2)->index);
+    assert_true(raft_is_promoting(net_node(net, 2)->raft, 3));
+    net_elapse(net, 500);
     assert_false(raft_is_changing_voters(net_node(net, 2)->raft));
     net_free(net);
 }
@@ -372,7 +375,7 @@ int main(void) {
         cmocka_unit_test(a_learner_comes_by_one_entry_and_catches_up),
         cmocka_unit_test(a_promotion_goes_through_a_joint_configuration),
         cmocka_unit_test(a_voter_can_fail_once_any_member_reports_the_promotion_as_done),
-        cmocka_unit_test(a_finished_promotion_stays_finished_after_a_restart),
+        cmocka_unit_test(a_node_that_lost_its_commit_index_awaits_the_leader),
         cmocka_unit_test(both_halves_must_agree_while_joint),
         cmocka_unit_test(all_members_can_be_replaced_at_once),
         cmocka_unit_test(a_new_leader_ends_a_joint_configuration_it_finds),
