@@ -5,9 +5,9 @@
 
 #include "findings/findings.h"
 #include "node/node_report.h"
+#include "peers/common_format.h"
 #include "rpc/server/server.h"
 #include "series/call_rates.h"
-#include "server/common_format.h"
 
 #include <pthread.h>
 

@@ -3,8 +3,8 @@
  * Members report their versions while they run. Once all have reported this node's format, a note
  * in the data directory records that. So a restart while a member is down, or a member that was
  * added and has not started, does not bring the restrictions of a mixed cluster back. */
-#ifndef PHALANX_SERVER_COMMON_FORMAT_H
-#define PHALANX_SERVER_COMMON_FORMAT_H
+#ifndef PHALANX_PEERS_COMMON_FORMAT_H
+#define PHALANX_PEERS_COMMON_FORMAT_H
 
 #include "node/node_report.h"
 #include "peers/peers.h"

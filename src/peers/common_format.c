@@ -1,4 +1,4 @@
-#include "server/common_format.h"
+#include "peers/common_format.h"
 
 #include "base/container.h"
 #include "version.h"
