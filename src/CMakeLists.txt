@@ -2,6 +2,7 @@
 phalanx_room(ground FOLDERS base node os PRIVATE sodium)
 
 add_subdirectory(raft)
+add_subdirectory(health)
 add_subdirectory(kv)
 add_subdirectory(replica)
 add_subdirectory(watch)

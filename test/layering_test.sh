@@ -19,14 +19,14 @@ rpc='src/rpc/rpc.h src/rpc/services.h src/rpc/server/server.h src/rpc/client/cli
 doors="$common src/about/about.h src/raft/raft.h src/raft/tolerance.h src/kv/kv.h src/replica/replica.h
     src/watch/watch.h src/store/store.h src/store/restart.h src/store/etcd_guard.h src/store/protections.h
     src/replica/writes.h src/kv/unapplied.h src/kv/pin.h src/kv/inspect.h src/reads/readers.h src/rpc/server/large_reply.h
-    src/kv/load.h src/store/defragment.h src/store/restore.h src/store/survivor.h src/recovery/recovery.h
+    src/kv/load.h src/store/defragment.h src/store/restore.h src/store/survivor.h src/recovery/recovery.h src/recovery/etcd_check.h
     src/backup/archive.h src/backup/deletes.h src/backup/times.h src/backup/uploader.h
     src/bootstrap/bootstrap.h src/gossip/gossip.h src/gossip/address.h src/gossip/dns.h
     src/gossip/udp.h src/auth/auth.h $rpc src/rpc/server/codec_json.h src/rpc/server/in_process.h
     src/gateway/gateway.h src/runtime/*.h src/peers/peers.h src/peers/discovery.h
-    src/peers/forwarder.h src/peers/live_keys.h src/peers/proof.h src/members/members.h
+    src/peers/forwarder.h src/peers/live_keys.h src/peers/proof.h src/peers/common_format.h src/members/members.h
     src/snapshots/snapshots.h src/findings/findings.h src/series/call_rates.h src/series/disk_trend.h
-    src/pki/*.h src/admission/admission.h src/admission/shares.h src/lifecycle/lifecycle.h
+    src/pki/*.h src/admission/admission.h src/admission/shares.h src/lifecycle/lifecycle.h src/health/health.h
     src/debug/debug.h src/debug/http_server.h src/etcd_data/bolt/bolt.h src/etcd_data/database.h src/etcd_data/wal.h"
 
 pure='assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h stdlib.h
@@ -61,13 +61,13 @@ own    | src/rpc/transport/** | $rpc_transport                        | the tran
 own    | src/rpc/codec/**     | $rpc_codec                            | codecs know no client or server
 own    | src/rpc/client/**    | $rpc_client                           | the client does not link the server
 own    | src/rpc/server/**    | $rpc_server                           | the server knows no service
-own    | src/rpc/etcd/**      | $rpc_server src/rpc/etcd/*.h src/etcd_data/codec_txn.h | services do not know each other
+own    | src/rpc/etcd/**      | $rpc_server src/health/health.h src/rpc/etcd/*.h src/etcd_data/codec_txn.h | services do not know each other
 own    | src/rpc/native/**    | $rpc_server src/rpc/native/*.h        | services do not know each other
 own    | src/rpc/peer/**      | $rpc_server src/rpc/peer/*.h          | services do not know each other
 own    | src/rpc/standard/**  | $rpc_server src/rpc/standard/*.h      | services do not know each other
 own    | src/rpc/services.c   | src/rpc/**                            | it lists the services
 own    | src/rpc/*.h          | $common src/raft/raft.h src/rpc/rpc.h | public headers include no private ones
-own    | src/gateway/**       | $common $rpc src/admission/*.h src/rpc/server/codec_json.h src/rpc/server/in_process.h src/gateway/** | the gateway speaks to rpc alone
+own    | src/gateway/**       | $common $rpc src/admission/*.h src/rpc/server/codec_json.h src/rpc/server/in_process.h src/health/health.h src/gateway/** | the gateway speaks to rpc alone
 own    | src/runtime/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/write_*.h src/watch/watch.h src/store/store.h src/runtime/** | the threads serve the replica and the stores
 own    | src/peers/**         | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/replica/handshake.h src/replica/start_inquiry.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/** | peers are reached through rpc and gossip
 own    | src/members/autopilot.* | $common src/raft/raft.h src/members/autopilot.h src/members/invitation.h | the autopilot decides by what it is shown
@@ -75,9 +75,10 @@ own    | src/members/placement.* src/members/placement_cost.* src/members/distan
 own    | src/members/**       | $common src/raft/raft.h src/kv/kv.h src/replica/replica.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/members/** | the members are changed through the replica
 own    | src/reads/**         | $common src/admission/*.h src/kv/pin.h src/kv/inspect.h src/replica/replica.h src/rpc/server/large_reply.h src/runtime/*.h src/reads/** | large reads go from the replica to rpc
 own    | src/snapshots/**     | $common src/raft/raft.h src/kv/kv.h src/etcd_data/checksum.h src/etcd_data/etcd_record.h src/etcd_data/bolt/writer.h src/replica/replica.h src/store/defragment.h src/store/store.h $rpc src/gossip/*.h src/runtime/*.h src/peers/*.h src/snapshots/** | snapshots go from the stores to rpc
-own    | src/findings/**      | $common src/findings/**               | findings are judged by the node's report
+own    | src/health/**        | src/base/*.h src/node/*.h src/raft/raft.h src/raft/tolerance.h src/health/** | verdicts follow from facts alone
+own    | src/findings/**      | $common src/health/health.h src/findings/** | findings are judged by the node's report
 own    | src/series/**        | $common src/series/**                 | time series know the ground floor and themselves
-own    | src/debug/**         | $common src/series/series.h src/debug/** | debug knows what it shows
+own    | src/debug/**         | $common src/health/health.h src/series/series.h src/debug/** | debug knows what it shows
 own    | src/etcd_data/bolt/**          | $common src/etcd_data/bolt/**                   | who reads and writes etcd's files knows the ground floor
 own    | src/etcd_data/**     | $common src/kv/kv.h src/kv/load.h src/kv/record.h src/kv/auth.h src/kv/lease.h src/kv/version.h src/etcd_data/** | etcd's records map to those of the data model
 own    | src/recovery/**      | $common src/raft/raft.h src/kv/kv.h src/kv/load.h src/store/restore.h src/store/survivor.h src/etcd_data/*.h src/backup/archive.h src/recovery/** | recovery feeds the offline builder
@@ -109,6 +110,7 @@ system | src/kv/**            | $pure endian.h sys/mman.h             | the data
 system | src/watch/**         | $pure                                 | watches are pure: no clock, I/O, thread or socket
 system | src/bootstrap/**     | $pure                                 | bootstrap is pure: no clock, I/O, thread or socket
 system | src/lifecycle/**     | $pure stdio.h                         | the lifecycle is pure: no clock, I/O, thread or socket
+system | src/health/**        | $pure stdio.h                         | health is pure: no clock, I/O, thread or socket
 system | src/admission/**     | $pure stdatomic.h pthread.h           | admission is pure but for its lock
 system | src/members/autopilot.* src/members/placement.* src/members/placement_cost.* src/members/distance.* | $pure      | the autopilot and the placement are pure
 system | src/findings/**      | $pure stdio.h inttypes.h              | findings are judged without a clock or a disk

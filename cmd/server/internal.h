@@ -11,6 +11,7 @@
  *   handlers.c           calls of clients and nodes, on gRPC's threads
  *   advertise.c          the URLs, addresses and IDs under which others know this node
  *   events.c             tells the log and the timeline what happens to this node
+ *   status.c             publishes the facts about this node
  *   report.c             once a second: what this node knows of its cluster
  *   key_browser.c        reads keys and values for the debug page
  *   watches.c            connects the streams of watches with the watch runner
@@ -22,10 +23,12 @@
 #include "backup/uploader.h"
 #include "debug/debug.h"
 #include "gateway/gateway.h"
+#include "health/health.h"
 #include "lifecycle/lifecycle.h"
 #include "members/members.h"
 #include "os/exit_status.h"
 #include "os/signals.h"
+#include "peers/common_format.h"
 #include "peers/discovery.h"
 #include "peers/forwarder.h"
 #include "peers/peers.h"
@@ -133,6 +136,9 @@ struct server {
     uint64_t tend_ms;           /* when tend() is due next */
     uint64_t silence_ms;        /* the largest election timeout ever declared before this start */
     bool has_stored_label;
+    bool has_logged_ready;
+    struct common_format format;
+    _Atomic bool is_cluster_full; /* as in node_status */
 
     /* For people. */
     struct reporter reporter;
@@ -224,8 +230,12 @@ void server__refuse_requests(struct replica_events *requests, const char *detail
 struct rpc_call *server__call_of(struct replica_request *request);
 struct rpc_handlers server__handlers(struct server *s);
 
+/* status.c */
+void server__tell_member(struct server *s, const struct node_status *status);
+void server__publish_status(void *context, const struct node_status *status);
+void server__read_status(void *context, struct node_status *ret_status); /* from any thread */
+
 /* report.c; for the rooms that answer with it */
-void server__read_status(void *context, struct node_status *ret_status);
 void server__read_report(void *context, struct node_report *ret_report);
 
 #endif

@@ -11,9 +11,6 @@
 #include <string.h>
 #include <unistd.h>
 
-/* /health fails when the loop has published no status for so long. */
-#define STALL_MS 10000
-
 /* How many election timeouts a stream goes on without a leader, if its client insists on one. */
 #define LEADERLESS_ELECTIONS 3
 
@@ -109,7 +106,6 @@ static enum status bind_debug(struct server *s) {
         .region = s->settings->node_region,
         .hosts = hosts,
         .history_path = history_path,
-        .stall_ms = STALL_MS,
         .context = s,
         .read_status = server__read_status,
         .read_report = server__read_report,

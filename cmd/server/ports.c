@@ -3,7 +3,6 @@
 #include "os/logger.h"
 #include "server/audit.h"
 #include "server/internal.h"
-#include "server/readiness.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -39,10 +38,6 @@ static void port_forward(void *context, struct replica_request *request, raft_id
                        peers_address(s->peers, leader));
 }
 
-static void tell_member(struct server *s, const struct node_status *status) {
-    rpc_server_set_member(s->rpc, status->cluster_id, status->member_id, status->is_etcd_learner);
-}
-
 static void port_members(void *context, const struct raft_configuration *configuration) {
     struct server *s = context;
     const struct lifecycle_event event = {.kind = LIFECYCLE_EVENT_CONFIGURATION,
@@ -57,7 +52,7 @@ static void port_members(void *context, const struct raft_configuration *configu
     struct node_status status = s->status; /* responses of this step precede the next status */
     server__fill_etcd_member(s, &status);
     if (status.member_id != s->status.member_id)
-        tell_member(s, &status);
+        server__tell_member(s, &status);
 }
 
 static void port_auth(void *context, const struct kv_auth_status *auth) {
@@ -110,50 +105,6 @@ static void port_caught_up(void *context, struct replica_catch_up *catch_up) {
     forwarder_caught_up(catch_up);
 }
 
-/* Before the status shows it: who has seen there that a leader is known, or that a learner votes,
- * must not be refused for the lack of it. */
-static void tell_rpc(struct server *s, const struct node_status *was,
-                     const struct node_status *is) {
-    if (strcmp(was->leader_address, is->leader_address) != 0)
-        rpc_server_set_leader(s->rpc, is->leader_address);
-    if (was->cluster_id != is->cluster_id || was->member_id != is->member_id ||
-        was->is_etcd_learner != is->is_etcd_learner)
-        tell_member(s, is);
-    if (was->is_ready != is->is_ready)
-        rpc_server_set_serving(s->rpc, is->is_ready);
-    rpc_server_set_lease_count(s->rpc, is->role == NODE_LEADER ? (size_t)is->lease_count : 0);
-}
-
-static void port_publish(void *context, const struct node_status *status) {
-    struct server *s = context;
-    struct node_status is = *status;
-    const char *leader = peers_client_address(s->peers, status->leader);
-    is.uptime_ms = clock_ms() - s->started_ms; /* the replica may have started later */
-    server__fill_etcd_member(s, &is);
-    store_state_size(s->replica_state->store, &is.state_bytes, &is.state_used_bytes);
-    if (status->state_used_bytes > 0) /* above the quota, until the replica hears of a flush */
-        is.state_used_bytes = status->state_used_bytes;
-    is.cannot_vote_yet |= readiness_awaits_promotion(s, &is);
-    is.refused_messages_total += peers_refused_total(s->peers); /* by handshakes */
-    is.refused_nodes_total =
-        peers_crowded_out_total(s->peers) + discovery_refused_total(s->discovery);
-    if (is.leader_address[0] == '\0' && leader)
-        snprintf(is.leader_address, sizeof is.leader_address, "%s", leader);
-    struct node_status was = s->status;
-    tell_rpc(s, &was, &is);
-    peers_set_leader(s->peers, is.leader);
-    CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
-    s->status = is;
-    CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
-    server__events(s, &was, &is);
-    if (was.leader != is.leader || was.role != is.role || was.setting_index != is.setting_index ||
-        was.cannot_vote_yet != is.cannot_vote_yet)
-        s->reporter.due_ms = 0;
-    s->leader_changes_total += is.leader != 0 && is.leader != s->last_leader;
-    if (is.leader != 0)
-        s->last_leader = is.leader;
-}
-
 static uint64_t port_stopwatch_us(void *context) {
     (void)context;
     return clock_us();
@@ -198,7 +149,7 @@ struct replica_ports server__ports(struct server *s) {
                                   .caught_up = port_caught_up,
                                   .transfer = port_transfer,
                                   .install_done = port_install_done,
-                                  .publish = port_publish,
+                                  .publish = server__publish_status,
                                   .stopwatch_us = port_stopwatch_us,
                                   .fail = port_fail};
 }

@@ -1,6 +1,5 @@
 #include "server/readiness.h"
 
-#include "os/clock.h"
 #include "os/logger.h"
 #include "server/internal.h"
 
@@ -9,32 +8,6 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
-
-/* After this many election timeouts without a leader, a node counts as started anyway. */
-#define ALONE_ELECTIONS 3
-
-bool readiness_awaits_promotion(const struct server *s, const struct node_status *status) {
-    if (s->replica == NULL)
-        return false;
-    /* A node that was waiting waits for the commit. A learner that was ready stays ready. */
-    if (s->status.cannot_vote_yet && status->is_promoting)
-        return true;
-    const struct raft_configuration *members = replica_configuration(s->replica);
-    for (size_t i = 0; status->role == NODE_LEARNER && i < members->count; i++)
-        if (members->members[i].id != status->identity &&
-            strcmp(members->members[i].name, status->name) == 0)
-            return true;
-    return members_is_to_vote(s->members, status->identity);
-}
-
-/* Nodes of a cold cluster may be started one after the other, so phalanx-server does not wait for a
- * quorum. phalanx-etcd does, as etcd. */
-static bool has_started(const struct server *s, const struct node_status *status) {
-    if (status->is_ready && !status->cannot_vote_yet)
-        return true;
-    return !s->settings->is_etcd && s->last_leader == 0 &&
-           clock_ms() - s->started_ms >= ALONE_ELECTIONS * settings_election_ms(s->settings);
-}
 
 /* The protocol of sd_notify(3): one datagram. "@" begins an abstract address. Returns an errno. */
 static int send_ready(const char *path) {
@@ -57,14 +30,28 @@ static int send_ready(const char *path) {
     return error;
 }
 
-void readiness_notify(const struct server *s, const struct node_status *status) {
+static void notify(const struct server *s) {
     static bool has_notified;
     const char *path = getenv("NOTIFY_SOCKET");
-    if (has_notified || path == NULL || path[0] == '\0' || !has_started(s, status))
+    if (has_notified || path == NULL || path[0] == '\0' ||
+        !health_has_started(&s->status, &s->reporter.report, s->settings->is_etcd))
         return;
     int error = send_ready(path);
     has_notified = error == 0;
     if (!has_notified)
         log_every(600000, LOG_LEVEL_WARN, "cannot notify systemd", log_text("notify_socket", path),
                   log_errno("error", error));
+}
+
+bool readiness_is_due(const struct server *s) {
+    return s->settings->is_etcd && !s->has_logged_ready &&
+           health_passes(HEALTH_PROBE_SERVING, &s->status);
+}
+
+void readiness_announce(struct server *s) {
+    notify(s);
+    if (!readiness_is_due(s))
+        return;
+    log_info("ready to serve client requests");
+    s->has_logged_ready = true;
 }

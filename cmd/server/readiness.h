@@ -1,15 +1,15 @@
-/* Decides when a node is ready for a rolling restart to go on, and tells systemd. Loop only. */
+/* Tells systemd and the log that the node is ready. Loop only. */
 #ifndef PHALANX_SERVER_READINESS_H
 #define PHALANX_SERVER_READINESS_H
 
-#include "node/node_status.h"
+#include <stdbool.h>
 
 struct server;
 
-/* Whether this node is a learner on its way to voting: it was added as a voter, or replaces one. */
-bool readiness_awaits_promotion(const struct server *s, const struct node_status *status);
+/* Whether etcd's line "ready to serve client requests", which tools wait for, is to be logged. */
+bool readiness_is_due(const struct server *s);
 
-/* Send READY=1 to NOTIFY_SOCKET once per process, as soon as the node counts as started. */
-void readiness_notify(const struct server *s, const struct node_status *status);
+/* Log that line, and send READY=1 to NOTIFY_SOCKET, each once. Call this after each report. */
+void readiness_announce(struct server *s);
 
 #endif

@@ -1,19 +1,13 @@
 #include "server/report.h"
 
-#include "os/logger.h"
 #include "os/process.h"
 #include "raft/tolerance.h"
 #include "server/internal.h"
 #include "server/protections.h"
-#include "server/readiness.h"
 #include "version.h"
 
 #include <stdio.h>
 #include <string.h>
-
-/* A member counts as unreachable when it was silent for an election timeout, and at least this
- * long. Nodes send something once a second. */
-#define REACH_MS_MIN 2500
 
 /* A report that is made early, sooner than this after the last one, leaves the rates as they
  * are. */
@@ -144,7 +138,7 @@ static void fill_self(struct server *s, const struct node_status *status,
     snprintf(self->region, sizeof self->region, "%s", s->settings->node_region);
     snprintf(self->http_address, sizeof self->http_address, "%s", s->http_address);
     self->role = status->role;
-    self->is_ready = status->is_ready && !status->cannot_vote_yet;
+    self->is_ready = health_passes(HEALTH_PROBE_READY, status);
     self->disk_is_full = status->disk_is_full;
     self->term = status->term;
     self->leader = status->leader;
@@ -195,18 +189,12 @@ static void fill_progress(struct server *s, struct node_member *member) {
                    &member->snapshot_sent_bytes);
 }
 
-static uint64_t reach_ms(const struct server *s) {
-    uint64_t election_ms = settings_election_ms(s->settings);
-    return election_ms > REACH_MS_MIN ? election_ms : REACH_MS_MIN;
-}
-
-/* A connection that has been silent for reach_ms() counts as broken, even if it is still open. */
 static void add_peer(struct server *s, raft_id id, const char *name, bool is_voter) {
     struct node_member *member = add_member(&s->reporter.report, id, name);
     member->is_voter = is_voter;
     member->member_id = members_etcd_id(s->members, id);
     peers_describe(s->peers, id, member);
-    member->is_connected = member->is_connected && member->silent_ms <= reach_ms(s);
+    member->is_connected = health_is_reachable(member, settings_election_ms(s->settings));
     if (!member->is_connected)
         member->trip_us = NODE_UNKNOWN;
     if (s->replica)
@@ -221,15 +209,16 @@ static void add_connected(struct server *s) {
         add_peer(s, ids[i], peers_name(s->peers, ids[i]), false);
 }
 
-static bool is_voter(const struct raft_member *member) {
-    return member && (member->rights & RAFT_VOTER_BOTH) != 0;
+static bool is_voter(const struct server *s, const struct raft_member *member) {
+    return member && (member->rights & RAFT_VOTER_BOTH) != 0 &&
+           !replica_is_promoting(s->replica, member->id);
 }
 
 static void add_peers(struct server *s, const struct raft_configuration *members) {
     for (size_t i = 0; i < members->count; i++) {
         const struct raft_member *member = &members->members[i];
         if (member->id != s->summary.identity.id)
-            add_peer(s, member->id, member->name, is_voter(member));
+            add_peer(s, member->id, member->name, is_voter(s, member));
     }
 }
 
@@ -259,14 +248,9 @@ static void fill_trips(struct node_report *report) {
 
 /* ---- The cluster ----------------------------------------------------------------------------- */
 
-static bool is_in_reach(const void *context, raft_id id) {
-    const struct node_report *report = context;
-    for (size_t i = 0; i < report->member_count; i++) {
-        const struct node_member *member = &report->members[i];
-        if (member->identity == id)
-            return member->is_connected;
-    }
-    return false;
+static bool is_in_reach(const void *report, raft_id id) {
+    const struct node_member *member = node_member_find(report, id);
+    return member && member->is_connected;
 }
 
 static void fill_cluster(struct server *s, const struct raft_configuration *members) {
@@ -276,27 +260,6 @@ static void fill_cluster(struct server *s, const struct raft_configuration *memb
     report->quorum = tolerance.quorum;
     report->voters_in_reach = tolerance.in_reach;
     report->failures_left = tolerance.failures_left;
-}
-
-/* By what each node last said, about a second ago at most. A node that has said nothing is taken to
- * have space. */
-static bool has_room(const void *context, raft_id id) {
-    const struct node_report *report = context;
-    for (size_t i = 0; i < report->member_count; i++) {
-        const struct node_member *member = &report->members[i];
-        if (member->identity == id && !member->is_self && member->is_connected)
-            return !member->digest.disk_is_full;
-    }
-    return true; /* this node's own replica knows about its disk */
-}
-
-static void tell_quorum_room(struct server *s, const struct raft_configuration *members) {
-    struct tolerance room = tolerance_of(members, has_room, &s->reporter.report);
-    if (!s->replica)
-        return;
-    replica_set_quorum_room(s->replica, room.in_reach >= room.quorum);
-    s->reporter.is_cluster_full =
-        room.in_reach < room.quorum || !has_room(&s->reporter.report, replica_leader(s->replica));
 }
 
 static void fill_settings(struct server *s) {
@@ -374,7 +337,7 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     struct node_member *self = add_member(report, s->summary.identity.id, status->name);
     self->is_self = true;
     self->is_connected = true;
-    self->is_voter = is_voter(raft_configuration_find(members, self->identity));
+    self->is_voter = is_voter(s, raft_configuration_find(members, self->identity));
     self->trip_us = NODE_UNKNOWN;
     self->digest = before;
     snprintf(self->address, sizeof self->address, "%s", s->address);
@@ -390,9 +353,6 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     sort_peers(report);
     fill_trips(report);
     fill_cluster(s, members);
-    tell_quorum_room(s, members);
-    if (s->replica && s->log_writer)
-        common_format_update(&s->reporter.format, &s->reporter.report, s->replica, s->log_writer);
     fill_gossip(s, now_ms);
     rpc_connections_read(&report->connections);
     report->has_invalid_certificates = caretaker_has_invalid_certificates(s->caretaker);
@@ -410,10 +370,6 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     struct event_queue_busy busy = event_queue_busy(&s->event_queue);
     report->replica_busy_ms = busy.wall_ns / 1000000;
     report->replica_cpu_ms = busy.cpu_ns / 1000000;
-    members_place(s->members, report);
-    if (s->backup)
-        backup_uploader_report(s->backup, report);
-    judge(s, status, now_ms);
 }
 
 static void explain_peers(struct server *s) {
@@ -426,30 +382,22 @@ static void explain_peers(struct server *s) {
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
 }
 
-/* Tools wait for the line that says so. */
-static bool has_become_ready(struct server *s) {
+struct node_report *reporter_measure(struct server *s, uint64_t now_ms) {
     struct node_status status;
-    if (!s->settings->is_etcd || s->reporter.was_ready)
-        return false;
-    server__read_status(s, &status);
-    return status.is_ready;
-}
-
-void reporter_tend(struct server *s, uint64_t now_ms) {
-    struct reporter *reporter = &s->reporter;
-    struct node_status status;
-    if (now_ms < reporter->due_ms && !has_become_ready(s))
-        return;
-    reporter->due_ms = now_ms + REPORT_MS;
+    s->reporter.due_ms = now_ms + REPORT_MS;
     explain_peers(s);
     server__read_status(s, &status);
-    server__events_syncs(s);
     fill(s, &status, now_ms);
+    return &s->reporter.report;
+}
+
+void reporter_publish(struct server *s, uint64_t now_ms) {
+    struct reporter *reporter = &s->reporter;
+    struct node_status status;
+    server__read_status(s, &status);
+    judge(s, &status, now_ms);
+    server__events_syncs(s);
     server__events_findings(s, &reporter->published, &reporter->report);
-    readiness_notify(s, &status);
-    if (s->settings->is_etcd && status.is_ready && !reporter->was_ready)
-        log_info("ready to serve client requests"); /* etcd's words, which tools wait for */
-    reporter->was_ready |= status.is_ready;
     reporter->reports++;
     CHECK(pthread_mutex_lock(&reporter->mutex) == 0);
     reporter->published = reporter->report;
@@ -459,31 +407,6 @@ void reporter_tend(struct server *s, uint64_t now_ms) {
 }
 
 /* ---- Read by other threads ------------------------------------------------------------------- */
-
-static struct node_watches read_watches(struct server *s) {
-    struct watch_counts counts = watch_runner_counts(s->watch_runner);
-    return (struct node_watches){.streams = counts.streams,
-                                 .watchers = counts.watchers,
-                                 .behind = counts.behind,
-                                 .events_total = counts.events_total};
-}
-
-void server__read_status(void *context, struct node_status *ret_status) {
-    struct server *s = context;
-    CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
-    *ret_status = s->status;
-    server__read_lifecycle(s, ret_status);
-    memcpy(ret_status->peer_problem, s->reporter.peer_problem, sizeof ret_status->peer_problem);
-    const struct scrubber *scrubber = s->scrubber;
-    CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
-    if (ret_status->uptime_ms != 0)
-        ret_status->age_ms = clock_ms() - s->started_ms - ret_status->uptime_ms;
-    ret_status->is_cluster_full = s->reporter.is_cluster_full;
-    ret_status->watches = read_watches(s);
-    if (ret_status->state_bytes_max == 0) /* the replica does not know it yet */
-        ret_status->state_bytes_max = s->settings->state_bytes_max;
-    ret_status->damaged_records += scrubber_damaged(scrubber);
-}
 
 void server__read_report(void *context, struct node_report *ret_report) {
     struct server *s = context;

@@ -5,7 +5,6 @@
 
 #include "findings/findings.h"
 #include "node/node_report.h"
-#include "peers/common_format.h"
 #include "rpc/server/server.h"
 #include "series/call_rates.h"
 
@@ -26,7 +25,6 @@ struct report_window {
 struct reporter {
     uint64_t due_ms;     /* when the next report is to be made, on the loop's clock */
     uint64_t reports;    /* made */
-    bool was_ready;      /* at one of them */
     uint64_t counted_ms; /* when the following were taken */
     uint64_t writes;
     uint64_t reads;
@@ -37,9 +35,7 @@ struct reporter {
     struct report_window commits;
     struct report_window syncs;
     struct report_window applies;
-    struct common_format format;
     uint64_t failovers_total;
-    _Atomic bool is_cluster_full;                                     /* as in node_status */
     char peer_problem[sizeof((struct node_status *)0)->peer_problem]; /* under status_mutex */
     struct findings findings;
     struct node_findings own;  /* what this node judges and tells the others */
@@ -51,8 +47,10 @@ struct reporter {
 void reporter_init(struct reporter *reporter);
 void reporter_close(struct reporter *reporter);
 
-/* Make a report if one is due. On the loop. */
-void reporter_tend(struct server *s, uint64_t now_ms);
+/* Collect the facts of the next report, and publish them with their findings. Neither changes how
+ * the node behaves. On the loop. */
+struct node_report *reporter_measure(struct server *s, uint64_t now_ms);
+void reporter_publish(struct server *s, uint64_t now_ms);
 
 /* Any thread. */
 void reporter_read(struct reporter *reporter, struct node_report *ret_report);

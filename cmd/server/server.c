@@ -6,6 +6,7 @@
 #include "replica/writes.h"
 #include "runtime/damage.h"
 #include "server/internal.h"
+#include "server/readiness.h"
 #include "version.h"
 
 #include <stdio.h>
@@ -191,9 +192,27 @@ static void tell_whom_to_trust(struct server *s) {
     snapshots_trust(s->snapshots, ids, peers_trusted(s->peers, ids));
 }
 
+/* The modules that decide by the members' digests. They add their conclusions to `facts`. */
+static void steer(struct server *s, struct node_report *facts) {
+    if (s->replica) {
+        struct health_space space = health_cluster_space(facts, replica_configuration(s->replica),
+                                                         replica_leader(s->replica));
+        replica_set_quorum_room(s->replica, space.has_quorum);
+        s->is_cluster_full = space.is_cluster_full;
+        common_format_update(&s->format, facts, s->replica, s->log_writer);
+    }
+    members_place(s->members, facts);
+    if (s->backup)
+        backup_uploader_report(s->backup, facts);
+}
+
 static void tend(struct server *s) {
     uint64_t now_ms = clock_ms();
-    reporter_tend(s, now_ms);
+    if (now_ms >= s->reporter.due_ms) {
+        steer(s, reporter_measure(s, now_ms));
+        reporter_publish(s, now_ms);
+        readiness_announce(s);
+    }
     members_tend(s->members);
     if (now_ms < s->tend_ms)
         return;
@@ -238,7 +257,7 @@ static void run_replica(struct server *s, struct replica_events *events) {
     uint64_t at_ms = clock_unix_ms();
     replica_set_wall_time(s->replica, at_ms);
     replica_set_writes(s->replica, lifecycle_writes(s->lifecycle, clock_ms()));
-    common_format_settle(&s->reporter.format, s->peers, s->summary.identity.id, s->replica);
+    common_format_settle(&s->format, s->peers, s->summary.identity.id, s->replica);
     if (s->backup)
         run_with_backup(s, at_ms, events);
     else

@@ -28,7 +28,7 @@ void space_alarms_add(const struct server *s, const struct kv_request *request,
     response->alarms = memory;
     if (s->status.disk_is_full)
         add(response, memory, s->status.member_id);
-    for (size_t i = 1; i < report->member_count && s->reporter.is_cluster_full; i++) {
+    for (size_t i = 1; i < report->member_count && s->is_cluster_full; i++) {
         const struct node_member *member = &report->members[i];
         if (member->is_connected && member->digest.disk_is_full)
             add(response, memory, member->member_id ? member->member_id : member->identity);

@@ -193,10 +193,6 @@ struct debug_server_config {
     const char *hosts;   /* names by which browsers may call, with commas; NULL: none */
     /* The file that keeps the history and the timeline; NULL: they end with the process. */
     const char *history_path;
-    /* A published copy older than this means that the loop stands still: /health and /ready answer
-     * 503. Milliseconds; it must be well above what lies between two publications of an idle loop.
-     * 0: never. */
-    uint64_t stall_ms;
     /* Copy what is published. On any of the room's threads, at any time: must not wait. */
     void (*read_status)(void *context, struct node_status *ret_status);
     void (*read_report)(void *context, struct node_report *ret_report);

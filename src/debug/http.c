@@ -36,21 +36,23 @@ struct debug_server {
 
 /* ---- Pages --------------------------------------------------------------------------------- */
 
+#define ALWAYS_OK HEALTH_PROBE_COUNT
+
 struct page {
     const char *path;
     const char *type;
     void (*print)(const struct debug_view *view, struct text_writer *w);
-    bool (*is_ok)(const struct debug_view *view); /* 200 or 503; NULL: always 200 */
-    bool is_for_probes; /* whatever they call this node: it shows how it is, and no data */
+    enum health_probe probe; /* decides between 200 and 503 */
+    bool is_for_probes;      /* whatever they call this node: it shows how it is, and no data */
 };
 
 static const struct page pages[] = {
-    {"/", HTTP_TEXT, debug__print_index, NULL, false},
-    {"/health", HTTP_JSON, debug__print_health, debug__is_sound, true},
-    {"/ready", HTTP_JSON, debug__print_ready, debug__is_ready, true},
-    {"/ready-or-new", HTTP_JSON, debug__print_ready, debug__is_ready_or_new, true},
-    {"/debug/status", HTTP_JSON, debug__print_status, NULL, false},
-    {"/metrics", HTTP_METRICS, debug__print_metrics, NULL, true},
+    {"/", HTTP_TEXT, debug__print_index, ALWAYS_OK, false},
+    {"/health", HTTP_JSON, debug__print_health, HEALTH_PROBE_LIVE, true},
+    {"/ready", HTTP_JSON, debug__print_ready, HEALTH_PROBE_READY, true},
+    {"/ready-or-new", HTTP_JSON, debug__print_ready, HEALTH_PROBE_READY_OR_NEW, true},
+    {"/debug/status", HTTP_JSON, debug__print_status, ALWAYS_OK, false},
+    {"/metrics", HTTP_METRICS, debug__print_metrics, ALWAYS_OK, true},
 };
 
 #define PAGE_COUNT (sizeof pages / sizeof pages[0])
@@ -96,7 +98,6 @@ static void restrict_view(const struct node_viewer *viewer, struct node_report *
 static void take_view(struct debug_server *server, const struct node_viewer *viewer,
                       struct debug_view *ret_view) {
     struct debug_view view = {
-        .stall_ms = server->config.stall_ms,
         .shows_keys = shows_keys(server, viewer != NULL),
         .region = server->region,
         .version = PHALANX_VERSION,
@@ -105,7 +106,6 @@ static void take_view(struct debug_server *server, const struct node_viewer *vie
     server->config.read_status(server->config.context, &view.status);
     server->config.read_report(server->config.context, &view.report);
     process_read(&view.process);
-    view.age_ms = view.status.age_ms;
     *ret_view = view;
 }
 
@@ -136,7 +136,7 @@ static void send_page(struct debug_server *server, struct http_exchange *exchang
         return;
     }
     const struct http_response answer = {
-        .code = !page->is_ok || page->is_ok(&view) ? 200 : 503,
+        .code = page->probe == ALWAYS_OK || health_passes(page->probe, &view.status) ? 200 : 503,
         .type = page->type,
         .body = bytes_of(body, len),
     };
@@ -246,8 +246,8 @@ static bool refuse(const struct debug_server *server, struct http_exchange *exch
     if (!server->config.is_probes_only)
         return http_refuse_other_sites(exchange, server->hosts);
     http_respond_text(exchange, 403,
-                      "this port serves only /health, /ready, /ready-or-new and /metrics: run "
-                      "`phalanx dashboard`, or set DEBUG_PAGES=on\n");
+                      "this port serves only /health, /ready, /ready-or-new, /ok-to-stop and "
+                      "/metrics: run `phalanx dashboard`, or set DEBUG_PAGES=on\n");
     return true;
 }
 

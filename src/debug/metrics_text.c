@@ -85,17 +85,18 @@ static void put_process(struct text_writer *w, const struct debug_view *view) {
     put_seconds_total(w, "phalanx_replica_cpu_seconds_total",
                       "CPU time of Raft and the state machine.", view->report.replica_cpu_ms);
     debug__seconds(w, "phalanx_uptime_seconds", "Time since the node started, in seconds.",
-                   view->status.uptime_ms + view->age_ms);
+                   view->status.uptime_ms + view->status.age_ms);
     debug__seconds(w, "phalanx_clock_seconds", "The node's wall clock, in Unix time.",
-                   view->report.unix_ms + view->age_ms);
+                   view->report.unix_ms + view->status.age_ms);
     debug__seconds(w, "phalanx_status_age_seconds", "Age of these metric values, in seconds.",
-                   view->age_ms);
+                   view->status.age_ms);
     put_resources(w, &view->report.members[0].digest.resources);
     put_backup(w, &view->report);
     debug__gauge(w, "phalanx_certificates_invalid",
                  "1 while TLS files cannot be reloaded and the last valid ones are in use.",
                  view->report.has_invalid_certificates);
-    debug__gauge(w, "phalanx_ready", "1 while the node is ready to serve.", debug__is_ready(view));
+    debug__gauge(w, "phalanx_ready", "1 while the node is ready to serve.",
+                 health_passes(HEALTH_PROBE_READY, &view->status));
 }
 
 /* ---- Raft ------------------------------------------------------------------------------------ */

@@ -5,7 +5,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "debug/timeline.h"
-#include "node/node_report.h"
+#include "health/health.h"
 #include "os/log_tail.h"
 #include "os/process.h"
 #include "series/series.h"
@@ -18,21 +18,12 @@
 struct debug_view {
     struct node_status status; /* the published copy */
     struct node_report report; /* likewise; `unix_ms` 0: none yet */
-    uint64_t age_ms;           /* since it was published, at most this much */
-    uint64_t stall_ms;         /* see debug_server_config */
     struct process_use process;
     bool shows_keys; /* to this request */
     const char *region;
     const char *version;
     const char *commit;
 };
-
-/* The loop has published lately. */
-bool debug__is_sound(const struct debug_view *view);
-/* Sound, and the node says it is ready. */
-bool debug__is_ready(const struct debug_view *view);
-/* The same, or sound and still without a cluster. */
-bool debug__is_ready_or_new(const struct debug_view *view);
 
 /* The parts of /debug/status about the others. */
 void debug__put_findings(struct json *j, const struct node_findings *findings);

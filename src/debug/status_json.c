@@ -1,18 +1,6 @@
 /* /debug/status, /health and /ready. */
 #include "debug/pages.h"
 
-bool debug__is_sound(const struct debug_view *view) {
-    return view->stall_ms == 0 || view->age_ms <= view->stall_ms;
-}
-
-bool debug__is_ready(const struct debug_view *view) {
-    return debug__is_sound(view) && view->status.is_ready && !view->status.cannot_vote_yet;
-}
-
-bool debug__is_ready_or_new(const struct debug_view *view) {
-    return debug__is_ready(view) || (debug__is_sound(view) && view->status.is_new);
-}
-
 static uint64_t log_length(const struct node_status *s) {
     if (s->last_index == 0 || s->first_index > s->last_index)
         return 0;
@@ -23,30 +11,36 @@ static uint64_t log_length(const struct node_status *s) {
 
 static void put_waiting_for(struct json *j, const struct debug_view *view) {
     const struct node_status *s = &view->status;
+    const struct health health = health_judge(s, NULL);
+    const enum health_verdict listed[] = {HEALTH_LIVE,
+                                          health_is(&health, HEALTH_IN_SYNC) ? HEALTH_CAN_VOTE
+                                                                             : HEALTH_IN_SYNC,
+                                          HEALTH_HAS_SPACE};
     json_open(j, "waiting_for", '[');
-    if (!debug__is_sound(view))
-        json_text(j, NULL, "the loop");
-    if (s->waiting[0] != '\0')
-        json_text(j, NULL, s->waiting);
-    else if (s->leader_name[0] == '\0')
-        json_text(j, NULL, "a leader");
-    else if (!s->is_ready)
-        json_text(j, NULL, "the state to catch up");
-    else if (s->cannot_vote_yet)
-        json_text(j, NULL, "the right to vote");
-    if (s->disk_is_full)
-        json_text(j, NULL,
-                  node_status_is_over_quota(s) ? "space below the storage quota"
-                                               : "room on the disk");
+    for (size_t i = 0; i < sizeof listed / sizeof listed[0]; i++)
+        if (health.reasons[listed[i]].waiting_for)
+            json_text(j, NULL, health.reasons[listed[i]].waiting_for);
     json_close(j, ']');
     if (s->peer_problem[0] != '\0')
         json_text(j, "peer_problem", s->peer_problem);
 }
 
+static void put_verdicts(struct json *j, const struct debug_view *view) {
+    const struct health health = health_judge(&view->status, &view->report);
+    json_open(j, "verdicts", '{');
+    for (enum health_verdict verdict = 0; verdict < HEALTH_VERDICT_COUNT; verdict++) {
+        json_open(j, health_verdict_name(verdict), '{');
+        json_bool(j, "ok", health_is(&health, verdict));
+        json_text(j, "reason", health_is(&health, verdict) ? "" : health.reasons[verdict].text);
+        json_close(j, '}');
+    }
+    json_close(j, '}');
+}
+
 void debug__print_health(const struct debug_view *view, struct text_writer *w) {
     struct json j = {.w = w};
     json_open(&j, NULL, '{');
-    json_text(&j, "status", debug__is_sound(view) ? "ok" : "stalled");
+    json_text(&j, "status", health_passes(HEALTH_PROBE_LIVE, &view->status) ? "ok" : "stalled");
     json_text(&j, "node", view->status.name);
     json_text(&j, "state", debug__role_name(view->status.role));
     put_waiting_for(&j, view);
@@ -57,7 +51,7 @@ void debug__print_health(const struct debug_view *view, struct text_writer *w) {
 void debug__print_ready(const struct debug_view *view, struct text_writer *w) {
     struct json j = {.w = w};
     json_open(&j, NULL, '{');
-    json_bool(&j, "ready", debug__is_ready(view));
+    json_bool(&j, "ready", health_passes(HEALTH_PROBE_READY, &view->status));
     put_waiting_for(&j, view);
     json_close(&j, '}');
     text_put(w, "\n");
@@ -108,10 +102,10 @@ static void put_node(struct json *j, const struct debug_view *view) {
     json_text(j, "commit", view->commit);
     json_text(j, "address", view->report.address);
     json_text(j, "http_address", self->http_address);
-    json_u64(j, "uptime_ms", s->uptime_ms + view->age_ms);
-    json_u64(j, "status_age_ms", view->age_ms);
-    json_bool(j, "sound", debug__is_sound(view));
-    json_bool(j, "ready", debug__is_ready(view));
+    json_u64(j, "uptime_ms", s->uptime_ms + s->age_ms);
+    json_u64(j, "status_age_ms", s->age_ms);
+    json_bool(j, "sound", health_passes(HEALTH_PROBE_LIVE, &view->status));
+    json_bool(j, "ready", health_passes(HEALTH_PROBE_READY, &view->status));
     put_waiting_for(j, view);
     json_u64(j, "memory_bytes", view->process.memory_bytes);
     json_u64(j, "cpu_ms", view->process.cpu_ms);
@@ -221,6 +215,7 @@ void debug__print_status(const struct debug_view *view, struct text_writer *w) {
     put_familiar(&j, view);
     put_totals(&j, view);
     json_u64(&j, "as_of_ms", view->report.unix_ms);
+    put_verdicts(&j, view);
     debug__put_findings(&j, &view->report.findings);
     debug__put_cluster(&j, view);
     debug__put_placement(&j, &view->report);

@@ -1,1 +1,1 @@
-phalanx_room(findings ROOMS ground)
+phalanx_room(findings ROOMS health ground)

@@ -15,7 +15,7 @@ static bool is_away(const struct node_member *member) {
 void findings__no_leader(struct findings_look *look) {
     const struct node_status *status = look->view->status;
     const struct node_report *report = look->view->report;
-    if (status->leader != 0 || status->voter_count == 0)
+    if (health_is(look->health, HEALTH_HAS_LEADER) || status->voter_count == 0)
         return;
     if (report->voters_in_reach >= report->quorum)
         findings__find(look, NULL, 0,
@@ -52,13 +52,15 @@ void findings__no_failure_left(struct findings_look *look) {
                        count - 1);
 }
 
+/* Without a leader, each node judges this, and none of them may call itself the leader. */
 void findings__voter_away(struct findings_look *look) {
+    const struct node_status *status = look->view->status;
     const struct node_report *report = look->view->report;
     for (size_t i = 0; i < report->member_count; i++)
         if (is_away(&report->members[i]))
-            findings__find(look, &report->members[i], 0,
-                           "%s {is|was} unreachable from the leader, %s", report->members[i].name,
-                           look->view->status->name);
+            findings__find(look, &report->members[i], 0, "%s {is|was} unreachable from %s%s",
+                           report->members[i].name,
+                           status->role == NODE_LEADER ? "the leader, " : "", status->name);
 }
 
 void findings__one_region(struct findings_look *look) {

@@ -69,4 +69,7 @@ void findings_look(struct findings *findings, const struct findings_view *view,
  * as it is. */
 void findings_merge(struct node_findings *all, const struct node_finding *told, size_t count);
 
+/* What an operator should do first. The text is constant. */
+const char *findings_advice(const struct node_finding *finding);
+
 #endif

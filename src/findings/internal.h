@@ -3,6 +3,7 @@
 #define PHALANX_FINDINGS_INTERNAL_H
 
 #include "findings/findings.h"
+#include "health/health.h"
 
 /* Who judges. */
 enum findings_judge {
@@ -23,6 +24,7 @@ struct findings_rule {
     const char *section;
     const char *figure;
     void (*look)(struct findings_look *look); /* calls findings__find() */
+    const char *advice;                       /* the first step for an operator */
 };
 
 /* The worst first, of each severity. */
@@ -33,6 +35,7 @@ extern const size_t findings__rule_count;
 struct findings_look {
     struct findings *findings;
     const struct findings_view *view;
+    const struct health *health;
     const struct findings_rule *rule;
     bool is_effect; /* these three are at first as the rule has them */
     const char *section;

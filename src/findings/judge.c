@@ -113,6 +113,14 @@ static size_t rank_of(const struct node_finding *finding) {
     return rank;
 }
 
+const char *findings_advice(const struct node_finding *finding) {
+    static const struct node_finding quota = {.name = "PhalanxQuota"};
+    bool is_quota = strcmp(finding->figure, NODE_QUOTA_FIGURE) == 0; /* PhalanxDiskFull too */
+    size_t rank = rank_of(is_quota ? &quota : finding);
+    return rank < findings__rule_count ? findings__rules[rank].advice
+                                       : "see this alert in docs/monitoring.md";
+}
+
 static bool is_worse(const struct node_finding *a, const struct node_finding *b) {
     if (a->severity != b->severity)
         return a->severity > b->severity;
@@ -148,9 +156,13 @@ static struct node_finding finding_of(const struct findings_case *c, uint64_t no
 void findings_look(struct findings *f, const struct findings_view *view,
                    struct node_findings *ret_own) {
     CHECK(view->now_ms > 0);
+    const struct health health = health_judge(view->status, NULL);
     findings__count(f, view);
     for (size_t i = 0; i < findings__rule_count; i++) {
-        struct findings_look look = {.findings = f, .view = view, .rule = &findings__rules[i]};
+        struct findings_look look = {.findings = f,
+                                     .view = view,
+                                     .health = &health,
+                                     .rule = &findings__rules[i]};
         look.is_effect = look.rule->is_effect;
         look.section = look.rule->section;
         look.figure = look.rule->figure;

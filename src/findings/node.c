@@ -165,7 +165,8 @@ void findings__one_way(struct findings_look *look) {
 /* Without a leader, that is the finding. */
 void findings__not_ready(struct findings_look *look) {
     const struct node_status *status = look->view->status;
-    if (status->is_ready || (status->leader == 0 && status->voter_count > 0))
+    if (health_passes(HEALTH_PROBE_SERVING, status) ||
+        (!health_is(look->health, HEALTH_HAS_LEADER) && status->voter_count > 0))
         return;
     if (status->waiting[0] != '\0')
         findings__find(look, findings__self(look), 1, "%s {is|was} not ready: %s%s%s", status->name,

@@ -1,1 +1,1 @@
-phalanx_room(gateway ROOMS ground admission rpc PRIVATE llhttp nghttp2 wslay ssl crypto)
+phalanx_room(gateway ROOMS health ground admission rpc PRIVATE llhttp nghttp2 wslay ssl crypto)

@@ -1,5 +1,6 @@
 /* How this node is, as etcd's probes ask for it. What the published status cannot tell, a read
  * does. */
+#include "health/health.h"
 #include "base/text.h"
 #include "gateway/request.h"
 
@@ -13,6 +14,11 @@ static struct node_status status_of(const struct gateway__request *request) {
     struct node_status status;
     config->read_status(config->context, &status);
     return status;
+}
+
+static bool passes(const struct gateway__request *request, enum health_probe probe) {
+    const struct node_status status = status_of(request);
+    return health_passes(probe, &status);
 }
 
 /* ---- Reads ----------------------------------------------------------------------------------- */
@@ -40,13 +46,15 @@ static bool is_served(enum rpc_code code) {
     return code == RPC_OK || code == RPC_UNAUTHENTICATED || code == RPC_PERMISSION_DENIED;
 }
 
-/* False: the read is in flight. Otherwise `problem` is set if it has failed. */
-static bool try_read(struct gateway__request *request, bool is_serializable,
+/* False: the read is in flight. Otherwise `problem` is set if the read has failed, or if the
+ * probe does: the leader may have served the read for a node that could not. */
+static bool try_read(struct gateway__request *request, enum health_probe probe,
                      char problem[static PROBLEM_BYTES_MAX]) {
     struct gateway__call *call = &request->call;
     char detail[GATEWAY__DETAIL_BYTES_MAX];
+    bool is_serializable = probe == HEALTH_PROBE_ETCD_SERIALIZABLE_READ;
     /* Even a local read may wait for the cluster then, and a restart would not help. */
-    if (is_serializable && !call->has_started && !status_of(request).is_ready)
+    if (is_serializable && !call->has_started && !passes(request, HEALTH_PROBE_SERVING))
         return true;
     if (!call->has_started)
         start_read(request, is_serializable);
@@ -55,13 +63,11 @@ static bool try_read(struct gateway__request *request, bool is_serializable,
     if (!call->has_ended)
         return false;
     const struct node_status status = status_of(request);
-    if (!is_served(gateway__call_status(call, detail)))
-        snprintf(problem, PROBLEM_BYTES_MAX, "etcdserver: %s", detail);
-    else if (!is_serializable && status.is_catching_up) /* the leader has served it */
-        snprintf(problem, PROBLEM_BYTES_MAX, "etcdserver: the member is catching up");
-    else if (!is_serializable && !status.is_ready && *status.waiting) /* it accepts no writes */
-        snprintf(problem, PROBLEM_BYTES_MAX, "etcdserver: the member waits for %.200s",
-                 status.waiting);
+    const char *failure = is_served(gateway__call_status(call, detail))
+                              ? health_probe_failure(probe, &status)
+                              : detail;
+    if (failure)
+        snprintf(problem, PROBLEM_BYTES_MAX, "etcdserver: %s", failure);
     gateway__call_clear(call);
     return true;
 }
@@ -88,32 +94,33 @@ static void respond_health(struct gateway__request *request, const char *reason,
 }
 
 void gateway__serve_health(struct gateway__request *request) {
-    const struct node_status status = status_of(request);
     bool is_serializable = has_argument(request, "serializable", "true");
+    enum health_probe probe =
+        is_serializable ? HEALTH_PROBE_ETCD_SERIALIZABLE_READ : HEALTH_PROBE_ETCD_HEALTH;
     char problem[PROBLEM_BYTES_MAX] = "";
-    if (node_status_lacks_space(&status) && !has_argument(request, "exclude", "NOSPACE"))
+    if (!passes(request, HEALTH_PROBE_ETCD_SPACE) && !has_argument(request, "exclude", "NOSPACE"))
         respond_health(request, "ALARM NOSPACE", "");
-    else if (status.has_corrupt_alarm && !has_argument(request, "exclude", "CORRUPT"))
+    else if (!passes(request, HEALTH_PROBE_ETCD_CORRUPTION) &&
+             !has_argument(request, "exclude", "CORRUPT"))
         respond_health(request, "ALARM CORRUPT", "");
-    else if (!is_serializable && status.leader == 0)
+    else if (!is_serializable && !passes(request, HEALTH_PROBE_ETCD_LEADER))
         respond_health(request, "RAFT NO LEADER", "");
-    else if (try_read(request, is_serializable, problem))
+    else if (try_read(request, probe, problem))
         respond_health(request, problem[0] == '\0' ? "" : "RANGE ERROR:", problem);
 }
 
 /* ---- /livez and /readyz ---------------------------------------------------------------------- */
 
-enum kind { IS_SOUND, READS_HERE, READS_EVERYWHERE, IS_NO_LEARNER };
-
 static const struct check {
     const char *name;
-    enum kind kind;
+    enum health_probe probe;
     bool is_for_livez;
+    const char *failure; /* in etcd's words; NULL: the check reads, and reports why that failed */
 } checks[] = {
-    {"data_corruption", IS_SOUND, false},
-    {"serializable_read", READS_HERE, true},
-    {"linearizable_read", READS_EVERYWHERE, false},
-    {"non_learner", IS_NO_LEARNER, false},
+    {"data_corruption", HEALTH_PROBE_ETCD_CORRUPTION, false, "alarm activated: CORRUPT"},
+    {"serializable_read", HEALTH_PROBE_ETCD_SERIALIZABLE_READ, true, NULL},
+    {"linearizable_read", HEALTH_PROBE_ETCD_LINEARIZABLE_READ, false, NULL},
+    {"non_learner", HEALTH_PROBE_ETCD_NON_LEARNER, false, "not supported for learner"},
 };
 
 #define CHECK_COUNT (sizeof checks / sizeof checks[0])
@@ -153,22 +160,10 @@ static void note(struct gateway__request *request, const struct check *check, co
 /* False: it waits for a read. */
 static bool try_check(struct gateway__request *request, const struct check *check) {
     char problem[PROBLEM_BYTES_MAX] = "";
-    const struct node_status status = status_of(request);
-    switch (check->kind) {
-    case IS_SOUND:
-        note(request, check, status.has_corrupt_alarm ? "alarm activated: CORRUPT" : "");
-        break;
-    case IS_NO_LEARNER:
-        note(request, check,
-             status.role == NODE_LEARNER || status.is_promoting ? "not supported for learner" : "");
-        break;
-    case READS_HERE:
-    case READS_EVERYWHERE:
-        if (!try_read(request, check->kind == READS_HERE, problem))
-            return false;
-        note(request, check, problem);
-        break;
-    }
+    if (!check->failure && !try_read(request, check->probe, problem))
+        return false;
+    note(request, check,
+         check->failure && !passes(request, check->probe) ? check->failure : problem);
     return true;
 }
 

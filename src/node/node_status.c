@@ -24,7 +24,3 @@ bool node_status_is_over_quota(const struct node_status *status) {
     return status->disk_is_full && status->state_bytes_max > 0 &&
            status->state_used_bytes > status->state_bytes_max;
 }
-
-bool node_status_lacks_space(const struct node_status *status) {
-    return status->has_space_alarm || status->disk_is_full || status->is_cluster_full;
-}

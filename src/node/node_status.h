@@ -1,5 +1,6 @@
 /* A node's own status. The loop publishes a plain copy, at most once per step of the replica. The
- * gRPC and debug rooms read that copy without asking the loop. */
+ * gRPC and debug rooms read that copy without asking the loop. It holds only facts:
+ * health/health.h decides what follows from them. */
 #ifndef PHALANX_NODE_STATUS_H
 #define PHALANX_NODE_STATUS_H
 
@@ -69,7 +70,9 @@ struct node_status {
     bool is_ready;             /* a leader is known and the state has caught up */
     bool is_catching_up;       /* after its start, or after a long time without a leader */
     bool is_new;               /* its data is open, and it belongs to no cluster */
-    bool cannot_vote_yet;      /* it has just started, or is about to be promoted */
+    bool cannot_vote_yet;      /* as raft_is_silent(), of a follower */
+    bool awaits_promotion;     /* it is a learner that was added as a voter, or replaces one */
+    bool is_changing_voters;   /* as raft_is_changing_voters() */
     bool disk_is_full;         /* this node refuses puts: its disk or its quota is full */
     bool is_cluster_full;      /* puts fail, as the leader or a majority of other nodes is full */
     bool has_space_alarm;      /* clients raised the alarm NOSPACE, and none has lifted it */
@@ -99,8 +102,5 @@ struct node_status {
 
 /* Whether the quota, and not the disk, is why `disk_is_full` is set. */
 bool node_status_is_over_quota(const struct node_status *status);
-
-/* Whether etcd's API reports the alarm NOSPACE on this node. */
-bool node_status_lacks_space(const struct node_status *status);
 
 #endif

@@ -7,8 +7,10 @@
 static enum node_role role_of(const struct replica *r) {
     const struct raft_member *self =
         raft_configuration_find(raft_configuration(r->raft), r->config.identity.id);
+    bool is_learner =
+        self && (self->rights == RAFT_LEARNER || raft_is_promoting(r->raft, self->id));
     switch (raft_status(r->raft)->role) {
-    case RAFT_FOLLOWER: return self && self->rights == RAFT_LEARNER ? NODE_LEARNER : NODE_FOLLOWER;
+    case RAFT_FOLLOWER: return is_learner ? NODE_LEARNER : NODE_FOLLOWER;
     case RAFT_PRE_CANDIDATE:
     case RAFT_CANDIDATE: return NODE_CANDIDATE;
     case RAFT_LEADER: return NODE_LEADER;
@@ -33,6 +35,7 @@ static void fill_raft(struct replica *r, struct node_status *status) {
         raft_configuration_find(raft_configuration(r->raft), raft->leader);
     status->role = role_of(r);
     status->is_promoting = raft_is_promoting(r->raft, r->config.identity.id);
+    status->is_changing_voters = raft_is_changing_voters(r->raft);
     status->cannot_vote_yet = status->role == NODE_FOLLOWER && raft_is_silent(r->raft, r->now_ms);
     status->term = raft->term;
     status->is_transfer_term = raft->transfer_term == raft->term;
@@ -73,7 +76,8 @@ static void fill_state(struct replica *r, struct node_status *status) {
 /* What decides how requests are answered is published at once, all else a little later. */
 static bool is_urgent(const struct replica *r) {
     return r->published_ms == 0 || r->published_ready != r->status.is_ready ||
-           r->status.leader != replica_leader(r) || r->status.role != role_of(r);
+           r->status.leader != replica_leader(r) || r->status.role != role_of(r) ||
+           r->status.is_changing_voters != raft_is_changing_voters(r->raft);
 }
 
 void replica__publish(struct replica *r) {

@@ -2,14 +2,13 @@
 """`phalanx doctor`, and its bundle."""
 
 import json
-import re
 import tarfile
 
 from support import expect, main, test
 from support.backup import Archive, Clock
 from support.cluster import STEADY
 from support.s3 import SECRET, Bucket
-from support.story import ROOT, wait_until
+from support.story import wait_until
 
 CLUSTER_KEY, BACKUP_KEY = "5a" * 32, "c3" * 32
 
@@ -114,13 +113,6 @@ def a_bundle_has_no_secret_key_or_value(story):
     wait_until(lambda: "PERMISSION_DENIED" in server.http("/debug/status")[1], 60, "the refusal in the status")
     collect("authenticated.tar.gz")
     expect(server.http("/debug/settings")[0] == 404)
-
-
-@test
-def every_alert_has_advice(_story):
-    alerts = re.findall(r"alert: Phalanx(\w+)", (ROOT / "deploy/alerts.yaml").read_text())
-    advised = re.findall(r'\{"(\w+)",', (ROOT / "cmd/phalanx/doctor/advice.c").read_text())
-    expect(alerts and set(alerts) == set(advised), set(alerts) ^ set(advised))
 
 
 if __name__ == "__main__":

@@ -1,4 +1,5 @@
 /* health: whether each server can serve linearizable reads and writes. */
+#include "health/health.h"
 #include "os/clock.h"
 #include "phalanx/client/probe.h"
 #include "phalanx/commands.h"
@@ -7,17 +8,17 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-struct health {
+struct examination {
     const char *address;
     enum cli_exit end;
     uint64_t took_ms;
-    char problem[400];          /* empty if the server is healthy */
+    char problem[600];          /* empty if the server is healthy */
     struct node_finding backup; /* backup problem; the text is empty if none is known */
     struct node_finding tls;    /* TLS problem; the text is empty if none is known */
     struct node_archive archive;
 };
 
-static void print_healthy(const struct health *health) {
+static void print_healthy(const struct examination *health) {
     uint64_t at_ms = health->archive.verified_at_ms, now_ms = clock_unix_ms();
     char age[TEXT_DURATION_BYTES];
     printf("%s is healthy (%" PRIu64 " ms)", health->address, health->took_ms);
@@ -28,7 +29,7 @@ static void print_healthy(const struct health *health) {
     putchar('\n');
 }
 
-static void print(const struct cli_flags *flags, const struct health *health) {
+static void print(const struct cli_flags *flags, const struct examination *health) {
     bool is_healthy = health->end == CLI_EXIT_OK;
     if (flags->is_json) {
         struct json json = cli_json_begin();
@@ -72,11 +73,16 @@ static void attempt(void *context, struct rpc_client *client, uint64_t timeout_m
         rpc_client_kv(client, &get, timeout_ms, &response, ret_outcome);
     if (is_denied(ret_outcome))
         ret_outcome->code = RPC_OK;
+    struct cli_probe *probe = context;
+    probe->is_status_only = true; /* the member may have joined while the read waited */
+    if (ret_outcome->code == RPC_OK && probe->has_status)
+        cli_probe_attempt(probe, client, timeout_ms, ret_outcome);
+    probe->is_status_only = false;
 }
 
 static void ask_for_findings(void *context, struct rpc_client *client, uint64_t timeout_ms,
                              struct rpc_outcome *ret_outcome) {
-    struct health *health = context;
+    struct examination *health = context;
     struct node_report *report = calloc(1, sizeof *report);
     CHECK(report != NULL);
     rpc_client_report(client, timeout_ms, report, ret_outcome);
@@ -99,7 +105,7 @@ static void ask_for_findings(void *context, struct rpc_client *client, uint64_t 
 
 /* Findings only warn by default: a probe must not restart nodes over an object store outage. */
 static void examine_findings(struct cli_caller *caller, size_t index, bool is_strict,
-                             struct health *health) {
+                             struct examination *health) {
     struct rpc_outcome outcome;
     cli_caller_ask(caller, index, ask_for_findings, health, &outcome);
     if (!is_strict || health->end != CLI_EXIT_OK ||
@@ -120,9 +126,9 @@ static void examine_findings(struct cli_caller *caller, size_t index, bool is_st
 }
 
 /* `cluster_id` holds the first cluster ID that a server reported, or 0 if none has yet. */
-static struct health examine(struct cli_caller *caller, size_t index, bool is_strict,
-                             uint64_t *cluster_id) {
-    struct health health = {.address = cli_caller_address(caller, index)};
+static struct examination examine(struct cli_caller *caller, size_t index, bool is_strict,
+                                  uint64_t *cluster_id) {
+    struct examination health = {.address = cli_caller_address(caller, index)};
     struct cli_probe probe = {0};
     struct rpc_outcome outcome;
     uint64_t started_at_ms = clock_ms();
@@ -130,6 +136,7 @@ static struct health examine(struct cli_caller *caller, size_t index, bool is_st
     health.took_ms = clock_ms() - started_at_ms;
     if (*cluster_id == 0)
         *cluster_id = probe.status.cluster_id;
+    const char *failure = health_probe_failure(HEALTH_PROBE_CLI, &probe.status);
     if (outcome.code != RPC_OK) {
         health.end = cli_probe_exit(&outcome);
         snprintf(health.problem, sizeof health.problem, "%s: %s%s", rpc_code_name(outcome.code),
@@ -138,19 +145,9 @@ static struct health examine(struct cli_caller *caller, size_t index, bool is_st
         health.end = CLI_EXIT_ERROR;
         snprintf(health.problem, sizeof health.problem,
                  "the addresses belong to different clusters");
-    } else if (strstr(probe.status.waiting, NODE_SEALED_TEXT)) {
+    } else if (failure) {
         health.end = CLI_EXIT_ERROR;
-        snprintf(health.problem, sizeof health.problem, NODE_SEALED_TEXT);
-    } else if (probe.status.disk_is_full || probe.status.has_space_alarm) {
-        health.end = CLI_EXIT_ERROR;
-        snprintf(health.problem, sizeof health.problem, "NOSPACE: writes are refused%s",
-                 node_status_is_over_quota(&probe.status)
-                     ? ": the storage quota is exceeded; see `phalanx du`"
-                 : probe.status.disk_is_full ? ": the disk is full"
-                                             : "");
-    } else if (probe.status.has_corrupt_alarm) {
-        health.end = CLI_EXIT_ERROR;
-        snprintf(health.problem, sizeof health.problem, "the CORRUPT alarm is active");
+        snprintf(health.problem, sizeof health.problem, "%s", failure);
     }
     if (outcome.code == RPC_OK)
         examine_findings(caller, index, is_strict, &health);
@@ -162,7 +159,7 @@ static enum cli_exit examine_all(void *context, struct cli_caller *caller) {
     enum cli_exit end = CLI_EXIT_OK;
     uint64_t cluster_id = 0;
     for (size_t i = 0; i < cli_caller_count(caller); i++) {
-        struct health health = examine(caller, i, flags->is_strict, &cluster_id);
+        struct examination health = examine(caller, i, flags->is_strict, &cluster_id);
         print(flags, &health);
         if (end == CLI_EXIT_OK)
             end = health.end;

@@ -1,4 +1,6 @@
 /* What is wrong with a member's connections and state, and its alerts. */
+#include "findings/findings.h"
+#include "health/health.h"
 #include "phalanx/doctor/doctor.h"
 
 #include <inttypes.h>
@@ -86,7 +88,9 @@ static void check_link(struct doctor *d, const struct doctor_member *a,
 /* ---- Each member's state ------------------------------------------------------------------- */
 
 static bool has_quorum(const struct doctor_member *m) {
-    return m->report && *m->status.leader_name && m->report->voters_in_reach >= m->report->quorum;
+    const struct health health = health_judge(&m->status, NULL);
+    return m->report && health_is(&health, HEALTH_HAS_LEADER) &&
+           m->report->voters_in_reach >= m->report->quorum;
 }
 
 /* Reports a lost quorum from the view of the member with the most connections. */
@@ -109,16 +113,21 @@ static void check_quorum(struct doctor *d) {
                   is_lost ? "quorum" : "leader", best->report->voters_in_reach,
                   best->status.voter_count, best->report->quorum);
     failure_print(&p->action, "%s",
-                  is_lost ? "start or reconnect the other voters. If their data is lost, run "
-                            "`phalanx recover`"
+                  is_lost ? "start or reconnect the other voters. If their data is lost, stop the "
+                            "remaining servers (with Helm, set maintenance=true), and run `phalanx "
+                            "recover DIR -data-dir DIR` on the data directory of each"
                           : "wait for the election. If it does not end, check the timeouts");
 }
 
 static void check_state(struct doctor *d, const struct doctor_member *m) {
     const struct node_status *s = &m->status;
-    if (*s->waiting || (!*s->leader_name && !has_problem(d, "quorum", NULL))) {
+    const struct health health = health_judge(s, NULL);
+    enum health_verdict verdict =
+        health_is(&health, HEALTH_SERVES_READS) ? HEALTH_JOINED : HEALTH_SERVES_READS;
+    bool is_explained = !*s->waiting && has_problem(d, "quorum", NULL);
+    if (!health_is(&health, verdict) && !is_explained) {
         struct doctor_problem *p = doctor_add(d, DOCTOR_WARNING, "waiting", m->name);
-        failure_print(&p->text, "%s waits for %s", m->name, *s->waiting ? s->waiting : "a leader");
+        failure_print(&p->text, "%s is not ready: %s", m->name, health.reasons[verdict].text);
         failure_print(&p->action, "%s",
                       *s->peer_problem ? s->peer_problem
                                        : "check its connections, its timeouts and its log");
@@ -152,10 +161,8 @@ static void check_alerts(struct doctor *d, const struct node_findings *findings)
         struct doctor_problem *p =
             doctor_add(d, f->severity == NODE_CRITICAL ? DOCTOR_CRITICAL : DOCTOR_WARNING, f->name,
                        f->about);
-        bool is_quota = strcmp(f->figure, NODE_QUOTA_FIGURE) == 0; /* PhalanxDiskFull too */
-        const char *advice = doctor_advice(is_quota ? "PhalanxQuota" : f->name);
         failure_print(&p->text, "%s", f->text);
-        failure_print(&p->action, "%s", advice ? advice : "see this alert in docs/monitoring.md");
+        failure_print(&p->action, "%s", findings_advice(f));
     }
 }
 

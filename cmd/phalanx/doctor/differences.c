@@ -1,5 +1,6 @@
 /* Checks that compare the members: versions, settings, protections and clocks. */
 #include "base/text.h"
+#include "findings/findings.h"
 #include "phalanx/doctor/doctor.h"
 
 #include <inttypes.h>
@@ -220,7 +221,8 @@ static void compare_clocks(struct doctor *d) {
         failure_print(&p->text, "the clock of %s is %s %s that of %s", m->name,
                       text_print_duration(span, skew_ms),
                       m->clock_ahead_ms > 0 ? "ahead of" : "behind", median->name);
-        failure_print(&p->action, "%s", doctor_advice("PhalanxClocks"));
+        failure_print(&p->action, "%s",
+                      findings_advice(&(struct node_finding){.name = "PhalanxClocks"}));
     }
 }
 

@@ -70,9 +70,6 @@ void doctor_check_rotation(struct doctor *d);
 struct doctor_problem *doctor_add(struct doctor *d, enum doctor_severity severity,
                                   const char *check, const char *member);
 
-/* What to do about an alert; NULL: this release does not know it. */
-const char *doctor_advice(const char *alert);
-
 /* Write the pages and `result` to the file of -bundle. False: errno says why not. */
 MUST_USE bool doctor_write_bundle(const struct doctor *d, const char *result);
 

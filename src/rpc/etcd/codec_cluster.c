@@ -1,5 +1,6 @@
 /* Messages of the services Cluster and Maintenance. */
 #include "base/text.h"
+#include "health/health.h"
 #include "rpc/codec/codec_map.h"
 #include "rpc/etcd/codec.h"
 #include "rpc/transport/channel.h"
@@ -236,10 +237,10 @@ static void add_errors(etcdserverpb_StatusResponse *to, const struct node_status
         bool is_so;
         const char *text;
     } errors[] = {
-        {status->leader == 0, "etcdserver: no leader"},
+        {!health_passes(HEALTH_PROBE_ETCD_LEADER, status), "etcdserver: no leader"},
         {status->disk_is_full, "etcdserver: mvcc: database space exceeded"},
-        {node_status_lacks_space(status), "alarm:NOSPACE"},
-        {status->has_corrupt_alarm, "alarm:CORRUPT"},
+        {!health_passes(HEALTH_PROBE_ETCD_SPACE, status), "alarm:NOSPACE"},
+        {!health_passes(HEALTH_PROBE_ETCD_CORRUPTION, status), "alarm:CORRUPT"},
     };
     for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++)
         if (errors[i].is_so)

@@ -209,7 +209,7 @@ static int lead_node(void **state) {
     view.status = leading;
     fill_report(&view.report);
     view.process = (struct process_use){.memory_bytes = 44040192, .cpu_ms = 5230, .open_files = 41};
-    view.age_ms = 12;
+    view.status.age_ms = 12;
     view.region = "jnb";
     view.version = "1.2.3";
     view.commit = "abcdef0";
@@ -425,6 +425,7 @@ static void fits_its_page_with_the_largest_values(void **state) {
     struct node_status *s = &view.status; /* 0xff is no valid bool */
     s->is_ready = s->disk_is_full = s->is_etcd_learner = s->is_transfer_term = true;
     s->is_catching_up = s->is_new = s->cannot_vote_yet = s->is_cluster_full = true;
+    s->is_promoting = s->awaits_promotion = s->is_changing_voters = true;
     s->has_space_alarm = s->has_corrupt_alarm = true;
     s->lineage.is_sealed = s->lineage.is_unchecked = true;
     print(debug__print_status);
@@ -436,8 +437,8 @@ static void fits_its_page_with_the_largest_values(void **state) {
 
 static void is_healthy_and_ready_as_a_leader(void **state) {
     (void)state;
-    assert_true(debug__is_sound(&view));
-    assert_true(debug__is_ready(&view));
+    assert_true(health_passes(HEALTH_PROBE_LIVE, &view.status));
+    assert_true(health_passes(HEALTH_PROBE_READY, &view.status));
     assert_string_equal(print(debug__print_health),
                         "{\"status\":\"ok\",\"node\":\"node-0\",\"state\":\"LEADER\","
                         "\"waiting_for\":[]}\n");
@@ -446,11 +447,12 @@ static void is_healthy_and_ready_as_a_leader(void **state) {
 
 static void is_healthy_but_not_ready_without_a_leader(void **state) {
     (void)state;
+    view.status.leader = 0;
     view.status.leader_name[0] = '\0';
     view.status.role = NODE_FOLLOWER;
     view.status.is_ready = false;
-    assert_true(debug__is_sound(&view));
-    assert_false(debug__is_ready(&view));
+    assert_true(health_passes(HEALTH_PROBE_LIVE, &view.status));
+    assert_false(health_passes(HEALTH_PROBE_READY, &view.status));
     assert_string_equal(print(debug__print_health),
                         "{\"status\":\"ok\",\"node\":\"node-0\",\"state\":\"FOLLOWER\","
                         "\"waiting_for\":[\"a leader\"]}\n");
@@ -469,17 +471,14 @@ static void says_what_else_it_waits_for(void **state) {
 
 static void is_unsound_once_the_loop_stands_still(void **state) {
     (void)state;
-    view.stall_ms = 1000;
-    view.age_ms = 1000;
-    assert_true(debug__is_sound(&view));
-    view.age_ms = 1001;
-    assert_false(debug__is_sound(&view));
-    assert_false(debug__is_ready(&view));
+    view.status.age_ms = HEALTH_STALL_MS;
+    assert_true(health_passes(HEALTH_PROBE_LIVE, &view.status));
+    view.status.age_ms = HEALTH_STALL_MS + 1;
+    assert_false(health_passes(HEALTH_PROBE_LIVE, &view.status));
+    assert_false(health_passes(HEALTH_PROBE_READY, &view.status));
     assert_string_equal(print(debug__print_health),
                         "{\"status\":\"stalled\",\"node\":\"node-0\",\"state\":\"LEADER\","
                         "\"waiting_for\":[\"the loop\"]}\n");
-    view.stall_ms = 0; /* not watched */
-    assert_true(debug__is_sound(&view));
 }
 
 /* ---- Metrics ------------------------------------------------------------------------------- */

@@ -1,0 +1,1 @@
+phalanx_room(health ROOMS raft ground)

@@ -1,0 +1,39 @@
+/* Facts that follow from the membership and the peers' digests. */
+#include "health/health.h"
+#include "raft/tolerance.h"
+
+#include <string.h>
+
+/* A peer is unreachable when it was silent for an election timeout, and at least this long. Nodes
+ * send something once a second. */
+#define REACH_MS_MIN 2500
+
+/* A node that was waiting waits for the commit, and a learner that was ready stays ready. A learner
+ * with the name of another member is about to replace that member. */
+bool health_awaits_promotion(const struct node_status *status,
+                             const struct raft_configuration *members, bool is_to_vote,
+                             bool was_awaiting) {
+    for (size_t i = 0; status->role == NODE_LEARNER && i < members->count; i++)
+        if (members->members[i].id != status->identity &&
+            strcmp(members->members[i].name, status->name) == 0)
+            return true;
+    return is_to_vote || (was_awaiting && status->is_promoting);
+}
+
+bool health_is_reachable(const struct node_member *peer, uint64_t election_timeout_ms) {
+    return peer->is_connected &&
+           (peer->silent_ms <= election_timeout_ms || peer->silent_ms <= REACH_MS_MIN);
+}
+
+static bool has_space(const void *report, raft_id id) {
+    const struct node_member *member = node_member_find(report, id);
+    return !member || member->is_self || !member->is_connected || !member->digest.disk_is_full;
+}
+
+struct health_space health_cluster_space(const struct node_report *report,
+                                         const struct raft_configuration *members, raft_id leader) {
+    struct tolerance voters = tolerance_of(members, has_space, report);
+    bool has_quorum = voters.in_reach >= voters.quorum;
+    return (struct health_space){.has_quorum = has_quorum,
+                                 .is_cluster_full = !has_quorum || !has_space(report, leader)};
+}
