@@ -97,6 +97,7 @@ static void init(struct raft *r, const struct raft_config *config) {
         .role = RAFT_FOLLOWER,
         .term = config->hard.term,
         .last_index = config->last_index,
+        .last_term = raft__log_last_term(&r->log),
         .durable_index = config->last_index,
         .commit_index = commit_index,
         .is_member = raft_configuration_find(&config->configuration, config->self) != NULL,
@@ -185,6 +186,7 @@ enum status raft_step(struct raft *r, const struct raft_event *event) {
     r->accepted = (struct raft_accepted){.own = r->own};
     enum status status = step(r, event);
     r->status.last_index = r->log.last_index;
+    r->status.last_term = raft__log_last_term(&r->log);
     raft_check(r);
     return status;
 }

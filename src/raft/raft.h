@@ -386,6 +386,7 @@ struct raft_status {
     raft_term term;
     raft_id leader; /* 0: none known */
     raft_index last_index;
+    raft_term last_term;
     raft_index durable_index; /* of the local log */
     raft_index commit_index;
     bool is_leader_ready; /* leads, and has committed an entry of its term */
