@@ -44,7 +44,8 @@ struct etcd__options {
     const char *path;              /* the configuration file, or NULL; borrowed */
     char written_data_dir[SETTINGS_PATH_BYTES_MAX]; /* the file's data-dir as written */
 
-    struct settings_source native;      /* the arguments after "--", and the environment */
+    struct settings_source native; /* the arguments after "--", and the environment */
+    char *native_arguments[256];
     char *derived[SETTING_COUNT];       /* NULL: taken from the environment */
     const char *origins[SETTING_COUNT]; /* the etcd flag that set each */
     char bootstrap_problem[SETTINGS_ERROR_BYTES_MAX];

@@ -152,23 +152,43 @@ static void replace_by_file(struct etcd__options *o) {
     etcd__read_file(o);
 }
 
+/* The server's messages advise these flags, so they work without "--" too. */
+static bool is_one_time_flag(const char *name) {
+    return strcmp(name, "rejoin") == 0 || strcmp(name, "adopt") == 0 ||
+           strcmp(name, "reset-bootstrap") == 0;
+}
+
+static void pass_on(struct etcd__options *o, char *const *arguments, int count) {
+    size_t capacity = sizeof o->native_arguments / sizeof *o->native_arguments;
+    for (int i = 0; i < count; i++)
+        if ((size_t)o->native.argc + 1 < capacity)
+            o->native_arguments[o->native.argc++] = arguments[i];
+        else
+            snprintf(o->error, sizeof o->error, "too many arguments after --");
+}
+
 enum settings_request etcd__collect(struct etcd__options *o, const struct settings_source *source,
                                     char *const *environment) {
     for (; *environment; environment++)
         read_variable(o, *environment);
+    o->native = *source;
+    o->native.argv = o->native_arguments;
+    o->native.argc = 1;
     int at = 1;
     while (at < source->argc && strcmp(source->argv[at], "--") != 0) {
         char name[ETCD__NAME_BYTES_MAX];
+        int first = at;
         const char *value = read_argument(o, source, &at, name);
         if (strcmp(name, "help") == 0 || strcmp(name, "h") == 0)
             return SETTINGS_HELP_ETCD;
         if (strcmp(name, "version") == 0)
             return SETTINGS_VERSION;
-        take_argument(o, name, value);
+        if (is_one_time_flag(name))
+            pass_on(o, source->argv + first, at - first);
+        else
+            take_argument(o, name, value);
     }
-    o->native = *source;
-    o->native.argc -= at;
-    o->native.argv += at;
+    pass_on(o, source->argv + at + 1, source->argc - at - 1);
     o->path = etcd__text(o, "config-file", NULL);
     if (o->path)
         replace_by_file(o);
