@@ -71,6 +71,8 @@ bool members__roster_attach(struct members *m, struct replica_change *change,
 /* list.c */
 /* The list borrows its URLs from the roster. */
 void members__list(struct members *m, struct rpc_members *ret_members);
+/* The name under which the member last connected. The configuration keeps its first name. */
+const char *members__name(const struct members *m, const struct raft_member *member);
 /* The name of a member that rules out adding this node, because one of the two has a long name and
  * the other may not read it (base/name.h). NULL: there is none. */
 const char *members__name_conflict(struct members *m, raft_id id, const char *name);
