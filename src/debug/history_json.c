@@ -82,26 +82,29 @@ static void read_column(const struct history_printer *p, uint64_t identity, size
     }
 }
 
-/* Figures of one group follow each other in their table. */
-static void turn_group(const struct history_printer *p, const char *before, const char *next) {
-    if (before == next || (before && next && strcmp(before, next) == 0))
-        return;
-    if (before)
-        json_close(p->j, '}');
-    if (next)
-        json_open(p->j, next, '{');
+static bool is_same_group(const struct series_figure *a, const struct series_figure *b) {
+    return a == b || (a->group && b->group && strcmp(a->group, b->group) == 0);
 }
 
+/* New rows go to the end of their table, so the rows of a group need not be adjacent. */
 static void put_figures(const struct history_printer *p, const struct series_figure *table,
                         uint64_t identity) {
-    const char *group = NULL;
-    for (size_t i = 0; table[i].key; i++) {
-        turn_group(p, group, table[i].group);
-        group = table[i].group;
-        read_column(p, identity, i);
-        put_column(p, table[i].key, table[i].kind);
+    bool is_done[SERIES_FIGURES_MAX] = {false};
+    for (size_t first = 0; table[first].key; first++) {
+        if (is_done[first])
+            continue;
+        if (table[first].group)
+            json_open(p->j, table[first].group, '{');
+        for (size_t i = first; table[i].key; i++) {
+            if (!is_same_group(&table[first], &table[i]))
+                continue;
+            is_done[i] = true;
+            read_column(p, identity, i);
+            put_column(p, table[i].key, table[i].kind);
+        }
+        if (table[first].group)
+            json_close(p->j, '}');
     }
-    turn_group(p, group, NULL);
 }
 
 /* ---- Round trips --------------------------------------------------------------------------- */

@@ -28,16 +28,10 @@ void debug__put_peer_names(struct json *j, const struct node_report *report) {
 void debug__put_cluster(struct json *j, const struct debug_view *view) {
     const struct node_status *s = &view->status;
     const struct node_report *report = &view->report;
-    json_open(j, "cluster", '{');
+    debug__open_group(j, view, "cluster");
     json_text(j, "label", report->label);
     json_hex(j, "id", s->cluster_id);
     json_u64(j, "members", (uint64_t)s->voter_count + s->learner_count);
-    json_u64(j, "voters", s->voter_count);
-    json_u64(j, "learners", s->learner_count);
-    json_u64(j, "quorum", report->quorum);
-    json_u64(j, "voters_in_reach", report->voters_in_reach);
-    json_u64(j, "failures_left", report->failures_left);
-    json_bool(j, "joint", report->is_joint);
     json_close(j, '}');
 }
 

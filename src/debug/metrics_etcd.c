@@ -1,5 +1,5 @@
 /* What /metrics says under etcd's names too, so that etcd's dashboards and alerts work. Only what
- * means the same here; docs/metrics.md lists it. */
+ * means the same here; docs/metrics.md lists it. The plain numbers are in series/metrics.c. */
 #include "debug/metric.h"
 #include "debug/pages.h"
 
@@ -14,24 +14,12 @@ uint64_t debug__pending(const struct node_status *s) {
 
 static void put_server(struct text_writer *w, const struct debug_view *view) {
     const struct node_status *s = &view->status;
-    debug__gauge(w, "etcd_server_has_leader", "1 if a leader is known.", s->leader_name[0] != '\0');
+    debug__gauge(w, "etcd_server_has_leader", "1 if a leader is known.",
+                 health_passes(HEALTH_PROBE_ETCD_LEADER, s));
     debug__gauge(w, "etcd_server_is_leader", "1 if this node is the leader.",
                  s->role == NODE_LEADER);
-    debug__gauge(w, "etcd_server_is_learner", "1 if this node is a learner.", s->is_etcd_learner);
-    debug__counter(w, "etcd_server_leader_changes_seen_total",
-                   "Leader changes that this node has seen.", view->report.leader_changes_total);
-    debug__counter(w, "etcd_server_proposals_failed_total",
-                   "Writes that this node rejected, or whose outcome is unknown.",
-                   s->proposals_failed_total);
     debug__gauge(w, "etcd_server_proposals_pending", "Uncommitted log entries on the leader.",
                  debug__pending(s));
-    /* Indexes of the log, as etcd has it: these go on where they were after a restart. */
-    debug__counter(w, "etcd_server_proposals_committed_total",
-                   "Index of the last entry known to be committed.", s->commit_index);
-    debug__counter(w, "etcd_server_proposals_applied_total",
-                   "Index of the last entry applied to the state.", s->applied_index);
-    debug__gauge(w, "etcd_server_quota_backend_bytes",
-                 "Storage quota in bytes; puts are refused above it.", s->state_bytes_max);
 }
 
 static void put_identity(struct text_writer *w, const struct debug_view *view) {
@@ -67,45 +55,9 @@ static void put_disk(struct text_writer *w, const struct debug_view *view) {
                      "Write and fsync latency of the state, in seconds.", &view->report.flushes);
 }
 
-static uint64_t count_of(int64_t revision) {
-    return revision > 0 ? (uint64_t)revision : 0;
-}
-
-/* Promtool finds fault with a gauge whose name ends like a counter's, as etcd's do. */
-static void put_number(struct text_writer *w, const char *name, const char *help, uint64_t value) {
-    debug__head(w, name, "untyped", help);
-    debug__sample(w, name, NULL, NULL, value);
-}
-
-static void put_store(struct text_writer *w, const struct node_status *s) {
-    debug__gauge(w, "etcd_mvcc_db_total_size_in_bytes",
-                 "Size of the state file in bytes, without the space reserved for a full disk.",
-                 s->state_bytes);
-    debug__gauge(w, "etcd_mvcc_db_total_size_in_use_in_bytes",
-                 "Size of the state file in bytes, without free pages.", s->state_used_bytes);
-    put_number(w, "etcd_debugging_mvcc_keys_total", "Number of keys in the store.", s->key_count);
-    debug__gauge(w, "etcd_debugging_mvcc_current_revision", "Current revision of the store.",
-                 count_of(s->revision));
-    debug__gauge(w, "etcd_debugging_mvcc_compact_revision",
-                 "Revision of the last compaction; older revisions cannot be read.",
-                 count_of(s->compact_revision));
-    put_number(w, "etcd_debugging_mvcc_watch_stream_total", "Open watch streams.",
-               s->watches.streams);
-    put_number(w, "etcd_debugging_mvcc_watcher_total", "Watchers on the open watch streams.",
-               s->watches.watchers);
-    put_number(w, "etcd_debugging_mvcc_slow_watcher_total",
-               "Slow watchers, which have undelivered events.", s->watches.behind);
-    debug__counter(w, "etcd_debugging_mvcc_events_total", "Events sent to watchers.",
-                   s->watches.events_total);
-}
-
 static void put_operations(struct text_writer *w, const struct node_status *s) {
-    debug__counter(w, "etcd_mvcc_put_total", "Puts applied on this node.", s->puts_total);
-    debug__counter(w, "etcd_mvcc_delete_total", "Deletes applied on this node.", s->deletes_total);
     debug__counter(w, "etcd_mvcc_range_total", "Reads of keys on this node.",
                    s->key_reads_total + s->applied_ranges_total);
-    debug__counter(w, "etcd_mvcc_txn_total", "Writes with several operations applied on this node.",
-                   s->txns_total);
 }
 
 /* ---- The network ----------------------------------------------------------------------------- */
@@ -269,7 +221,6 @@ void debug__put_etcd_metrics(struct text_writer *w, const struct debug_view *vie
     put_cluster_version(w, view->report.etcd_version);
     put_descriptors(w, &view->process);
     put_disk(w, view);
-    put_store(w, &view->status);
     put_operations(w, &view->status);
     put_trips(w, &view->report);
     put_active_peers(w, view);

@@ -2,6 +2,32 @@
 #include "debug/metric.h"
 #include "debug/pages.h"
 
+static bool is_total(const char *name) {
+    return strcmp(strrchr(name, '_'), "_total") == 0;
+}
+
+/* Promtool refuses a gauge whose name ends like a counter's, as some of etcd's do. */
+static void put_row(struct text_writer *w, const struct series_figure *row, const char *name,
+                    uint64_t value) {
+    const char *other_type = is_total(name) ? "untyped" : "gauge";
+    debug__head(w, name, is_total(row->metric) ? "counter" : other_type, row->help);
+    debug__labelled(w, name, NULL, 0);
+    (row->kind == SERIES_THOUSANDTHS ? text_put_thousandths
+                                     : text_put_u64)(w, value == NODE_UNKNOWN ? 0 : value);
+    text_put(w, "\n");
+}
+
+static void put_rows(struct text_writer *w, const struct debug_view *view) {
+    const struct series_figure *row;
+    for (size_t i = 0; (row = series_metric_at(i)) != NULL; i++) {
+        uint64_t value = series_metric_read(row, &view->status, &view->report);
+        if (row->metric)
+            put_row(w, row, row->metric, value);
+        if (row->etcd)
+            put_row(w, row, row->etcd, value);
+    }
+}
+
 static void put_build(struct text_writer *w, const struct debug_view *view) {
     const struct debug_label labels[] = {{"version", view->version}, {"commit", view->commit}};
     debug__head(w, "phalanx_build_info", "gauge",
@@ -41,60 +67,20 @@ static void put_use(struct text_writer *w, const struct process_use *use) {
                    use->start_unix_ms);
 }
 
-static uint64_t known(uint64_t value) {
-    return value == NODE_UNKNOWN ? 0 : value;
-}
-
 static void put_backup(struct text_writer *w, const struct node_report *report) {
-    const struct node_archive *archive = &report->members[0].digest.archive;
-    debug__gauge(w, "phalanx_backup_enabled", "1 if BACKUP_URL is set.", archive->is_enabled);
     debug__gauge(w, "phalanx_backup_failing", "1 while this node's backup has an error.",
                  report->backup.problem[0] != '\0');
-    debug__seconds(w, "phalanx_backup_lag_seconds",
-                   "Age of the oldest applied entry that is not in the backup.", archive->lag_ms);
-    debug__seconds(w, "phalanx_backup_verified_timestamp_seconds",
-                   "When the cluster last verified its backup, since 1970; 0: not yet.",
-                   archive->verified_at_ms);
-    debug__counter(w, "phalanx_backup_failures_total", "Backup tasks that failed after retries.",
-                   report->backup.failures_total);
-    debug__counter(w, "phalanx_backup_gaps_total",
-                   "Times that entries left the log before they were uploaded.",
-                   report->backup.gaps_total);
-}
-
-static void put_resources(struct text_writer *w, const struct node_resources *resources) {
-    debug__gauge(w, "phalanx_certificates_end_timestamp_seconds",
-                 "Earliest expiry of this node's certificates, in Unix time; 0 without TLS.",
-                 known(resources->certificates_end_s));
-    debug__gauge(w, "phalanx_disk_free_bytes",
-                 "Free space on the data directory's file system, in bytes.",
-                 known(resources->disk_free_bytes));
-    debug__gauge(w, "phalanx_disk_size_bytes",
-                 "Size of the data directory's file system, in bytes.",
-                 known(resources->disk_total_bytes));
 }
 
 static void put_process(struct text_writer *w, const struct debug_view *view) {
     put_build(w, view);
     put_node(w, view);
     put_use(w, &view->process);
-    put_seconds_total(
-        w, "phalanx_replica_busy_seconds_total",
-        "Time spent in Raft and the state machine, which run on one thread at a time.",
-        view->report.replica_busy_ms);
-    put_seconds_total(w, "phalanx_replica_cpu_seconds_total",
-                      "CPU time of Raft and the state machine.", view->report.replica_cpu_ms);
     debug__seconds(w, "phalanx_uptime_seconds", "Time since the node started, in seconds.",
                    view->status.uptime_ms + view->status.age_ms);
     debug__seconds(w, "phalanx_clock_seconds", "The node's wall clock, in Unix time.",
                    view->report.unix_ms + view->status.age_ms);
-    debug__seconds(w, "phalanx_status_age_seconds", "Age of these metric values, in seconds.",
-                   view->status.age_ms);
-    put_resources(w, &view->report.members[0].digest.resources);
     put_backup(w, &view->report);
-    debug__gauge(w, "phalanx_certificates_invalid",
-                 "1 while TLS files cannot be reloaded and the last valid ones are in use.",
-                 view->report.has_invalid_certificates);
     debug__gauge(w, "phalanx_ready", "1 while the node is ready to serve.",
                  health_passes(HEALTH_PROBE_READY, &view->status));
 }
@@ -103,14 +89,9 @@ static void put_process(struct text_writer *w, const struct debug_view *view) {
 
 static void put_proposals(struct text_writer *w, const struct debug_view *view) {
     const struct node_status *s = &view->status;
-    debug__counter(w, "phalanx_raft_proposals_total", "Writes proposed on this node.",
-                   s->proposals_total);
     debug__counter(w, "phalanx_raft_proposals_committed_total",
                    "Entries committed while this node was the leader.",
                    durations_count(&view->report.commits));
-    debug__counter(w, "phalanx_raft_proposals_failed_total",
-                   "Writes that this node rejected, or whose outcome is unknown.",
-                   s->proposals_failed_total);
     debug__gauge(w, "phalanx_raft_proposals_pending", "Uncommitted log entries on the leader.",
                  debug__pending(s));
 }
@@ -225,23 +206,12 @@ static void put_distance(struct text_writer *w, const struct node_reads *reads) 
 
 static void put_cluster(struct text_writer *w, const struct debug_view *view) {
     const struct node_report *report = &view->report;
-    debug__gauge(w, "phalanx_raft_voters", "Number of voting members.", view->status.voter_count);
-    debug__gauge(w, "phalanx_raft_learners", "Number of learners (non-voting members).",
-                 view->status.learner_count);
-    debug__gauge(w, "phalanx_raft_voters_in_reach", "Reachable voters, including this node.",
-                 report->voters_in_reach);
-    debug__gauge(w, "phalanx_raft_failures_left",
-                 "Further voter failures that the quorum tolerates.", report->failures_left);
     const char *region = NULL;
     debug__gauge(w, "phalanx_raft_region_holds_quorum",
                  "1 if the loss of one region would cost the quorum.",
                  node_report_critical_region(report, &region) > 0);
-    debug__counter(w, "phalanx_raft_leader_changes_total",
-                   "Leader changes that this node has seen.", report->leader_changes_total);
     debug__counter(w, "phalanx_raft_failovers_total", "Leader changes that were no transfer.",
                    report->leader_changes_total - report->planned_leader_changes_total);
-    debug__counter(w, "phalanx_raft_step_downs_total",
-                   "Times that this node stepped down as leader.", report->step_downs_total);
     put_placement(w, view);
     put_distance(w, &report->reads);
     put_matches(w, view);
@@ -259,94 +229,23 @@ static void put_cluster(struct text_writer *w, const struct debug_view *view) {
 }
 
 static void put_raft(struct text_writer *w, const struct node_status *s) {
-    debug__gauge(w, "phalanx_raft_term", "Current Raft term.", s->term);
     debug__gauge(w, "phalanx_raft_is_leader", "1 if this node is the leader.",
                  s->role == NODE_LEADER);
     debug__gauge(w, "phalanx_raft_has_leader", "1 if a leader is known.",
-                 s->leader_name[0] != '\0');
-    debug__gauge(w, "phalanx_raft_first_index",
-                 "Index of the first entry retained in the Raft log.", s->first_index);
-    debug__gauge(w, "phalanx_raft_last_index", "Index of the last entry in the Raft log.",
-                 s->last_index);
-    debug__gauge(w, "phalanx_raft_commit_index", "Index of the last entry known to be committed.",
-                 s->commit_index);
-    debug__gauge(w, "phalanx_raft_applied_index", "Index of the last entry applied to the state.",
-                 s->applied_index);
-    debug__counter(w, "phalanx_raft_elections_total", "Elections this node has started.",
-                   s->elections_total);
-    debug__counter(w, "phalanx_raft_messages_sent_total", "Raft messages sent.",
-                   s->messages_sent_total);
-    debug__counter(w, "phalanx_raft_messages_refused_total",
-                   "Raft messages that were misaddressed, malformed, or sent before the handshake.",
-                   s->refused_messages_total);
-    debug__counter(w, "phalanx_nodes_refused_total",
-                   "Nodes rejected because the peer table is full.", s->refused_nodes_total);
-    debug__counter(w, "phalanx_snapshots_sent_total", "Snapshot transfers started to peers.",
-                   s->snapshots_sent_total);
-    debug__counter(w, "phalanx_snapshots_installed_total",
-                   "Snapshots received from peers and installed.", s->snapshots_installed_total);
-    debug__counter(w, "phalanx_reads_total", "Reads that this node served.", s->reads_total);
-    debug__counter(w, "phalanx_reads_local_total",
-                   "Linearizable reads served locally, without contacting the leader.",
-                   s->reads_local_total);
-    debug__gauge(w, "phalanx_log_size_bytes", "Size of the Raft log, in bytes.", s->log_file_bytes);
+                 health_passes(HEALTH_PROBE_ETCD_LEADER, s));
 }
 
 static void put_store(struct text_writer *w, const struct node_status *s) {
-    /* A revision is a count and starts at 0. */
-    uint64_t revision = s->revision > 0 ? (uint64_t)s->revision : 0;
-    debug__gauge(w, "phalanx_store_revision", "Current revision of the store.", revision);
-    debug__gauge(w, "phalanx_store_compact_revision",
-                 "Revision of the last compaction; 0 before the first.",
-                 s->compact_revision > 0 ? (uint64_t)s->compact_revision : 0);
-    debug__gauge(w, "phalanx_store_versions", "Retained versions of keys, including tombstones.",
-                 s->version_count);
-    debug__gauge(w, "phalanx_store_leases", "Number of active leases.", s->lease_count);
-    debug__gauge(w, "phalanx_store_keys", "Number of keys in the store.", s->key_count);
-    debug__gauge(w, "phalanx_store_key_value_bytes",
-                 "Size of keys and values in bytes, without overhead.", s->key_value_bytes);
-    debug__gauge(w, "phalanx_store_size_bytes", "Size of the state file, in bytes.",
-                 s->state_file_bytes);
-    debug__gauge(w, "phalanx_store_flushed_index",
-                 "Index of the last entry included in the state on disk.", s->flushed_index);
-    debug__gauge(w, "phalanx_store_sessions", "Client sessions kept to deduplicate retries.",
-                 s->session_count);
-    debug__gauge(w, "phalanx_store_damaged_records",
-                 "Corrupt records detected on disk, accumulated across restarts.",
-                 s->damaged_records);
     debug__gauge(w, "phalanx_sessions_max", "Limit on client sessions.", SESSIONS_MAX);
-    debug__counter(w, "phalanx_early_compactions_total",
-                   "Compactions that shortened the history retention for lack of space.",
-                   s->early_compactions_total);
-    debug__counter(w, "phalanx_sessions_retired_total",
-                   "Client sessions evicted early because the limit was reached.",
-                   s->sessions_retired_total);
     debug__gauge(w, "phalanx_backup_has_older_cluster",
                  "1 if this cluster started empty beside the backup of an older one.",
                  s->lineage.replaced_id != 0);
-    debug__gauge(w, "phalanx_backup_sealed", "1 if an automatic restore has replaced this cluster.",
-                 s->lineage.is_sealed);
     debug__gauge(w, "phalanx_backup_shared",
                  "1 while another cluster writes to the backup under the same label.",
                  s->lineage.rival_id != 0);
     debug__gauge(w, "phalanx_backup_restore_at_risk",
                  "1 if a seal could not be checked, or a restore would not choose this cluster.",
                  s->lineage.is_unchecked || s->lineage.candidate_id != 0);
-    debug__gauge(w, "phalanx_restore_voters_expected",
-                 "Voters that a restored cluster is to have; 0 once it has them.",
-                 s->lineage.voters_expected);
-    debug__gauge(w, "phalanx_store_disk_full",
-                 "1 while puts are refused because the disk or the storage quota is full.",
-                 s->disk_is_full);
-}
-
-static void put_watches(struct text_writer *w, const struct node_watches *watches) {
-    debug__gauge(w, "phalanx_watch_streams", "Open watch streams on this node.", watches->streams);
-    debug__gauge(w, "phalanx_watchers", "Watchers on the open watch streams.", watches->watchers);
-    debug__gauge(w, "phalanx_watchers_behind", "Slow watchers, which have undelivered events.",
-                 watches->behind);
-    debug__counter(w, "phalanx_watch_events_total", "Events sent to watchers.",
-                   watches->events_total);
 }
 
 /* ---- Gossip ---------------------------------------------------------------------------------- */
@@ -365,10 +264,6 @@ static void put_gossip(struct text_writer *w, const struct node_report *report) 
     debug__sample(w, name, "state", "suspect", count_in(report, NODE_SUSPECT));
     debug__sample(w, name, "state", "dead", count_in(report, NODE_DEAD));
     debug__sample(w, name, "state", "left", count_in(report, NODE_LEFT));
-    debug__counter(w, "phalanx_gossip_probe_failures_total",
-                   "Gossip probes that were not acknowledged.", report->probe_failures_total);
-    debug__gauge(w, "phalanx_gossip_health", "Lifeguard local health score, from 0 (healthy) to 8.",
-                 report->gossip_health);
 }
 
 /* ---- gRPC ------------------------------------------------------------------------------------ */
@@ -413,36 +308,9 @@ static void put_admission(struct text_writer *w, const struct node_admission_cla
 }
 
 static void put_protection(struct text_writer *w, const struct node_report *report) {
-    debug__counter(w, "phalanx_tls_handshake_failures_total",
-                   "TLS handshakes that failed, incoming and outgoing.",
-                   report->tls_refusals_total);
-    debug__gauge(w, "phalanx_key_none_listed",
-                 "1 while CLUSTER_KEY or GOSSIP_KEY lists none, and so is not required.",
-                 report->is_open_by_none);
-    debug__gauge(w, "phalanx_keys_listed",
-                 "Keys in CLUSTER_KEY or GOSSIP_KEY; more than 1 during a rotation.",
-                 report->keys.count);
-    debug__gauge(w, "phalanx_client_certificates_end_timestamp_seconds",
-                 "Earliest expiry of a certificate that clients use; 0 without any.",
-                 report->client_certificates_end_s);
     debug__gauge(w, "phalanx_protection_dropped",
                  "1 while a protection that was on at an earlier start is off.",
                  report->dropped_protections[0] != '\0');
-    debug__counter(w, "phalanx_audit_lines_lost_total",
-                   "Audit lines that were dropped: over a client's limit, or not writable.",
-                   report->audit_lost_total);
-}
-
-static void put_connections(struct text_writer *w, const struct node_connections *connections) {
-    debug__gauge(w, "phalanx_connections_open", "Open connections of clients and peers.",
-                 connections->open);
-    debug__gauge(w, "phalanx_connections_limit", "Most connections that this node accepts.",
-                 connections->limit);
-    debug__counter(w, "phalanx_connections_closed_total",
-                   "Idle connections closed to admit new ones.", connections->closed_total);
-    debug__counter(w, "phalanx_connections_refused_total",
-                   "Connections refused at the limit, because none was idle.",
-                   connections->refused_total);
 }
 
 static void put_failures(struct text_writer *w, const struct node_load *load) {
@@ -461,7 +329,6 @@ static void put_failures(struct text_writer *w, const struct node_load *load) {
 
 static void put_grpc(struct text_writer *w, const struct node_report *report) {
     static const char name[] = "phalanx_grpc_server_handling_seconds";
-    put_connections(w, &report->connections);
     put_admission(w, report->admission);
     put_protection(w, report);
     debug__head(w, "phalanx_grpc_server_handled_total", "counter",
@@ -478,11 +345,11 @@ static void put_grpc(struct text_writer *w, const struct node_report *report) {
 
 void debug__print_metrics(const struct debug_view *view, struct text_writer *w) {
     put_process(w, view);
+    put_rows(w, view);
     put_raft(w, &view->status);
     put_proposals(w, view);
     put_cluster(w, view);
     put_store(w, &view->status);
-    put_watches(w, &view->status.watches);
     put_gossip(w, &view->report);
     put_grpc(w, &view->report);
     debug__put_etcd_metrics(w, view);

@@ -25,6 +25,9 @@ struct debug_view {
     const char *commit;
 };
 
+/* Opens this object of /debug/status, and writes the numbers that series/metrics.c lists for it. */
+void debug__open_group(struct json *j, const struct debug_view *view, const char *group);
+
 /* The parts of /debug/status about the others. */
 void debug__put_findings(struct json *j, const struct node_findings *findings);
 void debug__put_peer_names(struct json *j, const struct node_report *report);

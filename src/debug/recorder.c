@@ -43,7 +43,9 @@ static void unlock(struct recorder *recorder) {
 /* ---- The sampler --------------------------------------------------------------------------- */
 
 static void take_sample(struct recorder *recorder) {
-    series_sample_of(&recorder->report, &recorder->sample);
+    struct node_status status;
+    recorder->config.read_status(recorder->config.context, &status);
+    series_sample_of(&status, &recorder->report, &recorder->sample);
     lock(recorder);
     series_add(recorder->series, &recorder->sample);
     unlock(recorder);

@@ -73,27 +73,31 @@ static void put_familiar(struct json *j, const struct debug_view *view) {
     json_u64(j, "kv_size", s->key_count);
 }
 
-static void put_totals(struct json *j, const struct debug_view *view) {
-    const struct node_status *s = &view->status;
-    json_open(j, "metrics", '{');
-    json_u64(j, "messages_sent_total", s->messages_sent_total);
-    json_u64(j, "election_count", s->elections_total);
-    json_u64(j, "step_downs_total", view->report.step_downs_total);
-    json_u64(j, "leader_changes_total", view->report.leader_changes_total);
-    json_u64(j, "proposals_total", s->proposals_total);
-    json_u64(j, "reads_total", s->reads_total);
-    json_u64(j, "reads_local_total", s->reads_local_total);
-    json_u64(j, "refused_messages_total", s->refused_messages_total);
-    json_u64(j, "refused_nodes_total", s->refused_nodes_total);
-    json_u64(j, "snapshots_sent_total", s->snapshots_sent_total);
-    json_u64(j, "snapshots_installed_total", s->snapshots_installed_total);
+void debug__open_group(struct json *j, const struct debug_view *view, const char *group) {
+    const struct series_figure *row;
+    json_open(j, group, '{');
+    for (size_t i = 0; (row = series_metric_at(i)) != NULL; i++) {
+        if (!row->key || strcmp(row->group, group) != 0)
+            continue;
+        uint64_t value = series_metric_read(row, &view->status, &view->report);
+        if (row->kind == SERIES_FLAG)
+            json_bool(j, row->key, value != 0);
+        else if (row->kind == SERIES_THOUSANDTHS)
+            json_thousandths(j, row->key, value);
+        else
+            json_u64(j, row->key, value);
+    }
+}
+
+static void put_group(struct json *j, const struct debug_view *view, const char *group) {
+    debug__open_group(j, view, group);
     json_close(j, '}');
 }
 
 static void put_node(struct json *j, const struct debug_view *view) {
     const struct node_status *s = &view->status;
     const struct node_digest *self = &view->report.members[0].digest;
-    json_open(j, "node", '{');
+    debug__open_group(j, view, "node");
     json_text(j, "id", s->name);
     json_hex(j, "identity", s->identity);
     json_hex(j, "cluster_id", s->cluster_id);
@@ -118,43 +122,18 @@ static void put_node(struct json *j, const struct debug_view *view) {
 
 static void put_raft(struct json *j, const struct debug_view *view) {
     const struct node_status *s = &view->status;
-    json_open(j, "raft", '{');
+    debug__open_group(j, view, "raft");
     json_text(j, "leader_address", s->leader_address);
-    json_u64(j, "first_index", s->first_index);
-    json_u64(j, "last_index", s->last_index);
-    json_u64(j, "log_file_bytes", s->log_file_bytes);
     debug__put_peers(j, view);
     json_close(j, '}');
 }
 
-static void put_store(struct json *j, const struct node_status *s) {
-    json_open(j, "store", '{');
-    json_i64(j, "revision", s->revision);
-    json_i64(j, "compact_revision", s->compact_revision);
-    json_u64(j, "versions", s->version_count);
-    json_u64(j, "leases", s->lease_count);
-    json_u64(j, "keys", s->key_count);
-    json_u64(j, "key_value_bytes", s->key_value_bytes);
-    json_u64(j, "sessions", s->session_count);
+static void put_store(struct json *j, const struct debug_view *view) {
+    const struct node_status *s = &view->status;
+    debug__open_group(j, view, "store");
     json_hex(j, "state_hash", s->state_hash);
-    json_u64(j, "flushed_index", s->flushed_index);
-    json_u64(j, "state_file_bytes", s->state_file_bytes);
-    json_u64(j, "state_used_bytes", s->state_used_bytes);
-    json_u64(j, "unflushed_bytes", s->unflushed_bytes);
-    json_u64(j, "quota_bytes", s->state_bytes_max);
-    json_bool(j, "disk_full", s->disk_is_full);
     if (s->has_corrupt_alarm || s->has_space_alarm)
         json_text(j, "alarm", s->has_corrupt_alarm ? "CORRUPT" : "NOSPACE");
-    json_u64(j, "damaged_records", s->damaged_records);
-    json_close(j, '}');
-}
-
-static void put_watches(struct json *j, const struct node_watches *watches) {
-    json_open(j, "watches", '{');
-    json_u64(j, "streams", watches->streams);
-    json_u64(j, "watchers", watches->watchers);
-    json_u64(j, "behind", watches->behind);
-    json_u64(j, "events_total", watches->events_total);
     json_close(j, '}');
 }
 
@@ -168,28 +147,28 @@ static void put_log(struct json *j, const struct node_status *s) {
     debug__put_log(j, &log);
 }
 
-static void put_rates(struct json *j, const struct node_report *report) {
+static void put_rates(struct json *j, const struct debug_view *view) {
+    const struct node_report *report = &view->report;
     const struct node_digest *self = &report->members[0].digest;
-    json_open(j, "rates", '{');
+    debug__open_group(j, view, "rates");
     json_u64(j, "window_ms", report->rate_window_ms);
     json_thousandths(j, "writes_per_s", self->writes_per_1000s);
     json_thousandths(j, "reads_per_s", self->reads_per_1000s);
     json_thousandths(j, "errors_per_s", self->errors_per_1000s);
     json_close(j, '}');
-    json_open(j, "latency_ms", '{');
+    debug__open_group(j, view, "latency_ms");
     json_u64(j, "window_ms", report->latency_window_ms);
-    json_thousandths(j, "commit_p50", report->commit_p50_us);
     json_thousandths(j, "commit_p99", self->commit_p99_us);
     json_thousandths(j, "sync_p99", self->sync_p99_us);
-    json_thousandths(j, "apply_p99", report->apply_p99_us);
     json_close(j, '}');
 }
 
-static void put_backup(struct json *j, const struct node_report *report) {
+static void put_backup(struct json *j, const struct debug_view *view) {
+    const struct node_report *report = &view->report;
     const struct node_archive *archive = &report->members[0].digest.archive;
     if (!report->backup.url)
         return;
-    json_open(j, "backup", '{');
+    debug__open_group(j, view, "backup");
     json_text(j, "url", report->backup.url);
     json_u64(j, "archived_index", archive->index);
     json_known(j, "from_ms", archive->from_ms > 0 ? archive->from_ms : NODE_UNKNOWN);
@@ -213,7 +192,7 @@ void debug__print_status(const struct debug_view *view, struct text_writer *w) {
     struct json j = {.w = w};
     json_open(&j, NULL, '{');
     put_familiar(&j, view);
-    put_totals(&j, view);
+    put_group(&j, view, "metrics");
     json_u64(&j, "as_of_ms", view->report.unix_ms);
     put_verdicts(&j, view);
     debug__put_findings(&j, &view->report.findings);
@@ -222,11 +201,11 @@ void debug__print_status(const struct debug_view *view, struct text_writer *w) {
     debug__put_reads(&j, &view->report);
     put_node(&j, view);
     put_raft(&j, view);
-    put_store(&j, &view->status);
-    put_watches(&j, &view->status.watches);
+    put_store(&j, view);
+    put_group(&j, view, "watches");
     put_log(&j, &view->status);
-    put_rates(&j, &view->report);
-    put_backup(&j, &view->report);
+    put_rates(&j, view);
+    put_backup(&j, view);
     debug__put_load(&j, &view->report.load);
     debug__put_gossip(&j, &view->report);
     debug__put_mesh(&j, view);

@@ -50,7 +50,7 @@ static inline bool health_is(const struct health *health, enum health_verdict ve
     return health->reasons[verdict].text == NULL;
 }
 
-/* The name in JSON and metrics, such as "serves_reads". */
+/* The name in /debug/status, such as "serves_reads". */
 const char *health_verdict_name(enum health_verdict verdict);
 
 /* ---- Probes ---------------------------------------------------------------------------------- */

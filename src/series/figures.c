@@ -1,4 +1,4 @@
-/* The figures that are kept, and where a report has them. Their places in these tables are also
+/* The figures that are kept of each member. Their places in this table are also
  * those in files, so new ones go to the end. A file of an older version does not know them, and
  * this version skips those it does not know. */
 #include "series/series.h"
@@ -8,20 +8,8 @@
 /* What is older was said by a member that is out of reach by now. Members report once a second. */
 #define HEARD_MS_MAX 5000
 
-#define FIELD(type, field) offsetof(type, field), sizeof((type *)0)->field
-#define CLUSTER(field) FIELD(struct node_report, field)
-#define MEMBER(field) FIELD(struct node_member, field)
+#define MEMBER(field) SERIES_FIELD(struct node_member, field)
 #define SAID(field) MEMBER(digest.field)
-
-const struct series_figure series_cluster_figures[SERIES_FIGURES_MAX + 1] = {
-    {"cluster", "quorum", SERIES_NUMBER, SERIES_LAST, CLUSTER(quorum)},
-    {"cluster", "voters_in_reach", SERIES_NUMBER, SERIES_LOWEST, CLUSTER(voters_in_reach)},
-    {"cluster", "failures_left", SERIES_NUMBER, SERIES_LOWEST, CLUSTER(failures_left)},
-    {"latency_ms", "commit_p50", SERIES_THOUSANDTHS, SERIES_HIGHEST, CLUSTER(commit_p50_us)},
-    {"latency_ms", "apply_p99", SERIES_THOUSANDTHS, SERIES_HIGHEST, CLUSTER(apply_p99_us)},
-    {"store", "state_used_bytes", SERIES_NUMBER, SERIES_LAST, CLUSTER(state_used_bytes)},
-    {"store", "unflushed_bytes", SERIES_NUMBER, SERIES_LAST, CLUSTER(unflushed_bytes)},
-};
 
 const struct series_figure series_member_figures[SERIES_FIGURES_MAX + 1] = {
     {NULL, "voter", SERIES_FLAG, SERIES_LAST, MEMBER(is_voter)},
@@ -64,12 +52,9 @@ static uint64_t read_field(const void *from, const struct series_figure *figure)
     }
 }
 
-static void read_figures(const void *from, const struct series_figure *table, size_t end,
-                         uint64_t figures[SERIES_FIGURES_MAX]) {
-    memset(figures, 0xff, SERIES_FIGURES_MAX * sizeof figures[0]); /* NODE_UNKNOWN */
-    for (size_t i = 0; table[i].key; i++)
-        if (table[i].offset < end)
-            figures[i] = read_field(from, &table[i]);
+uint64_t series_metric_read(const struct series_figure *metric, const struct node_status *status,
+                            const struct node_report *report) {
+    return metric->is_of_status ? read_field(status, metric) : read_field(report, metric);
 }
 
 static void fill_member(const struct node_report *report, const struct node_member *member,
@@ -78,20 +63,28 @@ static void fill_member(const struct node_report *report, const struct node_memb
     to->identity = member->identity;
     memcpy(to->name, member->name, sizeof to->name);
     memcpy(to->region, member->digest.region, sizeof to->region);
-    read_figures(member, series_member_figures,
-                 is_heard ? sizeof *member : offsetof(struct node_member, digest), to->figures);
+    for (size_t i = 0; i < SERIES_FIGURES_MAX; i++) {
+        const struct series_figure *figure = &series_member_figures[i];
+        bool is_known = is_heard || figure->offset < offsetof(struct node_member, digest);
+        to->figures[i] = figure->key && is_known ? read_field(member, figure) : NODE_UNKNOWN;
+    }
     for (size_t i = 0; i < SERIES_MEMBERS_MAX; i++)
         to->trips_us[i] = is_heard && i < report->member_count
                               ? node_digest_trip_us(&member->digest, report->members[i].identity)
                               : NODE_UNKNOWN;
 }
 
-void series_sample_of(const struct node_report *report, struct series_sample *ret_sample) {
+void series_sample_of(const struct node_status *status, const struct node_report *report,
+                      struct series_sample *ret_sample) {
     ret_sample->at_ms = report->unix_ms;
     ret_sample->count = 1;
     ret_sample->follows_a_gap = false;
     ret_sample->member_count = report->member_count;
-    read_figures(report, series_cluster_figures, sizeof *report, ret_sample->figures);
+    for (size_t i = 0; i < SERIES_FIGURES_MAX; i++) {
+        const struct series_figure *metric = &series_cluster_figures[i];
+        ret_sample->figures[i] =
+            metric->key ? series_metric_read(metric, status, report) : NODE_UNKNOWN;
+    }
     for (size_t i = 0; i < report->member_count; i++)
         fill_member(report, &report->members[i], &ret_sample->members[i]);
 }

@@ -39,12 +39,23 @@ enum series_fold { SERIES_LAST, SERIES_MEAN, SERIES_LOWEST, SERIES_HIGHEST };
 /* Named as /debug/status names them. */
 struct series_figure {
     const char *group; /* the JSON object that has the figure; NULL: the outer one */
-    const char *key;   /* NULL: the table ends here */
+    const char *key;   /* NULL: it is not in JSON, which ends the two tables below */
     enum series_kind kind;
     enum series_fold fold;
-    size_t offset; /* in struct node_report, or in struct node_member */
+    bool is_of_status;
+    size_t offset; /* in struct node_status, struct node_report or struct node_member */
     size_t bytes;
+    const char *metric; /* the name in /metrics, of a counter if it ends in _total; NULL: none */
+    const char *help;
+    const char *etcd; /* a second name, under which etcd has the same metric */
 };
+
+#define SERIES_FIELD(type, field) .offset = offsetof(type, field), .bytes = sizeof((type *)0)->field
+
+/* Each plain number of a node in turn, from index 0 until the result is NULL; and its value. */
+const struct series_figure *series_metric_at(size_t index);
+uint64_t series_metric_read(const struct series_figure *metric, const struct node_status *status,
+                            const struct node_report *report);
 
 extern const struct series_figure series_cluster_figures[SERIES_FIGURES_MAX + 1];
 extern const struct series_figure series_member_figures[SERIES_FIGURES_MAX + 1];
@@ -69,7 +80,8 @@ struct series_sample {
     struct series_member members[SERIES_MEMBERS_MAX]; /* this node first */
 };
 
-void series_sample_of(const struct node_report *report, struct series_sample *ret_sample);
+void series_sample_of(const struct node_status *status, const struct node_report *report,
+                      struct series_sample *ret_sample);
 
 /* NULL: it was no member then. */
 const struct series_member *series_find(const struct series_sample *sample, uint64_t identity);

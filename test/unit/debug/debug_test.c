@@ -606,10 +606,10 @@ static void shows_what_the_figures_were(void **state) {
     static struct series_sample samples[3];
     struct node_report *report = &view.report;
     struct text_writer w = text_writer_to(fmemopen(page, sizeof page, "w"));
-    series_sample_of(report, &samples[0]);
+    series_sample_of(&view.status, report, &samples[0]);
     report->unix_ms += 6000;
     report->members[1].digest.writes_per_1000s = 500;
-    series_sample_of(report, &samples[1]);
+    series_sample_of(&view.status, report, &samples[1]);
     report->unix_ms += 60000;
     report->voters_in_reach = 3;
     report->failures_left = 1;
@@ -617,7 +617,7 @@ static void shows_what_the_figures_were(void **state) {
     report->members[2].is_connected = true;
     report->members[2].digest_age_ms = 900;
     report->members[2].digest = report->members[1].digest;
-    series_sample_of(report, &samples[2]);
+    series_sample_of(&view.status, report, &samples[2]);
     samples[2].follows_a_gap = true;
     static struct debug_history history;
     history = (struct debug_history){

@@ -78,7 +78,7 @@ static int end(void **state) {
 static void add_at(uint64_t at_ms) {
     struct series_sample sample;
     report.unix_ms = at_ms;
-    series_sample_of(&report, &sample);
+    series_sample_of(&(struct node_status){0}, &report, &sample);
     series_add(series, &sample);
 }
 
