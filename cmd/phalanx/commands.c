@@ -312,6 +312,14 @@ const struct cli_command cli_commands[] = {
      "Needs space for the state in TMPDIR.\n" BACKUP_URL,
      2, 2, FLAGS(FLAG(OUTPUT), FLAG(CLUSTER), FLAG(ALLOW_PLAINTEXT), ENCODINGS),
      cli_run_backup_history},
+    {"backup failover", "URL", NULL, "let a waiting standby restore a cluster that has stopped",
+     "Blank nodes with BACKUP_RESTORE=auto wait for this if they have seen the cluster run.\n"
+     "It needs -cluster, and holds until that cluster next writes to the backup.\n" BACKUP_URL,
+     1, 1, FLAGS(FLAG(CLUSTER)), cli_run_backup_failover},
+    {"backup unseal", "URL SEAL", NULL, "lift the seal that an abandoned automatic restore left",
+     "The sealed nodes and `backup list` show SEAL. First make sure that no restored cluster\n"
+     "is running. Exits with 1 if the backup holds one.\n" BACKUP_URL,
+     2, 2, NO_FLAGS, cli_run_backup_unseal},
     {"keygen", "", NULL, "print a new random key",
      "For CLUSTER_KEY, GOSSIP_KEY or BACKUP_KEY. Needs no server.", 0, 0, NO_FLAGS, cli_run_keygen},
     {"cert revoke", "FILE|USER", NULL, "revoke a client certificate, or all of a user's",

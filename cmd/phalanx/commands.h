@@ -100,6 +100,8 @@ enum cli_exit cli_run_backup_now(const struct cli_invocation *invocation);
 enum cli_exit cli_run_backup_list(const struct cli_invocation *invocation);
 enum cli_exit cli_run_backup_verify(const struct cli_invocation *invocation);
 enum cli_exit cli_run_backup_restore(const struct cli_invocation *invocation);
+enum cli_exit cli_run_backup_failover(const struct cli_invocation *invocation);
+enum cli_exit cli_run_backup_unseal(const struct cli_invocation *invocation);
 enum cli_exit cli_run_backup_export(const struct cli_invocation *invocation);
 enum cli_exit cli_run_backup_history(const struct cli_invocation *invocation);
 enum cli_exit cli_run_keygen(const struct cli_invocation *invocation);

@@ -45,6 +45,8 @@ static const struct {
     {"backup verify", "s3://bucket/prefix"},
     {"backup restore", "s3://bucket/prefix -time '10m ago' -data-dir /data"},
     {"backup export", "s3://bucket/prefix -prefix config/ -o json"},
+    {"backup failover", "s3://bucket/prefix -cluster 72a59b3eddce3c44"},
+    {"backup unseal", "s3://bucket/prefix 00000001c08c1ddc"},
     {"backup history", "s3://bucket/prefix config/color"},
     {"cert", "ann -ttl 90d"},
     {"cert revoke", "ann.pem"},

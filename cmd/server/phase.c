@@ -26,6 +26,7 @@ struct lifecycle_config server__lifecycle_config(const struct settings *settings
         .has_backup = settings->backup_url[0] != '\0',
         .has_set_label = settings->has_cluster,
         .retry_ms = RETRY_MS,
+        .heartbeat_ms = settings->backup_heartbeat_ms,
     };
     config.restores_backup = config.has_backup && settings->backup_restore == SETTINGS_RESTORE_AUTO;
     for (size_t i = 0; i < settings->peer_count; i++)
@@ -71,8 +72,8 @@ static void publish_lineage(struct server *s) {
                   "or move its folder out of BACKUP_URL if it is obsolete",
                   log_hex("older_cluster_id", is->replaced_id),
                   log_i64("older_revision", is->replaced_revision));
-    if (is->is_sealed && (!s->lineage.is_sealed || is->successor_id != s->lineage.successor_id))
-        log_error(NODE_SEALED_TEXT, log_hex("restored_cluster_id", is->successor_id));
+    if (is->is_sealed && strcmp(is->seal_text, s->lineage.seal_text) != 0)
+        log_error(is->seal_text);
     if (!is->is_sealed && s->lineage.is_sealed)
         log_info("the seal was withdrawn: this cluster accepts writes again");
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
@@ -96,6 +97,7 @@ enum status server__step(struct server *s, struct lifecycle_event event) {
     if (s->actions.stage == ACTIONS_CLOSING)
         return STATUS_STALE;
     event.now_ms = clock_ms();
+    event.unix_ms = clock_unix_ms();
     enum status status = lifecycle_step(s->lifecycle, &event);
     server__perform_actions(s);
     return status;
@@ -175,6 +177,7 @@ void server__tend_lifecycle(struct server *s) {
         event.tend.leads = replica_leads(s->replica);
         event.tend.has_leader = replica_leader(s->replica) != 0;
         event.tend.last_index = replica_last_index(s->replica);
+        event.tend.write_count = s->status.proposals_total;
     }
     report_peers(s);
     server__step(s, event);

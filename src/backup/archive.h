@@ -95,6 +95,13 @@ struct backup_survey {
 MUST_USE enum status backup_visit(struct backup_archive *archive, const struct node_visit *visit,
                                   struct backup_survey *ret_survey);
 
+/* Withdraws the listed seal of this rank. STATUS_NOT_FOUND: there is none. STATUS_PRECONDITION: the
+ * archive holds the cluster that was restored with it. */
+MUST_USE enum status backup_unseal(struct backup_archive *archive, uint64_t rank);
+
+/* Lets a standby restore a listed cluster, until that cluster next writes to the archive. */
+MUST_USE enum status backup_allow_failover(struct backup_archive *archive, uint64_t cluster_id);
+
 struct backup_totals {
     uint64_t objects;
     uint64_t bytes;

@@ -88,6 +88,10 @@ enum status backup__list_seals(struct backup_archive *a, uint64_t cluster_id) {
     return list(a, cluster_id, "seal-");
 }
 
+enum status backup__list_facts(struct backup_archive *a, uint64_t cluster_id) {
+    return list(a, cluster_id, "facts-");
+}
+
 bool backup__is_usable_base(const struct backup_archive *a, const struct backup_object *object,
                             uint64_t cluster_id) {
     if (object->kind != BACKUP_BASE || object->cluster_id != cluster_id || object->is_corrupt)

@@ -14,7 +14,7 @@ void backup__init_format(void) {
 /* ---- Names --------------------------------------------------------------------------------- */
 
 static const char *const kinds[] = {"base",  "part",  "log",    "pack",        "claim", "void",
-                                    "clock", "facts", "source", "predecessor", "seal"};
+                                    "clock", "facts", "source", "predecessor", "seal",  "failover"};
 
 const char *backup__print_name(char name[BACKUP_NAME_BYTES], const struct backup_object *object) {
     (void)snprintf(name, BACKUP_NAME_BYTES,

@@ -25,7 +25,8 @@ enum backup_kind {
     BACKUP_SOURCE,
     BACKUP_PREDECESSOR,
     BACKUP_SEAL,
-    BACKUP_OTHER, /* any other name in a cluster's folder, such as the heartbeat's */
+    BACKUP_FAILOVER, /* since 2.5 */
+    BACKUP_OTHER,    /* any other name in a cluster's folder, such as the heartbeat's */
 };
 
 struct backup_object {

@@ -63,6 +63,7 @@ void backup__release(struct backup_archive *a);
 /* As backup_list(), but only the manifests. */
 MUST_USE enum status backup__list_bases(struct backup_archive *a, uint64_t cluster_id);
 MUST_USE enum status backup__list_seals(struct backup_archive *a, uint64_t cluster_id);
+MUST_USE enum status backup__list_facts(struct backup_archive *a, uint64_t cluster_id);
 
 /* Whether `object` is a base of this cluster that has all its parts and no known fault. */
 bool backup__is_usable_base(const struct backup_archive *a, const struct backup_object *object,
@@ -95,8 +96,8 @@ MUST_USE enum status backup__read_manifest(struct backup_archive *a, struct back
 
 /* ---- The lineage (lineage.c) ---------------------------------------------------------------- */
 
-/* Returns the highest rank among the cluster's listed seals that are not withdrawn; 0: none. */
-uint64_t backup__seal_of(const struct backup_archive *a, uint64_t cluster_id);
+/* Whether the listing has the withdrawal of the seal with which a cluster was restored. */
+bool backup__is_overruled(const struct backup_archive *a, const struct node_source *source);
 MUST_USE enum status backup__write_seal(struct backup_archive *a, struct node_seal seal,
                                         bool is_withdrawn);
 /* Write the notes that record `facts`, unless the cluster's listing has them already. */

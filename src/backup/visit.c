@@ -61,11 +61,19 @@ static struct node_archived *add_cluster(struct backup_archive *a, struct backup
     return &a->clusters[survey->count++];
 }
 
-static enum status read_seal(struct backup_archive *a, uint64_t cluster_id,
-                             struct backup_survey *survey) {
-    enum status status = backup__list_seals(a, cluster_id);
-    *add_cluster(a, survey) = (struct node_archived){.activity.cluster_id = cluster_id,
-                                                     .seal = backup__seal_of(a, cluster_id)};
+static enum status read_seals(struct backup_archive *a, const struct node_visit *visit,
+                              struct backup_survey *survey) {
+    enum status status = backup__list_seals(a, visit->cluster_id);
+    *add_cluster(a, survey) = backup_describe(a, visit->cluster_id);
+    if (status != STATUS_OK || visit->source.seal == 0)
+        return status;
+    status = backup__list_seals(a, visit->source.cluster_id);
+    *add_cluster(a, survey) = backup_describe(a, visit->source.cluster_id);
+    if (!backup__is_overruled(a, &visit->source))
+        return status;
+    status = backup__list_facts(a, visit->cluster_id);
+    a->clusters[0].is_overruled = status == STATUS_OK;
+    a->clusters[0].has_facts = a->notes.count > 0;
     return status;
 }
 
@@ -80,6 +88,28 @@ static enum status read_heartbeat(struct backup_archive *a, struct node_archived
     cluster->is_heartbeat_valid =
         !backup__unseal(&a->keys, name, &a->sealed, &a->content, &a->protection);
     return STATUS_OK;
+}
+
+/* The note names the cluster's last signs of life, so any later one voids it. */
+enum status backup_allow_failover(struct backup_archive *archive, uint64_t cluster_id) {
+    struct node_archived cluster = backup_describe(archive, cluster_id);
+    enum status status = read_heartbeat(archive, &cluster);
+    const struct backup_object note = {.cluster_id = cluster_id,
+                                       .kind = BACKUP_FAILOVER,
+                                       .end = {.index = cluster.last_index,
+                                               .at_ms = cluster.activity.heartbeat}};
+    return status == STATUS_OK ? backup__write_note(archive, &note) : status;
+}
+
+static bool may_fail_over(const struct backup_archive *a, const struct node_archived *cluster) {
+    for (size_t i = 0; i < a->notes.count; i++) {
+        const struct backup_object *note = &a->notes.list[i];
+        if (note->kind == BACKUP_FAILOVER && note->cluster_id == cluster->activity.cluster_id &&
+            note->end.index == cluster->last_index &&
+            note->end.at_ms == cluster->activity.heartbeat)
+            return true;
+    }
+    return false;
 }
 
 /* 2.3 stored a label without saying where it came from. A derived one is empty, a hash, a DNS name,
@@ -107,7 +137,7 @@ static uint64_t next_cluster(const struct backup_archive *a, uint64_t after_id) 
     return next_id;
 }
 
-static enum status read_all(struct backup_archive *a, uint64_t own_id,
+static enum status read_all(struct backup_archive *a, const struct node_visit *visit,
                             struct backup_survey *survey) {
     enum status status = backup_list(a, 0);
     survey->cost = (1 + a->count / PAGE_OBJECTS) * (a->storage->is_directory ? 1 : BUCKET_COST);
@@ -116,9 +146,13 @@ static enum status read_all(struct backup_archive *a, uint64_t own_id,
          id = next_cluster(a, id)) {
         struct node_archived *cluster = add_cluster(a, survey);
         *cluster = backup_describe(a, id);
-        if (id != own_id)
-            status = read_heartbeat(a, cluster);
-        if (status == STATUS_OK && id != own_id && !cluster->has_facts)
+        if (id == visit->cluster_id) { /* it may not have stated its source yet */
+            cluster->is_overruled = backup__is_overruled(a, &visit->source);
+            continue;
+        }
+        status = read_heartbeat(a, cluster);
+        cluster->may_fail_over = may_fail_over(a, cluster);
+        if (status == STATUS_OK && !cluster->has_facts)
             status = read_older_label(a, cluster);
     }
     return status;
@@ -132,11 +166,9 @@ enum status backup_visit(struct backup_archive *archive, const struct node_visit
     enum status status = STATUS_OK;
     *ret_survey = (struct backup_survey){0};
     if (visit->scope == NODE_SCOPE_ALL)
-        status = read_all(archive, visit->cluster_id, ret_survey);
+        status = read_all(archive, visit, ret_survey);
     if (visit->scope == NODE_SCOPE_SEALS)
-        status = read_seal(archive, visit->cluster_id, ret_survey);
-    if (visit->scope == NODE_SCOPE_SEALS && status == STATUS_OK && visit->source.seal != 0)
-        status = read_seal(archive, visit->source.cluster_id, ret_survey);
+        status = read_seals(archive, visit, ret_survey);
     ret_survey->lacks_own_folder = visit->writes_heartbeat && !archive->has_own_folder;
     backup__release(archive);
     if (written != STATUS_OK)

@@ -5,12 +5,8 @@
 
 void findings__sealed(struct findings_look *look) {
     const struct node_lineage *lineage = &look->view->status->lineage;
-    if (lineage->is_sealed && lineage->successor_id != 0)
-        findings__find(look, NULL, 0, NODE_SEALED_TEXT ". The restored cluster is %016" PRIx64,
-                       lineage->successor_id);
-    else if (lineage->is_sealed)
-        findings__find(look, NULL, 0,
-                       NODE_SEALED_TEXT ". No restored cluster is in the backup yet");
+    if (lineage->is_sealed)
+        findings__find(look, NULL, 0, "%s", lineage->seal_text);
 }
 
 void findings__replaced(struct findings_look *look) {

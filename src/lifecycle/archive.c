@@ -4,6 +4,23 @@
 
 #include <stdio.h>
 
+/* Before 2.5, a beat had this fixed length. */
+#define FIXED_BEAT_RETRIES 25
+
+uint64_t lifecycle__beat_ms(const struct lifecycle *l, const struct node_archived *cluster) {
+    uint64_t stated_ms = cluster->facts.heartbeat_ms;
+    uint64_t beat_ms = stated_ms != 0 ? stated_ms : FIXED_BEAT_RETRIES * l->config.retry_ms;
+    return beat_ms > l->config.heartbeat_ms ? beat_ms : l->config.heartbeat_ms;
+}
+
+/* The silence spans two heartbeats and the lag of the store. */
+bool lifecycle__is_quiet(const struct lifecycle *l, const struct node_archived *cluster,
+                         uint64_t changed_at_ms) {
+    bool is_rare = cluster->facts.is_silent_when_idle && cluster->facts.heartbeat_ms != 0;
+    uint64_t beats = is_rare ? 2 * RARE_BEATS + 1 : QUIET_BEATS;
+    return l->archive.began_at_ms >= changed_at_ms + beats * lifecycle__beat_ms(l, cluster);
+}
+
 static bool is_wanted(const struct node_visit *visit) {
     return visit->withdrawn.cluster_id != 0 || visit->writes_heartbeat ||
            visit->scope != NODE_SCOPE_NOTHING;
@@ -33,11 +50,12 @@ void lifecycle__visited(struct lifecycle *l, const struct lifecycle_survey *surv
     struct lifecycle_archive *a = &l->archive;
     CHECK(a->is_visiting);
     a->is_visiting = false;
-    a->due_at_ms = lifecycle__after(l, l->now_ms, VISIT_RETRIES);
+    a->due_at_ms = lifecycle__after_beats(l, l->now_ms, 1);
     (void)snprintf(a->problem, sizeof a->problem, "%s", survey->problem ? survey->problem : "");
     l->status.facts.label = survey->label;
     l->status.facts.label_kind = l->config.has_set_label ? NODE_LABEL_SET : NODE_LABEL_DERIVED;
     l->status.facts.is_silent_when_idle = !l->config.restores_backup;
+    l->status.facts.heartbeat_ms = l->config.heartbeat_ms;
     lifecycle__take_restore_survey(l, survey);
     if (l->status.phase != LIFECYCLE_SERVING)
         return;

@@ -9,6 +9,7 @@
  *   lineage.c     which of its clusters an automatic restore continues
  *   restore.c     the steps of an automatic restore
  *   seal.c        whether such a restore has replaced this node's cluster
+ *   service.c     whether that cluster has kept serving, so that no seal stops it
  *   neighbors.c   what a running cluster learns from the others in its archive
  *   membership.c  becoming a member, and being removed
  *   rebuild.c     replacing a corrupt state by another member's
@@ -26,11 +27,10 @@
 /* Actions that wait for the caller. An event adds a few, and the caller takes them all. */
 #define LIFECYCLE_ACTIONS_MAX ((size_t)32)
 
-/* Intervals for the backup archive, in multiples of retry_ms. */
-#define VISIT_RETRIES 25 /* between two visits, and so between two heartbeats */
-#define LAG_RETRIES 25   /* a written object is visible to every node after so long */
-#define LOOK_VISITS 6    /* a leader without heartbeats looks for a seal at least this often */
-#define QUIET_RETRIES (2 * VISIT_RETRIES + LAG_RETRIES) /* a cluster this silent has stopped */
+/* Intervals for the backup archive, in beats: multiples of heartbeat_ms. One beat lies between two
+ * visits, and a written object is visible to every node within one. */
+#define RARE_BEATS 6  /* between two heartbeats without BACKUP_RESTORE=auto */
+#define QUIET_BEATS 3 /* the shortest silence after which a restore begins */
 
 /* Other clusters with this label whose activity a leader follows. */
 #define LIFECYCLE_NEIGHBORS_MAX ((size_t)32)
@@ -63,8 +63,9 @@ struct lifecycle_standing {
     struct lifecycle_origin origin;
     bool can_witness; /* blank, and it has forgotten no promise */
     bool restores_backup;
-    bool is_empty;  /* it has joined a cluster, and has never had an entry */
-    bool is_sealed; /* the node itself has seen a seal, not just a sealed peer */
+    bool is_empty;   /* it has joined a cluster, and has never had an entry */
+    bool is_running; /* lifecycle__is_running() */
+    bool is_standby; /* it has LIFECYCLE_NOTE_STANDBY */
     struct node_source source;
     size_t voter_count; /* voters that an automatic restore has to bring back; otherwise 0 */
     uint64_t etcd_member_id;
@@ -136,6 +137,7 @@ enum lifecycle_hindrance {
     LIFECYCLE_HINDRANCE_INCOMPLETE, /* the source has no usable base */
     LIFECYCLE_HINDRANCE_VOTERS,     /* the source had more voters than there are blank nodes */
     LIFECYCLE_HINDRANCE_EARLY,      /* the source has not been silent for long enough */
+    LIFECYCLE_HINDRANCE_STANDBY,    /* a second installation needs an operator's word */
     LIFECYCLE_HINDRANCE_RESTORER,   /* another node will do the restore */
 };
 
@@ -148,8 +150,10 @@ struct lifecycle_restore {
     uint64_t other_id; /* a second candidate */
     size_t voter_count;
     uint64_t pulse;
-    uint64_t changed_at_ms; /* when the results last changed */
-    bool is_written;        /* the results changed between two surveys */
+    uint64_t changed_at_ms;        /* when the results last changed */
+    uint64_t wanted_at_ms;         /* since when all expected nodes have been blank */
+    struct node_archived baseline; /* the source, once its last uploads had time to show */
+    uint64_t met_id; /* the last cluster with a member that has connected to this node */
     bool is_quiet;
     uint64_t began_at_ms;  /* when the replay began */
     uint64_t sealed_at_ms; /* the store acknowledged the seal; 0: not yet */
@@ -166,19 +170,33 @@ struct lifecycle_neighbor {
     bool has_written;     /* changed_at_ms was not this node's first survey */
 };
 
+/* What the archive holds against this node's cluster. All zeros: nothing. */
+struct lifecycle_fence {
+    struct node_seal seal;
+    uint64_t sealed_at_ms;
+    uint64_t successor_id; /* the cluster that was restored with that seal; 0: none is archived */
+    bool is_overruled;     /* this cluster was restored, and its source has objected in time */
+};
+
+struct lifecycle_service {
+    uint64_t from_at_ms;  /* since 1970 */
+    uint64_t until_at_ms; /* since 1970; 0: there is no period */
+    uint64_t store_at_ms; /* the period is not stored again before this time */
+    uint64_t write_count;
+    bool was_paused; /* since the period was last confirmed */
+};
+
 struct lifecycle_check {
     bool leads;
     bool has_leader;
     bool has_visited; /* with or without success */
     bool is_held;
     uint64_t held_at_ms;
-    uint64_t looked_at_ms; /* the last visit that looked for a seal */
-    uint64_t beat_at_ms;   /* the last visit that wrote a heartbeat */
-    uint64_t survey_at_ms; /* when the whole archive is listed next */
-    uint64_t met_until_ms; /* until then, a connected successor overrules the archive */
-    bool is_contested;     /* write heartbeats even without BACKUP_RESTORE=auto */
-    bool may_object;       /* this cluster has a seal, and no successor is known */
-    bool has_neighbors;    /* `neighbors` was filled since this node's leadership last changed */
+    uint64_t beat_at_ms;          /* the last visit that wrote a heartbeat */
+    uint64_t survey_at_ms;        /* when the whole archive is listed next */
+    struct lifecycle_fence fence; /* by the last complete survey */
+    struct node_seal objection;   /* the seal that the next visit withdraws */
+    bool has_neighbors; /* `neighbors` was filled since this node's leadership last changed */
     struct lifecycle_neighbor neighbors[LIFECYCLE_NEIGHBORS_MAX];
 };
 
@@ -187,6 +205,7 @@ struct lifecycle {
     char names[MEMBERS_MAX][NAME_BYTES_MAX];
     struct lifecycle_status status;
     uint64_t now_ms;
+    uint64_t unix_ms;
 
     /* What the start has found. */
     bool is_given_up;  /* the data directory is marked as given up */
@@ -225,6 +244,7 @@ struct lifecycle {
     struct lifecycle_archive archive;
     struct lifecycle_restore restore;
     struct lifecycle_check check;
+    struct lifecycle_service service;
 
     bool has_replica;
     uint64_t replica_at_ms;
@@ -251,6 +271,11 @@ bool lifecycle__seeks_cluster(const struct lifecycle *l);
 static inline uint64_t lifecycle__after(const struct lifecycle *l, uint64_t at_ms,
                                         uint64_t retries) {
     return at_ms + retries * l->config.retry_ms;
+}
+
+static inline uint64_t lifecycle__after_beats(const struct lifecycle *l, uint64_t at_ms,
+                                              uint64_t beats) {
+    return at_ms + beats * l->config.heartbeat_ms;
 }
 
 /* ---- open.c ---- */
@@ -291,6 +316,11 @@ void lifecycle__adopt_restored(struct lifecycle *l, const struct lifecycle_known
 void lifecycle__plan(struct lifecycle *l);
 
 /* ---- archive.c ---- */
+/* The length of a beat when this node waits for `cluster`: the longer of their two settings. */
+uint64_t lifecycle__beat_ms(const struct lifecycle *l, const struct node_archived *cluster);
+/* Whether the last survey shows that `cluster`, unchanged since `changed_at_ms`, has stopped. */
+bool lifecycle__is_quiet(const struct lifecycle *l, const struct node_archived *cluster,
+                         uint64_t changed_at_ms);
 void lifecycle__tend_archive(struct lifecycle *l);
 void lifecycle__visited(struct lifecycle *l, const struct lifecycle_survey *survey);
 
@@ -335,10 +365,21 @@ void lifecycle__hold(struct lifecycle *l, uint64_t now_ms);
 /* Call before the clock advances to `now_ms`. */
 void lifecycle__notice_pause(struct lifecycle *l, uint64_t now_ms);
 uint64_t lifecycle__hold_deadline_ms(const struct lifecycle *l);
-void lifecycle__successor_met(struct lifecycle *l, uint64_t cluster_id);
 void lifecycle__tend_seal(struct lifecycle *l);
 void lifecycle__plan_check(struct lifecycle *l, struct node_visit *visit);
 void lifecycle__take_check(struct lifecycle *l, const struct lifecycle_survey *survey);
+
+/* ---- service.c ---- */
+void lifecycle__open_service(struct lifecycle *l);
+void lifecycle__tend_service(struct lifecycle *l, uint64_t write_count);
+/* Records that no restore has replaced the cluster up to now. */
+void lifecycle__confirm_service(struct lifecycle *l);
+/* Whether the cluster serves, and no seal can date from an interruption of its service. */
+bool lifecycle__is_running(const struct lifecycle *l);
+bool lifecycle__has_served_at(const struct lifecycle *l, uint64_t at_ms);
+
+/* ---- waiting.c ---- */
+void lifecycle__explain_seal(const struct lifecycle *l, char text[static NODE_SEAL_TEXT_BYTES]);
 
 /* ---- neighbors.c ---- */
 /* Whether this node's cluster was created during this start. */
@@ -372,6 +413,8 @@ struct bytes lifecycle__note(const struct lifecycle *l, enum lifecycle_note note
 /* Sets a note in memory without writing it to disk. */
 void lifecycle__load_note(struct lifecycle *l, enum lifecycle_note note, struct bytes value);
 void lifecycle__write_note(struct lifecycle *l, enum lifecycle_note note, struct bytes value);
+/* Does nothing if there is no such note. */
+void lifecycle__clear_note(struct lifecycle *l, enum lifecycle_note note);
 void lifecycle__note_written(struct lifecycle *l, enum lifecycle_note note, bool is_done);
 void lifecycle__retry_notes(struct lifecycle *l);
 

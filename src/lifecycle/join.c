@@ -10,6 +10,7 @@ static void seek_cluster(struct lifecycle *l) {
 static void start_replica(struct lifecycle *l) {
     CHECK(!l->has_replica);
     lifecycle__note_empty(l);
+    lifecycle__open_service(l);
     bool is_new = lifecycle__is_created(l) || l->storing.kind == BOOTSTRAP_JOIN;
     if (!is_new || l->standing.source.seal != 0)
         lifecycle__hold(l, l->now_ms);
@@ -53,7 +54,8 @@ static void reset(struct lifecycle *l) {
 }
 
 static bool cannot_join(const struct lifecycle *l) {
-    return l->config.has_bootstrap_problem || (l->joins_only && l->config.is_alone);
+    return l->config.has_bootstrap_problem ||
+           (l->joins_only && l->config.is_alone && !l->standing.restores_backup);
 }
 
 enum status lifecycle__started(struct lifecycle *l) {

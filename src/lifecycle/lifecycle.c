@@ -57,6 +57,7 @@ static void tend(struct lifecycle *l, const struct lifecycle_event *e) {
     l->check.has_leader = e->tend.has_leader;
     l->is_transferring = e->tend.is_transferring;
     l->standing.is_empty &= e->tend.last_index == 0;
+    lifecycle__tend_service(l, e->tend.write_count);
     lifecycle__retry_notes(l);
     if (l->store == LIFECYCLE_WRITE_FAILED)
         lifecycle__store_cluster(l);
@@ -99,7 +100,7 @@ static enum status dispatch(struct lifecycle *l, const struct lifecycle_event *e
     case LIFECYCLE_EVENT_STATE_INSTALLED: l->is_rebuilt |= e->written.is_done; break;
     case LIFECYCLE_EVENT_VISITED: lifecycle__visited(l, &e->survey); break;
     case LIFECYCLE_EVENT_BACKUP_REPLAYED: lifecycle__backup_replayed(l, &e->replay); break;
-    case LIFECYCLE_EVENT_SUCCESSOR_MET: lifecycle__successor_met(l, e->cluster_id); break;
+    case LIFECYCLE_EVENT_SUCCESSOR_MET: l->check.survey_at_ms = 0; break;
     case LIFECYCLE_EVENT_STOP: lifecycle__stop(l, e->reason); break;
     case LIFECYCLE_EVENT_FAILED: lifecycle__fail(l, e->exit_status); break;
     case LIFECYCLE_EVENT_CLOSED: lifecycle__closed(l); break;
@@ -126,6 +127,7 @@ enum status lifecycle_step(struct lifecycle *l, const struct lifecycle_event *ev
     lifecycle__notice_pause(l, event->now_ms);
     if (event->now_ms > l->now_ms)
         l->now_ms = event->now_ms;
+    l->unix_ms = event->unix_ms;
     enum status status = dispatch(l, event);
     lifecycle__tend_seal(l);
     lifecycle__tend_standing(l);

@@ -34,7 +34,9 @@
  *  - A backup is restored only if the archive's lineage leaves one candidate, as many nodes are
  *    blank as it had voters, and it stays silent before and after it is sealed. With
  *    BACKUP_RESTORE=auto, an empty cluster needs a survey that found no candidate.
- *  - A node that has seen a seal of its cluster accepts no writes.
+ *  - Blank nodes that have seen that candidate run elsewhere wait for an operator's word.
+ *  - A seal stops only a cluster that did not serve when the seal was written. Such a cluster
+ *    accepts no writes and serves no linearizable reads.
  *  - A node leaves its cluster only for a configuration that is at least as new as its own.
  *  - Every phase between OPENING and STOPPING, except SERVING, has a reason to wait. */
 #ifndef PHALANX_LIFECYCLE_LIFECYCLE_H
@@ -107,6 +109,8 @@ enum lifecycle_note {
     LIFECYCLE_NOTE_SOURCE,  /* what its cluster was restored from (store/restore.h) */
     LIFECYCLE_NOTE_SEALING, /* the cluster (u64) and rank (u64) of a seal that it has to withdraw */
     LIFECYCLE_NOTE_SEALED,  /* "1": its cluster is sealed */
+    LIFECYCLE_NOTE_SERVED,  /* the period (two u64) in which it served without the archive */
+    LIFECYCLE_NOTE_STANDBY, /* "1": while blank, it has seen the archived cluster run elsewhere */
     LIFECYCLE_NOTE_COUNT,
 };
 
@@ -129,6 +133,7 @@ struct lifecycle_config {
     bool has_set_label;         /* CLUSTER */
     uint64_t etcd_member_id;    /* this node's ID before an in-place conversion; 0: none */
     uint64_t retry_ms;          /* as for bootstrap */
+    uint64_t heartbeat_ms;      /* BACKUP_HEARTBEAT_MS */
 };
 
 /* ---- Events ---------------------------------------------------------------------------------- */
@@ -211,7 +216,7 @@ enum lifecycle_event_kind {
 
     LIFECYCLE_EVENT_VISITED,
     LIFECYCLE_EVENT_BACKUP_REPLAYED,
-    LIFECYCLE_EVENT_SUCCESSOR_MET, /* a trusted node of the cluster that has sealed this one */
+    LIFECYCLE_EVENT_SUCCESSOR_MET, /* only prompts a survey of the archive */
 
     LIFECYCLE_EVENT_STOP,
     LIFECYCLE_EVENT_FAILED, /* startup, an action or the replica failed; the caller logged why */
@@ -221,6 +226,7 @@ enum lifecycle_event_kind {
 struct lifecycle_event {
     enum lifecycle_event_kind kind;
     uint64_t now_ms;
+    uint64_t unix_ms; /* the wall clock, for comparisons with the time of a seal */
     union {
         bool is_given_up; /* DIRECTORY_OPENED: store_directory_is_given_up() */
         struct lifecycle_log log;
@@ -236,6 +242,7 @@ struct lifecycle_event {
             bool leads;
             bool has_leader;
             raft_index last_index; /* last index in the replica's log */
+            uint64_t write_count;  /* clients' writes that this process has proposed */
         } tend;
         struct lifecycle_peer peer;
         raft_id disconnected;
@@ -243,7 +250,7 @@ struct lifecycle_event {
             raft_id from;
             struct bytes bytes;
         } receive;
-        uint64_t cluster_id; /* INVITED, SUCCESSOR_MET */
+        uint64_t cluster_id; /* INVITED */
         struct {
             enum lifecycle_note note; /* NOTE_WRITTEN */
             bool is_done;             /* false: the disk is full */

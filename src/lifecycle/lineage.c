@@ -53,7 +53,7 @@ enum lifecycle_fit lifecycle__fit(const struct lifecycle *l, const struct lifecy
     return fit;
 }
 
-/* Members of 2.3 ignore a seal, so such a source may have gone on. */
+/* The source may have gone on: it has objected, or it ran 2.3, which ignores seals. */
 static enum relation relate_automatic(const struct node_archived *cluster,
                                       const struct node_archived *source) {
     if (!source)
@@ -62,7 +62,7 @@ static enum relation relate_automatic(const struct node_archived *cluster,
         return RELATION_BRANCH;
     bool has_gone_on =
         !source->has_facts && source->activity.revision > cluster->facts.source.revision;
-    return has_gone_on ? RELATION_NONE : RELATION_SUCCESSOR;
+    return has_gone_on || cluster->is_overruled ? RELATION_NONE : RELATION_SUCCESSOR;
 }
 
 bool lifecycle__is_silent(const struct node_archived *cluster, const struct node_activity *then) {

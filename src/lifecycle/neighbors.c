@@ -82,7 +82,7 @@ static bool follow_all(struct lifecycle *l, const struct lifecycle_survey *surve
             continue;
         struct lifecycle_neighbor *n = &neighbors[count++];
         *n = follow(l, cluster);
-        if (l->archive.began_at_ms >= lifecycle__after(l, n->changed_at_ms, QUIET_RETRIES)) {
+        if (lifecycle__is_quiet(l, cluster, n->changed_at_ms)) {
             l->status.facts.has_outlived |= own && outlives(own, cluster, n->own_revision);
             continue;
         }
@@ -137,7 +137,6 @@ void lifecycle__observe(struct lifecycle *l, const struct lifecycle_survey *surv
     bool is_hurried = follow_all(l, survey, own);
     bool is_settled = l->config.restores_backup && own && own->is_complete && !is_hurried;
     lineage->candidate_id = is_settled ? other_candidate(l, survey) : 0;
-    l->check.is_contested |= lineage->rival_id != 0;
     uint64_t visits = is_hurried || lineage->is_sealed ? survey->cost / HURRY : survey->cost;
-    l->check.survey_at_ms = lifecycle__after(l, l->archive.began_at_ms, visits * VISIT_RETRIES);
+    l->check.survey_at_ms = lifecycle__after_beats(l, l->archive.began_at_ms, visits);
 }

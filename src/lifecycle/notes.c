@@ -7,6 +7,7 @@ const char *lifecycle_note_key(enum lifecycle_note note) {
         [LIFECYCLE_NOTE_RESTORED] = "restored",   [LIFECYCLE_NOTE_RELATED] = "related",
         [LIFECYCLE_NOTE_EMPTY] = "began-empty",   [LIFECYCLE_NOTE_SOURCE] = "source",
         [LIFECYCLE_NOTE_SEALING] = "sealing",     [LIFECYCLE_NOTE_SEALED] = "sealed",
+        [LIFECYCLE_NOTE_SERVED] = "served",       [LIFECYCLE_NOTE_STANDBY] = "standby",
     };
     return keys[note];
 }
@@ -39,6 +40,11 @@ void lifecycle__write_note(struct lifecycle *l, enum lifecycle_note note, struct
         l->notes[note].is_outdated = true;
     else
         begin_write(l, note);
+}
+
+void lifecycle__clear_note(struct lifecycle *l, enum lifecycle_note note) {
+    if (l->notes[note].value.len > 0)
+        lifecycle__write_note(l, note, (struct bytes){0});
 }
 
 void lifecycle__note_written(struct lifecycle *l, enum lifecycle_note note, bool is_done) {

@@ -39,6 +39,8 @@ enum status lifecycle__connected(struct lifecycle *l, const struct lifecycle_pee
                                       .cluster_id = peer->cluster_id,
                                       .standing = lifecycle__standing_of(&peer->profile)};
     (void)snprintf(known->name, sizeof known->name, "%s", peer->name);
+    if (peer->cluster_id != 0)
+        l->restore.met_id = peer->cluster_id;
     lifecycle__adopt_restored(l, known);
     return lifecycle__introduce(l, known);
 }

@@ -3,10 +3,13 @@
  *
  *     WATCHING ──► REPLAYING ──► SEALING ──► restart as a restored node
  *
- * WATCHING ends when enough nodes are blank, and the source has been silent for QUIET_RETRIES.
+ * WATCHING ends when enough nodes are blank, and the source has missed its heartbeats.
  * REPLAYING builds the state beside the node's data. SEALING writes the seal, waits, and reads the
  * source again. A source that starts writes its heartbeat and then looks for a seal, so at least
- * one of the two sees the other. */
+ * one of the two sees the other.
+ *
+ * Nodes that have watched the source run, and never met it, are a standby. To them silence may be an
+ * outage of the store, so they leave WATCHING only on an operator's word. */
 #include "lifecycle/internal.h"
 
 #include "base/mix.h"
@@ -14,7 +17,7 @@
 #include <stdio.h>
 
 /* Between two replays, after one has failed. */
-#define REPLAY_RETRIES 300
+#define REPLAY_BEATS 12
 
 /* Nodes reconnect when they enter a cluster, and may see each other before they see its voters. */
 #define RECONNECT_RETRIES 25
@@ -86,6 +89,28 @@ const struct lifecycle_known *lifecycle__restorer(const struct lifecycle *l) {
     return first;
 }
 
+/* One node is enough, because the others may have been replaced since. */
+static bool is_standby(const struct lifecycle *l) {
+    for (size_t i = 0; i < l->peer_count; i++)
+        if (l->peers[i].standing.is_standby)
+            return true;
+    return lifecycle__note(l, LIFECYCLE_NOTE_STANDBY).len > 0;
+}
+
+/* The last uploads of a lost cluster may show late, so the first surveys prove nothing. */
+static void notice_life(struct lifecycle *l) {
+    struct lifecycle_restore *r = &l->restore;
+    const struct node_activity *now = &r->source.activity, *before = &r->baseline.activity;
+    bool has_lived = now->cluster_id == before->cluster_id &&
+                     (r->source.last_index > r->baseline.last_index ||
+                      (now->heartbeat != 0 && now->heartbeat != before->heartbeat));
+    if (has_lived && now->cluster_id != r->met_id && !l->standing.is_standby &&
+        !PLANTED(standby_takes_over))
+        lifecycle__write_note(l, LIFECYCLE_NOTE_STANDBY, bytes_of_text("1"));
+    if (l->archive.began_at_ms >= r->wanted_at_ms + lifecycle__beat_ms(l, &r->source))
+        r->baseline = r->source;
+}
+
 /* ---- The steps ------------------------------------------------------------------------------- */
 
 enum lifecycle_hindrance lifecycle__hindrance(const struct lifecycle *l) {
@@ -95,7 +120,7 @@ enum lifecycle_hindrance lifecycle__hindrance(const struct lifecycle *l) {
         return LIFECYCLE_HINDRANCE_UNKNOWN;
     if (r->other_id != 0)
         return LIFECYCLE_HINDRANCE_AMBIGUOUS;
-    if (r->is_written && !r->is_quiet)
+    if (is_standby(l) && !r->is_quiet && !r->source.may_fail_over)
         return LIFECYCLE_HINDRANCE_RUNNING;
     if (r->fit == LIFECYCLE_FIT_DOUBTFUL)
         return LIFECYCLE_HINDRANCE_LABEL;
@@ -106,6 +131,8 @@ enum lifecycle_hindrance lifecycle__hindrance(const struct lifecycle *l) {
         return LIFECYCLE_HINDRANCE_VOTERS;
     if (!r->is_quiet)
         return LIFECYCLE_HINDRANCE_EARLY;
+    if (is_standby(l) && !r->source.may_fail_over)
+        return LIFECYCLE_HINDRANCE_STANDBY;
     return !has_begun && lifecycle__restorer(l) ? LIFECYCLE_HINDRANCE_RESTORER
                                                 : LIFECYCLE_HINDRANCE_NONE;
 }
@@ -138,6 +165,12 @@ static void begin_sealing(struct lifecycle *l) {
 
 void lifecycle__plan_restore(struct lifecycle *l, struct node_visit *visit) {
     struct lifecycle_restore *r = &l->restore;
+    if (!r->is_wanted) {
+        r->wanted_at_ms = l->now_ms;
+        r->baseline = (struct node_archived){0};
+    }
+    if (l->has_replica)
+        lifecycle__clear_note(l, LIFECYCLE_NOTE_STANDBY);
     r->is_wanted =
         l->standing.restores_backup && l->status.phase == LIFECYCLE_BLANK &&
         bootstrap_is_free(l->bootstrap) &&
@@ -178,10 +211,8 @@ static void watch(struct lifecycle *l, const struct lifecycle_survey *survey) {
     uint64_t pulse = pulse_of(survey, source.activity.cluster_id);
     bool is_same = source.activity.cluster_id == r->source.activity.cluster_id && pulse == r->pulse;
     bool has_other_seal = source.seal > r->source.seal && source.seal != own_seal(l).rank;
-    if (!r->is_known || !is_same || has_other_seal) {
-        r->is_written = r->is_known && !is_same;
+    if (!r->is_known || !is_same || has_other_seal)
         r->changed_at_ms = l->now_ms;
-    }
     if (!is_same || source.facts.voter_count > r->voter_count)
         r->voter_count = source.facts.voter_count;
     r->source = source;
@@ -189,25 +220,31 @@ static void watch(struct lifecycle *l, const struct lifecycle_survey *survey) {
     r->other_id = choice.second ? choice.second->activity.cluster_id : 0;
     r->pulse = pulse;
     r->is_known = !survey->problem || PLANTED(unreachable_archive_is_empty);
-    r->is_quiet = l->archive.began_at_ms >= lifecycle__after(l, r->changed_at_ms, QUIET_RETRIES) ||
-                  PLANTED(restore_beside_heartbeat);
+    r->is_quiet =
+        lifecycle__is_quiet(l, &source, r->changed_at_ms) || PLANTED(restore_beside_heartbeat);
+    if (!survey->problem)
+        notice_life(l);
 }
 
 /* A source may miss the seal for as long as the store lags, and its heartbeat may then take as long
- * again to show. A store that was slow to show the seal gets more time. So does a source without
- * heartbeats: it may be running, and objects at its next look. */
+ * again to show. A store that was slow to show the seal gets more time. So does a source of 2.4
+ * without heartbeats: it may be running, and objects at its next look. */
 static void await_seal(struct lifecycle *l, uint64_t cost) {
     struct lifecycle_restore *r = &l->restore;
     uint64_t began_at_ms = l->archive.began_at_ms;
+    uint64_t beat_ms = lifecycle__beat_ms(l, &r->source);
     if (l->archive.visit.written.rank == own_seal(l).rank)
         r->sealed_at_ms = began_at_ms = l->now_ms;
-    if (r->sealed_at_ms == 0 || r->source.seal != own_seal(l).rank)
+    bool is_listed = r->sealed_at_ms != 0 && r->source.seal == own_seal(l).rank;
+    if (!is_listed && r->seen_at_ms != 0 && began_at_ms > r->seen_at_ms + beat_ms)
+        r->changed_at_ms = l->now_ms; /* the source or an operator has withdrawn the seal */
+    if (!is_listed)
         return;
     if (r->seen_at_ms == 0)
         r->seen_at_ms = began_at_ms;
-    uint64_t visits = r->source.facts.is_silent_when_idle ? least(cost, LOOK_VISITS) + 1 : 0;
-    bool has_waited = began_at_ms >= lifecycle__after(l, r->sealed_at_ms,
-                                                      2 * LAG_RETRIES + visits * VISIT_RETRIES) &&
+    bool is_mute = r->source.facts.is_silent_when_idle && r->source.facts.heartbeat_ms == 0;
+    uint64_t beats = 2 + (is_mute ? least(cost, RARE_BEATS) + 1 : 0);
+    bool has_waited = began_at_ms >= r->sealed_at_ms + beats * beat_ms &&
                       began_at_ms >= r->seen_at_ms + (r->seen_at_ms - r->sealed_at_ms);
     if (has_waited || PLANTED(restore_without_rereading))
         lifecycle__stop(l, LIFECYCLE_REASON_RESTORED);
@@ -241,7 +278,7 @@ void lifecycle__backup_replayed(struct lifecycle *l, const struct lifecycle_repl
         !replay->problem && may_go_on(l) && replay->last_index == r->source.last_index;
     bool has_more_voters = is_current && replay->voter_count > r->voter_count;
     if (replay->problem)
-        r->replay_at_ms = lifecycle__after(l, l->now_ms, REPLAY_RETRIES);
+        r->replay_at_ms = lifecycle__after_beats(l, l->now_ms, REPLAY_BEATS);
     if (has_more_voters)
         r->voter_count = replay->voter_count;
     r->stage = LIFECYCLE_STAGE_WATCHING;

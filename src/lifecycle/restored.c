@@ -9,7 +9,8 @@
 #define FLAG_CAN_WITNESS 1
 #define FLAG_RESTORES_BACKUP 2
 #define FLAG_IS_EMPTY 4
-#define FLAG_IS_SEALED 8
+#define FLAG_IS_RUNNING 16 /* 8 would seal members of 2.4 */
+#define FLAG_IS_STANDBY 32
 
 /* ---- Standings ------------------------------------------------------------------------------- */
 
@@ -41,7 +42,8 @@ struct lifecycle_standing lifecycle__standing_of(const struct lifecycle_profile 
                                           .can_witness = flags & FLAG_CAN_WITNESS,
                                           .restores_backup = flags & FLAG_RESTORES_BACKUP,
                                           .is_empty = flags & FLAG_IS_EMPTY,
-                                          .is_sealed = flags & FLAG_IS_SEALED};
+                                          .is_running = flags & FLAG_IS_RUNNING,
+                                          .is_standby = flags & FLAG_IS_STANDBY};
     standing.voter_count = node_source_get(&r, &standing.source);
     standing.etcd_member_id = wire_get_u64(&r);
     standing.etcd = node_conversion_get(&r);
@@ -56,7 +58,8 @@ static void advertise(struct lifecycle *l) {
     wire_put_u8(&w, (uint8_t)((own->can_witness ? FLAG_CAN_WITNESS : 0) |
                               (own->restores_backup ? FLAG_RESTORES_BACKUP : 0) |
                               (own->is_empty ? FLAG_IS_EMPTY : 0) |
-                              (own->is_sealed ? FLAG_IS_SEALED : 0)));
+                              (own->is_running ? FLAG_IS_RUNNING : 0) |
+                              (own->is_standby ? FLAG_IS_STANDBY : 0)));
     put_origin(&w, &own->origin);
     node_source_put(&w, &own->source, own->voter_count);
     wire_put_u64(&w, own->etcd_member_id);
@@ -120,8 +123,8 @@ static void read_standing(struct lifecycle *l) {
     l->standing.voter_count = node_source_get(&r, &l->standing.source);
     l->standing.can_witness =
         !l->standing.is_restored && (!l->is_given_up || PLANTED(witness_after_giving_up));
-    l->standing.restores_backup =
-        l->config.restores_backup && !l->config.joins_existing && !l->is_given_up;
+    l->standing.restores_backup = l->config.restores_backup && !l->is_given_up &&
+                                  !(PLANTED(existing_never_restores) && l->config.joins_existing);
 }
 
 static bool has_never_run(const struct lifecycle *l) {
@@ -253,6 +256,7 @@ void lifecycle__tend_standing(struct lifecycle *l) {
     struct node_lineage *lineage = &l->status.lineage;
     if (!l->is_started || l->status.phase == LIFECYCLE_STOPPING)
         return;
+    l->standing.is_standby = lifecycle__note(l, LIFECYCLE_NOTE_STANDBY).len > 0;
     advertise(l);
     bool is_incomplete =
         l->has_replica && l->standing.is_restored &&

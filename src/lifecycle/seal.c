@@ -1,20 +1,22 @@
-/* Whether a node with a cluster may accept writes. An automatic restore may have replaced that
- * cluster while the node did not run.
+/* Whether a node with a cluster may serve. An automatic restore may have replaced that cluster
+ * while the node did not run. Only the node's own archive can say so.
  *
- *              no seal, or no response in HOLD_RETRIES
- *       HELD ──────────────────────────────────────────► OPEN
- *        ▲ │ ◄────────── the process was paused ────────  │
- *        │ └───── a seal, or the successor connects ──┐   │
- *        └──── the seal is withdrawn ──── SEALED ◄────┴───┘
+ *                  no seal, or no response in HOLD_RETRIES
+ *       CHECKING ──────────────────────────────────────────► OPEN
+ *         ▲  │   ◄────────── the process was paused ────────  │
+ *         │  └─────── a seal ────────────┐                    │ a seal from a time
+ *         │                              ▼                    │ when the cluster
+ *         └── the seal is withdrawn ── SEALED ◄───────────────┘ did not serve
  *
- * While the cluster runs, its leader writes the heartbeat that keeps blank nodes from restoring. */
+ * A running cluster (service.c) is never sealed: it objects, by withdrawing the seal. Its leader
+ * writes the heartbeat that keeps blank nodes from restoring. */
 #include "lifecycle/internal.h"
 
 #define HOLD_RETRIES 25
 #define HELD_VISIT_RETRIES 3
 
 /* After so long without an event the process was suspended, and may have missed heartbeats. */
-#define PAUSE_RETRIES (2 * VISIT_RETRIES)
+#define PAUSE_BEATS 2
 
 /* ---- The state ------------------------------------------------------------------------------- */
 
@@ -22,23 +24,17 @@ static bool knows_seal(const struct lifecycle *l) {
     return lifecycle__note(l, LIFECYCLE_NOTE_SEALED).len > 0;
 }
 
-static bool has_sealed_member(const struct lifecycle *l) {
-    for (size_t i = 0; i < l->peer_count; i++)
-        if (l->peers[i].standing.is_sealed && lifecycle__is_fellow(l, &l->peers[i]))
-            return true;
-    return false;
-}
-
 static bool was_paused(const struct lifecycle *l, uint64_t now_ms) {
     return l->config.has_backup && l->has_replica && !PLANTED(pause_goes_unnoticed) &&
-           now_ms > lifecycle__after(l, l->now_ms, PAUSE_RETRIES);
+           now_ms > lifecycle__after_beats(l, l->now_ms, PAUSE_BEATS);
 }
 
 enum node_writes lifecycle_writes(const struct lifecycle *l, uint64_t now_ms) {
-    if (l->status.lineage.is_sealed && !PLANTED(seal_is_ignored))
-        return NODE_WRITES_SEALED;
-    bool is_held = l->check.is_held || was_paused(l, now_ms) || lifecycle__awaits_voters(l);
-    return is_held ? NODE_WRITES_HELD : NODE_WRITES_OPEN;
+    if (knows_seal(l) && !PLANTED(seal_is_ignored))
+        return l->status.lineage.is_sealed ? NODE_WRITES_SEALED : NODE_WRITES_CHECKING;
+    if (l->check.is_held || was_paused(l, now_ms))
+        return NODE_WRITES_CHECKING;
+    return lifecycle__awaits_voters(l) ? NODE_WRITES_HELD : NODE_WRITES_OPEN;
 }
 
 void lifecycle__hold(struct lifecycle *l, uint64_t now_ms) {
@@ -48,8 +44,10 @@ void lifecycle__hold(struct lifecycle *l, uint64_t now_ms) {
 }
 
 void lifecycle__notice_pause(struct lifecycle *l, uint64_t now_ms) {
-    if (was_paused(l, now_ms))
-        lifecycle__hold(l, now_ms);
+    if (!was_paused(l, now_ms))
+        return;
+    l->service.was_paused = true;
+    lifecycle__hold(l, now_ms);
 }
 
 uint64_t lifecycle__hold_deadline_ms(const struct lifecycle *l) {
@@ -60,28 +58,31 @@ static void become_sealed(struct lifecycle *l) {
     if (knows_seal(l))
         return;
     lifecycle__write_note(l, LIFECYCLE_NOTE_SEALED, bytes_of_text("1"));
-    l->check.is_contested = true;
-    l->check.survey_at_ms = l->archive.due_at_ms = 0;
+    l->service.until_at_ms = l->check.survey_at_ms = l->archive.due_at_ms = 0;
 }
 
-void lifecycle__successor_met(struct lifecycle *l, uint64_t cluster_id) {
-    if (l->status.cluster_id == 0 || PLANTED(successor_is_ignored))
-        return;
-    l->status.lineage.successor_id = cluster_id;
-    l->check.met_until_ms = lifecycle__after(l, l->now_ms, 4 * QUIET_RETRIES);
-    become_sealed(l);
+static void unseal(struct lifecycle *l) {
+    lifecycle__clear_note(l, LIFECYCLE_NOTE_SEALED);
+    l->check.fence = (struct lifecycle_fence){0};
+    lifecycle__hold(l, l->now_ms);
 }
 
+/* A node reports its seal only once a crash cannot lose it, or if its disk is full. */
 void lifecycle__tend_seal(struct lifecycle *l) {
     struct node_lineage *lineage = &l->status.lineage;
-    l->standing.is_sealed = knows_seal(l);
-    lineage->is_sealed = knows_seal(l) || has_sealed_member(l);
+    l->standing.is_running = lifecycle__is_running(l);
+    if (l->standing.is_running && knows_seal(l))
+        unseal(l);
+    bool is_storing = l->notes[LIFECYCLE_NOTE_SEALED].write == LIFECYCLE_WRITE_IN_FLIGHT &&
+                      !PLANTED(sealed_before_durable);
+    lineage->is_sealed = knows_seal(l) && (lineage->is_sealed || !is_storing);
+    lifecycle__explain_seal(l, lineage->seal_text);
     if (l->now_ms >= lifecycle__hold_deadline_ms(l)) {
         l->check.is_held = false;
         lineage->is_unchecked = true;
     }
-    l->status.may_upload = l->check.has_visited && !l->check.is_held && !lineage->is_sealed &&
-                           !lifecycle__awaits_voters(l);
+    l->status.may_upload =
+        l->check.has_visited && lifecycle_writes(l, l->now_ms) == NODE_WRITES_OPEN;
 }
 
 /* ---- Visits ---------------------------------------------------------------------------------- */
@@ -92,76 +93,108 @@ static bool writes_heartbeat(const struct lifecycle *l, bool is_checking) {
     const struct lifecycle_check *c = &l->check;
     bool speaks = (c->leads || !c->has_leader) && !l->standing.is_empty;
     if (knows_seal(l))
-        return speaks && c->may_object;
+        return speaks && c->fence.seal.cluster_id == l->status.cluster_id &&
+               c->fence.successor_id == 0;
     if (is_checking)
         return !l->standing.is_empty && !PLANTED(start_writes_no_heartbeat);
-    return speaks && (l->config.restores_backup || c->is_contested);
+    bool is_due = l->now_ms >= lifecycle__after_beats(l, c->beat_at_ms, RARE_BEATS) &&
+                  !PLANTED(idle_cluster_is_silent);
+    return speaks && (l->config.restores_backup || is_due);
 }
 
 /* A restore needs a silent source, so only a gap in the heartbeats can hide a seal. */
 void lifecycle__plan_check(struct lifecycle *l, struct node_visit *visit) {
     const struct lifecycle_check *c = &l->check;
-    const struct node_lineage *lineage = &l->status.lineage;
-    bool is_checking = c->is_held || lineage->is_unchecked;
+    bool is_checking = c->is_held || l->status.lineage.is_unchecked || c->objection.rank != 0 ||
+                       lifecycle__note(l, LIFECYCLE_NOTE_SERVED).len > 0 ||
+                       !(lifecycle__is_running(l) || knows_seal(l));
     bool is_new = !c->has_visited && l->standing.is_restored && l->standing.source.seal == 0;
-    bool surveys = c->leads || is_new || lineage->is_sealed || lifecycle__seems_stranded(l) ||
+    bool surveys = c->leads || is_new || knows_seal(l) || lifecycle__seems_stranded(l) ||
                    lifecycle__note(l, LIFECYCLE_NOTE_EMPTY).len > 0;
     visit->writes_heartbeat = writes_heartbeat(l, is_checking);
-    bool has_gap = visit->writes_heartbeat
-                       ? l->now_ms > lifecycle__after(l, c->beat_at_ms, PAUSE_RETRIES)
-                       : c->leads && l->now_ms >= lifecycle__after(l, c->looked_at_ms,
-                                                                   LOOK_VISITS * VISIT_RETRIES);
+    if (visit->withdrawn.rank == 0)
+        visit->withdrawn = c->objection;
+    bool has_gap = visit->writes_heartbeat &&
+                   l->now_ms > lifecycle__after_beats(l, c->beat_at_ms, PAUSE_BEATS);
     if (surveys && l->now_ms >= c->survey_at_ms && (!c->is_held || is_new || knows_seal(l)))
         visit->scope = NODE_SCOPE_ALL;
     else if (is_checking || has_gap || !c->has_visited)
         visit->scope = NODE_SCOPE_SEALS;
 }
 
-/* A later restore of its source replaces a restored cluster too. */
-static bool find_seal(struct lifecycle *l, const struct lifecycle_survey *survey) {
-    const struct node_source *from = &l->standing.source;
-    const struct node_archived *own = lifecycle__archived(survey, l->status.cluster_id);
-    const struct node_archived *source = lifecycle__archived(survey, from->cluster_id);
-    const struct node_archived *successor = lifecycle__successor(l, survey, l->status.cluster_id);
-    bool is_succeeded = successor && successor->facts.source.seal != 0;
-    if (is_succeeded)
-        l->status.lineage.successor_id = successor->activity.cluster_id;
-    l->check.may_object =
-        own && own->seal != 0 && !successor && l->status.lineage.successor_id == 0;
-    return is_succeeded || (own && own->seal != 0) ||
-           (from->seal != 0 && source && source->seal > from->seal &&
-            !PLANTED(later_restore_is_ignored));
+/* The seal on the folder of `cluster`, which may be NULL, if its rank is above `rank`. */
+static struct lifecycle_fence fence_of(const struct lifecycle *l,
+                                       const struct lifecycle_survey *survey,
+                                       const struct node_archived *cluster, uint64_t rank) {
+    if (!cluster)
+        return (struct lifecycle_fence){0};
+    struct lifecycle_fence fence = {.seal = {cluster->activity.cluster_id, cluster->seal},
+                                    .sealed_at_ms = cluster->sealed_at_ms};
+    const struct node_archived *successor = lifecycle__successor(l, survey, fence.seal.cluster_id);
+    if (successor && successor->facts.source.seal > rank) {
+        fence.successor_id = successor->activity.cluster_id;
+        fence.seal.rank = successor->facts.source.seal;
+    }
+    return fence.seal.rank > rank ? fence : (struct lifecycle_fence){0};
 }
 
-/* Only an archive that knows this cluster can say that it has no seal. */
-static void unseal(struct lifecycle *l, const struct lifecycle_survey *survey) {
+/* A restored cluster also gives way to a later restore of its source, and to the source itself if
+ * that has objected before this cluster began its backup. */
+static struct lifecycle_fence find_fence(const struct lifecycle *l,
+                                         const struct lifecycle_survey *survey) {
+    const struct node_source *from = &l->standing.source;
     const struct node_archived *own = lifecycle__archived(survey, l->status.cluster_id);
-    if (!own || l->now_ms < l->check.met_until_ms)
-        return;
-    lifecycle__write_note(l, LIFECYCLE_NOTE_SEALED, (struct bytes){0});
-    l->status.lineage.successor_id = 0;
-    lifecycle__hold(l, l->now_ms);
+    struct lifecycle_fence fence = fence_of(l, survey, own, 0);
+    if (fence.seal.rank == 0 && from->seal != 0 && !PLANTED(later_restore_is_ignored))
+        fence = fence_of(l, survey, lifecycle__archived(survey, from->cluster_id), from->seal);
+    fence.is_overruled =
+        own && own->is_overruled && !own->has_facts && !PLANTED(objection_is_ignored);
+    return fence;
+}
+
+/* Only an archive that knows this cluster can say that its seal is gone. */
+static void take_fence(struct lifecycle *l, const struct lifecycle_survey *survey,
+                       bool is_current) {
+    struct lifecycle_check *c = &l->check;
+    const struct lifecycle_fence fence = find_fence(l, survey);
+    bool is_fenced = fence.seal.rank != 0 || fence.is_overruled;
+    bool is_whole = !survey->problem && l->archive.visit.scope == NODE_SCOPE_ALL;
+    c->objection = (struct node_seal){0};
+    if (is_whole)
+        c->fence = fence;
+    if (is_fenced && lifecycle__has_served_at(l, fence.sealed_at_ms) &&
+        !PLANTED(seal_stops_running_cluster)) {
+        c->objection = fence.seal;
+        lifecycle__confirm_service(l);
+    } else if (is_fenced) {
+        become_sealed(l);
+    } else if (knows_seal(l) && is_whole && lifecycle__archived(survey, l->status.cluster_id)) {
+        unseal(l);
+    } else if (!knows_seal(l) && is_current) {
+        lifecycle__confirm_service(l);
+    }
+    if (is_current && c->objection.rank == 0)
+        lifecycle__clear_note(l, LIFECYCLE_NOTE_SERVED);
 }
 
 void lifecycle__take_check(struct lifecycle *l, const struct lifecycle_survey *survey) {
     struct lifecycle_check *c = &l->check;
     struct lifecycle_archive *a = &l->archive;
     bool is_whole = !survey->problem && a->visit.scope == NODE_SCOPE_ALL;
+    bool is_current =
+        !survey->problem && a->visit.scope != NODE_SCOPE_NOTHING && a->began_at_ms >= c->held_at_ms;
     bool was_held = c->is_held;
     c->has_visited = true;
     if (!survey->problem && a->visit.writes_heartbeat)
         c->beat_at_ms = a->began_at_ms;
-    if (!survey->problem && a->visit.scope != NODE_SCOPE_NOTHING && a->began_at_ms >= c->held_at_ms)
+    if (is_current)
         c->is_held = l->status.lineage.is_unchecked = false;
-    if (!survey->problem && a->visit.scope != NODE_SCOPE_NOTHING)
-        c->looked_at_ms = a->began_at_ms;
     if (is_whole)
         lifecycle__observe(l, survey);
-    if (find_seal(l, survey))
-        become_sealed(l);
-    else if (is_whole && knows_seal(l))
-        unseal(l, survey);
-    if (was_held || c->is_held)
+    take_fence(l, survey, is_current);
+    if (c->objection.rank != 0)
+        c->survey_at_ms = 0; /* the restored cluster may be running too */
+    if (was_held || c->is_held || (c->objection.rank != 0 && a->visit.withdrawn.rank == 0))
         a->due_at_ms = least(a->due_at_ms, lifecycle__after(l, l->now_ms, HELD_VISIT_RETRIES));
     if (is_whole)
         lifecycle__leave_if_empty(l, survey);

@@ -39,11 +39,38 @@ static const char *fixed_reason(const struct lifecycle *l) {
 #define RECOVER \
     "If that cluster has lost its majority for good, run `phalanx recover` on a survivor"
 
+#define SAY_SEALED(text, ...) \
+    (void)snprintf(text, NODE_SEAL_TEXT_BYTES, NODE_SEALED_TEXT ". " __VA_ARGS__)
+
+void lifecycle__explain_seal(const struct lifecycle *l, char text[static NODE_SEAL_TEXT_BYTES]) {
+    const struct lifecycle_fence *fence = &l->check.fence;
+    if (!l->status.lineage.is_sealed)
+        *text = '\0';
+    else if (fence->is_overruled)
+        SAY_SEALED(text,
+                   "The restore was withdrawn, because cluster " ID " kept running: use that "
+                   "cluster. If it is lost too, start these nodes on new data directories",
+                   l->standing.source.cluster_id);
+    else if (fence->successor_id != 0 || PLANTED(any_seal_advises_rejoin))
+        SAY_SEALED(text,
+                   "If its successor " ID " is running, join it: start each node once with "
+                   "--rejoin, which sets this data aside. To keep this data, run `phalanx recover`",
+                   fence->successor_id);
+    else if (fence->seal.rank != 0)
+        SAY_SEALED(text,
+                   "The backup holds no restored cluster. If none is running, lift the seal with "
+                   "`phalanx backup unseal $BACKUP_URL " ID "`",
+                   fence->seal.rank);
+    else
+        SAY_SEALED(text, "Keep its data until it has read its backup, which shows whether a "
+                         "restored cluster exists: check that BACKUP_URL is set and reachable");
+}
+
 static void explain_serving(const struct lifecycle *l, char *text) {
     *text = '\0';
     if (l->status.lineage.is_sealed)
-        SAY(text, "an operator: " NODE_SEALED_TEXT);
-    else if (l->check.is_held)
+        SAY(text, "an operator: %s", l->status.lineage.seal_text);
+    else if (lifecycle_writes(l, l->now_ms) == NODE_WRITES_CHECKING)
         SAY(text, "a check in BACKUP_URL that no automatic restore has replaced this cluster");
     else if (lifecycle__awaits_voters(l) && !l->standing.is_empty)
         SAY(text,
@@ -88,8 +115,9 @@ static void explain_restore(const struct lifecycle *l, char *text) {
     case LIFECYCLE_HINDRANCE_RUNNING:
         SAY(text,
             "cluster " ID
-            " still writes to the backup, so it is not restored: connect this node to "
-            "its members, or give this node another BACKUP_URL. " RECOVER,
+            " still writes to the backup, so this node is a second installation, and restores it "
+            "only on an operator's word. To join that cluster, connect this node to its members; "
+            "for a drill, use a copy of the backup. " RECOVER,
             id);
         break;
     case LIFECYCLE_HINDRANCE_LABEL:
@@ -114,6 +142,14 @@ static void explain_restore(const struct lifecycle *l, char *text) {
         break;
     case LIFECYCLE_HINDRANCE_EARLY:
         SAY(text, "checking that cluster " ID " has stopped before its backup is restored", id);
+        break;
+    case LIFECYCLE_HINDRANCE_STANDBY:
+        SAY(text,
+            "an operator: this node is a second installation, and cluster " ID " is silent. That "
+            "cluster may only have lost access to its backup. If it has stopped for good, run "
+            "`phalanx backup failover $BACKUP_URL -cluster " ID "`: writes that it has not "
+            "uploaded are then lost",
+            id, id);
         break;
     case LIFECYCLE_HINDRANCE_RESTORER:
         SAY(text, "waiting for %s to restore cluster " ID " from the backup",

@@ -42,7 +42,8 @@ struct node_facts {
     struct node_activity source_then; /* the source (usually the predecessor) at that time */
     bool has_outlived;                /* it has accepted writes while its predecessor was silent */
     bool has_had_base;
-    bool is_silent_when_idle; /* it runs without BACKUP_RESTORE=auto, and so without heartbeats */
+    bool is_silent_when_idle; /* without BACKUP_RESTORE=auto: rare heartbeats, none before 2.5 */
+    uint64_t heartbeat_ms;    /* its BACKUP_HEARTBEAT_MS; 0 before 2.5 */
 };
 
 /* One cluster's folder. */
@@ -50,6 +51,9 @@ struct node_archived {
     struct node_activity activity;
     uint64_t last_index;
     uint64_t seal;           /* the highest rank among seals not withdrawn; 0: none */
+    uint64_t sealed_at_ms;   /* since 1970, by the clock of that seal's writer; 0 before 2.5 */
+    bool is_overruled;       /* the seal with which this cluster was restored has been withdrawn */
+    bool may_fail_over;      /* `phalanx backup failover` was run, and it has been silent since */
     bool is_heartbeat_valid; /* the heartbeat object exists and can be decoded */
     bool has_data;           /* a base, a part of one, or a segment */
     bool is_complete;        /* a base has all its parts */
@@ -64,7 +68,7 @@ struct node_seal {
 
 enum node_scope {
     NODE_SCOPE_NOTHING,
-    NODE_SCOPE_SEALS, /* only the ID and `seal`, of the visitor's cluster and of its source */
+    NODE_SCOPE_SEALS, /* only what concerns the seals of the visitor's cluster and of its source */
     NODE_SCOPE_ALL,
 };
 
@@ -80,25 +84,33 @@ struct node_visit {
 
 enum node_writes {
     NODE_WRITES_OPEN,
-    NODE_WRITES_HELD,   /* for a bounded time, while the node looks for a seal */
-    NODE_WRITES_SEALED, /* an automatic restore has replaced this cluster */
+    NODE_WRITES_HELD,     /* until a converted cluster has its voters */
+    NODE_WRITES_CHECKING, /* for a bounded time, while the node looks for a seal */
+    NODE_WRITES_SEALED,   /* an automatic restore has replaced this cluster */
 };
 
-/* For findings, /ready and refused writes. */
-#define NODE_SEALED_TEXT \
-    "this cluster is sealed by an automatic restore, and accepts no writes. To continue with the " \
-    "restored data, start each node once with --rejoin; to keep this data, run `phalanx recover`"
+/* For refused requests. Findings and /ready add advice that depends on the case. */
+#define NODE_SEALED_TEXT "this cluster is sealed by an automatic restore, and accepts no writes"
+#define NODE_SEAL_TEXT_BYTES ((size_t)256)
+
+/* The last automatic restore in the history of a state. Times are since 1970; zeros: none. */
+struct node_restore {
+    uint64_t done_at_ms;
+    uint64_t point_at_ms; /* the time of the last restored entry */
+    int64_t revision;     /* its revision, before the bump */
+};
 
 /* What a running node has found out. IDs are 0 where there is no such cluster. */
 struct node_lineage {
     bool is_sealed;
+    char seal_text[NODE_SEAL_TEXT_BYTES]; /* NODE_SEALED_TEXT and advice; empty: not sealed */
     bool is_unchecked;     /* the node serves, but could not look for a seal since it started */
-    uint64_t successor_id; /* the cluster that replaced this sealed cluster, if known */
     uint64_t rival_id;     /* another cluster that writes to this archive with the same label */
     uint64_t candidate_id; /* another cluster that an automatic restore would or might choose */
     /* An older cluster in the archive, if this one started empty instead of restoring it. */
     uint64_t replaced_id;
     int64_t replaced_revision;
+    struct node_restore restore;
     size_t voters_expected;        /* target count while a restored cluster lacks voters, else 0 */
     char outsider[NAME_BYTES_MAX]; /* a connected non-voter while voters are missing; empty: none */
 };

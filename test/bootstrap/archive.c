@@ -3,24 +3,37 @@
 #include "base/mix.h"
 #include "bootstrap/story.h"
 
-#define HEARTBEAT_RETRIES 25
 #define SET_LABEL 1
 #define REVISION_JUMP 1000000
 
-struct folder *archive_folder(struct world *w, uint64_t cluster_id) {
+static struct folder *find_folder(struct world *w, uint64_t cluster_id, bool is_copy) {
     for (size_t i = 0; i < w->folder_count && cluster_id != 0; i++)
-        if (w->folders[i].cluster_id == cluster_id)
+        if (w->folders[i].cluster_id == cluster_id && w->folders[i].is_copy == is_copy)
             return &w->folders[i];
     return NULL;
 }
 
-static struct folder *make_folder(struct world *w, uint64_t cluster_id) {
-    if (archive_folder(w, cluster_id))
-        return archive_folder(w, cluster_id);
+struct folder *archive_folder(struct world *w, uint64_t cluster_id) {
+    return find_folder(w, cluster_id, false);
+}
+
+static struct folder *make_folder(struct world *w, uint64_t cluster_id, bool is_copy) {
+    if (find_folder(w, cluster_id, is_copy))
+        return find_folder(w, cluster_id, is_copy);
     CHECK(w->folder_count < CLUSTERS_MAX);
     struct folder *folder = &w->folders[w->folder_count++];
     folder->cluster_id = folder->now.activity.cluster_id = cluster_id;
+    folder->is_copy = is_copy;
     return folder;
+}
+
+void archive_copy(struct world *w, uint64_t cluster_id) {
+    for (size_t i = 0; i < w->folder_count; i++)
+        if (w->folders[i].is_copy)
+            w->folders[i].cluster_id = 0;
+    struct folder *copy = make_folder(w, cluster_id, true);
+    *copy = *archive_folder(w, cluster_id);
+    copy->is_copy = true;
 }
 
 void archive_publish(struct world *w, struct folder *folder) {
@@ -30,7 +43,7 @@ void archive_publish(struct world *w, struct folder *folder) {
 }
 
 void archive_add_old(struct world *w, uint64_t cluster_id, raft_index index) {
-    struct folder *folder = make_folder(w, cluster_id);
+    struct folder *folder = make_folder(w, cluster_id, false);
     folder->now.has_data = folder->now.is_complete = true;
     folder->now.last_index = index;
     folder->beats_until_ms = w->old_cluster_ends_ms;
@@ -51,39 +64,65 @@ static uint64_t label_of(const struct world *w, const struct machine *m) {
 
 /* ---- Visits ---------------------------------------------------------------------------------- */
 
-static void change_seal(struct world *w, struct node_seal seal, bool is_withdrawn) {
-    struct folder *folder = archive_folder(w, seal.cluster_id);
-    if (!folder)
-        return;
-    LOG(w, "%016llx: seal %llx%s", (unsigned long long)seal.cluster_id,
-        (unsigned long long)seal.rank, is_withdrawn ? " is withdrawn" : "");
-    CHECK(folder->seal_count < VERSIONS_MAX);
-    if (!is_withdrawn) {
-        const struct cluster *cluster = check_cluster(w, seal.cluster_id);
-        folder->seals[folder->seal_count++] = seal.rank;
-        folder->sealed_ms = w->now_ms;
-        folder->archived = folder->content;
-        folder->accepted = cluster ? cluster->content : folder->content;
-    }
-    if (w->story && w->story->awaits_seal) {
-        w->story->awaits_seal = false;
-        w->story->next_at_ms = w->now_ms + sim_random_below(&w->random, 10 * w->retry_ms);
-    }
-    folder->now.seal = 0;
-    for (size_t i = folder->seal_count; i-- > 0;) {
-        if (is_withdrawn && folder->seals[i] == seal.rank)
-            folder->seals[i] = folder->seals[--folder->seal_count];
-        else if (folder->seals[i] > folder->now.seal)
-            folder->now.seal = folder->seals[i];
-    }
+static void publish_seals(struct world *w, struct folder *folder) {
+    folder->now.seal = folder->now.sealed_at_ms = 0;
+    for (size_t i = 0; i < folder->seal_count; i++)
+        if (folder->seals[i].withdrawn_at_ms == 0 && folder->seals[i].rank > folder->now.seal) {
+            folder->now.seal = folder->seals[i].rank;
+            folder->now.sealed_at_ms = folder->seals[i].at_ms;
+        }
     archive_publish(w, folder);
 }
 
-static void write_heartbeat(struct world *w, const struct node_visit *visit) {
-    struct folder *folder = archive_folder(w, visit->cluster_id);
+static void withdraw_seal(struct world *w, struct folder *folder, uint64_t rank) {
+    for (size_t i = 0; folder && i < folder->seal_count; i++)
+        if (folder->seals[i].rank == rank && folder->seals[i].withdrawn_at_ms == 0) {
+            LOG(w, "seal %llx is withdrawn", (unsigned long long)rank);
+            folder->seals[i].withdrawn_at_ms = w->now_ms;
+            publish_seals(w, folder);
+        }
+}
+
+void archive_unseal(struct world *w, uint64_t rank) {
+    for (size_t i = 0; i < w->folder_count; i++)
+        withdraw_seal(w, &w->folders[i], rank);
+}
+
+static uint64_t pulse_of(const struct node_archived *cluster) {
+    return cluster->last_index + cluster->activity.heartbeat;
+}
+
+void archive_allow_failover(struct world *w, uint64_t cluster_id) {
+    struct folder *folder = archive_folder(w, cluster_id);
+    folder->failover_pulse = pulse_of(&folder->now);
+}
+
+static void write_seal(struct world *w, const struct machine *m, struct node_seal seal) {
+    struct folder *folder = find_folder(w, seal.cluster_id, m->setup.uses_copy);
+    const struct cluster *cluster = check_cluster(w, seal.cluster_id);
+    if (!folder)
+        return;
+    LOG(w, "%016llx: seal %llx", (unsigned long long)seal.cluster_id,
+        (unsigned long long)seal.rank);
+    CHECK(folder->seal_count < VERSIONS_MAX);
+    folder->seals[folder->seal_count].rank = seal.rank;
+    folder->seals[folder->seal_count++].at_ms = machine_unix_ms(w, m);
+    folder->sealed_ms = w->now_ms;
+    folder->archived = folder->content;
+    folder->accepted = cluster ? cluster->content : folder->content;
+    publish_seals(w, folder);
+    if (w->story && !folder->is_copy)
+        story_see_seal(w, m);
+}
+
+static void write_heartbeat(struct world *w, const struct machine *m) {
+    const struct node_visit *visit = &m->visit;
+    struct folder *folder = find_folder(w, visit->cluster_id, m->setup.uses_copy);
     if (!(folder && folder->now.has_data) && visit->source.seal == 0)
         return;
-    folder = make_folder(w, visit->cluster_id);
+    if (w->story)
+        story_see_life(w, m);
+    folder = make_folder(w, visit->cluster_id, m->setup.uses_copy);
     folder->now.activity.heartbeat = sim_random_next(&w->random) | 1;
     folder->now.is_heartbeat_valid = true;
     archive_publish(w, folder);
@@ -92,11 +131,13 @@ static void write_heartbeat(struct world *w, const struct node_visit *visit) {
 void archive_write(struct world *w, struct machine *m) {
     m->has_visit_failed = !archive_is_reachable(w, m);
     if (!m->has_visit_failed) {
-        change_seal(w, m->visit.withdrawn, true);
-        change_seal(w, m->visit.written, false);
+        const struct node_seal *withdrawn = &m->visit.withdrawn;
+        withdraw_seal(w, find_folder(w, withdrawn->cluster_id, m->setup.uses_copy),
+                      withdrawn->rank);
+        write_seal(w, m, m->visit.written);
     }
     if (!m->has_visit_failed && m->visit.writes_heartbeat)
-        write_heartbeat(w, &m->visit);
+        write_heartbeat(w, m);
     machine_later(w, m, EVENT_VISIT_READS, sim_random_below(&w->random, 2 * w->retry_ms), 0);
 }
 
@@ -110,9 +151,20 @@ static bool look_at(struct world *w, const struct folder *folder, struct node_ar
         return false;
     *ret_seen = folder->versions[(count - 1) % VERSIONS_MAX].seen;
     ret_seen->is_complete &= !folder->lacks_part;
+    /* Outside a story, the operator gives the word once the old cluster has stopped. */
+    ret_seen->may_fail_over = w->story ? folder->failover_pulse == pulse_of(ret_seen)
+                                       : folder->beats_until_ms != 0 && !w->has_faults;
     ret_seen->activity.heartbeat +=
         least(w->now_ms, folder->beats_until_ms) / (HEARTBEAT_RETRIES * w->retry_ms);
     return true;
+}
+
+bool archive_is_overruled(struct world *w, const struct node_source *source, bool is_copy) {
+    const struct folder *folder = find_folder(w, source->cluster_id, is_copy);
+    for (size_t i = 0; folder && i < folder->seal_count; i++)
+        if (folder->seals[i].rank == source->seal && folder->seals[i].withdrawn_at_ms != 0)
+            return w->now_ms >= folder->seals[i].withdrawn_at_ms + w->lag_ms / 2;
+    return false;
 }
 
 void archive_read(struct world *w, struct machine *m) {
@@ -124,22 +176,30 @@ void archive_read(struct world *w, struct machine *m) {
     if (m->has_visit_failed || !archive_is_reachable(w, m))
         survey.problem = "unreachable";
     for (size_t i = 0; i < w->folder_count && archive_is_reachable(w, m); i++) {
-        struct node_archived seen;
         uint64_t id = w->folders[i].cluster_id;
-        if (visit->scope == NODE_SCOPE_NOTHING || !look_at(w, &w->folders[i], &seen))
+        struct node_archived seen = {0};
+        bool is_own = id != 0 && id == visit->cluster_id;
+        if (visit->scope == NODE_SCOPE_NOTHING || w->folders[i].is_copy != m->setup.uses_copy ||
+            !(look_at(w, &w->folders[i], &seen) || (is_own && visit->scope == NODE_SCOPE_SEALS)))
             continue;
+        seen.is_overruled = archive_is_overruled(w, is_own ? &visit->source : &seen.facts.source,
+                                                 m->setup.uses_copy);
         if (visit->scope == NODE_SCOPE_ALL)
             clusters[survey.count++] = seen;
-        else if (id == visit->cluster_id || (id == visit->source.cluster_id && visit->source.seal))
+        else if (is_own || (id == visit->source.cluster_id && visit->source.seal))
             clusters[survey.count++] =
-                (struct node_archived){.activity.cluster_id = id, .seal = seen.seal};
+                (struct node_archived){.activity.cluster_id = id,
+                                       .seal = seen.seal,
+                                       .sealed_at_ms = seen.sealed_at_ms,
+                                       .is_overruled = is_own && seen.is_overruled,
+                                       .has_facts = seen.is_overruled && seen.has_facts};
     }
     machine_step(w, m, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_VISITED, .survey = survey});
 }
 
 /* The bump grows with time. */
 void archive_replay(struct world *w, struct machine *m, uint64_t cluster_id) {
-    const struct folder *folder = archive_folder(w, cluster_id);
+    const struct folder *folder = find_folder(w, cluster_id, m->setup.uses_copy);
     struct lifecycle_replay replay = {.problem = "unreadable"};
     if (folder && archive_is_reachable(w, m) && !folder->lacks_part && !folder->is_corrupt) {
         replay = (struct lifecycle_replay){NULL, folder->now.last_index, folder->voter_count};
@@ -147,6 +207,7 @@ void archive_replay(struct world *w, struct machine *m, uint64_t cluster_id) {
                                     .family = mix_bits(cluster_id + replay.last_index) | 1,
                                     .index = replay.last_index,
                                     .content = folder->content,
+                                    .is_drill = m->setup.site == SITE_DRILL,
                                     .source = {cluster_id, folder->content.revision, 0}};
         m->replayed.content.revision = REVISION_JUMP * (int64_t)w->now_ms;
     }
@@ -176,11 +237,12 @@ static void state_facts(struct node_archived *to, const struct node_facts *facts
 /* The facts come first, then the parts of a base, then its manifest. */
 void archive_upload(struct world *w, const struct cluster *cluster) {
     const struct lifecycle_status *status = lifecycle_status(cluster->leader->l);
-    struct folder *folder = archive_folder(w, cluster->id);
+    bool is_copy = cluster->leader->setup.uses_copy;
+    struct folder *folder = find_folder(w, cluster->id, is_copy);
     if (!archive_is_reachable(w, cluster->leader) ||
         (!status->may_upload && !(folder && folder->now.is_complete)))
         return;
-    folder = make_folder(w, cluster->id);
+    folder = make_folder(w, cluster->id, is_copy);
     const struct node_archived before = folder->now;
     if (w->is_archive_of_2_3)
         folder->now.facts = (struct node_facts){.label_kind = status->facts.label_kind,
@@ -197,5 +259,7 @@ void archive_upload(struct world *w, const struct cluster *cluster) {
         folder->now.last_index =
             cluster->configuration.index + cluster->content.writes[cluster - w->clusters];
     }
+    if (w->story && folder->now.last_index != before.last_index)
+        story_see_life(w, cluster->leader);
     archive_publish(w, folder);
 }

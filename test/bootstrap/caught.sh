@@ -16,8 +16,10 @@ done
 
 for plant in derived_label_is_foreign incomplete_is_absent highest_revision_wins \
     outliving_is_ignored settings_count_the_voters empty_member_is_survivor \
-    restore_without_rereading seal_is_ignored successor_is_ignored blank_nodes_stay_outside \
-    copy_keeps_its_identity restore_beside_heartbeat; do
+    restore_without_rereading seal_is_ignored blank_nodes_stay_outside \
+    copy_keeps_its_identity restore_beside_heartbeat seal_stops_running_cluster \
+    restart_forgets_service standby_takes_over idle_cluster_is_silent any_seal_advises_rejoin \
+    existing_never_restores; do
     if "$1" --story --plant $plant --seeds 1..2000 >/dev/null; then
         echo "$plant was not caught" >&2
         exit 1

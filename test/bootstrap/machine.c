@@ -16,6 +16,10 @@ static size_t index_of(const struct world *w, const struct machine *m) {
     return (size_t)(m - w->machines);
 }
 
+uint64_t machine_unix_ms(const struct world *w, const struct machine *m) {
+    return w->now_ms + (w->seed + 7 * index_of(w, m)) % 10 * w->retry_ms;
+}
+
 void machine_later(struct world *w, struct machine *m, enum event_kind kind, uint64_t delay_ms,
                    uint64_t number) {
     events_add(
@@ -111,6 +115,7 @@ static void note_reset(struct world *w, struct machine *m) {
 
 enum status machine_step(struct world *w, struct machine *m, struct lifecycle_event event) {
     event.now_ms = w->now_ms;
+    event.unix_ms = machine_unix_ms(w, m);
     enum status status = lifecycle_step(m->l, &event);
     w->digest = sim_mix(w->digest, status); /* refusals are part of the game */
     if (event.kind == LIFECYCLE_EVENT_STARTED && m->resets)
@@ -137,7 +142,10 @@ struct lifecycle_config machine_config(const struct world *w, const struct machi
                                       .resets_bootstrap = m->resets,
                                       .forces_new_cluster = m->forces && !m->disk.has_committed,
                                       .has_backup = w->past >= PAST_LOST,
-                                      .restores_backup = w->past >= PAST_LOST_AUTO,
+                                      .restores_backup =
+                                          w->past >= PAST_LOST_AUTO && !m->setup.lacks_auto,
+                                      .joins_existing = m->setup.joins_existing,
+                                      .heartbeat_ms = HEARTBEAT_RETRIES * w->retry_ms,
                                       .has_set_label = w->has_set_label,
                                       .retry_ms = w->retry_ms};
     memcpy(config.names, w->names, sizeof w->names);
@@ -165,7 +173,7 @@ void machine_start(struct world *w, struct machine *m) {
     memset(m->connected, 0, sizeof m->connected);
     m->has_started = true;
     m->resumed_ms = w->now_ms;
-    m->met_ms = 0;
+    m->write_count_of_clients = 0;
     m->l = lifecycle_new(&config);
     CHECK(m->l);
     LOG(w, "%s starts as %016llx", m->name, (unsigned long long)machine_identity(w, m)->id);

@@ -52,19 +52,11 @@ bool network_can_talk(const struct world *w, const struct machine *a, const stru
     return a->l && b->l && a->setup.site == b->setup.site && !w->is_cut[i][j] && !w->is_cut[j][i];
 }
 
-/* The handshake refuses another cluster, but its hello says which one it has sealed. */
+/* The handshake refuses another cluster. */
 static bool is_of_other_cluster(struct world *w, struct machine *m, const struct machine *other) {
     uint64_t ours = lifecycle_status(m->l)->cluster_id;
-    const struct lifecycle_status *theirs = lifecycle_status(other->l);
-    if (!w->story || ours == 0 || theirs->cluster_id == 0 || ours == theirs->cluster_id)
-        return false;
-    if (theirs->facts.source.seal != 0 && theirs->facts.source.cluster_id == ours) {
-        m->met_ms = m->met_ms != 0 ? m->met_ms : w->now_ms;
-        machine_step(w, m,
-                     (struct lifecycle_event){.kind = LIFECYCLE_EVENT_SUCCESSOR_MET,
-                                              .cluster_id = theirs->cluster_id});
-    }
-    return true;
+    uint64_t theirs = lifecycle_status(other->l)->cluster_id;
+    return w->story && ours != 0 && theirs != 0 && ours != theirs;
 }
 
 static void report_connected(struct world *w, struct machine *m, const struct machine *other) {

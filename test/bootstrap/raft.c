@@ -60,7 +60,8 @@ struct lifecycle_event raft_tend_event(struct world *w, const struct machine *m)
     return (struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND,
                                     .tend = {.leads = leader == m,
                                              .has_leader = leader && network_can_talk(w, leader, m),
-                                             .last_index = m->disk.members.index}};
+                                             .last_index = m->disk.members.index,
+                                             .write_count = m->write_count_of_clients}};
 }
 
 bool raft_remove(struct cluster *cluster, const char *name) {
@@ -146,6 +147,8 @@ void raft_round(struct world *w) {
     for (size_t i = 0; i < w->cluster_count; i++) {
         struct cluster *cluster = &w->clusters[i];
         struct machine *leader = leader_of(w, cluster);
+        if (leader != cluster->leader)
+            cluster->steady_at_ms = w->now_ms;
         cluster->leader = leader;
         if (!leader || sim_random_percent(&w->random, 50))
             continue;

@@ -5,6 +5,9 @@
 #define TICK_RETRIES 5
 #define LAG_RETRIES 25
 
+/* Two abandoned seals and an obsolete folder need one command each. */
+#define ADVICE_MAX 3
+
 bool story_is_production(const struct machine *m) {
     return !m->is_lost && !m->is_retired && m->setup.site == SITE_PRODUCTION;
 }
@@ -75,7 +78,9 @@ static void calm_down(struct world *w) {
 static void begin_action(struct world *w) {
     struct story *story = w->story;
     story->has_ended = story->actions_left-- == 0;
-    story->needs_operator = story->awaits_seal = false;
+    story->needs_operator = story->awaits_seal = story->has_shown_life = false;
+    story->is_undisturbed = story->forbids_seal = false;
+    story->advice_count = 0;
     story->calm_at_ms =
         w->now_ms +
         sim_random_one_in(&w->random, 2, sim_random_below(&w->random, 300 * w->retry_ms));
@@ -95,11 +100,9 @@ static void await_production(struct world *w) {
     if (w->now_ms < story->calm_at_ms + 2 * TIME_LIMIT_RETRIES * w->retry_ms)
         return;
     world_tell_who_waits(w);
-    if (!story->needs_operator)
-        verdict_fail(&w->verdict, "production does not return without an operator");
-    story->needs_operator = false;
+    if (++story->advice_count > ADVICE_MAX || !story_follow_advice(w))
+        verdict_fail(&w->verdict, "production does not return, and no justified advice helps");
     story->calm_at_ms = w->now_ms;
-    story_intervene(w);
 }
 
 void story_go_on(struct world *w) {

@@ -27,9 +27,14 @@ struct story {
     /* The action in progress. */
     void (*next)(struct world *w); /* its next part; NULL: none is left */
     uint64_t next_at_ms;
-    bool awaits_seal;    /* it comes about when the next seal is written, if that is earlier */
-    uint64_t calm_at_ms; /* the faults end */
-    bool needs_operator; /* production may rightly wait */
+    bool awaits_seal;     /* it comes about when the next seal is written, if that is earlier */
+    uint64_t calm_at_ms;  /* the faults end */
+    bool needs_operator;  /* production may wait until the operator follows its advice */
+    bool has_shown_life;  /* a cluster wrote to the archive while blank nodes could not reach it */
+    bool is_undisturbed;  /* production keeps running, so nothing may stop it */
+    bool forbids_seal;    /* the blank nodes must know that production runs */
+    size_t advice_count;  /* how often the operator has followed advice */
+    size_t restart_count; /* machines that a rolling restart has reached */
     struct volume volumes[MACHINES_MAX];
 
     /* The truth. */
@@ -44,12 +49,42 @@ void story_go_on(struct world *w);
 /* It runs, or is about to, and the operator counts it as a member. */
 bool story_is_production(const struct machine *m);
 
-/* ---- story_actions.c ---- */
+/* ---- story_machines.c ---- */
+#define FOR_PRODUCTION(w, m) \
+    for (struct machine * (m) = (w)->machines; (m) < (w)->machines + MACHINES_MAX; (m)++) \
+        if (story_is_production(m))
+
+bool story_chance(struct world *w, uint64_t percent);
+/* The action continues with `next`, after `low` to `high` retries. */
+void story_later(struct world *w, uint64_t low, uint64_t high, void (*next)(struct world *w));
+size_t story_list_production(struct world *w, struct machine **ret_machines);
+void story_turn_off(struct world *w, struct machine *m);
+void story_turn_on(struct world *w, struct machine *m);
+void story_destroy(struct world *w, struct machine *m);
+void story_wipe(struct world *w, struct machine *m);
+/* A blank machine that starts soon. */
+struct machine *story_add_machine(struct world *w, size_t site);
+void story_configure(struct world *w, struct machine *m, struct machine **members, size_t count);
+void story_configure_production(struct world *w);
 void story_create_production(struct world *w, size_t count);
+void story_destroy_others(struct world *w);
+
+/* ---- story_actions.c ---- */
 /* One at random, on a settled cluster. */
 void story_act(struct world *w);
-/* What the reasons to wait advise: keep only the current cluster's folder, and start blank. */
-void story_intervene(struct world *w);
+/* `phalanx recover` on the machines of production, which hold `cluster`. */
+void story_recover(struct world *w, const struct cluster *cluster);
+
+/* ---- story_drills.c ---- */
+void story_keep_standby(struct world *w);
+void story_drill_beside_idle_cluster(struct world *w);
+void story_drill_in_outage(struct world *w);
+void story_drill_in_maintenance(struct world *w);
+void story_drill_on_copy(struct world *w);
+
+/* ---- story_advice.c ---- */
+/* Does what a machine of production advises. False: none gives advice that the story justifies. */
+bool story_follow_advice(struct world *w);
 
 /* ---- story_checks.c ---- */
 /* A client writes to the leader. */
@@ -57,6 +92,9 @@ void story_write(struct world *w, struct cluster *cluster);
 void story_check_found(struct world *w, const struct machine *m, const struct cluster *cluster);
 /* The machine installs `m->replayed`. */
 void story_check_restore(struct world *w, const struct machine *m);
+/* The machine has written a seal, or a sign of life, to the archive. */
+void story_see_seal(struct world *w, const struct machine *m);
+void story_see_life(struct world *w, const struct machine *m);
 bool story_is_settled(struct world *w);
 
 #endif

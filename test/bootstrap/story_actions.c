@@ -4,122 +4,38 @@
 #define PRODUCTION_MAX 5
 #define REVISION_JUMP 1000000
 
-/* ---- Machines -------------------------------------------------------------------------------- */
-
-#define FOR_PRODUCTION(w, m) \
-    for (struct machine * (m) = (w)->machines; (m) < (w)->machines + MACHINES_MAX; (m)++) \
-        if (story_is_production(m))
-
-static bool chance(struct world *w, uint64_t percent) {
-    return sim_random_percent(&w->random, percent);
-}
-
-static void later(struct world *w, uint64_t low, uint64_t high, void (*next)(struct world *w)) {
-    w->story->next = next;
-    w->story->next_at_ms = w->now_ms + sim_random_between(&w->random, low, high) * w->retry_ms;
-}
-
-static size_t list_production(struct world *w, struct machine **ret_machines) {
-    size_t count = 0;
-    FOR_PRODUCTION(w, m)
-    ret_machines[count++] = m;
-    return count;
-}
-
-static void turn_off(struct world *w, struct machine *m) {
-    machine_crash(w, m);
-    m->is_lost = true;
-}
-
-static void turn_on(struct world *w, struct machine *m) {
-    m->is_lost = false;
-    machine_later(w, m, EVENT_START, sim_random_below(&w->random, 20 * w->retry_ms), 0);
-}
-
-static void destroy(struct world *w, struct machine *m) {
-    turn_off(w, m);
-    machine_renew(w, m);
-    m->is_retired = m->is_invited = false;
-    m->setup = (struct setup){0};
-}
-
-static void wipe(struct world *w, struct machine *m) {
-    machine_crash(w, m);
-    machine_wipe(w, m);
-}
-
-/* A blank machine that starts soon. */
-static struct machine *add_machine(struct world *w, size_t site) {
-    struct machine *m = w->machines;
-    while (!m->is_lost || m->is_retired || m->disk.cluster_id != 0)
-        m++;
-    CHECK(m < w->machines + MACHINES_MAX);
-    destroy(w, m);
-    (void)snprintf(m->name, sizeof m->name, "n%zu", ++w->story->name_count);
-    m->setup.site = site;
-    turn_on(w, m);
-    return m;
-}
-
-static void configure(struct world *w, struct machine *m, struct machine **members, size_t count) {
-    m->setup.expect = count;
-    m->setup.name_count = w->has_names ? count : 0;
-    for (size_t i = 0; i < count; i++)
-        (void)snprintf(m->setup.names[i], sizeof m->setup.names[i], "%.7s", members[i]->name);
-}
-
-/* New settings take effect at a machine's next start. */
-static void configure_production(struct world *w) {
-    struct machine *members[MACHINES_MAX] = {0};
-    size_t count = list_production(w, members);
-    for (size_t i = 0; i < count; i++)
-        configure(w, members[i], members, w->story->has_stale_settings ? i + 1 : count);
-}
-
-void story_create_production(struct world *w, size_t count) {
-    while (count-- > 0)
-        (void)add_machine(w, SITE_PRODUCTION);
-    configure_production(w);
-}
-
-static void destroy_others(struct world *w) {
-    LOG(w, "the operator destroys all machines but those of production");
-    for (struct machine *m = w->machines; m < w->machines + MACHINES_MAX; m++)
-        if (m->is_retired || m->setup.site != SITE_PRODUCTION)
-            destroy(w, m);
-}
-
 /* ---- Membership ------------------------------------------------------------------------------ */
 
 static void resize(struct world *w) {
     struct machine *members[MACHINES_MAX] = {0};
-    size_t count = list_production(w, members);
-    bool grows = count < PRODUCTION_MAX && (count == 1 || chance(w, 50));
+    size_t count = story_list_production(w, members);
+    bool grows = count < PRODUCTION_MAX && (count == 1 || story_chance(w, 50));
     LOG(w, "the operator %s production", grows ? "grows" : "shrinks");
-    w->story->has_stale_settings = grows && (w->has_set_label || !w->has_names) && chance(w, 60);
+    w->story->has_stale_settings =
+        grows && (w->has_set_label || !w->has_names) && story_chance(w, 60);
     for (size_t i = 0; i < 2; i++) {
         if (grows) {
-            add_machine(w, SITE_PRODUCTION)->is_invited = true;
+            story_add_machine(w, SITE_PRODUCTION)->is_invited = true;
             continue;
         }
         CHECK(raft_remove(w->story->current, members[--count]->name));
-        destroy(w, members[count]);
+        story_destroy(w, members[count]);
     }
-    configure_production(w);
+    story_configure_production(w);
     w->has_faults = false; /* new machines that cannot see the cluster must not be a majority */
 }
 
 static void replace(struct world *w) {
     struct machine *members[MACHINES_MAX] = {0};
-    size_t count = list_production(w, members);
+    size_t count = story_list_production(w, members);
     struct machine *old = members[sim_random_below(&w->random, count)];
     if (count == 1 || w->story->has_stale_settings)
         return;
     LOG(w, "the operator replaces %s", old->name);
     CHECK(raft_remove(w->story->current, old->name));
-    destroy(w, old);
-    add_machine(w, SITE_PRODUCTION)->is_invited = true;
-    configure_production(w);
+    story_destroy(w, old);
+    story_add_machine(w, SITE_PRODUCTION)->is_invited = true;
+    story_configure_production(w);
 }
 
 /* ---- Losses ---------------------------------------------------------------------------------- */
@@ -127,18 +43,21 @@ static void replace(struct world *w) {
 /* A second loss may hit the restore at any point. */
 static void lose_all(struct world *w) {
     LOG(w, "all volumes are lost");
-    FOR_PRODUCTION(w, m)
-    wipe(w, m);
+    bool joins_existing = story_chance(w, 30);
+    FOR_PRODUCTION(w, m) {
+        story_wipe(w, m);
+        m->setup.joins_existing = joins_existing;
+    }
     w->is_archive_of_2_3 = false;
-    if (chance(w, 25))
-        later(w, 50, 300, lose_all);
+    if (story_chance(w, 25))
+        story_later(w, 50, 300, lose_all);
 }
 
 static void lose_next(struct world *w) {
     FOR_PRODUCTION(w, m)
     if (m->disk.has_committed) {
-        wipe(w, m);
-        later(w, 1, 80, lose_next);
+        story_wipe(w, m);
+        story_later(w, 1, 80, lose_next);
         return;
     }
     w->is_archive_of_2_3 = false;
@@ -148,30 +67,30 @@ static void lose_next(struct world *w) {
 static void lose_one_at_a_time(struct world *w) {
     struct machine *members[MACHINES_MAX] = {0};
     LOG(w, "the volumes are lost one at a time");
-    for (size_t i = list_production(w, members) / 2 + 1; i-- > 0;)
-        wipe(w, members[i]);
-    later(w, 1, 80, lose_next);
+    for (size_t i = story_list_production(w, members) / 2 + 1; i-- > 0;)
+        story_wipe(w, members[i]);
+    story_later(w, 1, 80, lose_next);
 }
 
 static void start_survivors(struct world *w) {
     for (struct machine *m = w->machines; m < w->machines + MACHINES_MAX; m++)
         if (m->is_lost && m->disk.cluster_id != 0 && !m->is_retired)
-            turn_on(w, m);
-    later(w, 50, 200, lose_all);
+            story_turn_on(w, m);
+    story_later(w, 50, 200, lose_all);
 }
 
 static void lose_some_while_others_are_down(struct world *w) {
     struct machine *members[MACHINES_MAX] = {0};
-    size_t count = list_production(w, members);
+    size_t count = story_list_production(w, members);
     size_t lost = sim_random_below(&w->random, count);
     LOG(w, "%zu volumes are lost, and the other machines are down", lost);
     for (size_t i = 0; i < count; i++) {
         if (i < lost)
-            wipe(w, members[i]);
+            story_wipe(w, members[i]);
         else
-            turn_off(w, members[i]);
+            story_turn_off(w, members[i]);
     }
-    later(w, 200, 400, start_survivors);
+    story_later(w, 200, 400, start_survivors);
 }
 
 static void repair_archive(struct world *w) {
@@ -182,10 +101,10 @@ static void repair_archive(struct world *w) {
 static void lose_all_with_an_object(struct world *w) {
     struct folder *folder = archive_folder(w, w->story->current->id);
     LOG(w, "an object is missing or corrupt");
-    folder->lacks_part = chance(w, 50);
+    folder->lacks_part = story_chance(w, 50);
     folder->is_corrupt = !folder->lacks_part;
     lose_all(w);
-    later(w, 200, 400, repair_archive);
+    story_later(w, 200, 400, repair_archive);
 }
 
 /* The folders of stopped clusters stay under the old key. */
@@ -204,7 +123,7 @@ static void mount_again(struct world *w) {
     LOG(w, "the old volumes are mounted again");
     FOR_PRODUCTION(w, m) {
         const struct volume *volume = &w->story->volumes[m - w->machines];
-        wipe(w, m);
+        story_wipe(w, m);
         m->identity = volume->identity;
         m->disk = volume->disk;
     }
@@ -216,9 +135,9 @@ static void boot_without_volumes(struct world *w) {
     FOR_PRODUCTION(w, m) {
         machine_crash(w, m);
         w->story->volumes[m - w->machines] = (struct volume){true, m->identity, m->disk};
-        wipe(w, m);
+        story_wipe(w, m);
     }
-    later(w, 50, 400, mount_again);
+    story_later(w, 50, 400, mount_again);
 }
 
 /* Those that are back before the seal stay production. */
@@ -227,77 +146,77 @@ static void dismiss_one_side(struct world *w) {
     bool keeps_old = current->leader && current->leader->is_retired;
     for (struct machine *m = w->machines; m < w->machines + MACHINES_MAX && keeps_old; m++) {
         if (story_is_production(m))
-            destroy(w, m);
+            story_destroy(w, m);
         m->is_retired = false;
         m->setup.site = SITE_PRODUCTION;
     }
     w->story->needs_operator = true;
     w->archive_returns_ms[SITE_ELSEWHERE] = 0;
-    destroy_others(w);
+    story_destroy_others(w);
 }
 
 /* They meet the new machines only once those have a cluster: blank ones would join them. */
 static void bring_old_machines_back(struct world *w) {
     const struct machine *leader = w->story->current->leader;
-    bool meets = leader && story_is_production(leader) && chance(w, 50);
-    bool is_cut_off = meets && chance(w, 50);
+    bool meets = leader && story_is_production(leader) && story_chance(w, 50);
+    bool is_cut_off = meets && story_chance(w, 50);
+    w->story->write_percent = story_chance(w, 50) ? 0 : 30;
     LOG(w, "the old machines return%s", is_cut_off ? ", and meet the new ones in an outage" : "");
     for (struct machine *m = w->machines; m < w->machines + MACHINES_MAX; m++) {
         if (!m->is_retired)
             continue;
         m->setup.site = meets ? SITE_PRODUCTION : SITE_ELSEWHERE;
         m->resumed_ms = m->paused_until_ms;
-        turn_on(w, m);
+        story_turn_on(w, m);
     }
     if (is_cut_off)
         w->archive_returns_ms[SITE_PRODUCTION] = w->now_ms + 100 * w->retry_ms;
-    later(w, 100, 200, dismiss_one_side);
+    story_later(w, 100, is_cut_off ? 800 : 200, dismiss_one_side);
 }
 
 static void move_to_new_machines(struct world *w) {
     struct machine *members[MACHINES_MAX] = {0};
-    size_t count = list_production(w, members);
-    bool is_suspended = chance(w, 40);
+    size_t count = story_list_production(w, members);
+    bool is_suspended = story_chance(w, 40);
     LOG(w, "new machines replace the %s ones", is_suspended ? "suspended" : "stopped");
-    later(w, 60, 400, bring_old_machines_back);
+    story_later(w, 60, 400, bring_old_machines_back);
     for (size_t i = 0; i < count; i++) {
         members[i]->is_retired = true;
         members[i]->setup.site = SITE_ELSEWHERE;
         if (is_suspended)
             members[i]->paused_until_ms = w->story->next_at_ms + 5 * w->retry_ms;
         else
-            turn_off(w, members[i]);
+            story_turn_off(w, members[i]);
     }
-    w->story->awaits_seal = !is_suspended && chance(w, 60);
+    w->story->awaits_seal = !is_suspended && story_chance(w, 60);
     story_create_production(w, count);
 }
 
 static void start_second_site(struct world *w) {
     for (struct machine *m = w->machines; m < w->machines + MACHINES_MAX; m++)
         if (m->is_retired)
-            turn_on(w, m);
-    later(w, 400, 500, dismiss_one_side);
+            story_turn_on(w, m);
+    story_later(w, 400, 500, dismiss_one_side);
 }
 
 /* Each set is complete, and knows nothing of the other. */
 static void restore_at_two_sites(struct world *w) {
     struct machine *members[MACHINES_MAX] = {0};
-    size_t count = list_production(w, members);
+    size_t count = story_list_production(w, members);
     LOG(w, "blank machines start at two sites");
     for (size_t i = 0; i < count; i++) {
-        turn_off(w, members[i]);
+        story_turn_off(w, members[i]);
         machine_renew(w, members[i]);
         members[i]->is_retired = true;
         members[i]->setup.site = SITE_ELSEWHERE;
     }
     story_create_production(w, count);
-    later(w, 1, 60, start_second_site);
+    story_later(w, 1, 60, start_second_site);
 }
 
 /* ---- Restores by hand ------------------------------------------------------------------------ */
 
-static void take_snapshot(struct world *w) {
-    const struct cluster *current = w->story->current;
+static void take_snapshot(struct world *w, const struct cluster *current) {
     w->story->snapshot = (struct data){.index = current->configuration.index + 1,
                                        .content = current->content,
                                        .source = {current->id, current->content.revision, 0}};
@@ -307,8 +226,9 @@ static void take_snapshot(struct world *w) {
 static void restore_by_hand(struct world *w, struct machine **members, size_t count,
                             bool is_drill) {
     struct data data = w->story->snapshot;
-    size_t restored = w->story->has_stale_settings || chance(w, 50) ? 1 : count;
-    bool is_copied = restored == 1 && count > 2 && !w->story->has_stale_settings && chance(w, 50);
+    size_t restored = w->story->has_stale_settings || story_chance(w, 50) ? 1 : count;
+    bool is_copied =
+        restored == 1 && count > 2 && !w->story->has_stale_settings && story_chance(w, 50);
     data.digest = sim_random_next(&w->random) | 1;
     data.content.revision = REVISION_JUMP * (int64_t)w->now_ms;
     data.is_drill = is_drill;
@@ -321,34 +241,34 @@ static void restore_by_hand(struct world *w, struct machine **members, size_t co
 }
 
 static void end_drill(struct world *w) {
-    destroy_others(w);
-    if (chance(w, 50))
-        later(w, 40, 100, lose_all);
+    story_destroy_others(w);
+    if (story_chance(w, 50))
+        story_later(w, 40, 100, lose_all);
 }
 
 static void lose_all_in_the_drill(struct world *w) {
     w->story->write_percent = 0;
     lose_all(w);
-    later(w, 300, 400, destroy_others);
+    story_later(w, 300, 400, story_destroy_others);
 }
 
 /* Production and its archive are healthy meanwhile, so its heartbeats show that it went on. */
 static void drill(struct world *w) {
     struct machine *members[3];
-    size_t count = chance(w, 50) ? 1 : 3;
+    size_t count = story_chance(w, 50) ? 1 : 3;
     LOG(w, "the operator runs a drill");
-    if (w->story->snapshot.source.cluster_id == 0 || chance(w, 70))
-        take_snapshot(w);
+    if (w->story->snapshot.source.cluster_id == 0 || story_chance(w, 70))
+        take_snapshot(w, w->story->current);
     for (size_t i = 0; i < count; i++)
-        members[i] = add_machine(w, SITE_DRILL);
+        members[i] = story_add_machine(w, SITE_DRILL);
     for (size_t i = 0; i < count; i++)
-        configure(w, members[i], members, count);
+        story_configure(w, members[i], members, count);
     restore_by_hand(w, members, count, true);
     w->has_faults = false;
-    if (chance(w, 20))
-        later(w, 200, 300, lose_all_in_the_drill);
+    if (story_chance(w, 20))
+        story_later(w, 200, 300, lose_all_in_the_drill);
     else
-        later(w, 20, 300, end_drill);
+        story_later(w, 20, 300, end_drill);
 }
 
 static void start_rolled_back(struct world *w) {
@@ -358,9 +278,9 @@ static void start_rolled_back(struct world *w) {
         if (m->is_retired) {
             machine_renew(w, m);
             m->is_retired = w->story->has_stale_settings = false;
-            turn_on(w, members[count++] = m);
+            story_turn_on(w, members[count++] = m);
         }
-    configure_production(w);
+    story_configure_production(w);
     restore_by_hand(w, members, count, false);
 }
 
@@ -368,22 +288,27 @@ static void stop_for_rollback(struct world *w) {
     LOG(w, "the operator rolls back to a snapshot");
     FOR_PRODUCTION(w, m) {
         w->story->volumes[m - w->machines] = (struct volume){true, m->identity, m->disk};
-        turn_off(w, m);
+        story_turn_off(w, m);
         m->is_retired = true;
     }
-    later(w, 26, 60, start_rolled_back); /* after the lag of the store */
+    story_later(w, 26, 60, start_rolled_back); /* after the lag of the store */
 }
 
 static void roll_back(struct world *w) {
-    take_snapshot(w);
-    later(w, 1, 100, stop_for_rollback);
+    take_snapshot(w, w->story->current);
+    story_later(w, 1, 100, stop_for_rollback);
+}
+
+void story_recover(struct world *w, const struct cluster *cluster) {
+    take_snapshot(w, cluster);
+    stop_for_rollback(w);
 }
 
 /* Nothing seals a cluster that was replaced by hand, so the archive then has two candidates. */
 static void stop_abandoned_volume(struct world *w) {
-    destroy_others(w);
+    story_destroy_others(w);
     w->story->needs_operator = true;
-    later(w, 1, 50, lose_all);
+    story_later(w, 1, 50, lose_all);
 }
 
 static void start_abandoned_volume(struct world *w) {
@@ -394,16 +319,16 @@ static void start_abandoned_volume(struct world *w) {
     if (volume == w->story->volumes + MACHINES_MAX || !volume->exists)
         return;
     LOG(w, "a volume of the source starts once more");
-    struct machine *m = add_machine(w, SITE_ELSEWHERE);
-    configure(w, m, &m, 1);
+    struct machine *m = story_add_machine(w, SITE_ELSEWHERE);
+    story_configure(w, m, &m, 1);
     m->disk = volume->disk;
     machine_identity(w, m)->id = w->identities[volume->identity].id;
-    later(w, 40, 60, stop_abandoned_volume);
+    story_later(w, 40, 60, stop_abandoned_volume);
 }
 
 static void remember_abandoned_volume(struct world *w) {
     w->has_faults = false;
-    later(w, 400, 500, start_abandoned_volume);
+    story_later(w, 400, 500, start_abandoned_volume);
 }
 
 /* ---- All of them ----------------------------------------------------------------------------- */
@@ -428,20 +353,14 @@ void story_act(struct world *w) {
         drill,
         roll_back,
         remember_abandoned_volume,
+        story_keep_standby,
+        story_drill_beside_idle_cluster,
+        story_drill_in_outage,
+        story_drill_in_outage,
+        story_drill_in_maintenance,
+        story_drill_on_copy,
     };
     size_t count = w->is_archive_of_2_3 ? 8 : sizeof actions / sizeof *actions;
     w->story->write_percent = 30;
     actions[sim_random_below(&w->random, count)](w);
-}
-
-void story_intervene(struct world *w) {
-    const struct cluster *current = w->story->current;
-    const struct folder *own = archive_folder(w, current->id);
-    uint64_t kept_id = own && own->now.is_complete ? current->id : current->base.source.cluster_id;
-    LOG(w, "the operator keeps the folder of %016llx", (unsigned long long)kept_id);
-    for (size_t i = 0; i < w->folder_count; i++)
-        if (w->folders[i].cluster_id != kept_id)
-            w->folders[i].cluster_id = 0;
-    FOR_PRODUCTION(w, m)
-    wipe(w, m);
 }

@@ -25,6 +25,8 @@
 #define VERSIONS_MAX 64
 #define WRITES_MAX (LIFECYCLE_NOTE_COUNT + 1)
 
+#define HEARTBEAT_RETRIES 25
+
 /* After the last fault, in multiples of retry_ms. */
 #define TIME_LIMIT_RETRIES 600
 
@@ -88,13 +90,18 @@ struct disk {
 /* A cluster's folder in the archive. */
 struct folder {
     uint64_t cluster_id; /* 0: it was moved away */
+    bool is_copy;        /* it is in the copy of the archive that the operator made for a drill */
     struct node_archived now;
     struct {
         uint64_t at_ms;
         struct node_archived seen;
     } versions[VERSIONS_MAX]; /* a ring, for readers that lag */
     size_t version_count;
-    uint64_t seals[VERSIONS_MAX];
+    struct {
+        uint64_t rank;
+        uint64_t at_ms;
+        uint64_t withdrawn_at_ms; /* 0: it stands */
+    } seals[VERSIONS_MAX];
     size_t seal_count;
     struct content content;
     size_t voter_count;      /* by its log */
@@ -102,6 +109,7 @@ struct folder {
     struct content archived; /* and what it had uploaded and accepted by then */
     struct content accepted;
     uint64_t beats_until_ms; /* of a cluster from before this world */
+    uint64_t failover_pulse; /* its signs of life at `phalanx backup failover` */
     bool lacks_part;
     bool is_corrupt; /* which only a replay notices */
 };
@@ -111,7 +119,10 @@ struct setup {
     char names[MEMBERS_MAX][8];
     size_t name_count;
     size_t expect;
-    size_t site; /* machines of different sites do not reach each other */
+    size_t site;         /* machines of different sites do not reach each other */
+    bool uses_copy;      /* of the archive */
+    bool lacks_auto;     /* BACKUP_RESTORE=off */
+    bool joins_existing; /* --initial-cluster-state existing */
 };
 
 struct machine {
@@ -140,7 +151,7 @@ struct machine {
     struct node_visit visit;
     bool has_visit_failed;
     struct data replayed;
-    uint64_t met_ms; /* since when it has been in reach of its successor; 0: it is not */
+    uint64_t write_count_of_clients;
 };
 
 /* It exists: somebody was told so. */
@@ -152,7 +163,12 @@ struct cluster {
     bool has_committed;
     struct machine *leader; /* in the last round; NULL: none */
     struct content content;
-    bool is_replaced; /* a later automatic restore has accepted a write */
+    bool is_replaced;       /* a later automatic restore has accepted a write */
+    uint64_t fenced_at_ms;  /* the last seal before it was replaced */
+    uint64_t cut_off_at_ms; /* it last served while it could not reach the archive; 0: never */
+    uint64_t sealed_at_ms;  /* since when its leader has refused writes; 0: it does not */
+    uint64_t steady_at_ms;  /* since when it has served with one leader that reaches the archive */
+    uint64_t served_at_ms;
 };
 
 enum event_kind {
@@ -271,6 +287,8 @@ void machine_renew(struct world *w, struct machine *m);
 bool machine_crashes_here(struct world *w, struct machine *m);
 struct lifecycle_config machine_config(const struct world *w, const struct machine *m);
 struct identity *machine_identity(struct world *w, const struct machine *m);
+/* The wall clocks differ by up to 10 retries. */
+uint64_t machine_unix_ms(const struct world *w, const struct machine *m);
 struct machine *machine_of(struct world *w, raft_id id);
 
 /* ---- actions.c ---- */
@@ -297,6 +315,13 @@ void archive_add_old(struct world *w, uint64_t cluster_id, raft_index index);
 /* Readers see `folder->now` within the lag. */
 void archive_publish(struct world *w, struct folder *folder);
 bool archive_is_reachable(const struct world *w, const struct machine *m);
+/* Replaces the copy of the archive by one of this cluster's folder. */
+void archive_copy(struct world *w, uint64_t cluster_id);
+/* `phalanx backup unseal` and `phalanx backup failover`. */
+void archive_unseal(struct world *w, uint64_t rank);
+void archive_allow_failover(struct world *w, uint64_t cluster_id);
+/* Whether the seal of that restore has been withdrawn. */
+bool archive_is_overruled(struct world *w, const struct node_source *source, bool is_copy);
 /* The two halves of a visit, and a replay. */
 void archive_write(struct world *w, struct machine *m);
 void archive_read(struct world *w, struct machine *m);

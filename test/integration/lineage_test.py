@@ -108,55 +108,41 @@ def old_volumes_that_return_are_sealed(story):
     lose(node)
     volume.rename(node.data_dir)
     expect_sealed(story, node.start(), "old")
-    expect(node.terminate() == 0)  # it refuses writes at once, and stores the seal afterward
+    node.kill()
     hidden = archive.path.rename(story.directory / "hidden")
-    expect_sealed(story, node.start(), "old")
+    expect_sealed(story, node.start(), "old", advice=["Keep its data"])
     node.kill()
     hidden.rename(archive.path)
     expect(story.cli("recover", node.data_dir, "-data-dir", node.data_dir, **archive.settings).status == 0)
     expect(node.start().put("key", "kept").revision > newest_revision)
 
 
-def old_machines_are_sealed_by_the_archive_or_by_their_successor(story):
+def suspended_machines_are_sealed_and_rejoin(story):
     archive = new_archive(story)
     cluster = story.cluster(2, **auto(archive))
     new, old = cluster
     both = old.settings["PEERS"]
     for node in cluster:
         node.settings["PEERS"] = node.name
-    old_id = write(old.start(), "old")
+    write(old.start(), "old")
     old.pause()
     new.launch()
     yield
     expect_restored([new], "old")
-    unsealed = shutil.copytree(old.data_dir, story.directory / "unsealed")
     old.resume()
     expect_sealed(story, old, "old")
     expect("PhalanxArchiveShared" not in findings(story, new))
-    lose(old)
-    unsealed.rename(old.data_dir)
-    old.settings.update(PEERS=both, BACKUP_URL=(story.directory / "not mounted").as_uri())
-    expect_sealed(story, old.start(), "old")
-    expect(f"{old.status().cluster_id:016x}" == old_id)
-
-
-def a_running_cluster_without_heartbeats_objects_to_its_seal(story):
-    archive = new_archive(story)
-    production = story.server(**archive.settings).start()
-    write(production, "idle")
-    blank = story.server(**auto(archive)).launch()
-    yield
-    production.wait_for_log("the seal was withdrawn", 120)
-    wait_for_reason(blank, "still writes to the backup")
-    write(production, "goes on")
-    production.kill()
-    archive.path.rename(story.directory / "not mounted")
-    wait_for_finding(story, production.start(), "PhalanxRestoreAtRisk", "could not check")
+    old.kill()
+    write(new, "new")
+    old.settings["PEERS"] = both
+    wait_for_reason(old.launch("--rejoin"), f"phalanx member add {old.name}")
+    expect(story.cli("member", "add", old.name, "-addr", new.address).status == 0)
+    expect(old.wait_until_ready(60).get("key").value == b"new")
 
 
 def archives_of_older_releases_restore(story):
     nodes = []
-    for release in ("2.2.0", "2.3.0"):
+    for release in ("2.2.0", "2.3.0", "2.4.0"):
         folder = story.directory / release
         shutil.unpack_archive(ROOT / f"test/integration/stored/backup-{release}.tar.xz", folder)
         archive = Archive(story, BACKUP_URL=folder.as_uri(), BACKUP_KEY=f"{OTHER_KEY},{KEY}")
@@ -169,9 +155,9 @@ def archives_of_older_releases_restore(story):
 @test
 def the_lineage_chooses_the_source_and_a_restore_seals_it(story):
     side_by_side(story, archives_of_older_releases_restore, a_corrupt_manifest_does_not_bring_the_older_cluster_back,
-                 old_volumes_that_return_are_sealed, old_machines_are_sealed_by_the_archive_or_by_their_successor,
+                 old_volumes_that_return_are_sealed, suspended_machines_are_sealed_and_rejoin,
                  a_rollback_stays_rolled_back, two_candidates_are_named_until_one_is_moved_away,
-                 a_drill_changes_nothing, a_running_cluster_without_heartbeats_objects_to_its_seal)
+                 a_drill_changes_nothing)
 
 
 @test

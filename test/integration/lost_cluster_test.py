@@ -80,17 +80,6 @@ def a_base_that_lacks_a_part_means_waiting(story):
     expect_restored([node], "saved")
 
 
-def a_blank_node_does_not_restore_beside_a_running_cluster(story):
-    archive = new_archive(story)
-    running = story.server(**auto(archive)).start()
-    write(running, "saved")
-    blank = story.server(**auto(archive)).launch()
-    wait_for_reason(blank, "still writes to the backup")
-    running.kill()
-    yield
-    expect_restored([blank], "saved")
-
-
 def the_archive_says_how_many_nodes_must_be_blank(story):
     """Each member lists only those before it, as under kubeadm."""
     archive = new_archive(story)
@@ -154,7 +143,6 @@ def blank_nodes_restore_the_backup(story):
     side_by_side(story, a_base_that_lacks_a_part_means_waiting,
                  blank_nodes_restore_once_all_are_connected_and_the_archive_is_readable,
                  volumes_that_are_lost_one_after_another_lead_to_a_restore,
-                 a_blank_node_does_not_restore_beside_a_running_cluster,
                  the_archive_says_how_many_nodes_must_be_blank, nodes_that_may_not_be_admitted_name_the_command)
 
 

@@ -1,4 +1,4 @@
-/* backup list, verify, restore, export and history. They need no server. */
+/* backup list, verify, restore, export, history, unseal and failover. They need no server. */
 #include "backup/archive.h"
 #include "backup/times.h"
 #include "base/prefix.h"
@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 struct job {
     const struct cli_invocation *invocation;
@@ -38,7 +39,10 @@ static void print_lineage(FILE *out, const struct backup_archive *archive, uint6
                       source->seal != 0 ? "automatically" : "by hand", source->revision,
                       source->cluster_id);
     if (cluster.seal != 0)
-        (void)fputs("  sealed by an automatic restore\n", out);
+        (void)fprintf(out, "  sealed by an automatic restore, with seal %016" PRIx64 "\n",
+                      cluster.seal);
+    if (cluster.is_overruled)
+        (void)fputs("  its source kept running, so both may have accepted writes\n", out);
 }
 
 /* Prints the restorable spans. On stderr, after a failure, it reads no labels from the store. */
@@ -247,6 +251,21 @@ static enum cli_exit history(struct job *job) {
     return job->change_count > 0 ? CLI_EXIT_OK : CLI_EXIT_NOT_FOUND;
 }
 
+static enum cli_exit unseal(struct job *job) {
+    uint64_t rank = strtoull(job->invocation->arguments[1], NULL, 16);
+    if (backup_unseal(job->archive, rank) != STATUS_OK)
+        return fail(job, job->invocation->arguments[0], backup_problem(job->archive));
+    puts("the seal is lifted: the cluster serves again after its next check of the backup");
+    return CLI_EXIT_OK;
+}
+
+static enum cli_exit allow_failover(struct job *job) {
+    if (backup_allow_failover(job->archive, job->flags->cluster_id) != STATUS_OK)
+        return fail(job, job->invocation->arguments[0], backup_problem(job->archive));
+    puts("a standby may now restore this cluster, unless the cluster writes to the backup again");
+    return CLI_EXIT_OK;
+}
+
 /* ---- Commands ------------------------------------------------------------------------------ */
 
 static enum cli_exit refuse(const struct cli_invocation *invocation, const char *problem) {
@@ -315,4 +334,17 @@ enum cli_exit cli_run_backup_history(const struct cli_invocation *invocation) {
     if (*invocation->arguments[1] == '\0')
         return refuse(invocation, "KEY must not be empty");
     return run(invocation, history);
+}
+
+enum cli_exit cli_run_backup_unseal(const struct cli_invocation *invocation) {
+    const char *seal = invocation->arguments[1];
+    if (strlen(seal) != 16 || strspn(seal, "0123456789abcdef") != 16)
+        return refuse(invocation, "SEAL has 16 hexadecimal digits: see `phalanx backup list`");
+    return run(invocation, unseal);
+}
+
+enum cli_exit cli_run_backup_failover(const struct cli_invocation *invocation) {
+    if (invocation->flags->cluster_id == 0)
+        return refuse(invocation, "-cluster ID is required: the cluster that has stopped");
+    return run(invocation, allow_failover);
 }

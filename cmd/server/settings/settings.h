@@ -181,6 +181,7 @@ struct settings {
     char backup_retention[NAME_BYTES_MAX];       /* a duration, as given */
     char backup_verify_interval[NAME_BYTES_MAX]; /* likewise */
     enum settings_backup_restore backup_restore;
+    uint64_t backup_heartbeat_ms;
     char backup_s3_sse[NAME_BYTES_MAX];
     char backup_s3_kms_key_id[SETTINGS_PATH_BYTES_MAX];
 

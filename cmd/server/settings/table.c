@@ -224,6 +224,8 @@ const struct setting settings__table[SETTING_COUNT] = {
         TEXT(backup_verify_interval), RULE(settings__is_retention, "a duration such as 30m or 6h, or 0")},
     [SETTING_BACKUP_RESTORE] = {"BACKUP_RESTORE", "off", NULL, "auto: blank nodes restore their backup",
         CHOICE(backup_restore, restore_modes)},
+    [SETTING_BACKUP_HEARTBEAT_MS] = {"BACKUP_HEARTBEAT_MS", "5000", NULL, "backup: heartbeat interval; scales restore waits",
+        NUMBER(backup_heartbeat_ms, 1000, 600000)},
     [SETTING_BACKUP_S3_SSE] = {"BACKUP_S3_SSE", "", NULL, "backup: aws:kms, aws:kms:dsse or AES256",
         TEXT(backup_s3_sse), RULE(settings__is_path, "aws:kms, aws:kms:dsse or AES256")},
     [SETTING_BACKUP_S3_KMS_KEY_ID] = {"BACKUP_S3_KMS_KEY_ID", "", NULL, "backup: KMS key for SSE-KMS; implies aws:kms",

@@ -184,7 +184,7 @@ void settings__warn_of_unused(const struct settings_source *source, const struct
     const struct dependency dependencies[] = {
         {s->backup_url[0] != '\0', "BACKUP_URL",
          IDS(SETTING_BACKUP_KEY, SETTING_BACKUP_KEY_FILE, SETTING_BACKUP_RETENTION,
-             SETTING_BACKUP_VERIFY_EVERY, SETTING_BACKUP_RESTORE)},
+             SETTING_BACKUP_VERIFY_EVERY, SETTING_BACKUP_RESTORE, SETTING_BACKUP_HEARTBEAT_MS)},
         {strncmp(s->backup_url, "s3:", strlen("s3:")) == 0, "an s3:// BACKUP_URL",
          IDS(SETTING_BACKUP_S3_SSE, SETTING_BACKUP_S3_KMS_KEY_ID)},
         {has_any_tls, "TLS_CERT or CLUSTER_KEY",

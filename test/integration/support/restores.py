@@ -1,6 +1,7 @@
 """Clusters with BACKUP_RESTORE=auto, their losses, and what to expect afterwards."""
 
 import json
+import re
 import shutil
 
 from support.backup import Archive, wait_until_archived
@@ -10,6 +11,7 @@ from support.story import expect, wait_until
 
 JUMP = 10**9
 RESTORE_S = 120
+BRISK = {"BACKUP_HEARTBEAT_MS": 1000}
 
 
 def new_archive(story):
@@ -19,7 +21,7 @@ def new_archive(story):
 
 
 def auto(archive):
-    return {"BACKUP_RESTORE": "auto", **STEADY, **archive.settings}
+    return {"BACKUP_RESTORE": "auto", **BRISK, **STEADY, **archive.settings}
 
 
 def write(node, value):
@@ -47,6 +49,15 @@ def wait_for_reason(node, *words):
     wait_until(lambda: all(word in waiting_for(node) for word in words), RESTORE_S, f"that it waits for {words}")
 
 
+def follow_advice(story, node, command):
+    """Runs the command in the node's reason to wait as printed, with the node's environment."""
+    wait_for_reason(node, f"`phalanx {command} ")
+    words = re.search(f"`phalanx ({command} .*?)`", waiting_for(node))[1].split()
+    settings = {name: value for name, value in node.settings.items() if name.startswith(("BACKUP_", "AWS_", "no_"))}
+    done = story.cli(*(settings[word[1:]] if word.startswith("$") else word for word in words), **settings)
+    expect(done.status == 0, done)
+
+
 def findings(story, node):
     told = json.loads(story.cli("status", "-all", "-o", "json", "-addr", node.address).out or "{}")
     return {finding["name"]: finding for finding in told.get("findings", [])}
@@ -69,8 +80,8 @@ def expect_restored(nodes, value):
     return f"{ids.pop():016x}"
 
 
-def expect_sealed(story, node, value):
-    wait_for_finding(story, node, "PhalanxSealed", "--rejoin", "phalanx recover")
+def expect_sealed(story, node, value, advice=("--rejoin", "phalanx recover")):
+    wait_for_finding(story, node, "PhalanxSealed", *advice)
     try:
         node.client().put("key", "stray")
     except CallFailed as failure:

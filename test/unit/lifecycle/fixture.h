@@ -14,6 +14,7 @@
 #include <cmocka.h>
 
 #define RETRY_MS UINT64_C(100)
+#define BEAT_MS (25 * RETRY_MS)
 #define LONG_MS (1000 * RETRY_MS) /* past every timeout */
 #define SELF 1
 #define CLUSTER 7
@@ -36,6 +37,7 @@ struct node {
     size_t archive_count;
     bool is_archive_slow; /* a visit ends only when the test repeats it */
     struct node_visit visit;
+    size_t heartbeat_count;
 
     struct lifecycle *l;
     uint64_t now_ms;
@@ -64,7 +66,7 @@ static inline void copy(struct lifecycle_value *to, struct bytes value) {
 }
 
 static inline enum status tell(struct lifecycle_event event) {
-    event.now_ms = node.now_ms;
+    event.now_ms = event.unix_ms = node.now_ms;
     return lifecycle_step(node.l, &event);
 }
 
@@ -96,6 +98,7 @@ static inline void empty_directory(void) {
 
 static inline void visit(const struct node_visit *asked) {
     node.visit = *asked;
+    node.heartbeat_count += asked->writes_heartbeat;
     if (node.is_archive_slow)
         return;
     if (asked->written.rank != 0 || asked->withdrawn.rank != 0)
@@ -188,9 +191,12 @@ static inline struct raft_configuration members_of(const char *letters, raft_ind
 /* A blank node a, which expects b and c. */
 static inline void given_blank(void) {
     end(NULL);
-    node = (struct node){
-        .config = {.names = {"a", "b", "c"}, .name_count = 3, .expect = 3, .retry_ms = RETRY_MS},
-        .now_ms = 1};
+    node = (struct node){.config = {.names = {"a", "b", "c"},
+                                    .name_count = 3,
+                                    .expect = 3,
+                                    .retry_ms = RETRY_MS,
+                                    .heartbeat_ms = BEAT_MS},
+                         .now_ms = 1};
     empty_directory();
 }
 

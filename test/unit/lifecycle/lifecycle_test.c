@@ -310,9 +310,8 @@ static void a_backup_is_restored_only_if_all_are_blank_and_it_is_quiet(void **un
     elapse(LONG_MS);
     assert_waits_for("unreachable");
     node.problem = NULL;
-    for (; node.archive[0].activity.heartbeat < 20; node.archive[0].activity.heartbeat++)
-        elapse(25 * RETRY_MS);
-    assert_waits_for("still writes");
+    elapse(2 * BEAT_MS);
+    assert_waits_for("has stopped");
     assert_false(has_done(LIFECYCLE_ACTION_REPLAY_BACKUP));
     elapse(LONG_MS);
     finish_replay(3);
@@ -490,78 +489,42 @@ static void a_seal_is_withdrawn_if_the_source_returns_or_the_restore_ends(void *
     }
 }
 
-/* ---- A source that returns ------------------------------------------------------------------- */
-
-static enum node_writes writes(void) {
-    return lifecycle_writes(node.l, node.now_ms);
-}
-
-static void given_archived_member(void) {
-    given_member("nnn");
-    node.config.has_backup = true;
-    node.archive[node.archive_count++] = (struct node_archived){.activity.cluster_id = CLUSTER};
-}
-
-static void a_sealed_cluster_stays_sealed_until_the_archive_says_otherwise(void **unused) {
+static void a_standby_waits_for_an_operator_even_after_a_restart(void **unused) {
     (void)unused;
-    given_archived_member();
-    node.archive[0].seal = 1;
+    given_lost_cluster(true);
     start();
-    assert_int_equal(writes(), NODE_WRITES_SEALED);
-    assert_waits_for("--rejoin");
-    node.problem = "unreachable";
-    start();
+    meet(2, 0, blank);
+    meet(3, 0, blank);
+    for (; node.archive[0].activity.heartbeat < 20; node.archive[0].activity.heartbeat++)
+        elapse(BEAT_MS);
+    assert_waits_for("still writes");
+    start_all_blank();
+    assert_waits_for("phalanx backup failover");
+    node.archive[0].may_fail_over = true;
+    elapse(BEAT_MS);
+    finish_replay(3);
+}
+
+static void nodes_that_only_join_restore_a_backup_but_never_start_empty(void **unused) {
+    (void)unused;
+    for (size_t archive_count = 0; archive_count < 2; archive_count++) {
+        given_lost_cluster(true);
+        node.config.joins_existing = true;
+        node.archive_count = archive_count;
+        start_all_blank();
+        assert_int_equal(has_done(LIFECYCLE_ACTION_REPLAY_BACKUP), archive_count);
+        assert_int_equal(node.message_count, 0);
+    }
+}
+
+static void the_silence_fits_the_interval_of_the_source(void **unused) {
+    (void)unused;
+    given_lost_cluster(true);
+    node.archive[0].facts.heartbeat_ms = LONG_MS / 2;
+    start_all_blank();
+    assert_waits_for("has stopped");
     elapse(LONG_MS);
-    assert_int_equal(writes(), NODE_WRITES_SEALED);
-    node.problem = NULL;
-    node.archive[0].seal = 0;
-    elapse(LONG_MS);
-    assert_int_equal(writes(), NODE_WRITES_OPEN);
-}
-
-static void a_start_writes_a_heartbeat_and_waits_a_bounded_time_for_the_check(void **unused) {
-    (void)unused;
-    given_archived_member();
-    node.problem = "unreachable";
-    start();
-    assert_true(node.visit.writes_heartbeat && node.visit.scope == NODE_SCOPE_SEALS);
-    assert_int_equal(writes(), NODE_WRITES_HELD);
-    elapse(25 * RETRY_MS);
-    assert_true(writes() == NODE_WRITES_OPEN && status()->lineage.is_unchecked);
-    node.problem = NULL;
-    elapse(25 * RETRY_MS);
-    assert_false(status()->lineage.is_unchecked);
-    assert_int_equal(lifecycle_writes(node.l, node.now_ms + LONG_MS), NODE_WRITES_HELD);
-}
-
-static void a_cluster_that_was_recovered_from_a_sealed_one_outlives_it(void **unused) {
-    (void)unused;
-    const uint8_t source[25] = {LOST};
-    const struct node_activity sealed = {LOST, 21, 1};
-    given_archived_member();
-    copy(&node.notes[LIFECYCLE_NOTE_SOURCE], bytes_of(source, sizeof source));
-    node.archive[0].facts.predecessor = sealed;
-    node.archive[node.archive_count++] =
-        (struct node_archived){.activity = sealed, .seal = 1, .has_facts = true};
-    start();
-    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_TEND, .tend.leads = true});
-    elapse(LONG_MS);
-    assert_true(status()->facts.has_outlived);
-}
-
-static void a_successor_or_a_later_restore_seals_too(void **unused) {
-    (void)unused;
-    const uint8_t source[25] = {LOST, [16] = 1};
-    given_archived_member();
-    start();
-    step((struct lifecycle_event){.kind = LIFECYCLE_EVENT_SUCCESSOR_MET, .cluster_id = 8});
-    assert_int_equal(writes(), NODE_WRITES_SEALED);
-
-    given_archived_member();
-    copy(&node.notes[LIFECYCLE_NOTE_SOURCE], bytes_of(source, sizeof source));
-    node.archive[node.archive_count++] = (struct node_archived){.activity = {LOST}, .seal = 2};
-    start();
-    assert_int_equal(writes(), NODE_WRITES_SEALED);
+    finish_replay(3);
 }
 
 /* ---- Nodes that have joined, and have no entry ----------------------------------------------- */
@@ -658,10 +621,9 @@ int main(void) {
         TEST(a_successor_with_a_new_label_does_not_bring_its_source_back),
         TEST(a_source_without_heartbeats_gets_time_to_object),
         TEST(a_seal_is_withdrawn_if_the_source_returns_or_the_restore_ends),
-        TEST(a_cluster_that_was_recovered_from_a_sealed_one_outlives_it),
-        TEST(a_sealed_cluster_stays_sealed_until_the_archive_says_otherwise),
-        TEST(a_start_writes_a_heartbeat_and_waits_a_bounded_time_for_the_check),
-        TEST(a_successor_or_a_later_restore_seals_too),
+        TEST(a_standby_waits_for_an_operator_even_after_a_restart),
+        TEST(nodes_that_only_join_restore_a_backup_but_never_start_empty),
+        TEST(the_silence_fits_the_interval_of_the_source),
         TEST(a_blank_node_that_joins_a_restored_cluster_asks_for_a_vote),
         TEST(a_node_that_receives_its_first_snapshot_asks_for_no_operator),
         TEST(two_nodes_that_have_just_joined_wait_for_a_sole_voter_to_reconnect),
