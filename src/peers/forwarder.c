@@ -28,7 +28,8 @@ struct target {
 struct forwarded {
     struct replica_catch_up catch_up; /* first */
     struct forwarder *forwarder;
-    struct rpc_call *call;
+    struct rpc_call *call; /* NULL: this node asks for a transfer of leadership */
+    raft_id transferee;
     struct replica_request *request; /* may be tried again; NULL: the client gets any outcome */
     struct target *target;           /* of a call of its own; NULL: it went over a link */
 };
@@ -137,7 +138,7 @@ static void take(void *context, const struct rpc_completion *completion) {
     if (is_to_retry(forwarded->request, &completion->outcome)) {
         forwarded->request->is_in_doubt |= !completion->outcome.is_not_applied;
         give_back(f, forwarded->request);
-    } else {
+    } else if (forwarded->call) {
         answer(forwarded, completion);
     }
     forget(forwarded);
@@ -216,12 +217,11 @@ static struct target *find_or_add(struct forwarder *f, const char *address) {
     return target;
 }
 
-static struct target *target_for(struct forwarder *f, const struct rpc_call *call,
+static struct target *target_for(struct forwarder *f, const struct rpc_server *server,
                                  const char *address) {
     struct target *target = find_or_add(f, address);
     if (target)
-        rpc_client_set_credentials(target->client,
-                                   rpc_server_dial_credentials(rpc_call_server(call)));
+        rpc_client_set_credentials(target->client, rpc_server_dial_credentials(server));
     return target;
 }
 
@@ -241,9 +241,12 @@ static enum status send_by_call(struct forwarder *f, struct target *target,
     forwarded->target = target;
     count(f, 1);
     atomic_fetch_add(&target->in_flight, 1);
+    const char *ticket = link ? rpc_link_ticket(link) : NO_TICKET;
     enum status status =
-        rpc_client_forward(target->client, forwarded->call,
-                           link ? rpc_link_ticket(link) : NO_TICKET, timeout_ms, forwarded);
+        forwarded->call
+            ? rpc_client_forward(target->client, forwarded->call, ticket, timeout_ms, forwarded)
+            : rpc_client_request_transfer(target->client, forwarded->transferee, ticket, timeout_ms,
+                                          forwarded);
     if (status == STATUS_OK)
         return STATUS_OK;
     count(f, -1);
@@ -264,7 +267,8 @@ static enum status send_request(struct forwarder *f, struct rpc_link *link, cons
     }
     if (status != STATUS_UNSUPPORTED)
         return status;
-    struct target *target = address ? target_for(f, forwarded->call, address) : NULL;
+    struct target *target =
+        address ? target_for(f, rpc_call_server(forwarded->call), address) : NULL;
     return target && rpc_client_is_connected(target->client)
                ? send_by_call(f, target, link, timeout_ms, forwarded)
                : STATUS_UNAVAILABLE;
@@ -293,13 +297,25 @@ void forwarder_flush(struct forwarder *f) {
 void forwarder_send_call(struct forwarder *f, struct rpc_call *call, uint64_t deadline_ms,
                          const struct rpc_link *link, const char *address) {
     uint64_t now_ms = clock_ms();
-    struct target *target = address && deadline_ms > now_ms ? target_for(f, call, address) : NULL;
+    struct target *target =
+        address && deadline_ms > now_ms ? target_for(f, rpc_call_server(call), address) : NULL;
     struct forwarded *forwarded = target ? forwarded_new(f, call, NULL) : NULL;
     if (forwarded && send_by_call(f, target, link, deadline_ms - now_ms, forwarded) == STATUS_OK)
         return;
     if (forwarded)
         forget(forwarded);
     rpc_reply_status(call, STATUS_UNAVAILABLE, true, "the leader cannot be reached");
+}
+
+void forwarder_request_transfer(struct forwarder *f, const struct rpc_server *server,
+                                raft_id member, const struct rpc_link *link, const char *address) {
+    struct target *target = address ? target_for(f, server, address) : NULL;
+    struct forwarded *forwarded = target ? forwarded_new(f, NULL, NULL) : NULL;
+    if (!forwarded)
+        return;
+    forwarded->transferee = member;
+    if (send_by_call(f, target, link, REQUEST_WAIT_MS_MAX, forwarded) != STATUS_OK)
+        forget(forwarded);
 }
 
 /* ---- Life ------------------------------------------------------------------------------------ */

@@ -8,6 +8,7 @@
 
 struct forwarder;
 struct rpc_call;
+struct rpc_server;
 
 /* Starts the thread that receives the responses to calls. `call_of` returns the client's call of a
  * request. */
@@ -43,5 +44,9 @@ void forwarder_caught_up(struct replica_catch_up *catch_up);
 /* Forward any other call; `link` may be NULL. The client always gets a response. */
 void forwarder_send_call(struct forwarder *forwarder, struct rpc_call *call, uint64_t deadline_ms,
                          const struct rpc_link *link, const char *address);
+
+/* Ask the leader to transfer its leadership to `member`. The response is dropped. */
+void forwarder_request_transfer(struct forwarder *forwarder, const struct rpc_server *server,
+                                raft_id member, const struct rpc_link *link, const char *address);
 
 #endif

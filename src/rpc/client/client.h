@@ -217,6 +217,11 @@ MUST_USE enum status rpc_client_start_method(struct rpc_client *client, const ch
 MUST_USE enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call,
                                         const char *ticket, uint64_t timeout_ms, void *tag);
 
+/* Ask the leader, as a member that forwards a call, to transfer its leadership to `member`. */
+MUST_USE enum status rpc_client_request_transfer(struct rpc_client *client, raft_id member,
+                                                 const char *ticket, uint64_t timeout_ms,
+                                                 void *tag);
+
 /* Whether there is a connection now; if not, it begins to connect. A request that was started and
  * then fails may have been received, even if there was no connection at first. So a caller that
  * must know that nothing was sent asks this first. Any thread. */

@@ -1,8 +1,18 @@
 /* A request handed on to the node that can answer it: its message as it came, and the answer as it
  * comes back, neither of them looked into. */
 #include "rpc/client/client_internal.h"
+#include "rpc/codec/codec_cluster.h"
 #include "rpc/server/caller.h"
 #include "rpc/server/send.h"
+
+/* Returns the number of marks. The caller releases their values. */
+static size_t mark_as_forwarded(const char *ticket, grpc_metadata ret_marks[static 2]) {
+    ret_marks[0] = (grpc_metadata){.key = grpc_slice_from_static_string(RPC__FORWARDED),
+                                   .value = grpc_slice_from_static_string("1")};
+    ret_marks[1] = (grpc_metadata){.key = grpc_slice_from_static_string(RPC__TICKET),
+                                   .value = grpc_slice_from_copied_string(ticket)};
+    return 2;
+}
 
 /* The call may be answered before the message is away. */
 enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call, const char *ticket,
@@ -11,11 +21,8 @@ enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call,
     uint8_t memory[RPC__SENDER_BYTES_MAX];
     if (call->method->path == NULL)
         return STATUS_INVALID;
-    grpc_metadata marks[4] = {{.key = grpc_slice_from_static_string(RPC__FORWARDED),
-                               .value = grpc_slice_from_static_string("1")},
-                              {.key = grpc_slice_from_static_string(RPC__TICKET),
-                               .value = grpc_slice_from_copied_string(ticket)}};
-    size_t count = 2;
+    grpc_metadata marks[4];
+    size_t count = mark_as_forwarded(ticket, marks);
     if (rpc__caller_sign(call, caller))
         marks[count++] = (grpc_metadata){.key = grpc_slice_from_static_string(RPC__CALLER),
                                          .value = grpc_slice_from_copied_string(caller)};
@@ -29,6 +36,18 @@ enum status rpc_client_forward(struct rpc_client *client, struct rpc_call *call,
                                            timeout_ms, marks, count, tag);
     for (size_t i = 0; i < count; i++)
         grpc_slice_unref(marks[i].value);
+    return status;
+}
+
+enum status rpc_client_request_transfer(struct rpc_client *client, raft_id member,
+                                        const char *ticket, uint64_t timeout_ms, void *tag) {
+    const struct rpc_change change = {.kind = RPC_CHANGE_TRANSFER, .member.id = member};
+    grpc_metadata marks[2];
+    size_t count = mark_as_forwarded(ticket, marks);
+    enum status status =
+        rpc__client_start(client, "/phalanx.v1.ClusterService/TransferLeadership",
+                          rpc__change_encode(&change), timeout_ms, marks, count, tag);
+    grpc_slice_unref(marks[1].value);
     return status;
 }
 
