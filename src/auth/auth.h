@@ -155,6 +155,10 @@ bool auth_password_set_hash(const struct auth *auth, struct auth_password *passw
 MUST_USE bool auth_password_set_encoded_hash(const struct auth *auth,
                                              struct auth_password *password, struct bytes base64);
 
+/* Hash a password on the calling thread, which waits for the result. */
+void auth_password_hash(const struct auth *auth, const char *password,
+                        char ret_hash[static AUTH_HASH_BYTES_MAX]);
+
 /* STATUS_OVERLOAD  too many wait already, of all peers or of this one; done() is not called. */
 MUST_USE enum status auth_password_post(struct auth *auth, struct auth_password *password);
 

@@ -5,6 +5,7 @@
 #include "auth/internal.h"
 
 #include <crypt.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
@@ -92,7 +93,6 @@ static void handle(struct auth_password *password, unsigned cost, struct crypt_d
         make(password, setting, memory);
     explicit_bzero(password->password, sizeof password->password);
     explicit_bzero(memory, sizeof *memory);
-    password->done(password);
 }
 
 /* NULL: the thread is to end. */
@@ -116,8 +116,10 @@ static void *run(void *context) {
     /* Linux has a priority for each thread. Without it, logins compete with other work. */
     (void)setpriority(PRIO_PROCESS, (id_t)syscall(SYS_gettid), NICENESS);
     struct auth_password *password;
-    while ((password = take(hasher)) != NULL)
+    while ((password = take(hasher)) != NULL) {
         handle(password, hasher->cost, &memory);
+        password->done(password);
+    }
     return NULL;
 }
 
@@ -159,6 +161,16 @@ enum status auth_password_post(struct auth *auth, struct auth_password *password
         enqueue(hasher, password);
     worker_unlock_and_wake(&hasher->worker);
     return is_taken ? STATUS_OK : STATUS_OVERLOAD;
+}
+
+void auth_password_hash(const struct auth *auth, const char *password,
+                        char ret_hash[static AUTH_HASH_BYTES_MAX]) {
+    struct auth_password job = {0};
+    struct crypt_data *memory = malloc(sizeof *memory);
+    CHECK(memory != NULL && auth_password_set(&job, bytes_of_text(password)));
+    handle(&job, auth->hasher.cost, memory);
+    memcpy(ret_hash, job.hash, sizeof job.hash);
+    free(memory);
 }
 
 void auth__hasher_start(struct auth__hasher *hasher) {
