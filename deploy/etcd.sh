@@ -4,4 +4,8 @@
 if [ "$PWD" = / ] && [ -d /var/lib/etcd ]; then
     cd /var/lib/etcd || exit
 fi
+if [ -d /bitnami/etcd ] && [ -z "${ETCD_DATA_DIR:-}" ]; then
+    echo "etcd: warning: this image ignores the volume /bitnami/etcd unless --data-dir names it." \
+        "To replace Bitnami's image, use Phalanx's image with the tag etcd (docs/from-etcd.md)" >&2
+fi
 exec /usr/local/bin/phalanx-etcd "$@"

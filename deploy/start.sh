@@ -38,6 +38,15 @@ say() {
     echo "start: $*" >&2
 }
 
+# Kubernetes sets ETCD_PORT* and ETCD_SERVICE_* for a service named etcd; those configure nothing.
+say_if_meant_for_etcd() {
+    names=$(env | sed -nE '/^ETCD_([A-Z0-9_]+_)?(PORT|SERVICE_HOST)[_=]/d
+        s/^(ETCD_[A-Z0-9_]+|ALLOW_NONE_AUTHENTICATION)=.+/\1/p' | sort | tr '\n' ' ')
+    [ -z "$names" ] ||
+        say "warning: this image runs phalanx-server, which ignores ${names% }." \
+            "To replace an image of etcd, use Phalanx's image with the tag etcd (docs/from-etcd.md)"
+}
+
 take_from_fly() {
     : "${NODE_ID:=$FLY_MACHINE_ID}" "${NODE_REGION:=${FLY_REGION:-}}"
     if [ -z "${PEERS:-}${SEEDS:-}" ]; then
@@ -159,6 +168,7 @@ say "node ${NODE_ID:-(named by its directory, else by the host)}" \
     "in region ${NODE_REGION:-(none)}, data in $DATA_DIR"
 say "others: ${PEERS:-${SEEDS:-${DISCOVERY_DNS:-none, a cluster of one}}}"
 say_timings
+say_if_meant_for_etcd
 
 # START_FLAGS is a list of words.
 # shellcheck disable=SC2086

@@ -40,6 +40,7 @@ def stop(docker):
     docker("stop", "--time=60", NAME)
     log = docker.logs(NAME)
     expect(docker.inspect(NAME)["State"]["ExitCode"] == 0, log)
+    docker.expect_no_crash(NAME)
     docker("rm", "--volumes", NAME)
     return log
 
@@ -87,6 +88,7 @@ def run_restricted(docker):
 
 
 def resolve_stack_trace(story, docker):
+    story.plans_crash = True
     start(docker)
     docker("exec", NAME, "sh", "-c", "kill -SEGV $(dirname $(grep -lx phalanx-server /proc/*/comm) | cut -d/ -f3)")
     docker("wait", NAME)
@@ -111,17 +113,18 @@ def docker_run(story):
 
 
 def compose(story):
-    has_plugin = engine.has_own_engine() and engine.attempt("docker", "compose", "version").returncode == 0
-    tools = None if has_plugin else engine.conda("docker-compose")  # a private engine takes the network away
+    program = engine.compose_program()
     docker = start_runner(story)
     nodes = [f"node-{i}" for i in range(5)]
     override = story.directory / "image.yaml"
     override.write_text("services:\n" + "".join(f"  {node}: {{image: {IMAGE}}}\n" for node in nodes))
-    program = [tools / "docker-compose", *docker.client[1:]] if tools else ["docker", "compose"]
-    command = [*program, "--project-name=phalanx-test", "-f", ROOT / "deploy/compose.yaml", "-f", override]
+    command = [*program, *docker.client[1:], "--project-name=phalanx-test", "-f", ROOT / "deploy/compose.yaml",
+               "-f", override]
     story.at_end(lambda: run(*command, "down", "--volumes"))
     run(*command, "up", "--no-build", "--wait")
     put_and_get(*range(9000, 9005))
+    for container in run(*command, "ps", "--all", "--quiet").split():
+        docker.expect_no_crash(container)
     run(*command, "down")
     run(*command, "up", "--no-build", "--wait")
     expect(run(CLI, "get", "hello", "-addr=127.0.0.1:9004", "-timeout=120s") == "world")

@@ -10,7 +10,7 @@ import pathlib
 import shutil
 import subprocess
 
-from support import expect, network
+from support import exits, expect, network
 from support.story import ROOT, wait_until
 
 CACHE = pathlib.Path(os.environ.get("PHALANX_TOOLS") or pathlib.Path.home() / ".cache/phalanx") / "containers"
@@ -39,6 +39,13 @@ def has_own_engine():
             attempt("docker", "info").returncode == 0)
 
 
+def compose_program():
+    """Call it before runner(), which may take the network away."""
+    if has_own_engine() and attempt("docker", "compose", "version").returncode == 0:
+        return ["docker", "compose"]
+    return [conda("docker-compose=5.5.1") / "docker-compose"]
+
+
 class Engine:
     """`client` is the command that reaches it."""
 
@@ -57,6 +64,10 @@ class Engine:
     def logs(self, name):
         done = self.attempt("logs", name)
         return done.stdout + done.stderr
+
+    def expect_no_crash(self, name):
+        crash = exits.crash_in(self.logs(name).encode())
+        expect(not crash, name, "has crashed:", crash)
 
 
 def start_daemon(story, data, *flags):

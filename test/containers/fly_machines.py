@@ -125,7 +125,10 @@ class Machine(Host):
 
     def remove(self):
         self._stopped.set()
-        self.docker.attempt("rm", "--force", self.node)
+        try:
+            self.docker.expect_no_crash(self.node)
+        finally:
+            self.docker.attempt("rm", "--force", self.node)
 
     def get(self, path, port=8080, timeout=30):
         connection = http.client.HTTPConnection(self.ip, port, timeout=timeout)

@@ -14,6 +14,8 @@ from support.story import ROOT
 IMAGE = "phalanx-test"
 OUTPUT = ROOT / "build/containers"
 ARCHIVE = OUTPUT / "image.tar"
+ETCD_IMAGE = f"{IMAGE}:etcd"
+ETCD_ARCHIVE = OUTPUT / "etcd-image.tar"
 SYMBOLS = OUTPUT / "symbols"
 COMPRESSED_BYTES_MAX = 55_000_000
 
@@ -43,10 +45,16 @@ def image(story):
     build(story, docker, "buildkit", f"--tag={IMAGE}")
     shutil.rmtree(SYMBOLS, ignore_errors=True)
     build(story, docker, "symbols", "--target=symbols", f"--output={SYMBOLS}")
-    docker("save", f"--output={ARCHIVE}", IMAGE)
+    docker("save", f"--output={ARCHIVE}", f"{IMAGE}:latest")
     size = int(run("sh", "-c", 'gzip <"$0" | wc -c', ARCHIVE))
     story.say(f"{size / 1e6:.1f} MB compressed")
     expect(size <= COMPRESSED_BYTES_MAX)
+
+
+def etcd_image(story):
+    docker = start_builder(story)
+    build(story, docker, "etcd", "--target=etcd", f"--tag={ETCD_IMAGE}")
+    docker("save", f"--output={ETCD_ARCHIVE}", ETCD_IMAGE)
 
 
 def classic(story):

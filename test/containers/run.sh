@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Tests the real image under Docker or under a kubelet. Needs root.
 #
-#   run.sh containers [STAGE...]   image classic docker-run compose fly-one-region fly-by-hand fly-again
-#                                  fly-member-down fly-restore fly
+#   run.sh containers [STAGE...]   image classic docker-run compose etcd-image etcd-compose etcd-bitnami
+#                                  fly-one-region fly-by-hand fly-again fly-member-down fly-restore fly
 #   run.sh kubelet [STAGE...]      image statefulset kubeadm kubeadm-etcd chart-templates chart
 #                                  chart-takeover
 #
-# Without stages, all run. The others use what `image` last left in build/containers.
+# Without stages, all run. The others use what `image` and `etcd-image` last left in build/containers.
 #
 #   PHALANX_DOCKER=private   start private engines although Docker runs here
 #   PHALANX_PAUSE_S          the pause between the steps of deploy/fly.sh; default 60

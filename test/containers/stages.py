@@ -11,6 +11,7 @@ from support.story import run
 
 SUITES = {
     "containers": {"image": "image", "classic": "image", "docker-run": "docker_stages", "compose": "docker_stages",
+                   "etcd-image": "image", "etcd-compose": "etcd_stages", "etcd-bitnami": "etcd_stages",
                    "fly-one-region": "fly_stages", "fly-by-hand": "fly_stages", "fly-again": "fly_stages",
                    "fly-member-down": "fly_losses", "fly-restore": "fly_losses", "fly": "fly_stages"},
     "kubelet": {"image": "image", "statefulset": "kubelet_stages", "kubeadm": "kubelet_stages",
@@ -33,6 +34,8 @@ def main(suite, *stages):
     stages = list(stages or SUITES[suite])
     if not image.ARCHIVE.exists() and not {"image"} <= set(stages) and stages not in (["classic"], ["chart-templates"]):
         stages.insert(0, "image")
+    if not image.ETCD_ARCHIVE.exists() and "etcd-image" not in stages and any(it.startswith("etcd-") for it in stages):
+        stages.insert(0, "etcd-image")
     if len(stages) == 1:
         return run_here(suite, stages[0])
     return all(subprocess.run([sys.executable, __file__, suite, stage], check=False).returncode == 0

@@ -112,10 +112,11 @@ def the_image_agrees_with_the_server(story):
     usual = defaults()
     said = instructions()
     stages = [rest.split()[-1] for word, rest in said if word == "FROM"]
-    expect(stages == ["micromamba", "build", "runtime", "symbols", "test", "runtime"], stages)
+    expect(stages == ["micromamba", "build", "archive", "programs", "installed", "runtime", "etcd-tools", "etcd",
+                      "symbols", "test", "runtime"], stages)
     bases = [rest for word, rest in said if word == "ARG" and rest.startswith(("BASE=", "MICROMAMBA="))]
     expect(len(bases) == 2 and all(re.search("@sha256:[0-9a-f]{64}$", base) for base in bases), bases)
-    last = dict(said)  # the last of each
+    last = dict(said[:said.index(("FROM", "${BASE} AS etcd-tools"))])  # the last of each
     ports = f"{port_of(usual['GRPC_ADDR'])} {port_of(usual['DEBUG_ADDR'])} {usual['BIND_PORT']}/udp"
     expect(last["EXPOSE"] == ports, last["EXPOSE"])
     expect(last["VOLUME"] == usual["DATA_DIR"], last["VOLUME"])
@@ -123,7 +124,7 @@ def the_image_agrees_with_the_server(story):
     expect('"/usr/bin/tini"' in last["ENTRYPOINT"] and "start.sh" in last["ENTRYPOINT"])
     expect("health.sh" in last["HEALTHCHECK"])
     copied = " ".join(rest for word, rest in said if word == "COPY" or word == "RUN")
-    for program in ("make archive", "build/dist/root/ /usr/local/", "phalanx-etcd --version"):
+    for program in ("make archive", "build/dist/root/ /", "programs / /usr/local/", "phalanx-etcd --version"):
         expect(program in copied, program, "is not in the image")
     expect("version" not in last["LABEL"], "CMakeLists.txt has it; `phalanx version` tells it")
 
@@ -316,7 +317,8 @@ def a_container_with_etcds_variables_alone_runs_etcd(story):
         done = subprocess.run([START], capture_output=True, text=True, timeout=120,
                               env={"PATH": f"{story.directory}:{os.environ['PATH']}", variable: "/etcd"})
         expect((done.returncode, done.stdout) == (0, "etcd\n"), done)
-    given, _, _ = start(story, ETCD_DATA_DIR="/etcd", NODE_ID="n1")
+    given, _, said = start(story, ETCD_DATA_DIR="/etcd", NODE_ID="n1", ETCD_ROOT_PASSWORD="secret", ETCD_PORT="1")
+    expect("ignores ETCD_DATA_DIR ETCD_ROOT_PASSWORD. " in said and "secret" not in said, said)
     expect(given["NODE_ID"] == "n1", given)
 
 

@@ -1,0 +1,192 @@
+#!/bin/bash
+# Starts phalanx-etcd in the image for etcd's users. It follows the conventions of etcd's own image,
+# or those of Bitnami's where a volume or a variable shows that the container was written for it.
+# The name under which this script is called selects what it does:
+#
+#   etcd             start the server
+#   etcd-default     the image's default command: run.sh in Bitnami's layout, and otherwise etcd
+#   run.sh           Bitnami's default command, which also reads Bitnami's configuration file and
+#                    requires ETCD_ROOT_PASSWORD or ALLOW_NONE_AUTHENTICATION
+#   setup.sh         the checks of run.sh, without a start
+#   entrypoint.sh    run the arguments
+#   healthcheck.sh   etcdctl endpoint health, with this member's credentials
+set -euo pipefail
+
+bitnami_data=/bitnami/etcd/data
+bitnami_home=/opt/bitnami/etcd
+bitnami_user=1001
+flags=()
+
+warn() {
+    echo "etcd: warning: $*" >&2
+}
+
+refuse() {
+    echo "etcd: $*" >&2
+    exit 2
+}
+
+is_yes() {
+    [[ ${1,,} =~ ^(1|yes|true)$ ]]
+}
+
+holds_data() { # directory
+    [ -d "$1/member" ] || [ -e "$1/log" ]
+}
+
+# ---- The layout ----------------------------------------------------------------------------------
+
+has_bitnami_volume() {
+    holds_data $bitnami_data || grep -qE '^[^ ]+ /bitnami(/etcd(/data)?)? ' /proc/self/mounts
+}
+
+# The image has none of these directories, so they exist only as volumes.
+has_etcd_volume() {
+    [ -d /var/lib/etcd ] || compgen -G '/*.etcd' >/dev/null
+}
+
+is_for_bitnami() {
+    has_bitnami_volume || [ -e $bitnami_home/conf/etcd.yaml ] || [[ $0 == /opt/bitnami/* ]] ||
+        [ -n "${!ALLOW_NONE_AUTHENTICATION*}${!ETCD_ROOT_PASSWORD*}${!ETCD_CFG_*}${!ETCD_START_FROM_SNAPSHOT*}" ]
+}
+
+# Old releases of Bitnami's image honored ETCD_DATA_DIR, and current ones ignore it.
+choose_bitnami_directory() {
+    local given=${ETCD_DATA_DIR:-$bitnami_data}
+    if ! has_bitnami_volume; then
+        has_etcd_volume || export ETCD_DATA_DIR=$given
+    elif [ "$(realpath -m "$given")" = $bitnami_data ]; then
+        export ETCD_DATA_DIR=$bitnami_data
+    elif ! holds_data "$given"; then
+        warn "ETCD_DATA_DIR=$given is ignored, as in Bitnami's image: the data is in $bitnami_data"
+        export ETCD_DATA_DIR=$bitnami_data
+    elif holds_data $bitnami_data; then
+        refuse "both ETCD_DATA_DIR=$given and $bitnami_data hold data: move the outdated directory away"
+    fi
+}
+
+# ---- Bitnami's variables -------------------------------------------------------------------------
+
+# NAME_FILE names a file that holds the value of NAME.
+read_secret_files() {
+    local name file
+    for name in ALLOW_NONE_AUTHENTICATION ETCD_{ROOT_PASSWORD,NAME,LOG_LEVEL,EXTRA_AUTH_FLAGS} \
+        ETCD_{START_FROM_SNAPSHOT,INIT_SNAPSHOTS_DIR,INIT_SNAPSHOT_FILENAME,DISASTER_RECOVERY} \
+        ETCD_{LISTEN_CLIENT,ADVERTISE_CLIENT,LISTEN_PEER,INITIAL_ADVERTISE_PEER}_URLS \
+        ETCD_INITIAL_CLUSTER{,_STATE,_TOKEN} ETCD_{,PEER_}AUTO_TLS ETCD_{CERT,KEY,TRUSTED_CA}_FILE \
+        ETCD_CLIENT_CERT_AUTH; do
+        file=${name}_FILE
+        [ -n "${!file:-}" ] || continue
+        [[ -f ${!file} && -r ${!file} && -n $(<"${!file}") ]] || refuse "$file names an empty or unreadable file"
+        export "$name=$(<"${!file}")"
+        unset "$file"
+    done
+}
+
+check_protections() { # the default of ALLOW_NONE_AUTHENTICATION
+    [ -n "${ETCD_ROOT_PASSWORD:-}" ] || is_yes "${ALLOW_NONE_AUTHENTICATION:-$1}" ||
+        refuse "set ETCD_ROOT_PASSWORD, or ALLOW_NONE_AUTHENTICATION=yes to serve anonymous clients"
+    ! is_yes "${ETCD_DISASTER_RECOVERY:-}" ||
+        refuse "ETCD_DISASTER_RECOVERY is not supported: unset it, and use BACKUP_URL (docs/backup.md)"
+}
+
+# ETCD_CFG_NAME becomes the flag --name, so the server refuses a protection that it does not know.
+read_cfg_variables() {
+    local variable name
+    for variable in "${!ETCD_CFG_@}"; do
+        name=${variable#ETCD_CFG_}
+        [[ $name =~ ^CLIENT_(CERT_AUTH|CRL_FILE|CERT_ALLOWED_HOSTNAME)$ ]] || name=${name#CLIENT_}
+        name=${name//_/-}
+        [ -z "${!variable}" ] || flags+=("--${name,,}=${!variable}")
+        unset "$variable"
+    done
+}
+
+read_configuration_file() {
+    local file=$bitnami_home/conf/etcd.yaml
+    if [ -e $file ]; then
+        [ ${#flags[@]} -eq 0 ] || refuse "ETCD_CFG_* variables cannot be combined with $file: move them into the file"
+        flags=("--config-file=$file")
+        cd $bitnami_home
+    elif [ -e $bitnami_home/conf/etcd.conf.yml ] && [ -z "${ETCD_CONFIG_FILE:-}" ]; then
+        warn "$bitnami_home/conf/etcd.conf.yml is ignored, as in Bitnami's image, which reads $file"
+    fi
+}
+
+# The restore is moved into place when it is complete, so an interrupted one is repeated.
+restore_initial_snapshot() {
+    local snapshot=${ETCD_INIT_SNAPSHOTS_DIR:-/init-snapshot}/${ETCD_INIT_SNAPSHOT_FILENAME:-}
+    local name=${ETCD_NAME:-default} url=${ETCD_INITIAL_ADVERTISE_PEER_URLS:-http://localhost:2380}
+    [[ -n ${ETCD_DATA_DIR:-} && -z ${ETCD_CONFIG_FILE:-} && ! $* =~ -(data-dir|config-file) ]] ||
+        refuse "ETCD_START_FROM_SNAPSHOT needs the data directory in ETCD_DATA_DIR, not in a flag or a file"
+    if holds_data "$ETCD_DATA_DIR" || [[ $* =~ -check-con(fig|version) ]]; then return; fi
+    [ -f "$snapshot" ] ||
+        refuse "ETCD_START_FROM_SNAPSHOT is set, but $snapshot is not a file: check ETCD_INIT_SNAPSHOT_FILENAME"
+    local staged=$ETCD_DATA_DIR/initial-snapshot
+    rm -rf "$staged"
+    "${as_user[@]}" etcdutl snapshot restore "$snapshot" --data-dir "$staged" --name "$name" \
+        --initial-advertise-peer-urls "$url" --initial-cluster "${ETCD_INITIAL_CLUSTER:-$name=$url}" \
+        --initial-cluster-token "${ETCD_INITIAL_CLUSTER_TOKEN:-etcd-cluster}"
+    mv "$staged/member" "$ETCD_DATA_DIR"
+    rmdir "$staged"
+}
+
+# Bitnami's image does not run etcd as root. Sets `as_user`, the command that switches to the owner
+# of the volume. A volume that only root can write was used by root.
+choose_user() {
+    local path=${ETCD_DATA_DIR:-} owner
+    [[ $EUID -eq 0 && $path == /bitnami/* && ! $* =~ -data-dir ]] || return 0
+    path=$path/member
+    while [ ! -e "$path" ]; do path=$(dirname "$path"); done
+    owner=$(stat -c %u "$path")
+    as_user=(setpriv "--reuid=$((owner == 0 ? bitnami_user : owner))" --keep-groups --no-new-privs)
+    "${as_user[@]}" test -w "$path" 2>/dev/null || as_user=()
+}
+
+# ---- Commands ------------------------------------------------------------------------------------
+
+prepare_as_bitnami() {
+    choose_bitnami_directory
+    export ETCD_LISTEN_CLIENT_URLS=${ETCD_LISTEN_CLIENT_URLS:-http://0.0.0.0:2379}
+    export ETCD_ADVERTISE_CLIENT_URLS=${ETCD_ADVERTISE_CLIENT_URLS:-http://127.0.0.1:2379}
+    read_cfg_variables
+    if [ "${0##*/}" != etcd ]; then
+        check_protections no
+        read_configuration_file
+    fi
+    if has_bitnami_volume || [ -z "$*${ETCD_CONFIG_FILE:-}" ]; then choose_user "${flags[@]}" "$@"; fi
+    ! is_yes "${ETCD_START_FROM_SNAPSHOT:-}" || restore_initial_snapshot "${flags[@]}" "$@"
+    unset ETCD_{START_FROM_SNAPSHOT,INIT_SNAPSHOTS_DIR,INIT_SNAPSHOT_FILENAME,EXTRA_AUTH_FLAGS}
+}
+
+serve() {
+    local as_user=()
+    if [[ ! ${1:-} =~ ^(gateway|--?(version|help|h))$ ]]; then
+        check_protections yes
+        if is_for_bitnami; then prepare_as_bitnami "$@"; fi
+    fi
+    # A relative data directory is below / in old images of etcd, and below /var/lib/etcd in new ones.
+    [[ $PWD != / || ! -d /var/lib/etcd ]] || cd /var/lib/etcd
+    exec "${as_user[@]}" /usr/local/bin/phalanx-etcd "${flags[@]}" "$@"
+}
+
+check_health() {
+    local urls=${ETCD_ADVERTISE_CLIENT_URLS:-http://127.0.0.1:2379}
+    IFS=', ;' read -r -a flags <<<"${ETCD_EXTRA_AUTH_FLAGS:-}"
+    [ -z "${ETCD_ROOT_PASSWORD:-}" ] || export ETCDCTL_USER=root:$ETCD_ROOT_PASSWORD
+    [ -z "${ETCD_CERT_FILE:-}" ] || export ETCDCTL_CERT=$ETCD_CERT_FILE ETCDCTL_KEY=${ETCD_KEY_FILE:-}
+    if [ -n "${ETCD_TRUSTED_CA_FILE:-}" ]; then
+        export ETCDCTL_CACERT=$ETCD_TRUSTED_CA_FILE
+    elif [[ $urls == https:* ]]; then
+        flags+=(--insecure-skip-tls-verify)
+    fi
+    ETCDCTL_ENDPOINTS=${urls%%,*} exec etcdctl "${flags[@]}" endpoint health
+}
+
+read_secret_files
+case ${0##*/} in
+    entrypoint.sh) exec "$@" ;;
+    setup.sh) check_protections no ;;
+    healthcheck.sh) check_health ;;
+    *) serve "$@" ;;
+esac
