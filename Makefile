@@ -329,8 +329,11 @@ release-tag: ## check that the tag agrees with the version and the changelog; fo
 release-files: dist ## collect this architecture's archives, package and SBOM in build/release
 	scripts/release.sh files
 
-release-image: ## build and push this architecture's image; for the release workflow
+release-image: ## push this architecture's images, made from build/release; for the release workflow
 	scripts/release.sh image
 
-release: ## publish the image, the chart and build/release; for the release workflow
+release-stage: ## tag the version's images and package the chart; for the release workflow
+	scripts/release.sh stage
+
+release: ## publish the moving tags, the chart and build/release; for the release workflow
 	scripts/release.sh publish

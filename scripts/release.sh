@@ -3,11 +3,14 @@
 #
 #   release.sh tag       check that GITHUB_REF_NAME agrees with the version and the changelog
 #   release.sh files     copy what `make dist` built to build/release, with the SBOM and checksums
-#   release.sh image     build and push this architecture's image
-#   release.sh publish   join both images under one tag, push the chart, and create the GitHub
-#                        release with the files of both architectures
+#   release.sh image     push this architecture's two images, made from the archive in build/release
+#   release.sh stage     join the architectures under the version's tags, add the chart to
+#                        build/release, and write the digests that are to be attested to GITHUB_OUTPUT
+#   release.sh publish   push the chart and create the GitHub release. The tags `latest` and `etcd`
+#                        move only for the newest version
 #
-# The last two take the repository's name, the tag and a token from GitHub's variables.
+# arm64 is included if its files are in build/release.
+# The last three take the repository's name, the tag and a token from GitHub's variables.
 # RELEASE_REGISTRY names another registry than GitHub's.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -23,6 +26,17 @@ fail() {
 
 names_for() { # architecture
     echo "phalanx-$version-"{linux,symbols}"-$1.tar.gz" "phalanx_${version}_$1.deb"
+}
+
+check_files() { # architecture
+    local name
+    for name in $(names_for "$1") "phalanx-$version-$1.cdx.json"; do
+        [ -s "$files/$name" ] || fail "$files/$name is missing; run \`make release-files\` on $1"
+    done
+}
+
+has_arm64() {
+    compgen -G "$files/*arm64*" >/dev/null
 }
 
 write_checksums() {
@@ -57,15 +71,26 @@ log_in() {
     docker login "$registry" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
 }
 
-push_image() {
-    local tag
-    tag=$image:$version-$(dpkg --print-architecture)
-    docker build --target runtime --tag "$tag" --build-arg "PHALANX_COMMIT=${GITHUB_SHA:0:12}" \
+push_image() { # stage tag
+    docker build --target "$1" --tag "$2" --build-arg PROGRAMS=phalanx-programs \
         --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
         --label "org.opencontainers.image.version=$version" \
         --label "org.opencontainers.image.revision=$GITHUB_SHA" .
-    docker run --rm "$tag" phalanx version
-    docker push "$tag"
+    docker run --rm "$2" phalanx version
+    docker push "$2"
+}
+
+push_images() {
+    local architecture programs=build/programs
+    architecture=$(dpkg --print-architecture)
+    check_files "$architecture"
+    rm -rf $programs
+    mkdir $programs
+    tar -xpzf "$files/phalanx-$version-linux-$architecture.tar.gz" -C $programs --strip-components=1
+    tar -cf $programs.tar --owner=0 --group=0 -C $programs .
+    docker import $programs.tar phalanx-programs
+    push_image runtime "$image:$version-$architecture"
+    push_image etcd "$image:$version-etcd-$architecture"
 }
 
 # The packaged chart installs this release's image by default.
@@ -78,28 +103,51 @@ package_chart() {
     helm package $chart --version "$version" --app-version "$version" --destination $files
 }
 
-publish() {
-    local architecture name
-    for architecture in amd64 arm64; do
-        for name in $(names_for $architecture) "phalanx-$version-$architecture.cdx.json"; do
-            [ -s "$files/$name" ] || fail "$files/$name is missing; run \`make release-files\` on $architecture"
-        done
-    done
+join_images() { # output tag
+    local digest sources=("$2-amd64")
+    ! has_arm64 || sources+=("$2-arm64")
+    docker buildx imagetools create --tag "$2" "${sources[@]}"
+    digest=$(docker buildx imagetools inspect --format '{{json .Manifest.Digest}}' "$2")
+    echo "$1=${digest//\"/}" >>"$GITHUB_OUTPUT"
+}
+
+stage() {
+    check_files amd64
+    ! has_arm64 || check_files arm64
     package_chart
     write_checksums
-    docker buildx imagetools create --tag "$image:$version" --tag "$image:latest" \
-        "$image:$version-"{amd64,arm64}
-    helm push "$files/phalanx-$version.tgz" "oci://$image/charts" # it uses Docker's login
+    echo "image=$image" >>"${GITHUB_OUTPUT:?}"
+    join_images digest "$image:$version"
+    join_images etcd-digest "$image:$version-etcd"
+}
+
+release_notes() {
     awk -v heading="## $version" '/^## / { is_in = $0 == heading; next } is_in' CHANGELOG.md |
-        sed -E "s,\]\(([^):#]+[)#]),]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/v$version/\1,g" |
-        gh release create "v$version" --repo "$GITHUB_REPOSITORY" --verify-tag \
-            --title "Phalanx $version" --notes-file - $files/*
+        sed -E "s,\]\(([^):#]+[)#]),]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/v$version/\1,g"
+    has_arm64 || echo "This release has no files or images for arm64, because that build failed."
+}
+
+publish() {
+    local released newest is_newest=false
+    [ -s "$files/phalanx-$version.tgz" ] || fail "the chart is missing; run \`make release-stage\`"
+    released=$(gh release list --repo "$GITHUB_REPOSITORY" --exclude-drafts --exclude-pre-releases \
+        --limit 1000 --json tagName --jq '.[].tagName')
+    newest=$(printf '%s\n' "$released" "v$version" | grep -xE 'v[0-9.]+' | sort --version-sort | tail -1)
+    if [ "$newest" = "v$version" ]; then
+        is_newest=true
+        docker buildx imagetools create --tag "$image:latest" "$image:$version"
+        docker buildx imagetools create --tag "$image:etcd" "$image:$version-etcd"
+    fi
+    helm push "$files/phalanx-$version.tgz" "oci://$image/charts" # it uses Docker's login
+    release_notes | gh release create "v$version" --repo "$GITHUB_REPOSITORY" --verify-tag \
+        --latest=$is_newest --title "Phalanx $version" --notes-file - $files/*
 }
 
 case "${1:-}" in
     tag) check_tag ;;
     files) collect_files ;;
-    image) log_in; push_image ;;
+    image) log_in; push_images ;;
+    stage) log_in; stage ;;
     publish) log_in; publish ;;
-    *) fail "usage: scripts/release.sh tag|files|image|publish" ;;
+    *) fail "usage: scripts/release.sh tag|files|image|stage|publish" ;;
 esac

@@ -1,5 +1,6 @@
 # A tag vX.Y.Z builds, tests and publishes that version. scripts/release.sh lists the results.
 # A manual run is a rehearsal: it builds and tests the files, and publishes nothing.
+# If a job fails on arm64, the release goes on without that architecture.
 name: release
 
 on:
@@ -17,7 +18,8 @@ jobs:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 120
+    continue-on-error: ${{ endsWith(matrix.runner, '-arm') }}
+    timeout-minutes: 130
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
@@ -25,6 +27,7 @@ jobs:
       - if: github.event_name == 'push'
         run: make release-tag
       - run: make in-container GOALS='dist-test release-files' DOCKER_OPTIONS=--privileged
+        timeout-minutes: 120 # a step that times out fails, but a job that does is cancelled
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: files-${{ matrix.runner }}
@@ -35,10 +38,12 @@ jobs:
     needs: files
     if: github.event_name == 'push'
     strategy:
+      fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 60
+    continue-on-error: ${{ endsWith(matrix.runner, '-arm') }}
+    timeout-minutes: 40
     permissions:
       contents: read
       packages: write
@@ -46,16 +51,29 @@ jobs:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: files-${{ matrix.runner }}
+          path: build/release
       - run: make release-image
+        timeout-minutes: 30
         env:
           GH_TOKEN: ${{ github.token }}
+      # Only an architecture with both files and images is published.
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: complete-${{ matrix.runner }}
+          path: build/release/
 
   publish:
     needs: image
     runs-on: ubuntu-24.04
     timeout-minutes: 15
+    concurrency: publish # two versions must not both take themselves for the newest
     permissions:
+      attestations: write
       contents: write
+      id-token: write
       packages: write
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
@@ -63,9 +81,26 @@ jobs:
           persist-credentials: false
       - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
-          pattern: files-*
+          pattern: complete-*
           merge-multiple: true
           path: build/release
+      - id: stage
+        run: make release-stage
+        env:
+          GH_TOKEN: ${{ github.token }}
+      - uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        with:
+          subject-path: build/release/*
+      - uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        with:
+          subject-name: ${{ steps.stage.outputs.image }}
+          subject-digest: ${{ steps.stage.outputs.digest }}
+          push-to-registry: true
+      - uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        with:
+          subject-name: ${{ steps.stage.outputs.image }}
+          subject-digest: ${{ steps.stage.outputs.etcd-digest }}
+          push-to-registry: true
       - run: make release
         env:
           GH_TOKEN: ${{ github.token }}
