@@ -40,6 +40,19 @@ bool mapped_file_load(const struct mapped_file *file) {
            errno != EFAULT;
 }
 
+bool mapped_file_make_private(const struct mapped_file *file) {
+    return mmap((void *)file->bytes.data, file->bytes.len, PROT_READ | PROT_WRITE,
+                MAP_PRIVATE | MAP_FIXED | MAP_NORESERVE, file->fd, 0) != MAP_FAILED;
+}
+
+/* The first write to a page of a private mapping copies that page. */
+void mapped_file_pin(struct bytes part) {
+    volatile uint8_t *data = (volatile uint8_t *)part.data;
+    size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
+    for (size_t at = 0; at < part.len; at += page_bytes - (uintptr_t)(data + at) % page_bytes)
+        data[at] = data[at];
+}
+
 void mapped_file_close(struct mapped_file *file) {
     int error = errno;
     if (file->bytes.len > 0)

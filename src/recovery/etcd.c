@@ -168,6 +168,11 @@ static enum status read_newest(struct recovery *r, const struct etcd_member *mem
     return recovery__blame(r, member->path, convert(r, member));
 }
 
+enum status recovery__etcd_convert(struct recovery *r, const struct etcd_member *member) {
+    enum status status = check_quorum(r, member, member);
+    return status == STATUS_OK ? read_newest(r, member) : status;
+}
+
 enum status recovery__read_etcd(struct recovery *r) {
     struct etcd_member *all = calloc(r->sources->count, sizeof *all);
     const struct etcd_member *newest = all;
@@ -178,6 +183,8 @@ enum status recovery__read_etcd(struct recovery *r) {
         status = check_quorum(r, all, newest);
     if (status == STATUS_OK)
         status = read_newest(r, newest);
+    if (status == STATUS_OK && r->sources->is_in_place)
+        status = recovery__check_capacity(r);
     for (size_t i = 0; i < r->sources->count; i++)
         recovery__etcd_close(&all[i]);
     free(all);

@@ -2,11 +2,29 @@
 #ifndef PHALANX_RECOVERY_ETCD_CHECK_H
 #define PHALANX_RECOVERY_ETCD_CHECK_H
 
+#include "etcd_data/database.h"
 #include "recovery/recovery.h"
 
 /* The members in a stopped member's Raft log. `wal_dir` may be NULL. Returns false, and leaves
  * `ret_members` unchanged, if the files cannot be read. */
 bool recovery_etcd_members(const char *directory, const char *wal_dir,
                            struct node_conversion *ret_members);
+
+struct recovery_trial {
+    const struct etcd_database *database; /* with the members at the end of the log */
+    uint64_t member_id;
+    struct kv_meta meta;
+    uint64_t state_bytes;
+    uint64_t free_bytes; /* on the volume of the data directory */
+    uint64_t duration_ms;
+};
+
+/* Converts the one data directory in `sources` into a temporary file, also while etcd runs on it.
+ * If that works, `report` is called with sources->context; it borrows the trial. Returns the status
+ * that an in-place conversion would have. */
+typedef void recovery_trial_report(void *context, const struct recovery_trial *trial);
+MUST_USE enum status recovery_try_conversion(const struct recovery_sources *sources,
+                                             recovery_trial_report *report,
+                                             struct failure *failure);
 
 #endif

@@ -15,13 +15,29 @@ static enum status map(struct recovery *r, const char *path, struct mapped_file 
     return STATUS_OK;
 }
 
+/* Between compactions, etcd only appends to the bucket "key". */
+static bool pin_database(const char *path, const struct mapped_file *file) {
+    enum { ATTEMPTS = 20 };
+    struct mapped_file shared = {0};
+    bool is_pinned = false;
+    if (file->bytes.len == 0 || mapped_file_open(path, &shared) != STATUS_OK)
+        return false;
+    for (int i = 0; i < ATTEMPTS && !is_pinned && mapped_file_make_private(file); i++)
+        is_pinned = bolt_pin_transaction(file->bytes, shared.bytes, "key", mapped_file_pin);
+    mapped_file_close(&shared);
+    return is_pinned;
+}
+
 static enum status open_database(struct recovery *r, const char *path, struct mapped_file *file,
                                  struct etcd_member *member) {
     struct stat info;
     enum status status = map(r, path, file);
     if (status != STATUS_OK)
         return status;
-    if (flock(file->fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+    if (member->may_be_running && !pin_database(path, file))
+        return FAILURE(r->failure, STATUS_CORRUPT,
+                       "%s: the file is corrupt, or changes too fast to be read", path);
+    if (!member->may_be_running && flock(file->fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK)
         return FAILURE(r->failure, STATUS_BUSY,
                        "%s: a running etcd has locked it: stop it, or use `etcdctl snapshot save`",
                        path);

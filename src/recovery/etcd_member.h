@@ -10,6 +10,7 @@
 
 struct etcd_member {
     const char *path;
+    bool may_be_running;         /* set by the caller: take no lock, and pin what etcd overwrites */
     struct mapped_file file;     /* locked against etcd */
     struct mapped_file received; /* a newer database from the leader, not yet moved into place */
     struct etcd_database database;
@@ -24,5 +25,12 @@ struct etcd_member {
 MUST_USE enum status recovery__etcd_open(struct recovery *r, const char *path,
                                          struct etcd_member *member);
 void recovery__etcd_close(struct etcd_member *member);
+
+/* Load one opened member into r->restore (etcd.c). */
+MUST_USE enum status recovery__etcd_convert(struct recovery *r, const struct etcd_member *member);
+
+/* STATUS_PRECONDITION, STATUS_DISK_FULL: a server would refuse puts on the state that was loaded
+ * for r->target_path (etcd_check.c). */
+MUST_USE enum status recovery__check_capacity(struct recovery *r);
 
 #endif

@@ -8,7 +8,7 @@ enum status recovery__progress(void *recovery, struct bytes done) {
     struct recovery *r = recovery;
     uint64_t before = r->done_bytes;
     r->done_bytes += done.len;
-    if (before / MIB != r->done_bytes / MIB)
+    if (r->sources->progress && before / MIB != r->done_bytes / MIB)
         r->sources->progress(r->sources->context, r->done_bytes, r->total_bytes);
     return STATUS_OK;
 }

@@ -86,6 +86,9 @@ MUST_USE enum status store_restore_apply(struct store_restore *restore,
 struct kv_machine *store_restore_machine(struct store_restore *restore);
 MUST_USE enum status store_restore_make_room(struct store_restore *restore);
 
+/* Flush the state, and return its size as the storage quota counts it. */
+MUST_USE enum status store_restore_measure(struct store_restore *restore, uint64_t *ret_bytes);
+
 /* kv_load_version() into an empty base, before any other change. After the last version, call
  * store_restore_end_versions(). */
 MUST_USE enum status store_restore_version(struct store_restore *restore,

@@ -54,7 +54,10 @@ bool settings__hide_secrets(const struct settings *settings, int argc, char *con
         char *equals =
             argv[i][0] == '-' && strncmp(argv[i], "---", 3) != 0 ? strchr(argv[i], '=') : NULL;
         char *value = equals ? equals + 1 : argv[i];
-        if (!(has_keys && settings__is_key_ring(value)) && !strstr(value, "PRIVATE KEY-----"))
+        bool is_password = *value && strcmp(value, settings->root_password) == 0 &&
+                           strstr(argv[equals ? i : i - 1], "-initial-root-password");
+        if (!is_password && !(has_keys && settings__is_key_ring(value)) &&
+            !strstr(value, "PRIVATE KEY-----"))
             continue;
         memset(value, 'x', strlen(value));
         has_any = true;

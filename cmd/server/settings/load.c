@@ -2,6 +2,7 @@
 #include "os/exit_status.h"
 #include "server/protections.h"
 #include "server/settings/backup.h"
+#include "server/settings/etcd/conversion_check.h"
 #include "server/settings/etcd/etcd.h"
 #include "server/settings/files.h"
 #include "server/settings/log_format.h"
@@ -126,7 +127,7 @@ static void print_error(const char *program, char error[static SETTINGS_ERROR_BY
 }
 
 /* Returns the exit status. */
-static int check(const struct settings *s) {
+static int check(const struct settings *s, enum settings_request request) {
     char text[OUTPUT_BYTES_MAX];
     char problem[SETTINGS_ERROR_BYTES_MAX];
     enum status status = settings__check_files(s, problem);
@@ -134,6 +135,8 @@ static int check(const struct settings *s) {
         print_error(PROGRAM, problem);
         return SERVER_EXIT_SETTINGS;
     }
+    if (request == SETTINGS_CHECK_CONVERSION)
+        return settings__check_conversion(s) ? SERVER_EXIT_STOPPED : SERVER_EXIT_SETTINGS;
     fwrite(text, 1, settings_print(s, text, sizeof text), stdout);
     if (problem[0] != '\0')
         fprintf(stderr, PROGRAM ": warning: %s\n", problem);
@@ -230,13 +233,14 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
         use_log_format(settings__log_format(&source));
     enum status status = is_etcd ? parse_etcd(&source, ret_settings, &request, error)
                                  : settings_parse(&source, ret_settings, &request, error);
-    bool has_settings = request == SETTINGS_RUN || request == SETTINGS_CHECK;
+    bool has_settings = settings_are_needed(request);
     if (status == STATUS_OK && has_settings)
         warn_of_mistakes(&source, is_etcd, ret_settings);
     if (status == STATUS_OK && has_settings && settings__hide_secrets(ret_settings, argc, argv))
-        fputs(PROGRAM ": warning: who lists processes could read --gossip-key for a moment: "
-                      "use GOSSIP_KEY or GOSSIP_KEY_FILE; likewise for --cluster-key, --backup-key "
-                      "and PEM text\n",
+        fputs(PROGRAM
+              ": warning: who lists processes could read --gossip-key for a moment: "
+              "use GOSSIP_KEY or GOSSIP_KEY_FILE; likewise for --cluster-key, --backup-key, "
+              "--initial-root-password and PEM text\n",
               stderr);
     if (status == STATUS_OK && has_settings)
         status = settings__read_key_file(ret_settings, error);
@@ -258,7 +262,8 @@ bool settings_load(int argc, char *const *argv, struct settings *ret_settings,
         ret_settings->is_forcing_new_cluster = false;
     switch (request) {
     case SETTINGS_RUN: return true;
-    case SETTINGS_CHECK: *ret_exit_status = check(ret_settings); break;
+    case SETTINGS_CHECK:
+    case SETTINGS_CHECK_CONVERSION: *ret_exit_status = check(ret_settings, request); break;
     case SETTINGS_HELP: print_help(); break;
     case SETTINGS_HELP_ETCD: settings_help_etcd(stdout); break;
     case SETTINGS_VERSION: print_version(is_etcd); break;

@@ -94,6 +94,8 @@ static bool request_of_flag(const char *flag, size_t len, enum settings_request 
         *ret_request = SETTINGS_VERSION;
     else if (flag_is(flag, len, "check-config"))
         *ret_request = SETTINGS_CHECK;
+    else if (flag_is(flag, len, "check-conversion"))
+        *ret_request = SETTINGS_CHECK_CONVERSION;
     else
         return false;
     return true;
@@ -385,7 +387,7 @@ enum status settings_parse(const struct settings_source *source, struct settings
                           .is_forcing_new_cluster = source->is_forcing_new_cluster};
     enum settings_request request = SETTINGS_RUN;
     enum status status = read_arguments(source, &given, &request, ret_error);
-    if (status == STATUS_OK && (request == SETTINGS_RUN || request == SETTINGS_CHECK))
+    if (status == STATUS_OK && settings_are_needed(request))
         status = read_settings(source, &given, ret_settings, ret_error);
     if (status == STATUS_OK)
         *ret_request = request;

@@ -133,6 +133,7 @@ struct settings {
 
     uint64_t auth_token_s; /* a login expires after this time without use */
     uint64_t bcrypt_cost;
+    char root_password[72 + 1];           /* bcrypt ignores further bytes; empty: none */
     char jwt_key[SETTINGS_PEM_BYTES_MAX]; /* a file, for web tokens (auth.h); or empty */
 
     /* What a leader does by itself (autopilot.h). */
@@ -278,10 +279,16 @@ void settings_log(const struct settings *s);
 enum settings_request {
     SETTINGS_RUN,
     SETTINGS_CHECK,
+    SETTINGS_CHECK_CONVERSION,
     SETTINGS_HELP,
     SETTINGS_HELP_ETCD,
     SETTINGS_VERSION,
 };
+
+static inline bool settings_are_needed(enum settings_request request) {
+    return request == SETTINGS_RUN || request == SETTINGS_CHECK ||
+           request == SETTINGS_CHECK_CONVERSION;
+}
 
 /* Where settings come from. All borrowed for the call. */
 struct settings_source {

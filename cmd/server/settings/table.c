@@ -144,6 +144,8 @@ const struct setting settings__table[SETTING_COUNT] = {
         NUMBER(auth_token_s, 1, 315360000)},
     [SETTING_BCRYPT_COST] = {"BCRYPT_COST", "10", NULL, "cost of new password hashes",
         NUMBER(bcrypt_cost, 4, 31)},
+    [SETTING_INITIAL_ROOT_PASSWORD] = {"INITIAL_ROOT_PASSWORD", "", NULL, "enables authentication, if it is off at the start",
+        TEXT(root_password), RULE(settings__is_path, "one line of 1 to 72 bytes"), .is_path = true, .is_secret = true},
     [SETTING_JWT_KEY] = {"JWT_KEY", "", NULL, "key that signs or verifies JSON Web Tokens (PEM)",
         TEXT(jwt_key), PEM_RULE},
     [SETTING_AUTOPILOT_JOIN] = {"AUTOPILOT_JOIN", NULL, "(derived)", "add and promote new nodes; on with gossip",

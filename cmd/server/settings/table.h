@@ -55,6 +55,7 @@ enum setting_id {
     SETTING_PEER_DIAL_KEY,
     SETTING_AUTH_TOKEN_S,
     SETTING_BCRYPT_COST,
+    SETTING_INITIAL_ROOT_PASSWORD,
     SETTING_JWT_KEY,
     SETTING_AUTOPILOT_JOIN,
     SETTING_AUTOPILOT_REPLACE,
@@ -123,9 +124,9 @@ struct setting {
     size_t capacity; /* text: bytes, with the final zero */
     bool (*is_allowed)(const char *text);
     const char *allowed; /* in words, after "must be" */
-    bool is_path;
-    bool is_pem;    /* a path or PEM text, which is never shown */
-    bool is_secret; /* it is never shown */
+    bool is_path;        /* or another text whose spaces and quotes count */
+    bool is_pem;         /* a path or PEM text, which is never shown */
+    bool is_secret;      /* it is never shown */
 
     uint64_t min; /* number: as it is written */
     uint64_t max;

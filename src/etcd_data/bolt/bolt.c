@@ -75,7 +75,8 @@ enum status bolt_open(struct bytes bytes, struct bolt_file *ret_file, const char
     *ret_file = (struct bolt_file){.bytes = bytes,
                                    .page_bytes = meta.page_bytes,
                                    .page_count = meta.page_count,
-                                   .root = meta.root};
+                                   .root = meta.root,
+                                   .transaction = meta.transaction};
     return STATUS_OK;
 }
 
@@ -102,6 +103,8 @@ struct walk {
     uint64_t pages_left; /* a tree has each page once */
     take_element *take;
     void *context;
+    bolt_pin *pin;        /* called for each page before its elements are read; may be NULL */
+    bool takes_only_last; /* follow only the last element of each page */
 };
 
 /* False: it has no place for the elements that it counts. */
@@ -158,7 +161,8 @@ static enum status walk_page(struct walk *walk, const struct page *page, unsigne
     bool is_branch = page->flags == BOLT_PAGE_BRANCH;
     if (!is_branch && page->flags != BOLT_PAGE_LEAF)
         return STATUS_CORRUPT;
-    for (size_t i = 0; i < page->count; i++) {
+    size_t first = walk->takes_only_last && page->count > 0 ? page->count - 1 : 0;
+    for (size_t i = first; i < page->count; i++) {
         struct element element = {0};
         if (!read_element(page, i, &element))
             return STATUS_CORRUPT;
@@ -175,12 +179,17 @@ static enum status walk_child(struct walk *walk, uint64_t number, unsigned heigh
     if (height > HEIGHT_MAX || walk->pages_left == 0 || !read_page(walk->file, number, &page))
         return STATUS_CORRUPT;
     walk->pages_left--;
+    if (walk->pin)
+        walk->pin(page.bytes);
     return walk_page(walk, &page, height);
 }
 
 static enum status each(const struct bolt_file *file, const struct bolt_bucket *bucket,
                         take_element *take, void *context) {
-    struct walk walk = {file, file->page_count, take, context};
+    struct walk walk = {.file = file,
+                        .pages_left = file->page_count,
+                        .take = take,
+                        .context = context};
     if (bucket->root != 0)
         return walk_child(&walk, bucket->root, 0);
     struct page page;
@@ -234,4 +243,42 @@ enum status bolt_bucket_each(const struct bolt_file *file, const struct bolt_buc
                              bolt_visit *visit, void *context) {
     struct visitor visitor = {visit, context};
     return each(file, bucket, show, &visitor);
+}
+
+/* ---- A file in use --------------------------------------------------------------------------- */
+
+struct pinning {
+    struct walk walk;
+    struct bytes appended;
+};
+
+static enum status skip(void *context, const struct element *element) {
+    (void)context;
+    (void)element;
+    return STATUS_OK;
+}
+
+static enum status pin_bucket(void *context, const struct element *element) {
+    const struct pinning *pinning = context;
+    struct wire_reader r = wire_reader_of(element->value);
+    uint64_t root = element->is_bucket ? wire_get_u64(&r) : 0;
+    struct walk walk = pinning->walk;
+    walk.take = skip;
+    walk.takes_only_last = bytes_equal(element->key, pinning->appended);
+    return root != 0 ? walk_child(&walk, root, 0) : STATUS_OK;
+}
+
+/* A transaction never overwrites the pages of the one before it. */
+bool bolt_pin_transaction(struct bytes view, struct bytes shared, const char *appended,
+                          bolt_pin *pin) {
+    struct bolt_file file;
+    struct meta now = {0};
+    const char *problem;
+    pin(bytes_of(view.data, least(view.len, 2 * PAGE_BYTES_MAX))); /* the meta pages */
+    if (bolt_open(view, &file, &problem) != STATUS_OK)
+        return false;
+    struct pinning pinning = {{&file, file.page_count, pin_bucket, &pinning, pin, false},
+                              bytes_of_text(appended)};
+    return walk_child(&pinning.walk, file.root, 0) == STATUS_OK &&
+           find_meta(shared, &now) == STATUS_OK && now.transaction == file.transaction;
 }

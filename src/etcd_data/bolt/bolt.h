@@ -22,6 +22,7 @@ struct bolt_file {
     size_t page_bytes;
     uint64_t page_count; /* those in use end there */
     uint64_t root;       /* page of the outermost bucket */
+    uint64_t transaction;
 };
 
 /* The root of a bucket: a page of the file, or a small page inside of the bucket's own value. */
@@ -55,5 +56,15 @@ typedef enum status bolt_visit(void *context, struct bytes key, struct bytes val
 MUST_USE enum status bolt_bucket_each(const struct bolt_file *file,
                                       const struct bolt_bucket *bucket, bolt_visit *visit,
                                       void *context);
+
+/* Makes these bytes of a view keep their content, whatever is written to the file later. */
+typedef void bolt_pin(struct bytes part);
+
+/* Freezes the newest transaction in a `view` of a file that another process writes; `shared` keeps
+ * following the file. All pages are pinned, except the old pages of the bucket `appended`: they stay
+ * valid while the writer only appends to that bucket. False: the writer was faster, or the file is
+ * corrupt. */
+MUST_USE bool bolt_pin_transaction(struct bytes view, struct bytes shared, const char *appended,
+                                   bolt_pin *pin);
 
 #endif

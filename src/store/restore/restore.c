@@ -177,6 +177,13 @@ enum status store_restore_make_room(struct store_restore *restore) {
     return store__draft_make_room(restore->build.draft);
 }
 
+enum status store_restore_measure(struct store_restore *restore, uint64_t *ret_bytes) {
+    enum status status = store__draft_flush(restore->build.draft);
+    if (status == STATUS_OK)
+        *ret_bytes = store__draft_used_bytes(restore->build.draft);
+    return status;
+}
+
 enum status store_restore_apply(struct store_restore *restore, const struct raft_entry *entry) {
     struct kv_machine *machine = store_restore_machine(restore);
     const struct kv_meta *meta = kv_machine_meta(machine);

@@ -140,6 +140,11 @@ enum status store__draft_make_room(struct store_draft *draft) {
 
 /* ---- The end ------------------------------------------------------------------------------- */
 
+uint64_t store__draft_used_bytes(struct store_draft *draft) {
+    store__env_count_pages(draft->env);
+    return atomic_load(&draft->env->live_pages) * draft->env->page_bytes;
+}
+
 enum status store__draft_finish(struct store_draft *draft, const struct kv_meta *meta) {
     uint8_t memory[STORE_META_RECORD_BYTES];
     enum status status = draft->machine ? store__draft_flush(draft) : STATUS_OK;

@@ -34,6 +34,9 @@ MUST_USE enum status store__draft_flush(struct store_draft *draft);
 /* The same, if the memtable is full. */
 MUST_USE enum status store__draft_make_room(struct store_draft *draft);
 
+/* The size of what was flushed, as the storage quota counts it. */
+uint64_t store__draft_used_bytes(struct store_draft *draft);
+
 /* Write all that is left and `meta`, and sync. */
 MUST_USE enum status store__draft_finish(struct store_draft *draft, const struct kv_meta *meta);
 

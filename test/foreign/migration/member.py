@@ -55,6 +55,10 @@ class Member:
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         return self
 
+    def check(self, *flags):
+        return subprocess.run([PHALANX, "--check-conversion", *self._identity(), *flags], capture_output=True,
+                              text=True, check=False)
+
     def wait_until_ready(self):
         def is_ready():
             expect(self.process.poll() is None, self.name, "ended")

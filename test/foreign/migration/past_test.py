@@ -46,6 +46,8 @@ def expect_served(members: list[Member]) -> None:
 
 def expect_converted(members: list[Member]) -> None:
     put(members[0], "last")
+    check = members[0].check()
+    expect(check.returncode == 0 and f"voters:  {len(members)}," in check.stdout, check)
     kill_all(members)
     expect_served(members)
 

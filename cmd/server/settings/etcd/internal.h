@@ -119,6 +119,7 @@ bool etcd__is_switched_on(const struct etcd__options *o, enum setting_id id);
 /* The steps of a translation. Call them in this order. */
 void etcd__translate_cluster(struct etcd__options *o);
 void etcd__translate_security(struct etcd__options *o);
+void etcd__translate_root_password(struct etcd__options *o);
 void etcd__translate_advertised(struct etcd__options *o);
 
 /* ---- discovery.c --------------------------------------------------------------------------- */

@@ -105,7 +105,7 @@ static void read_variable(struct etcd__options *o, const char *variable) {
         *at = (char)(*at == '_' ? '-' : tolower((unsigned char)*at));
     if (etcd__flag_find(name) || strstr(name, "allowed-") || strstr(name, "crl-file"))
         etcd__take(o, name, value, 0);
-    else
+    else if (strcmp(name, "root-password") != 0 && strcmp(name, "root-password-file") != 0)
         fprintf(o->warnings, "phalanx-etcd: %.*s is not a variable of etcd, and is ignored\n",
                 (int)whole.len, whole.data);
 }
@@ -152,10 +152,10 @@ static void replace_by_file(struct etcd__options *o) {
     etcd__read_file(o);
 }
 
-/* The server's messages advise these flags, so they work without "--" too. */
-static bool is_one_time_flag(const char *name) {
+/* Messages and the manual advise these flags, so they work without "--" too. */
+static bool is_native_flag(const char *name) {
     return strcmp(name, "rejoin") == 0 || strcmp(name, "adopt") == 0 ||
-           strcmp(name, "reset-bootstrap") == 0;
+           strcmp(name, "reset-bootstrap") == 0 || strcmp(name, "check-conversion") == 0;
 }
 
 static void pass_on(struct etcd__options *o, char *const *arguments, int count) {
@@ -183,7 +183,7 @@ enum settings_request etcd__collect(struct etcd__options *o, const struct settin
             return SETTINGS_HELP_ETCD;
         if (strcmp(name, "version") == 0)
             return SETTINGS_VERSION;
-        if (is_one_time_flag(name))
+        if (is_native_flag(name))
             pass_on(o, source->argv + first, at - first);
         else
             take_argument(o, name, value);

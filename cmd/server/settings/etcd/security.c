@@ -180,3 +180,24 @@ void etcd__translate_security(struct etcd__options *o) {
     if (strcmp(hosts, "*") != 0)
         etcd__set(o, SETTING_HTTP_HOSTS, "host-whitelist", hosts);
 }
+
+/* These variables come from Bitnami's image, not from etcd, so --config-file does not replace them. */
+void etcd__translate_root_password(struct etcd__options *o) {
+    const char *password = o->native.variable(o->native.context, "ETCD_ROOT_PASSWORD");
+    const char *path = o->native.variable(o->native.context, "ETCD_ROOT_PASSWORD_FILE");
+    char text[256] = ""; /* the native parser refuses a password of this length */
+    if (path && path[0] != '\0') {
+        FILE *file = fopen(path, "re");
+        if (!file || fread(text, 1, sizeof text - 1, file) == 0 || text[0] == '\0')
+            snprintf(o->error, sizeof o->error,
+                     "ETCD_ROOT_PASSWORD_FILE names an empty or unreadable file");
+        if (file)
+            (void)fclose(file); /* only read from */
+        password = text;
+    }
+    if (!password || password[0] == '\0')
+        return;
+    if (password[strspn(password, " \t\r\n")] == '\0') /* it would count as unset */
+        snprintf(o->error, sizeof o->error, "ETCD_ROOT_PASSWORD holds only white space");
+    etcd__set(o, SETTING_INITIAL_ROOT_PASSWORD, NULL, password);
+}

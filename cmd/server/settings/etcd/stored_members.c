@@ -63,20 +63,36 @@ static bool add_member(struct settings *settings, yaml_document_t *member) {
     return true;
 }
 
-static enum status take_member(void *settings, uint64_t id, struct bytes json) {
+/* After success, the caller deletes `ret_member`. */
+static bool parse(struct bytes json, yaml_document_t *ret_member) {
     yaml_parser_t parser;
-    yaml_document_t member;
-    bool is_taken = false;
-    (void)id;
     if (json.len == 0 || !yaml_parser_initialize(&parser))
-        return STATUS_CORRUPT;
+        return false;
     yaml_parser_set_input_string(&parser, json.data, json.len);
-    if (yaml_parser_load(&parser, &member)) {
-        is_taken = add_member(settings, &member);
-        yaml_document_delete(&member);
-    }
+    bool is_parsed = yaml_parser_load(&parser, ret_member);
     yaml_parser_delete(&parser);
+    return is_parsed;
+}
+
+static enum status take_member(void *settings, uint64_t id, struct bytes json) {
+    yaml_document_t member;
+    (void)id;
+    if (!parse(json, &member))
+        return STATUS_CORRUPT;
+    bool is_taken = add_member(settings, &member);
+    yaml_document_delete(&member);
     return is_taken ? STATUS_OK : STATUS_CORRUPT;
+}
+
+void etcd__print_stored_member(struct bytes json, FILE *out) {
+    yaml_document_t member;
+    char urls[SETTINGS_LIST_BYTES_MAX] = "";
+    if (!parse(json, &member))
+        return;
+    const char *name = text_of(field_of(&member, "name"));
+    (void)join_peer_urls(&member, urls); /* a truncated list is still informative */
+    fprintf(out, "%s %s", name[0] != '\0' ? name : "(never started)", urls);
+    yaml_document_delete(&member);
 }
 
 /* ---- The member list ------------------------------------------------------------------------- */
@@ -96,8 +112,8 @@ static bool find_self(struct settings *stored) {
     return settings__peer_find(stored, stored->node_id) != NULL;
 }
 
-static void take_members(struct settings *settings, const struct etcd_database *database,
-                         bool is_converting) {
+void etcd__take_members(struct settings *settings, const struct etcd_database *database,
+                        bool is_converting) {
     size_t voters = node_conversion_count(&database->members, NODE_ETCD_VOTER);
     struct settings stored = *settings;
     stored.peer_count = 0;
@@ -133,7 +149,7 @@ void settings_take_stored_members(struct settings *settings, bool is_converting)
                                 *settings->etcd_wal_dir ? settings->etcd_wal_dir : NULL,
                                 &database.members);
     if (is_valid && (is_converting || database.members.count > 1))
-        take_members(settings, &database, is_converting);
+        etcd__take_members(settings, &database, is_converting);
     else if (!is_valid && settings_is_alone(settings))
         snprintf(settings->bootstrap_problem, sizeof settings->bootstrap_problem,
                  "the members in etcd's data cannot be read: give all of them in "

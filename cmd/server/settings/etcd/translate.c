@@ -230,6 +230,7 @@ static void translate(struct etcd__options *o) {
     set_logging(o);
     etcd__translate_cluster(o);
     etcd__translate_security(o);
+    etcd__translate_root_password(o);
     etcd__translate_advertised(o);
     warn_of_overridden_variables(o);
 }
@@ -320,7 +321,7 @@ enum status settings_parse_etcd(const struct settings_source *source, char *cons
     }
     CHECK(fclose(o.warnings) == 0);
     bool is_valid = o.error[0] == '\0';
-    if (is_valid && (request == SETTINGS_RUN || request == SETTINGS_CHECK))
+    if (is_valid && settings_are_needed(request))
         fputs(held, warnings);
     if (is_valid)
         *ret_request = request;

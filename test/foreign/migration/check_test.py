@@ -1,0 +1,63 @@
+#!/usr/bin/env python3
+"""--check-conversion while etcd serves, and the refusal of a conversion that could not serve."""
+
+import re
+import threading
+
+from member import ETCD, PHALANX, Member
+from support import expect, main, test
+from support.contents import call, files_of
+from support.story import Story
+
+QUOTA = f"--quota-backend-bytes={4 << 20}"
+
+
+def put_batch(member: Member, number: int) -> int:
+    puts = (f'success {{request_put {{key:"/registry/items/{number:04}/{i:04}" value:"{"v" * 100}"}}}}'
+            for i in range(100))
+    return int(call(member.client, f"KV/Txn {' '.join(puts)}").header.revision)
+
+
+@test
+def a_store_that_outgrows_its_quota_is_refused_until_the_advice_is_followed(story: Story) -> None:
+    member = Member(story, "a").start(ETCD, QUOTA)
+    for number in range(180):
+        put_batch(member, number)
+    check = member.check(QUOTA, "--snapshot-count=7")
+    story.say(check.stdout)
+    expect(check.returncode == 2 and "18000 keys" in check.stdout and "--snapshot-count is ignored" in check.stderr, check)
+    expect([path.name for path in member.data_dir.iterdir()] == ["member"])
+    member.stop()
+    before = files_of(member.data_dir / "member")
+    expect(member.launch(PHALANX, QUOTA).process.planned_exit(60) == 2)
+    advice = re.findall(r"--quota-backend-bytes=\d+", member.log())[-1]
+    expect(member.check(advice).returncode == 0 and files_of(member.data_dir / "member") == before)
+    put_batch(member.start(ETCD, QUOTA), 180)
+    member.stop()
+    put_batch(member.start(PHALANX, advice), 181)
+    expect(call(member.client, 'KV/Range key:"/" range_end:"0" count_only:true').count == 18200)
+
+
+@test
+def the_check_sees_one_revision_while_etcd_writes(story: Story) -> None:
+    member = Member(story, "a").start(ETCD, "--backend-batch-interval=5ms")
+    is_done = threading.Event()
+
+    def write() -> None:
+        for number in range(100, 1000):
+            if not is_done.wait(0.01):
+                put_batch(member, number)
+    for number in range(100):
+        put_batch(member, number)
+    writer = threading.Thread(target=write)
+    writer.start()
+    checks = [member.check() for _ in range(8)]
+    is_done.set()
+    writer.join()
+    expect(all(check.returncode == 0 for check in checks), checks)
+    seen = {re.findall(r"(\d+) keys at revision (\d+)", check.stdout)[0] for check in checks}
+    expect(len(seen) > 1 and all(int(keys) == 100 * (int(revision) - 1) for keys, revision in seen), seen)
+
+
+if __name__ == "__main__":
+    main()
