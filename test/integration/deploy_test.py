@@ -204,6 +204,7 @@ def alerts_ask_for_what_is_measured_and_are_explained(story):
 def alerts_are_what_the_nodes_judge_by_the_same_limits(story):
     alerts = text("deploy/alerts.yaml")
     rules = re.findall(r'(?m)^    {"(Phalanx\w+)", +(\w+),', text("src/findings/rules.c"))
+    rules = [("PhalanxClusterDown", "CRITICAL"), ("PhalanxNodeDown", "WARNING"), *rules]  # no node can see these
     expect(re.findall(r"(?s)alert: (\w+)\n.*?severity: (\w+)", alerts) ==
            [(name, severity.lower()) for name, severity in rules], rules)
     limits = dict(re.findall(r"(?m)^#define (LIMIT_\w+) (\d+)$", text("src/findings/limits.h")))

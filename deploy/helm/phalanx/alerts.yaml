@@ -1,10 +1,25 @@
 # Alerts for Prometheus; docs/monitoring.md says what to do about each. The nodes judge themselves by the
 # same rules (src/findings), whose limits have the names that stand here behind the numbers.
+# A cluster is a combination of the labels job, namespace and cluster; the last two are optional.
 groups:
   - name: phalanx
     rules:
+      # A target is a node if its job has "phalanx" in its name, or if it served a node's metrics within a day.
+      - alert: PhalanxClusterDown
+        expr: |
+          group by (job, namespace, cluster) (up{job=~".*phalanx.*"} or last_over_time(phalanx_raft_has_leader[1d]))
+          unless on(job, namespace, cluster) (up{job=~".*phalanx.*"} == 1 or (phalanx_raft_has_leader unless up == 0))
+          or absent(up{job=~".*phalanx.*"} or last_over_time(phalanx_raft_has_leader[1d]))
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Prometheus reaches no node of the cluster."}
+      - alert: PhalanxNodeDown
+        expr: up == 0 and (up{job=~".*phalanx.*"} or last_over_time(phalanx_raft_has_leader[1d]))
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} is down, or Prometheus cannot reach it."}
       - alert: PhalanxNoLeader
-        expr: max(phalanx_raft_has_leader) == 0
+        expr: max by (job, namespace, cluster) (phalanx_raft_has_leader) == 0
         for: 30s
         labels: {severity: critical}
         annotations: {summary: "The cluster has no leader: writes are unavailable."}
@@ -31,7 +46,7 @@ groups:
       - alert: PhalanxNoFailureLeft
         expr: |
           phalanx_raft_failures_left < 1 and phalanx_raft_voters_in_reach < phalanx_raft_voters
-          and on(instance) phalanx_raft_is_leader == 1
+          and on(job, namespace, cluster, instance) phalanx_raft_is_leader == 1
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "One more voter failure will lose the quorum and stop all writes."}
@@ -45,7 +60,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "One-way network partition: {{ $labels.instance }} cannot reach {{ $labels.peer }}."}
       - alert: PhalanxVoterAway
-        expr: max((phalanx_raft_voters - phalanx_raft_voters_in_reach) and on(instance) phalanx_raft_is_leader == 1) > 0
+        expr: max by (job, namespace, cluster) ((phalanx_raft_voters - phalanx_raft_voters_in_reach) and on(job, namespace, cluster, instance) phalanx_raft_is_leader == 1) > 0
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "A voter is unreachable from the leader."}
@@ -64,7 +79,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} cannot check for a seal, or an automatic restore would not choose its cluster."}
       - alert: PhalanxVotersMissing
-        expr: phalanx_restore_voters_expected > 0 and on(instance) phalanx_raft_is_leader == 1
+        expr: phalanx_restore_voters_expected > 0 and on(job, namespace, cluster, instance) phalanx_raft_is_leader == 1
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "A restored cluster has fewer voters than expected."}
@@ -74,7 +89,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "The mean fsync latency is {{ $value | printf \"%.0f\" }} ms on {{ $labels.instance }}."}
       - alert: PhalanxQuota
-        expr: 100 * etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes >= 80 and on(instance) phalanx_ready  # LIMIT_QUOTA_PERCENT
+        expr: 100 * etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes >= 80 and on(job, namespace, cluster, instance) phalanx_ready  # LIMIT_QUOTA_PERCENT
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} uses {{ $value | printf \"%.0f\" }} % of its storage quota."}
@@ -98,7 +113,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.peer }} has growing replication lag: it cannot keep up with the leader."}
       - alert: PhalanxLinkBroken
-        expr: phalanx_raft_peer_connected == 0 and on(peer) phalanx_raft_peer_connected == 1
+        expr: phalanx_raft_peer_connected == 0 and on(job, namespace, cluster, peer) phalanx_raft_peer_connected == 1
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} is partitioned from {{ $labels.peer }}, which other nodes can reach."}
@@ -108,7 +123,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Commit latency is far above the network RTT between the nodes."}
       - alert: PhalanxRefusedRequests
-        expr: sum by (instance) (rate(phalanx_grpc_server_handled_total{code=~"RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED"}[5m])) > 1  # LIMIT_REFUSED_PER_S
+        expr: sum by (job, namespace, cluster, instance) (rate(phalanx_grpc_server_handled_total{code=~"RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED"}[5m])) > 1  # LIMIT_REFUSED_PER_S
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} fails {{ $value | printf \"%.0f\" }} requests per second."}
@@ -172,12 +187,12 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} rejects messages from other nodes."}
       - alert: PhalanxRegionHoldsQuorum
-        expr: phalanx_raft_region_holds_quorum == 1 and on(instance) phalanx_raft_is_leader == 1
+        expr: phalanx_raft_region_holds_quorum == 1 and on(job, namespace, cluster, instance) phalanx_raft_is_leader == 1
         for: 30m
         labels: {severity: warning}
         annotations: {summary: "The loss of one region would cost the quorum."}
       - alert: PhalanxLeaderMisplaced
-        expr: phalanx_leader_misplaced == 1 and on(instance) phalanx_raft_is_leader == 1
+        expr: phalanx_leader_misplaced == 1 and on(job, namespace, cluster, instance) phalanx_raft_is_leader == 1
         for: 30m
         labels: {severity: warning}
         annotations: {summary: "A leadership transfer to a node with lower client latency is blocked."}
@@ -187,7 +202,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "The clock of {{ $labels.instance }} is {{ $value | printf \"%.0f\" }} s off (clock skew)."}
       - alert: PhalanxVersions
-        expr: count(count by (version) (phalanx_build_info)) > 1
+        expr: count by (job, namespace, cluster) (count by (job, namespace, cluster, version) (phalanx_build_info)) > 1
         for: 24h  # LIMIT_VERSIONS_HOURS
         labels: {severity: warning}
         annotations: {summary: "The nodes run different versions."}

@@ -108,7 +108,8 @@ def board_queries():
 def alerts_and_board_ask_for_what_is_there(story):
     cluster, prometheus = start(story)
     clients = [node.client() for node in cluster]
-    missing = [(rule["alert"], measured(rule["expr"])) for rule in alert_rules()] + list(board_queries())
+    missing = [(rule["alert"], measured(rule["expr"])) for rule in alert_rules()
+               if rule["alert"] != "PhalanxClusterDown"] + list(board_queries())  # it compares nothing
 
     def all_are_there():
         use(clients)
@@ -131,6 +132,12 @@ def who_is_gone_raises_an_alert(story):
     cluster.others(cluster.leader())[0].kill()
     wait_until(lambda: prometheus.alerts("pending") >= {"PhalanxVoterAway", "PhalanxNoFailureLeft"}, 60,
                "that Prometheus says so")
+    expect("PhalanxClusterDown" not in prometheus.alerts("pending"))
+    for node in cluster:
+        if node.is_up():
+            node.kill()
+    wait_until(lambda: prometheus.alerts("pending") >= {"PhalanxClusterDown", "PhalanxNodeDown"}, 60,
+               "that Prometheus misses all nodes")
 
 
 if __name__ == "__main__":

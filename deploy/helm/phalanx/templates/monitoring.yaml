@@ -22,11 +22,12 @@ spec:
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
 {{- end }}
 {{- if .Values.monitoring.rules }}
-{{- /* alerts.yaml is written for one cluster, so each metric gets this release's job. */}}
+{{- /* Each release has its own rules, so every selector gets this release's job. */}}
 {{- $alerts := .Files.Get "alerts.yaml" | fromYaml }}
 {{- range $alerts.groups }}
 {{- range .rules }}
-{{- $scoped := regexReplaceAll "\\b((phalanx|etcd)_[a-z0-9_]+)" .expr (printf "${1}{job=%q}" $job) }}
+{{- $expr := replace `{job=~".*phalanx.*"}` "" .expr }}
+{{- $scoped := regexReplaceAll "\\b(up|(phalanx|etcd)_[a-z0-9_]+)\\b" $expr (printf "${1}{job=%q}" $job) }}
 {{- $_ := set . "expr" (replace "}{" "," $scoped) }}
 {{- $_ = set .labels "job" $job }}
 {{- $_ = set .labels "namespace" $.Release.Namespace }}

@@ -1,0 +1,68 @@
+#!/usr/bin/env python3
+"""promtool evaluates deploy/alerts.yaml: dead nodes raise alerts, and each cluster is judged alone."""
+
+import json
+import re
+import subprocess
+
+from support import expect, main, test
+from support.story import ROOT, require
+
+RULES = ROOT / "deploy/alerts.yaml"
+LEADS = {"up": "1x20", "phalanx_raft_has_leader": "1x20", "phalanx_raft_is_leader": "1x20"}
+FOLLOWS = {**LEADS, "phalanx_raft_is_leader": "0x20"}
+DIES = {"up": "1x5 0x15", "phalanx_raft_has_leader": "1x5 stale"}
+VANISHES = {**DIES, "up": "1x5 stale"}
+
+
+def node(cluster, values, instance="a"):
+    """The series of a target. A key of `values` is a metric's name, and may have labels after a comma."""
+    for key, samples in values.items():
+        name, comma, labels = key.partition(",")
+        yield {"series": f'{name}{{{cluster},instance="{instance}"{comma}{labels}}}', "values": samples}
+
+
+def expect_alerts(story, nodes, cluster, *names):
+    """After 15 minutes, these alerts of this cluster are pending or firing, and no others."""
+    wanted = [{"labels": f'{{alertname="Phalanx{name}",{cluster}}}', "value": 1} for name in names]
+    path = story.directory / "test.json"
+    path.write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+        "interval": "1m", "input_series": [series for one in nodes for series in one],
+        "promql_expr_test": [{"expr": "group by (alertname, job, namespace, cluster) (ALERTS)",
+                              "eval_time": "15m", "exp_samples": wanted}]}]}))
+    done = subprocess.run([require("promtool"), "test", "rules", path], capture_output=True, text=True, check=False)
+    expect(done.returncode == 0, done.stdout, done.stderr)
+
+
+@test
+def dead_nodes_and_clusters_raise_alerts(story):
+    ours, other, usual = 'job="kv"', 'job="locks"', 'job="phalanx"'
+    expect_alerts(story, [node(ours, LEADS), node('job="web"', {"up": "0x20"})], "")
+    expect_alerts(story, [node(ours, LEADS), node(ours, DIES, "b")], ours, "NodeDown")
+    expect_alerts(story, [node(ours, LEADS), node(ours, VANISHES, "b")], "")
+    expect_alerts(story, [node(other, LEADS), node(ours, DIES)], ours, "NodeDown", "ClusterDown")
+    expect_alerts(story, [node(other, LEADS), node(ours, VANISHES)], ours, "ClusterDown")
+    expect_alerts(story, [node(other, LEADS), node(usual, {"up": "0x20"})], usual, "NodeDown", "ClusterDown")
+    expect_alerts(story, [], "", "ClusterDown")
+
+
+@test
+def another_cluster_neither_hides_nor_causes_an_alert(story):
+    healthy = {**LEADS, 'phalanx_build_info,version="1"': "1x20", 'phalanx_raft_peer_connected,peer="b"': "1x20"}
+    alone = {**FOLLOWS, "phalanx_raft_has_leader": "0x20", 'phalanx_build_info,version="2"': "1x20",
+             'phalanx_raft_peer_connected,peer="b"': "0x20", "phalanx_raft_voters": "3x20",
+             "phalanx_raft_voters_in_reach": "1x20", "phalanx_raft_failures_left": "0x20"}
+    for label in ("job", 'job="kv",namespace', 'job="kv",cluster'):
+        ours, other = f'{label}="ours"', f'{label}="other"'
+        expect_alerts(story, [node(other, healthy), node(ours, alone)], ours, "NoLeader")
+        expect_alerts(story, [node(other, healthy), node(ours, {**alone, **LEADS})], ours, "VoterAway", "NoFailureLeft")
+
+
+@test
+def every_aggregation_and_join_keeps_the_cluster(_story):
+    uses = re.findall(r"\b(?:on|sum|min|max|avg|count|group)(?: by)? ?\([^)]*", RULES.read_text())
+    expect(uses and all("(job, namespace, cluster" in use for use in uses), uses)
+
+
+if __name__ == "__main__":
+    main()
