@@ -42,7 +42,7 @@ check robustness make robustness
 check kubeadm make kubeadm
 check dist-test env GRPC_THREADS=4 make dist-test \
     TESTS='/api|backup_s3|cluster_key|etcd_|gateway|grpc_threads|hostile|large_read|links|noisy|pipeline|rude|shutdown|tls|watch'
-check containers env PHALANX_PAUSE_S=10 make containers STAGES='image docker-run compose fly'
+check containers env PHALANX_PAUSE_S=10 make containers STAGES='image docker-run compose etcd-image etcd-compose etcd-bitnami fly'
 check kubelet env PHALANX_STEADY_S=60 make kubelet STAGES='image statefulset kubeadm chart-templates chart chart-takeover'
 
 [ $# -gt 0 ] || set -- "${names[@]}"
