@@ -130,6 +130,7 @@ struct replica {
     bool has_freed_pages;    /* the last flush did; they can be reused after the next one */
     uint64_t dirty_since_ms; /* valid while the machine is dirty */
     uint64_t appended_at_ms; /* the last entry */
+    uint64_t busy_at_ms;     /* when it last responded to an append that it dropped */
     struct kv_auth_status told_auth;
     raft_term token_key_term; /* in which this leader proposed a missing token key */
     bool has_new_users;       /* a change of users or roles was applied that no flush has yet */

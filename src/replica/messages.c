@@ -68,13 +68,30 @@ void replica__peers_look(struct replica *r) {
     r->has_found = false;
 }
 
+/* A leader steps down if its appends seem not to arrive. So a node that is only too busy for an
+ * append repeats its acknowledgment from time to time, as it does for an empty append. */
+static void report_busy(struct replica *r, const struct raft_message *append) {
+    if (r->install || replica__disk_is_full(r) ||
+        r->now_ms < r->busy_at_ms + r->config.raft.election_timeout_ms)
+        return;
+    const struct raft_message empty = {.kind = RAFT_APPEND,
+                                       .from = append->from,
+                                       .to = append->to,
+                                       .term = append->term};
+    struct raft_event event = {.kind = RAFT_EVENT_RECEIVE, .now_ms = r->now_ms, .message = &empty};
+    if (replica__step(r, &event) == STATUS_OK)
+        r->busy_at_ms = r->now_ms;
+}
+
 void replica__message(struct replica *r, struct replica_message *message) {
     struct raft_event event = {.kind = RAFT_EVENT_RECEIVE,
                                .now_ms = r->now_ms,
                                .message = &message->message};
     note_heard(r, message->message.from);
-    if (is_taken(r, &message->message) && replica__step(r, &event) == STATUS_INVALID)
-        r->status.refused_messages_total++;
+    if (is_taken(r, &message->message))
+        r->status.refused_messages_total += replica__step(r, &event) == STATUS_INVALID;
+    else if (message->message.kind == RAFT_APPEND)
+        report_busy(r, &message->message);
     r->ports->peers.message_done(r->ports->peers.context, message);
 }
 

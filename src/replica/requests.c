@@ -311,7 +311,8 @@ void replica__requests_resume(struct replica *r) {
     }
 }
 
-/* A log without new entries for so long may wait for a snapshot, or for space on its disk. */
+/* A log without new entries for so long may wait for a snapshot, for space on its disk, or for a
+ * large append on a slow link. No read waits longer for an entry to arrive. */
 #define SILENT_LOG_MS 1000
 
 /* The leader has an entry that this node may not get soon. */
@@ -326,10 +327,13 @@ void replica__read_confirmed(struct replica *r, const struct raft_read *read) {
     while (request && request->token <= read->token) {
         TAILQ_REMOVE(&r->asking, request, link);
         request->index = lowest(read->index, request->local_index);
-        if (may_lack_for_long(r, request->index))
+        if (may_lack_for_long(r, request->index)) {
             go_to_leader(r, request);
-        else
+        } else {
+            if (request->index > raft_status(r->raft)->last_index)
+                request->not_before_ms = r->now_ms + SILENT_LOG_MS;
             TAILQ_INSERT_TAIL(&r->reading, request, link);
+        }
         request = TAILQ_FIRST(&r->asking);
     }
 }
@@ -409,6 +413,16 @@ static bool can_answer(struct replica *r, const struct replica_request *request,
            !replica__login_waits(r, request->request);
 }
 
+/* The leader serves a read whose entry does not arrive in time. */
+static void await_entry(struct replica *r, struct replica_request *request) {
+    if (r->now_ms < request->not_before_ms) {
+        r->retry_ms = least(r->retry_ms, request->not_before_ms);
+        return;
+    }
+    TAILQ_REMOVE(&r->reading, request, link);
+    go_to_leader(r, request);
+}
+
 void replica__reads_answer(struct replica *r) {
     raft_index applied = kv_machine_meta(r->machine)->applied_index;
     uint64_t busy_at_work = kv_machine_work(r->machine) + RUN_READ_WORK;
@@ -420,6 +434,8 @@ void replica__reads_answer(struct replica *r) {
             TAILQ_REMOVE(&r->reading, request, link);
             answer_read(r, request, kv_machine_work(r->machine) > busy_at_work);
             r->has_past = true;
+        } else if (request->index > raft_status(r->raft)->last_index) {
+            await_entry(r, request);
         }
         request = next;
     }

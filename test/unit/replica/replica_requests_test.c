@@ -42,6 +42,43 @@ static void a_follower_passes_a_write_on_to_the_leader(void **state) {
     world_free(w);
 }
 
+static void the_leader_serves_a_read_whose_entry_is_slow_to_arrive(void **state) {
+    (void)state;
+    struct world *w = given_a_follower();
+    const struct kv_request request = {.operation = KV_GET, .key = bytes_of_text("k")};
+    world_receive_entries(w, 0, 1, 1);
+    struct world_client *get = world_ask(w, &request, 5000);
+    world_run(w);
+    world_answer_read(w, 2);
+    for (uint64_t round = 2; round < 12; round++) {
+        assert_false(get->is_forwarded);
+        world_receive(w, from_heartbeat(8, 3, round, 0));
+        world_run(w);
+        world_elapse(w, 100);
+    }
+    assert_true(get->is_forwarded);
+    world_free(w);
+}
+
+static void a_follower_without_memory_for_an_append_still_responds(void **state) {
+    (void)state;
+    static uint8_t payload[MIB];
+    static struct raft_entry entries[RAFT_APPEND_ENTRIES_MAX];
+    struct world *w = given_a_follower();
+    for (size_t i = 0; i < RAFT_APPEND_ENTRIES_MAX; i++) {
+        entries[i] = an_entry(i + 1, 3);
+        entries[i].payload = bytes_of(payload, sizeof payload);
+    }
+    size_t count = world_sent_count(w, RAFT_APPEND_ANSWER, 8);
+    for (int i = 0; i < 3; i++)
+        world_receive(w, from_append(8, 3, 0, 0, entries, RAFT_APPEND_ENTRIES_MAX, 0));
+    world_run(w);
+    assert_int_equal(world_raft(w)->last_index, 0);
+    assert_int_equal(world_sent_count(w, RAFT_APPEND_ANSWER, 8), count + 1);
+    assert_true(world_sent(w, RAFT_APPEND_ANSWER, 8)->append_answer.is_match);
+    world_free(w);
+}
+
 static void what_another_node_passed_on_goes_no_further(void **state) {
     (void)state;
     struct world *w = given_a_follower();
@@ -583,6 +620,8 @@ static void others_are_answered_while_a_large_read_goes_on(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_passes_a_write_on_to_the_leader),
+        cmocka_unit_test(the_leader_serves_a_read_whose_entry_is_slow_to_arrive),
+        cmocka_unit_test(a_follower_without_memory_for_an_append_still_responds),
         cmocka_unit_test(what_another_node_passed_on_goes_no_further),
         cmocka_unit_test(what_another_node_passed_on_waits_for_a_leader_too),
         cmocka_unit_test(what_came_back_goes_out_again_after_a_while),
