@@ -56,6 +56,16 @@ static void put_interfaces(struct text_writer *w) {
     freeifaddrs(all);
 }
 
+/* Fly.io's names below APP.internal that one wildcard does not cover. */
+static void put_fly_names(struct text_writer *w, const char *domain) {
+    const char *top = strchr(domain, '.');
+    if (top == NULL || strcmp(top, ".internal") != 0)
+        return;
+    put_host(w, "*.nearest.of.", domain);
+    put_host(w, "*.vm.", domain);
+    put_host(w, "*.process.", domain);
+}
+
 /* All names by which a client may dial this node. etcdctl cannot override the name to verify. */
 static void find_hosts(const struct settings *settings, char ret_hosts[PKI_HOSTS_BYTES_MAX]) {
     struct text_writer w = text_writer_of(ret_hosts, PKI_HOSTS_BYTES_MAX - 1);
@@ -69,6 +79,7 @@ static void find_hosts(const struct settings *settings, char ret_hosts[PKI_HOSTS
     put_host(&w, "", settings->discovery_dns);
     if (strchr(settings->discovery_dns, '.') != NULL)
         put_host(&w, "*.", settings->discovery_dns); /* pods, and regions of Fly.io */
+    put_fly_names(&w, settings->discovery_dns);
     for (size_t i = 0; i < settings->listener_count; i++)
         put_address(&w, settings->listeners[i].address);
     put_host(&w, "", host);
