@@ -26,7 +26,9 @@ static bool refuse_if_revoked(struct replica_request *request) {
  * not see the certificate. Without a link, the request is tried again. */
 static struct rpc_link *link_for(struct server *s, struct replica_request *request,
                                  raft_id leader) {
-    return rpc_call_may_be_revoked(server__call_of(request)) ? NULL : peers_link(s->peers, leader);
+    struct rpc_call *call = server__call_of(request);
+    return rpc_call_may_be_revoked(call) ? NULL
+                                         : peers_link_for(s->peers, leader, request->request, call);
 }
 
 static void port_forward(void *context, struct replica_request *request, raft_id leader) {

@@ -2,6 +2,7 @@
  *
  *   peers.c         the door: dialling, sending
  *   connection.c    one connection, from its first hello to its end
+ *   lanes.c         which connection carries what
  *   notes.c         notes that a connection carries beside Raft messages
  *   copies.c        the inquiry of a start, probes, and what members have held
  *   ping.c          digests and round trips
@@ -86,6 +87,7 @@ struct peers_link {
     struct peers_peer *peer; /* NULL: has not proven its identity */
     bool is_ended;           /* closing: whatever still arrives is ignored */
     bool is_seen;            /* on_connected() was called */
+    uint64_t heard_at_ms;    /* its last message, on clock_ms() */
     uint64_t probed_at_us;   /* when the node's earlier start was pinged; 0: no probe is open */
     atomic_uint waiting;     /* queued events that the loop has not handled */
     struct vouchers offered; /* received while this node knew no members */
@@ -182,6 +184,9 @@ struct peers_link *peers__link_open(const struct peers *peers, raft_id id);
 struct peers_link *peers__link_seen(const struct peers *peers, raft_id id);
 void peers__links_pump(struct peers *peers);
 void peers__lost_tend(struct peers *peers); /* report those that did not come back */
+
+/* lanes.c. The connection for appends; NULL: none is open. */
+struct peers_link *peers__link_bulk(const struct peers *peers, raft_id id);
 
 /* notes.c */
 void peers__take_note(struct peers_link *link, struct bytes bytes);

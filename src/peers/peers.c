@@ -189,7 +189,8 @@ static bool may_speak(struct peers *peers) {
 void peers_send(void *context, const struct raft_message *message, const struct raft_entry *entries,
                 size_t count) {
     struct peers *peers = context;
-    struct peers_link *link = peers__link_open(peers, message->to);
+    struct peers_link *link = message->kind == RAFT_APPEND ? peers__link_bulk(peers, message->to)
+                                                           : peers__link_open(peers, message->to);
     start_history_sending(&peers->memory, message);
     if (!link || !may_speak(peers) || !handshake_lets_out(&link->handshake, message->to))
         return;

@@ -13,7 +13,7 @@
 
 void peers__link_heard(struct peers_link *link) {
     if (link->peer)
-        link->peer->heard_ms = clock_ms();
+        link->peer->heard_ms = link->heard_at_ms = clock_ms();
 }
 
 /* ---- Sent ------------------------------------------------------------------------------------ */

@@ -163,6 +163,9 @@ struct rpc_call;
 MUST_USE enum status rpc_link_forward(struct rpc_link *link, struct rpc_call *call,
                                       uint64_t timeout_ms, void *tag);
 void rpc_link_flush(struct rpc_link *link);
+/* Whether a request would delay those behind it, and whether such a request awaits its response. */
+bool rpc_link_request_is_large(const struct rpc_call *call);
+bool rpc_link_has_large_request(const struct rpc_link *link);
 
 /* For rpc_client_forward() to the node at the other end. It lives as long as the link. */
 const char *rpc_link_ticket(const struct rpc_link *link);
@@ -183,6 +186,8 @@ void *rpc_link_user(const struct rpc_link *link);
 void rpc_link_set_user(struct rpc_link *link, void *user);
 /* Add the bytes that the link has carried since the last call. */
 void rpc_link_take_traffic(struct rpc_link *link, struct node_traffic *traffic);
+/* Whether the peer is distant, and the kernel refused BBR for this connection. */
+bool rpc_link_lacks_bbr(const struct rpc_link *link);
 bool rpc_link_is_incoming(const struct rpc_link *link);
 /* The host:port that this node has dialled; empty: the link is incoming. */
 const char *rpc_link_dialled(const struct rpc_link *link);
@@ -249,6 +254,8 @@ struct rpc_upload_config {
      * proportion to the snapshot. */
     uint64_t stall_ms;
     uint64_t bytes_per_second; /* no faster than this; 0: as fast as it goes */
+    /* Asks the receiver for a large window. A proxy that routes by TLS server name refuses that. */
+    bool is_bulk;
 };
 
 /* Begins to connect and to send the head, and waits for neither. If that fails, the first write and

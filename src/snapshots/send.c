@@ -11,8 +11,7 @@
 /* A transfer without progress is given up after this time. */
 #define STALL_MS 30000
 
-/* The size of one message. The receiver asks for the rest of a message once it has begun, so each
- * message takes a round trip, whatever its size. */
+/* The size of one message. Without a large window, each message takes a round trip. */
 #define PIECE_BYTES (1 * MIB)
 
 struct sending {
@@ -113,6 +112,7 @@ static struct rpc_upload *begin_upload(struct snapshots *t, const struct replica
                  .index_term = term,
                  .receiver_start = start},
         .stall_ms = STALL_MS,
+        .is_bulk = transfer->failure_count % 2 == 0, /* a proxy may have refused it */
     };
     proof_sign_snapshot(&t->proof, &config.head);
     if (!address || rpc_upload_new(&config, &upload) != STATUS_OK)

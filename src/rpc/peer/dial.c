@@ -3,6 +3,7 @@
 #include "os/logger.h"
 #include "rpc/peer/link.h"
 #include "rpc/transport/channel.h"
+#include "rpc/transport/congestion.h"
 #include "rpc/transport/credentials.h"
 #include "rpc/transport/outcome.h"
 
@@ -204,11 +205,22 @@ static bool retire_if_outdated(struct rpc_dial *dial) {
     return true;
 }
 
+/* gRPC 1.83 has one timeout for all pings, which is long for the sake of those that size the
+ * window. So the keepalive's timeout is enforced here. */
+static bool has_timed_out(struct rpc_dial *dial) {
+    uint64_t limit_ms = dial->config.keepalive_ms + dial->config.keepalive_timeout_ms;
+    dial->link->silent_ms += CREDENTIALS_MS;
+    return dial->link->silent_ms >= limit_ms &&
+           rpc__congestion_is_silent(dial->link->grpc, limit_ms);
+}
+
 static void on_timer(struct rpc__timer *timer) {
     struct rpc_dial *dial = CONTAINER_OF(timer, struct rpc_dial, timer);
     if (dial->retired != NULL && clock_ms() - dial->retired_at_ms >= RETIRED_MS)
         rpc_link_cancel(dial->retired);
-    if (dial->link != NULL && !dial->link->is_opening && !retire_if_outdated(dial)) {
+    if (dial->link != NULL && dial->link->is_up && has_timed_out(dial)) {
+        dial->generation = UINT64_MAX; /* so that the channel is replaced */
+    } else if (dial->link != NULL && !dial->link->is_opening && !retire_if_outdated(dial)) {
         rpc__timer_set(dial->queue, timer, CREDENTIALS_MS);
         return;
     }
@@ -302,8 +314,7 @@ enum status rpc_dial_new(struct rpc_server *server, const struct rpc_dial_config
     dial->config =
         (struct rpc__channel_config){.keepalive_ms = config->keepalive_ms,
                                      .keepalive_timeout_ms = config->keepalive_timeout_ms,
-                                     .receive_bytes_max = LARGE_MESSAGE_BYTES_MAX,
-                                     .has_fixed_window = true};
+                                     .receive_bytes_max = LARGE_MESSAGE_BYTES_MAX};
     dial->woken.run = on_woken;
     dial->timer.run = on_timer;
     dial->pause_ms = PAUSE_MS_MIN;

@@ -68,6 +68,7 @@ void rpc__link_unref(struct rpc_link *link) {
 void rpc__link_up(struct rpc_link *link) {
     const struct rpc_handlers *handlers = &link->server->handlers;
     note_remote(link);
+    rpc__link_path_tune(link);
     link->is_up = true;
     rpc__linked_nodes_add(&link->server->linked_nodes, &link->node);
     rpc__link_ref(link); /* the holder's */
@@ -90,6 +91,7 @@ static bool try_to_come_down(struct rpc_link *link) {
 
 static void come_down(struct rpc_link *link) {
     const struct rpc_handlers *handlers = &link->server->handlers;
+    rpc__timer_clear(&link->probe);
     rpc__link_end_asked(link);
     if (link->is_up) {
         rpc__linked_nodes_remove(&link->server->linked_nodes, &link->node);
@@ -177,12 +179,14 @@ static void on_sent(struct rpc__event *event, bool is_ok) {
     link->is_sending = false;
     rpc__link_answers_away(link);
     pthread_mutex_unlock(&link->lock);
+    rpc__link_path_sent(link);
     rpc__link_go_on(link);
 }
 
 static void on_received(struct rpc__event *event, bool is_ok) {
     struct rpc_link *link = CONTAINER_OF(event, struct rpc_link, received);
     link->is_receiving = false;
+    link->silent_ms = 0;
     link->has_heard_all = !is_ok || link->body == NULL;
     if (link->has_heard_all)
         rpc_link_close(link);

@@ -4,6 +4,7 @@
  *   link.c      a link's life, and the batches that carry it
  *   link_send.c what waits to be sent
  *   link_metadata.c  what both sides send first
+ *   link_path.c BBR and tail probes, for a distant peer
  *   packet.c    what was received, until its last message is given back
  *   link_requests.c  requests that the other side answers, and the other way round
  *   exchange.c  links that others dial
@@ -82,6 +83,8 @@ struct rpc_link {
     _Atomic(void *) user;
     atomic_bool is_known;       /* it has said hello, and is not being closed */
     atomic_bool takes_requests; /* as its hello says */
+    atomic_bool lacks_bbr;
+    atomic_size_t large_asked_count; /* of the requests in `asked` */
     _Atomic uint64_t asked_total;
     _Atomic uint64_t sent_bytes; /* since rpc_link_take_traffic(), like the next */
     _Atomic uint64_t received_bytes;
@@ -107,6 +110,11 @@ struct rpc_link {
     struct rpc__timer expiry; /* of requests to the other node */
     struct rpc__job answers_job;
     bool has_new_answers; /* `answers_job` is to run */
+    struct rpc__timer probe;
+    uint64_t probe_ms; /* 0: the peer is near, and gets no probes */
+    bool is_probe_last;
+    uint64_t tuned_at_ms;
+    uint64_t silent_ms; /* dialled: since the last message, as counted by the dial's timer */
 
     pthread_mutex_t lock;
     bool is_down;    /* nothing may be started on the call any more */
@@ -172,6 +180,11 @@ void rpc__link_metadata_close(struct rpc__link_metadata *metadata);
 /* Fills link->node from the other side's metadata, before the link is up. */
 void rpc__link_metadata_read(struct rpc_link *link, const grpc_metadata_array *metadata);
 
+/* ---- Distant peers: link_path.c. On the queue's thread --------------------------------------- */
+
+void rpc__link_path_tune(struct rpc_link *link); /* when it comes up */
+void rpc__link_path_sent(struct rpc_link *link); /* after each message */
+
 /* ---- Sending: link_send.c ------------------------------------------------------------------ */
 
 /* Takes `slice`. */
@@ -181,6 +194,9 @@ void rpc__out_frame_free(struct rpc__out_frame *frame);
  * sent. Statuses as in nodes.h. */
 MUST_USE enum status rpc__link_put(struct rpc_link *link, struct rpc__out_frame *frame,
                                    enum rpc__out_kind kind);
+/* Without the lock: queues `slice`, which it takes, and starts sending. */
+MUST_USE enum status rpc__link_queue(struct rpc_link *link, grpc_slice slice,
+                                     enum rpc__out_kind kind);
 /* With the lock. */
 bool rpc__link_has_frames(struct rpc_link *link);
 /* With the lock: what goes next, as one message; NULL: nothing waits. The caller's. */

@@ -35,6 +35,7 @@ struct rpc__asked {
     uint64_t id;
     void *tag;
     uint64_t deadline_ms;
+    bool is_large;
     uint8_t *pieces; /* of its answer, so far; malloc'd */
     size_t pieces_len;
 };
@@ -71,15 +72,16 @@ enum status rpc_link_forward(struct rpc_link *link, struct rpc_call *call, uint6
         return STATUS_NO_MEMORY;
     asked->id = atomic_fetch_add(&link->asked_total, 1);
     asked->tag = tag;
+    asked->is_large = rpc_link_request_is_large(call);
     asked->deadline_ms = clock_ms() + timeout_ms;
     struct rpc__out_frame *frame = rpc__out_frame_new(encode_request(call, asked->id, timeout_ms));
     pthread_mutex_lock(&link->lock);
-    bool is_short = call->message_bytes <= RPC__SHORT_BYTES_MAX &&
-                    link->out[RPC__SHORT].bytes < RPC__BULK_BYTES_MAX;
+    bool is_short = !asked->is_large && link->out[RPC__SHORT].bytes < RPC__BULK_BYTES_MAX;
     enum status status = rpc__link_put(link, frame, is_short ? RPC__SHORT : RPC__BULK);
     if (status == STATUS_OK) {
         LIST_INSERT_HEAD(bucket_of(link, asked->id), asked, place);
         link->asked_count++;
+        link->large_asked_count += asked->is_large;
     }
     pthread_mutex_unlock(&link->lock);
     if (status != STATUS_OK) {
@@ -87,6 +89,14 @@ enum status rpc_link_forward(struct rpc_link *link, struct rpc_call *call, uint6
         free(asked);
     }
     return status;
+}
+
+bool rpc_link_request_is_large(const struct rpc_call *call) {
+    return call->message_bytes > RPC__SHORT_BYTES_MAX;
+}
+
+bool rpc_link_has_large_request(const struct rpc_link *link) {
+    return link->large_asked_count > 0;
 }
 
 void rpc_link_flush(struct rpc_link *link) {
@@ -106,6 +116,7 @@ static struct rpc__asked *find(struct rpc_link *link, uint64_t id) {
 static void take_out(struct rpc_link *link, struct rpc__asked *asked) {
     LIST_REMOVE(asked, place);
     link->asked_count--;
+    link->large_asked_count -= asked->is_large;
 }
 
 static void finish(struct rpc_link *link, struct rpc__asked *asked,

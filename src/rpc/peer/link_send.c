@@ -51,8 +51,8 @@ enum status rpc__link_put(struct rpc_link *link, struct rpc__out_frame *frame,
     return STATUS_OK;
 }
 
-/* Takes `slice`. While a batch sends, its end will look for more. */
-static enum status queue(struct rpc_link *link, grpc_slice slice, enum rpc__out_kind kind) {
+/* While a batch sends, its end will look for more. */
+enum status rpc__link_queue(struct rpc_link *link, grpc_slice slice, enum rpc__out_kind kind) {
     struct rpc__out_frame *frame = rpc__out_frame_new(slice);
     pthread_mutex_lock(&link->lock);
     enum status status = rpc__link_put(link, frame, kind);
@@ -76,7 +76,7 @@ static enum status look(struct rpc_link *link, size_t bytes, enum rpc__out_kind 
 }
 
 enum status rpc_link_send_hello(struct rpc_link *link, const struct rpc_hello *hello) {
-    return queue(link, rpc__hello_encode(hello), RPC__URGENT);
+    return rpc__link_queue(link, rpc__hello_encode(hello), RPC__URGENT);
 }
 
 static size_t payload_bytes(const struct raft_entry *entries, size_t count) {
@@ -97,14 +97,14 @@ enum status rpc_link_send_message(struct rpc_link *link, const struct raft_messa
         return status;
     grpc_slice slice = rpc__raft_message_encode(message, entries, count);
     CHECK(GRPC_SLICE_LENGTH(slice) <= RPC__FRAME_BYTES_MAX);
-    return queue(link, slice, kind_of(message));
+    return rpc__link_queue(link, slice, kind_of(message));
 }
 
 enum status rpc_link_send_bytes(struct rpc_link *link, enum rpc_bytes_kind kind,
                                 struct bytes bytes) {
     if (bytes.len > RPC_LINK_BYTES_MAX)
         return STATUS_INVALID;
-    return queue(link, rpc__link_bytes_encode(kind, bytes), RPC__BULK);
+    return rpc__link_queue(link, rpc__link_bytes_encode(kind, bytes), RPC__BULK);
 }
 
 /* ---- Leaving ------------------------------------------------------------------------------- */

@@ -2,7 +2,9 @@
 #include "rpc/peer/codec_install.h"
 #include "rpc/transport/buffer.h"
 #include "rpc/transport/channel.h"
+#include "rpc/transport/congestion.h"
 #include "rpc/transport/outcome.h"
+#include "rpc/transport/protocol.h"
 
 #include <grpc/byte_buffer.h>
 #include <grpc/support/time.h>
@@ -18,7 +20,6 @@
 #define INSTALLED_BYTES_PER_MS (4 * KIB)
 
 #define KEEPALIVE_MS 10000
-#define KEEPALIVE_TIMEOUT_MS 5000
 
 struct rpc_upload {
     grpc_completion_queue *completions;
@@ -108,10 +109,12 @@ static void start_to_send(struct rpc_upload *upload, grpc_slice message, bool is
 /* ---- The door ------------------------------------------------------------------------------ */
 
 enum status rpc_upload_new(const struct rpc_upload_config *config, struct rpc_upload **ret_upload) {
-    static const struct rpc__channel_config channel = {
+    const struct rpc__channel_config channel = {
         .keepalive_ms = KEEPALIVE_MS,
-        .keepalive_timeout_ms = KEEPALIVE_TIMEOUT_MS,
+        .keepalive_timeout_ms = RPC__BULK_PING_TIMEOUT_MS,
         .receive_bytes_max = ANSWER_BYTES_MAX,
+        .has_fixed_window = true,
+        .is_bulk = config->is_bulk,
     };
     if (!rpc__address_is_valid(config->address))
         return STATUS_INVALID;
@@ -152,6 +155,8 @@ static enum status write_piece(struct rpc_upload *upload, struct bytes piece) {
     keep_pace(upload);
     if (is_over(upload))
         return STATUS_ABORTED;
+    if (upload->sent_bytes == 0)
+        (void)rpc__congestion_tune(upload->call); /* the links report a missing BBR */
     upload->sent_bytes += piece.len;
     start_to_send(upload, rpc__install_chunk_encode(piece), false);
     wait_until_sent(upload);

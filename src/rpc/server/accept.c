@@ -59,6 +59,6 @@ static void arm(struct rpc__queue *queue, struct rpc__endpoint *endpoint) {
 void rpc__accept_start(struct rpc__queue *queue) {
     unsigned count = queue->server->queue_count > 1 ? AWAITED_CALLS : 1;
     for (size_t i = 0; i < queue->server->endpoint_count; i++)
-        for (unsigned j = 0; j < count; j++)
+        for (unsigned j = 0; j < (queue->server->endpoints[i].is_bulk ? 1 : count); j++)
             arm(queue, &queue->server->endpoints[i]);
 }

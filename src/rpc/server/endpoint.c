@@ -1,6 +1,7 @@
 #include "rpc/server/endpoint.h"
 
 #include "rpc/server/adopt.h"
+#include "rpc/transport/congestion.h"
 #include "rpc/transport/connections.h"
 #include "rpc/transport/credentials.h"
 #include "rpc/transport/grpc_release.h"
@@ -72,9 +73,10 @@ static grpc_server *grpc_new(const struct rpc__endpoint *endpoint, struct rpc__s
         rpc__adoption_arg(shard),
         rpc__integer_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, LARGE_MESSAGE_BYTES_MAX),
         rpc__integer_arg(GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, -1),
-        rpc__integer_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, (int)streams),
-        /* gRPC's own estimate gives each call a window of 4 MiB and more, wanted or not. */
-        rpc__integer_arg(GRPC_ARG_HTTP2_BDP_PROBE, 0),
+        rpc__integer_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, endpoint->is_bulk ? 1 : (int)streams),
+        /* gRPC's own estimate gives each call a window of 4 MiB and more, wanted or not. Only a bulk
+         * connection can afford that, because it has one call at a time. */
+        rpc__integer_arg(GRPC_ARG_HTTP2_BDP_PROBE, endpoint->is_bulk),
         rpc__integer_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, (int)window_bytes),
         /* Each connection keeps its read buffer, which would grow to 4 MiB. */
         rpc__integer_arg(GRPC_ARG_TCP_MAX_READ_CHUNK_SIZE, (int)window_bytes),
@@ -113,11 +115,12 @@ static const struct rpc_listener_config no_listener = {.services = no_services};
 
 static struct rpc__endpoint *add_endpoint(struct rpc_server *server,
                                           const struct rpc_listener_config *config,
-                                          struct rpc_credentials *credentials) {
+                                          struct rpc_credentials *credentials, bool is_bulk) {
     struct rpc__endpoint *endpoint = &server->endpoints[server->endpoint_count++];
     endpoint->server = server;
     endpoint->services = config->services;
     endpoint->credentials = credentials;
+    endpoint->is_bulk = is_bulk;
     for (unsigned i = 0; i < server->queue_count; i++) {
         struct rpc__shard *shard = &endpoint->shards[i];
         shard->queue = &server->queues[i];
@@ -135,15 +138,19 @@ static struct rpc__shard *next_shard(struct rpc__endpoint *endpoint) {
 }
 
 static void open_port(struct rpc__port *port, const struct rpc_listener_config *config) {
-    struct rpc_server *server = port->server;
-    if (port->has_scheme[false])
-        port->endpoints[false] = add_endpoint(server, config, NULL);
-    if (port->has_scheme[true])
-        port->endpoints[true] = add_endpoint(server, config, config->credentials);
+    struct rpc_listener_config bulk = *config;
+    bulk.keepalive_timeout_ms = RPC__BULK_PING_TIMEOUT_MS;
+    for (int has_tls = 0; has_tls <= 1; has_tls++) {
+        struct rpc_credentials *credentials = has_tls ? config->credentials : NULL;
+        if (!port->has_scheme[has_tls])
+            continue;
+        port->endpoints[has_tls] = add_endpoint(port->server, config, credentials, false);
+        port->bulk_endpoints[has_tls] = add_endpoint(port->server, &bulk, credentials, true);
+    }
 }
 
 void rpc__endpoints_open(struct rpc_server *server, const struct rpc_server_config *config) {
-    add_endpoint(server, &no_listener, NULL)->is_in_process = true;
+    add_endpoint(server, &no_listener, NULL, false)->is_in_process = true;
     for (size_t i = 0; i < server->port_count; i++)
         if (config->listeners[i].services != NULL)
             open_port(&server->ports[i], &config->listeners[i]);
@@ -237,6 +244,10 @@ static void take_connection(void *context, enum rpc__protocol protocol, bool has
     }
     struct rpc__endpoint *endpoint = port->endpoints[has_tls];
     bool has_http = port->has_scheme[has_tls] && port->http.on_connection != NULL;
+    if (protocol == RPC__PROTOCOL_BULK) {
+        protocol = RPC__PROTOCOL_GRPC;
+        endpoint = rpc__congestion_is_distant(fd) ? port->bulk_endpoints[has_tls] : endpoint;
+    }
     if (has_http && (protocol != RPC__PROTOCOL_GRPC || endpoint == NULL))
         port->http.on_connection(port->http.context, fd, has_tls);
     else if (endpoint != NULL && (protocol == RPC__PROTOCOL_GRPC || has_tls))

@@ -129,6 +129,7 @@ struct rpc__endpoint {
     struct rpc_credentials *credentials;
     const struct rpc_service *const *services;
     bool is_in_process; /* the gateway's; it serves every method that is not for nodes */
+    bool is_bulk;       /* for distant connections of RPC__PROTOCOL_BULK */
     bool is_shut_down;
     atomic_uint connection_count;               /* since the start */
     struct rpc__shard shards[RPC__THREADS_MAX]; /* by the index of their queue */
@@ -139,8 +140,9 @@ struct rpc__port {
     struct rpc_server *server;
     struct rpc__listener *listener;
     struct rpc_http_handlers http;
-    bool has_scheme[2]; /* in both arrays, index 0 is plaintext and 1 is TLS */
+    bool has_scheme[2]; /* in all arrays, index 0 is plaintext and 1 is TLS */
     struct rpc__endpoint *endpoints[2];
+    struct rpc__endpoint *bulk_endpoints[2];
 };
 
 struct rpc_server {
@@ -157,7 +159,7 @@ struct rpc_server {
     grpc_resource_quota *quota;
     struct rpc__port ports[RPC_LISTENERS_MAX];
     size_t port_count;
-    struct rpc__endpoint endpoints[1 + 2 * RPC_LISTENERS_MAX]; /* the in-process one first */
+    struct rpc__endpoint endpoints[1 + 4 * RPC_LISTENERS_MAX]; /* the in-process one first */
     size_t endpoint_count;
     struct rpc_credentials *dial_credentials;
     struct rpc__linked_nodes linked_nodes;

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "rpc/transport/credentials.h"
 #include "rpc/transport/grpc_release.h"
+#include "rpc/transport/protocol.h"
 
 #include <ctype.h>
 #include <grpc/support/time.h>
@@ -67,7 +68,8 @@ grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *cred
         rpc__integer_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, (int)config->receive_bytes_max),
         rpc__integer_arg(GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, -1),
         rpc__integer_arg(GRPC_ARG_HTTP2_BDP_PROBE, !config->has_fixed_window),
-        rpc__integer_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, (int)WINDOW_BYTES),
+        rpc__integer_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES,
+                         config->is_bulk ? RPC__BULK_WINDOW_MARK : (int)WINDOW_BYTES),
         /* Whether a call may be repeated is not the library's to decide. */
         rpc__integer_arg(GRPC_ARG_ENABLE_RETRIES, 0),
         rpc__integer_arg(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1),
@@ -89,6 +91,8 @@ grpc_channel *rpc__channel_new(const char *address, struct rpc_credentials *cred
             text_arg(GRPC_ARG_DEFAULT_AUTHORITY, is_socket ? parts.host : address);
         name = parts.host;
     }
+    if (config->is_bulk) /* the certificate is still verified against the real name */
+        name = RPC__BULK_SERVER_NAME;
     if (name != NULL && credentials != NULL)
         args[channel_args.num_args++] = text_arg(GRPC_SSL_TARGET_NAME_OVERRIDE_ARG, name);
     char target[3 * ADDRESS_BYTES_MAX + 8];

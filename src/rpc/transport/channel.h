@@ -15,8 +15,10 @@ struct rpc__channel_config {
     uint64_t keepalive_ms;
     uint64_t keepalive_timeout_ms;
     size_t receive_bytes_max; /* one message */
-    /* Spares the pings by which gRPC sizes the window, and the wakeups that they cause. */
+    /* Spares the pings by which gRPC sizes the window, and the wakeups that they cause. The
+     * connection's window then stays at 64 KiB, so a larger message takes further round trips. */
     bool has_fixed_window;
+    bool is_bulk; /* asks the server for a large window: see protocol.h */
     /* ip:port to connect to, in place of resolving the address; NULL: none. TLS and the server
      * still get the address. */
     const char *route;

@@ -178,22 +178,26 @@ static void remember(int fd) {
     }
 }
 
-/* "ipv4:10.0.0.1:4321", or "ipv6:%5B::1%5D:4321" with either kind of brackets. */
-int rpc__connection_of_peer(const char *peer) {
+/* "ipv4:10.0.0.1:4321", or "ipv6:%5B::1%5D:4321" with either kind of brackets. 0: neither. */
+static uint64_t remote_of_peer(const char *peer) {
     char text[INET6_ADDRSTRLEN] = "";
     struct in6_addr host = {0};
     const char *colon = strrchr(peer, ':');
     bool is_v4 = strncmp(peer, "ipv4:", strlen("ipv4:")) == 0;
     if (!is_v4 && strncmp(peer, "ipv6:", strlen("ipv6:")) != 0)
-        return -1;
+        return 0;
     const char *from = peer + strlen("ipv4:");
     from += strncmp(from, "%5B", strlen("%5B")) == 0 ? strlen("%5B") : *from == '[';
     memcpy(text, from, least(strcspn(from, is_v4 ? ":" : "%]"), sizeof text - 1));
     host.s6_addr16[5] = UINT16_MAX;
     if (inet_pton(is_v4 ? AF_INET : AF_INET6, text, &host.s6_addr32[is_v4 ? 3 : 0]) != 1)
-        return -1;
-    uint64_t remote = remote_of(&host, (uint16_t)strtoul(colon + 1, NULL, 10));
-    for (size_t probe = 0; probe < PROBES; probe++) {
+        return 0;
+    return remote_of(&host, (uint16_t)strtoul(colon + 1, NULL, 10));
+}
+
+int rpc__connection_of_peer(const char *peer) {
+    uint64_t remote = remote_of_peer(peer);
+    for (size_t probe = 0; probe < PROBES && remote != 0; probe++) {
         int fd = atomic_load(&descriptors[place_of(remote, probe)]);
         if (fd > 0 && atomic_load(&connections[fd].remote) == remote)
             return fd;
@@ -206,6 +210,20 @@ int rpc__connection_of(grpc_call *call) {
     int fd = peer != NULL ? rpc__connection_of_peer(peer) : -1;
     gpr_free(peer);
     return fd;
+}
+
+/* gRPC does not reveal the sockets that it dials, so all descriptors in use are searched. */
+void rpc__connections_visit(grpc_call *call, void (*visit)(void *context, int fd), void *context) {
+    char *peer = grpc_call_get_peer(call);
+    uint64_t remote = peer != NULL ? remote_of_peer(peer) : 0;
+    gpr_free(peer);
+    int accepted = rpc__connection_of(call);
+    int end = accepted >= 0 ? accepted + 1 : (int)(atomic_load(&connections_end) + KEPT_MAX);
+    for (int fd = accepted >= 0 ? accepted : 0; fd < end && remote != 0; fd++) {
+        const struct sockaddr_in6 other = other_end(fd);
+        if (remote_of(&other.sin6_addr, ntohs(other.sin6_port)) == remote)
+            visit(context, fd);
+    }
 }
 
 /* ---- From a TLS handshake to its connection -------------------------------------------------- */

@@ -2,12 +2,29 @@
 
 #include <string.h>
 
+/* Looks into the SETTINGS frame that gRPC sends together with the preface (RFC 9113, 6.5). */
+static bool has_bulk_mark(struct bytes first) {
+    enum { SETTINGS_AT = 24 + 9, LENGTH_AT = 24 + 2, INITIAL_WINDOW_SIZE = 4 };
+    static const uint8_t mark[] = {0,
+                                   INITIAL_WINDOW_SIZE,
+                                   0,
+                                   RPC__BULK_WINDOW_MARK >> 16,
+                                   RPC__BULK_WINDOW_MARK >> 8 & 0xff,
+                                   RPC__BULK_WINDOW_MARK & 0xff};
+    for (size_t at = SETTINGS_AT; at + sizeof mark <= first.len; at += sizeof mark)
+        if (memcmp(first.data + at, mark, sizeof mark) == 0)
+            return at - SETTINGS_AT < first.data[LENGTH_AT];
+    return false;
+}
+
 enum rpc__protocol rpc__protocol_of(struct bytes first) {
     static const char preface[] = "PRI * HTTP/2";
     size_t len = sizeof preface - 1;
     size_t seen = first.len < len ? first.len : len;
     if (memcmp(first.data, preface, seen) != 0)
         return RPC__PROTOCOL_HTTP;
+    if (has_bulk_mark(first))
+        return RPC__PROTOCOL_BULK;
     return seen == len ? RPC__PROTOCOL_GRPC : RPC__PROTOCOL_OPEN;
 }
 
@@ -19,6 +36,7 @@ enum {
     HANDSHAKE_CLIENT_HELLO = 1,
     HANDSHAKE_HEADER_BYTES = 4,
     VERSION_AND_RANDOM_BYTES = 2 + 32,
+    EXTENSION_SERVER_NAME = 0,
     EXTENSION_ALPN = 16,
 };
 
@@ -52,14 +70,20 @@ static bool find_extensions(struct bytes hello, struct bytes *ret_extensions) {
            take_vector(&hello, 2, ret_extensions);
 }
 
-/* False: the client offers no protocol. */
-static bool find_protocols(struct bytes extensions, struct bytes *ret_protocols) {
+/* False: the client has not sent this extension. */
+static bool find_list(struct bytes extensions, uint8_t extension, struct bytes *ret_list) {
     struct bytes type;
     struct bytes body;
     while (take(&extensions, 2, &type) && take_vector(&extensions, 2, &body))
-        if (type.data[0] == 0 && type.data[1] == EXTENSION_ALPN)
-            return take_vector(&body, 2, ret_protocols);
+        if (type.data[0] == 0 && type.data[1] == extension)
+            return take_vector(&body, 2, ret_list);
     return false;
+}
+
+static bool has_bulk_name(struct bytes extensions) {
+    struct bytes names, type, name;
+    return find_list(extensions, EXTENSION_SERVER_NAME, &names) && take(&names, 1, &type) &&
+           take_vector(&names, 2, &name) && bytes_equal(name, bytes_of_text(RPC__BULK_SERVER_NAME));
 }
 
 static bool offers_http(struct bytes protocols) {
@@ -88,6 +112,8 @@ enum rpc__protocol rpc__protocol_of_tls(struct bytes first) {
     hello = bytes_of(hello.data + HANDSHAKE_HEADER_BYTES, hello.len - HANDSHAKE_HEADER_BYTES);
     if (!find_extensions(hello, &extensions))
         return RPC__PROTOCOL_GRPC;
-    bool has_protocols = find_protocols(extensions, &protocols);
+    if (has_bulk_name(extensions))
+        return RPC__PROTOCOL_BULK;
+    bool has_protocols = find_list(extensions, EXTENSION_ALPN, &protocols);
     return has_protocols && !offers_http(protocols) ? RPC__PROTOCOL_GRPC : RPC__PROTOCOL_HTTP;
 }

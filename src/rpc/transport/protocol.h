@@ -8,7 +8,15 @@ enum rpc__protocol {
     RPC__PROTOCOL_OPEN, /* more bytes are needed to tell */
     RPC__PROTOCOL_GRPC, /* HTTP/2 */
     RPC__PROTOCOL_HTTP, /* HTTP/1.1 */
+    RPC__PROTOCOL_BULK, /* HTTP/2, from a client that asks for one call with a large window */
 };
+
+/* gRPC fixes a connection's window before its first call. So a client asks for RPC__PROTOCOL_BULK in
+ * its first bytes: under TLS by this server name, in plaintext by this size of its own window. */
+#define RPC__BULK_SERVER_NAME "bulk.phalanx.internal"
+#define RPC__BULK_WINDOW_MARK 0x10b17
+/* Long, because a ping or its response waits behind megabytes. */
+#define RPC__BULK_PING_TIMEOUT_MS 60000
 
 /* The longest beginning that can be needed: one TLS record with its header. */
 #define RPC__FIRST_BYTES_MAX ((size_t)16384 + 5)

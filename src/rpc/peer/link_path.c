@@ -1,0 +1,38 @@
+/* What a link does for a distant peer: it selects BBR, and follows its last packet with a probe.
+ *
+ * TCP notices a lost packet when a later one arrives (RFC 8985). If none follows, it waits for two
+ * round trips and 200 ms. An empty message is that later packet. */
+#include "os/clock.h"
+#include "rpc/peer/link.h"
+#include "rpc/transport/congestion.h"
+
+/* The probe follows after this fraction of the RTT. TCP allows a quarter for reordering anyway. */
+#define PROBE_SHARE 8
+
+/* How often BBR is tried again, so that enabling it needs no restart. */
+#define RETUNE_MS 30000
+
+static void send_probe(struct rpc__timer *timer) {
+    struct rpc_link *link = CONTAINER_OF(timer, struct rpc_link, probe);
+    link->is_probe_last = rpc__link_queue(link, grpc_empty_slice(), RPC__URGENT) == STATUS_OK;
+}
+
+void rpc__link_path_tune(struct rpc_link *link) {
+    const struct rpc__path path = rpc__congestion_tune(link->grpc);
+    link->probe.run = send_probe;
+    link->probe_ms = path.rtt_ms / PROBE_SHARE;
+    link->tuned_at_ms = clock_ms();
+    atomic_store(&link->lacks_bbr, path.lacks_bbr);
+}
+
+void rpc__link_path_sent(struct rpc_link *link) {
+    if (link->probe_ms > 0 && !link->is_probe_last)
+        rpc__timer_set(link->queue, &link->probe, link->probe_ms);
+    link->is_probe_last = false;
+    if (rpc_link_lacks_bbr(link) && clock_ms() >= link->tuned_at_ms + RETUNE_MS)
+        rpc__link_path_tune(link);
+}
+
+bool rpc_link_lacks_bbr(const struct rpc_link *link) {
+    return atomic_load(&link->lacks_bbr);
+}
