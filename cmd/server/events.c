@@ -47,6 +47,8 @@ static const char *step_down_reason(enum raft_step_down_reason reason) {
         return "its disk or storage quota is full, or its fsync latency is far above the others'";
     case RAFT_STEP_DOWN_NO_QUORUM: return "it could not reach a quorum for an election timeout";
     case RAFT_STEP_DOWN_LOG: return "an fsync of its log is stalled";
+    case RAFT_STEP_DOWN_STALLED:
+        return "its heartbeats reach a quorum, but its log entries do not: check the MTU";
     case RAFT_STEP_DOWN_REMOVED: return "it is no longer a voter";
     }
     return "for an unknown reason";

@@ -250,6 +250,8 @@ void raft__votes_count(struct raft *r) {
 static enum raft_step_down_reason reason_to_step_down(const struct raft *r) {
     if (raft__log_hangs(r) && raft__others_are_fitter(r))
         return RAFT_STEP_DOWN_LOG;
+    if (raft__stall_needs_new_leader(r))
+        return RAFT_STEP_DOWN_STALLED;
     bool is_unheard = r->now_ms > raft__quorum_heard_ms(r) + r->election_timeout_ms;
     return is_unheard ? RAFT_STEP_DOWN_NO_QUORUM : RAFT_STEP_DOWN_NONE;
 }

@@ -53,7 +53,7 @@ static bool is_unfit(const struct raft_fitness *fitness) {
     return fitness->is_full || fitness->is_damaged;
 }
 
-static bool is_heard(const struct raft *r, const struct raft_progress *peer) {
+bool raft__is_heard(const struct raft *r, const struct raft_progress *peer) {
     return !peer->is_lost && peer->acked_ms != 0 &&
            r->now_ms <= peer->acked_ms + r->election_timeout_ms;
 }
@@ -65,8 +65,8 @@ void raft__peer_follow(struct raft *r, struct raft_progress *peer) {
 
 bool raft__is_caught_up(const struct raft *r, const struct raft_progress *peer) {
     if (PLANTED(caught_up_by_count))
-        return is_heard(r, peer) && peer->match_index + 1000 >= r->log.last_index;
-    return is_heard(r, peer) && peer->state != RAFT_SNAPSHOT &&
+        return raft__is_heard(r, peer) && peer->match_index + 1000 >= r->log.last_index;
+    return raft__is_heard(r, peer) && peer->state != RAFT_SNAPSHOT &&
            raft__catch_up_is_done(&peer->catch_up, &r->log, r->now_ms, r->election_timeout_ms);
 }
 
@@ -74,7 +74,7 @@ bool raft__is_caught_up(const struct raft *r, const struct raft_progress *peer) 
 static bool is_fitter(const struct raft *r, const struct raft_progress *peer) {
     struct raft_fitness own = raft__fitness(r);
     bool has_said = peer->acked_round != 0;
-    if (!has_said || !is_heard(r, peer) || is_unfit(&peer->fitness))
+    if (!has_said || !raft__is_heard(r, peer) || is_unfit(&peer->fitness))
         return false;
     return is_unfit(&own) || (own.write_ms > r->election_timeout_ms / SLOW_SHARE &&
                               own.write_ms >= SLOW_FACTOR * peer->fitness.write_ms);
@@ -113,7 +113,7 @@ raft_id raft_successor(const struct raft *r) {
     const struct raft_progress *best = NULL;
     for (size_t i = 0; i < r->peer_count && r->status.role == RAFT_LEADER; i++) {
         const struct raft_progress *peer = &r->peers[i];
-        if (is_heard(r, peer) && raft__is_voter(&r->configuration, peer->id) &&
+        if (raft__is_heard(r, peer) && raft__is_voter(&r->configuration, peer->id) &&
             is_better(r, peer, best))
             best = peer;
     }

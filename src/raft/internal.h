@@ -9,6 +9,7 @@
  *   durable.c          batches: handed out, synced, truncated
  *   commit.c           what is committed
  *   replicate.c        what a leader sends
+ *   stall.c            appends that are not acknowledged: slow, or lost
  *   read.c, lease.c    linearizable reads
  *   grant.c, holder.c  read leases: those that a leader granted, and the one that a member holds
  *   fitness.c          which voter should lead
@@ -188,9 +189,7 @@ struct raft {
         known_commit_index;  /* entries up to here are committed, whether they are here or not */
     uint64_t commit_tell_ms; /* of the config */
     uint64_t tell_commit_ms; /* from then on the commit index alone justifies a message */
-    raft_index match_at_heartbeat[MEMBERS_MAX]; /* beside peers[] */
-    uint64_t loss_sought_ms[MEMBERS_MAX];       /* beside peers[] */
-    uint64_t round;                             /* the last one sent */
+    uint64_t round;          /* the last one sent */
     uint64_t rounds_sent_ms[ROUNDS_MAX];
     uint64_t lease_floor_round; /* answers to this round or older ones give no lease */
     bool wants_round;
@@ -280,6 +279,11 @@ bool raft__replication_is_due(const struct raft *r);
 uint64_t raft__tell_deadline_ms(const struct raft *r); /* when a commit index alone is sent */
 struct raft_progress *raft__peer(struct raft *r, raft_id id);
 
+/* ---- stall.c --------------------------------------------------------------------------------- */
+void raft__stall_watch(struct raft *r, struct raft_progress *peer); /* it answered a heartbeat */
+/* Whether this leader's appends reach no quorum, while the other voters could form one. */
+bool raft__stall_needs_new_leader(const struct raft *r);
+
 /* ---- durable.c ------------------------------------------------------------------------------- */
 bool raft__entry_append(struct raft *r, raft_term term, size_t payload_bytes, raft_sets sets);
 void raft__entries_truncate(struct raft *r, raft_index from);
@@ -301,6 +305,7 @@ void raft__commit_to(struct raft *r, raft_index index);
 /* ---- fitness.c ------------------------------------------------------------------------------- */
 struct raft_fitness raft__fitness(const struct raft *r);                     /* this node's */
 void raft__write_measured(struct raft *r, const struct raft_handed *handed); /* it is durable */
+bool raft__is_heard(const struct raft *r, const struct raft_progress *peer);
 /* Update and read the peer's measure of catch_up.h. */
 void raft__peer_follow(struct raft *r, struct raft_progress *peer);
 bool raft__is_caught_up(const struct raft *r, const struct raft_progress *peer);

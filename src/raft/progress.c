@@ -5,6 +5,7 @@ void raft__progress_init(struct raft_progress *progress, raft_id id, raft_index 
 }
 
 static void clear_window(struct raft_progress *progress) {
+    progress->is_checked = false;
     progress->window_first = 0;
     progress->window_count = 0;
     progress->window_bytes = 0;
@@ -47,6 +48,11 @@ bool raft__progress_may_send(const struct raft_progress *progress) {
     case RAFT_SNAPSHOT: return false;
     }
     return false;
+}
+
+raft_index raft__progress_last_sent(const struct raft_progress *progress) {
+    return progress->state == RAFT_PROBE ? progress->window[0].last_index
+                                         : progress->next_index - 1;
 }
 
 void raft__progress_sent(struct raft_progress *progress, raft_index last_index, size_t bytes) {
@@ -96,6 +102,8 @@ static void free_window(struct raft_progress *progress, raft_index index) {
 }
 
 void raft__progress_matched(struct raft_progress *progress, raft_index index) {
+    progress->stall.waited_ms = 0;
+    progress->stall.loss_count = 0;
     if (index > progress->match_index)
         progress->match_index = index;
     if (progress->state == RAFT_PROBE)

@@ -1,7 +1,7 @@
 /* What a leader knows of one peer (thesis 10.2.1: pipelining).
  *
  *     PROBE ------ an answer matches -----> REPLICATE
- *       ^  ^------- refused, or no answer -----+ |
+ *       ^  ^------- refused -------------------+ |
  *       |                                        | the log was cut past what it needs
  *       +-- transfer ended -- SNAPSHOT <---------+
  *
@@ -24,6 +24,14 @@ struct raft_in_flight {
     size_t bytes;
 };
 
+/* Appends that stay unacknowledged (stall.c). */
+struct raft_stall {
+    uint64_t watched_at_ms;
+    raft_index match_index; /* at that time */
+    uint64_t waited_ms;     /* since the last acknowledgment, while the peer answered heartbeats */
+    unsigned loss_count;    /* checks that the peer refused since then */
+};
+
 struct raft_progress {
     raft_id id;
     enum raft_progress_state state;
@@ -37,6 +45,8 @@ struct raft_progress {
     struct raft_fitness fitness;  /* as the peer last reported it */
     bool is_inherited;            /* it was a member when this leader was elected */
     bool is_lost;                 /* the connection broke, and the leader heard nothing since */
+    bool is_checked;              /* a check follows the appends in flight */
+    struct raft_stall stall;
     struct raft_catch_up catch_up;
     /* A ring, oldest first; a probe is the only one. */
     struct raft_in_flight window[WINDOW_MESSAGES_MAX];
@@ -50,6 +60,9 @@ void raft__progress_to_probe(struct raft_progress *progress, raft_index next_ind
 void raft__progress_to_snapshot(struct raft_progress *progress);
 
 bool raft__progress_may_send(const struct raft_progress *progress);
+
+/* The last entry in flight. The window must not be empty. */
+raft_index raft__progress_last_sent(const struct raft_progress *progress);
 
 /* An append up to last_index, with `bytes` of payload, was sent. */
 void raft__progress_sent(struct raft_progress *progress, raft_index last_index, size_t bytes);

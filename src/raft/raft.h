@@ -378,6 +378,7 @@ enum raft_step_down_reason {
     RAFT_STEP_DOWN_NO_QUORUM, /* it heard no quorum for an election timeout */
     RAFT_STEP_DOWN_LOG,       /* writes to its own log hang */
     RAFT_STEP_DOWN_REMOVED,   /* it is no longer a voter */
+    RAFT_STEP_DOWN_STALLED,   /* its heartbeats reached a quorum, but its appends did not */
 };
 
 /* Read with raft_status(). It belongs to the engine and is always current. */

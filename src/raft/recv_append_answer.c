@@ -1,10 +1,14 @@
 #include "raft/internal.h"
 
 static void refused(struct raft *r, struct raft_progress *peer, const struct raft_message *m) {
-    bool is_late = peer->state == RAFT_SNAPSHOT || m->append_answer.index <= peer->match_index ||
-                   (peer->state == RAFT_PROBE && m->append_answer.index != peer->next_index - 1);
+    raft_index prev_index = m->append_answer.index;
+    bool is_of_check = peer->is_checked && prev_index == raft__progress_last_sent(peer);
+    bool is_late =
+        peer->state == RAFT_SNAPSHOT || prev_index <= peer->match_index ||
+        (peer->state == RAFT_PROBE && prev_index != peer->next_index - 1 && !is_of_check);
     if (is_late)
         return;
+    peer->stall.loss_count += is_of_check;
     /* Skip one term at a time (3.5): go back to where the leader's log has no later term than the
      * peer's. */
     raft_index index =

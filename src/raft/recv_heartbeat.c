@@ -25,21 +25,6 @@ enum status raft__recv_heartbeat(struct raft *r, const struct raft_message *m) {
     return STATUS_OK;
 }
 
-/* If a peer makes no progress for a heartbeat interval while appends are in flight, they were lost.
- * Rounds alone do not measure this interval, as reads may send them much closer together. */
-static void notice_loss(struct raft *r, struct raft_progress *peer) {
-    size_t at = (size_t)(peer - r->peers);
-    if (r->now_ms < r->loss_sought_ms[at] + r->heartbeat_ms)
-        return;
-    r->loss_sought_ms[at] = r->now_ms;
-    bool is_stuck = peer->match_index == r->match_at_heartbeat[at];
-    r->match_at_heartbeat[at] = peer->match_index;
-    if (peer->state == RAFT_PROBE)
-        peer->is_probing = false;
-    else if (peer->state == RAFT_REPLICATE && is_stuck && peer->window_count > 0)
-        raft__progress_to_probe(peer, peer->match_index + 1);
-}
-
 /* Reads can send hundreds of rounds before a distant peer's answer to the first one is back. By
  * then the time of that round is no longer remembered. The time of the round that the peer answered
  * before is kept instead. It is earlier, so a lease counted from it ends early, never late. */
@@ -60,7 +45,7 @@ enum status raft__recv_heartbeat_answer(struct raft *r, const struct raft_messag
     peer->is_lost = false;
     peer->fitness = m->heartbeat_answer.fitness;
     if (!PLANTED(far_peer_starves) || r->round - round < ROUNDS_MAX)
-        notice_loss(r, peer);
+        raft__stall_watch(r, peer);
     if (round <= peer->acked_round)
         return STATUS_STALE; /* a late answer to an older round proves nothing new */
     if (PLANTED(any_round_counts))

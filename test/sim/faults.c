@@ -233,9 +233,14 @@ static uint64_t split_of(const struct sim *sim, uint64_t pick) {
 static void delay(struct sim *sim, const struct sim_fault *fault, int sign) {
     uint64_t extra_us = (fault->pick >> 16) % (2000 * sim->weather.election_ms);
     uint64_t to_whom = fault->pick >> 40;
+    uint64_t *delays_us = sim->network.extra_delay_us[fault->mark];
+    if (fault->pick >> 63) { /* only appends, and long enough to depose a leader */
+        delays_us = sim->network.append_delay_us[fault->mark];
+        extra_us *= 3;
+    }
     for (size_t to = 0; to < sim->weather.node_count; to++)
         if (to_whom >> to & 1)
-            sim->network.extra_delay_us[fault->mark][to] += (uint64_t)sign * extra_us;
+            delays_us[to] += (uint64_t)sign * extra_us;
 }
 
 /* ---- Begin and end --------------------------------------------------------------------------- */

@@ -14,6 +14,7 @@ void sim_network_open(struct sim_network *network, struct sim *sim) {
 void sim_network_heal(struct sim_network *network) {
     memset(network->cuts, 0, sizeof network->cuts);
     memset(network->extra_delay_us, 0, sizeof network->extra_delay_us);
+    memset(network->append_delay_us, 0, sizeof network->append_delay_us);
     network->losses = 0;
 }
 
@@ -84,9 +85,13 @@ static uint64_t delay_of(struct sim_network *network, size_t from, size_t to) {
 }
 
 /* On a fifo link a late message holds up those behind it. */
-static uint64_t arrival_of(struct sim_network *network, size_t from, size_t to) {
+static uint64_t arrival_of(struct sim_network *network, size_t from, size_t to, bool is_append) {
     uint64_t at_us = network->sim->now_us + delay_of(network, from, to);
     uint64_t *last_us = &network->arrival_us[from][to];
+    if (is_append) {
+        at_us += network->append_delay_us[from][to];
+        last_us = &network->append_arrival_us[from][to];
+    }
     if (network->sim->weather.is_fifo && at_us < *last_us)
         at_us = *last_us;
     *last_us = at_us;
@@ -109,7 +114,8 @@ void sim_network_send(struct sim_network *network, const struct raft_message *me
     for (int i = 0; i <= is_double; i++) {
         if (is_lost(network, from, to))
             continue;
-        uint64_t delay_us = arrival_of(network, from, to) - network->sim->now_us;
+        uint64_t delay_us =
+            arrival_of(network, from, to, message->kind == RAFT_APPEND) - network->sim->now_us;
         sim_plan_owned(network->sim, delay_us, arrive, network->sim,
                        copy_of(message, entries, count, stamp), 0);
     }

@@ -29,6 +29,9 @@ struct sim_network {
     unsigned cuts[SIM_NODES_MAX][SIM_NODES_MAX]; /* from, to: how many faults cut this direction */
     uint64_t arrival_us[SIM_NODES_MAX][SIM_NODES_MAX]; /* of the last message; of a fifo link */
     uint64_t extra_delay_us[SIM_NODES_MAX][SIM_NODES_MAX];
+    /* Appends have a connection of their own. */
+    uint64_t append_arrival_us[SIM_NODES_MAX][SIM_NODES_MAX];
+    uint64_t append_delay_us[SIM_NODES_MAX][SIM_NODES_MAX];
     unsigned losses; /* how many faults lose messages now */
 };
 

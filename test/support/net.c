@@ -171,12 +171,29 @@ static void complete_oldest(struct net *net, struct net_node *node) {
 
 /* ---- The network ----------------------------------------------------------------------------- */
 
+static size_t payload_bytes_of(const struct raft_message *append) {
+    size_t bytes = 0;
+    for (size_t i = 0; i < append->append.count; i++)
+        bytes += append->append.entries[i].payload.len;
+    return bytes;
+}
+
+static uint64_t queued_ms(struct net *net, const struct raft_message *m) {
+    uint64_t *sent_at_ms = &net->appends_sent_at_ms[m->from][m->to];
+    if (m->kind != RAFT_APPEND || net->append_bytes_per_ms == 0)
+        return 0;
+    if (*sent_at_ms < net->now_ms)
+        *sent_at_ms = net->now_ms;
+    *sent_at_ms += payload_bytes_of(m) / net->append_bytes_per_ms;
+    return *sent_at_ms - net->now_ms;
+}
+
 static void enqueue(struct net *net, struct net_message *message) {
     raft_id from = message->message.from, to = message->message.to;
     uint64_t delay_ms = net->delay_ms[from][to];
-    message->due_ms = delay_ms == NET_FOREVER
-                          ? NET_FOREVER
-                          : net->now_ms + delay_ms + net_chance(net, net->jitter_ms);
+    message->due_ms = delay_ms == NET_FOREVER ? NET_FOREVER
+                                              : net->now_ms + queued_ms(net, &message->message) +
+                                                    delay_ms + net_chance(net, net->jitter_ms);
     message->number = ++net->message_count;
     struct net_message **at = &net->messages;
     while (*at)
@@ -209,6 +226,9 @@ static void send(struct net *net, struct net_node *node, const struct raft_messa
             const struct net_entry *entry = entry_at(&node->log, first + i);
             entries[i] = (struct raft_entry){first + i, entry->term, entry->type, entry->payload};
         }
+        net->append_bytes_total += payload_bytes_of(&m);
+        if (m.from == net->loses_appends && payload_bytes_of(&m) >= net->lost_append_bytes)
+            return;
     }
     enqueue(net, copy_of(&m));
     if (net_chance(net, 1000) < net->doubled_permille)

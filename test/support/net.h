@@ -98,6 +98,13 @@ struct net {
     struct net_node *nodes; /* node i at i - 1 */
     bool is_cut[NET_NODES_MAX + 1][NET_NODES_MAX + 1];
     uint64_t delay_ms[NET_NODES_MAX + 1][NET_NODES_MAX + 1];
+    /* Appends travel in order, apart from other messages, at this rate; 0: like the others. */
+    size_t append_bytes_per_ms;
+    uint64_t appends_sent_at_ms[NET_NODES_MAX + 1][NET_NODES_MAX + 1];
+    size_t append_bytes_total;
+    /* From this node, appends with at least `lost_append_bytes` of payload are lost; 0: none. */
+    raft_id loses_appends;
+    size_t lost_append_bytes;
     unsigned loss_permille;
     unsigned doubled_permille;
     uint64_t jitter_ms;

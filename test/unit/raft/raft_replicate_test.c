@@ -188,6 +188,8 @@ static void sends_again_what_found_no_answer_for_a_heartbeats_time(void **state)
     solo_forget(&s);
     solo_elapse(&s, SOLO_HEARTBEAT_MS);
     answer_round(&s, 2);
+    assert_int_equal(append_to(&s, 2)->append.prev_index, 2); /* a check, without entries */
+    assert_int_equal(solo_receive(&s, refusal(2, 2, 1, 1)), STATUS_OK);
     assert_int_equal(append_to(&s, 2)->append.prev_index, 1);
     assert_int_equal(append_to(&s, 2)->append.last_index, 2);
     solo_stop(&s);
