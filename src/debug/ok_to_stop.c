@@ -18,7 +18,7 @@ static struct health_stop ask(const struct debug_server_config *config, const ch
     config->read_report(config->context, &report);
     struct health_stop_request request = {.name = name, .age_ms_max = UINT64_MAX};
     struct health_stop stop = health_may_stop(&status, &report, &request);
-    if (stop.outcome != HEALTH_STOP_YES || !stop.is_voter)
+    if (stop.outcome != HEALTH_STOP_YES || !stop.needs_digests)
         return stop;
     request.applied_min = status.commit_index;
     stop.outcome = HEALTH_STOP_NOT_NOW;

@@ -105,8 +105,8 @@ enum health_stop_outcome {
 
 struct health_stop {
     enum health_stop_outcome outcome;
-    bool is_voter;   /* the outcome rests on the digests of the other voters */
-    char text[2048]; /* a sentence with the member's name and the reason */
+    bool needs_digests; /* the outcome rests on the digests of other members */
+    char text[2048];    /* a sentence with the member's name and the reason */
 };
 
 /* HEALTH_MAY_STOP for any member, with details. Of `report`, it reads the members, `quorum`,

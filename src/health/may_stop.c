@@ -48,7 +48,7 @@ static uint32_t count_voters_left(const struct inquiry *q) {
 
 static struct health_stop conclude(const struct inquiry *q, enum health_stop_outcome outcome,
                                    const char *reason) {
-    struct health_stop stop = {.outcome = outcome, .is_voter = q->subject->is_voter};
+    struct health_stop stop = {.outcome = outcome, .needs_digests = q->subject->is_voter};
     snprintf(stop.text, sizeof stop.text, "%s %s: %s", q->subject->name,
              outcome == HEALTH_STOP_YES ? "can stop" : "cannot stop", reason);
     return stop;
@@ -82,6 +82,16 @@ static struct health_stop judge_voter(const struct inquiry *q, uint32_t voter_co
     return conclude(q, left >= q->report->quorum ? HEALTH_STOP_YES : HEALTH_STOP_NOT_NOW, reason);
 }
 
+/* The leader may have begun a promotion that has not reached this node yet. */
+static struct health_stop judge_learner(const struct inquiry *q, const struct node_member *leader) {
+    bool follows = leader && !leader->is_self && leader->is_connected;
+    struct health_stop stop = follows && leader->digest_age_ms > q->request->age_ms_max
+                                  ? conclude(q, HEALTH_STOP_NOT_NOW, "the leader does not respond")
+                                  : conclude(q, HEALTH_STOP_YES, "it does not vote");
+    stop.needs_digests = follows;
+    return stop;
+}
+
 struct health_stop health_may_stop(const struct node_status *status,
                                    const struct node_report *report,
                                    const struct health_stop_request *request) {
@@ -103,7 +113,7 @@ struct health_stop health_may_stop(const struct node_status *status,
     if (report->is_joint || status->is_changing_voters)
         return conclude(&q, HEALTH_STOP_NOT_NOW, "a membership change is in progress");
     if (!q.subject->is_voter)
-        return conclude(&q, HEALTH_STOP_YES, "it does not vote");
+        return judge_learner(&q, node_member_find(report, status->leader));
     if (voter_count < 3)
         return conclude(&q, HEALTH_STOP_NEVER,
                         "a cluster of fewer than three voters needs all of them");
