@@ -123,6 +123,8 @@ static bool is_to_vote_in(const struct raft_configuration *members, raft_id iden
 
 bool members_is_to_vote(struct members *m, raft_id identity) {
     uint64_t id = members_etcd_id(m, identity);
+    if (m->settled.count == 0 && id != identity && replica_is_promoting(m->replica, identity))
+        return true; /* this node has restarted, and the joint configuration has no placeholder */
     return is_to_vote_in(replica_configuration(m->replica), identity, id) ||
            (is_to_vote_in(&m->settled, identity, id) && !PLANTED(started_before_commit));
 }
