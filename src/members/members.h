@@ -11,6 +11,7 @@
  *   autopilot_runner.c  runs it
  *   placement.c         decides which voter should lead. Pure, like:
  *   placement_cost.c    what it costs clients if the leader is at a place
+ *   coverage.c          how many members the leader would serve there
  *   placement_runner.c  runs it
  *
  * Its state belongs to the thread that runs the replica. */

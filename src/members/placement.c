@@ -1,7 +1,7 @@
 #include "members/placement.h"
 
 #include "base/check.h"
-#include "members/autopilot.h"
+#include "base/plant.h"
 #include "members/placement_cost.h"
 
 #include <string.h>
@@ -24,6 +24,18 @@
 #define PAUSE_WAITS_MAX 24
 #define RETURN_WAITS 12
 #define HOLD_WAITS 12
+#define FAILOVER_SHARE 15
+
+/* Nodes notice a stop or a start up to three seconds apart, and that must not cause a rescue. */
+#define SKEW_MS 3000
+#define RESCUE_MS ((uint64_t)5000)
+#define RESCUE_DOUBLINGS_MAX 6
+#define RESCUE_SERIES_MS 1800000 /* rescues that are further apart are not in a row */
+#define SHORTFALL_MS_MAX 60000
+#define SHORTFALL_DECAY 16 /* it shrinks this many times slower than it grows */
+
+/* A paused process has observed nothing, so a longer gap between two looks counts as this. */
+#define LOOK_MS_MAX 1500
 
 void placement_init(struct placement *p, const struct placement_config *config) {
     CHECK(config->wait_ms > 0);
@@ -54,6 +66,9 @@ static const struct node_member *find_member(const struct placement_view *view, 
 static void follow_members(struct placement *p, const struct placement_view *view) {
     struct placement_place places[MEMBERS_MAX + 1] = {0};
     CHECK(view->member_count <= MEMBERS_MAX + 1);
+    bool is_reordered = false;
+    for (size_t i = 0; i < view->member_count; i++)
+        is_reordered |= p->places[i].id != view->members[i].identity;
     for (size_t i = 0; i < view->member_count; i++) {
         const struct placement_place *before = find_place(p, view->members[i].identity);
         places[i].costs_us[PLACEMENT_BY_RATE] = NODE_UNKNOWN;
@@ -61,6 +76,8 @@ static void follow_members(struct placement *p, const struct placement_view *vie
         places[i].sync_us = NODE_UNKNOWN;
         if (before)
             places[i] = *before;
+        if (is_reordered)
+            places[i].coverage.stalled = 0;
         places[i].id = view->members[i].identity;
     }
     memcpy(p->places, places, sizeof places);
@@ -74,8 +91,8 @@ static bool is_slow(const struct placement_place *place, const struct placement_
            place->sync_us > leader->sync_us + SLOW_US;
 }
 
-static bool is_well(const struct node_member *member) {
-    return member->is_voter && member->is_connected && !member->digest.disk_is_full;
+static int count_served(const struct placement_place *place) {
+    return place ? __builtin_popcount(place->coverage.served) : 0;
 }
 
 /* Only the leader knows. One look may fall into a burst, or the first round trip of a term. */
@@ -93,7 +110,11 @@ static void note_health(struct placement *p, const struct placement_view *view) 
         uint64_t up_ms = view->members[i].digest.uptime_ms;
         uint64_t started_at_ms = up_ms < view->now_ms ? view->now_ms - up_ms : 0;
         place->is_slow = is_slow(place, leader);
-        if (stays_behind(place, &view->members[i]) || !is_well(&view->members[i]) || place->is_slow)
+        place->can_lead = !stays_behind(place, &view->members[i]) && count_served(place) > 0 &&
+                          !view->members[i].digest.disk_is_full;
+        bool serves_fewer =
+            count_served(place) < count_served(leader) && place->shortfall_ms >= RESCUE_MS;
+        if (!place->can_lead || place->is_slow || serves_fewer)
             place->well_at_ms = 0;
         else if (place->well_at_ms == 0)
             place->well_at_ms = view->now_ms;
@@ -104,9 +125,17 @@ static void note_health(struct placement *p, const struct placement_view *view) 
 
 /* ---- Costs ----------------------------------------------------------------------------------- */
 
+/* Whether the last leader has failed lately, and is still unreachable. The election has ignored
+ * latency, and the costs from before no longer hold. */
+static bool is_after_failover(const struct placement *p, const struct placement_view *view) {
+    for (size_t i = 0; i < p->place_count && p->leader != 0 && p->rescues == 0; i++)
+        if (p->places[i].left_at_ms == p->changed_at_ms && !view->members[i].is_connected)
+            return view->now_ms < p->changed_at_ms + p->config.wait_ms;
+    return false;
+}
+
 /* The mean over about the last `wait_ms`. */
-static uint64_t smooth(const struct placement *p, uint64_t passed_ms, uint64_t mean, uint64_t now) {
-    uint64_t wait_ms = p->config.wait_ms;
+static uint64_t smooth(uint64_t wait_ms, uint64_t passed_ms, uint64_t mean, uint64_t now) {
     if (mean == NODE_UNKNOWN || now == NODE_UNKNOWN || passed_ms >= wait_ms)
         return now;
     return (mean * (wait_ms - passed_ms) + now * passed_ms + wait_ms / 2) / wait_ms;
@@ -114,17 +143,19 @@ static uint64_t smooth(const struct placement *p, uint64_t passed_ms, uint64_t m
 
 static void price(struct placement *p, const struct placement_view *view) {
     uint64_t passed_ms = p->looked_at_ms == 0 ? UINT64_MAX : view->now_ms - p->looked_at_ms;
+    uint64_t wait_ms = p->config.wait_ms;
+    uint64_t cost_wait_ms = is_after_failover(p, view) ? wait_ms / FAILOVER_SHARE / PARTS : wait_ms;
     for (size_t i = 0; i < p->place_count; i++) {
         struct placement_place *place = &p->places[i];
         const struct node_demand *demand = &view->members[i].digest.demand;
         uint64_t requests = demand->writes_per_1000s + demand->reads_per_1000s;
-        place->requests_per_1000s = smooth(p, passed_ms, place->requests_per_1000s,
+        place->requests_per_1000s = smooth(wait_ms, passed_ms, place->requests_per_1000s,
                                            view->members[i].is_connected ? requests : 0);
         if (view->members[i].digest.sync_p99_us != NODE_UNKNOWN) /* else it had nothing to write */
             place->sync_us =
-                smooth(p, passed_ms, place->sync_us, view->members[i].digest.sync_p99_us);
+                smooth(wait_ms, passed_ms, place->sync_us, view->members[i].digest.sync_p99_us);
         for (enum placement_count count = 0; count < PLACEMENT_COUNTS; count++)
-            place->costs_us[count] = smooth(p, passed_ms, place->costs_us[count],
+            place->costs_us[count] = smooth(cost_wait_ms, passed_ms, place->costs_us[count],
                                             placement_cost_us(view, &view->members[i], count));
     }
     p->looked_at_ms = view->now_ms;
@@ -170,9 +201,18 @@ static void note_leader(struct placement *p, const struct placement_view *view) 
     if (view->leader == 0 || view->leader == p->leader)
         return;
     p->returns = is_return(p, now, view->now_ms) ? p->returns + 1 : 0;
+    bool is_rescue = before && before->can_lead && p->shortfall_ms >= RESCUE_MS / 2;
+    bool is_series = view->now_ms < p->changed_at_ms + RESCUE_SERIES_MS;
+    p->rescues = is_rescue ? 1 + (is_series ? p->rescues : 0) : 0;
+    p->shortfall_ms = 0;
+    for (size_t i = 0; i < p->place_count; i++)
+        p->places[i].coverage.stalled_ms = 0;
     if (before)
         before->left_at_ms = view->now_ms;
-    p->is_setback = p->leader != 0 && is_worse(now, before);
+    if (is_worse(now, before))
+        p->displaced = p->leader;
+    else if (p->displaced == view->leader)
+        p->displaced = 0;
     p->changed_at_ms = view->now_ms;
     p->leader = view->leader;
     p->attempts = 0;
@@ -218,15 +258,19 @@ struct move {
     const struct placement_place *place; /* NULL: it stays */
     uint64_t since_ms;                   /* since when it should be there */
     uint64_t at_ms;
+    raft_id unserved;  /* of a rescue, as in struct node_placement */
+    bool is_forbidden; /* by the operator's policy */
 };
 
-static struct move move_to_better(const struct placement *p) {
+static struct move move_to_better(const struct placement *p, const struct placement_view *view) {
     const struct placement_place *place = find_better(p);
     if (!place)
         return (struct move){0};
-    bool goes_back = p->is_setback && place->left_at_ms == p->changed_at_ms;
+    bool goes_back = place->id == p->displaced;
     uint64_t wait_ms = goes_back ? p->config.wait_ms * RETURN_PARTS / PARTS : p->config.wait_ms;
     uint64_t rest_ms = pause_ms(p, goes_back ? wait_ms : PAUSE_WAITS * wait_ms);
+    if (is_after_failover(p, view) && place->shortfall_ms < RESCUE_MS)
+        wait_ms = rest_ms = p->config.wait_ms / FAILOVER_SHARE;
     uint64_t ready_at_ms = latest(place->better_at_ms, place->well_at_ms) + wait_ms;
     return (struct move){.place = place,
                          .since_ms = place->better_at_ms,
@@ -267,13 +311,94 @@ static const struct placement_place *find_pinned(const struct placement *p,
     return best;
 }
 
-static struct move move_to_pinned(const struct placement *p, const struct placement_view *view) {
+static bool is_leader_pinned(const struct placement_view *view) {
+    const struct node_member *leader = find_member(view, view->leader);
+    return leader && rank_of(view, leader) != SIZE_MAX;
+}
+
+/* While no pinned place can lead, latency decides. */
+static struct move move_by_policy(const struct placement *p, const struct placement_view *view) {
     const struct placement_place *place = find_pinned(p, view);
     if (!place)
-        return (struct move){0};
+        return is_leader_pinned(view) ? (struct move){0} : move_to_better(p, view);
     return (struct move){.place = place,
                          .since_ms = place->well_at_ms,
                          .at_ms = place->well_at_ms + p->config.wait_ms * PINNED_PARTS / PARTS};
+}
+
+/* ---- Rescues --------------------------------------------------------------------------------- */
+
+static uint64_t add_shortfall(uint64_t ms, bool is_short, uint64_t passed_ms) {
+    return is_short ? least(ms + passed_ms, SHORTFALL_MS_MAX)
+                    : ms - least(ms, passed_ms / SHORTFALL_DECAY);
+}
+
+/* Only a new attempt shows whether a stalled link was repaired, so stalls are forgotten. */
+static void note_shortfalls(struct placement *p, const struct placement_view *view,
+                            uint64_t passed_ms) {
+    uint64_t forget_ms = pause_ms(p, PAUSE_WAITS * p->config.wait_ms) + SHORTFALL_MS_MAX;
+    int most = 0;
+    for (size_t i = 0; i < p->place_count; i++)
+        if (p->places[i].can_lead && count_served(&p->places[i]) > most)
+            most = count_served(&p->places[i]);
+    if (most < p->most_served) /* the member has stopped, and the leader only noticed it first */
+        p->shortfall_ms -= least(p->shortfall_ms, SKEW_MS);
+    p->most_served = most;
+    for (size_t i = 0; i < p->place_count; i++) {
+        struct placement_place *place = &p->places[i];
+        bool is_short = view->members[i].is_connected && view->members[i].is_voter &&
+                        count_served(place) < most;
+        place->shortfall_ms = add_shortfall(place->shortfall_ms, is_short, passed_ms);
+        if (place->id == p->leader)
+            p->shortfall_ms = add_shortfall(p->shortfall_ms, is_short, passed_ms);
+        else if (view->now_ms > place->left_at_ms + forget_ms)
+            place->coverage.stalled = 0;
+    }
+}
+
+/* A leader before 2.5 would return to a pinned or held place at once. */
+static bool may_rescue(const struct placement_view *view, const struct node_member *member) {
+    struct placement_view policy = *view;
+    policy.held = 0;
+    if (view->wish->mode == PLACEMENT_OFF ||
+        (is_leader_pinned(view) && strverscmp(member->digest.version, "2.5") < 0))
+        return false;
+    return !is_leader_pinned(&policy) || rank_of(&policy, member) != SIZE_MAX;
+}
+
+/* By the members that it serves, then by how stable its links were, then by cost. */
+static bool serves_better(const struct placement_place *a, const struct placement_place *b) {
+    if (count_served(a) != count_served(b))
+        return count_served(a) > count_served(b);
+    if (a->shortfall_ms / RESCUE_MS != b->shortfall_ms / RESCUE_MS)
+        return a->shortfall_ms < b->shortfall_ms;
+    return a->costs_us[0] < b->costs_us[0];
+}
+
+static uint64_t rescue_pause_ms(unsigned times) {
+    return PLANTED(rescue_without_pause) ? 0 : RESCUE_MS << least(times, RESCUE_DOUBLINGS_MAX);
+}
+
+static struct move move_to_rescue(const struct placement *p, const struct placement_view *view,
+                                  const struct placement_place *leader) {
+    struct move move = {.is_forbidden = true};
+    for (size_t i = 0; i < p->place_count && p->shortfall_ms >= RESCUE_MS; i++) {
+        const struct placement_place *place = &p->places[i];
+        bool is_forbidden = !may_rescue(view, &view->members[i]);
+        bool is_preferable =
+            is_forbidden == move.is_forbidden ? serves_better(place, move.place) : !is_forbidden;
+        if (place->can_lead && count_served(place) > count_served(leader) && is_preferable)
+            move = (struct move){.place = place, .is_forbidden = is_forbidden};
+    }
+    if (!move.place || PLANTED(no_rescue))
+        return (struct move){0};
+    move.unserved =
+        p->places[__builtin_ctz(move.place->coverage.served & ~leader->coverage.served)].id;
+    move.since_ms = view->now_ms - p->shortfall_ms;
+    move.at_ms = p->changed_at_ms + rescue_pause_ms(p->rescues);
+    if (p->attempts > 0)
+        move.at_ms = latest(move.at_ms, p->tried_at_ms + rescue_pause_ms(p->attempts));
+    return move;
 }
 
 /* ---- Successor ------------------------------------------------------------------------------- */
@@ -320,14 +445,11 @@ static bool is_pinned(const struct placement_view *view) {
     return view->held != 0 || view->wish->mode == PLACEMENT_PINNED;
 }
 
-/* A pinned place needs no more than its own voter. */
-static bool is_blocked(const struct placement_view *view) {
-    bool is_so = view->is_changing;
-    for (size_t i = 0; i < view->member_count && !is_pinned(view); i++) {
-        const struct node_member *member = &view->members[i];
-        is_so |= member->is_voter && !member->is_connected;
-        is_so |= member->is_connected && !member->digest.has_demand;
-    }
+/* Only a move for latency needs to know the load of all members. */
+static bool is_blocked(const struct move *move, const struct placement_view *view) {
+    bool is_so = view->is_changing || move->is_forbidden;
+    for (size_t i = 0; i < view->member_count && !is_pinned(view) && move->unserved == 0; i++)
+        is_so |= view->members[i].is_connected && !view->members[i].digest.has_demand;
     return is_so;
 }
 
@@ -353,11 +475,19 @@ static bool differ(const struct placement *p) {
     return least_us != NODE_UNKNOWN && most_us >= least_us + GAIN_US;
 }
 
-static struct move find_move(const struct placement *p, const struct placement_view *view) {
+static struct move find_move(struct placement *p, const struct placement_view *view) {
     uint64_t retry_ms = p->config.wait_ms * RETURN_PARTS / PARTS;
-    struct move move = {0};
-    if (view->leader != 0 && view->wish->mode != PLACEMENT_OFF)
-        move = is_pinned(view) ? move_to_pinned(p, view) : move_to_better(p);
+    const struct placement_place *leader = find_place(p, view->leader);
+    struct move move = leader ? move_to_rescue(p, view, leader) : (struct move){0};
+    if (move.place || !leader || view->wish->mode == PLACEMENT_OFF)
+        return move;
+    const struct placement_place *held = find_place(p, view->held);
+    struct placement_view policy = *view;
+    if (held != leader && (!held || held->well_at_ms == 0))
+        policy.held = 0;
+    move = move_by_policy(p, &policy);
+    if (count_served(move.place) < count_served(leader))
+        return (struct move){0};
     if (move.place && p->attempts > 0)
         move.at_ms = latest(move.at_ms, p->tried_at_ms + double_ms(p, retry_ms, p->attempts - 1));
     return move;
@@ -367,17 +497,21 @@ static void report_move(const struct move *move, const struct placement_view *vi
                         struct node_placement *report) {
     report->better = move->place->id;
     report->better_ms = view->now_ms - move->since_ms;
-    if (!is_blocked(view))
+    report->unserved = move->unserved;
+    if (!is_blocked(move, view))
         report->moves_in_ms = move->at_ms > view->now_ms ? move->at_ms - view->now_ms : 0;
 }
 
 static void look(struct placement *p, const struct placement_view *view) {
     CHECK(view->now_ms > 0 && view->now_ms >= p->looked_at_ms);
+    uint64_t passed_ms = least(view->now_ms - p->looked_at_ms, LOOK_MS_MAX);
     follow_members(p, view);
     note_leader(p, view);
     distances_look(&p->distances, view->members, view->member_count, view->now_ms);
     price(p, view);
+    coverage_look(p, view, passed_ms);
     note_health(p, view);
+    note_shortfalls(p, view, passed_ms);
     compare(p, view);
 }
 
@@ -396,6 +530,8 @@ struct placement_advice placement_look(struct placement *p, const struct placeme
         advice.move_to = move.place->id;
         p->tried_at_ms = view->now_ms;
         p->attempts++;
+        if (move.unserved != 0) /* if the transfer fails, the next one tries another voter */
+            find_place(p, advice.move_to)->shortfall_ms += 2 * RESCUE_MS;
     }
     advice.matters = view->wish->mode != PLACEMENT_OFF && (is_pinned(view) || differ(p));
     if (advice.matters)

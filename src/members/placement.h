@@ -20,18 +20,24 @@
  *  - that voter has been connected, caught up and running for T, and its disk is not slower
  *  - the last change of leader was 2 T ago. This time doubles with each return to a place that the
  *    leader left within 12 T, up to 24 T
- *  - all voters are connected, all members report their load, and the members are not being changed
+ *  - that voter would serve as many members as the leader does (coverage.h)
+ *  - all connected members report their load, and the members are not being changed
  *
- * If the last change made things worse, as when a leader has failed, T/5 is enough to go back. A
- * transfer that fails is tried again after T/5, then 2/5 T and so on, because clients wait during
- * each.
+ * If the last change made things worse, as when a leader has failed, T/5 is enough to go back.
+ * While the failed leader is still unreachable, T/15 is enough for any better place. A transfer
+ * that fails is tried again after T/5, then 2/5 T and so on, because clients wait during each.
+ *
+ * Availability goes before latency. Once another voter would have served more members for five
+ * seconds, the leader moves to the one that serves the most: a rescue. Short outages add up, so a
+ * flapping link counts too. The pause between rescues in a row doubles.
  *
  * Operators may pin the leader to places, the preferred first. The first one whose voter is well
  * leads; after a failure, once it has been well for 2/5 T. Where an operator transfers leadership
- * to, it stays for 12 T. */
+ * to, it stays for 12 T. A rescue overrides such a transfer, but never leaves the pinned places. */
 #ifndef PHALANX_MEMBERS_PLACEMENT_H
 #define PHALANX_MEMBERS_PLACEMENT_H
 
+#include "members/coverage.h"
 #include "members/distance.h"
 #include "node/node_report.h"
 #include "raft/raft.h"
@@ -63,6 +69,9 @@ struct placement_place {
     uint64_t well_at_ms;                 /* since when it could lead */
     uint64_t better_at_ms;               /* since when it is better than the leader's place */
     uint64_t left_at_ms;                 /* when it last ceased to lead */
+    struct coverage coverage;
+    bool can_lead;         /* now, even if others would do better */
+    uint64_t shortfall_ms; /* recent time in which another voter would have served more members */
 };
 
 struct placement {
@@ -73,10 +82,13 @@ struct placement {
     uint64_t looked_at_ms;
     raft_id leader; /* the last one known */
     uint64_t changed_at_ms;
-    bool is_setback;      /* that change made things worse */
-    unsigned returns;     /* in a row, to places that were left lately */
-    uint64_t tried_at_ms; /* the last transfer */
-    unsigned attempts;    /* that did not change the leader */
+    raft_id displaced;     /* the last leader whose end made things worse; 0: none, or it is back */
+    unsigned returns;      /* in a row, to places that were left lately */
+    unsigned rescues;      /* changes in a row to a voter that served more members */
+    uint64_t shortfall_ms; /* as for a place, since this leader began */
+    int most_served;       /* by any voter, at the last look */
+    uint64_t tried_at_ms;  /* the last transfer */
+    unsigned attempts;     /* that did not change the leader */
 };
 
 struct placement_advice {

@@ -56,6 +56,8 @@ static uint64_t cost_ms(const struct node_placement *placement, raft_id id) {
 }
 
 static const char *reason_of(const struct node_placement *placement) {
+    if (placement->unserved != 0)
+        return "more members are reachable from there";
     if (placement->held != 0)
         return "an operator transferred leadership there";
     return placement->wish.mode == PLACEMENT_PINNED ? "an operator pinned it there"

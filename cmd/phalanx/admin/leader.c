@@ -99,7 +99,7 @@ static void print_move(const struct node_placement *placement, const struct row 
     print_gain(row, leader);
     printf(" for %s; ", text_print_duration(since, placement->better_ms));
     if (placement->moves_in_ms == NODE_UNKNOWN)
-        printf("waits until all members are reachable");
+        printf("the move is blocked: run `phalanx transfer-leader %s`", row->member->name);
     else
         printf("moves in %s", text_print_duration(in, placement->moves_in_ms));
 }

@@ -28,6 +28,8 @@ static int set_up(void **state) {
     (void)state;
     const struct placement_config config = {.wait_ms = WAIT_MS};
     cities_fill(members);
+    for (size_t i = 0; i < CITIES; i++)
+        strcpy(members[i].digest.version, "2.5.0");
     wish = (struct placement_wish){0};
     held = 0;
     leader = LHR;
@@ -84,12 +86,27 @@ static void start_in(enum city city) {
     elapse(STEP_MS);
 }
 
+static void stop_hearing(enum city city, enum city other) {
+    struct node_digest *digest = &members[city].digest;
+    for (size_t i = 0; i < digest->trip_count; i++)
+        if (digest->trips[i].identity == city_id(other))
+            digest->trips[i] = digest->trips[--digest->trip_count];
+}
+
+static void cut_link(enum city one, enum city other) {
+    stop_hearing(one, other);
+    stop_hearing(other, one);
+}
+
 static void cut_off(enum city city) {
     members[city].is_connected = false;
+    for (enum city other = 0; other < CITIES; other++)
+        stop_hearing(other, city);
 }
 
 static void reconnect(enum city city) {
     members[city].is_connected = true;
+    cities_set_trips(members, 100);
 }
 
 /* ---- Costs ----------------------------------------------------------------------------------- */
@@ -214,17 +231,12 @@ static void in_one_data_centre_nothing_ever_moves(void **state) {
 
 /* ---- What is in the way ---------------------------------------------------------------------- */
 
-static void the_leader_waits_until_all_voters_are_heard(void **state) {
+static void the_leader_moves_although_a_voter_is_down(void **state) {
     (void)state;
     given_clients(LHR, 100);
     start_in(JNB);
     cut_off(ORD);
     elapse(HOUR_MS);
-    assert_int_equal(leader, JNB);
-    assert_int_equal(report.better, city_id(LHR));
-    assert_true(report.moves_in_ms == NODE_UNKNOWN);
-    reconnect(ORD);
-    elapse(STEP_MS);
     assert_int_equal(leader, LHR);
 }
 
@@ -294,11 +306,36 @@ static void a_leader_that_failed_leads_again_a_minute_after_its_return(void **st
     cut_off(LHR);
     elapse(5000);
     start_in(ORD);
-    elapse(MINUTE_MS);
+    elapse(10000);
     reconnect(LHR);
     elapse(MINUTE_MS);
     assert_int_equal(leader, ORD);
     elapse(5000);
+    assert_int_equal(leader, LHR);
+}
+
+static void the_best_remaining_place_leads_soon_after_a_failover(void **state) {
+    (void)state;
+    elapse(HOUR_MS);
+    cut_off(LHR);
+    elapse(3000);
+    start_in(ORD);
+    elapse(30000);
+    assert_int_equal(leader, FRA);
+    elapse(HOUR_MS);
+    assert_int_equal(moves, 1);
+}
+
+static void a_failed_leader_also_returns_after_that_move(void **state) {
+    (void)state;
+    given_clients(LHR, 100);
+    elapse(HOUR_MS);
+    cut_off(LHR);
+    start_in(ORD);
+    elapse(MINUTE_MS);
+    assert_int_equal(leader, FRA);
+    reconnect(LHR);
+    elapse(MINUTE_MS + 5000);
     assert_int_equal(leader, LHR);
 }
 
@@ -372,6 +409,121 @@ static void what_is_off_is_left_alone(void **state) {
     assert_int_equal(look().successor, 0);
 }
 
+/* ---- Broken links; test/members has the other kinds ------------------------------------------ */
+
+static void london_loses_singapore(void) {
+    elapse(HOUR_MS);
+    cut_link(LHR, SIN);
+    elapse(6000);
+}
+
+static void assert_rescue_is_blocked(void) {
+    elapse(HOUR_MS / 2);
+    assert_int_equal(moves, 0);
+    assert_int_equal(report.better, city_id(FRA));
+    assert_int_equal(report.unserved, city_id(SIN));
+    assert_true(report.moves_in_ms == NODE_UNKNOWN);
+}
+
+static void a_cut_link_moves_the_leader_once(void **state) {
+    (void)state;
+    given_clients(LHR, 100);
+    london_loses_singapore();
+    assert_int_equal(leader, FRA);
+    elapse(HOUR_MS);
+    assert_int_equal(moves, 1);
+    reconnect(SIN);
+    elapse(2 * MINUTE_MS);
+    assert_int_equal(leader, LHR);
+}
+
+static void a_rescue_needs_a_voter_with_a_quorum(void **state) {
+    (void)state;
+    members[SIN].is_voter = members[JNB].is_voter = false;
+    for (enum city city = 0; city < CITIES; city++)
+        cut_link(city, city == SIN || city == JNB ? LHR : FRA);
+    cut_link(ORD, SIN);
+    cut_link(ORD, JNB);
+    elapse(HOUR_MS); /* Frankfurt reaches both learners, and no voter */
+    assert_int_equal(moves, 0);
+}
+
+/* The leader is always the first to notice. */
+static void a_restarting_member_moves_nobody(void **state) {
+    (void)state;
+    for (int i = 0; i < 100; i++) {
+        cut_link(LHR, SIN);
+        elapse(2000);
+        cut_off(SIN);
+        elapse(1000);
+        reconnect(SIN);
+        elapse(2000);
+    }
+    assert_int_equal(moves, 0);
+}
+
+static void a_pin_forbids_a_rescue_to_other_places(void **state) {
+    (void)state;
+    pin("lhr");
+    london_loses_singapore();
+    assert_rescue_is_blocked();
+    pin("lhr,ord");
+    elapse(HOUR_MS);
+    assert_int_equal(leader, ORD);
+    assert_int_equal(moves, 1);
+}
+
+static void off_forbids_a_rescue(void **state) {
+    (void)state;
+    wish.mode = PLACEMENT_OFF;
+    london_loses_singapore();
+    assert_rescue_is_blocked();
+}
+
+static void a_rescue_overrides_a_transfer_by_hand(void **state) {
+    (void)state;
+    held = city_id(LHR);
+    london_loses_singapore();
+    elapse(HOUR_MS / 2);
+    assert_int_equal(leader, FRA);
+    assert_int_equal(moves, 1);
+}
+
+static void an_old_version_gets_no_leadership_that_it_would_return(void **state) {
+    (void)state;
+    for (size_t i = 0; i < CITIES; i++)
+        strcpy(members[i].digest.version, i == LHR ? "2.5.0" : "2.4.0");
+    held = city_id(LHR);
+    london_loses_singapore();
+    assert_rescue_is_blocked();
+    held = 0;
+    elapse(STEP_MS);
+    assert_int_equal(leader, FRA);
+}
+
+static void singapore_misses_an_entry(void) {
+    for (size_t i = 0; i < CITIES; i++)
+        members[i].digest.log.last = i == SIN ? 1 : 2;
+}
+
+static void a_large_append_is_not_a_stall(void **state) {
+    (void)state;
+    singapore_misses_an_entry();
+    members[SIN].in_flight_bytes = MIB;
+    elapse(MINUTE_MS);
+    assert_int_equal(moves, 0);
+    elapse(MINUTE_MS / 2);
+    assert_int_equal(leader, FRA);
+}
+
+static void a_hung_disk_is_not_a_broken_link(void **state) {
+    (void)state;
+    singapore_misses_an_entry();
+    members[SIN].digest.sync_p99_us = 5000000;
+    elapse(HOUR_MS);
+    assert_int_equal(moves, 0);
+}
+
 /* ---- Successors ------------------------------------------------------------------------------ */
 
 static void the_cheapest_place_succeeds_and_not_the_longest_log(void **state) {
@@ -414,7 +566,7 @@ int main(void) {
         cmocka_unit_test_setup(a_burst_moves_nobody, set_up),
         cmocka_unit_test_setup(the_leader_moves_less_and_less_if_the_load_jumps, set_up),
         cmocka_unit_test_setup(in_one_data_centre_nothing_ever_moves, set_up),
-        cmocka_unit_test_setup(the_leader_waits_until_all_voters_are_heard, set_up),
+        cmocka_unit_test_setup(the_leader_moves_although_a_voter_is_down, set_up),
         cmocka_unit_test_setup(the_leader_waits_until_all_members_report_their_load, set_up),
         cmocka_unit_test_setup(a_voter_that_has_just_started_does_not_lead_yet, set_up),
         cmocka_unit_test_setup(a_slow_disk_keeps_the_leader_away, set_up),
@@ -427,6 +579,17 @@ int main(void) {
         cmocka_unit_test_setup(the_first_pinned_place_that_is_well_leads, set_up),
         cmocka_unit_test_setup(a_transfer_by_hand_holds_against_everything_else, set_up),
         cmocka_unit_test_setup(what_is_off_is_left_alone, set_up),
+        cmocka_unit_test_setup(the_best_remaining_place_leads_soon_after_a_failover, set_up),
+        cmocka_unit_test_setup(a_failed_leader_also_returns_after_that_move, set_up),
+        cmocka_unit_test_setup(a_cut_link_moves_the_leader_once, set_up),
+        cmocka_unit_test_setup(a_rescue_needs_a_voter_with_a_quorum, set_up),
+        cmocka_unit_test_setup(a_restarting_member_moves_nobody, set_up),
+        cmocka_unit_test_setup(a_pin_forbids_a_rescue_to_other_places, set_up),
+        cmocka_unit_test_setup(off_forbids_a_rescue, set_up),
+        cmocka_unit_test_setup(a_rescue_overrides_a_transfer_by_hand, set_up),
+        cmocka_unit_test_setup(an_old_version_gets_no_leadership_that_it_would_return, set_up),
+        cmocka_unit_test_setup(a_large_append_is_not_a_stall, set_up),
+        cmocka_unit_test_setup(a_hung_disk_is_not_a_broken_link, set_up),
         cmocka_unit_test_setup(the_cheapest_place_succeeds_and_not_the_longest_log, set_up),
         cmocka_unit_test_setup(of_two_in_one_place_the_longer_log_succeeds, set_up),
         cmocka_unit_test_setup(the_next_pinned_place_succeeds, set_up),
