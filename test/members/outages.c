@@ -1,0 +1,123 @@
+/* Links break and stay broken, with production timing and automatic placement. If one voter, the
+ * hub, reaches all running members and they are a quorum, then all of them must serve within a
+ * bounded time. If no voter does, the leader must not flap. */
+#include "world.h"
+
+#include <inttypes.h>
+
+#define ELECTION_MS 4000
+
+/* Until all members serve. */
+#define ONE_CUT_MS 15000
+#define CUTS_MS 40000        /* with a failover first */
+#define ANY_FAULTS_MS 600000 /* some faults show only at the leader, so it may try every voter */
+
+/* No request may fail for this long, which exceeds a period of a flapping link. */
+#define SERVING_MS 25000
+
+#define FLAPPING_MS 300000
+#define FLAPPING_RESCUES_MAX 6
+
+enum breakage { CUT, ONE_WAY, NO_APPENDS, LOSSY, FLAPPING, BREAKAGE_COUNT };
+
+static void set_fault(struct node *a, struct node *b, enum fault fault) {
+    a->from[b->number].fault = b->from[a->number].fault = fault;
+}
+
+static void flap(void *a, void *b, uint64_t is_cut) {
+    set_fault(a, b, is_cut ? FAULT_CUT : FAULT_NONE);
+    uint64_t ms = is_cut ? world_between(3000, 12000) : world_between(1000, 10000);
+    world_plan(1000 * ms, flap, a, b, !is_cut);
+}
+
+static void break_link(struct node *a, struct node *b, enum breakage breakage) {
+    static const char *const names[] = {"cut", "one-way", "without appends", "lossy", "flapping"};
+    world_trace("the link from n%zu to n%zu is %s", a->number, b->number, names[breakage]);
+    switch (breakage) {
+    case CUT: set_fault(a, b, FAULT_CUT); break;
+    case ONE_WAY: b->from[a->number].fault = FAULT_CUT; break;
+    case NO_APPENDS: set_fault(a, b, FAULT_NO_APPENDS); break;
+    case LOSSY: set_fault(a, b, FAULT_LOSSY); break;
+    case FLAPPING: flap(a, b, true); break;
+    case BREAKAGE_COUNT: break;
+    }
+}
+
+static struct node *pick_except(size_t count, const struct node *except) {
+    struct node *node;
+    do
+        node = &world.nodes[world_between(0, count - 1)];
+    while (node == except);
+    return node;
+}
+
+static void expect_all_to_serve(uint64_t within_ms) {
+    uint64_t broken_at_ms = clock_ms(), failed_at_ms = broken_at_ms;
+    while (clock_ms() < failed_at_ms + SERVING_MS) {
+        world_elapse(1000);
+        FOR_EACH_NODE (node) {
+            if (node->failed_at_ms > broken_at_ms + within_ms)
+                world_fail("n%zu does not serve after %" PRIu64 " s", node->number,
+                           within_ms / 1000);
+            if (node->failed_at_ms > failed_at_ms)
+                failed_at_ms = node->failed_at_ms;
+        }
+    }
+    world_trace("all serve after %" PRIu64 " ms", failed_at_ms - broken_at_ms);
+}
+
+static void cut_one_link(size_t count) {
+    break_link(world_leader(), pick_except(count, world_leader()), CUT);
+    expect_all_to_serve(ONE_CUT_MS);
+    if (world.move_count != 1)
+        world_fail("the leader flaps: %" PRIu64 " moves for one cut link", world.move_count);
+}
+
+static void break_all_but_a_hub(size_t voter_count, size_t count) {
+    const struct node *hub = pick_except(voter_count, world_leader());
+    uint64_t percent = world_between(20, 100);
+    uint64_t first = world_between(0, BREAKAGE_COUNT - 1), last = first;
+    if (world_chance(40))
+        first = 0, last = BREAKAGE_COUNT - 1;
+    world_trace("n%zu is the hub", hub->number);
+    for (uint64_t down = world_between(0, (voter_count - 1) / 2); down > 0; down--)
+        if (world_chance(50))
+            node_crash(pick_except(count, hub));
+    for (struct node *a = world.nodes; a < world.nodes + count; a++)
+        for (struct node *b = world.nodes; b < a; b++) {
+            bool is_reversed = world_chance(50);
+            if (a != hub && b != hub && world_chance(percent))
+                break_link(is_reversed ? b : a, is_reversed ? a : b,
+                           (enum breakage)world_between(first, last));
+        }
+    expect_all_to_serve(last == CUT ? CUTS_MS : ANY_FAULTS_MS);
+}
+
+/* Some other voter always seems to reach that member better than the leader does. */
+static void flap_all_links_of_a_member(size_t count) {
+    struct node *victim = pick_except(count, world_leader());
+    for (struct node *node = world.nodes; node < world.nodes + count; node++)
+        if (node != victim)
+            break_link(node, victim, FLAPPING);
+    world.think_ms *= 4;
+    world_elapse(FLAPPING_MS);
+    if (world.rescue_count > FLAPPING_RESCUES_MAX)
+        world_fail("the leader flaps: %" PRIu64 " moves", world.rescue_count);
+}
+
+void outages_run(void) {
+    static const size_t voter_counts[] = {3, 3, 3, 4, 5, 5, 5, 7};
+    size_t voter_count = voter_counts[world_between(0, 7)];
+    size_t count = voter_count + (voter_count < NODES_MAX && world_chance(25));
+    world.election_ms = ELECTION_MS;
+    world.think_ms = 2000;
+    world.has_keepalives = world_chance(70);
+    world_bootstrap(voter_count, count - voter_count);
+    world_elapse(world_between(3000, 5000));
+    if (world_chance(15))
+        cut_one_link(count);
+    else if (world_chance(95))
+        break_all_but_a_hub(voter_count, count);
+    else
+        flap_all_links_of_a_member(count);
+}
