@@ -123,6 +123,9 @@ void members_place(struct members *m, struct node_report *report) {
     appoint_readers(m, &view, &report->reads);
     placer->matters = advice.matters;
     replica_set_successor(m->replica, advice.successor);
-    if (advice.move_to != 0 && replica_leads(m->replica) && !placer->is_moving)
+    /* A leader whose appends reach no quorum never becomes ready, and has to move all the more. */
+    bool may_move = report->placement.unserved != 0 ? view.leader == m->config.identity->id
+                                                    : replica_leads(m->replica);
+    if (advice.move_to != 0 && may_move && !placer->is_moving)
         move(m, advice.move_to, &report->placement);
 }

@@ -75,7 +75,7 @@ static void take_digest(void *node, void *digest, uint64_t from) {
 static void place_leader(struct node *node) {
     const struct node_placement *placement = &node->report.placement;
     members_place(node->members, &node->report);
-    if (placement->moves_in_ms != 0 || !replica_leads(node->replica))
+    if (placement->moves_in_ms != 0 || node->status.role != NODE_LEADER)
         return;
     world_trace("n%zu moves the leader to n%zu for %s", node->number,
                 world_find(placement->better)->number,
