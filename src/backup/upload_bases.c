@@ -287,6 +287,8 @@ static void sample_position(struct backup_uploader *u, raft_index shipped_index)
 }
 
 static void tend(struct backup_uploader *u) {
+    struct failure key_failure;
+    enum status key_status = backup__reload_keys(u, &key_failure);
     struct backup_shared seen = backup__look(u);
     sample_position(u, seen.shipped_index);
     if (seen.cluster_id == 0)
@@ -296,11 +298,13 @@ static void tend(struct backup_uploader *u) {
         backup__lock(u)->unmerged_count = 0;
         backup__unlock(u);
     }
-    bool is_listed = backup__is_check_due(u, &seen);
+    bool is_listed = seen.has_keys && backup__is_check_due(u, &seen);
     enum status status = is_listed ? backup__check(u, &seen) : STATUS_OK;
     for (enum backup_upkeep kind = 0; kind < BACKUP_UPKEEP_COUNT && status == STATUS_OK; kind++)
         status = attempt(u, kind, &is_listed);
     backup__release(u->bases.archive);
+    if (key_status != STATUS_OK)
+        status = FAILURE(&u->bases.archive->failure, key_status, "%s", key_failure.text);
     backup__finish(u, &u->bases, status == STATUS_STALE ? STATUS_OK : status,
                    BACKUP_SHORT_BACKOFF_MS);
     if (status == STATUS_STALE)

@@ -10,6 +10,8 @@
 #define BUCKET_CHECK_MS 10000
 #define BUCKET_IDLE_CHECK_MS 60000
 
+#define KEYS_CHECK_MS 1000
+
 /* A listing reads the whole directory, so the next check waits this multiple of its duration. */
 #define REST 10
 
@@ -34,17 +36,33 @@ bool backup__is_check_due(const struct backup_uploader *u, const struct backup_s
 
 /* ---- What every member checks -------------------------------------------------------------- */
 
-/* The key file may be mounted after startup. The segment thread uses no key before `has_keys`. */
-static enum status read_keys(struct backup_uploader *u) {
-    struct backup_archive *a = u->bases.archive;
+/* With other keys, a member goes through the checks of a start again before it uploads. */
+static void take_keys(struct backup_uploader *u, const struct backup_keys *keys) {
+    u->bases.archive->keys = *keys;
+    struct backup_shared *shared = backup__lock(u);
+    shared->keys = *keys;
+    shared->has_keys = shared->is_check_wanted = true;
+    shared->is_admitted = false;
+    shared->agreement.verdict = BACKUP_UNDECIDED;
+    if (!shared->leads)
+        shared->base_id = 0;
+    backup__unlock(u);
+    log_info("loaded BACKUP_KEY_FILE", log_u64("keys", keys->count));
+}
+
+/* The key file may be mounted after startup, and changes in a rotation. */
+enum status backup__reload_keys(struct backup_uploader *u, struct failure *failure) {
+    struct backup_keys keys;
+    if (clock_ms() < u->checks.keys_read_at_ms + KEYS_CHECK_MS)
+        return STATUS_OK;
     CHECK(pthread_rwlock_rdlock(&u->node_lock) == 0);
-    enum status status = backup__read_keys(&u->config.location, &a->keys, &a->failure);
+    enum status status = backup__read_keys(&u->config.location, &keys, failure);
     CHECK(pthread_rwlock_unlock(&u->node_lock) == 0);
     if (status != STATUS_OK)
         return status;
-    u->segments.archive->keys = a->keys;
-    backup__lock(u)->has_keys = true;
-    backup__unlock(u);
+    u->checks.keys_read_at_ms = clock_ms();
+    if (memcmp(&keys, &u->bases.archive->keys, sizeof keys) != 0)
+        take_keys(u, &keys);
     return STATUS_OK;
 }
 
@@ -304,9 +322,7 @@ enum status backup__check(struct backup_uploader *u, const struct backup_shared 
         checks->origin.cluster_id = seen->cluster_id;
         checks->origin_state = backup__read_origin(&checks->origin);
     }
-    enum status status = seen->has_keys ? STATUS_OK : read_keys(u);
-    if (status == STATUS_OK)
-        status = seen->leads ? check_as_leader(u, seen) : check_as_follower(u, seen);
+    enum status status = seen->leads ? check_as_leader(u, seen) : check_as_follower(u, seen);
     struct backup_shared *shared = backup__lock(u);
     shared->is_admitted &= status != STATUS_PRECONDITION;
     shared->is_check_wanted |= status != STATUS_OK;

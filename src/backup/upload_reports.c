@@ -17,10 +17,10 @@ static void describe_settings(const struct backup_uploader *u, struct node_archi
     *ret_archive = (struct node_archive){.is_enabled = true,
                                          .has_settings = u->shared.has_keys,
                                          .destination = a->storage->destination,
-                                         .key_count = u->shared.has_keys ? a->keys.count : 0};
+                                         .key_count = u->shared.keys.count};
     CHECK(ret_archive->key_count <= NODE_ARCHIVE_KEYS_MAX);
     for (size_t i = 0; i < ret_archive->key_count; i++)
-        ret_archive->key_ids[i] = backup__key_id(a->keys.keys[i]);
+        ret_archive->key_ids[i] = backup__key_id(u->shared.keys.keys[i]);
 }
 
 /* Without a quorum the last verdict stays. */

@@ -80,6 +80,7 @@ static enum status upload_segment(struct backup_uploader *u, const struct backup
                         .object = {.cluster_id = seen->cluster_id,
                                    .first = seen->shipped_index + 1,
                                    .id = backup__new_id(seen->writer)}};
+    a->keys = seen->keys;
     a->content.len = 0;
     enum status status = backup__read_log(u, s.object.first, seen->applied_index, add_entry, &s);
     bool is_lost = status == STATUS_NOT_FOUND || status == STATUS_CORRUPT;

@@ -133,7 +133,7 @@ enum status backup_uploader_new(const struct backup_uploader_config *config,
     for (size_t i = 0; i < BACKUP_UPKEEP_COUNT; i++)
         u->upkeep[i].archive = a;
     u->shared.has_keys = backup__read_keys(location, &a->keys, &failure) == STATUS_OK;
-    u->segments.archive->keys = a->keys;
+    u->shared.keys = a->keys;
     u->segments.archive->storage->needs_folder = true;
     u->shared.writer = (uint32_t)backup__new_id(0) | 1;
     u->checks.origin = (struct backup_origin){.data_dir = config->data_dir,

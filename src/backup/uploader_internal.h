@@ -63,6 +63,7 @@ struct backup_shared {
 
     /* This member's own view of the archive. */
     bool has_keys; /* the configured keys, if any, are loaded */
+    struct backup_keys keys;
     bool is_admitted;
     bool is_check_wanted;
     bool can_read_base;
@@ -99,6 +100,7 @@ struct backup_shared {
 
 /* Only for the thread that takes bases. */
 struct backup_checks {
+    uint64_t keys_read_at_ms;
     raft_term term; /* the term at the last successful check */
     bool has_led;   /* that check ran on a leader whose settings agree */
     uint64_t at_ms;
@@ -178,6 +180,8 @@ void backup__watch_wall_clock(struct backup_uploader *u);
  * lower. */
 void backup__start_span(struct backup_uploader *u, raft_index index_max, bool is_gap);
 
+/* After a failure, the earlier keys stay in use. */
+MUST_USE enum status backup__reload_keys(struct backup_uploader *u, struct failure *failure);
 bool backup__is_check_due(const struct backup_uploader *u, const struct backup_shared *seen);
 
 /* Compare the archive with this member's view of it, and allow or forbid uploads. A leader keeps
