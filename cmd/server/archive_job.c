@@ -1,5 +1,7 @@
 #include "server/archive_job.h"
 
+#include "base/wire.h"
+#include "node/restore_settings.h"
 #include "os/clock.h"
 #include "os/logger.h"
 #include "os/thread.h"
@@ -43,6 +45,15 @@ static enum status visit(struct archive_job *job) {
     return STATUS_OK;
 }
 
+static enum status record_restore(struct kv_machine *machine, uint64_t at_ms, int64_t revision) {
+    uint8_t memory[3 * sizeof(uint64_t)];
+    struct wire_writer w = wire_writer_of(memory, sizeof memory);
+    wire_put_u64(&w, clock_unix_ms());
+    wire_put_u64(&w, at_ms);
+    wire_put_u64(&w, (uint64_t)revision);
+    return kv_load_setting(machine, RESTORE_SETTING, bytes_of(memory, w.len));
+}
+
 static enum status replay(struct archive_job *job, struct store_restore **ret_restore) {
     const struct backup_target target = {.cluster_id = job->replay_id,
                                          .directory = job->server->directory,
@@ -66,7 +77,8 @@ static enum status replay(struct archive_job *job, struct store_restore **ret_re
     job->voter_count = tolerance_count_voters(&members);
     log_info("replayed the backup", log_hex("cluster_id", job->replay_id),
              log_i64("old_revision", revision), log_i64("revision", revision + bump));
-    return store_restore_bump(*ret_restore, bump);
+    status = store_restore_bump(*ret_restore, bump);
+    return status == STATUS_OK ? record_restore(machine, at_ms, revision) : status;
 }
 
 static void finished(struct callback *event);
@@ -77,6 +89,8 @@ static void *run(void *context) {
     const struct backup_location location = settings_backup_location(job->server->settings);
     const struct backup_observer observer = {.warn = log_warning, .progress = log_progress};
     struct store_restore *restore = NULL;
+    if (job->archive)
+        backup_refresh_keys(job->archive, &location);
     job->status = job->archive ? STATUS_OK
                                : backup_open(&location, job->replay_id != 0 ? &observer : NULL,
                                              &job->archive, &job->failure);

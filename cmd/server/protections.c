@@ -7,8 +7,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-#define CLUSTER_KEY_PROTECTION "cluster_key"
-
 static void set(struct node_protections *protections, enum node_protection protection, bool is_on) {
     *(is_on ? &protections->on : &protections->off) |= UINT32_C(1) << protection;
 }
@@ -60,7 +58,7 @@ enum status protections_check_key(const struct settings *settings,
     bool has_own_ca = has(on, NODE_CLIENT_CERTIFICATES) && has(on, NODE_PEER_TLS) &&
                       settings_peer_tls(settings).needs_certificate;
     if (settings_has_cluster_key(settings) || has_own_ca ||
-        !store_protection_was_on(settings->data_dir, CLUSTER_KEY_PROTECTION))
+        !store_protection_was_on(settings->data_dir, STORE_KEY_PROTECTION))
         return STATUS_OK;
     snprintf(ret_error, SETTINGS_ERROR_BYTES_MAX,
              "CLUSTER_KEY is unset or empty, but the node in %.200s had a cluster key, and would "
@@ -105,7 +103,7 @@ void protections_remember(const struct settings *s, struct node_report *report) 
     bool is_key_optional = has_key && lists_none && !has(now.on, NODE_PEER_TLS);
 #define SHOWN(protection) node_protection_name(protection), has(now.on, protection)
     const struct protection protections[] = {
-        {CLUSTER_KEY_PROTECTION, has_key, !has_key || is_key_optional},
+        {STORE_KEY_PROTECTION, has_key, !has_key || is_key_optional},
         {SHOWN(NODE_CLIENT_TLS), is_key_optional},
         {SHOWN(NODE_CLIENT_CERTIFICATES), is_key_optional},
         {SHOWN(NODE_PEER_TLS), is_key_optional},

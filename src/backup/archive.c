@@ -40,6 +40,12 @@ enum status backup_open(const struct backup_location *location,
     return status;
 }
 
+void backup_refresh_keys(struct backup_archive *archive, const struct backup_location *location) {
+    struct backup_keys keys;
+    if (backup__read_keys(location, &keys, &archive->failure) == STATUS_OK)
+        archive->keys = keys;
+}
+
 void backup__release(struct backup_archive *a) {
     free(a->sealed.data);
     free(a->content.data);

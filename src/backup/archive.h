@@ -34,6 +34,8 @@ struct backup_archive;
 MUST_USE enum status backup_open(const struct backup_location *location,
                                  const struct backup_observer *observer,
                                  struct backup_archive **ret_archive, struct failure *failure);
+/* Reads the keys again. If they are invalid now, the earlier keys stay in use. */
+void backup_refresh_keys(struct backup_archive *archive, const struct backup_location *location);
 void backup_close(struct backup_archive *archive);
 const char *backup_problem(const struct backup_archive *archive);
 
@@ -139,6 +141,20 @@ struct backup_target {
 MUST_USE enum status backup_replay(struct backup_archive *archive,
                                    const struct backup_target *target,
                                    struct store_restore **ret_restore, uint64_t *ret_at_ms);
+
+/* The revocations, users and roles at the newest point of a cluster, and of those restored from it. */
+struct backup_decisions;
+
+/* Call it before backup_replay(), as it uses the target's directory for space. What cannot be read
+ * is a warning. `*decisions` starts as NULL, and the caller frees it even after a failure. */
+MUST_USE enum status backup_decisions_read(struct backup_archive *archive,
+                                           const struct backup_target *target,
+                                           struct backup_decisions **decisions);
+/* Adds the revocations to `restore`, and warns of each user and role that is rolled back. */
+MUST_USE enum status backup_decisions_apply(struct backup_archive *archive,
+                                            struct backup_decisions *decisions,
+                                            struct store_restore *restore);
+void backup_decisions_free(struct backup_decisions *decisions);
 
 /* Apply the segments that follow the state in `restore`, as far as they lead. An unreadable one is
  * a warning: compare the state with backup_last_index() afterwards. `visit` sees each entry

@@ -38,6 +38,7 @@ enum status backup__start_from(struct backup_replay *r, struct backup_object *ba
                        status == STATUS_BUSY ? "already holds data: choose a new directory"
                                              : status_text(status));
     status = backup__load_base(r->archive, base, r->restore);
+    r->has_base = status == STATUS_OK;
     return status == STATUS_OK && r->on_state ? r->on_state(r, NULL) : status;
 }
 
@@ -224,7 +225,7 @@ static enum status apply_to_target(struct backup_replay *r) {
     return status;
 }
 
-static enum status replay_to_target(struct backup_replay *r) {
+enum status backup__replay_to_target(struct backup_replay *r) {
     struct backup_archive *a = r->archive;
     for (struct backup_object *base = choose_base(r); base; base = choose_base(r)) {
         a->done_bytes = 0;
@@ -257,7 +258,7 @@ enum status backup_replay(struct backup_archive *archive, const struct backup_ta
     if (status == STATUS_OK && target->at_ms > 0)
         r.has_warned_of_clock = backup__warn_of_listed_clock(archive, r.target.cluster_id);
     if (status == STATUS_OK)
-        status = replay_to_target(&r);
+        status = backup__replay_to_target(&r);
     if (status == STATUS_OK && target->revision > 0 &&
         backup__meta_of(&r)->revision != target->revision)
         status = FAILURE(&archive->failure, STATUS_NOT_FOUND,

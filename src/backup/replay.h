@@ -10,6 +10,7 @@ struct backup_replay {
     raft_index last_index; /* the archive's last index when the replay began */
     int64_t from_revision; /* backup__replay_spans() may skip earlier revisions */
     struct store_restore *restore;
+    bool has_base;             /* `restore` has loaded one */
     uint64_t reached_ms;       /* time of the last applied entry */
     uint64_t at_ms;            /* time of the last applied entry not dated after the target */
     uint64_t commanded_ms;     /* time of the last applied command that has a timestamp */
@@ -38,6 +39,9 @@ MUST_USE enum status backup__start_from(struct backup_replay *r, struct backup_o
 
 /* Applies segments up to the target, and may list again. STATUS_NOT_FOUND: there is a gap. */
 MUST_USE enum status backup__apply_segments(struct backup_replay *r);
+
+/* Loads the best base and applies its segments. After a gap, `restore` holds what was reached. */
+MUST_USE enum status backup__replay_to_target(struct backup_replay *r);
 
 /* Replays every listed span from its first base, and counts faults in `fault_count`. */
 MUST_USE enum status backup__replay_spans(struct backup_replay *r);

@@ -2,6 +2,7 @@
  * key. */
 #include "kv/change.h"
 #include "node/placement_wish.h"
+#include "node/restore_settings.h"
 #include "node/revocations.h"
 
 /* The body of a key's record was: u8 format, i64 create revision, i64 modification revision,
@@ -102,6 +103,7 @@ bool kv__record_fits_1(struct bytes key, struct bytes record) {
         KV_TABLE_SETTING) /* the others are about members, which a restore replaces */
         return !bytes_equal(name, bytes_of_text(PLACEMENT_SETTING)) &&
                !bytes_equal(name, bytes_of_text(READ_RULES_SETTING)) &&
+               !bytes_equal(name, bytes_of_text(PROTECTIONS_SETTING)) &&
                !bytes_equal(name, bytes_of_text(REVOCATIONS_SETTING));
     if (key.data[0] != KV_TABLE_VERSION)
         return key.data[0] <= KV_TABLE_DELETED || key.data[0] == KV_TABLE_TIME;

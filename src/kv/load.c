@@ -1,5 +1,6 @@
 #include "kv/load.h"
 
+#include "base/mix.h"
 #include "kv/auth.h"
 #include "kv/compaction.h"
 #include "kv/lease.h"
@@ -105,6 +106,22 @@ enum status kv_load_next_item(struct kv_machine *m, struct kv_item *item) {
 
 /* ---- Users and roles ----------------------------------------------------------------------- */
 
+static enum status visit_accounts(struct kv_machine *m, uint8_t table, kv_account_visit *visit,
+                                  void *context) {
+    struct kv_cursor cursor;
+    enum status status = kv__cursor_seek_in_table(&cursor, &m->view, bytes_of(&table, 1));
+    for (; status == STATUS_OK; status = kv__cursor_next(&cursor))
+        visit(context, table == KV_TABLE_USER ? "user" : "role",
+              bytes_of(cursor.key.data + 1, cursor.key.len - 1),
+              mix_fnv(MIX_FNV_BASIS, cursor.record));
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
+enum status kv_load_each_account(struct kv_machine *m, kv_account_visit *visit, void *context) {
+    enum status status = visit_accounts(m, KV_TABLE_USER, visit, context);
+    return status == STATUS_OK ? visit_accounts(m, KV_TABLE_ROLE, visit, context) : status;
+}
+
 enum status kv_load_user(struct kv_machine *m, struct bytes name, struct bytes password,
                          struct bytes *roles, size_t role_count) {
     const struct kv_user user = {.password = password, .roles = roles, .role_count = role_count};
@@ -161,6 +178,16 @@ enum status kv_load_run(struct kv_machine *m, const struct kv_request *request,
     enum status status = apply(m, &command, m->meta.applied_term, ret_response);
     m->meta.applied_index = index;
     return status;
+}
+
+enum status kv_load_setting(struct kv_machine *m, const char *name, struct bytes value) {
+    const struct kv_request request = {.operation = KV_SETTING,
+                                       .caller.is_replica = true,
+                                       .key = bytes_of_text(name),
+                                       .value = value};
+    struct kv_response response;
+    enum status status = kv_load_run(m, &request, &response);
+    return status == STATUS_OK ? response.status : status;
 }
 
 /* u8 format 1, u8 has a request ID, u64 logged time, [u64 client, u64 sequence], u32 1,

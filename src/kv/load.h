@@ -44,6 +44,15 @@ MUST_USE enum status kv_load_role(struct kv_machine *m, struct bytes name,
  * leader chooses a new one. */
 MUST_USE enum status kv_load_auth(struct kv_machine *m, bool is_enabled, int64_t revision);
 
+/* Visits each user and role. `kind` is "user" or "role", and `hash` changes with the password, the
+ * roles or the permissions. */
+typedef void kv_account_visit(void *context, const char *kind, struct bytes name, uint64_t hash);
+MUST_USE enum status kv_load_each_account(struct kv_machine *m, kv_account_visit *visit,
+                                          void *context);
+
+/* kv_load_run() for a KV_SETTING. Also returns the status with which the machine refuses it. */
+MUST_USE enum status kv_load_setting(struct kv_machine *m, const char *name, struct bytes value);
+
 /* Run a write that kv_request_check() accepts, without advancing the applied index or the logged
  * time. */
 MUST_USE enum status kv_load_run(struct kv_machine *m, const struct kv_request *request,

@@ -37,3 +37,20 @@ bool store_protections_inherit(const char *data_dir, const char *source) {
         (void)closedir(listing); /* only read from */
     return is_done;
 }
+
+/* The order is part of the stored format. */
+static const char *const summarized[] = {STORE_KEY_PROTECTION, "client_tls", "client_certificates"};
+
+uint8_t store_protections_summarize(const char *data_dir) {
+    unsigned summary = 0;
+    for (size_t i = 0; i < sizeof summarized / sizeof *summarized; i++)
+        summary |= (unsigned)store_protection_was_on(data_dir, summarized[i]) << i;
+    return (uint8_t)summary;
+}
+
+bool store_protections_add(const char *data_dir, uint8_t summary) {
+    for (size_t i = 0; i < sizeof summarized / sizeof *summarized; i++)
+        if (((summary >> i) & 1) && !store_protection_set(data_dir, summarized[i], true))
+            return false;
+    return true;
+}

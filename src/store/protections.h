@@ -6,9 +6,12 @@
 #include "base/check.h"
 
 #include <stdbool.h>
+#include <stdint.h>
 
 /* A file's name is this prefix and the name of the protection. */
 #define STORE_PROTECTION_PREFIX "protection."
+
+#define STORE_KEY_PROTECTION "cluster_key"
 
 bool store_protection_was_on(const char *data_dir, const char *name);
 
@@ -17,5 +20,10 @@ MUST_USE bool store_protection_set(const char *data_dir, const char *name, bool 
 
 /* Adds the protections of `source`, which may be any path. False: as above. */
 MUST_USE bool store_protections_inherit(const char *data_dir, const char *source);
+
+/* The protections that keep strangers from the data, as bits. A cluster stores them in its state,
+ * and a restore adds them to the new directory. False: as above. */
+uint8_t store_protections_summarize(const char *data_dir);
+MUST_USE bool store_protections_add(const char *data_dir, uint8_t summary);
 
 #endif

@@ -19,6 +19,7 @@ struct job {
     struct backup_archive *archive;
     struct backup_target target;
     struct store_restore *restore;
+    struct backup_decisions *decisions;
     uint64_t at_ms; /* time of the last entry applied to `restore` */
     uint64_t change_count;
 };
@@ -133,8 +134,7 @@ static void print_restored(const struct job *job, const struct kv_meta *meta, in
     else
         puts("  warning   revisions may repeat, and watchers of the old cluster may miss changes");
     puts("  note      locks, leases and passwords are back as they were then");
-    printf("  start it  DATA_DIR=%s%s%s phalanx-server\n", flags->data_dir,
-           flags->node_id ? " NODE_ID=" : "", flags->node_id ? flags->node_id : "");
+    cli_print_start(flags->data_dir, flags->node_id);
     puts("  add more  the other nodes of PEERS or BOOTSTRAP_EXPECT start empty or restored, and "
          "vote");
 }
@@ -181,7 +181,8 @@ static enum cli_exit restore(struct job *job) {
     if (status != STATUS_OK)
         return fail(job, path,
                     status == STATUS_BUSY ? "it is in use by a running server" : strerror(errno));
-    if (!replay(job))
+    status = backup_decisions_read(job->archive, &job->target, &job->decisions);
+    if (!finish_reading(job, status) || !replay(job))
         return CLI_EXIT_ERROR;
     struct kv_meta meta = *kv_machine_meta(store_restore_machine(job->restore));
     int64_t bump = 0;
@@ -189,6 +190,8 @@ static enum cli_exit restore(struct job *job) {
         bump = recovery_backup_bump(job->archive, meta.revision);
         status = store_restore_bump(job->restore, bump);
     }
+    if (status == STATUS_OK) /* after the bump, which fixes the family of the state */
+        status = backup_decisions_apply(job->archive, job->decisions, job->restore);
     if (status == STATUS_OK)
         status = store_restore_install(job->restore, STORE_RESTORE_RELATED);
     if (status != STATUS_OK)
@@ -300,6 +303,7 @@ static enum cli_exit run(const struct cli_invocation *invocation,
                                      : "there is no backup at this URL");
     else
         end = step(&job);
+    backup_decisions_free(job.decisions);
     store_restore_free(job.restore);
     store_directory_close(job.target.directory);
     backup_close(job.archive);

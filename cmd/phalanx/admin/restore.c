@@ -91,8 +91,10 @@ static void print_target(const char *path, const struct recovery_target *target,
     if (*result->aside)
         printf("  old data  %s/%s\n", path, result->aside);
     print_history(result);
-    printf("  start it  DATA_DIR=%s%s%s phalanx-server\n", path, name ? " NODE_ID=" : "",
-           name ? name : "");
+    if (target->role == STORE_RESTORE_SHARED)
+        printf(
+            "  note      repeat any later `cert revoke`, and later changes to users and roles\n");
+    cli_print_start(path, name);
     printf("  add more  start others on empty directories with this node's address in PEERS, then\n"
            "            `phalanx member add` and `phalanx member promote` each of them\n");
     printf("  note      with PEERS or BOOTSTRAP_EXPECT, it serves once a majority has started\n");

@@ -1,6 +1,7 @@
 #include "phalanx/admin/sources.h"
 
 #include "phalanx/output/output.h"
+#include "store/protections.h"
 
 #include <stdlib.h>
 
@@ -44,4 +45,18 @@ bool cli_sources_finish(struct cli_sources *s, enum status status) {
     if (status != STATUS_OK)
         cli_error("%s: %s", s->progress.what, s->failure.text);
     return status == STATUS_OK;
+}
+
+void cli_print_start(const char *data_dir, const char *node_id) {
+    bool has_key = store_protection_was_on(data_dir, STORE_KEY_PROTECTION);
+    printf("  start it  %sDATA_DIR=%s%s%s phalanx-server\n",
+           has_key ? "CLUSTER_KEY=${CLUSTER_KEY:-$PHALANX_CLUSTER_KEY} " : "", data_dir,
+           node_id ? " NODE_ID=" : "", node_id ? node_id : "");
+    if (has_key)
+        puts("  security  the cluster had a CLUSTER_KEY, so this node does not start without one");
+    else if (store_protections_summarize(data_dir) != 0)
+        puts("  security  the cluster used TLS: add its TLS settings, or this node serves "
+             "plaintext");
+    else
+        puts("  security  add any CLUSTER_KEY or TLS settings, or this node serves plaintext");
 }

@@ -5,6 +5,8 @@
 #include "base/wire.h"
 #include "node/node_lineage.h"
 #include "node/node_source.h"
+#include "node/restore_settings.h"
+#include "store/protections.h"
 #include "store/restore/staging.h"
 #include "store/restore/survivor.h"
 #include "store/state/build.h"
@@ -326,9 +328,22 @@ static enum status stage(struct store_restore *restore, enum store_restore_role 
     return status;
 }
 
+/* The new node must not serve the data with less protection than its source did. */
+static enum status protect(struct store_restore *restore) {
+    struct kv_setting setting = {0};
+    enum status status = kv_machine_setting(store_restore_machine(restore),
+                                            bytes_of_text(PROTECTIONS_SETTING), &setting);
+    if (setting.value.len > 0 &&
+        !store_protections_add(store_directory_path(restore->directory), *setting.value.data))
+        return STATUS_IO;
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
 enum status store_restore_install(struct store_restore *restore, enum store_restore_role role) {
     CHECK(restore->directory != NULL);
-    enum status status = stage(restore, role);
+    enum status status = protect(restore);
+    if (status == STATUS_OK)
+        status = stage(restore, role);
     store__build_close(&restore->build);
     if (status == STATUS_OK)
         status = store__staging_commit(restore->directory, restore->is_replacing, restore->aside);

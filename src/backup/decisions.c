@@ -1,0 +1,205 @@
+/* What operators have decided after the point of a restore. Revocations and protections are carried over, and
+ * changes to users and roles are reported. They come from comparing states: the log also holds the
+ * commands that were refused, and may have gaps. */
+#include "backup/replay.h"
+#include "node/restore_settings.h"
+#include "node/revocations.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+struct account {
+    char label[sizeof "user " + KEY_BYTES_MAX];
+    uint64_t hash;
+    bool is_restored; /* the restored state has an account with this label */
+};
+
+struct backup_decisions {
+    struct backup_decisions *next; /* of another cluster */
+    struct backup_archive *archive;
+    uint64_t cluster_id;
+    bool has_authentication;
+    uint8_t protections; /* PROTECTIONS_SETTING */
+    struct account *accounts;
+    size_t account_count;
+    size_t revocations_len;
+    uint8_t revocations[REVOCATIONS_BYTES_MAX];
+};
+
+static struct account account_of(const char *kind, struct bytes name, uint64_t hash) {
+    struct account account = {.hash = hash};
+    size_t len = (size_t)snprintf(account.label, sizeof account.label, "%s ", kind);
+    for (size_t i = 0; i < name.len && len + 1 < sizeof account.label; i++)
+        account.label[len++] = (char)(iscntrl(name.data[i]) ? '?' : name.data[i]);
+    return account;
+}
+
+static enum status read_setting(struct kv_machine *m, const char *name, struct bytes *ret_value) {
+    struct kv_setting setting = {.value = bytes_of_text("")};
+    enum status status = kv_machine_setting(m, bytes_of_text(name), &setting);
+    *ret_value = setting.value;
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
+/* ---- The newest states ----------------------------------------------------------------------- */
+
+static void add_account(void *context, const char *kind, struct bytes name, uint64_t hash) {
+    struct backup_decisions *d = context;
+    d->accounts = reallocarray(d->accounts, d->account_count + 1, sizeof *d->accounts);
+    CHECK(d->accounts != NULL);
+    d->accounts[d->account_count++] = account_of(kind, name, hash);
+}
+
+static enum status take_state(struct backup_decisions *d, struct kv_machine *m) {
+    const struct kv_auth_status *auth;
+    struct bytes list, protections = {0};
+    enum status status = read_setting(m, REVOCATIONS_SETTING, &list);
+    d->revocations_len = least(list.len, sizeof d->revocations);
+    memcpy(d->revocations, list.data, d->revocations_len);
+    if (status == STATUS_OK)
+        status = read_setting(m, PROTECTIONS_SETTING, &protections);
+    d->protections = protections.len > 0 ? *protections.data : 0;
+    if (status == STATUS_OK)
+        status = kv_machine_auth(m, &auth);
+    d->has_authentication = status == STATUS_OK && auth->is_enabled;
+    return status == STATUS_OK ? kv_load_each_account(m, add_account, d) : status;
+}
+
+/* A corrupt end of the archive is a usual reason to restore an earlier point, so it only warns. */
+static enum status read_cluster(struct backup_archive *a, struct backup_target newest,
+                                struct backup_decisions **decisions) {
+    struct backup_replay r = {a, newest, .last_index = backup_last_index(a, newest.cluster_id)};
+    struct failure warning;
+    enum status status = backup__replay_to_target(&r);
+    bool has_state = r.has_base && (status == STATUS_OK || status == STATUS_NOT_FOUND);
+    if (backup__is_fault(status) || status == STATUS_UNSUPPORTED) {
+        failure_print(&warning,
+                      "later revocations and changes to users of cluster %016" PRIx64
+                      " may be missing, so repeat them: %s",
+                      newest.cluster_id, a->failure.text);
+        backup__warn(a, warning.text);
+        status = STATUS_OK;
+    }
+    if (has_state) {
+        struct backup_decisions *d = calloc(1, sizeof *d);
+        CHECK(d != NULL);
+        d->next = *decisions;
+        d->cluster_id = newest.cluster_id;
+        *decisions = d;
+        status = take_state(d, store_restore_machine(r.restore));
+        if (status != STATUS_OK)
+            failure_print(&a->failure, "cannot read the users: %s", status_text(status));
+    }
+    store_restore_free(r.restore);
+    return status;
+}
+
+static bool descends(const struct backup_archive *a, uint64_t cluster_id, uint64_t ancestor_id) {
+    for (size_t i = 0; i < a->notes.count && cluster_id != 0 && cluster_id != ancestor_id; i++)
+        cluster_id = backup_describe(a, cluster_id).facts.source.cluster_id;
+    return cluster_id == ancestor_id;
+}
+
+enum status backup_decisions_read(struct backup_archive *archive,
+                                  const struct backup_target *target,
+                                  struct backup_decisions **decisions) {
+    struct backup_replay r = {.archive = archive, .target = *target};
+    struct backup_target newest = {.directory = target->directory};
+    bool is_newest = target->revision == 0 && target->at_ms == 0;
+    enum status status = backup__choose_cluster(&r);
+    for (struct backup_span span = {0}; status == STATUS_OK && backup_next_span(archive, &span);) {
+        newest.cluster_id = span.cluster_id;
+        span.until.index = UINT64_MAX; /* skips the other spans of this cluster */
+        if (descends(archive, span.cluster_id, r.target.cluster_id) &&
+            !(is_newest && span.cluster_id == r.target.cluster_id))
+            status = read_cluster(archive, newest, decisions);
+        if (*decisions && (*decisions)->cluster_id != r.target.cluster_id)
+            (*decisions)->protections = 0; /* a drill has its own settings */
+    }
+    return status == STATUS_OK ? backup_list(archive, archive->listed_cluster_id) : status;
+}
+
+void backup_decisions_free(struct backup_decisions *decisions) {
+    for (struct backup_decisions *next; decisions; decisions = next) {
+        next = decisions->next;
+        free(decisions->accounts);
+        free(decisions);
+    }
+}
+
+/* ---- The restored state ---------------------------------------------------------------------- */
+
+static void report(const struct backup_decisions *d, const char *subject, const char *change,
+                   const char *result) {
+    struct failure warning;
+    failure_print(&warning, "%.128s was %s later in cluster %016" PRIx64 ", and %s", subject,
+                  change, d->cluster_id, result);
+    backup__warn(d->archive, warning.text);
+}
+
+static void compare_account(void *context, const char *kind, struct bytes name, uint64_t hash) {
+    struct backup_decisions *d = context;
+    const struct account restored = account_of(kind, name, hash);
+    for (size_t i = 0; i < d->account_count; i++) {
+        if (strcmp(d->accounts[i].label, restored.label) != 0)
+            continue;
+        d->accounts[i].is_restored = true;
+        if (d->accounts[i].hash != hash)
+            report(d, restored.label, "changed",
+                   strcmp(kind, "user") == 0 ? "has its earlier password and roles again"
+                                             : "has its earlier permissions again");
+        return;
+    }
+    report(d, restored.label, "deleted", "exists again");
+}
+
+static enum status report_accounts(struct backup_decisions *d, struct kv_machine *m) {
+    const struct kv_auth_status *auth;
+    enum status status = kv_machine_auth(m, &auth);
+    if (status != STATUS_OK)
+        return status;
+    if (auth->is_enabled != d->has_authentication)
+        report(d, "authentication", auth->is_enabled ? "disabled" : "enabled",
+               auth->is_enabled ? "is enabled again" : "is disabled again");
+    status = kv_load_each_account(m, compare_account, d);
+    for (size_t i = 0; i < d->account_count && status == STATUS_OK; i++)
+        if (!d->accounts[i].is_restored)
+            report(d, d->accounts[i].label, "added", "no longer exists");
+    return status;
+}
+
+static enum status carry_revocations(const struct backup_decisions *d,
+                                     struct store_restore *restore) {
+    struct wire_reader r = wire_reader_of(bytes_of(d->revocations, d->revocations_len));
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && r.len > 0 && !r.has_failed) {
+        struct bytes known, encoded = bytes_of(r.data, r.len);
+        const struct account owner = account_of("a certificate of", revocation_get(&r).user, 0);
+        encoded.len -= r.len;
+        status = read_setting(store_restore_machine(restore), REVOCATIONS_SETTING, &known);
+        if (status != STATUS_OK || memmem(known.data, known.len, encoded.data, encoded.len))
+            continue;
+        report(d, owner.label, "revoked", "stays revoked");
+        status = kv_load_setting(store_restore_machine(restore), REVOCATIONS_SETTING, encoded);
+        if (status == STATUS_OK)
+            status = store_restore_make_room(restore);
+    }
+    return status;
+}
+
+enum status backup_decisions_apply(struct backup_archive *archive,
+                                   struct backup_decisions *decisions,
+                                   struct store_restore *restore) {
+    enum status status = STATUS_OK;
+    for (struct backup_decisions *d = decisions; d && status == STATUS_OK; d = d->next) {
+        d->archive = archive;
+        status = carry_revocations(d, restore);
+        if (status == STATUS_OK && d->protections != 0)
+            status = kv_load_setting(store_restore_machine(restore), PROTECTIONS_SETTING,
+                                     bytes_of(&d->protections, 1));
+        if (status == STATUS_OK)
+            status = report_accounts(d, store_restore_machine(restore));
+    }
+    return status;
+}
