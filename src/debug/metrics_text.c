@@ -246,6 +246,12 @@ static void put_store(struct text_writer *w, const struct node_status *s) {
     debug__gauge(w, "phalanx_backup_restore_at_risk",
                  "1 if a seal could not be checked, or a restore would not choose this cluster.",
                  s->lineage.is_unchecked || s->lineage.candidate_id != 0);
+    debug__gauge(w, "phalanx_restore_timestamp_seconds",
+                 "When the last automatic restore ran; 0: never.",
+                 s->lineage.restore.done_at_ms / 1000);
+    debug__gauge(w, "phalanx_restore_point_timestamp_seconds",
+                 "The time to which the last automatic restore went back.",
+                 s->lineage.restore.point_at_ms / 1000);
 }
 
 /* ---- Gossip ---------------------------------------------------------------------------------- */

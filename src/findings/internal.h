@@ -95,6 +95,7 @@ void findings__damage(struct findings_look *look);
 void findings__replaced(struct findings_look *look);
 void findings__sealed(struct findings_look *look);
 void findings__archive_shared(struct findings_look *look);
+void findings__restored(struct findings_look *look);
 void findings__restore_at_risk(struct findings_look *look);
 void findings__voters_missing(struct findings_look *look);
 void findings__backup(struct findings_look *look);

@@ -2,6 +2,10 @@
 #include "findings/internal.h"
 
 #include <inttypes.h>
+#include <time.h>
+
+/* Outlasts a long weekend. The alert in deploy/alerts.yaml has the same limit. */
+#define RESTORED_SHOWN_MS (UINT64_C(5) * 24 * 3600 * 1000)
 
 void findings__sealed(struct findings_look *look) {
     const struct node_lineage *lineage = &look->view->status->lineage;
@@ -43,6 +47,23 @@ void findings__restore_at_risk(struct findings_look *look) {
                        "{holds|held} cluster %016" PRIx64 ": move that folder out of BACKUP_URL if "
                        "it is obsolete",
                        status->lineage.candidate_id);
+}
+
+void findings__restored(struct findings_look *look) {
+    const struct node_restore *restore = &look->view->status->lineage.restore;
+    time_t point_at = (time_t)(restore->point_at_ms / 1000);
+    char date[32] = "";
+    struct tm utc;
+    if (restore->done_at_ms == 0 ||
+        look->view->report->unix_ms > restore->done_at_ms + RESTORED_SHOWN_MS)
+        return;
+    if (gmtime_r(&point_at, &utc))
+        (void)strftime(date, sizeof date, "%FT%TZ", &utc); /* it fits */
+    findings__find(
+        look, NULL, 0,
+        "the cluster was restored automatically from its backup, to %s (revision %" PRId64
+        "): any later writes were lost",
+        date, restore->revision);
 }
 
 void findings__voters_missing(struct findings_look *look) {

@@ -40,6 +40,8 @@ const struct findings_rule findings__rules[] = {
         "correct the cause that the message names; the backup then resumes by itself"},
     {"PhalanxRestoreAtRisk",      WARNING,  ITSELF, CAUSE,    0,   0, "backup",   "",                    findings__restore_at_risk,
         "check that the store is reachable, and compare its clusters with `phalanx backup list`"},
+    {"PhalanxRestored",           WARNING,  ALL,    CAUSE,    0,   0, "backup",   "",                    findings__restored,
+        "find out why the volumes were lost, and repeat the later writes; this ends after 5 days"},
     {"PhalanxVotersMissing",      WARNING,  LEADER, CAUSE,   10,   0, "topology", "",                    findings__voters_missing,
         "start the other nodes; if they run, use `phalanx member add` and `promote`"},
     {"PhalanxSlowDisk",           WARNING,  ITSELF, CAUSE,   60,  60, "peers",    "sync_p99_ms",         findings__slow_disk,

@@ -78,6 +78,10 @@ groups:
         expr: phalanx_backup_restore_at_risk == 1
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} cannot check for a seal, or an automatic restore would not choose its cluster."}
+      - alert: PhalanxRestored
+        expr: phalanx_restore_point_timestamp_seconds > 0 and time() - phalanx_restore_timestamp_seconds < 5 * 86400
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} was restored automatically to {{ $value | humanizeTimestamp }}. Any later writes were lost."}
       - alert: PhalanxVotersMissing
         expr: phalanx_restore_voters_expected > 0 and on(job, namespace, cluster, instance) phalanx_raft_is_leader == 1
         for: 2m
