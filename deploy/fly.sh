@@ -280,6 +280,15 @@ set_up_restore() {
     secrets=$(list secrets name)
 }
 
+# Machines that have seen the old app run restore it only on an operator's word, which --restore is.
+# They ask for it once the old app is silent.
+allow_failover() {
+    local status pattern='phalanx backup failover [^ ]+ -cluster ([0-9a-f]{16})'
+    [ -n "$restore_file" ] || return 0
+    status=$(on_any_machine "phalanx status -o json" 2>&1) || true
+    [[ ! $status =~ $pattern ]] || on_any_machine "phalanx backup failover \$BACKUP_URL -cluster ${BASH_REMATCH[1]}" || true
+}
+
 create_volumes() {
     local region volumes machine_regions
     machine_regions=$(list machine region) || return
@@ -420,6 +429,7 @@ roll_out() {
     while [ -n "$pending" ]; do
         deadline=$((SECONDS + wait_s))
         until update_next; do
+            allow_failover
             [ $SECONDS -lt $deadline ] ||
                 fail "gave up after $wait_s s: $refusal"$'\n'"These machines were not updated: ${pending//$'\n'/ }." \
                     "Repair the others first, or accept an outage with 'fly deploy --app $app --strategy immediate'"
@@ -429,6 +439,12 @@ roll_out() {
 }
 
 # ---- Verification
+
+is_serving() { # machine
+    on_machine "$1" "phalanx health" && return
+    allow_failover
+    return 1
+}
 
 has_all_voters() {
     [ "$(count "$(voters)")" -ge $size ]
@@ -450,7 +466,7 @@ verify() { # machine...
     for machine in "$@"; do
         say "waiting for machine $machine"
         wait_for "See 'fly logs --app $app --machine $machine'. A new machine does not start on the volume of a \
-destroyed one: see 'Replace a machine' in docs/deployment.md" on_machine "$machine" "phalanx health"
+destroyed one: see 'Replace a machine' in docs/deployment.md" is_serving "$machine"
     done
     check_members
     revision=$(on_machine "$1" "phalanx put $key $value -timeout 30s" | tr -cd 0-9)

@@ -77,7 +77,7 @@ def drill(operator):
     host = Host(operator.app)
 
     def attempt(line):
-        script = f"set -a\n{operator.key_file.read_text()}\nunset PHALANX_CLUSTER_KEY\n{line}"
+        script = f"set -a\n{operator.key_file.read_text()}\nCLUSTER_KEY=$PHALANX_CLUSTER_KEY\n{line}"
         return host.docker.attempt("exec", "--interactive", host.container, "bash", "-e", stdin=script)
 
     done = attempt(f"""
