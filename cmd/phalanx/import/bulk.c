@@ -11,7 +11,7 @@
 #include "phalanx/import/mirror.h"
 #include "phalanx/keys/origin.h"
 #include "phalanx/output/output.h"
-#include "phalanx/undo/deletes.h"
+#include "phalanx/undo/past.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -27,7 +27,7 @@ struct export {
     uint64_t omitted_count;
     bool has_begun;
     /* With -before: */
-    struct cli_deletes deletes;
+    struct cli_past past;
     bool undoes_delete;          /* -before equals the time of a delete under the prefix */
     bool follows_deletes;        /* other deletes happened shortly before that time */
     struct cli_pager changes;    /* keys written after the exported revision */
@@ -75,13 +75,13 @@ void cli_export_item(const struct cli_flags *flags, const struct kv_item *item, 
     cli_json_item(&(struct json){.w = cli_stdout()}, item, flags->encoding, true);
 }
 
-static bool note_delete(struct cli_deletes *deletes, const struct cli_delete *delete) {
-    struct export *export = CONTAINER_OF(deletes, struct export, deletes);
-    uint64_t at_ms = deletes->flags->before_at_ms;
-    export->undoes_delete |= delete->at_ms == at_ms;
+static bool note_delete(struct cli_past *past, const struct cli_change *change) {
+    struct export *export = CONTAINER_OF(past, struct export, past);
+    uint64_t at_ms = past->flags->before_at_ms;
+    export->undoes_delete |= change->at_ms == at_ms;
     export->follows_deletes |=
-        !delete->is_of_lease && delete->at_ms < at_ms && delete->at_ms + CLI_RUN_PAUSE_MS >= at_ms;
-    return delete->at_ms < at_ms;
+        !change->is_of_lease && change->at_ms < at_ms && change->at_ms + CLI_RUN_PAUSE_MS >= at_ms;
+    return change->at_ms < at_ms;
 }
 
 /* Number of revisions before the delete that are searched for earlier deletes. */
@@ -90,13 +90,13 @@ static bool note_delete(struct cli_deletes *deletes, const struct cli_delete *de
 /* If -before is the time of a delete, finds keys written since, so that an import spares them. */
 static enum cli_exit find_changes(struct export *export, struct cli_caller *caller,
                                   int64_t revision) {
-    export->deletes.caller = caller;
+    export->past.caller = caller;
     enum cli_exit end =
-        cli_deletes_live(&export->deletes,
-                         revision > EARLIER_REVISIONS ? revision - EARLIER_REVISIONS : 1);
+        cli_past_live(&export->past,
+                      revision > EARLIER_REVISIONS ? revision - EARLIER_REVISIONS : 1);
     if (end != CLI_EXIT_OK || !export->undoes_delete)
         return end;
-    cli_pager_init(&export->changes, cli_caller_new_beside(caller, export->deletes.flags), "export",
+    cli_pager_init(&export->changes, cli_caller_new_beside(caller, export->past.flags), "export",
                    &export->span, 0);
     export->changes.request.range.min_mod_revision = revision + 1;
     return cli_pager_next(&export->changes, &export->newer);
@@ -185,8 +185,8 @@ enum cli_exit cli_run_export(const struct cli_invocation *invocation) {
     CHECK(memory != NULL);
     struct export export = {.invocation = invocation,
                             .span = kv_prefix_span(prefix.bytes, memory),
-                            .deletes = {"export", flags, .prefix = prefix.bytes,
-                                        .visit = note_delete}};
+                            .past = {"export", flags, .prefix = prefix.bytes,
+                                     .visit = note_delete}};
     enum cli_exit end = cli_caller_run(flags, export_pages, &export);
     if (end != CLI_EXIT_OK && !isatty(STDOUT_FILENO)) /* tell a downstream import */
         printf("%s" CLI_EXPORT_FAILURE_LINE, flags->is_json && export.has_begun ? "\n" : "");

@@ -3,7 +3,7 @@
 #include "base/container.h"
 #include "phalanx/argument.h"
 #include "phalanx/output/output.h"
-#include "phalanx/undo/deletes.h"
+#include "phalanx/undo/past.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -28,7 +28,7 @@ struct groups {
 };
 
 struct listing {
-    struct cli_deletes deletes;
+    struct cli_past past;
     struct groups groups;
     struct group revision; /* the deletes of the revision being read */
     size_t left;           /* how many more groups the limit allows */
@@ -79,22 +79,22 @@ static void end_revision(struct listing *l) {
     l->revision.count = 0;
 }
 
-static bool note(struct cli_deletes *deletes, const struct cli_delete *delete) {
-    struct listing *l = CONTAINER_OF(deletes, struct listing, deletes);
-    if (deletes->flags->by && strcmp(deletes->flags->by, delete->client) != 0)
+static bool note(struct cli_past *past, const struct cli_change *change) {
+    struct listing *l = CONTAINER_OF(past, struct listing, past);
+    if (past->flags->by && strcmp(past->flags->by, change->client) != 0)
         return true;
-    if (l->revision.count == 0 || l->revision.last != delete->revision) {
+    if (l->revision.count == 0 || l->revision.last != change->revision) {
         end_revision(l);
-        l->revision = (struct group){delete->revision, delete->revision, delete->at_ms,
-                                     delete->at_ms, .is_of_lease = delete->is_of_lease};
-        (void)snprintf(l->revision.client, sizeof l->revision.client, "%s", delete->client);
+        l->revision = (struct group){change->revision, change->revision, change->at_ms,
+                                     change->at_ms, .is_of_lease = change->is_of_lease};
+        (void)snprintf(l->revision.client, sizeof l->revision.client, "%s", change->client);
     }
     l->revision.count++;
     return true;
 }
 
-static void restart(struct cli_deletes *deletes) {
-    struct listing *l = CONTAINER_OF(deletes, struct listing, deletes);
+static void restart(struct cli_past *past) {
+    struct listing *l = CONTAINER_OF(past, struct listing, past);
     l->groups.count = l->revision.count = 0;
     l->has_more = false;
 }
@@ -113,7 +113,7 @@ static void put_word(FILE *out, struct bytes word) {
 }
 
 /* The command that undoes a group, with the same cluster, backup and user. The caller frees it. */
-static char *command_of(const struct cli_deletes *d, const struct group *group) {
+static char *command_of(const struct cli_past *d, const struct group *group) {
     const struct cli_flags *f = d->flags;
     const struct {
         enum cli_flag flag;
@@ -157,8 +157,8 @@ static void print_group(struct listing *l, const struct group *group) {
     char memory[BACKUP_TIME_BYTES];
     const char *time =
         group->first_at_ms ? backup_print_time(memory, group->first_at_ms) : "unknown";
-    char *command = command_of(&l->deletes, group);
-    if (l->deletes.flags->is_json) {
+    char *command = command_of(&l->past, group);
+    if (l->past.flags->is_json) {
         json_open(&l->json, NULL, '{');
         json_text(&l->json, "time", time);
         cli_json_bytes(&l->json, "client", bytes_of_text(group->client), CLI_RAW);
@@ -195,7 +195,7 @@ static bool has_cut_run(struct listing *l) {
                                            .wall_at_ms = group->first_at_ms - CLI_RUN_PAUSE_MS};
         struct kv_response response;
         if (!group->is_bulk && group->first_at_ms != 0 &&
-            cli_caller_kv(l->deletes.caller, "undo", &request, false, &response) == CLI_EXIT_OK &&
+            cli_caller_kv(l->past.caller, "undo", &request, false, &response) == CLI_EXIT_OK &&
             response.moment.kind != KV_MOMENT_FOUND)
             return true;
     }
@@ -205,7 +205,7 @@ static bool has_cut_run(struct listing *l) {
 static enum cli_exit list_archived(struct listing *l) {
     struct groups live = l->groups;
     l->groups = (struct groups){0};
-    enum cli_exit end = cli_deletes_archived(&l->deletes, l->deletes.flags->cluster_id, 1);
+    enum cli_exit end = cli_past_archived(&l->past, l->past.flags->cluster_id, 1);
     end_revision(l);
     for (size_t i = 0; i < live.count; i++)
         add_group(l, live.list[i]);
@@ -215,7 +215,7 @@ static enum cli_exit list_archived(struct listing *l) {
 }
 
 static void tell_limits(const struct listing *l) {
-    const struct cli_deletes *d = &l->deletes;
+    const struct cli_past *d = &l->past;
     FILE *out = d->flags->is_json ? stderr : stdout;
     if (l->printed == 0 && !d->flags->is_json)
         puts("no deletes were found under this prefix");
@@ -238,8 +238,8 @@ static void tell_limits(const struct listing *l) {
 }
 
 static enum cli_exit print_listing(struct listing *l) {
-    const struct cli_flags *flags = l->deletes.flags;
-    bool needs_backup = l->deletes.compacted > 0 && !l->has_more;
+    const struct cli_flags *flags = l->past.flags;
+    bool needs_backup = l->past.compacted > 0 && !l->has_more;
     if (flags->is_json) {
         json_open(&l->json, NULL, '{');
         json_open(&l->json, "deletes", '[');
@@ -259,12 +259,12 @@ static enum cli_exit print_listing(struct listing *l) {
 
 static enum cli_exit run(void *context, struct cli_caller *caller) {
     struct listing *l = context;
-    l->deletes.caller = caller;
-    enum cli_exit end = cli_deletes_begin(&l->deletes);
-    if (end == CLI_EXIT_OK && l->deletes.flags->first_revision > 0)
-        return cli_undo_restore(&l->deletes);
+    l->past.caller = caller;
+    enum cli_exit end = cli_past_begin(&l->past);
+    if (end == CLI_EXIT_OK && l->past.flags->first_revision > 0)
+        return cli_undo_restore(&l->past);
     if (end == CLI_EXIT_OK)
-        end = cli_deletes_live(&l->deletes, 1);
+        end = cli_past_live(&l->past, 1);
     end_revision(l);
     return end == CLI_EXIT_OK ? print_listing(l) : end;
 }
@@ -276,8 +276,8 @@ enum cli_exit cli_run_undo(const struct cli_invocation *invocation) {
         return CLI_USAGE("undo: -yes requires -revisions; without both, undo lists the deletes");
     if (!cli_argument_read(invocation, "PREFIX", invocation->arguments[0], &prefix))
         return CLI_EXIT_USAGE;
-    struct listing l = {.deletes = {"undo", flags, .prefix = prefix.bytes, .visit = note,
-                                    .restart = restart},
+    struct listing l = {.past = {"undo", flags, .prefix = prefix.bytes, .visit = note,
+                                 .restart = restart},
                         .left = flags->limit > 0 ? (size_t)flags->limit : GROUPS_USUAL,
                         .json.w = cli_stdout()};
     enum cli_exit end = cli_caller_run(flags, run, &l);

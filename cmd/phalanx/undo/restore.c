@@ -5,7 +5,7 @@
 #include "phalanx/client/batch.h"
 #include "phalanx/output/output.h"
 #include "phalanx/spool.h"
-#include "phalanx/undo/deletes.h"
+#include "phalanx/undo/past.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -48,7 +48,7 @@ struct later {
 };
 
 struct undo {
-    struct cli_deletes deletes;
+    struct cli_past past;
     FILE *spool;
     bool is_resumed; /* an earlier run has written the spool */
     struct later *laters;
@@ -84,13 +84,13 @@ static void add_later(struct undo *u, struct bytes key, int64_t revision) {
 }
 
 /* Errors stay in the stream until cli_spool_rewind(). */
-static bool save(struct cli_deletes *deletes, const struct cli_delete *delete) {
-    struct undo *u = CONTAINER_OF(deletes, struct undo, deletes);
-    const struct cli_flags *flags = deletes->flags;
-    const struct kv_item *item = delete->item;
-    bool is_chosen = delete->revision <= flags->last_revision &&
-                     (!flags->by || strcmp(flags->by, delete->client) == 0);
-    const struct record record = {delete->revision,
+static bool save(struct cli_past *past, const struct cli_change *change) {
+    struct undo *u = CONTAINER_OF(past, struct undo, past);
+    const struct cli_flags *flags = past->flags;
+    const struct kv_item *item = change->item;
+    bool is_chosen = change->revision <= flags->last_revision &&
+                     (!flags->by || strcmp(flags->by, change->client) == 0);
+    const struct record record = {change->revision,
                                   item->lease,
                                   (uint32_t)item->key.len,
                                   is_chosen ? (uint32_t)item->value.len : 0,
@@ -107,20 +107,20 @@ static bool save(struct cli_deletes *deletes, const struct cli_delete *delete) {
     return !ferror(u->spool);
 }
 
-static void restart(struct cli_deletes *deletes) {
-    struct undo *u = CONTAINER_OF(deletes, struct undo, deletes);
+static void restart(struct cli_past *past) {
+    struct undo *u = CONTAINER_OF(past, struct undo, past);
     if (!u->is_resumed && fseek(u->spool, 0, SEEK_SET) == 0)
         CHECK(ftruncate(fileno(u->spool), 0) == 0);
 }
 
 /* Reads the live history before the backup, because a compaction can discard it at any time. */
 static enum cli_exit save_all(struct undo *u) {
-    struct cli_deletes *d = &u->deletes;
+    struct cli_past *d = &u->past;
     int64_t first = d->flags->first_revision > 2 ? d->flags->first_revision : 2; /* 1 is empty */
-    enum cli_exit end = cli_deletes_live(d, first);
+    enum cli_exit end = cli_past_live(d, first);
     if (end != CLI_EXIT_OK || d->compacted < first)
         return end;
-    end = cli_deletes_archived(d, d->flags->cluster_id, first);
+    end = cli_past_archived(d, d->flags->cluster_id, first);
     int64_t missing = d->backup_first == first ? d->backup_next : first;
     if (!u->is_resumed && missing <= d->flags->last_revision && missing <= d->compacted) {
         if (end == CLI_EXIT_OK)
@@ -132,7 +132,7 @@ static enum cli_exit save_all(struct undo *u) {
     }
     /* The remaining revisions matter only because they may have deleted the same keys again. */
     if (d->flags->cluster_id != 0 && d->flags->cluster_id != d->cluster_id &&
-        cli_deletes_archived(d, 0, missing) == CLI_EXIT_OK && d->backup_next > 0)
+        cli_past_archived(d, 0, missing) == CLI_EXIT_OK && d->backup_next > 0)
         missing = d->backup_next;
     if (missing <= d->compacted && d->flags->last_revision < d->compacted)
         cli_error("undo: warning: revisions up to %" PRId64
@@ -144,7 +144,7 @@ static enum cli_exit save_all(struct undo *u) {
 /* ---- One pass -------------------------------------------------------------------------------- */
 
 static void tell(struct undo *u, struct bytes key, enum fate fate) {
-    const struct cli_flags *flags = u->deletes.flags;
+    const struct cli_flags *flags = u->past.flags;
     bool is_shown = u->counts[fate]++ < (flags->limit > 0 ? (uint64_t)flags->limit : SHOWN_USUAL);
     if (flags->is_json && fate != RESTORED) {
         json_open(&u->json, NULL, '{');
@@ -174,7 +174,7 @@ static enum cli_exit send_guarded(struct undo *u, struct kv_response *ret_respon
                                .txn = {.success = &u->guarded[i],
                                        .success_count = least(u->put_count - i, LIST_KEYS)}};
     }
-    return cli_batch_commit(u->deletes.caller, "undo", &txn, ret_response);
+    return cli_batch_commit(u->past.caller, "undo", &txn, ret_response);
 }
 
 static enum cli_exit send_puts(struct undo *u) {
@@ -182,11 +182,11 @@ static enum cli_exit send_puts(struct undo *u) {
     struct kv_response response = {0};
     enum cli_exit end = CLI_EXIT_OK;
     if (lease.lease != 0)
-        end = cli_caller_etcd(u->deletes.caller, "undo", &lease, NULL, true, &response);
+        end = cli_caller_etcd(u->past.caller, "undo", &lease, NULL, true, &response);
     bool has_ended = response.ttl_s < 0;
     if (end == CLI_EXIT_OK && !has_ended) {
         end = send_guarded(u, &response);
-        has_ended = cli_caller_code(u->deletes.caller) == RPC_NOT_FOUND;
+        has_ended = cli_caller_code(u->past.caller) == RPC_NOT_FOUND;
     }
     for (size_t i = 0; i < u->put_count; i++) {
         const struct kv_result *lists = response.result.results;
@@ -261,7 +261,7 @@ static enum cli_exit take_item(struct undo *u, const struct record *record,
 }
 
 static void print_counts(struct undo *u) {
-    if (u->deletes.flags->is_json) {
+    if (u->past.flags->is_json) {
         json_close(&u->json, ']');
         json_bool(&u->json, "dry_run", !u->writes);
         for (enum fate fate = 0; fate < FATE_COUNT; fate++)
@@ -284,7 +284,7 @@ static enum cli_exit pass(struct undo *u, bool writes) {
     memset(u->counts, 0, sizeof u->counts);
     cli_progress_init(&u->progress, "undo", "keys", false);
     u->json = (struct json){.w = cli_stdout()};
-    if (u->deletes.flags->is_json) {
+    if (u->past.flags->is_json) {
         json_open(&u->json, NULL, '{');
         json_open(&u->json, "skipped", '[');
     }
@@ -342,7 +342,7 @@ static bool confirm(const struct undo *u) {
 }
 
 static enum cli_exit undo(struct undo *u, const char *name) {
-    const struct cli_flags *flags = u->deletes.flags;
+    const struct cli_flags *flags = u->past.flags;
     enum cli_exit end = save_all(u);
     if (end == CLI_EXIT_OK)
         end = survey(u);
@@ -364,7 +364,7 @@ static enum cli_exit undo(struct undo *u, const char *name) {
     return end;
 }
 
-enum cli_exit cli_undo_restore(const struct cli_deletes *search) {
+enum cli_exit cli_undo_restore(const struct cli_past *search) {
     const struct cli_flags *flags = search->flags;
     const uint64_t choice[] = {geteuid(),
                                search->cluster_id,
@@ -382,9 +382,9 @@ enum cli_exit cli_undo_restore(const struct cli_deletes *search) {
                    hash_of(bytes_of(choice, sizeof choice)));
     struct undo *u = calloc(1, sizeof *u);
     CHECK(u != NULL);
-    u->deletes = *search;
-    u->deletes.visit = save;
-    u->deletes.restart = restart;
+    u->past = *search;
+    u->past.visit = save;
+    u->past.restart = restart;
     u->spool = cli_spool_open(name);
     u->is_resumed = u->spool != NULL;
     if (!u->is_resumed)

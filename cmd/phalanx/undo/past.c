@@ -1,4 +1,4 @@
-#include "phalanx/undo/deletes.h"
+#include "phalanx/undo/past.h"
 
 #include "backup/deletes.h"
 #include "os/clock.h"
@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 struct search {
-    struct cli_deletes *deletes;
+    struct cli_past *past;
     struct cli_caller *origin_caller; /* a second caller, as the first is streaming */
     int64_t from;
     int64_t valueless; /* the last revision with a delete that came without its value */
@@ -22,7 +22,7 @@ struct search {
 static void tell(void *context, const struct kv_event *event, const struct kv_origin *origin) {
     struct search *s = context;
     char client[CLI_CLIENT_BYTES], address[IP_TEXT_BYTES];
-    const struct cli_delete delete = {event->item.mod_revision, origin->at_ms, client,
+    const struct cli_change delete = {event->item.mod_revision, origin->at_ms, client,
                                       origin->cause != KV_CAUSE_REQUEST, &event->previous};
     if (s->is_over || delete.revision < s->from)
         return;
@@ -35,14 +35,14 @@ static void tell(void *context, const struct kv_event *event, const struct kv_or
                        origin->address.len > 0 ? ip_text(&origin->address, address) : "unknown");
     if (!event->has_previous)
         s->valueless = delete.revision;
-    else if (!s->deletes->is_one_key || bytes_equal(event->item.key, s->deletes->prefix))
-        s->is_over = !s->deletes->visit(s->deletes, &delete);
+    else if (!s->past->is_one_key || bytes_equal(event->item.key, s->past->prefix))
+        s->is_over = !s->past->visit(s->past, &delete);
 }
 
 /* ---- The cluster's history ------------------------------------------------------------------- */
 
 /* A linearizable read, so a watch on the same server then has every acknowledged delete. */
-static enum cli_exit probe(struct cli_deletes *d) {
+static enum cli_exit probe(struct cli_past *d) {
     uint8_t *memory = malloc(d->prefix.len + 1);
     CHECK(memory != NULL);
     struct kv_request request = {.operation = KV_RANGE,
@@ -56,7 +56,7 @@ static enum cli_exit probe(struct cli_deletes *d) {
     return end;
 }
 
-enum cli_exit cli_deletes_begin(struct cli_deletes *d) {
+enum cli_exit cli_past_begin(struct cli_past *d) {
     struct node_status status = {0};
     cli_caller_expect(d->caller, d->prefix.len > 0 ? RPC_PERMISSION_DENIED : RPC_OK);
     enum cli_exit end = probe(d);
@@ -74,8 +74,8 @@ static enum status take(void *context, const struct kv_event *events, size_t cou
     struct search *s = context;
     (void)revision;
     for (size_t i = 0, told = 0; i < count && s->end == CLI_EXIT_OK; i += told)
-        s->end = cli_origins_visit(s->origin_caller, s->deletes->command, &events[i], count - i,
-                                   tell, s, &told);
+        s->end = cli_origins_visit(s->origin_caller, s->past->command, &events[i], count - i, tell,
+                                   s, &told);
     return s->is_over || s->end != CLI_EXIT_OK ? STATUS_ABORTED : STATUS_OK;
 }
 
@@ -84,7 +84,7 @@ static enum status take(void *context, const struct kv_event *events, size_t cou
 static void watch(void *context, struct rpc_client *client, uint64_t timeout_ms,
                   struct rpc_outcome *ret_outcome) {
     struct search *s = context;
-    struct cli_deletes *d = s->deletes;
+    struct cli_past *d = s->past;
     int64_t valueless, compacted;
     do {
         valueless = s->valueless;
@@ -102,7 +102,7 @@ static void watch(void *context, struct rpc_client *client, uint64_t timeout_ms,
     } while (compacted > 0 || (ret_outcome->code == RPC_OK && s->valueless > valueless));
 }
 
-enum cli_exit cli_deletes_live(struct cli_deletes *d, int64_t from) {
+enum cli_exit cli_past_live(struct cli_past *d, int64_t from) {
     struct search s = {d, cli_caller_new_beside(d->caller, d->flags), .from = from};
     CHECK(s.origin_caller != NULL); /* the same addresses were valid for `d->caller` */
     enum cli_exit end = cli_caller_read(d->caller, d->command, true, watch, &s);
@@ -113,7 +113,7 @@ enum cli_exit cli_deletes_live(struct cli_deletes *d, int64_t from) {
 /* ---- The backup ------------------------------------------------------------------------------ */
 
 /* Waits for the backup to reach the compacted revision, as uploads lag by about a second. */
-static enum status list_backup(const struct cli_deletes *d, uint64_t cluster_id,
+static enum status list_backup(const struct cli_past *d, uint64_t cluster_id,
                                struct backup_archive *archive) {
     for (uint64_t end_at_ms = clock_ms() + d->flags->timeout_ms;; (void)sleep(1)) {
         enum status status = backup_list(archive, cluster_id ? cluster_id : d->cluster_id);
@@ -124,7 +124,7 @@ static enum status list_backup(const struct cli_deletes *d, uint64_t cluster_id,
     }
 }
 
-enum cli_exit cli_deletes_archived(struct cli_deletes *d, uint64_t cluster_id, int64_t from) {
+enum cli_exit cli_past_archived(struct cli_past *d, uint64_t cluster_id, int64_t from) {
     d->backup_first = d->backup_next = 0;
     char told_url[BACKUP_URL_BYTES_MAX] = "";
     const char *url = d->flags->backup_url ? d->flags->backup_url : getenv("BACKUP_URL");
@@ -137,7 +137,7 @@ enum cli_exit cli_deletes_archived(struct cli_deletes *d, uint64_t cluster_id, i
     }
     if (!*url || strcmp(url, "none") == 0)
         return CLI_EXIT_OK;
-    struct search s = {.deletes = d, .from = from};
+    struct search s = {.past = d, .from = from};
     const struct backup_deletes_query query = {.from = from,
                                                .until = d->compacted,
                                                .history = {d->prefix, tell, &s}};
