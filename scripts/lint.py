@@ -28,6 +28,7 @@ EXEMPT = CONFIG / "exempt.txt"
 FOLDERS = [".ci", "cmake", "cmd", "deploy", "docs", "proto", "scripts", "src", "test", "third_party"]
 PYTHON_TOOLS = ["ruff==0.17.8", "mypy==2.5.0"]
 NODE_TOOLS = ["eslint@9.39.1", "@eslint/js@9.39.1", "globals@16.5.0"]
+PROTO_TOOLS = ["@bufbuild/buf@1.75.0"]
 
 Command = list[str | Path]
 
@@ -116,13 +117,22 @@ def go_commands(files: list[str]) -> list[Command]:
     return [[go, "-C", package, "vet", "."] for package in {Path(file).parent for file in files}]
 
 
-def javascript_commands(files: list[str]) -> list[Command]:
-    prefix = TOOLS / "node"
+def install_from_npm(prefix: Path, packages: list[str]) -> Path:
     if not shutil.which("npm"):
         output_of("scripts/setup.sh", "node")
-    install_once(prefix, NODE_TOOLS, [
-        ["npm", "install", "--no-audit", "--no-fund", "--prefix", prefix, *NODE_TOOLS],
+    install_once(prefix, packages, [
+        ["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", prefix, *packages],
     ])
+    return prefix
+
+
+def proto_commands(_files: list[str]) -> list[Command]:
+    """Some rules span files, so buf checks the whole folder."""
+    return [[install_from_npm(TOOLS / "buf", PROTO_TOOLS) / "node_modules/.bin/buf", "lint", "proto"]]
+
+
+def javascript_commands(files: list[str]) -> list[Command]:
+    prefix = install_from_npm(TOOLS / "node", NODE_TOOLS)
     # Node resolves the imports of the configuration from the folder that it is in.
     config = shutil.copy(CONFIG / "eslint.config.mjs", prefix)
     return [[prefix / "node_modules/.bin/eslint", "--max-warnings=0", "--config", config, *files]]
@@ -133,6 +143,7 @@ LINTERS: dict[str, Callable[[list[str]], list[Command]]] = {
     ".py": python_commands,
     ".sh": shell_commands,
     ".js": javascript_commands,
+    ".proto": proto_commands,
     ".c": c_commands,
 }
 
