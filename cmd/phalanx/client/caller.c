@@ -1,6 +1,7 @@
 #include "phalanx/client/caller.h"
 
 #include "base/address.h"
+#include "base/failure.h"
 #include "base/url.h"
 #include "os/clock.h"
 #include "phalanx/client/login.h"
@@ -28,7 +29,8 @@
 struct server {
     char address[ADDRESS_BYTES_MAX];
     struct cli_routes *routes;
-    bool was_in_vain; /* it was asked and could not help: a later hint at it is ignored */
+    struct rpc_outcome failure; /* in the current request; RPC_OK: none */
+    bool was_in_vain;           /* it was asked and could not help: a later hint at it is ignored */
 };
 
 struct cli_caller {
@@ -53,6 +55,7 @@ static bool server_open(const struct cli_caller *caller, struct server *server, 
     memcpy(server->address, address, len);
     server->address[len] = '\0';
     server->was_in_vain = false;
+    server->failure.code = RPC_OK;
     server->routes = cli_routes_new(server->address, caller->credentials);
     return server->routes != NULL;
 }
@@ -117,9 +120,13 @@ struct cli_caller *cli_caller_new_beside(const struct cli_caller *first,
                                          const struct cli_flags *flags) {
     struct rpc_credentials *credentials = NULL;
     /* The source of an import is another cluster, which does not know this one's key. */
-    if (flags->addresses != flags->source)
-        return caller_new(flags, first->credentials, false);
-    return cli_tls_open(flags, false, &credentials) ? caller_new(flags, credentials, true) : NULL;
+    if (flags->addresses == flags->source)
+        return cli_tls_open(flags, false, &credentials) ? caller_new(flags, credentials, true)
+                                                        : NULL;
+    struct cli_caller *caller = caller_new(flags, first->credentials, false);
+    if (caller != NULL && first->current < caller->count)
+        caller->current = first->current; /* the addresses before it have failed */
+    return caller;
 }
 
 void cli_caller_expect(struct cli_caller *caller, enum rpc_code code) {
@@ -293,11 +300,16 @@ static void pursue(struct pursuit *p, bool may_repeat, cli_attempt *attempt, voi
     p->deadline_ms = clock_ms() + caller->timeout_ms;
     p->pause_ms = PAUSE_MS_MIN;
     uint64_t left_ms = caller->timeout_ms;
+    for (size_t i = 0; i <= SERVERS_MAX; i++)
+        caller->servers[i].failure.code = RPC_OK;
     while (left_ms > 0) {
         p->asked = caller->current;
         struct server *server = &caller->servers[p->asked];
         ask(caller, server, attempt, context, attempt_timeout(p, left_ms), &p->outcome);
         caller->code = p->outcome.code;
+        /* The last attempts have little time, and their timeout would hide the server's reason. */
+        if (server->failure.code == RPC_OK || p->outcome.code != RPC_DEADLINE_EXCEEDED)
+            server->failure = p->outcome;
         enum cli_next next = cli_retry_next(&p->retry, &p->outcome, server->address);
         if (next == CLI_NEXT_STOP || !(may_repeat || p->outcome.is_not_applied))
             return;
@@ -370,10 +382,34 @@ const char *cli_caller_hint(const struct rpc_outcome *outcome) {
          " (the storage quota or the volume is full: `phalanx doctor` says which, and `phalanx du` "
          "what fills it)"},
     };
+    if (outcome->code == RPC_UNAVAILABLE && cli_tls_has_certificate() &&
+        strstr(outcome->detail, "cannot connect: Socket closed"))
+        return " (the server may have refused the client certificate as revoked, expired or from "
+               "another CA: see its log and `phalanx cert list`)";
     for (size_t i = 0; i < sizeof hints / sizeof hints[0]; i++)
         if (outcome->code == hints[i].code && strstr(outcome->detail, hints[i].words) != NULL)
             return hints[i].hint;
     return "";
+}
+
+static void describe(struct failure *text, const struct server *server) {
+    const char *hint = cli_caller_hint(&server->failure);
+    failure_print(text, "%s%s%s: %s: %s%s", text->text, *text->text ? "; " : "", server->address,
+                  rpc_code_name(server->failure.code), server->failure.detail,
+                  strstr(text->text, hint) ? "" : hint);
+}
+
+/* After an outage, every server's error matters, above all of those that could be reached. */
+static struct failure describe_failures(const struct pursuit *p, enum cli_exit end) {
+    const struct server *servers = p->caller->servers;
+    struct failure text = {0};
+    bool is_outage = end == CLI_EXIT_UNAVAILABLE || end == CLI_EXIT_UNKNOWN;
+    for (int unreachable = 0; unreachable <= 1; unreachable++)
+        for (size_t i = 0; i <= SERVERS_MAX; i++)
+            if (servers[i].failure.code != RPC_OK && (is_outage || i == p->asked) &&
+                (strstr(servers[i].failure.detail, "cannot connect") != NULL) == unreachable)
+                describe(&text, &servers[i]);
+    return text;
 }
 
 /* `more` follows on the same line. */
@@ -383,9 +419,8 @@ static enum cli_exit conclude(const struct pursuit *p, const char *command,
     bool is_expected = p->outcome.code == p->caller->expected;
     p->caller->expected = RPC_OK;
     if (end != CLI_EXIT_OK && !is_expected)
-        cli_error("%s: %s: %s: %s%s%s%s", command, p->caller->servers[p->asked].address,
-                  rpc_code_name(p->outcome.code), p->outcome.detail, cli_caller_hint(&p->outcome),
-                  advice_on(advice, end), more);
+        cli_error("%s: %s%s%s", command, describe_failures(p, end).text, advice_on(advice, end),
+                  more);
     return end;
 }
 

@@ -79,6 +79,12 @@ static bool refuse_half_tls(const char *missing, const char *name) {
     return false;
 }
 
+static bool has_certificate;
+
+bool cli_tls_has_certificate(void) {
+    return has_certificate;
+}
+
 static bool open_by_flags(const struct cli_flags *flags, bool has_https,
                           struct rpc_credentials **ret_credentials) {
     bool has_cert = flags->tls_cert[0] != '\0', has_key = flags->tls_key[0] != '\0';
@@ -86,6 +92,7 @@ static bool open_by_flags(const struct cli_flags *flags, bool has_https,
         return refuse_half_tls("ca", "CA");
     if (has_cert != has_key)
         return has_cert ? refuse_half_tls("key", "KEY") : refuse_half_tls("cert", "CERT");
+    has_certificate |= has_cert;
     return open_credentials(&(struct rpc_tls){.certificate_path = flags->tls_cert,
                                               .key_path = flags->tls_key,
                                               .ca_path = flags->tls_ca,
@@ -95,6 +102,7 @@ static bool open_by_flags(const struct cli_flags *flags, bool has_https,
 
 static bool open_as_root(const struct cluster_key *key, struct rpc_credentials **ret_credentials) {
     static struct pki_identity identity; /* the credentials borrow it */
+    has_certificate = true;
     if (identity.key[0] == '\0')
         CHECK(cluster_key_issue_client(key, "root", PKI_NEVER, &identity) == STATUS_OK);
     return open_credentials(&(struct rpc_tls){.certificate_path = identity.certificate,

@@ -20,4 +20,7 @@ bool cli_tls_has_flags(const struct cli_flags *flags);
 MUST_USE bool cli_tls_open(const struct cli_flags *flags, bool uses_cluster_key,
                            struct rpc_credentials **ret_credentials);
 
+/* Whether this process presents a client certificate to servers. */
+bool cli_tls_has_certificate(void);
+
 #endif
