@@ -37,6 +37,14 @@ static char *origin_variable(const struct kv_origin *origin) {
     return text;
 }
 
+/* Of two equal names a shell takes the last, which would be the token of an enclosing lock. */
+static bool is_replaced(const char *inherited, char *const *variables, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (strncmp(inherited, variables[i], strcspn(variables[i], "=") + 1) == 0)
+            return true;
+    return false;
+}
+
 char **cli_environment_new(char *const *variables, size_t variable_count) {
     size_t count = 0;
     while (environ[count] != NULL)
@@ -44,9 +52,10 @@ char **cli_environment_new(char *const *variables, size_t variable_count) {
     char **all = calloc(variable_count + count + 1, sizeof *all);
     CHECK(all != NULL);
     memcpy(all, variables, variable_count * sizeof *all);
-    for (size_t i = 0; i < count; i++)
-        if (!cli_context_owns_secret(environ[i]))
-            all[variable_count++] = environ[i];
+    for (size_t i = 0, next = variable_count; i < count; i++)
+        if (!cli_context_owns_secret(environ[i]) &&
+            !is_replaced(environ[i], variables, variable_count))
+            all[next++] = environ[i];
     return all;
 }
 
@@ -78,14 +87,27 @@ static int spawn(const char *command, int input, char *const *environment, pid_t
     return error;
 }
 
-static void wait_for(const char *command, pid_t pid) {
+static bool wait_for(const char *name, const char *command, pid_t pid) {
     int status = 0;
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
         continue;
     if (WIFSIGNALED(status))
-        cli_error("watch: %s: killed by signal %d", command, WTERMSIG(status));
+        cli_error("%s: %s: killed by signal %d", name, command, WTERMSIG(status));
     else if (WEXITSTATUS(status) != 0)
-        cli_error("watch: %s: exit status %d", command, WEXITSTATUS(status));
+        cli_error("%s: %s: exit status %d", name, command, WEXITSTATUS(status));
+    return status == 0;
+}
+
+bool cli_shell_run(const char *name, const char *command, struct bytes value,
+                   char *const *environment) {
+    pid_t pid = 0;
+    int input = open_value(value);
+    int error = input < 0 ? errno : spawn(command, input, environment, &pid);
+    if (error != 0)
+        cli_error("%s: %s: %s", name, command, strerror(error));
+    if (input >= 0)
+        close(input);
+    return error == 0 && wait_for(name, command, pid);
 }
 
 void cli_hook_run(const char *command, const struct kv_event *event, const struct kv_origin *origin,
@@ -100,15 +122,7 @@ void cli_hook_run(const char *command, const struct kv_event *event, const struc
     char *from = origin != NULL ? origin_variable(origin) : NULL;
     char **environment =
         cli_environment_new((char *const[]){revision, kind, key, from}, from != NULL ? 4 : 3);
-    pid_t pid = 0;
-    int input = open_value(event->item.value);
-    int error = input < 0 ? errno : spawn(command, input, environment, &pid);
-    if (error == 0)
-        wait_for(command, pid);
-    else
-        cli_error("watch: %s: %s", command, strerror(error));
-    if (input >= 0)
-        close(input);
+    (void)cli_shell_run("watch", command, event->item.value, environment); /* the watch goes on */
     free(environment);
     free(from);
     free(key);

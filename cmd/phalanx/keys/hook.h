@@ -11,6 +11,11 @@
 void cli_hook_run(const char *command, const struct kv_event *event, const struct kv_origin *origin,
                   enum cli_encoding encoding);
 
+/* Runs a shell command with `value` on its stdin. False: it failed, and a line on stderr that begins
+ * with `name` says how. */
+bool cli_shell_run(const char *name, const char *command, struct bytes value,
+                   char *const *environment);
+
 /* Our environment for another program, with `variables`, each NAME=value, in front. To be freed. */
 char **cli_environment_new(char *const *variables, size_t variable_count);
 

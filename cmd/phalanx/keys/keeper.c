@@ -6,39 +6,45 @@
 #include "phalanx/output/output.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <pthread.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 /* After a renewal that failed. */
 #define PAUSE_MS 200
 
+#define TTL_S_DEFAULT 10
+
+/* SIGKILL comes this long before the lease can expire, so that the processes are gone by then. */
+#define KILL_MARGIN_MS 100
+
+/* Makes the thread renew a new lease at once, which also connects it before it has to revoke. */
+#define SIGNAL_WAKE SIGRTMIN
+
 struct cli_keeper {
     const char *command;
-    struct cli_caller *caller;
-    int64_t lease;
+    struct cli_caller *caller; /* for the thread */
+    bool is_lock;
     uint64_t ttl_ms;
-    uint64_t renew_at_ms;
-    uint64_t end_at_ms; /* the lease lasts at least until then */
     pthread_t thread;
     pthread_mutex_t lock; /* over the rest. The thread that ends the process holds it till then */
-    pid_t child;          /* 0: none */
+    int64_t lease;        /* 0: none */
+    uint64_t end_at_ms;   /* the lease lasts beyond this time */
+    struct cli_job *job;  /* NULL: none */
+    const char *program;
     bool is_lost;
-    bool is_over;
 };
 
-/* SIGUSR1 wakes the thread. */
 static sigset_t taken_signals(void) {
+    const int numbers[] = {SIGINT,  SIGTERM, SIGHUP,  SIGQUIT,
+                           SIGUSR1, SIGUSR2, SIGCHLD, SIGNAL_WAKE};
     sigset_t set;
     (void)sigemptyset(&set); /* none of these can fail */
-    (void)sigaddset(&set, SIGINT);
-    (void)sigaddset(&set, SIGTERM);
-    (void)sigaddset(&set, SIGHUP);
-    (void)sigaddset(&set, SIGUSR1);
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
+        (void)sigaddset(&set, numbers[i]);
     return set;
 }
 
@@ -49,143 +55,185 @@ sigset_t cli_keeper_hold_signals(void) {
     return before;
 }
 
-/* ---- The thread ---------------------------------------------------------------------------- */
-
-/* What a terminal sends reaches the program without us. */
-static void take_signal(struct cli_keeper *keeper, const siginfo_t *info) {
-    pthread_mutex_lock(&keeper->lock);
-    if (keeper->child == 0 && !keeper->is_over) {
-        (void)cli_lease_revoke(keeper->caller, keeper->command, keeper->lease); /* it runs out */
-        _exit(128 + info->si_signo);
-    }
-    if (keeper->child != 0 && info->si_code != SI_KERNEL)
-        (void)kill(keeper->child, info->si_signo); /* it is not waited for yet */
-    pthread_mutex_unlock(&keeper->lock);
+uint64_t cli_keeper_ttl_ms(const struct cli_flags *flags) {
+    return 1000 * (uint64_t)(flags->ttl_s != 0 ? flags->ttl_s : TTL_S_DEFAULT);
 }
 
-static void lose(struct cli_keeper *keeper) {
-    cli_error("%s: the lease has expired: another client may hold the lock", keeper->command);
-    pthread_mutex_lock(&keeper->lock);
+static uint64_t notice_ms(const struct cli_keeper *keeper) {
+    return least(keeper->ttl_ms / 5, CLI_JOB_GRACE_MS);
+}
+
+/* ---- With the mutex held --------------------------------------------------------------------- */
+
+static void revoke_lease(const struct cli_keeper *keeper, struct cli_caller *caller,
+                         int64_t lease) {
+    if (lease == 0)
+        return;
+    cli_caller_expect(caller, RPC_NOT_FOUND);
+    (void)cli_lease_revoke(caller, keeper->command, lease); /* otherwise it expires */
+}
+
+static _Noreturn void leave(struct cli_keeper *keeper, struct cli_caller *caller, int status) {
+    revoke_lease(keeper, caller, keeper->lease);
+    _exit(status);
+}
+
+static void set_end(struct cli_keeper *keeper, uint64_t end_at_ms) {
+    keeper->end_at_ms = end_at_ms;
+    if (keeper->job != NULL && keeper->is_lock)
+        cli_job_set_deadline(keeper->job, end_at_ms);
+}
+
+static void lose(struct cli_keeper *keeper, const char *reason) {
+    if (keeper->is_lost)
+        return;
     keeper->is_lost = true;
-    if (keeper->child == 0 && !keeper->is_over)
+    set_end(keeper, least(keeper->end_at_ms, clock_ms() + notice_ms(keeper)));
+    cli_error("%s: %s: another client may hold the lock", keeper->command, reason);
+    if (keeper->job == NULL)
         _exit(CLI_EXIT_ERROR);
-    if (keeper->child != 0)
-        (void)kill(keeper->child, SIGTERM);
+}
+
+static _Noreturn void finish_job(struct cli_keeper *keeper) {
+    struct cli_job_result result = cli_job_finish(keeper->job);
+    if (result.had_leftovers)
+        cli_error("%s: stopped the processes that %s left running", keeper->command,
+                  keeper->program);
+    if (result.is_overdue && !keeper->is_lost)
+        cli_error("%s: stopped the job, because the lease was not renewed in time",
+                  keeper->command);
+    bool has_failed = result.is_overdue || keeper->is_lost;
+    leave(keeper, keeper->caller,
+          result.status == 0 && has_failed ? CLI_EXIT_ERROR : result.status);
+}
+
+/* A terminal signals the job directly, except that a hangup goes only to the session's leader. */
+static void take_signal(struct cli_keeper *keeper, const siginfo_t *info) {
+    int number = info->si_signo;
+    if (keeper->job != NULL && cli_job_has_ended(keeper->job))
+        finish_job(keeper);
+    if (number == SIGCHLD || (number == SIGUSR1 && keeper->job == NULL))
+        return;
+    if (keeper->job == NULL)
+        leave(keeper, keeper->caller, 128 + number);
+    if (info->si_code != SI_KERNEL || (number == SIGHUP && getsid(0) == getpid()))
+        cli_job_signal(keeper->job, number);
+}
+
+/* Releases the mutex during the request. Returns the time of the next renewal. */
+static uint64_t renew(struct cli_keeper *keeper) {
+    uint64_t sent_at_ms = clock_ms();
+    int64_t lease = keeper->lease, ttl_s = 0;
+    if (lease == 0 || keeper->is_lost)
+        return sent_at_ms + keeper->ttl_ms;
     pthread_mutex_unlock(&keeper->lock);
-}
-
-static void renew(struct cli_keeper *keeper) {
-    uint64_t sent_ms = clock_ms();
-    int64_t ttl_s = 0;
-    enum cli_exit end = cli_lease_renew(keeper->caller, keeper->command, keeper->lease, &ttl_s);
-    keeper->renew_at_ms = clock_ms() + PAUSE_MS;
-    if (end == CLI_EXIT_OK) {
-        keeper->end_at_ms = sent_ms + (uint64_t)ttl_s * 1000;
-        keeper->renew_at_ms = sent_ms + keeper->ttl_ms / 3;
-    }
-    if (end == CLI_EXIT_NOT_FOUND || clock_ms() >= keeper->end_at_ms)
-        lose(keeper);
-}
-
-static bool is_over(struct cli_keeper *keeper) {
+    enum cli_exit end = cli_lease_renew(keeper->caller, keeper->command, lease, &ttl_s);
     pthread_mutex_lock(&keeper->lock);
-    bool is_over = keeper->is_over;
-    pthread_mutex_unlock(&keeper->lock);
-    return is_over;
+    if (lease != keeper->lease || keeper->is_lost)
+        return sent_at_ms;
+    if (end == CLI_EXIT_OK)
+        set_end(keeper, sent_at_ms + (uint64_t)ttl_s * 1000 - KILL_MARGIN_MS);
+    if (keeper->is_lock && (end == CLI_EXIT_NOT_FOUND || clock_ms() >= keeper->end_at_ms))
+        lose(keeper, "the lease has expired");
+    if (end == CLI_EXIT_NOT_FOUND)
+        keeper->lease = 0;
+    return end == CLI_EXIT_OK ? sent_at_ms + keeper->ttl_ms / 5 : clock_ms() + PAUSE_MS;
 }
+
+/* ---- The threads ----------------------------------------------------------------------------- */
 
 static void *keep(void *context) {
     struct cli_keeper *keeper = context;
     const sigset_t set = taken_signals();
-    while (!is_over(keeper)) {
-        uint64_t now = clock_ms();
-        uint64_t left_ms = keeper->renew_at_ms > now ? keeper->renew_at_ms - now : 0;
-        if (keeper->is_lost)
-            left_ms = keeper->ttl_ms;
+    for (uint64_t renew_at_ms = 0;;) {
+        uint64_t left_ms = renew_at_ms - least(clock_ms(), renew_at_ms);
         struct timespec time = {(time_t)(left_ms / 1000), (long)(left_ms % 1000) * 1000000};
         siginfo_t info;
         int number = sigtimedwait(&set, &info, &time);
-        if (number > 0 && number != SIGUSR1)
+        pthread_mutex_lock(&keeper->lock);
+        if (number > 0 && number != SIGNAL_WAKE)
             take_signal(keeper, &info);
-        else if (number < 0 && errno == EAGAIN && !keeper->is_lost)
-            renew(keeper);
+        else
+            renew_at_ms = renew(keeper);
+        pthread_mutex_unlock(&keeper->lock);
     }
     return NULL;
 }
 
 struct cli_keeper *cli_keeper_new(const struct cli_invocation *invocation,
-                                  const struct cli_caller *caller, int64_t lease, int64_t ttl_s,
-                                  uint64_t granted_ms) {
+                                  const struct cli_caller *caller, bool is_lock) {
     struct cli_keeper *keeper = calloc(1, sizeof *keeper);
     CHECK(keeper != NULL);
-    uint64_t ttl_ms = (uint64_t)ttl_s * 1000;
     struct cli_flags flags = *invocation->flags;
-    if (flags.timeout_ms > ttl_ms / 3)
-        flags.timeout_ms = ttl_ms / 3;
     keeper->command = invocation->command->name;
+    keeper->is_lock = is_lock;
+    keeper->ttl_ms = cli_keeper_ttl_ms(&flags);
+    flags.timeout_ms = least(flags.timeout_ms, keeper->ttl_ms > 3000 ? keeper->ttl_ms / 3 : 1000);
     keeper->caller = cli_caller_new_beside(caller, &flags);
     CHECK(keeper->caller != NULL); /* the same addresses were taken before */
-    keeper->lease = lease;
-    keeper->ttl_ms = ttl_ms;
-    keeper->renew_at_ms = granted_ms + ttl_ms / 3;
-    keeper->end_at_ms = granted_ms + ttl_ms;
     CHECK(pthread_mutex_init(&keeper->lock, NULL) == 0);
     keeper->thread = thread_start("keeper", keep, keeper);
     return keeper;
 }
 
-bool cli_keeper_free(struct cli_keeper *keeper) {
+enum cli_exit cli_keeper_lease(struct cli_keeper *keeper, struct cli_caller *caller,
+                               int64_t *ret_lease) {
     pthread_mutex_lock(&keeper->lock);
-    keeper->is_over = true;
+    *ret_lease = keeper->lease;
     pthread_mutex_unlock(&keeper->lock);
-    CHECK(pthread_kill(keeper->thread, SIGUSR1) == 0);
-    CHECK(pthread_join(keeper->thread, NULL) == 0);
-    bool is_lost = keeper->is_lost;
-    cli_caller_free(keeper->caller);
-    pthread_mutex_destroy(&keeper->lock);
-    free(keeper);
-    return !is_lost;
+    if (*ret_lease != 0)
+        return CLI_EXIT_OK;
+    uint64_t sent_at_ms = clock_ms();
+    struct kv_response response;
+    enum cli_exit end =
+        cli_lease_grant(caller, keeper->command, (int64_t)(keeper->ttl_ms / 1000), &response);
+    if (end != CLI_EXIT_OK)
+        return end;
+    pthread_mutex_lock(&keeper->lock);
+    *ret_lease = keeper->lease = response.lease;
+    keeper->ttl_ms = (uint64_t)response.ttl_s * 1000; /* servers have a minimum */
+    set_end(keeper, sent_at_ms + keeper->ttl_ms - KILL_MARGIN_MS);
+    pthread_mutex_unlock(&keeper->lock);
+    CHECK(pthread_kill(keeper->thread, SIGNAL_WAKE) == 0);
+    return CLI_EXIT_OK;
 }
 
-/* ---- The program --------------------------------------------------------------------------- */
-
-/* 0, or an errno. */
-static int spawn(const char *const *words, char *const *environment, const sigset_t *signals,
-                 pid_t *ret_child) {
-    posix_spawnattr_t attributes;
-    CHECK(posix_spawnattr_init(&attributes) == 0);
-    CHECK(posix_spawnattr_setsigmask(&attributes, signals) == 0);
-    CHECK(posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK) == 0);
-    int error =
-        posix_spawnp(ret_child, words[0], NULL, &attributes, (char *const *)words, environment);
-    CHECK(posix_spawnattr_destroy(&attributes) == 0);
-    return error;
+void cli_keeper_release(struct cli_keeper *keeper, struct cli_caller *caller) {
+    pthread_mutex_lock(&keeper->lock);
+    revoke_lease(keeper, caller, keeper->lease);
+    keeper->lease = 0;
+    pthread_mutex_unlock(&keeper->lock);
 }
 
-/* No signal is sent to a process that was waited for: its number may be another's by then. */
-static int wait_for_child(struct cli_keeper *keeper, pid_t child) {
-    siginfo_t info;
-    while (waitid(P_PID, (id_t)child, &info, WEXITED | WNOWAIT) < 0 && errno == EINTR)
-        continue;
+void cli_keeper_start(struct cli_keeper *keeper, struct cli_caller *caller,
+                      struct cli_job_options options) {
     pthread_mutex_lock(&keeper->lock);
-    keeper->child = 0;
-    keeper->is_over = true;
+    options.notice_ms = notice_ms(keeper);
+    /* After an outage, wait for a renewal. Otherwise the job would be stopped as it starts. */
+    while (keeper->is_lock && clock_ms() + 2 * options.notice_ms >= keeper->end_at_ms) {
+        pthread_mutex_unlock(&keeper->lock);
+        (void)poll(NULL, 0, PAUSE_MS);
+        pthread_mutex_lock(&keeper->lock);
+    }
+    options.kill_at_ms = keeper->is_lock ? keeper->end_at_ms : UINT64_MAX;
+    keeper->program = options.words[0];
+    keeper->job = cli_job_start(&options);
+    if (keeper->job == NULL) {
+        int error = errno;
+        cli_error("%s: %s: %s", keeper->command, keeper->program, strerror(error));
+        leave(keeper, caller, error == ENOENT ? 127 : 126);
+    }
     pthread_mutex_unlock(&keeper->lock);
-    int status = 0;
-    while (waitpid(child, &status, 0) < 0 && errno == EINTR)
-        continue;
-    return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
-int cli_keeper_run(struct cli_keeper *keeper, const char *const *words, char *const *environment,
-                   const sigset_t *signals) {
-    pid_t child = 0;
+void cli_keeper_lose(struct cli_keeper *keeper, const char *reason) {
     pthread_mutex_lock(&keeper->lock);
-    int error = spawn(words, environment, signals, &child);
-    keeper->child = error == 0 ? child : 0;
+    lose(keeper, reason);
     pthread_mutex_unlock(&keeper->lock);
-    if (error == 0)
-        return wait_for_child(keeper, child);
-    cli_error("%s: %s: %s", keeper->command, words[0], strerror(error));
-    return error == ENOENT ? 127 : 126;
+}
+
+void cli_keeper_exit(struct cli_keeper *keeper, struct cli_caller *caller, enum cli_exit end) {
+    (void)cli_output_finish(); /* `end` is a failure already */
+    pthread_mutex_lock(&keeper->lock);
+    leave(keeper, caller, (int)end);
 }

@@ -2,11 +2,10 @@
  * created first has the lock or leads, until that key is gone. etcd's clients queue in the same
  * way, and so with ours. */
 #include "os/clock.h"
-#include "phalanx/client/caller.h"
+#include "phalanx/client/wait.h"
 #include "phalanx/commands.h"
 #include "phalanx/keys/hook.h"
 #include "phalanx/keys/keeper.h"
-#include "phalanx/keys/lease.h"
 #include "phalanx/keys/locks.h"
 #include "phalanx/output/output.h"
 
@@ -14,7 +13,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define TTL_S_DEFAULT 10
+/* A watch at a partitioned member stays silent, so the keys are also read at this interval. */
+#define RECHECK_MS 10000
 
 /* Our place in a queue. */
 struct place {
@@ -31,39 +31,12 @@ struct place {
     uint64_t give_up_at_ms; /* UINT64_MAX: never */
 };
 
-/* ---- Waiting for changes ------------------------------------------------------------------- */
-
-struct wait {
-    struct rpc_watch_request request;
-    uint64_t until_ms;
-    bool has_begun; /* a server has answered */
-};
-
-static enum status stop_at_change(void *context, const struct kv_event *events, size_t count,
-                                  int64_t revision) {
-    struct wait *wait = context;
-    (void)events;
-    (void)revision;
-    wait->has_begun = true;
-    return count > 0 || clock_ms() >= wait->until_ms ? STATUS_ABORTED : STATUS_OK;
-}
-
-/* However it ends, what has changed is read again. etcd's watch also calls its sink while idle. */
-static void attempt_wait(void *context, struct rpc_client *client, uint64_t timeout_ms,
-                         struct rpc_outcome *ret_outcome) {
-    struct wait *wait = context;
-    rpc_client_etcd_watch(client, &wait->request, timeout_ms, stop_at_change, wait, ret_outcome);
-    if (wait->has_begun || ret_outcome->code == RPC_OUT_OF_RANGE)
-        ret_outcome->code = RPC_OK;
-}
-
 /* Returns once something may have changed after `revision`, or it is time to give up. */
 static enum cli_exit wait_for_change(const struct place *place, struct bytes key, bool is_prefix,
                                      int64_t revision) {
-    struct wait wait = {.request = {.key = key, .is_prefix = is_prefix, .from = revision + 1},
-                        .until_ms = place->give_up_at_ms};
-    return cli_caller_read(place->caller, place->invocation->command->name, true, attempt_wait,
-                           &wait);
+    return cli_wait_for_change(place->caller, place->invocation->command->name,
+                               (struct rpc_watch_request){key, is_prefix, .from = revision + 1},
+                               least(place->give_up_at_ms, clock_ms() + RECHECK_MS));
 }
 
 /* ---- The queue ----------------------------------------------------------------------------- */
@@ -120,7 +93,7 @@ static bool report_holder(const struct place *place, const char *action) {
 /* Wait until no key in the queue is older than ours. A failure that lasts longer than the lease
  * ends the process: the keeper does that. */
 static enum cli_exit wait_in_queue(struct place *place) {
-    for (;;) {
+    for (int64_t reported = 0;;) {
         struct kv_response response;
         enum cli_exit end = read_queue(place, KV_SORT_DESCENDING, 2, place->revision, &response);
         bool is_late = clock_ms() >= place->give_up_at_ms;
@@ -140,6 +113,8 @@ static enum cli_exit wait_in_queue(struct place *place) {
         memcpy(key, queue->items[1].key.data, len);
         /* A job whose stderr is mailed or checked stays silent, unless it has -wait. */
         bool reports = place->give_up_at_ms != UINT64_MAX || isatty(STDERR_FILENO);
+        reports &= is_late || reported != queue->items[1].create_revision;
+        reported = queue->items[1].create_revision;
         if (reports && !report_holder(place, is_late ? "giving up" : "waiting"))
             continue;
         if (is_late)
@@ -152,19 +127,19 @@ static enum cli_exit wait_in_queue(struct place *place) {
 
 /* ---- Holding ------------------------------------------------------------------------------- */
 
-static enum cli_exit run_command(struct place *place) {
+static void start_command(struct place *place) {
     char key[sizeof place->key + 32];
     char revision[64];
     (void)snprintf(key, sizeof key, "PHALANX_LOCK_KEY=%s", place->key);
     (void)snprintf(revision, sizeof revision, "PHALANX_LOCK_REVISION=%" PRId64, place->revision);
     char **environment = cli_environment_new((char *const[]){key, revision}, 2);
-    int status = cli_keeper_run(place->keeper, place->command, environment, &place->signals);
+    cli_keeper_start(place->keeper, place->caller,
+                     (struct cli_job_options){place->command, environment,
+                                              .blocked = place->signals});
     free(environment);
-    return (enum cli_exit)status;
 }
 
-/* Until a signal, or the end of the lease: the keeper ends the process then. */
-static enum cli_exit hold(const struct place *place) {
+static void print_place(const struct place *place) {
     if (place->invocation->flags->is_json) {
         struct json json = cli_json_begin();
         json_text(&json, "key", place->key);
@@ -173,40 +148,55 @@ static enum cli_exit hold(const struct place *place) {
     } else {
         printf("%s\t%" PRId64 "\n", place->key, place->revision);
     }
-    while (cli_output_flush())
-        pause();
-    return CLI_EXIT_ERROR;
 }
 
+/* Returns once the key is gone. The keeper deals with outages, and reports them. */
+static void wait_for_loss(struct place *place) {
+    const struct bytes key = bytes_of_text(place->key);
+    const struct kv_request request = {.operation = KV_RANGE, .range.span.key = key};
+    place->give_up_at_ms = UINT64_MAX;
+    for (;;) {
+        struct kv_response response;
+        cli_caller_expect(place->caller, RPC_UNAVAILABLE);
+        enum cli_exit end = cli_caller_etcd(place->caller, place->invocation->command->name,
+                                            &request, NULL, true, &response);
+        if (end == CLI_EXIT_OK && (response.result.item_count == 0 ||
+                                   response.result.items->create_revision != place->revision))
+            return;
+        cli_caller_expect(place->caller, RPC_UNAVAILABLE);
+        if (end != CLI_EXIT_OK ||
+            wait_for_change(place, key, false, response.revision) != CLI_EXIT_OK)
+            (void)sleep(1);
+    }
+}
+
+/* Returns only after a failure. Otherwise the keeper ends the process. */
 static enum cli_exit queue_and_hold(struct place *place) {
     enum cli_exit end = take_place(place);
     if (end == CLI_EXIT_OK)
         end = wait_in_queue(place);
     if (end != CLI_EXIT_OK)
         return end;
-    return place->command != NULL ? run_command(place) : hold(place);
+    if (place->command != NULL)
+        start_command(place);
+    else
+        print_place(place);
+    if (!cli_output_flush())
+        return CLI_EXIT_ERROR;
+    wait_for_loss(place);
+    cli_keeper_lose(place->keeper, "the lease has expired, or the key was deleted");
+    for (;;)
+        pause();
 }
 
 static enum cli_exit run_place(void *context, struct cli_caller *caller) {
     struct place *place = context;
-    const struct cli_invocation *invocation = place->invocation;
-    const char *command = invocation->command->name;
-    int64_t ttl_s = invocation->flags->ttl_s != 0 ? invocation->flags->ttl_s : TTL_S_DEFAULT;
-    uint64_t asked_ms = clock_ms();
-    struct kv_response response;
-    enum cli_exit end = cli_lease_grant(caller, command, ttl_s, &response);
-    if (end != CLI_EXIT_OK)
-        return end;
     place->caller = caller;
-    place->lease = response.lease;
+    place->keeper = cli_keeper_new(place->invocation, caller, true);
+    enum cli_exit end = cli_keeper_lease(place->keeper, caller, &place->lease);
     (void)snprintf(place->key, sizeof place->key, "%.*s%" PRIx64, (int)place->prefix.len,
                    (const char *)place->prefix.data, (uint64_t)place->lease); /* it was checked */
-    place->keeper = cli_keeper_new(invocation, caller, response.lease, response.ttl_s, asked_ms);
-    end = queue_and_hold(place);
-    if (!cli_keeper_free(place->keeper))
-        return end == CLI_EXIT_OK ? CLI_EXIT_ERROR : end;
-    (void)cli_lease_revoke(caller, command, place->lease); /* a line says if others have to wait */
-    return end;
+    cli_keeper_exit(place->keeper, caller, end == CLI_EXIT_OK ? queue_and_hold(place) : end);
 }
 
 /* ---- Watching an election ------------------------------------------------------------------ */
@@ -228,9 +218,11 @@ static enum cli_exit observe(void *context, struct cli_caller *caller) {
     struct place *place = context;
     int64_t printed = 0; /* the revision of what was printed last */
     place->caller = caller;
-    for (;;) {
+    for (bool is_first = true;; is_first = false) {
         struct kv_response response;
         enum cli_exit end = read_queue(place, KV_SORT_ASCENDING, 1, 0, &response);
+        if (end == CLI_EXIT_UNAVAILABLE && !is_first)
+            continue;
         if (end != CLI_EXIT_OK)
             return end;
         const struct kv_result *queue = &response.result;

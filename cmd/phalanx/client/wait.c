@@ -1,0 +1,33 @@
+#include "phalanx/client/wait.h"
+
+#include "os/clock.h"
+
+struct wait {
+    struct rpc_watch_request request;
+    uint64_t until_ms;
+    bool has_begun; /* a server has answered */
+};
+
+static enum status stop_at_change(void *context, const struct kv_event *events, size_t count,
+                                  int64_t revision) {
+    struct wait *wait = context;
+    (void)events;
+    (void)revision;
+    wait->has_begun = true;
+    return count > 0 || clock_ms() >= wait->until_ms ? STATUS_ABORTED : STATUS_OK;
+}
+
+/* However it ends, what has changed is read again. etcd's watch also calls its sink while idle. */
+static void attempt_wait(void *context, struct rpc_client *client, uint64_t timeout_ms,
+                         struct rpc_outcome *ret_outcome) {
+    struct wait *wait = context;
+    rpc_client_etcd_watch(client, &wait->request, timeout_ms, stop_at_change, wait, ret_outcome);
+    if (wait->has_begun || ret_outcome->code == RPC_OUT_OF_RANGE)
+        ret_outcome->code = RPC_OK;
+}
+
+enum cli_exit cli_wait_for_change(struct cli_caller *caller, const char *command,
+                                  struct rpc_watch_request request, uint64_t until_ms) {
+    struct wait wait = {.request = request, .until_ms = until_ms};
+    return cli_caller_read(caller, command, true, attempt_wait, &wait);
+}

@@ -1,0 +1,11 @@
+/* Finds the descendants of this process in /proc. */
+#ifndef PHALANX_CLI_DESCENDANTS_H
+#define PHALANX_CLI_DESCENDANTS_H
+
+#include <sys/types.h>
+
+/* Signals `child` (0: none) first, even without /proc, and then all other descendants. Processes
+ * that start meanwhile are missed. It does not allocate, so it is safe after fork(). */
+void cli_descendants_signal(pid_t child, int number);
+
+#endif

@@ -1,0 +1,46 @@
+/* A job is a command with all the processes that it starts, also those that detach themselves.
+ *
+ * A supervisor process starts the command and adopts its orphans. It stops the job when the command
+ * exits, when the deadline nears, or when the CLI dies, so a killed or paused CLI leaves nothing
+ * running. The command stays in the CLI's process group, and so keeps the terminal. */
+#ifndef PHALANX_CLI_JOB_H
+#define PHALANX_CLI_JOB_H
+
+#include <signal.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The longest time between SIGTERM and SIGKILL when the supervisor stops a job. */
+#define CLI_JOB_GRACE_MS 10000
+
+struct cli_job;
+
+struct cli_job_options {
+    const char *const *words; /* ends with NULL */
+    char *const *environment;
+    sigset_t blocked;    /* the command's signal mask */
+    uint64_t kill_at_ms; /* the deadline, by clock_ms(); UINT64_MAX: none */
+    uint64_t notice_ms;  /* SIGTERM comes this long before the deadline */
+};
+
+struct cli_job_result {
+    int status;         /* of the command, as a shell reports it */
+    bool is_overdue;    /* the deadline stopped the job */
+    bool had_leftovers; /* the command exited by itself, and other processes had to be stopped */
+};
+
+/* Call it on the main thread. SIGCHLD announces the job's end. NULL: errno says why. */
+struct cli_job *cli_job_start(const struct cli_job_options *options);
+
+void cli_job_set_deadline(struct cli_job *job, uint64_t kill_at_ms);
+
+/* SIGINT and SIGTERM go to every process. Other signals, which ask a service to reload, go only to
+ * the command. */
+void cli_job_signal(const struct cli_job *job, int number);
+
+bool cli_job_has_ended(const struct cli_job *job);
+
+/* Waits until no process of the job is left, and frees the job. */
+struct cli_job_result cli_job_finish(struct cli_job *job);
+
+#endif
