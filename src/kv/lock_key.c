@@ -20,14 +20,15 @@ static bool is_number(struct bytes text, int64_t number, unsigned base) {
     return bytes_equal(text, bytes_of_text(number < 0 ? "-" : ""));
 }
 
-/* Servers choose positive 63-bit numbers, and nearly all of those have 14 to 16 digits. */
+/* Servers choose positive 63-bit numbers, and nearly all of those have 14 to 16 digits,
+ * with a letter among them. A timestamp has none. */
 static bool may_name_lease(struct bytes text) {
     char digits[17] = "";
     if (text.len < 14 || text.len > 16)
         return false;
     memcpy(digits, text.data, text.len);
     return strspn(digits, "0123456789abcdef") == text.len && digits[0] != '0' &&
-           (text.len < 16 || digits[0] < '8');
+           strpbrk(digits, "abcdef") && (text.len < 16 || digits[0] < '8');
 }
 
 enum kv_lock_form kv__lock_form(struct bytes key, int64_t lease, uint64_t value_bytes) {

@@ -3,6 +3,7 @@
 
 #include "backup/times.h"
 #include "os/clock.h"
+#include "phalanx/client/batch.h"
 #include "phalanx/keys/inspect.h"
 #include "phalanx/output/output.h"
 
@@ -11,6 +12,20 @@
 
 /* The longest wait for the details of a lock's holder. */
 #define REPORT_MS_MAX 1000
+
+/* Clients do not mark their locks. Returns what else the keys may be, or NULL if only locks have
+ * this form: NAME/LEASE with that lease, and without a value. */
+static const char *doubt_about(const struct kv_lock *lock) {
+    bool has_lease = false;
+    for (size_t i = 0; i < lock->queue_count; i++) {
+        const struct kv_contender *contender = &lock->queue[i];
+        if (cli_is_queued(contender->key, contender->lease.id) && contender->value.len == 0)
+            return NULL;
+        has_lease |= contender->lease.id != 0;
+    }
+    return has_lease ? "may be a lock, an election or service registrations"
+                     : "may be ordinary data, or a lock that has lost its lease";
+}
 
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
@@ -46,6 +61,7 @@ static void print_json(const struct kv_inspected *inspected, enum cli_encoding e
         const struct kv_lock *lock = &inspected->locks[i];
         json_open(&json, NULL, '{');
         cli_json_bytes(&json, "name", lock->name, encoding);
+        json_bool(&json, "guessed", doubt_about(lock) != NULL);
         put_time(&json, "held_since", lock->held_at_ms);
         json_bool(&json, "held_longer", lock->is_held_longer);
         put_contender(&json, "holder", &lock->queue[0], encoding);
@@ -110,7 +126,9 @@ static void print_contender(FILE *out, const struct kv_lock *lock, size_t index,
 
 static void print_lock(const struct kv_lock *lock, enum cli_encoding encoding) {
     cli_print_line_bytes(stdout, lock->name, encoding);
-    printf(": %" PRIu64 " waiting\n", lock->waiter_count);
+    printf(": %" PRIu64 " waiting", lock->waiter_count);
+    printf(doubt_about(lock) ? " (a guess from the keys' form: this %s)\n" : "\n",
+           doubt_about(lock));
     for (size_t i = 0; i < lock->queue_count; i++) {
         printf("  %s  ", i == 0 ? "holder" : "waiter");
         print_contender(stdout, lock, i, encoding);

@@ -21,7 +21,7 @@ export const clientOf = ({ user, address }) => [visible(user), address].filter(B
 
 const LOCK_COLUMNS = [
   { name: 'lock', head: 'lock', cell: ({ lock }) => nameOfHex(lock.key_hex) },
-  { name: 'place', head: 'position', cell: ({ lock, position }) => (position === 0 ? { text: 'holder', mark: '\u25cf', tone: 'good' } : `${position} of ${lock.waiting}`) },
+  { name: 'place', head: 'position', cell: ({ lock, position, granted_ttl_s: ttlS }) => (position === 0 ? { text: ttlS > 0 ? 'holder' : 'possible holder', mark: '\u25cf', tone: 'good' } : `${position} of ${lock.waiting}`) },
   { name: 'key', head: 'key', cell: (row) => keyCell(row) },
   { name: 'value', head: 'value', cell: ({ value }) => visible(value) || UNKNOWN },
   { name: 'client', head: 'client', cell: (row) => clientOf(row) || UNKNOWN },
