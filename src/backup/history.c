@@ -1,4 +1,4 @@
-/* The changes of one key, or the deletes under a prefix, from a replay of all spans. Each is read
+/* The changes of one key, or of a prefix, from a replay of all spans. Each is read
  * right after its entry, so no later compaction hides it. */
 #include "backup/deletes.h"
 #include "backup/replay.h"
@@ -11,8 +11,8 @@ struct history {
     int64_t next; /* the first revision that was not searched; 0: no base was loaded */
     bool has_hole;
     int64_t until; /* the last revision that is wanted */
-    bool is_of_deletes;
-    int64_t first;   /* deletes only: the revisions in [first, missing) were all searched */
+    bool is_of_prefix;
+    int64_t first;   /* prefix only: the revisions in [first, missing) were all searched */
     int64_t missing; /* 0: none is missing yet */
 };
 
@@ -31,9 +31,9 @@ static enum status tell(struct backup_replay *r, const struct raft_entry *entry,
 
 static bool matches(const struct history *h, const struct kv_event *event) {
     struct bytes key = event->item.key, wanted = h->query->key;
-    if (!h->is_of_deletes)
+    if (!h->is_of_prefix)
         return bytes_equal(key, wanted);
-    return event->is_delete && event->item.mod_revision <= h->until && has_prefix(key, wanted);
+    return event->item.mod_revision <= h->until && has_prefix(key, wanted);
 }
 
 static enum status tell_matches(struct backup_replay *r, const struct raft_entry *entry,
@@ -54,7 +54,7 @@ static enum status search_large_revision(struct backup_replay *r, const struct r
         const struct kv_event *events = NULL;
         size_t count = 0;
         status = kv_machine_history_part(store_restore_machine(r->restore), h->next, &unread,
-                                         h->is_of_deletes, &events, &count);
+                                         h->is_of_prefix, &events, &count);
         if (status == STATUS_OK)
             status = tell_matches(r, entry, events, count);
     }
@@ -72,7 +72,7 @@ static enum status search(struct backup_replay *r, const struct raft_entry *entr
         const struct kv_event *events = NULL;
         size_t count = 0;
         status = kv_machine_history(store_restore_machine(r->restore), h->next, MIB,
-                                    h->is_of_deletes, &events, &count, &h->next);
+                                    h->is_of_prefix, &events, &count, &h->next);
         if (status == STATUS_OK)
             status = tell_matches(r, entry, events, count);
         else if (status == STATUS_OVERLOAD)
@@ -107,7 +107,7 @@ static enum status search_compacted(struct backup_replay *r) {
     return is_new ? tell(r, NULL, &event) : STATUS_OK;
 }
 
-/* Skips the revision at which a base is compacted, because its deleted values are gone. */
+/* Skips the revision at which a base is compacted, because its replaced values are gone. */
 static enum status skip_compacted(struct backup_replay *r) {
     struct history *h = r->context;
     int64_t readable = backup__meta_of(r)->compact_revision + 1;
@@ -122,9 +122,9 @@ static enum status skip_compacted(struct backup_replay *r) {
 
 static enum status on_state(struct backup_replay *r, const struct raft_entry *entry) {
     const struct history *h = r->context;
-    enum status status = entry              ? STATUS_OK
-                         : h->is_of_deletes ? skip_compacted(r)
-                                            : search_compacted(r);
+    enum status status = entry             ? STATUS_OK
+                         : h->is_of_prefix ? skip_compacted(r)
+                                           : search_compacted(r);
     if (status == STATUS_OK)
         status = search(r, entry);
     if (status != STATUS_OK) /* report STATUS_IO, since the replay would skip a corrupt object */
@@ -147,9 +147,9 @@ enum status backup_history(struct backup_archive *archive,
     return status;
 }
 
-enum status backup_deletes(struct backup_archive *archive, const struct backup_deletes_query *query,
+enum status backup_changes(struct backup_archive *archive, const struct backup_changes_query *query,
                            int64_t *ret_first, int64_t *ret_next) {
-    struct history h = {&query->history, query->from, .until = query->until, .is_of_deletes = true};
+    struct history h = {&query->history, query->from, .until = query->until, .is_of_prefix = true};
     struct backup_replay r = {archive, .from_revision = query->from, .on_state = on_state,
                               .context = &h};
     archive->total_bytes = backup_totals(archive).bytes;
@@ -163,4 +163,22 @@ enum status backup_deletes(struct backup_archive *archive, const struct backup_d
     *ret_first = h.first;
     *ret_next = h.missing != 0 ? h.missing : h.next;
     return STATUS_OK;
+}
+
+struct backup_window backup_window_of(const struct backup_archive *archive, int64_t until) {
+    struct backup_window window = {.from = 1};
+    for (size_t i = 0, bases = 0; i < archive->count; i++) {
+        const struct backup_object *base = &archive->objects[i];
+        if (backup__is_usable_base(archive, base, archive->listed_cluster_id) &&
+            (bases == 0 || base->end.revision < until))
+            window = (struct backup_window){bases++ == 0 ? 1 : base->end.revision + 1,
+                                            base->end.at_ms, backup__base_bytes(archive, base)};
+    }
+    for (size_t i = 0; i < archive->count; i++) {
+        const struct backup_object *segment = &archive->objects[i];
+        if (backup__is_segment(segment) && segment->end.revision >= window.from &&
+            segment->end.revision <= until)
+            window.bytes += segment->bytes;
+    }
+    return window;
 }

@@ -26,7 +26,7 @@ struct export {
     uint64_t count;
     uint64_t omitted_count;
     bool has_begun;
-    /* With -before: */
+    /* For an export of the past: */
     struct cli_past past;
     bool undoes_delete;          /* -before equals the time of a delete under the prefix */
     bool follows_deletes;        /* other deletes happened shortly before that time */
@@ -36,6 +36,7 @@ struct export {
 };
 
 static bool is_framed;
+static uint64_t leased_count; /* exported keys that had a lease then, or have one now */
 
 void cli_export_begin(const struct cli_flags *flags, int64_t revision, bool is_long) {
     is_framed = is_long && flags->before_at_ms != 0 && !flags->is_json;
@@ -53,6 +54,11 @@ bool cli_export_omits(const struct cli_flags *flags, const struct kv_item *item)
 void cli_export_end(const struct cli_flags *flags, uint64_t omitted_count) {
     if (flags->is_json || is_framed)
         fputs(is_framed ? CLI_EXPORT_CLOSING_LINE : "\n]}\n", stdout);
+    if (leased_count > 0 && (cli_reads_past(flags) || isatty(STDERR_FILENO)))
+        cli_error("export: warning: an import drops the lease of %" PRIu64
+                  " keys, and makes them permanent; `phalanx undo -all-changes` keeps leases and "
+                  "later writes",
+                  leased_count);
     if (omitted_count > 0)
         cli_error("export: warning: %" PRIu64
                   " locks or keys with a lease are left out, as an import would make them "
@@ -67,6 +73,7 @@ void cli_export_fail(const struct cli_flags *flags) {
 
 /* JSON has an item on each line too, for `import` and for diff. */
 void cli_export_item(const struct cli_flags *flags, const struct kv_item *item, bool is_first) {
+    leased_count += item->lease != 0;
     if (!flags->is_json) {
         cli_print_item(stdout, item, flags->encoding, true);
         return;
@@ -87,14 +94,15 @@ static bool note_delete(struct cli_past *past, const struct cli_change *change) 
 /* Number of revisions before the delete that are searched for earlier deletes. */
 #define EARLIER_REVISIONS 10000
 
-/* If -before is the time of a delete, finds keys written since, so that an import spares them. */
+/* Finds the keys written since. If -before is the time of a delete, the export omits them. */
 static enum cli_exit find_changes(struct export *export, struct cli_caller *caller,
                                   int64_t revision) {
     export->past.caller = caller;
-    enum cli_exit end =
-        cli_past_live(&export->past,
-                      revision > EARLIER_REVISIONS ? revision - EARLIER_REVISIONS : 1);
-    if (end != CLI_EXIT_OK || !export->undoes_delete)
+    enum cli_exit end = CLI_EXIT_OK;
+    if (export->past.flags->before_at_ms != 0)
+        end = cli_past_live(&export->past,
+                            revision > EARLIER_REVISIONS ? revision - EARLIER_REVISIONS : 1);
+    if (end != CLI_EXIT_OK)
         return end;
     cli_pager_init(&export->changes, cli_caller_new_beside(caller, export->past.flags), "export",
                    &export->span, 0);
@@ -112,13 +120,17 @@ static enum cli_exit print_page(struct export *export, const struct kv_result *p
             end = cli_pager_next(&export->changes, &export->newer);
         if (end != CLI_EXIT_OK)
             return end;
-        if (cli_export_omits(flags, item))
+        const struct kv_item *now =
+            export->newer && bytes_equal(export->newer->key, item->key) ? export->newer : item;
+        if (cli_export_omits(flags, item)) {
             export->omitted_count++;
-        else if (export->newer && bytes_equal(export->newer->key, item->key) &&
-                 (export->newer->lease != 0 || !bytes_equal(export->newer->value, item->value)))
+        } else if (export->undoes_delete &&
+                   (now->lease != 0 || !bytes_equal(now->value, item->value))) {
             export->newer_count++;
-        else
+        } else {
+            leased_count += item->lease == 0 && now->lease != 0;
             cli_export_item(flags, item, export->count++ == 0);
+        }
         bytes += item->key.len + item->value.len;
     }
     cli_progress_add(&export->progress, page->item_count, bytes);
@@ -144,7 +156,7 @@ static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
     struct cli_pager pager;
     int64_t revision = 0;
     enum cli_exit end = cli_revision_find(caller, "export", flags, &revision);
-    if (end == CLI_EXIT_OK && flags->before_at_ms != 0)
+    if (end == CLI_EXIT_OK && cli_reads_past(flags))
         end = find_changes(export, caller, revision);
     cli_progress_init(&export->progress, "export", "keys", true);
     cli_pager_init(&pager, caller, "export", &export->span, revision);
@@ -155,6 +167,7 @@ static enum cli_exit export_pages(void *context, struct cli_caller *caller) {
         export->has_begun = true;
         end = print_page(export, &pager.page.result);
     }
+    cli_past_close(&export->past);
     cli_pager_close(&pager);
     cli_pager_close(&export->changes);
     cli_caller_free(export->changes.caller);

@@ -1,4 +1,4 @@
-/* watch, history: print each change, or run a command for it, and go on after failures. */
+/* watch: prints each change, or runs a command for it, and goes on after failures. */
 #include "phalanx/argument.h"
 #include "phalanx/client/caller.h"
 #include "phalanx/commands.h"
@@ -11,10 +11,7 @@ struct watch {
     struct rpc_watch_request request;
     uint64_t answers; /* of all servers so far */
     bool is_cut;      /* the newest stream had answers, and ended in a way that passes */
-    bool is_over;     /* nobody reads what is printed, or all was told that was asked for */
-    int64_t until;    /* end after this revision; 0: never */
-    uint64_t changes; /* printed */
-    cli_body *body;
+    bool is_over;     /* nobody reads what is printed */
     struct cli_caller *origin_caller; /* with -origin; the other one is busy with the stream */
     enum cli_exit end;                /* of reading origins */
 };
@@ -28,7 +25,6 @@ static void tell(void *context, const struct kv_event *event, const struct kv_or
         cli_hook_run(flags->exec, event, origin, flags->encoding);
     else
         cli_print_change(flags, event, origin);
-    watch->changes++;
 }
 
 /* Tells the first events, and returns how many. 0: their origins cannot be read. */
@@ -37,7 +33,7 @@ static size_t tell_with_origins(struct watch *watch, const struct kv_event *even
     do
         watch->end = cli_origins_visit(watch->origin_caller, watch->invocation->command->name,
                                        events, count, tell, watch, &told);
-    while (watch->end == CLI_EXIT_UNAVAILABLE && watch->until == 0);
+    while (watch->end == CLI_EXIT_UNAVAILABLE);
     return told;
 }
 
@@ -56,8 +52,7 @@ static enum status take(void *context, const struct kv_event *events, size_t cou
     tell_all(watch, events, count);
     if (revision >= watch->request.from)
         watch->request.from = revision + 1;
-    watch->is_over = !cli_output_flush() || watch->end != CLI_EXIT_OK ||
-                     (watch->until != 0 && revision >= watch->until);
+    watch->is_over = !cli_output_flush() || watch->end != CLI_EXIT_OK;
     return watch->is_over ? STATUS_ABORTED : STATUS_OK;
 }
 
@@ -96,7 +91,7 @@ static enum cli_exit run_body(void *context, struct cli_caller *caller) {
     if (flags->wants_origin &&
         (watch->origin_caller = cli_caller_new_beside(caller, flags)) == NULL)
         return CLI_EXIT_USAGE;
-    enum cli_exit end = watch->body(watch, caller);
+    enum cli_exit end = follow(watch, caller);
     cli_caller_free(watch->origin_caller);
     return end;
 }
@@ -110,85 +105,8 @@ enum cli_exit cli_run_watch(const struct cli_invocation *invocation) {
     struct watch watch = {.invocation = invocation,
                           .request = {.key = key.bytes,
                                       .is_prefix = flags->is_prefix,
-                                      .from = flags->from},
-                          .body = follow};
+                                      .from = flags->from}};
     end = cli_caller_run(flags, run_body, &watch);
-    cli_argument_free(&key);
-    return end;
-}
-
-/* ---- history ------------------------------------------------------------------------------- */
-
-/* The key at a revision. */
-struct look {
-    struct kv_request request;
-    struct kv_response response;
-    bool is_compacted;
-};
-
-static void attempt_look(void *context, struct rpc_client *client, uint64_t timeout_ms,
-                         struct rpc_outcome *ret_outcome) {
-    struct look *look = context;
-    rpc_client_etcd(client, &look->request, NULL, timeout_ms, &look->response, ret_outcome);
-    look->is_compacted = ret_outcome->code == RPC_OUT_OF_RANGE;
-    if (look->is_compacted)
-        ret_outcome->code = RPC_OK;
-}
-
-static enum cli_exit look_at(struct cli_caller *caller, struct look *look, int64_t revision) {
-    look->request.range.revision = revision;
-    return cli_caller_read(caller, "history", true, attempt_look, look);
-}
-
-/* The oldest revision that can be read, and the key there. No answer tells it, but those before it
- * are refused and those after it are not. */
-static enum cli_exit find_oldest(struct cli_caller *caller, struct look *look, int64_t newest,
-                                 int64_t *ret_oldest) {
-    int64_t low = 1;
-    int64_t high = newest;
-    int64_t next = low; /* mostly, nothing was compacted */
-    while (low < high) {
-        enum cli_exit end = look_at(caller, look, next);
-        if (end != CLI_EXIT_OK)
-            return end;
-        if (look->is_compacted)
-            low = next + 1;
-        else
-            high = next;
-        next = low + (high - low) / 2;
-    }
-    *ret_oldest = low;
-    return look_at(caller, look, low);
-}
-
-static enum cli_exit tell_history(void *context, struct cli_caller *caller) {
-    struct watch *watch = context;
-    const struct bytes key = watch->request.key;
-    struct look look = {.request = {.operation = KV_RANGE, .range.span.key = key}};
-    enum cli_exit end = look_at(caller, &look, 0);
-    if (end != CLI_EXIT_OK)
-        return end;
-    watch->until = look.response.revision;
-    end = find_oldest(caller, &look, watch->until, &watch->request.from);
-    if (end != CLI_EXIT_OK)
-        return end;
-    const struct kv_result *then = &look.response.result;
-    if (!look.is_compacted && then->item_count > 0 &&
-        then->items[0].mod_revision < watch->request.from)
-        tell_all(watch, &(struct kv_event){.item = then->items[0]}, 1);
-    end = follow(watch, caller);
-    if (end != CLI_EXIT_OK || watch->changes > 0)
-        return end;
-    cli_error("history: this key has no history");
-    return CLI_EXIT_NOT_FOUND;
-}
-
-enum cli_exit cli_run_history(const struct cli_invocation *invocation) {
-    struct cli_argument key = {0};
-    if (!cli_argument_read(invocation, "KEY", invocation->arguments[0], &key))
-        return CLI_EXIT_USAGE;
-    struct watch watch = {.invocation = invocation, .request.key = key.bytes, .body = tell_history};
-    enum cli_exit end = cli_caller_run(invocation->flags, run_body, &watch);
     cli_argument_free(&key);
     return end;
 }

@@ -1,4 +1,4 @@
-/* undo: lists the deletes under a prefix in groups, each with the command that undoes it. */
+/* undo: lists the changes under a prefix in groups, each with the command that undoes it. */
 #include "backup/times.h"
 #include "base/container.h"
 #include "phalanx/argument.h"
@@ -11,14 +11,19 @@
 
 #define GROUPS_USUAL ((size_t)50)
 
-/* One revision that deleted several keys, a run of single deletes, or all deletes by leases. */
+enum kind { DELETED, CREATED, OVERWRITTEN, MIXED };
+static const char *const kind_names[] = {"deleted", "created", "overwritten", "changed"};
+
+/* One revision that changed several keys, a run of single changes, or deletes by leases. */
 struct group {
     int64_t first, last; /* revisions */
     uint64_t first_at_ms, last_at_ms;
     uint64_t count;
+    enum kind kind;
+    int64_t replaced; /* with -all-changes: the newest revision whose value the group replaced */
     bool is_of_lease;
     bool is_bulk;
-    bool is_interleaved; /* another client's deletes may lie between `first` and `last` */
+    bool is_interleaved; /* another client's changes may lie between `first` and `last` */
     char client[CLI_CLIENT_BYTES];
 };
 
@@ -30,7 +35,7 @@ struct groups {
 struct listing {
     struct cli_past past;
     struct groups groups;
-    struct group revision; /* the deletes of the revision being read */
+    struct group revision; /* the changes of the revision being read */
     size_t left;           /* how many more groups the limit allows */
     bool has_more;
     uint64_t printed;
@@ -39,7 +44,10 @@ struct listing {
 
 /* ---- Grouping -------------------------------------------------------------------------------- */
 
+/* A run ends before it changes a key again, so each earlier value has a command that restores it. */
 static bool continues(const struct group *earlier, const struct group *later) {
+    if (!later->is_of_lease && (earlier->kind != later->kind || later->replaced >= earlier->first))
+        return false;
     return later->is_of_lease || (!earlier->is_bulk && !later->is_bulk &&
                                   later->first_at_ms <= earlier->last_at_ms + CLI_RUN_PAUSE_MS);
 }
@@ -61,6 +69,7 @@ static void add_group(struct listing *l, struct group added) {
             earlier->is_interleaved || after < groups->count || added.first < added.last;
         added.first = earlier->first;
         added.first_at_ms = earlier->first_at_ms;
+        added.replaced = added.replaced > earlier->replaced ? added.replaced : earlier->replaced;
         added.count += earlier->count;
         remove_group(groups, after - 1);
     }
@@ -81,14 +90,22 @@ static void end_revision(struct listing *l) {
 
 static bool note(struct cli_past *past, const struct cli_change *change) {
     struct listing *l = CONTAINER_OF(past, struct listing, past);
+    const struct kv_event *event = change->event;
+    enum kind kind = event->is_delete ? DELETED : event->has_previous ? OVERWRITTEN : CREATED;
     if (past->flags->by && strcmp(past->flags->by, change->client) != 0)
         return true;
     if (l->revision.count == 0 || l->revision.last != change->revision) {
         end_revision(l);
-        l->revision = (struct group){change->revision, change->revision, change->at_ms,
-                                     change->at_ms, .is_of_lease = change->is_of_lease};
+        l->revision =
+            (struct group){change->revision, change->revision, change->at_ms,
+                           change->at_ms,    .kind = kind,     .is_of_lease = change->is_of_lease};
         (void)snprintf(l->revision.client, sizeof l->revision.client, "%s", change->client);
     }
+    if (l->revision.kind != kind)
+        l->revision.kind = MIXED;
+    if (past->wants_puts && event->has_previous &&
+        event->previous.mod_revision > l->revision.replaced)
+        l->revision.replaced = event->previous.mod_revision;
     l->revision.count++;
     return true;
 }
@@ -148,6 +165,8 @@ static char *command_of(const struct cli_past *d, const struct group *group) {
     }
     if (f->cluster_id != 0)
         (void)fprintf(out, " -cluster %016" PRIx64, f->cluster_id);
+    (void)fputs(f->wants_all_changes ? " -all-changes" : "", out);
+    (void)fputs(f->includes_locks ? " -include-locks" : "", out);
     (void)fputs(f->allows_plaintext ? " -allow-plaintext" : "", out);
     CHECK(fclose(out) == 0);
     return text;
@@ -162,14 +181,15 @@ static void print_group(struct listing *l, const struct group *group) {
         json_open(&l->json, NULL, '{');
         json_text(&l->json, "time", time);
         cli_json_bytes(&l->json, "client", bytes_of_text(group->client), CLI_RAW);
+        json_text(&l->json, "kind", kind_names[group->kind]);
         json_u64(&l->json, "count", group->count);
         json_i64(&l->json, "first_revision", group->first);
         json_i64(&l->json, "last_revision", group->last);
         json_text(&l->json, "command", command);
         json_close(&l->json, '}');
     } else {
-        printf("%s  %" PRIu64 " key%s deleted%s by ", time, group->count,
-               group->count == 1 ? "" : "s",
+        printf("%s  %" PRIu64 " key%s %s%s by ", time, group->count, group->count == 1 ? "" : "s",
+               kind_names[group->kind],
                group->first < group->last && !group->is_of_lease ? " one by one" : "");
         cli_print_escaped(stdout, bytes_of_text(group->client));
         printf("\n  %s\n", command);
@@ -177,84 +197,86 @@ static void print_group(struct listing *l, const struct group *group) {
     free(command);
 }
 
-/* Prints the groups, newest first. */
-static void print_groups(struct listing *l) {
-    for (; l->groups.count > 0 && l->left > 0; l->left--, l->printed++)
-        print_group(l, &l->groups.list[--l->groups.count]);
-    l->groups.count = 0;
+/* Whether a run may have begun before what was read, which starts at `start_at_ms`; 0: at the
+ * compaction. */
+static bool may_be_cut(const struct listing *l, const struct group *group, uint64_t start_at_ms) {
+    const struct kv_request request = {.operation = KV_REVISION_AT,
+                                       .wall_at_ms = group->first_at_ms - CLI_RUN_PAUSE_MS};
+    struct kv_response response;
+    if (group->is_bulk || group->first_at_ms == 0)
+        return false;
+    if (start_at_ms != 0)
+        return request.wall_at_ms <= start_at_ms;
+    return cli_caller_kv(l->past.caller, "undo", &request, false, &response) == CLI_EXIT_OK &&
+           response.moment.kind != KV_MOMENT_FOUND;
+}
+
+/* Prints the groups, newest first. With `waits`, it stops at a run that may be incomplete. */
+static void print_groups(struct listing *l, bool waits, uint64_t start_at_ms) {
+    for (; l->groups.count > 0 && l->left > 0; l->groups.count--, l->left--, l->printed++) {
+        const struct group *group = &l->groups.list[l->groups.count - 1];
+        if (waits && may_be_cut(l, group, start_at_ms))
+            break;
+        print_group(l, group);
+    }
     (void)cli_output_flush(); /* reading the backup can be slow; errors are reported at exit */
 }
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
-/* Whether a run may have begun before the compaction, so that its start is in the backup. */
-static bool has_cut_run(struct listing *l) {
-    for (size_t i = 0; i < l->groups.count; i++) {
-        const struct group *group = &l->groups.list[i];
-        const struct kv_request request = {.operation = KV_REVISION_AT,
-                                           .wall_at_ms = group->first_at_ms - CLI_RUN_PAUSE_MS};
-        struct kv_response response;
-        if (!group->is_bulk && group->first_at_ms != 0 &&
-            cli_caller_kv(l->past.caller, "undo", &request, false, &response) == CLI_EXIT_OK &&
-            response.moment.kind != KV_MOMENT_FOUND)
-            return true;
+/* Prints after each window. A run is listed in parts if the search for its start would be slow. */
+static void list_archived(struct listing *l) {
+    print_groups(l, true, 0);
+    cli_past_open_backup(&l->past, l->past.flags->cluster_id, 1);
+    for (uint64_t start_at_ms = 0; l->past.backup == CLI_BACKUP_MORE && !l->has_more;) {
+        bool is_slow = cli_past_is_slow(&l->past);
+        print_groups(l, !is_slow, start_at_ms);
+        l->has_more = is_slow && l->left == 0;
+        if (l->has_more)
+            return;
+        struct groups later = l->groups;
+        l->groups = (struct groups){0};
+        start_at_ms = l->past.window.at_ms;
+        cli_past_read_window(&l->past);
+        end_revision(l);
+        for (size_t i = 0; i < later.count; i++)
+            add_group(l, later.list[i]);
+        free(later.list);
     }
-    return false;
-}
-
-static enum cli_exit list_archived(struct listing *l) {
-    struct groups live = l->groups;
-    l->groups = (struct groups){0};
-    enum cli_exit end = cli_past_archived(&l->past, l->past.flags->cluster_id, 1);
-    end_revision(l);
-    for (size_t i = 0; i < live.count; i++)
-        add_group(l, live.list[i]);
-    free(live.list);
-    print_groups(l);
-    return end;
 }
 
 static void tell_limits(const struct listing *l) {
     const struct cli_past *d = &l->past;
+    const char *noun = d->wants_puts ? "changes" : "deletes";
     FILE *out = d->flags->is_json ? stderr : stdout;
-    if (l->printed == 0 && !d->flags->is_json)
-        puts("no deletes were found under this prefix");
     if (l->has_more)
-        (void)fputs("there are older deletes: raise -limit, or give a longer prefix\n", out);
-    else if (d->compacted > 0 && d->backup_next == 0)
-        (void)fprintf(out,
-                      "deletes up to revision %" PRId64
-                      " are compacted, and no backup was read: give one with -backup URL\n",
-                      d->compacted);
-    else if (d->backup_first > 2)
-        (void)fprintf(out,
-                      "the backup begins at revision %" PRId64
-                      "; for deletes before a restore, give the earlier cluster with -cluster ID\n",
-                      d->backup_first);
-    if (d->backup_next != 0 && d->backup_next <= d->compacted)
-        cli_error("undo: warning: the backup lacks revision %" PRId64
-                  ", so deletes from there to revision %" PRId64 " may be missing",
-                  d->backup_next, d->compacted);
+        (void)fprintf(out, "for older %s, raise -limit, or give a longer prefix\n", noun);
+    else if (!cli_past_is_complete(d))
+        (void)fprintf(out, "older %s may exist: %s\n", noun, cli_past_describe(d).text);
+    else if (l->printed == 0 && !d->flags->is_json)
+        printf("no %s were found under this prefix: %s%s\n", noun, cli_past_describe(d).text,
+               d->wants_puts ? "" : "; -all-changes lists puts too");
 }
 
 static enum cli_exit print_listing(struct listing *l) {
     const struct cli_flags *flags = l->past.flags;
-    bool needs_backup = l->past.compacted > 0 && !l->has_more;
     if (flags->is_json) {
         json_open(&l->json, NULL, '{');
         json_open(&l->json, "deletes", '[');
     }
-    if (!needs_backup || !has_cut_run(l))
-        print_groups(l);
-    enum cli_exit end = needs_backup ? list_archived(l) : CLI_EXIT_OK;
+    if (l->past.compacted > 0 && !l->has_more)
+        list_archived(l);
+    print_groups(l, false, 0);
     if (flags->is_json) {
         json_close(&l->json, ']');
         json_bool(&l->json, "more", l->has_more);
+        cli_past_json(&l->past, &l->json);
         cli_json_end(&l->json);
     }
     tell_limits(l);
     /* A user without access to the backup can still undo what the history has. */
-    return l->printed > 0 && !flags->backup_url ? CLI_EXIT_OK : end;
+    bool needs_backup = l->printed == 0 || flags->backup_url;
+    return needs_backup && l->past.backup == CLI_BACKUP_FAILED ? CLI_EXIT_ERROR : CLI_EXIT_OK;
 }
 
 static enum cli_exit run(void *context, struct cli_caller *caller) {
@@ -276,11 +298,13 @@ enum cli_exit cli_run_undo(const struct cli_invocation *invocation) {
         return CLI_USAGE("undo: -yes requires -revisions; without both, undo lists the deletes");
     if (!cli_argument_read(invocation, "PREFIX", invocation->arguments[0], &prefix))
         return CLI_EXIT_USAGE;
-    struct listing l = {.past = {"undo", flags, .prefix = prefix.bytes, .visit = note,
+    struct listing l = {.past = {"undo", flags, .prefix = prefix.bytes,
+                                 .wants_puts = flags->wants_all_changes, .visit = note,
                                  .restart = restart},
                         .left = flags->limit > 0 ? (size_t)flags->limit : GROUPS_USUAL,
                         .json.w = cli_stdout()};
     enum cli_exit end = cli_caller_run(flags, run, &l);
+    cli_past_close(&l.past);
     free(l.groups.list);
     cli_argument_free(&prefix);
     return end;

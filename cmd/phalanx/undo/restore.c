@@ -1,11 +1,13 @@
-/* undo -revisions: saves the deleted values in a spool, then puts each key that is still absent. */
+/* undo -revisions: saves the old values in a spool, then reverts each key that is unchanged since. */
 #include "base/container.h"
+#include "base/prefix.h"
 #include "base/sha256.h"
 #include "kv/inspect.h"
 #include "phalanx/client/batch.h"
 #include "phalanx/output/output.h"
 #include "phalanx/spool.h"
 #include "phalanx/undo/past.h"
+#include "phalanx/undo/timeline.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -19,49 +21,62 @@
 
 #define SHOWN_USUAL 20 /* default number of keys printed per outcome */
 
-enum fate { RESTORED, PRESENT, DELETED_AGAIN, LOCK, LEASE_ENDED, FATE_COUNT };
+enum fate {
+    RESTORED,
+    REMOVED,
+    PRESENT,
+    CHANGED,
+    DELETED_AGAIN,
+    LOCK,
+    LEASE_ENDED,
+    OVER_LIMIT,
+    FATE_COUNT
+};
 static const struct {
     const char *name;
     const char *reason;
 } fates[] = {
     [RESTORED] = {"restored", NULL},
+    [REMOVED] = {"removed", NULL},
+    [CHANGED] = {"changed", "the key was changed since, or is already reverted"},
+    [OVER_LIMIT] = {"over_limit", "-limit was reached; repeat the command to continue"},
     [PRESENT] = {"present", "the key exists again, with a newer or the restored value"},
     [DELETED_AGAIN] = {"deleted_again", "a newer value was deleted later"},
-    [LOCK] = {"lock", "the key was a lock"},
+    [LOCK] = {"lock", "the key looks like a lock; if it is not one, add -include-locks"},
     [LEASE_ENDED] = {"lease_ended", "the key's lease has ended"},
 };
 
-/* A delete in the spool; the key and the value follow. */
+enum trait {
+    IN_TIMELINE = 1, /* a delete needs to be only if its key is newer than the first revision */
+    IS_PUT = 2,
+    IS_CREATION = 4, /* the record has the new value and lease */
+};
+
+/* A change in the spool; the key and the previous value follow. */
 struct record {
     int64_t revision;
     int64_t lease;
     uint32_t key_len;
     uint32_t value_len;
-    uint32_t is_chosen; /* 0: the record has no value, and only supersedes an earlier delete */
-    uint32_t is_later;  /* the key was created after the first chosen revision */
-};
-
-/* A key created after the first chosen revision. Only those can be deleted twice in the spool. */
-struct later {
-    uint64_t key_hash;
-    int64_t revision;
+    uint32_t is_chosen; /* 0: the record has no value, and only supersedes an earlier change */
+    uint32_t traits;
 };
 
 struct undo {
     struct cli_past past;
     FILE *spool;
     bool is_resumed; /* an earlier run has written the spool */
-    struct later *laters;
-    size_t later_count;
+    struct cli_timeline timeline;
     /* One pass over the spool. */
     bool writes;
     uint64_t counts[FATE_COUNT];
     struct cli_progress progress;
     struct json json;
-    struct kv_op puts[BATCH_KEYS]; /* all share one lease; a key and its value share a buffer */
-    size_t put_count;
-    size_t put_bytes;
-    struct kv_compare absences[BATCH_KEYS];
+    struct kv_op ops[BATCH_KEYS]; /* a key and its value share a buffer */
+    size_t op_count;
+    size_t op_bytes;
+    int64_t lease; /* of all puts among them */
+    struct kv_compare guards[BATCH_KEYS];
     struct kv_op guarded[BATCH_KEYS];
 };
 
@@ -76,18 +91,18 @@ static uint64_t hash_of(struct bytes bytes) {
     return digest[0];
 }
 
-static void add_later(struct undo *u, struct bytes key, int64_t revision) {
-    if ((u->later_count & (u->later_count - 1)) == 0)
-        u->laters = reallocarray(u->laters, 2 * u->later_count + 1, sizeof *u->laters);
-    CHECK(u->laters != NULL);
-    u->laters[u->later_count++] = (struct later){hash_of(key), revision};
+static struct cli_moment moment_of(const struct record *record, struct bytes key) {
+    return (struct cli_moment){hash_of(key), record->revision, record->is_chosen,
+                               record->traits & IS_PUT};
 }
 
 /* Errors stay in the stream until cli_spool_rewind(). */
 static bool save(struct cli_past *past, const struct cli_change *change) {
     struct undo *u = CONTAINER_OF(past, struct undo, past);
     const struct cli_flags *flags = past->flags;
-    const struct kv_item *item = change->item;
+    const struct kv_event *event = change->event;
+    const struct kv_item *item = event->has_previous ? &event->previous : &event->item;
+    bool is_in_timeline = past->wants_puts || item->create_revision >= flags->first_revision;
     bool is_chosen = change->revision <= flags->last_revision &&
                      (!flags->by || strcmp(flags->by, change->client) == 0);
     const struct record record = {change->revision,
@@ -95,10 +110,12 @@ static bool save(struct cli_past *past, const struct cli_change *change) {
                                   (uint32_t)item->key.len,
                                   is_chosen ? (uint32_t)item->value.len : 0,
                                   is_chosen,
-                                  item->create_revision >= flags->first_revision};
-    if (u->is_resumed && record.is_later)
-        add_later(u, item->key, record.revision);
-    if (u->is_resumed || !(is_chosen || record.is_later))
+                                  (is_in_timeline ? IN_TIMELINE : 0U) |
+                                      (event->is_delete ? 0U : IS_PUT) |
+                                      (event->has_previous ? 0U : IS_CREATION)};
+    if (u->is_resumed && is_in_timeline)
+        cli_timeline_add(&u->timeline, moment_of(&record, item->key));
+    if (u->is_resumed || !(is_chosen || is_in_timeline))
         return true;
     (void)fwrite(&record, sizeof record, 1, u->spool);
     (void)fwrite(item->key.data, 1, record.key_len, u->spool);
@@ -113,6 +130,22 @@ static void restart(struct cli_past *past) {
         CHECK(ftruncate(fileno(u->spool), 0) == 0);
 }
 
+/* Returns the first revision from `from` on that could not be read; INT64_MAX: none. */
+static int64_t save_archived(struct cli_past *d, uint64_t cluster_id, int64_t from) {
+    for (cli_past_open_backup(d, cluster_id, from); d->backup == CLI_BACKUP_MORE;)
+        cli_past_read_window(d);
+    if (d->backup != CLI_BACKUP_READ || d->until >= from)
+        return from;
+    return d->missing != 0 ? d->missing : INT64_MAX;
+}
+
+static bool was_searched(const struct cli_past *d, int64_t revision) {
+    for (size_t i = 0; i < d->searched_count; i++)
+        if (d->searched[i].first <= revision && revision <= d->searched[i].last)
+            return true;
+    return false;
+}
+
 /* Reads the live history before the backup, because a compaction can discard it at any time. */
 static enum cli_exit save_all(struct undo *u) {
     struct cli_past *d = &u->past;
@@ -120,20 +153,26 @@ static enum cli_exit save_all(struct undo *u) {
     enum cli_exit end = cli_past_live(d, first);
     if (end != CLI_EXIT_OK || d->compacted < first)
         return end;
-    end = cli_past_archived(d, d->flags->cluster_id, first);
-    int64_t missing = d->backup_first == first ? d->backup_next : first;
-    if (!u->is_resumed && missing <= d->flags->last_revision && missing <= d->compacted) {
-        if (end == CLI_EXIT_OK)
-            cli_error("undo: revision %" PRId64 " is compacted, and %s; nothing was changed",
-                      missing,
-                      d->backup_next == 0 ? "there is no backup: give one with -backup URL"
-                                          : "the backup lacks it: see `phalanx backup list`");
+    size_t live_count = d->searched_count;
+    int64_t missing = save_archived(d, d->flags->cluster_id, first), last = d->flags->last_revision;
+    if (!was_searched(d, first))
+        missing = first;
+    else if (last < missing && last >= first && !was_searched(d, last))
+        missing = last;
+    if (!u->is_resumed && missing <= last) {
+        cli_error("undo: nothing was changed: revision %" PRId64 " %s", missing,
+                  d->backup == CLI_BACKUP_NONE
+                      ? "is compacted, and there is no backup: give one with -backup URL"
+                  : d->backup == CLI_BACKUP_FAILED
+                      ? "is compacted, and the backup could not be read"
+                      : "is compacted, and the backup lacks it: see `phalanx backup list`, and "
+                        "-cluster for a revision that a restore discarded");
         return CLI_EXIT_ERROR;
     }
-    /* The remaining revisions matter only because they may have deleted the same keys again. */
-    if (d->flags->cluster_id != 0 && d->flags->cluster_id != d->cluster_id &&
-        cli_past_archived(d, 0, missing) == CLI_EXIT_OK && d->backup_next > 0)
-        missing = d->backup_next;
+    /* After another cluster's revisions, this cluster may have changed the same keys again. */
+    if (d->flags->cluster_id != 0 && d->flags->cluster_id != d->cluster_id && missing > last &&
+        d->searched_count > live_count)
+        missing = save_archived(d, 0, d->searched[live_count].last + 1);
     if (missing <= d->compacted && d->flags->last_revision < d->compacted)
         cli_error("undo: warning: revisions up to %" PRId64
                   " could not all be read, so a key returns even if they deleted it again",
@@ -146,39 +185,36 @@ static enum cli_exit save_all(struct undo *u) {
 static void tell(struct undo *u, struct bytes key, enum fate fate) {
     const struct cli_flags *flags = u->past.flags;
     bool is_shown = u->counts[fate]++ < (flags->limit > 0 ? (uint64_t)flags->limit : SHOWN_USUAL);
-    if (flags->is_json && fate != RESTORED) {
+    if (flags->is_json && fates[fate].reason) {
         json_open(&u->json, NULL, '{');
         cli_json_bytes(&u->json, "key", key, flags->encoding);
         json_text(&u->json, "reason", fates[fate].name);
         json_close(&u->json, '}');
     } else if (!flags->is_json && is_shown) {
         cli_progress_close(&(struct cli_progress){.is_shown = u->progress.is_shown});
-        fputs(fate == RESTORED ? "restore\t" : "skip\t", stdout);
+        fputs(fate == RESTORED ? "restore\t" : fate == REMOVED ? "delete\t" : "skip\t", stdout);
         cli_print_line_bytes(stdout, key, flags->encoding);
-        printf(fate == RESTORED ? "\n" : "\t%s\n", fates[fate].reason);
+        printf(fates[fate].reason ? "\t%s\n" : "\n", fates[fate].reason);
     }
 }
 
-/* The preview sends the same comparisons without the puts. */
+/* The preview sends the same comparisons without the writes. */
 static enum cli_exit send_guarded(struct undo *u, struct kv_response *ret_response) {
     struct kv_op lists[BATCH_KEYS / LIST_KEYS];
     struct kv_txn txn = {.success = lists};
-    for (size_t i = 0; i < u->put_count; i++) {
-        u->absences[i] =
-            (struct kv_compare){.span.key = u->puts[i].put.key, .target = KV_COMPARE_CREATE};
-        u->guarded[i] =
-            (struct kv_op){KV_OP_TXN, .txn = {&u->absences[i], 1, &u->puts[i], u->writes}};
+    for (size_t i = 0; i < u->op_count; i++) {
+        u->guarded[i] = (struct kv_op){KV_OP_TXN, .txn = {&u->guards[i], 1, &u->ops[i], u->writes}};
         if (i % LIST_KEYS == 0)
             lists[txn.success_count++] =
                 (struct kv_op){KV_OP_TXN,
                                .txn = {.success = &u->guarded[i],
-                                       .success_count = least(u->put_count - i, LIST_KEYS)}};
+                                       .success_count = least(u->op_count - i, LIST_KEYS)}};
     }
     return cli_batch_commit(u->past.caller, "undo", &txn, ret_response);
 }
 
-static enum cli_exit send_puts(struct undo *u) {
-    const struct kv_request lease = {.operation = KV_LEASE_READ, .lease = u->puts[0].put.lease};
+static enum cli_exit send_batch(struct undo *u) {
+    const struct kv_request lease = {.operation = KV_LEASE_READ, .lease = u->lease};
     struct kv_response response = {0};
     enum cli_exit end = CLI_EXIT_OK;
     if (lease.lease != 0)
@@ -188,17 +224,19 @@ static enum cli_exit send_puts(struct undo *u) {
         end = send_guarded(u, &response);
         has_ended = cli_caller_code(u->past.caller) == RPC_NOT_FOUND;
     }
-    for (size_t i = 0; i < u->put_count; i++) {
+    for (size_t i = 0; i < u->op_count; i++) {
         const struct kv_result *lists = response.result.results;
+        const struct bytes key = u->guards[i].span.key;
         if (has_ended)
-            tell(u, u->puts[i].put.key, LEASE_ENDED);
+            tell(u, key, LEASE_ENDED);
+        else if (end == CLI_EXIT_OK && lists[i / LIST_KEYS].results[i % LIST_KEYS].is_success)
+            tell(u, key, u->ops[i].kind == KV_OP_PUT ? RESTORED : REMOVED);
         else if (end == CLI_EXIT_OK)
-            tell(u, u->puts[i].put.key,
-                 lists[i / LIST_KEYS].results[i % LIST_KEYS].is_success ? RESTORED : PRESENT);
-        free((void *)u->puts[i].put.key.data);
+            tell(u, key, u->guards[i].number == 0 ? PRESENT : CHANGED);
+        free((void *)key.data);
     }
-    cli_progress_add(&u->progress, u->put_count, u->put_bytes);
-    u->put_count = u->put_bytes = 0;
+    cli_progress_add(&u->progress, u->op_count, u->op_bytes);
+    u->op_count = u->op_bytes = 0;
     return has_ended ? CLI_EXIT_OK : end;
 }
 
@@ -218,45 +256,67 @@ static bool read_record(FILE *spool, struct record *ret_record, struct kv_item *
     return true;
 }
 
-static int compare_laters(const void *first, const void *second) {
-    const struct later *a = first, *b = second;
-    if (a->key_hash != b->key_hash)
-        return a->key_hash < b->key_hash ? -1 : 1;
-    return (a->revision > b->revision) - (a->revision < b->revision);
+/* Clients do not mark their locks, and registrations can have the same forms. Node's etcd3 revokes
+ * the lease when it unlocks or resigns, so its forms, which are the most ambiguous, need no guess. */
+static bool looks_like_lock(const struct kv_item *item) {
+    return kv_item_is_lock(item) && (cli_is_queued(item->key, item->lease) ||
+                                     has_prefix(item->key, bytes_of_text("/locks/")));
 }
 
-/* For bsearch(): an entry matches if it is a later delete of the wanted key. */
-static int find_later(const void *wanted, const void *entry) {
-    const struct later *a = wanted, *b = entry;
-    return a->key_hash == b->key_hash ? a->revision >= b->revision : compare_laters(a, b);
+/* Returns FATE_COUNT if there is nothing to do or report. `ret_expected` is the modification
+ * revision that the key must still have; 0: it must be absent. */
+static enum fate decide(const struct undo *u, const struct record *record,
+                        const struct kv_item *item, int64_t *ret_expected) {
+    const struct cli_moment own = moment_of(record, item->key), *last = &own;
+    bool is_creation = record->traits & IS_CREATION;
+    if (own.is_chosen && u->past.wants_puts)
+        last = cli_timeline_run_end(&u->timeline, own);
+    if (!own.is_chosen || !last || (is_creation && !last->is_put))
+        return FATE_COUNT;
+    /* Deleting the key of a held lock admits a second holder, so that spares every form. */
+    if (!u->past.flags->includes_locks &&
+        (is_creation ? kv_item_is_lock(item) : looks_like_lock(item)))
+        return LOCK;
+    if (cli_timeline_next(&u->timeline, *last))
+        return u->past.wants_puts ? CHANGED : DELETED_AGAIN;
+    *ret_expected = last->is_put ? last->revision : 0;
+    return is_creation ? REMOVED : RESTORED;
 }
 
-static bool is_deleted_again(const struct undo *u, struct bytes key, int64_t revision) {
-    return u->later_count > 0 && bsearch(&(struct later){hash_of(key), revision}, u->laters,
-                                         u->later_count, sizeof *u->laters, find_later);
+static uint64_t reverted_count(const struct undo *u) {
+    return u->counts[RESTORED] + u->counts[REMOVED];
 }
 
-/* Queues a put for the item, or skips it. Takes ownership of the item's memory. */
+static bool is_at_limit(const struct undo *u) {
+    int64_t limit = u->past.flags->limit;
+    return limit > 0 && reverted_count(u) + u->op_count >= (uint64_t)limit;
+}
+
+/* Queues a write for the item, or skips it. Takes ownership of the item's memory. */
 static enum cli_exit take_item(struct undo *u, const struct record *record,
                                const struct kv_item *item) {
     size_t bytes = item->key.len + item->value.len;
+    struct kv_compare guard = {.span.key = item->key, .target = KV_COMPARE_MOD};
     enum cli_exit end = CLI_EXIT_OK;
-    enum fate fate = kv_item_is_lock(item)                              ? LOCK
-                     : is_deleted_again(u, item->key, record->revision) ? DELETED_AGAIN
-                                                                        : RESTORED;
-    if (record->is_chosen && fate != RESTORED)
-        tell(u, item->key, fate);
-    else if (record->is_chosen && u->put_count > 0 &&
-             (u->put_count == BATCH_KEYS || u->put_bytes + bytes > BATCH_BYTES ||
-              item->lease != u->puts[0].put.lease))
-        end = send_puts(u);
-    if (!record->is_chosen || fate != RESTORED || end != CLI_EXIT_OK) {
+    enum fate fate = decide(u, record, item, &guard.number);
+    int64_t lease = fate == RESTORED ? item->lease : 0;
+    bool reverts = fate == RESTORED || fate == REMOVED;
+    if (reverts && u->op_count > 0 &&
+        (u->op_count == BATCH_KEYS || u->op_bytes + bytes > BATCH_BYTES || lease != u->lease ||
+         is_at_limit(u)))
+        end = send_batch(u);
+    if (!reverts || is_at_limit(u) || end != CLI_EXIT_OK) {
+        if (fate != FATE_COUNT && end == CLI_EXIT_OK)
+            tell(u, item->key, reverts ? OVER_LIMIT : fate);
         free((void *)item->key.data);
         return end;
     }
-    u->puts[u->put_count++] =
-        (struct kv_op){KV_OP_PUT, .put = {item->key, item->value, item->lease}};
-    u->put_bytes += bytes;
+    u->guards[u->op_count] = guard;
+    u->ops[u->op_count++] = fate == REMOVED
+                                ? (struct kv_op){KV_OP_DELETE, .delete.span.key = item->key}
+                                : (struct kv_op){KV_OP_PUT, .put = {item->key, item->value, lease}};
+    u->op_bytes += bytes;
+    u->lease = lease;
     return end;
 }
 
@@ -270,6 +330,9 @@ static void print_counts(struct undo *u) {
         return;
     }
     printf("%s %" PRIu64 " keys\n", u->writes ? "restored" : "would restore", u->counts[RESTORED]);
+    if (u->counts[REMOVED] > 0)
+        printf("%s %" PRIu64 " keys that these revisions created\n",
+               u->writes ? "deleted" : "would delete", u->counts[REMOVED]);
     for (enum fate fate = PRESENT; fate < FATE_COUNT; fate++)
         if (u->counts[fate] > 0)
             printf("%s %" PRIu64 " keys: %s\n", u->writes ? "skipped" : "would skip",
@@ -290,8 +353,8 @@ static enum cli_exit pass(struct undo *u, bool writes) {
     }
     while (end == CLI_EXIT_OK && read_record(u->spool, &record, &item))
         end = take_item(u, &record, &item);
-    if (end == CLI_EXIT_OK && u->put_count > 0)
-        end = send_puts(u);
+    if (end == CLI_EXIT_OK && u->op_count > 0)
+        end = send_batch(u);
     cli_progress_close(&u->progress);
     print_counts(u);
     if (end != CLI_EXIT_OK || feof(u->spool))
@@ -302,7 +365,7 @@ static enum cli_exit pass(struct undo *u, bool writes) {
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
-/* Checks that the spool is complete and has a selected delete, and indexes the later deletes. */
+/* Checks that the spool is complete and has a selected change, and builds the timeline. */
 static enum cli_exit survey(struct undo *u) {
     struct record record;
     struct kv_item item;
@@ -313,25 +376,30 @@ static enum cli_exit survey(struct undo *u) {
     for (; read_record(u->spool, &record, &item); free((void *)item.key.data)) {
         whole_bytes += (long)(sizeof record + item.key.len + item.value.len);
         has_chosen |= record.is_chosen;
-        if (record.is_later)
-            add_later(u, item.key, record.revision);
+        if (record.traits & IN_TIMELINE)
+            cli_timeline_add(&u->timeline, moment_of(&record, item.key));
     }
-    if (u->later_count > 0)
-        qsort(u->laters, u->later_count, sizeof *u->laters, compare_laters);
+    cli_timeline_sort(&u->timeline);
     if (!feof(u->spool) || ftell(u->spool) != whole_bytes) {
         cli_error("undo: %s is unreadable or truncated: move it away, and try again",
                   cli_spool_path());
         return CLI_EXIT_ERROR;
     }
     if (!has_chosen)
-        cli_error("undo: these revisions deleted no such key; omit -revisions to list the deletes");
+        cli_error(
+            "undo: these revisions %s",
+            u->past.wants_puts
+                ? "changed no such key; omit -revisions to list the changes"
+                : "deleted no such key; omit -revisions to list the deletes, or add -all-changes");
     return has_chosen ? CLI_EXIT_OK : CLI_EXIT_NOT_FOUND;
 }
 
 static bool confirm(const struct undo *u) {
     char reply[8] = "";
     (void)cli_output_flush(); /* write errors are reported at exit */
-    (void)fprintf(stderr, "Restore %" PRIu64 " keys? [y/N] ", u->counts[RESTORED]);
+    (void)fprintf(stderr, "Restore %" PRIu64 " keys", u->counts[RESTORED]);
+    (void)fprintf(stderr, u->counts[REMOVED] > 0 ? " and delete %" PRIu64 "? [y/N] " : "? [y/N] ",
+                  u->counts[REMOVED]);
     if (!fgets(reply, sizeof reply, stdin) || !isatty(STDIN_FILENO))
         (void)fputc('\n', stderr);
     reply[strcspn(reply, "\r\n")] = '\0';
@@ -348,7 +416,7 @@ static enum cli_exit undo(struct undo *u, const char *name) {
         end = survey(u);
     if (end == CLI_EXIT_OK && (!flags->is_confirmed || flags->is_dry_run)) {
         end = pass(u, false);
-        if (end != CLI_EXIT_OK || flags->is_dry_run || u->counts[RESTORED] == 0)
+        if (end != CLI_EXIT_OK || flags->is_dry_run || reverted_count(u) == 0)
             return end;
         end = confirm(u) ? CLI_EXIT_OK : CLI_EXIT_ERROR;
     }
@@ -369,7 +437,7 @@ enum cli_exit cli_undo_restore(const struct cli_past *search) {
     const uint64_t choice[] = {geteuid(),
                                search->cluster_id,
                                flags->cluster_id,
-                               search->is_one_key,
+                               search->is_one_key + 2U * search->wants_puts,
                                hash_of(search->prefix),
                                flags->by ? hash_of(bytes_of_text(flags->by)) : 0};
     char name[96];
@@ -390,8 +458,10 @@ enum cli_exit cli_undo_restore(const struct cli_past *search) {
     if (!u->is_resumed)
         u->spool = cli_spool_create("undo");
     enum cli_exit end = u->spool ? undo(u, name) : CLI_EXIT_ERROR;
-    cli_spool_close(u->spool, end == CLI_EXIT_OK && (u->writes || u->counts[RESTORED] == 0));
-    free(u->laters);
+    cli_spool_close(u->spool, end == CLI_EXIT_OK && u->counts[OVER_LIMIT] == 0 &&
+                                  (u->writes || reverted_count(u) == 0));
+    cli_past_close(&u->past);
+    free(u->timeline.moments);
     free(u);
     return end;
 }

@@ -150,8 +150,9 @@ void rpc_client_snapshot(struct rpc_client *client, uint64_t timeout_ms, kv_sink
  * to which all were told. They are borrowed for the call. */
 struct rpc_watch_request {
     struct bytes key;
-    bool is_prefix; /* all that begin with `key` */
-    int64_t from;   /* the first revision; 0: the next one */
+    bool is_prefix;  /* all that begin with `key` */
+    int64_t from;    /* the first revision; 0: the next one */
+    bool omits_puts; /* etcd's API only */
 };
 typedef enum status rpc_watch_sink(void *context, const struct kv_event *events, size_t count,
                                    int64_t revision);
@@ -171,10 +172,10 @@ void rpc_client_etcd_watch(struct rpc_client *client, const struct rpc_watch_req
                            uint64_t timeout_ms, rpc_watch_sink *sink, void *context,
                            struct rpc_outcome *ret_outcome);
 
-/* Likewise only the deletes, with the values that they removed, and only up to the server's newest
+/* Likewise with the values that the changes replaced, and only up to the server's newest
  * revision; then it ends with RPC_OK. A revision may come in parts. Returns the compaction revision
  * with RPC_OUT_OF_RANGE, and else 0. */
-int64_t rpc_client_deletes(struct rpc_client *client, const struct rpc_watch_request *request,
+int64_t rpc_client_history(struct rpc_client *client, const struct rpc_watch_request *request,
                            uint64_t timeout_ms, rpc_watch_sink *sink, void *context,
                            struct rpc_outcome *ret_outcome);
 

@@ -252,22 +252,22 @@ static enum status tell_idle(struct transfer *t) {
 }
 
 static int64_t watch_etcd(struct rpc_client *client, const struct rpc_watch_request *request,
-                          bool is_of_deletes, uint64_t timeout_ms, rpc_watch_sink *sink,
+                          bool is_of_history, uint64_t timeout_ms, rpc_watch_sink *sink,
                           void *context, struct rpc_outcome *ret_outcome) {
     struct rpc_outcome cancelled;
     struct etcd_watch watch = {.transfer = {.take = take_etcd_changes, .idle = tell_idle},
                                .sink = sink,
                                .context = context,
                                .outcome = &cancelled};
-    if (is_of_deletes)
+    if (is_of_history)
         watch.transfer.second = rpc__etcd_encode_progress_request();
-    call(client, "/etcdserverpb.Watch/Watch", rpc__etcd_encode_watch(request, is_of_deletes),
+    call(client, "/etcdserverpb.Watch/Watch", rpc__etcd_encode_watch(request, is_of_history),
          &watch.transfer, timeout_ms, UINT64_MAX, ret_outcome);
     if (watch.is_cancelled)
         *ret_outcome = cancelled;
     else if (watch.has_progress)
         ret_outcome->code = RPC_OK;
-    else if (is_of_deletes && ret_outcome->code == RPC_OK)
+    else if (is_of_history && ret_outcome->code == RPC_OK)
         rpc__outcome_set(ret_outcome, RPC_UNAVAILABLE, true, "the watch ended early");
     return watch.compact_revision;
 }
@@ -278,7 +278,7 @@ void rpc_client_etcd_watch(struct rpc_client *client, const struct rpc_watch_req
     (void)watch_etcd(client, request, false, timeout_ms, sink, context, ret_outcome);
 }
 
-int64_t rpc_client_deletes(struct rpc_client *client, const struct rpc_watch_request *request,
+int64_t rpc_client_history(struct rpc_client *client, const struct rpc_watch_request *request,
                            uint64_t timeout_ms, rpc_watch_sink *sink, void *context,
                            struct rpc_outcome *ret_outcome) {
     return watch_etcd(client, request, true, timeout_ms, sink, context, ret_outcome);

@@ -342,7 +342,7 @@ enum status rpc__etcd_client_decode(struct rpc__memory *memory, struct bytes bod
 
 /* ---- Watches --------------------------------------------------------------------------------- */
 
-grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *from, bool is_of_deletes) {
+grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *from, bool is_of_history) {
     struct rpc__map m;
     etcdserverpb_WatchRequest *request = RPC__MAP_NEW_OF(&m, etcdserverpb_WatchRequest);
     etcdserverpb_WatchCreateRequest *create =
@@ -355,9 +355,9 @@ grpc_slice rpc__etcd_encode_watch(const struct rpc_watch_request *from, bool is_
     etcdserverpb_WatchCreateRequest_set_key(create, rpc__view_of(span.key));
     etcdserverpb_WatchCreateRequest_set_range_end(create, rpc__view_of(span.end));
     etcdserverpb_WatchCreateRequest_set_start_revision(create, from->from);
-    etcdserverpb_WatchCreateRequest_set_prev_kv(create, is_of_deletes);
-    etcdserverpb_WatchCreateRequest_set_fragment(create, is_of_deletes);
-    if (is_of_deletes)
+    etcdserverpb_WatchCreateRequest_set_prev_kv(create, is_of_history);
+    etcdserverpb_WatchCreateRequest_set_fragment(create, is_of_history);
+    if (from->omits_puts)
         CHECK(etcdserverpb_WatchCreateRequest_add_filters(create,
                                                           etcdserverpb_WatchCreateRequest_NOPUT,
                                                           m.arena));
