@@ -56,6 +56,7 @@ test_packages=(
     busybox
     dnsmasq-base
     e2fsprogs
+    haproxy
     iproute2
     openssl
     original-awk

@@ -55,7 +55,7 @@ const struct cli_command cli_commands[] = {
      "VALUE - reads the value from stdin, as raw bytes. Prints the new revision.\n"
      "Each put carries a request ID, so a retry takes effect only once. With -request-id none,\n"
      "a put is retried only if it was certainly not applied.\n"
-     "With -ttl the key expires after that time; `phalanx lease keep-alive` renews it.\n"
+     "With -ttl it also prints the new lease, which `phalanx lease keep-alive` renews.\n"
      "Puts with -ttl or -lease carry no request ID.",
      2, 2,
      FLAGS(WRITING, OWN(TTL, "delete the key after TIME, such as 30s, unless its lease is renewed"),
@@ -91,17 +91,25 @@ const struct cli_command cli_commands[] = {
            OWN(EXEC, "run a shell command for each change"), FLAG(ORIGIN)),
      cli_run_watch},
     {"history", "KEY", NULL, "print the versions of a key",
-     "Prints the key as of the last compaction, then each change in order, in the format of\n"
-     "`phalanx watch`. Exits with 3 if the key has no history.",
-     1, 1, FLAGS(ASKING, ENCODINGS, FLAG(ORIGIN)), cli_run_history},
-    {"undo", "PREFIX", NULL, "list recent deletes, and restore their keys",
+     "Prints each version and deletion in order, in the format of `phalanx watch`. Compacted\n"
+     "versions come from the backup, as for `undo`. A message says how far the search went.\n"
+     "Exits with 3 if it finds none.",
+     1, 1,
+     FLAGS(ASKING, ENCODINGS, FLAG(ORIGIN),
+           OWN(BACKUP, "search all of this backup, however long it takes; or none"),
+           OWN(CLUSTER, "read this cluster's backup; default: follow the restores"),
+           FLAG(ALLOW_PLAINTEXT)),
+     cli_run_history},
+    {"undo", "PREFIX", NULL, "list recent deletes or other changes, and revert them",
      "Lists the deletes under PREFIX, each with the command that undoes it. That command shows\n"
      "what would return, and asks. It skips newer values, locks, and keys whose lease has ended.\n"
+     "With -all-changes it also reverts puts, and deletes created keys, if unchanged since.\n"
      "It saves the values in TMPDIR first; repeat it after an interruption.\n"
      "Compacted history is read from the backup: -backup, BACKUP_URL, or else the server's URL,\n"
      "with BACKUP_KEY or BACKUP_KEY_FILE and the AWS_* variables.",
      1, 1,
-     FLAGS(ASKING, ENCODINGS, FLAG(REVISIONS), FLAG(BY), FLAG(YES), FLAG(DRY_RUN),
+     FLAGS(ASKING, ENCODINGS, FLAG(ALL_CHANGES), FLAG(INCLUDE_LOCKS), FLAG(REVISIONS), FLAG(BY),
+           FLAG(YES), FLAG(DRY_RUN),
            OWN(LIMIT, "list N entries (50); with -revisions, restore at most N keys (all)"),
            FLAG(BACKUP), OWN(CLUSTER, "read this cluster's backup; default: follow the restores"),
            FLAG(ALLOW_PLAINTEXT)),
@@ -123,12 +131,30 @@ const struct cli_command cli_commands[] = {
      "-from-key in place of END. Quote words with spaces: 'literally', or \"with \\n escapes\".\n"
      "Exits with 6 if a comparison failed; the operations after `else` were then applied.",
      0, SIZE_MAX, FLAGS(ASKING, ENCODINGS), cli_run_txn},
+    {"mirror", "PREFIX DIR", NULL, "keep the keys of a prefix as files",
+     "Writes each key to a file in DIR, named by the rest of the key, and follows changes until\n"
+     "Ctrl-C. It replaces files atomically, and deletes only files that it wrote. Without a\n"
+     "cluster, the files stay. A key that cannot be a file inside DIR is skipped with a message.\n"
+     "CMD gets PHALANX_MIRROR_REVISION, and is repeated until it succeeds.",
+     2, 2,
+     FLAGS(ENDPOINT, FLAG(USER), FLAG(TIMEOUT),
+           OWN(EXEC, "run a shell command once changed files are all in place"), FLAG(ONCE)),
+     cli_run_mirror},
+    {"register", "KEY VALUE -- CMD...", NULL, "keep a key while a service runs",
+     "Runs CMD, and exits with its status. The key exists while CMD runs and the check passes.\n"
+     "The check runs every second, and fails if it takes longer than -ttl. If the lease is lost,\n"
+     "CMD keeps running and is registered again. A newer instance takes the key over.",
+     3, SIZE_MAX,
+     FLAGS(ENDPOINT, FLAG(USER), FLAG(TIMEOUT), FLAG(CHECK),
+           OWN(TTL, "how long the key stays after its machine fails (10s)")),
+     cli_run_register},
     {"lock", "NAME [-- CMD...]", NULL, "run a command while holding a lock",
      "Waits for the lock, runs CMD, and exits with its status. Without CMD it prints the key and\n"
      "its revision, and holds the lock until Ctrl-C. etcd clients queue for the same locks.\n"
      "CMD gets PHALANX_LOCK_KEY and PHALANX_LOCK_REVISION. Use the revision as a fencing token:\n"
-     "it grows with each holder, and a paused holder may outlive its lock. If the lock is lost,\n"
-     "CMD gets SIGTERM. SIGINT and SIGTERM are forwarded to it.",
+     "it grows with each holder, and a job can outlive its lock if its machine is paused or the\n"
+     "lock is freed by force. Otherwise CMD and all processes that it started end first: they\n"
+     "get SIGTERM, and SIGKILL before the lease can expire. Signals are forwarded to them.",
      1, SIZE_MAX,
      FLAGS(ASKING, OWN(TTL, "how long the lock stays held after its holder crashes (10s)"),
            FLAG(WAIT)),

@@ -171,12 +171,14 @@ bool cli_flags_parse(size_t count, const char *const *words, struct cli_flags *r
     bool has_flags = true; /* until -- */
     while (p.next < count) {
         const char *word = words[p.next++];
-        if (has_flags && strcmp(word, "--") == 0)
+        if (has_flags && strcmp(word, "--") == 0) {
             has_flags = false;
-        else if (!has_flags || !is_flag(word))
+            p.flags.dashes_at = p.argument_count;
+        } else if (!has_flags || !is_flag(word)) {
             ret_arguments[p.argument_count++] = word;
-        else if (!parse_flag(&p, word))
+        } else if (!parse_flag(&p, word)) {
             p.error_size = 0; /* the first error is kept */
+        }
     }
     bool is_valid = take_prefix_as_etcdctl(&p) && p.error_size > 0;
     is_valid &= check_declared(&p, error_size);

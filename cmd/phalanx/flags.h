@@ -85,7 +85,8 @@ _Static_assert(CLI_FLAG_COUNT <= 64, "a set of flags has 64 bits");
      CLI_FLAG_BIT(CLI_FLAG_TLS_CA) | CLI_FLAG_BIT(CLI_FLAG_TLS_NAME))
 
 struct cli_flags {
-    uint64_t given; /* set of those on the command line; the others have their defaults */
+    uint64_t given;   /* set of those on the command line; the others have their defaults */
+    size_t dashes_at; /* the number of arguments before --, with the command; 0: there is no -- */
     const char *addresses;
     const char *context;  /* its name; empty: none was named */
     const char *tls_cert; /* paths; all three, or all empty: in the clear */

@@ -18,7 +18,8 @@ static const struct {
 } sections[] = {
     {"Keys", " put get delete scan watch history undo txn du "},
     {"Monitoring", " health doctor status top clients dashboard "},
-    {"Locks and leases", " lock locks elect lease "},
+    {"Configuration, service discovery, locks and leases",
+     " mirror register lock locks elect lease "},
     {"Backup, import and recovery", " export import snapshot backup recover compact "},
     {"Membership and placement", " members member transfer-leader leader reads "},
     {"Security", " keygen cert login auth user role "},

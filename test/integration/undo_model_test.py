@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Deletes of every kind are undone at every fill level, beside writers, compactions and kills, and the store is then
+"""Changes of every kind are undone at every fill level, beside writers, compactions and kills, and the store is then
 compared with a model. PHALANX_ROUNDS runs more rounds, and PHALANX_SEED other ones."""
 import itertools
 import os
@@ -51,6 +51,19 @@ def an_expired_lease(sh, client, keys, chance):
     sh.ok("put", key, "leased", "-ttl", "1s")
     wait_until(lambda: not client.get(key).found, 60, "that the lease expires")
     return [key]
+
+
+def overwrites(sh, _client, keys, chance):
+    """Overlapping transactions that overwrite, create and delete keys. Returns a key for each change."""
+    pool = chance.sample(keys, 60) + [f"{key}-new" for key in keys[:20]]
+    present, changed = set(keys), []
+    for _ in range(3):
+        chosen = chance.sample(pool, 40)
+        deleted = present.intersection(chosen[:15])
+        sh.ok("txn", "then", *(f"delete {key}" if key in deleted else f"put {key} wrong" for key in chosen))
+        present = present.union(chosen) - deleted
+        changed += chosen
+    return changed
 
 
 class Writer(Threads):
@@ -111,11 +124,15 @@ class Rounds:
         chance, prefix = self.story.random, f"round-{number}/"
         keys = [f"{prefix}{index}" for index in range(KEYS)]
         self.put(keys)
+        start = self.server.client().get(keys[-1]).mod_revision
         deleted = delete(self.sh, self.server.client(), keys, chance)
         if chance.random() < 0.3:
             self.sh.compact()
-        listed = self.sh.deletes(prefix)
+        flags = ["-all-changes"] if delete is overwrites else []
+        listed = [each for each in self.sh.deletes(prefix, *flags) if each["first_revision"] > start]
         expect(sum(each["count"] for each in listed) == len(deleted), listed)
+        if delete is overwrites:
+            listed = [{"command": f"{listed[0]['command']} -revisions {start + 1}-{listed[0]['last_revision']}"}]
         if delete is an_expired_lease:
             del self.model[deleted[0]]
         rewritten = chance.sample(deleted, len(deleted) // 20)
@@ -137,7 +154,8 @@ def every_delete_is_undone_as_the_model_says(story):
     for _ in range(story.rounds(1)):
         for level in FILL_KEYS:
             rounds.fill(level)
-            for delete in one_key, a_prefix, one_by_one, a_transaction, an_expired_lease:
+            next(accidents)  # each kind of change meets another accident at each level
+            for delete in one_key, a_prefix, one_by_one, a_transaction, an_expired_lease, overwrites:
                 rounds.run(next(numbers), delete, next(accidents))
     expect("oldest history is compacted" in rounds.server.log(everything=True))
 

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """`phalanx undo`, and the older way to undo a delete: `export -before | import`."""
+import json
+
 from support import expect, main, test
 from support.backup import KEY, Archive, now, take_base, wait_until_stored
 from support.shell import ERROR, NOT_FOUND, OK, USAGE
@@ -62,6 +64,98 @@ def lists_asks_and_skips_what_must_not_return(story):
         sh.ok("put", "-hex", odd.hex(), "76")
         sh.ok("delete", "-hex", odd.hex())
         expect(sh.undo(sh.deletes(odd.hex(), "-hex")[0])["restored"] == 1, odd)
+
+
+@test
+def all_changes_reverts_only_keys_that_are_unchanged_since(story):
+    sh = Operator(story, story.server().start())
+    good = dict.fromkeys(["app/a", "app/b", "app/gone", "app/colleague"], "good")
+    sh.fill(good)
+    lease = sh.json("put", "app/service", "good", "-ttl", "1h")["lease"]
+    sh.ok("put", "app/service", "bad")
+    sh.ok("txn", "then", "put app/a bad", "put app/colleague bad", "put app/new bad", "delete app/gone")
+    for value in "bad", "worse":
+        sh.ok("put", "app/b", value)
+    sh.ok("put", f"app/lock/{int(lease, 16):x}", "", "-lease", lease)
+    sh.ok("put", "app/colleague", "later", "-lease", lease)
+    listed = sh.deletes("app/", "-all-changes")
+    expect([each["kind"] for each in listed] == ["overwritten", "created", "overwritten", "overwritten", "changed",
+                                                 "overwritten", "created", "created"], listed)
+    expect(len(sh.deletes("app/")) == 1 and b"drops the lease of 2 keys" in sh("export", "-rev", "3")[2])
+
+    words, before = ("undo", "app/", "-all-changes", "-revisions", "4-8"), sh.json("export")
+    status, out, err = sh(*words)
+    expect(status == ERROR and b"delete\tapp/new\n" in out and b"Restore 4 keys and delete 1?" in err, out, err)
+    expect(sh.json("export") == before)
+    done = sh.json(*words, "-yes", "-limit", "1")
+    expect((done["restored"], done["over_limit"], done["lock"], done["changed"]) == (1, 4, 1, 1), done)
+    sh.ok(*words, "-yes")
+    expect(sh.keys() == good | {"app/colleague": "later", "app/service": "good", f"app/lock/{int(lease, 16):x}": ""})
+    expect({"key": "app/service"} in sh.json("lease", "show", lease)["keys"] and not list(sh.saved.iterdir()))
+
+
+@test
+def registrations_and_timestamps_are_not_called_locks(story):
+    sh = Operator(story, story.server().start())
+    lease = int(sh.json("lease", "grant", "1h")["lease"], 16)
+    keys = {"app/10.0.0.1:80": "", f"app/{lease}": "10.0.0.2", f"app/{lease:x}": "10.0.0.3"}
+    for key, value in keys.items():
+        sh.ok("put", key, value, "-lease", f"{lease:x}")
+    expect([lock["guessed"] for lock in sh.json("locks")["locks"]] == [True, True])
+    sh.ok("delete", "-prefix", "app/")
+    words = words_of(sh.deletes("app/")[0])
+    expect(b"add -include-locks" in sh.ok(*words, "-yes") and len(sh.keys()) == 2)
+    sh.ok(*words, "-yes", "-include-locks")
+    expect(sh.keys() == keys)
+    sh.fill({"migrations/20260501120000": "done", "builds/4ae52c4e2e725332": "done"})
+    expect(sh.json("locks", "migrations")["locks"] == [] and b"may be ordinary data" in sh.ok("locks", "builds"))
+
+
+@test
+def the_past_is_read_across_restores_and_says_how_far(story):
+    archive = Archive(story, BACKUP_KEY=KEY)
+    server = wait_until_stored(story.server(**archive.settings).start())
+    for name in "first", "second":
+        sh = Operator(story, server, BACKUP_KEY=KEY)
+        sh.fill({"app/k": name, f"app/{name}": name})
+        take_base(server)
+        revision = sh.json("delete", f"app/{name}")["revision"]
+        sh.ok("delete", "app/k")  # the restore discards this
+        cluster_id = f"{server.client().current_status().cluster_id:016x}"
+        wait_until_stored(server).kill()
+        server = story.server(**archive.settings)
+        archive.json("restore", "-data-dir", server.data_dir, "-revision", revision, "-cluster", cluster_id)
+        wait_until_stored(server.start())
+    sh, keyless = Operator(story, server, BACKUP_KEY=KEY), Operator(story, server)
+    _, out, err = sh("history", "app/k")
+    expect(out.split()[3::4] == [b"first", b"second"] and f"of cluster {cluster_id}".encode() in err, out, err)
+    expect(sh("history", "app/first")[1] == b"2\tput\tapp/first\tfirst\n3\tdelete\tapp/first\n")
+    sh.fails(NOT_FOUND, "history", "app/first", "-backup", "none", says=["is compacted", "no backup was read"])
+    for command in "history", "undo":
+        status, out, err = keyless(command, "app/first")
+        expect(status == ERROR and b"BACKUP_KEY" in err and b"could not be read" in out + err, status, out, err)
+    for listed in sh.deletes("app/"):
+        sh.undo(listed)
+    sh.undo(sh.deletes("app/k", "-all-changes")[0])
+    expect(sh.keys() == {"app/k": "first", "app/first": "first", "app/second": "second"}, sh.keys())
+
+
+@test
+def a_listing_reads_no_more_of_a_large_backup_than_it_needs(story):
+    server = wait_until_stored(story.server(**Archive(story).settings).start())
+    sh = Operator(story, server)
+    for value in "old", "new":
+        sh.fill({f"bulk/{number}": story.random.randbytes(500_000).hex() for number in range(40 * (value == "old"))}
+                | {"bulk/small": "", "app/k": value})
+        sh.ok("delete", "-prefix", "bulk/")
+        sh.ok("delete", "app/k")
+        sh.compact()
+        take_base(wait_until_stored(server))
+    listing = json.loads(sh("undo", "app/", "-limit", "1", "-o", "json")[1])
+    expect(len(listing["deletes"]) == 1 and listing["more"] and listing["searched"][0]["first_revision"] > 2, listing)
+    _, out, err = sh("history", "app/k")
+    expect(b"new" in out and b"old" not in out, out)
+    expect(b"old" in sh("history", "app/k", *err.split()[-2:])[1], err)
 
 
 @test

@@ -114,13 +114,17 @@ static enum cli_exit no_such_key(const struct cli_invocation *invocation) {
 static enum cli_exit print_put(const struct cli_invocation *invocation,
                                const struct kv_request *request,
                                const struct kv_response *response) {
-    (void)request;
     if (!invocation->flags->is_json) {
-        printf("revision %" PRId64 "\n", response->revision);
+        printf("revision %" PRId64, response->revision);
+        if (invocation->flags->ttl_s != 0)
+            printf(" lease %" PRIx64, (uint64_t)request->lease);
+        putchar('\n');
         return CLI_EXIT_OK;
     }
     struct json json = cli_json_begin();
     json_i64(&json, "revision", response->revision);
+    if (invocation->flags->ttl_s != 0)
+        json_hex(&json, "lease", (uint64_t)request->lease);
     cli_json_end(&json);
     return CLI_EXIT_OK;
 }
@@ -144,7 +148,8 @@ static enum cli_exit put_leased(void *context, struct cli_caller *caller) {
     leased->put.lease = response.lease;
     const struct kv_op op = {.kind = KV_OP_PUT, .put = leased->put};
     end = run_op(invocation, caller, leased->put.key, &op, &response);
-    return end == CLI_EXIT_OK ? print_put(invocation, NULL, &response) : end;
+    const struct kv_request request = {.lease = leased->put.lease};
+    return end == CLI_EXIT_OK ? print_put(invocation, &request, &response) : end;
 }
 
 static enum cli_exit put_key(const struct cli_invocation *invocation, struct bytes key,

@@ -1,0 +1,28 @@
+/* Files below a directory. No function follows a symbolic link, so a name cannot lead outside.
+ * After a failure, errno says why. */
+#ifndef PHALANX_CLI_MIRROR_FILES_H
+#define PHALANX_CLI_MIRROR_FILES_H
+
+#include "base/bytes.h"
+
+#include <sys/stat.h>
+
+/* Names that begin like this hold the state of a mirror. */
+#define MIRROR_STATE_PREFIX ".phalanx-mirror"
+
+/* Whether `name` is a relative path without an empty, reserved or overlong part, "." or "..". */
+bool mirror_name_is_valid(struct bytes name);
+
+/* Opens the directory that holds `name`, for use with basename(name). Returns -1 on failure. */
+int mirror_parent_open(int root, const char *name);
+
+uint64_t mirror_hash(struct bytes content);
+
+/* Whether `name` is a regular file whose content has this hash. Sets `ret_info` if it exists. */
+bool mirror_file_matches(int root, const char *name, uint64_t hash, struct stat *ret_info);
+
+/* Writes and syncs a new file. It gets the mode and owner of `like`, if that is a regular file. */
+bool mirror_file_write(int directory, const char *name, struct bytes content,
+                       const struct stat *like);
+
+#endif

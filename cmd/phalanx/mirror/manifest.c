@@ -1,0 +1,103 @@
+#include "phalanx/mirror/manifest.h"
+
+#include "base/check.h"
+#include "phalanx/mirror/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define FILE_NAME ".manifest"
+
+struct mirror_entry *mirror_manifest_add(struct mirror_manifest *manifest, struct bytes name,
+                                         uint64_t hash) {
+    if ((manifest->count & (manifest->count - 1)) == 0)
+        manifest->entries =
+            reallocarray(manifest->entries, 2 * manifest->count + 1, sizeof *manifest->entries);
+    char *copy = strndup((const char *)name.data, name.len);
+    CHECK(manifest->entries != NULL && copy != NULL);
+    manifest->entries[manifest->count] = (struct mirror_entry){copy, .hash = hash};
+    return &manifest->entries[manifest->count++];
+}
+
+void mirror_manifest_clear(struct mirror_manifest *manifest) {
+    for (size_t i = 0; i < manifest->count; i++)
+        free(manifest->entries[i].name);
+    free(manifest->entries);
+    *manifest = (struct mirror_manifest){0};
+}
+
+static int compare_name(const void *name, const void *entry) {
+    return strcmp(name, ((const struct mirror_entry *)entry)->name);
+}
+
+static int compare_entries(const void *first, const void *second) {
+    const struct mirror_entry *a = first, *b = second;
+    int order = strcmp(a->name, b->name);
+    return order != 0 ? order : (a->hash > b->hash) - (a->hash < b->hash);
+}
+
+void mirror_manifest_sort(struct mirror_manifest *manifest) {
+    struct mirror_entry *entries = manifest->entries;
+    size_t kept = 1;
+    if (manifest->count == 0)
+        return;
+    qsort(entries, manifest->count, sizeof *entries, compare_entries);
+    for (size_t i = 1; i < manifest->count; i++)
+        if (compare_entries(&entries[kept - 1], &entries[i]) == 0)
+            free(entries[i].name);
+        else
+            entries[kept++] = entries[i];
+    manifest->count = kept;
+}
+
+const struct mirror_entry *mirror_manifest_find(const struct mirror_manifest *manifest,
+                                                const char *name) {
+    if (manifest->count == 0)
+        return NULL;
+    return bsearch(name, manifest->entries, manifest->count, sizeof *manifest->entries,
+                   compare_name);
+}
+
+bool mirror_manifest_load(struct mirror_manifest *manifest, int directory) {
+    int fd = openat(directory, FILE_NAME, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno == ENOENT;
+    FILE *in = fdopen(fd, "r");
+    CHECK(in != NULL);
+    char *line = NULL, *rest = NULL;
+    bool is_valid = true;
+    for (size_t size = 0; is_valid && getdelim(&line, &size, '\0', in) > 0;) {
+        uint64_t hash = strtoull(line, &rest, 16);
+        is_valid = !feof(in) && *rest == ' ' && mirror_name_is_valid(bytes_of_text(rest + 1));
+        if (is_valid)
+            mirror_manifest_add(manifest, bytes_of_text(rest + 1), hash);
+    }
+    is_valid &= !ferror(in);
+    free(line);
+    (void)fclose(in);
+    mirror_manifest_sort(manifest);
+    errno = EBADMSG;
+    return is_valid;
+}
+
+bool mirror_manifest_save(const struct mirror_manifest *manifest, int directory) {
+    char *text = NULL;
+    size_t len = 0;
+    FILE *out = open_memstream(&text, &len);
+    CHECK(out != NULL);
+    for (size_t i = 0; i < manifest->count; i++)
+        (void)fprintf(out, "%016" PRIx64 " %s%c", manifest->entries[i].hash,
+                      manifest->entries[i].name, '\0');
+    CHECK(fclose(out) == 0);
+    const struct bytes content = bytes_of(text, len);
+    bool is_saved =
+        mirror_file_matches(directory, FILE_NAME, mirror_hash(content), &(struct stat){0}) ||
+        (mirror_file_write(directory, FILE_NAME ".new", content, NULL) &&
+         renameat(directory, FILE_NAME ".new", directory, FILE_NAME) == 0 && fsync(directory) == 0);
+    free(text);
+    return is_saved;
+}

@@ -1,0 +1,153 @@
+#!/usr/bin/env python3
+"""The jobs of `lock`, `elect` and `register`: a command with all the processes that it starts."""
+import os
+import pty
+import re
+import select
+import signal
+import subprocess
+
+from support import expect, main, test
+from support.background import Background
+from support.shell import ERROR, OK, USAGE, Shell
+from support.story import CLI, slowness, wait_until
+
+# Every process inherits a file lock, so the file is free exactly when the whole job has ended. One worker leaves the
+# session and its parent, and another needs time to clean up.
+JOB = """exec 9>"$0"; flock 9
+(setsid sleep 100 &)
+sh -c 'trap "sleep 0.3; echo cleaned; exit" TERM; sleep 100 & echo "supervisor $0 ready"; wait' $PPID &
+while [ -e "$0" ] && [ ! -e "$0.end" ]; do sleep 0.1; done"""
+STUBBORN = 'trap "" TERM; ' + JOB
+
+
+def short_ttl():
+    return f"{2 + slowness() / 2:.0f}s"
+
+
+def queue(sh, name):
+    return sh.ok("scan", "-prefix", f"{name}/", "-keys-only", "-timeout", "60s").decode().split()
+
+
+def is_free(path):
+    return subprocess.run(["flock", "-n", path, "true"], check=False).returncode == 0
+
+
+@test
+def the_whole_job_ends_before_the_next_holder_starts(story):
+    sh = Shell(story.server().start().address)
+    endings = {
+        "term": (JOB, lambda cli: cli.terminate()),
+        "hangup": (JOB, lambda cli: cli.send_signal(signal.SIGHUP)),
+        "exit": (JOB, lambda _: (story.directory / "exit.end").touch()),
+        "kill": (STUBBORN, lambda cli: cli.kill()),
+        "pause": (STUBBORN, lambda cli: cli.send_signal(signal.SIGSTOP)),
+        "supervisor": (STUBBORN, lambda cli: os.kill(int(re.search(r"(\d+) ready", cli.output())[1]), signal.SIGKILL)),
+    }
+    holders, successors = {}, {}
+    for name, (job, end) in endings.items():
+        words = ("elect", name, "me") if name == "hangup" else ("lock", name)
+        holders[name] = Background(story, sh.address, *words, "-ttl", short_ttl(), "--", "sh", "-c", job, name)
+        holders[name].wait_for("ready")
+        successors[name] = Background(story, sh.address, "lock", name, "--", "flock", "-n", name, "true")
+        wait_until(lambda name=name: len(queue(sh, name)) == 2, 30, "two in the queue")
+        end(holders[name])
+    overlaps = [name for name, successor in successors.items() if successor.wait(120) != OK]
+    expect(not overlaps, "two jobs ran at once after", overlaps)
+    for name, status in ("term", 143), ("hangup", 129), ("exit", 0):
+        expect(holders[name].wait(60) == status and holders[name].output().count("cleaned") == 1, name)
+    expect("left running" in holders["exit"].output())
+
+
+@test
+def a_job_is_killed_when_its_key_or_its_cluster_is_gone(story):
+    server = story.server().start()
+    sh = Shell(server.address)
+    for name, end in ("key", lambda: sh.ok("delete", "-prefix", "key/")), ("cluster", server.kill):
+        holder = Background(story, sh.address, "lock", name, "-ttl", short_ttl(), "--", "sh", "-c", STUBBORN, name)
+        holder.wait_for("ready")
+        end()
+        expect(holder.wait(60) == 137 and is_free(story.directory / name), name, holder.output())
+
+
+@test
+def a_job_keeps_the_terminal_and_its_own_token(story):
+    sh = Shell(story.server().start().address)
+    inner = sh.ok("lock", "outer", "--", CLI, "lock", "inner", "--", "sh", "-c", "echo $PHALANX_LOCK_KEY")
+    expect(inner.startswith(b"inner/"), inner)
+    terminal, device = pty.openpty()
+    shell = subprocess.Popen(["setsid", "--ctty", "bash", "--norc", "+o", "history", "-i"], stdin=device,
+                             stdout=device, stderr=device, env={**os.environ, "PHALANX_ADDR": sh.address, "PS1": "%%"})
+    story.at_end(lambda: (os.close(terminal), os.close(device), shell.kill(), shell.wait()))
+
+    def enter(keys, wanted):
+        os.write(terminal, keys.encode())
+        shown = b""
+        while wanted.encode() not in shown:
+            expect(select.select([terminal], [], [], 60)[0], wanted, "is not in", shown)
+            shown += os.read(terminal, 4096)
+
+    enter(f"{CLI} lock tty -ttl 5m -- sh -c 'echo $((6*7))!; while read a </dev/tty; do echo got-$a; done'\n", "42!")
+    enter("one\n", "got-one")
+    enter("\x1a", "Stopped")
+    enter("fg\n", "lock tty")
+    enter("two\n", "got-two")
+    enter("\x03", "%%")
+    enter("echo status $?\n", "status 130")
+    expect(queue(sh, "tty") == [])
+
+
+def wait_for_value(sh, value):
+    wait_until(lambda: sh("get", "web")[:2] == (OK if value else 3, value), 30, f"the value {value}")
+
+
+@test
+def a_registration_follows_its_check_and_outlasts_its_lease(story):
+    sh = Shell(story.server().start().address)
+    check = story.directory / "check"
+    check.write_text("false")
+    service = Background(story, sh.address, "register", "web", "a", "-ttl", short_ttl(), "-check", ". ./check", "--",
+                         "sh", "-c", JOB, "service").wait_for("the check fails")
+    for text, value in ("false", b""), ("true", b"a"), ("sleep 100", b""), ("true", b"a"):
+        check.with_suffix(".new").write_text(text)
+        check.with_suffix(".new").rename(check)
+        wait_for_value(sh, value)
+    for words in ("lease", "revoke", *sh.json("lease", "list")), ("delete", "web"):
+        sh.ok(*words)
+        wait_for_value(sh, b"a")
+    service.send_signal(signal.SIGSTOP)
+    wait_for_value(sh, b"")
+    service.send_signal(signal.SIGCONT)
+    wait_for_value(sh, b"a")
+    expect("cleaned" not in service.output(), "the service was stopped")
+    service.terminate()
+    expect(service.wait(60) == 143 and is_free(story.directory / "service") and sh.ok("scan") == b"")
+
+
+@test
+def an_old_instance_leaves_the_key_to_its_successor(story):
+    sh = Shell(story.server(BCRYPT_COST=4).start().address)
+    old = Background(story, sh.address, "register", "web", "old", "--", "sleep", "100")
+    wait_for_value(sh, b"old")
+    (lease,) = sh.json("lease", "list")
+    sh.fails(127, "register", "web", "typo", "--", "./missing")
+    sh.fails(USAGE, "register", "web", "--", "sleep", "1", says=["KEY and VALUE"])
+    Background(story, sh.address, "register", "web", "new", "--", "sleep", "100")
+    old.wait_for("another client")
+    sh.ok("lease", "revoke", lease)
+    wait_until(lambda: len(sh.json("lease", "list")) == 2, 30, "a new lease of the old instance")
+    old.terminate()
+    old.wait(60)
+    expect(sh.ok("history", "web") == b"2\tput\tweb\told\n3\tput\tweb\tnew\n")
+
+    for lease in sh.ok("put", "a", "", "-ttl", "1h").split()[3], sh.json("put", "b", "", "-ttl", "1h")["lease"]:
+        expect(len(sh.json("lease", "show", lease)["keys"]) == 1)
+    for step in ("user add root:r", "user grant root root", "user add ann:a", "role add r", "role grant r read web",
+                 "user grant ann r", "auth enable"):
+        sh.ok(*step.split(), "-timeout", "60s")
+    ann = ("-user", "ann:a", "-timeout", "60s")
+    expect(sh.fails(ERROR, "register", "web", "x", *ann, "--", "echo", "ran", says=["permission denied"]) == b"")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,27 @@
+"""Commands that keep running beside a test."""
+
+import os
+import pathlib
+import subprocess
+import tempfile
+
+from support.pages import DIE_WITH_US
+from support.story import CLI, wait_until
+
+
+class Background(subprocess.Popen):
+    """The CLI, in the story's directory, with its output in a file. It is killed at the story's end."""
+
+    def __init__(self, story, address, *words, **environment):
+        with tempfile.NamedTemporaryFile(dir=story.directory, delete=False) as log:
+            self.path = pathlib.Path(log.name)
+            super().__init__([*DIE_WITH_US, CLI, *map(str, words)], cwd=story.directory, stdin=subprocess.DEVNULL,
+                             stdout=log, stderr=log, env={**os.environ, "PHALANX_ADDR": address, **environment})
+        story.at_end(lambda: (self.kill(), self.wait()))
+
+    def output(self):
+        return self.path.read_text(errors="replace")
+
+    def wait_for(self, text):
+        wait_until(lambda: text in self.output(), 30, f"{text!r} from {self.args}")
+        return self
