@@ -61,7 +61,10 @@ def from_npm(story, *packages):
 def pages_work(story, programs, pages=("clients",), **environment):
     """What the documentation says of this client. Each page has servers of its own."""
     for page in pages:
-        Session(story, programs, environment.items()).run(ROOT / f"docs/{page}.md")
+        session = Session(story, programs, environment.items())
+        if page == "clients":
+            session.environment["PHALANX_ADDR"] = session.here("localhost:9001,localhost:9000")
+        session.run(ROOT / f"docs/{page}.md")
     run_examples(story, programs, environment)
 
 
@@ -181,6 +184,7 @@ def grpc_js_works_by_the_proto_files(story):
 @test
 def etcd3_for_node_works_while_nodes_die(story):
     modules = from_npm(story, "etcd3@1.1.2")
+    Session(story, {"etcd3": require("node")}, {"NODE_PATH": modules}).run(ROOT / "docs/coordination.md")
     cluster = story.cluster(3, **STEADY).start()
     client = subprocess.Popen(
         [*DIE_WITH_THE_TEST, "node", str(ROOT / "test/integration/support/etcd3.js"),
