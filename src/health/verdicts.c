@@ -30,6 +30,7 @@ static bool may_stop(const struct node_status *status, const struct node_report 
 struct health health_judge(const struct node_status *status, const struct node_report *report) {
     const struct node_status *s = status;
     const char *sealed = strstr(s->waiting, NODE_SEALED_TEXT) ? s->waiting : NODE_SEALED_TEXT;
+    unsigned full = s->role == NODE_LEADER ? NO_SPACE : NO(HAS_SPACE); /* others forward puts */
     const struct cause causes[] = {
         {s->age_ms > HEALTH_STALL_MS, NO(LIVE), "the loop", "the event loop is stalled"},
         {s->lineage.is_sealed, NO(UNSEALED) | NO_SERVICE, sealed, sealed},
@@ -39,9 +40,9 @@ struct health health_judge(const struct node_status *status, const struct node_r
         {s->is_catching_up, NO_READS, "the state to catch up", "the member is catching up"},
         {!s->is_ready, NO(IN_SYNC), "the state to catch up",
          "the member is applying its log or shutting down"},
-        {node_status_is_over_quota(s), NO_SPACE, "space below the storage quota",
+        {node_status_is_over_quota(s), full, "space below the storage quota",
          "NOSPACE: writes are refused: the storage quota is exceeded; see `phalanx du`"},
-        {s->disk_is_full, NO_SPACE, "room on the disk",
+        {s->disk_is_full, full, "room on the disk",
          "NOSPACE: writes are refused: the disk is full"},
         {s->has_space_alarm || s->is_cluster_full, NO_SPACE, NULL, "NOSPACE: writes are refused"},
         {s->has_corrupt_alarm, NO(INTACT) | NO(ACCEPTS_WRITES), NULL,

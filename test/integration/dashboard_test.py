@@ -199,6 +199,8 @@ VERDICTS = [
     ("No leader", changed(leader_id="")),
     ("Waiting", changed(cluster__voters=0, cluster__quorum=0, leader_id="")),
     ("Stalled", changed(node__sound=False)),
+    ("Puts refused", {**all_are_well(),
+                      "verdicts": {**example()["verdicts"], "accepts_writes": {"ok": False, "reason": "sealed"}}}),
     ("Catching up", {**all_are_well(), "node": {**example()["node"], "ready": False}}),
 ]
 

@@ -82,8 +82,15 @@ function edgesOf(nodes) {
 
 // ---- Health: a word for the whole, and the worst finding
 
-function whyNoLeader({ cluster, node }) {
-  if (cluster.voters === 0) return `${node.id} waits for ${node.waiting_for.join(', ') || 'the others'}`;
+// The node gives the reasons (src/health). Past moments have no verdicts.
+function whyNotReady({ node, verdicts }) {
+  const reason = verdicts?.in_sync.reason || verdicts?.can_vote.reason;
+  return `${node.id} is not ready${reason ? `: ${reason}` : ''}`;
+}
+
+function whyNoLeader(status) {
+  const { cluster, node } = status;
+  if (cluster.voters === 0) return whyNotReady(status);
   if (cluster.voters_in_reach < cluster.quorum) {
     return `writes are unavailable: ${node.id} reaches ${cluster.voters_in_reach} of ` +
       `${plural(cluster.voters, 'voter')}, and a quorum needs ${cluster.quorum}`;
@@ -91,18 +98,20 @@ function whyNoLeader({ cluster, node }) {
   return 'writes are unavailable until a leader is elected';
 }
 
-function calm({ cluster, node }) {
-  if (!node.ready) return { tone: 'warn', word: 'Catching up', text: `${node.id} waits for ${node.waiting_for.join(', ')}` };
+function calm(status) {
+  const { cluster, node } = status;
+  if (!node.ready) return { tone: 'warn', word: 'Catching up', text: whyNotReady(status) };
   if (cluster.voters === 1) return { tone: 'good', word: 'Healthy', text: 'single node: no fault tolerance' };
   return { tone: 'good', word: 'Healthy', text: `all ${cluster.voters} voters are connected` };
 }
 
 // Why every put fails, or else nothing. The leader needs space itself, and on a quorum of the voters.
-function refusalOf({ store, mesh, cluster, leader_id: leaderId }, findings) {
+function refusalOf({ store, mesh, cluster, verdicts, leader_id: leaderId }, findings) {
   if (store.alarm) return { text: `the ${store.alarm} alarm is raised: remove its cause, then run etcdctl alarm disarm` };
   const full = mesh.filter((member) => member.voter && member.disk_full);
   const isRefused = full.some(({ id }) => id === leaderId) || cluster.voters - full.length < cluster.quorum;
-  return isRefused && findings.find(({ name }) => name === 'PhalanxDiskFull');
+  const finding = isRefused && findings.find(({ name }) => name === 'PhalanxDiskFull');
+  return finding || (verdicts && !verdicts.accepts_writes.ok && { text: verdicts.accepts_writes.reason });
 }
 
 // `text` is a sentence without a full stop, and `section` the part of the page that shows more.

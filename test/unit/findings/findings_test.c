@@ -167,6 +167,10 @@ static void says_who_is_away_and_what_that_costs(void **state) {
     report.failures_left = 1;                                        /* as of five */
     pass(1);
     assert_null(finding_of("PhalanxNoFailureLeft"));
+    status.role = NODE_FOLLOWER;
+    status.leader = 0;
+    pass(1);
+    finds("PhalanxVoterAway", "node-2", "node-2 is unreachable from node-0");
 }
 
 static void leaves_the_cluster_to_its_leader(void **state) {
