@@ -14,11 +14,13 @@ struct store_snapshot {
 };
 
 /* On a full disk the file cannot grow. But the space of records that are deleted during the stream
- * cannot be reused before its end, and the receiver may be slow. */
+ * cannot be reused before its end, and the receiver may be slow. Held pages are counted long
+ * before the disk is full, so they matter only once they exceed its free space. */
 bool store_state_is_held_up(const struct store_state *state) {
-    const struct store_env *env = state->env;
+    struct store_env *env = state->env;
     uint64_t held_bytes = atomic_load(&env->held_pages) * env->page_bytes;
-    return held_bytes > env->reserve_bytes / 2 && held_bytes > MIB;
+    return held_bytes > env->reserve_bytes / 2 && held_bytes > MIB &&
+           held_bytes > store__env_free_bytes(env);
 }
 
 static bool is_too_much(const struct store_snapshot *snapshot) {

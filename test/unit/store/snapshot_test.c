@@ -251,6 +251,25 @@ static void saving_gives_way_to_deletes_on_a_full_disk(void **state) {
     state_close(&f);
 }
 
+/* The volume is small enough that free pages are counted, but it is far from full. */
+static void saving_continues_while_the_disk_has_space(void **state) {
+    static uint8_t large[300000];
+    struct state_fixture f = {.options = {.reserve_bytes = 2 * MIB}};
+    struct store_snapshot *snapshot = NULL;
+    if (!temporary_mount(*state, 64 * MIB))
+        skip_without_disk();
+    state_open(&f, *state);
+    assert_int_equal(store_snapshot_open(f.state, 0, &snapshot), STATUS_OK);
+    for (int i = 0; i < 20; i++) {
+        state_put(&f, "large", bytes_of(large, sizeof large));
+        state_flush(&f);
+        (void)store_state_room(f.state); /* as the server does after each flush */
+        assert_false(store_state_is_held_up(f.state));
+    }
+    store_snapshot_close(snapshot);
+    state_close(&f);
+}
+
 /* The newest deletes' pages wait for the next transaction, whoever reads. */
 static void a_full_disk_that_was_emptied_can_be_saved(void **state) {
     struct state_fixture f = {.options = {.reserve_bytes = 2 * MIB}};
@@ -628,6 +647,7 @@ int main(void) {
         TEST(empty_state_has_a_stream_too),
         TEST(saving_ends_when_the_sink_says_so),
         TEST(saving_gives_way_to_deletes_on_a_full_disk),
+        TEST(saving_continues_while_the_disk_has_space),
         TEST(a_full_disk_that_was_emptied_can_be_saved),
         TEST(saving_is_given_up_when_the_file_grows_too_much),
         TEST(stream_shows_one_moment_while_flushes_go_on),
