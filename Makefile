@@ -16,7 +16,10 @@ FUZZ_SECONDS ?= 10
 
 ##@ Start here
 
-run: programs ## start one node, put and get a key, keep it running until Ctrl-C
+run: ## start one node, put and get a key, keep it running until Ctrl-C
+	@scripts/native_or_container.sh run
+
+run-native: programs
 	scripts/run.sh
 
 cluster: programs ## the same with five nodes as one cluster
@@ -32,7 +35,10 @@ check: setup ## after an edit: the C tests and a few simulator seeds, with warni
 	cmake --build --preset check
 	ctest --preset check
 
-test: build ## before a commit: the linters and the default suite
+test: ## run the default suite
+	@scripts/native_or_container.sh test
+
+test-native: build
 	scripts/setup.sh suite
 	scripts/test.sh
 
@@ -46,8 +52,8 @@ setup: ## install the Debian packages that building needs
 	scripts/setup.sh build
 
 programs: ## build only the server and the CLI, which is much quicker
-	@[ -x build/bin/phalanx ] || echo "make: the first time this installs what is missing of 115 MB of" \
-	  "Debian packages, fetches 9 MB of sources and compiles: two to five minutes"
+	@[ -x build/bin/phalanx ] || echo "make: the first time this fetches 9 MB of sources and" \
+	  "compiles for two to five minutes"
 	@mkdir -p build
 	@scripts/setup.sh build
 	@third_party/fetch.sh
@@ -86,19 +92,20 @@ lint: build ## run the linters and the type checker on files added after 2.1.0
 	scripts/lint.py
 
 format: ## format all C files
-	test/format_test.sh --write
+	scripts/setup.sh lint
+	scripts/lint.py --format
 
 board: ## regenerate the Grafana dashboard, deploy/grafana.json
 	scripts/board.py >deploy/grafana.json
 
 workflows: ## check the GitHub workflows with actionlint; needs micromamba
-	"$$(test/foreign/tools.sh conda actionlint)/actionlint" .github/workflows/*.yml
+	"$$(test/foreign/tools.sh conda actionlint=1.7.12)/actionlint" .github/workflows/*.yml
 
 # The release build takes some libraries from Debian, so it runs on the image's base.
 RELEASE_BASE = $(if $(filter archive dist% release%,$(GOALS)),--build-arg $(shell sed -n 's/^ARG BASE/BASE/p' Dockerfile))
 
 in-container: ## run GOALS= in the pinned Debian container of the workflows; needs Docker
-	docker build --tag phalanx-ci $(RELEASE_BASE) - <.ci/Dockerfile
+	docker build --tag phalanx-ci $(RELEASE_BASE) --file .ci/Dockerfile scripts
 	docker run --rm --init $(DOCKER_OPTIONS) --env CI --volume /tmp --volume '$(CURDIR):/src' \
 	  phalanx-ci make $(GOALS)
 
