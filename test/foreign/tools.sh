@@ -3,7 +3,8 @@
 #
 #   tools.sh etcd [VERSION]     etcd, etcdctl and, from 3.5 on, etcdutl
 #   tools.sh kubernetes         kubeadm, kubectl and the control plane
-#   tools.sh conda PACKAGE...   packages of conda-forge; needs micromamba
+#   tools.sh conda PACKAGE...   packages of conda-forge, each as NAME=VERSION; needs micromamba
+#   tools.sh npm                the Node.js clients of pins/package.json; prints their NODE_PATH
 #   tools.sh go                 a Go that can fetch the toolchain which a module asks for
 #
 # They are kept in PHALANX_TOOLS, by default ~/.cache/phalanx.
@@ -21,6 +22,18 @@ fail() {
 from_conda() { # folder package...
     command -v micromamba >/dev/null || fail "install micromamba, which is needed to get ${*:2}"
     micromamba create --yes --quiet --prefix "$1" --channel conda-forge "${@:2}"
+}
+
+from_npm() { # folder
+    mkdir -p "$1/bin"
+    cp "$root"/test/foreign/pins/package{,-lock}.json "$1"
+    npm ci --silent --no-audit --no-fund --ignore-scripts --prefix "$1"
+}
+
+node_modules() {
+    local bin
+    bin=$(provide "npm-$(sha256sum <"$root/test/foreign/pins/package-lock.json" | cut -c1-12)" from_npm)
+    echo "${bin%/bin}/node_modules"
 }
 
 # Debian 12's Go predates toolchain switching, but can download a toolchain as a module.
@@ -70,8 +83,9 @@ shopt -s inherit_errexit
 case "${1:-} ${2:-}" in
     "etcd 3.4"*) provide "etcd-$2" from_conda "etcd=$2" ;;
     "etcd "*) provide "etcd-${2:-3.7.4}" etcd_from_modules "${2:-3.7.4}" ;;
-    "kubernetes ") provide kubernetes-1.34 from_conda kubernetes-{server,client}=1.34 ;;
+    "kubernetes ") provide kubernetes-1.34 from_conda kubernetes-{server,client}=1.34.3 ;;
     "conda "?*) provide "conda-$(printf %s "${*:2}" | tr -c 'a-zA-Z0-9.' -)" from_conda "${@:2}" ;;
+    "npm ") node_modules ;;
     "go ") go_directory ;;
-    *) fail "usage: tools.sh etcd [VERSION] | kubernetes | conda PACKAGE... | go" ;;
+    *) fail "usage: tools.sh etcd [VERSION] | kubernetes | conda PACKAGE... | npm | go" ;;
 esac

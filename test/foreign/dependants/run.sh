@@ -7,13 +7,13 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 
-from_pypi() { # name package...
-    local folder=build/dependants/$1 etcd
-    if [ "$(cat "$folder/installed" 2>/dev/null)" != "${*:2}" ]; then
+from_pypi() { # name
+    local folder=build/dependants/$1 pins=test/foreign/pins/$1.txt etcd
+    if ! cmp -s "$pins" "$folder/installed"; then
         echo "dependants: fetching $1 from PyPI"
         /usr/bin/python3 -m venv --clear "$folder"
-        "$folder/bin/pip" install --quiet --disable-pip-version-check "${@:2}"
-        echo "${*:2}" >"$folder/installed"
+        "$folder/bin/pip" install --quiet --disable-pip-version-check --requirement "$pins"
+        cp "$pins" "$folder/installed"
     fi
     scripts/setup.sh proxies
     etcd=$(test/foreign/tools.sh etcd)
@@ -24,9 +24,7 @@ from_pypi() { # name package...
 [ $# -gt 0 ] || set -- milvus dynamo tooz patroni kubernetes
 for name; do
     case $name in
-        milvus) from_pypi milvus milvus==2.3.5 pymilvus==2.3.8 'setuptools<80' 'marshmallow<4' ;;
-        dynamo) from_pypi dynamo ai-dynamo-runtime==1.6.1 ;;
-        tooz) from_pypi tooz 'tooz[etcd3gw]==9.2.0' ;;
+        milvus | dynamo | tooz) from_pypi "$name" ;;
         patroni)
             scripts/setup.sh patroni
             test/foreign/patroni/run.sh

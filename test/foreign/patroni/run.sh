@@ -10,7 +10,6 @@ programs=$PWD/build/patroni
 if [ ! -x "$programs/bin/patroni" ]; then
     echo "patroni: fetching it from PyPI"
     /usr/bin/python3 -m venv "$programs"
-    "$programs/bin/pip" install --quiet --disable-pip-version-check \
-        'patroni[etcd3]==4.1.5' 'psycopg[binary]==3.3.10'
+    "$programs/bin/pip" install --quiet --disable-pip-version-check --requirement test/foreign/pins/patroni.txt
 fi
 PHALANX_PATRONI=$programs PYTHONDONTWRITEBYTECODE=1 /usr/bin/python3 "$here/patroni_test.py" "$@"

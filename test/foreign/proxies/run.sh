@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 etcd=$(foreign/tools.sh etcd)
 environment=../build/proxies
 /usr/bin/python3 -m venv --system-site-packages "$environment"
-"$environment/bin/pip" install --quiet etcd3gw==2.8.0
+"$environment/bin/pip" install --quiet --constraint foreign/pins/etcd3gw.txt etcd3gw
 export PATH="$etcd:$PATH:/usr/sbin"
 for control in "$etcd/etcd" ""; do
     echo "== ${control:-Phalanx}"

@@ -7,14 +7,15 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cd "$here/../../.."
 export PHALANX_PYTHON_CLIENTS=$PWD/build/python
 
-# fetch CLIENT VERSION PACKAGE...: what its tests need too
+# fetch CLIENT VERSION; its pins include what its tests need
 fetch() {
     local folder=$PHALANX_PYTHON_CLIENTS/$1
     [ ! -e "$folder/is-complete" ] || return 0
     echo "python-clients: fetching $1 $2 from PyPI"
     rm -rf "$folder"
     /usr/bin/python3 -m venv "$folder"
-    PIP_DISABLE_PIP_VERSION_CHECK=1 "$folder/bin/pip" install --quiet --use-pep517 "$1==$2" "${@:3}"
+    PIP_DISABLE_PIP_VERSION_CHECK=1 "$folder/bin/pip" install --quiet --use-pep517 "$1==$2" \
+        --requirement "test/foreign/pins/$1.txt"
     PIP_DISABLE_PIP_VERSION_CHECK=1 "$folder/bin/pip" download --quiet --no-deps --no-binary "$1" \
         --dest "$folder" "$1==$2"
     mkdir "$folder/source"
@@ -23,7 +24,7 @@ fetch() {
 }
 
 # The first is of 2020, and so is what it works with.
-fetch etcd3 0.12.0 'protobuf<3.21' tenacity==6.3.1 hypothesis==5.30.0 mock pytest==9.0.3
-fetch aetcd 1.0.0 pytest==9.0.3 pytest-asyncio==1.3.0 pytest-mock==3.15.1
-fetch etcd3gw 2.8.0 oslotest pytest==9.0.3
+fetch etcd3 0.12.0
+fetch aetcd 1.0.0
+fetch etcd3gw 2.8.0
 PYTHONDONTWRITEBYTECODE=1 /usr/bin/python3 "$here/clients_test.py" "$@"

@@ -14,7 +14,7 @@ TOOLS = ROOT / "build/restarts"
 CLIENTS = {
     "go": [TOOLS / "workload"],
     "python": PYTHON,
-    "node": ["env", f"NODE_PATH={TOOLS}/node_modules", "node", HERE / "client.js"],
+    "node": ["node", HERE / "client.js"],
     "jetcd": ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{TOOLS}:{TOOLS}/jars/*", "Workload"],
 }
 

@@ -7,7 +7,8 @@ tools=$PWD/../../../build/restarts
 etcd=$(../tools.sh etcd)
 go=$(../tools.sh go)
 "$go/go" -C go build -o "$tools/workload" .
-npm install --silent --no-audit --no-fund --ignore-scripts --prefix "$tools" @grpc/grpc-js@1.14 @grpc/proto-loader@0.8
+NODE_PATH=$(../tools.sh npm)
+export NODE_PATH
 mvn --quiet --file ../tls/pom.xml dependency:copy-dependencies "-DoutputDirectory=$tools/jars"
 javac -cp "$tools/jars/*" -d "$tools" Workload.java
 [ $# -gt 0 ] || set -- {plaintext,tls}{,_and_a_slow_disk}

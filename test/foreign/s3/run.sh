@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$PWD/../../integration SEAWEEDFS_BIN
-SEAWEEDFS_BIN=$(../tools.sh conda seaweedfs)
+SEAWEEDFS_BIN=$(../tools.sh conda seaweedfs=4.18)
 
 isolate=(unshare --net)
 [ "$(id -u)" -eq 0 ] || isolate+=(--map-root-user)

@@ -90,9 +90,9 @@ def python(story):
 
 @test
 def node(story):
-    run("npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", TOOLS, "etcd3@1.1.2")
+    modules = run(HERE.parent / "tools.sh", "npm").strip()
     for arguments in each_node(story):
-        expect(run("node", "-e", NODE, *arguments, NODE_PATH=str(TOOLS / "node_modules")) == "value\n")
+        expect(run("node", "-e", NODE, *arguments, NODE_PATH=modules) == "value\n")
 
 
 @test
