@@ -22,7 +22,10 @@ static uint64_t now_ms = 1;
 /* Hands over one event, and makes our log follow the engine's. */
 static void step(struct node *node, struct raft_event event) {
     event.now_ms = now_ms;
-    CHECK(raft_step(node->raft, &event) == STATUS_OK);
+    enum status status = raft_step(node->raft, &event);
+    if (status == STATUS_STALE) /* a message of an older term is normal after an election */
+        return;
+    CHECK(status == STATUS_OK);
     const struct raft_accepted *accepted = raft_accepted(node->raft);
     for (size_t i = 0; i < accepted->count; i++) {
         const struct raft_entry *entry = &event.message->append.entries[accepted->skip + i];
