@@ -141,6 +141,7 @@ def every_line_of_a_json_log_is_json(story):
     member = Member(story, "a", log_format="json", snapshot_count=1)
     member.settings["GRPC_VERBOSITY"] = "debug"
     member.run().wait_for_log(READY, 60)
+    story.plans_crash = True
     member.send_signal(signal.SIGABRT)
     member.exit_status(60)
     lines = json_lines(member.log())
