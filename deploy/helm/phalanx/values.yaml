@@ -1,7 +1,10 @@
 # docs/helm.md explains these values.
 
-# The number of voters. Change it with `helm upgrade`, which also changes the membership.
+# The number of voters. The membership follows it.
 replicas: 3
+
+# true: the pods mount their volumes but run no server, so that you can recover or restore the data.
+maintenance: false
 
 image:
   repository: phalanx
@@ -10,7 +13,7 @@ image:
 imagePullSecrets: []
 
 # true: no TLS and no cluster key, for clients that cannot use TLS. Whoever reaches the pods then
-# has full access, until you enable authentication.
+# has full access, unless you set rootPassword.
 plaintext: false
 
 clusterKey:
@@ -18,8 +21,18 @@ clusterKey:
   # `helm template`, and to rotate the key.
   existingSecret: ""
 
-# The password of the user root. With authentication and without a cluster key, the chart needs it
-# to change the membership. After a takeover, the default is the Secret of Bitnami's chart.
+# Certificates from cert-manager, instead of a cluster key.
+certManager:
+  enabled: false
+  clients: []  # names of applications; each gets the Secret FULLNAME-client-NAME
+  dnsNames: []  # more names for the members' certificate, such as that of a load balancer
+  issuerRef: {}  # an issuer that provides ca.crt; by default the chart creates a CA for this release
+
+# false: clients use TLS without a certificate of their own, and log in. It needs rootPassword.
+requireClientCertificate: true
+
+# A Secret with the password of the user root. It enables authentication, and the pods log in with it
+# to change the membership. After a takeover, they use the Secret of Bitnami's chart by default.
 rootPassword:
   existingSecret: ""
   key: etcd-root-password
@@ -28,8 +41,10 @@ takeover:
   # The name of a StatefulSet of Bitnami's etcd chart, whose volumes and Services to take over.
   # Keep this value in later upgrades.
   statefulSet: ""
+  ignore: []  # differences from etcd that you accept, by the names that the upgrade prints
+  selector: {}  # the StatefulSet's matchLabels, for Argo CD and `helm template`, which cannot read them
 
-# Kubernetes cannot change these for an existing StatefulSet.
+# Kubernetes cannot change these for an existing StatefulSet; see "Enlarge the volumes".
 storage:
   size: 8Gi
   className: ""  # by default the cluster's default class
@@ -57,21 +72,23 @@ monitoring:
   interval: 30s
   labels: {}  # those by which your Prometheus selects monitors and rules
 
-upgrade:
-  # false: upgrade although the cluster cannot spare a member, for example to repair it.
-  requireSpareMember: true
+rbac:
+  # A Role that lets the pods read their own namespace and number of replicas. Without it, you have to
+  # remove members yourself before you scale down.
+  create: true
 
 service:
   type: ClusterIP
   annotations: {}
+  loadBalancerSourceRanges: []
 
 # Settings of Phalanx or ETCD_* variables, as in a container's `env`. They replace the chart's own.
-# These and the extra volumes also apply to the hooks.
+# These and the extra volumes also apply to the pod of `helm test`.
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# For example to restore a backup. The volume is `data`, and the data directory is data/ on it.
+# The volume is `data`, and the data directory is data/ on it.
 initContainers: []
 
 podSecurityContext:
@@ -81,11 +98,15 @@ podSecurityContext:
   fsGroup: 1001
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
+# On OpenShift, which assigns its own IDs, omit those above that are 1001.
+adaptToOpenShift: true
 
 podAnnotations: {}
 podLabels: {}
 nodeSelector: {}
 tolerations: []
+affinity: {}  # a podAntiAffinity here replaces spread.nodes
+topologySpreadConstraints: []  # these replace spread.zones
 priorityClassName: ""
 serviceAccountName: ""  # an existing one, for example with access to the backup's bucket
 

@@ -7,7 +7,29 @@ if [ -n "${ETCD_CERT_FILE:-}" ] && [ -z "${PHALANX_TLS_CA:-}" ]; then
     export PHALANX_TLS_CERT=$ETCD_CERT_FILE PHALANX_TLS_KEY=${ETCD_KEY_FILE:-}
     export PHALANX_TLS_CA=${ETCD_TRUSTED_CA_FILE:-$ETCD_CERT_FILE}
 fi
-[ -z "${ROOT_PASSWORD:-}" ] || export PHALANX_USER=root:$ROOT_PASSWORD
+password=${ROOT_PASSWORD:-${ETCD_ROOT_PASSWORD:-${INITIAL_ROOT_PASSWORD:-}}}
+[ -z "$password" ] || export PHALANX_USER=root:$password
+export PHALANX_ADDR=$POD_NAME.$HEADLESS:2379
+
+# Skips a repetition of the previous message.
+say() {
+    [ "$*" = "${last_message:-}" ] || echo "chart: $*"
+    last_message=$*
+}
+
+address_of() { # ordinal
+    echo "$STATEFUL_SET-$1.$HEADLESS:2379"
+}
+
+# Prints the members whose pods have this ordinal or a higher one.
+members_from() { # ordinal
+    local name identity
+    phalanx members -timeout 10s | while read -r name identity _; do
+        if [[ $name =~ ^$STATEFUL_SET-([0-9]+)$ ]] && [ "${BASH_REMATCH[1]}" -ge "$1" ]; then
+            echo "id:$identity"
+        fi
+    done
+}
 
 returns() ( # status port path, of this pod
     exec 3<>"/dev/tcp/127.0.0.1/$2" && printf 'GET %s HTTP/1.0\r\n\r\n' "$3" >&3 &&

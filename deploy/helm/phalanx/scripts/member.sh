@@ -5,29 +5,41 @@ trap exit TERM
 # /tmp lasts as long as the pod.
 has_served=/tmp/has-served
 
-# A pod that a scale-up has added becomes a voter by itself: `helm upgrade --wait` runs no hook
-# before the new pods are ready. For an existing voter, both commands change nothing.
+# A pod that a scale-up has added becomes a voter by itself. For an existing voter, both commands
+# change nothing.
 join() {
-    local said last=
-    while sleep 2 && ! is_serving; do
+    local said
+    while sleep 2 && [ ! -e /tmp/is-stopping ] && ! is_serving; do
         said=$(
             export PHALANX_ADDR=$SERVICE:2379
             phalanx member add "$POD_NAME" 2>&1
             phalanx member promote "$POD_NAME" 2>&1
         )
-        [ "$said" = "$last" ] || echo "chart: joining: ${said//$'\n'/; }"
-        last=$said
+        say "joining: ${said//$'\n'/; }"
     done
     touch $has_served
 }
 
+# Covers a scale-down during which no pod ran, such as a new installation on old volumes.
+finish_scale_down() {
+    local replicas
+    while [ ! -e /tmp/is-stopping ] && replicas=$(wanted_replicas) && [ "$replicas" != 0 ]; do
+        remove_members_from "$replicas" && return
+        sleep 2
+    done
+}
+
+if [ -z "${INITIAL_ROOT_PASSWORD-unset}" ]; then
+    echo "chart: root's password is empty, so the store would be open. Correct the Secret of rootPassword."
+    exit 2
+fi
 if [ -e /data/log ] || [ -e /data/member ]; then
     echo "chart: this volume has data in its root, but the chart uses its directory data/." \
         "Install the release under another name, or move the files there."
     exit 2
 fi
 
-[ -e $has_served ] || join &
+[ -e $has_served ] || { join && finish_scale_down; } &
 etcd
 status=$?
 [ $status = 10 ] || exit $status

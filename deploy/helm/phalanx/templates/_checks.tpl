@@ -3,6 +3,41 @@ Refuses values that would abandon the data, split the cluster or drop a protecti
 compare with what runs now, so `helm template` skips them.
 */}}
 {{- define "phalanx.check" -}}
+{{- include "phalanx.checkValues" . -}}
+{{- include "phalanx.checkCredentials" . -}}
+{{- include "phalanx.checkName" . -}}
+{{- $live := include "phalanx.live" . | fromJson -}}
+{{- if $live -}}
+{{- $pod := $live.spec.template.spec -}}
+{{- $state := dict "root" . "live" $live "pod" $pod "container" (first $pod.containers) "env" (include "phalanx.envOf" $pod | fromJson) -}}
+{{- if hasKey $state.env "PHALANX_ADDR" -}}
+{{- include "phalanx.checkSize" $state -}}
+{{- else if .Values.takeover.statefulSet -}}
+{{- include "phalanx.checkEtcd" $state -}}
+{{- end -}}
+{{- /* In maintenance no member runs, so all can change to the credentials that the values name. */ -}}
+{{- $isStopped := and (not $state.container.lifecycle) (not $live.status.readyReplicas) -}}
+{{- if not (and $isStopped (or (.Values.certManager).enabled .Values.clusterKey.existingSecret)) -}}
+{{- include "phalanx.checkKeys" $state -}}
+{{- include "phalanx.checkDroppedTls" $state -}}
+{{- end -}}
+{{- include "phalanx.checkDroppedBackup" $state -}}
+{{- else if and .Values.takeover.statefulSet (include "phalanx.isOnline" .) (not .Values.backup.autoRestore) -}}
+{{- $claim := printf "data-%s-0" .Values.takeover.statefulSet -}}
+{{- if not (or .Values.maintenance (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim)) -}}
+{{- fail (printf "There is nothing to take over: the namespace %s has no volume claim %s. Check takeover.statefulSet." .Release.Namespace $claim) -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* Takes a pod's spec. The variables of its first container, in JSON. */}}
+{{- define "phalanx.envOf" -}}
+{{- $env := dict -}}
+{{- range (first .containers).env }}{{ $_ := set $env .name (.value | default "") }}{{ end -}}
+{{ toJson $env }}
+{{- end }}
+
+{{- define "phalanx.checkValues" -}}
 {{- if and .Values.plaintext (include "phalanx.setsAny" (list . "ETCD_CERT_FILE")) -}}
 {{- fail "plaintext=true contradicts ETCD_CERT_FILE in extraEnv. Remove one of them." -}}
 {{- end -}}
@@ -13,53 +48,91 @@ compare with what runs now, so `helm template` skips them.
 {{- fail "backup.url=none contradicts backup.autoRestore=true. Change one of them." -}}
 {{- end -}}
 {{- if and .Values.clusterKey.existingSecret (not (include "phalanx.keySecret" .)) -}}
-{{- fail "clusterKey.existingSecret has no effect with plaintext=true, or with ETCD_CERT_FILE in extraEnv. Remove one of them." -}}
+{{- fail "clusterKey.existingSecret has no effect with plaintext=true, with certManager, or with ETCD_CERT_FILE in extraEnv. Remove one of them." -}}
 {{- end -}}
 {{- if include "phalanx.setsAny" (list . "ETCD_DATA_DIR" "DATA_DIR") -}}
 {{- fail "Remove ETCD_DATA_DIR and DATA_DIR from extraEnv: the members would start without their data." -}}
 {{- end -}}
-{{- include "phalanx.checkName" . -}}
+{{- end }}
+
+{{- define "phalanx.checkCredentials" -}}
 {{- if and (eq (include "phalanx.peerScheme" .) "http") (not .Values.plaintext) (not .Values.takeover.statefulSet) -}}
 {{- fail "ETCD_CERT_FILE replaces the cluster key, so the members would connect in plaintext. Add ETCD_PEER_CERT_FILE, ETCD_PEER_KEY_FILE and ETCD_PEER_TRUSTED_CA_FILE to extraEnv." -}}
 {{- end -}}
-{{- $live := include "phalanx.live" . | fromJson -}}
-{{- if $live -}}
-{{- $env := dict -}}
-{{- range (first $live.spec.template.spec.containers).env }}{{ $_ := set $env .name (.value | default "") }}{{ end -}}
-{{- $state := dict "root" . "live" $live "env" $env -}}
-{{- if and .Values.takeover.statefulSet (not (hasKey $env "PHALANX_ADDR")) -}}
-{{- include "phalanx.checkEtcd" $state -}}
-{{- end -}}
-{{- include "phalanx.checkKeys" $state -}}
-{{- range $name, $value := $env -}}
-{{- if and $value (regexMatch "^ETCD_.*(CERT|TLS|_CA_|_CRL_|CIPHER)" $name) (not (include "phalanx.setsAny" (list $ $name))) -}}
-{{- fail (printf "These values would drop %s, because Helm replaces extraEnv as a whole. Add it again; to turn it off, give it an empty value." $name) -}}
+{{- $hasOtherTls := or .Values.plaintext (include "phalanx.setsAny" (list . "ETCD_CERT_FILE")) -}}
+{{- with .Values.certManager -}}
+{{- if and (not .enabled) (or .clients .issuerRef .dnsNames) -}}
+{{- fail "The values under certManager need certManager.enabled=true." -}}
+{{- else if and .enabled $hasOtherTls -}}
+{{- fail "certManager.enabled contradicts plaintext=true, and ETCD_CERT_FILE in extraEnv. Remove one of them." -}}
+{{- else if and .enabled (include "phalanx.setsAny" (list $ "TLS_NAME")) -}}
+{{- fail "With cert-manager, move TLS_NAME from extraEnv to certManager.dnsNames." -}}
 {{- end -}}
 {{- end -}}
-{{- if and $env.BACKUP_URL (not .Values.backup.url) (not (include "phalanx.setsAny" (list . "BACKUP_URL"))) -}}
-{{- fail "These values would turn the backup off. Pass --reuse-values, or set backup.url=none." -}}
-{{- end -}}
-{{- if and $env.BACKUP_URL (first $live.spec.template.spec.containers).envFrom (include "phalanx.backupUrl" .) (not .Values.backup.existingSecret) -}}
-{{- fail "These values omit backup.existingSecret, which may hold the backup's encryption key. Pass --reuse-values, or name another Secret, which may be empty." -}}
-{{- end -}}
-{{- else if .Values.takeover.statefulSet -}}
-{{- $claim := printf "data-%s-0" .Values.takeover.statefulSet -}}
-{{- $isOnline := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" -}}
-{{- if and $isOnline (not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim)) (not .Values.backup.autoRestore) -}}
-{{- fail (printf "There is nothing to take over: the namespace %s has no volume claim %s. Check takeover.statefulSet." .Release.Namespace $claim) -}}
+{{- if include "phalanx.acceptsPasswordAlone" . -}}
+{{- if $hasOtherTls -}}
+{{- fail "requireClientCertificate=false has no effect with plaintext=true, or with ETCD_CERT_FILE in extraEnv." -}}
+{{- else if or (not .Values.rootPassword.existingSecret) (include "phalanx.ignoresRootPassword" .) -}}
+{{- fail "requireClientCertificate=false would leave the store open. It needs rootPassword.existingSecret, and an image of 2.5 or later." -}}
 {{- end -}}
 {{- end -}}
 {{- end }}
 
-{{/* Under another name, Helm would replace the cluster with an empty one. */}}
+{{/*
+Under another name, Helm would replace the cluster with an empty one. Under etcd's name but without a
+takeover, the Services would lose their pods.
+*/}}
 {{- define "phalanx.checkName" -}}
 {{- $name := include "phalanx.fullname" . -}}
 {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items -}}
-{{- $chart := dig "labels" "app.kubernetes.io/name" "" .metadata -}}
+{{- $isEtcd := eq (first .spec.template.spec.containers).name "etcd" -}}
 {{- $isOurs := eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name -}}
-{{- $isStore := or (eq $chart $.Chart.Name) (and (eq $chart "etcd") $.Chart.IsRoot) -}}
+{{- $isStore := or (eq (dig "labels" "app.kubernetes.io/name" "" .metadata) $.Chart.Name) (and $isEtcd $.Chart.IsRoot) -}}
+{{- $isTakeover := ne (dig "selector" "matchLabels" "app.kubernetes.io/name" "" .spec) $.Chart.Name -}}
+{{- $advice := printf "Set %s=%s." ($isTakeover | ternary "takeover.statefulSet" "fullnameOverride") .metadata.name -}}
 {{- if and $.Release.IsUpgrade $isOurs $isStore (ne .metadata.name $name) -}}
-{{- fail (printf "These values would replace the StatefulSet %s with an empty one, %s. Pass --reuse-values, or set takeover.statefulSet or fullnameOverride to %s." .metadata.name $name .metadata.name) -}}
+{{- fail (printf "These values would replace the StatefulSet %s with an empty one, %s. %s" .metadata.name $name $advice) -}}
+{{- else if and (eq .metadata.name $name) $isTakeover (not $.Values.takeover.statefulSet) -}}
+{{- fail (printf "The StatefulSet %s comes from another chart, and its Services would lose their pods. %s" $name $advice) -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{- define "phalanx.checkSize" -}}
+{{- $values := .root.Values -}}
+{{- $size := (first .live.spec.volumeClaimTemplates).spec.resources.requests.storage -}}
+{{- if and (not $values.takeover.statefulSet) (ne (include "phalanx.quantity" $size) (include "phalanx.quantity" $values.storage.size)) -}}
+{{- fail (printf "Kubernetes cannot change the volumes of a StatefulSet. Set storage.size=%s, or see 'Enlarge the volumes' in docs/helm.md." $size) -}}
+{{- end -}}
+{{- if and (not .env.STATEFUL_SET) (le (mul 2 $values.replicas) (int .live.status.readyReplicas)) -}}
+{{- fail (printf "Pods of chart 2.4 do not leave the cluster when they stop, so it would lose its quorum. Upgrade with replicas=%d, and scale down afterward." (int .live.spec.replicas)) -}}
+{{- end -}}
+{{- end }}
+
+{{/*
+The variables of the last rollout that finished, in JSON. A setting that is not among them may be why the
+current rollout is stuck, and can be reverted.
+*/}}
+{{- define "phalanx.settledEnv" -}}
+{{- $revision := lookup "apps/v1" "ControllerRevision" .root.Release.Namespace (.live.status.currentRevision | default "none") -}}
+{{ include "phalanx.envOf" (dig "data" "spec" "template" "spec" .pod $revision) }}
+{{- end }}
+
+{{- define "phalanx.checkDroppedTls" -}}
+{{- range $name, $value := include "phalanx.settledEnv" . | fromJson -}}
+{{- if and $value (get $.env $name) (regexMatch "^ETCD_.*(CERT|TLS|_CA_|_CRL_|CIPHER)" $name) (not (include "phalanx.setsAny" (list $.root $name))) -}}
+{{- fail (printf "These values would drop %s, because Helm replaces extraEnv as a whole. Add it again; to turn it off, give it an empty value." $name) -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{- define "phalanx.checkDroppedBackup" -}}
+{{- $backup := .root.Values.backup -}}
+{{- if and .env.BACKUP_URL (include "phalanx.settledEnv" . | fromJson).BACKUP_URL -}}
+{{- if not (or $backup.url (include "phalanx.setsAny" (list .root "BACKUP_URL"))) -}}
+{{- fail "These values would turn the backup off. Pass --reuse-values, or set backup.url=none." -}}
+{{- else if and .container.envFrom (include "phalanx.backupUrl" .root) (not $backup.existingSecret) -}}
+{{- fail "These values omit backup.existingSecret, which may hold the backup's encryption key. Pass --reuse-values, or name another Secret, which may be empty." -}}
 {{- end -}}
 {{- end -}}
 {{- end }}
@@ -78,9 +151,13 @@ compare with what runs now, so `helm template` skips them.
 {{- if eq .name "cluster-key" -}}
 {{- $old = include "phalanx.keysIn" (list $.root .secret.secretName) -}}
 {{- $was = printf "the key in the Secret %s" .secret.secretName -}}
+{{- else if eq .name "member-certificate" -}}
+{{- $old = "cert-manager" -}}
+{{- $was = "cert-manager (certManager.enabled=true)" -}}
 {{- end -}}
 {{- end -}}
 {{- $new := .root.Values.plaintext | ternary "none" "certificates" -}}
+{{- if (.root.Values.certManager).enabled }}{{ $new = "cert-manager" }}{{ end -}}
 {{- with include "phalanx.keySecret" .root }}{{ $new = include "phalanx.keysIn" (list $.root .) }}{{ end -}}
 {{- $hasCommonKey := and $new (not $old) -}}
 {{- range compact (splitList " " $new) }}{{ $hasCommonKey = or $hasCommonKey (has . (splitList " " $old)) }}{{ end -}}
@@ -88,55 +165,5 @@ compare with what runs now, so `helm template` skips them.
 {{- fail (printf "The cluster uses %s, which is missing. Create it again; a running pod has the key in /etc/phalanx/CLUSTER_KEY." $was) -}}
 {{- else if not $hasCommonKey -}}
 {{- fail (printf "The cluster uses %s, and these values do not. Pass --reuse-values or the earlier setting. To change the key, see docs/helm.md." $was) -}}
-{{- end -}}
-{{- end }}
-
-{{/* Before the takeover of a running etcd. */}}
-{{- define "phalanx.checkEtcd" -}}
-{{- $root := .root -}}
-{{- $spec := .live.spec -}}
-{{- $container := first $spec.template.spec.containers -}}
-{{- $problems := list -}}
-{{- if ne (int $spec.replicas) (int $root.Values.replicas) -}}
-{{- $problems = append $problems (printf "Set replicas=%d, as etcd has, and scale afterward." (int $spec.replicas)) -}}
-{{- end -}}
-{{- if and $root.Values.upgrade.requireSpareMember (lt (int .live.status.readyReplicas) (int $spec.replicas)) -}}
-{{- $problems = append $problems "Not all members of etcd are ready. Repair them first." -}}
-{{- end -}}
-{{- if or (not $spec.volumeClaimTemplates) (ne (.env.ETCD_DATA_DIR | default "") "/bitnami/etcd/data") -}}
-{{- $problems = append $problems "Its data is not in /bitnami/etcd/data on a persistent volume. Use `phalanx import` instead." -}}
-{{- end -}}
-{{- if dig "lifecycle" "preStop" "" $container -}}
-{{- $problems = append $problems "Its preStop hook would remove each member from etcd. First upgrade Bitnami's chart with removeMemberOnContainerTermination=false." -}}
-{{- end -}}
-{{- if and (eq (.env.ETCD_DISASTER_RECOVERY | default "") "yes") (not $root.Values.backup.url) -}}
-{{- $problems = append $problems "Its periodic snapshots would stop. Set backup.url, or backup.url=none." -}}
-{{- end -}}
-{{- $hasFile := false -}}
-{{- range $spec.template.spec.volumes }}{{ $hasFile = or $hasFile (has .name (list "configuration" "etcd-config")) }}{{ end -}}
-{{- if or $hasFile $container.envFrom $container.args -}}
-{{- $problems = append $problems "It has settings in a file, envFrom or args. Copy them to extraEnv, and stop etcd before the takeover." -}}
-{{- end -}}
-{{- /* Those that the chart sets or replaces, and those that only Bitnami's scripts read. */ -}}
-{{- $known := "^ETCD_(NAME|DATA_DIR|LOG_LEVEL|LISTEN_.*|ADVERTISE_.*|INITIAL_.*|INIT_SNAPSHOT.*|ON_K8S|START_FROM_SNAPSHOT|DISASTER_RECOVERY|CLUSTER_DOMAIN|ROOT_PASSWORD.*|DISABLE_.*)$" -}}
-{{- range $name, $value := .env -}}
-{{- $isDefaultToken := and (eq $name "ETCD_AUTH_TOKEN") (regexMatch "^simple|priv-key=/opt/bitnami/" $value) -}}
-{{- if and (hasPrefix "ETCD_" $name) (not (or (regexMatch $known $name) $isDefaultToken (include "phalanx.setsAny" (list $root $name)))) -}}
-{{- $problems = append $problems (printf "Add %s=%s to extraEnv." $name $value) -}}
-{{- end -}}
-{{- end -}}
-{{- $namespace := $root.Release.Namespace -}}
-{{- $name := .live.metadata.name -}}
-{{- $type := lookup "v1" "Service" $namespace $name | dig "spec" "type" $root.Values.service.type -}}
-{{- if ne $type $root.Values.service.type -}}
-{{- $problems = append $problems (printf "Set service.type=%s, and copy the Service's annotations to service.annotations." $type) -}}
-{{- end -}}
-{{- range list (lookup "v1" "Secret" $namespace $name) (lookup "networking.k8s.io/v1" "NetworkPolicy" $namespace $name) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "%s-snapshotter" $name)) -}}
-{{- if and . (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) (ne (dig "metadata" "annotations" "helm.sh/resource-policy" "" .) "keep") -}}
-{{- $problems = append $problems (printf "Helm would delete its %s. Run: kubectl -n %s annotate %s %s helm.sh/resource-policy=keep" .kind $namespace (lower .kind) .metadata.name) -}}
-{{- end -}}
-{{- end -}}
-{{- if $problems -}}
-{{- fail (printf "Cannot take over %s yet; nothing was changed.\n- %s" $name (join "\n- " $problems)) -}}
 {{- end -}}
 {{- end }}

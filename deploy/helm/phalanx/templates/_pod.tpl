@@ -1,5 +1,24 @@
-{{/* What the pods of members and of hooks have in common. */}}
+{{/*
+OpenShift assigns the user and the groups, and rejects others, so the default 1001 is left out there.
+It stays if the pods already run with it.
+*/}}
+{{- define "phalanx.podSecurityContext" -}}
+{{- $context := deepCopy (.Values.podSecurityContext | default dict) -}}
+{{- if and (.Capabilities.APIVersions.Has "security.openshift.io/v1") (ne (toString .Values.adaptToOpenShift) "false") -}}
+{{- $live := include "phalanx.live" . | fromJson -}}
+{{- if not (and (dig "status" "replicas" 0 $live) (dig "spec" "template" "spec" "securityContext" "fsGroup" 0 $live)) -}}
+{{- range list "runAsUser" "runAsGroup" "fsGroup" -}}
+{{- if eq (int (get $context .)) 1001 }}{{ $context = omit $context . }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{ toYaml $context }}
+{{- end }}
+
+{{/* What the pods of the members and of the test have in common. */}}
 {{- define "phalanx.pod" -}}
+# If this were omitted, an update would keep the earlier account, which Helm may have deleted.
+serviceAccountName: {{ .Values.serviceAccountName | default "default" | quote }}
 automountServiceAccountToken: false
 enableServiceLinks: false
 {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
@@ -7,7 +26,7 @@ enableServiceLinks: false
 {{ dict $field . | toYaml }}
 {{- end }}
 {{- end }}
-securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
+securityContext: {{- include "phalanx.podSecurityContext" . | nindent 2 }}
 volumes:
   - {name: temporary, emptyDir: {}}
   {{- with include "phalanx.keySecret" . }}
@@ -17,6 +36,16 @@ volumes:
       defaultMode: 288  # 0440
       items: [{key: CLUSTER_KEY, path: CLUSTER_KEY}]
   {{- end }}
+  {{- if (.Values.certManager).enabled }}
+  - name: member-certificate
+    secret: {secretName: {{ include "phalanx.fullname" . }}-members, defaultMode: 288}
+  {{- end }}
+  - name: kubernetes-api
+    projected:
+      sources:
+        # The token of a stopping pod is not renewed, and must outlast the grace period.
+        - serviceAccountToken: {path: token, expirationSeconds: 86400}
+        - configMap: {name: kube-root-ca.crt, optional: true}
   {{- with .Values.extraVolumes }}{{ toYaml . | nindent 2 }}{{ end }}
 {{- end }}
 
@@ -35,13 +64,17 @@ volumeMounts:
   {{- if include "phalanx.keySecret" . }}
   - {name: cluster-key, mountPath: /etc/phalanx, readOnly: true}
   {{- end }}
+  {{- if (.Values.certManager).enabled }}
+  - {name: member-certificate, mountPath: /etc/phalanx, readOnly: true}
+  {{- end }}
   {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 2 }}{{ end }}
 {{- end }}
 
-{{/* Takes the context and a script's name. Scripts are inline, so a pod keeps those of its revision. */}}
+{{/* Takes the context and names of scripts. They are inline, so a pod keeps those of its revision. */}}
 {{- define "phalanx.script" -}}
 {{- $files := (first .).Files -}}
-{{- $text := print ($files.Get "scripts/common.sh") ($files.Get (printf "scripts/%s.sh" (last .))) -}}
+{{- $text := "" -}}
+{{- range prepend (rest .) "common" }}{{ $text = print $text ($files.Get (printf "scripts/%s.sh" .)) }}{{ end -}}
 {{ regexReplaceAll "(?m)^ *(#.*)?\n" (replace "\r" "" $text) "" | toYaml }}
 {{- end }}
 
@@ -50,9 +83,17 @@ volumeMounts:
 {{- $variables := last . -}}
 {{- with first . -}}
 {{- $_ := set $variables "SERVICE" (include "phalanx.serviceHost" .) -}}
+{{- $_ = set $variables "STATEFUL_SET" (include "phalanx.fullname" .) -}}
+{{- $_ = set $variables "POD_NAMESPACE" .Release.Namespace -}}
 {{- $_ = set $variables "HEADLESS" (include "phalanx.headlessHost" .) -}}
 {{- if include "phalanx.keySecret" . -}}
 {{- $_ = set $variables "PHALANX_CLUSTER_KEY_FILE" "/etc/phalanx/CLUSTER_KEY" -}}
+{{- else if (.Values.certManager).enabled -}}
+{{- range $name, $value := include "phalanx.certificateSettings" . | fromYaml -}}
+{{- $_ = set $variables (print "PHALANX_" $name) $value -}}
+{{- end -}}
+{{- else if .Values.rootPassword.existingSecret -}}
+{{- $_ = set $variables "PHALANX_USER" "root:$(ROOT_PASSWORD)" -}}
 {{- end -}}
 {{- range .Values.extraEnv }}{{ $_ = unset $variables .name }}{{ end -}}
 - name: POD_NAME
@@ -72,6 +113,14 @@ volumeMounts:
 {{- end }}
 {{- end }}
 
+{{/* Only the members' certificate has the name of the headless Service, so no client can act as a member. */}}
+{{- define "phalanx.certificateSettings" -}}
+TLS_CERT: /etc/phalanx/tls.crt
+TLS_KEY: /etc/phalanx/tls.key
+TLS_CA: /etc/phalanx/ca.crt
+TLS_NAME: {{ include "phalanx.headlessHost" . }}
+{{- end }}
+
 {{/* The server's settings. */}}
 {{- define "phalanx.settings" -}}
 {{- $name := include "phalanx.fullname" . -}}
@@ -85,9 +134,18 @@ volumeMounts:
 {{- $hosts := list (printf "$(POD_NAME).%s" $headless) (include "phalanx.serviceHost" .) -}}
 {{- if include "phalanx.keySecret" . -}}
 {{- /* The certificate names the advertised hosts and TLS_NAME, and so each form of the Service's name. */ -}}
-{{- $hosts = concat $hosts (list (printf "%s.%s.svc" $name .Release.Namespace) (printf "%s.%s" $name .Release.Namespace)) -}}
+{{- $hosts = concat $hosts (include "phalanx.serviceHosts" . | fromJsonArray) | uniq -}}
+{{- if include "phalanx.setsAny" (list . "TLS_NAME") }}{{ $hosts = append $hosts $name }}{{ end -}}
 CLUSTER_KEY_FILE: /etc/phalanx/CLUSTER_KEY
 TLS_NAME: {{ quote $name }}
+{{- else if (.Values.certManager).enabled -}}
+{{ include "phalanx.certificateSettings" . }}
+{{- end }}
+{{- if .Values.rootPassword.existingSecret }}
+INITIAL_ROOT_PASSWORD: $(ROOT_PASSWORD)
+{{- end }}
+{{- if include "phalanx.acceptsPasswordAlone" . }}
+TLS_CLIENT_AUTH: "off"
 {{- end }}
 ETCD_NAME: $(POD_NAME)
 ETCD_DATA_DIR: /data/data
@@ -110,34 +168,4 @@ BACKUP_URL: {{ quote . }}
 BACKUP_RETENTION: {{ quote $.Values.backup.retention }}
 BACKUP_RESTORE: {{ $.Values.backup.autoRestore | ternary "auto" "off" | quote }}
 {{- end }}
-{{- end }}
-
-{{/* Takes the context and a task of hook.sh. */}}
-{{- define "phalanx.hookPod" -}}
-{{- $task := last . -}}
-{{- with first . -}}
-restartPolicy: Never
-{{ include "phalanx.pod" . }}
-containers:
-  - name: {{ $task }}
-    {{- include "phalanx.container" . | nindent 4 }}
-    command:
-      - bash
-      - -c
-      - {{ include "phalanx.script" (list . "hook") | indent 8 | trim }}
-      - hook
-      - {{ $task }}
-    {{- $variables := dict "STATEFUL_SET" (include "phalanx.fullname" .) "REPLICAS" (int .Values.replicas) }}
-    env: {{- include "phalanx.env" (list . $variables) | nindent 6 }}
-    resources:
-      requests: {cpu: 10m, memory: 32Mi}
-      limits: {memory: 128Mi}
-{{- end }}
-{{- end }}
-
-{{/* The last label is the one by which the NetworkPolicy of Bitnami's chart admits clients. */}}
-{{- define "phalanx.hookLabels" -}}
-{{ include "phalanx.labels" . }}
-app.kubernetes.io/component: hook
-{{ include "phalanx.fullname" . }}-client: "true"
 {{- end }}

@@ -9,7 +9,10 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
-  selector: {{- include "phalanx.selector" . | nindent 4 }}
+  {{- with .Values.service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  selector: {{- include "phalanx.serviceSelector" . | nindent 4 }}
   ports:
     - {name: client, port: 2379, targetPort: client}
 ---
@@ -23,7 +26,7 @@ spec:
   clusterIP: None
   # No pod is ready before the cluster exists, and it forms through these addresses.
   publishNotReadyAddresses: true
-  selector: {{- include "phalanx.selector" . | nindent 4 }}
+  selector: {{- include "phalanx.serviceSelector" . | nindent 4 }}
   ports:
     - {name: client, port: 2379, targetPort: client}
     - {name: peer, port: 2380, targetPort: peer}

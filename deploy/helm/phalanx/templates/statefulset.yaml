@@ -16,7 +16,8 @@ spec:
   # One pod alone never becomes ready, so they must start together. An update then waits only for
   # pods with higher numbers, so the preStop hook has to protect the quorum.
   podManagementPolicy: {{ $kept.podManagementPolicy | default "Parallel" }}
-  updateStrategy: {type: RollingUpdate}
+  # Without the partition, a deleted pod returns with the old settings until the update has reached it.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {{- toYaml $selector | nindent 6 }}
@@ -28,12 +29,11 @@ spec:
       {{- end }}
     spec:
       {{- include "phalanx.pod" . | nindent 6 }}
-      {{- with .Values.serviceAccountName }}
-      serviceAccountName: {{ quote . }}
-      {{- end }}
       # The longest that the preStop hook holds a pod.
       terminationGracePeriodSeconds: 3600
-      {{- if ne .Values.spread.zones "none" }}
+      {{- if .Values.topologySpreadConstraints }}
+      topologySpreadConstraints: {{- toYaml .Values.topologySpreadConstraints | nindent 8 }}
+      {{- else if ne .Values.spread.zones "none" }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -41,9 +41,13 @@ spec:
           labelSelector:
             matchLabels: {{- toYaml $selector | nindent 14 }}
       {{- end }}
-      {{- if ne .Values.spread.nodes "none" }}
-      {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $selector) }}
+      {{- $isSpread := and (ne .Values.spread.nodes "none") (not (.Values.affinity).podAntiAffinity) }}
+      {{- if or $isSpread .Values.affinity }}
       affinity:
+        {{- with .Values.affinity }}{{ toYaml . | nindent 8 }}{{ end }}
+      {{- end }}
+      {{- if $isSpread }}
+      {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $selector) }}
         podAntiAffinity:
           {{- if eq .Values.spread.nodes "required" }}
           requiredDuringSchedulingIgnoredDuringExecution: {{- list $term | toYaml | nindent 12 }}
@@ -60,13 +64,20 @@ spec:
         - name: phalanx
           {{- include "phalanx.container" . | nindent 10 }}
             - {name: data, mountPath: /data}
+            {{- if include "phalanx.hasRole" . }}
+            - {name: kubernetes-api, mountPath: /var/run/phalanx/kubernetes, readOnly: true}
+            {{- end }}
           command:
             - tini
             - -g
             - --
             - bash
             - -c
-            - {{ include "phalanx.script" (list . "member") | indent 14 | trim }}
+            {{- if .Values.maintenance }}
+            - 'echo "chart: the server does not run, because maintenance=true"; sleep infinity'
+            {{- else }}
+            - {{ include "phalanx.script" (list . "scaling" "member") | indent 14 | trim }}
+            {{- end }}
           env: {{- include "phalanx.env" (list . (include "phalanx.settings" . | fromYaml)) | nindent 12 }}
           {{- if and (include "phalanx.backupUrl" .) .Values.backup.existingSecret }}
           envFrom:
@@ -77,13 +88,14 @@ spec:
             - {name: peer, containerPort: 2380}
             - {name: metrics, containerPort: 2381}
             - {name: debug, containerPort: 8080}
+          {{- if not .Values.maintenance }}
           lifecycle:
             preStop:
               exec:
                 command:
                   - bash
                   - -c
-                  - {{ include "phalanx.script" (list . "pre-stop") | indent 20 | trim }}
+                  - {{ include "phalanx.script" (list . "scaling" "pre-stop") | indent 20 | trim }}
           # An hour, for the conversion of a large etcd.
           startupProbe:
             httpGet: {path: /health, port: debug}
@@ -96,6 +108,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
             terminationGracePeriodSeconds: 35
+          {{- end }}
           # Unlike /ready, /readyz fails on a learner, which refuses most of etcd's API.
           readinessProbe:
             {{- if .Values.takeover.statefulSet }}
@@ -106,6 +119,7 @@ spec:
                 - {{ include "phalanx.script" (list . "takeover-ready") | indent 18 | trim }}
                 - takeover-ready
                 - {{ $kept.podManagementPolicy | default "Parallel" }}
+                - {{ quote .Values.replicas }}
             {{- else }}
             httpGet: {path: /readyz, port: metrics}
             {{- end }}

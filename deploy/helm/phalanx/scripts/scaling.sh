@@ -1,0 +1,34 @@
+# shellcheck shell=bash
+# Makes the membership follow the StatefulSet's replicas. Kubernetes does not tell a pod why it is
+# stopped, and no longer updates its files then, so the pod asks the API server.
+
+# Prints the HTTP response. OpenSSL is the image's only HTTPS client.
+ask_kubernetes() { # path
+    local files=/var/run/phalanx/kubernetes host=kubernetes.default.svc token
+    token=$(cat $files/token) || return
+    printf 'GET %s HTTP/1.0\r\nHost: %s\r\nAuthorization: Bearer %s\r\n\r\n' "$1" $host "$token" |
+        timeout 10 openssl s_client -quiet -connect $host:443 -CAfile $files/ca.crt -no-CApath -no-CAstore \
+            -verify_hostname $host -verify_return_error
+} 2>/dev/null
+
+# Prints 0 for a StatefulSet that was deleted, and fails if the number is unknown.
+wanted_replicas() {
+    local response spec='"spec":\{("replicas":([0-9]+))?\}'
+    response=$(ask_kubernetes "/apis/apps/v1/namespaces/$POD_NAMESPACE/statefulsets/$STATEFUL_SET/scale")
+    case $response in
+        HTTP/1.?\ 200*) [[ $response =~ $spec ]] && echo "${BASH_REMATCH[2]:-0}" ;;
+        HTTP/1.?\ 404*) echo 0 ;;
+        *) return 1 ;;
+    esac
+}
+
+# Fails if there was a member to remove, so that the caller checks again. The cluster refuses a removal
+# that would cost its quorum.
+remove_members_from() { # ordinal
+    local member members
+    members=$(members_from "$1")
+    for member in $members; do
+        say "scaling down: $(phalanx member remove "$member" -timeout 10s 2>&1)"
+    done
+    [ -z "$members" ]
+}
