@@ -15,13 +15,12 @@ def key_of(release):
 
 def install(release):
     release.run(documented("Run on Kubernetes"))
-    release.run("cd /opt; " + documented("Connect an application"))
-    release.certificates = "/opt/shop"
+    release.issue_certificate()
     release.resolve()
     release.expect_voters(3)
-    for suffix in (".default", ".default.svc", ".default.svc.cluster.local"):
+    for suffix in ("", ".default", ".default.svc", ".default.svc.cluster.local"):
         expect(release.etcdctl("get hello --print-value-only", suffix) == "world\n")
-    for flags in ("http://phalanx:2379", "https://phalanx:2379 --cacert /opt/shop/ca.pem"):
+    for flags in ("http://phalanx:2379", f"https://phalanx:2379 --cacert {release.certificates}/ca.pem"):
         expect(release.attempt(f"etcdctl get hello --endpoints {flags}").returncode != 0, "no certificate needed")
     release.node.story.say("installed; etcdctl needs its certificate")
 
@@ -34,42 +33,44 @@ def keep_the_key(release):
     release.node.kubectl("create secret generic other --from-literal CLUSTER_KEY=$(phalanx keygen)")
     for flags in ("--set plaintext=true", "--set clusterKey.existingSecret=other"):
         release.expect_refusal(flags, "the key in the Secret phalanx-cluster-key")
-    release.expect_refusal("--set fullnameOverride=other", "with an empty one")
+    release.expect_refusal("--set fullnameOverride=other", "with an empty one", "fullnameOverride=phalanx")
     expect((key_of(release), release.pods()) == before)
     release.node.story.say("an upgrade without values, and helm template, change neither the key nor a pod")
 
 
-def upgrade_with_a_member_down(release):
+def report_a_missing_member(release):
     """The member cannot start, because its volume looks like that of another layout."""
     node = release.node
     volume = node.kubectl("get pvc data-phalanx-0 -o jsonpath={.spec.volumeName}")
     node.run(f"touch /opt/{volume}/log")
     node.kubectl("delete pod phalanx-0")
-    eventually(lambda: "data in its root" in node.attempt("kubectl logs phalanx-0").stdout, "that the member refuses")
-    for flags in ("--set image.tag=next", "--set replicas=2"):
-        release.expect_refusal(f"--reset-then-reuse-values {flags}", "cannot spare a member")
+    release.wait_for_log(0, "data in its root")
     expect(release.attempt("helm test phalanx").returncode != 0)
     node.run(f"rm /opt/{volume}/log")
     node.kubectl("delete pod phalanx-0")
     release.expect_voters(3)
     node.kubectl("exec phalanx-0 -- phalanx member remove phalanx-2 -timeout 60s")
-    release.expect_refusal("--reset-then-reuse-values --set image.tag=next", "cannot spare a member")
+    expect(release.attempt("helm test phalanx").returncode != 0)
     node.kubectl("delete pod phalanx-2")
     release.expect_voters(3)
-    node.story.say("no upgrade begins while a member is down or removed")
+    node.story.say("helm test fails while a member is down or removed")
 
 
 def upgrade_and_roll_back(release):
     node = release.node
-    with release.writing("an upgrade, a broken one and its rollback") as errors:
-        release.upgrade(f"--set image.tag=next {SMALL}")
+    with release.writing("an upgrade, and two broken ones that are undone") as errors:
+        release.upgrade(f"--set image.tag=next {SMALL} --set extraEnv[0].name=TLS_NAME,extraEnv[0].value=example.com")
+        expect(release.etcdctl("get hello --print-value-only", "") == "world\n")
         images = node.kubectl("get pods -l app.kubernetes.io/component=member -o jsonpath={..spec..image}")
         expect(images.count(":next") == 3, images)
-        release.run(f"helm upgrade phalanx {CHART} --reuse-values "
-                    "--set extraEnv[0].name=LOG_KEEP_MB --set extraEnv[0].value=wrong")
-        eventually(lambda: "LOG_KEEP_MB" in node.attempt("kubectl logs phalanx-2").stdout, "that phalanx-2 fails")
-        release.run("helm rollback phalanx")  # Helm 4's --wait fails while the crashing pod exists
-        release.expect_voters(3)
+        release.run("helm get values phalanx -o yaml >/opt/good.yaml")
+        # Without --wait, which Helm 4 fails while the crashing pod exists.
+        for undo in ("helm rollback phalanx", f"helm upgrade phalanx {CHART} -f /opt/good.yaml"):
+            release.run(f"helm upgrade phalanx {CHART} --reuse-values "
+                        "--set extraEnv[0].name=ETCD_TLS_MIN_VERSION,extraEnv[0].value=wrong")
+            release.wait_for_log(2, "tls-min-version=wrong")
+            release.run(undo)
+            release.expect_voters(3)
     expect(not errors, errors)
 
 
@@ -81,18 +82,16 @@ def scale(release):
         release.expect_voters(3)
         release.upgrade("--set replicas=5")
         release.expect_voters(5)
-    # A removed member closes its port before the Service has dropped it.
-    expect(all("ConnectionRefused" in error for error in errors), errors)
+    expect(not errors, errors)
 
 
 def reinstall(release):
     """With two members down, so that the others cannot be spared; and with fewer replicas than before."""
     node, key = release.node, key_of(release)
-    node.kubectl("cordon node")
-    node.kubectl("delete pod phalanx-3 phalanx-4")
+    release.lose_volume(3)
+    release.lose_volume(4)
     release.run("helm uninstall phalanx")
     eventually(lambda: not release.pods(), "that the pods end")
-    node.kubectl("uncordon node")
     release.run(f"helm install phalanx {CHART} --wait --timeout 15m")
     release.resolve()
     expect(key_of(release) == key)
@@ -140,7 +139,7 @@ def replace_a_volume(release):
 
 def chart(story):
     release = Release(start_node(story), "phalanx")
-    for step in (install, keep_the_key, upgrade_with_a_member_down, upgrade_and_roll_back, scale, reinstall,
+    for step in (install, keep_the_key, report_a_missing_member, upgrade_and_roll_back, scale, reinstall,
                  shrink_to_one):
         step(release)
     replace_a_volume(install_a_second(release))

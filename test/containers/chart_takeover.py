@@ -1,6 +1,7 @@
 """The Helm chart takes over a running etcd with users, in the layout of Bitnami's chart."""
 
 import json
+import re
 
 from chart_stages import replace_a_volume
 from release import CHART, REPOSITORY, SMALL, Release, documented, start_node
@@ -8,32 +9,38 @@ from support import expect
 from support.tls import Authority
 
 TAKEOVER = "--set takeover.statefulSet=store-etcd"
+INSIDE = "If etcd is part of another chart"
 
 
 def install_etcd(release, flags):
-    release.run(f"helm install store test/containers/etcd_chart --set image={release.node.images['etcd']} {flags}")
+    release.run(f"helm upgrade --install store test/containers/etcd_chart --set image={release.node.images['etcd']} "
+                f"--set replicaCount=3 {flags}")
 
 
 def remove(release):
     """kubectl waits for the pods. Helm 4's --wait can fail at once while a StatefulSet terminates."""
-    release.run("helm uninstall store; kubectl delete pod,pvc --all; "
+    release.run(f"helm uninstall {release.name}; kubectl delete pod,pvc --all; "
                 "kubectl delete secret,networkpolicy -l app.kubernetes.io/instance=store")
 
 
 def refuse_what_would_be_lost(release):
-    install_etcd(release, "--set preStop=true,snapshots=true --set-string quota=1000000")
+    install_etcd(release, "--set version=8,snapshots=true,nodeSelector.pool=none --set-string quota=1000000")
     release.expect_refusal(f"{TAKEOVER} --set plaintext=true,replicas=1", "replicas=3", "preStop hook",
-                           "ETCD_QUOTA_BACKEND_BYTES=1000000", "annotate secret", "annotate networkpolicy",
-                           "snapshots would stop", "annotate persistentvolumeclaim store-etcd-snapshotter")
-    release.expect_refusal("--set plaintext=true", "with an empty one")
+                           "ETCD_QUOTA_BACKEND_BYTES=1000000", "annotate secret", "snapshots would stop",
+                           "annotate persistentvolumeclaim store-etcd-snapshotter")
+    for flags in ("--set plaintext=true", "--set plaintext=true,fullnameOverride=store-etcd"):
+        release.expect_refusal(flags, "Set takeover.statefulSet=store-etcd.")
+    done = release.attempt(documented(INSIDE))
+    expect(done.returncode != 0 and "preStop hook" in done.stderr, done)
     done = release.attempt(f"helm install other {CHART} --set takeover.statefulSet=misspelled")
     expect("nothing to take over" in done.stderr, done)
     remove(release)
 
 
-def start_etcd(release):
+def start_etcd(release, flags=""):
     """Returns the ID of a lease."""
-    install_etcd(release, "--wait --timeout 15m")
+    install_etcd(release, f"--wait --timeout 15m {flags}")
+    release.login = None
     release.resolve()
     for words in ("put hello world", "user add root:correct-horse", "user grant-role root root", "auth enable"):
         release.etcdctl(words)
@@ -41,6 +48,45 @@ def start_etcd(release):
     lease = release.etcdctl("lease grant 7200").split()[1]
     release.etcdctl(f"put leased yes --lease {lease}")
     return lease
+
+
+def take_over_one_member(release):
+    """Bitnami's default size. The operator adds the values that the refusal prints."""
+    start_etcd(release, r"--set replicaCount=1,resources.limits.memory=4Gi,resources.requests.memory=256Mi "
+                        r"--set 'nodeSelector.kubernetes\.io/os=linux,tolerations[0].operator=Exists'")
+    before = release.stateful_set()["spec"]["template"]["spec"]
+    command = documented("Replace Bitnami's etcd").strip()
+    release.expect_refusal(f"{TAKEOVER} --set serviceAccountName=store-etcd", "annotate serviceaccount",
+                           "annotate networkpolicy")
+    refusal = release.attempt(f"{command} --set 'takeover.ignore={{tolerations}}'").stderr
+    expect("[nodeSelector]" in refusal and "[tolerations]" not in refusal, refusal)
+    refusal = release.attempt(command).stderr
+    flags = re.findall(r"--set-json .*", refusal) + [f"--set {value}" for value in re.findall(r"Set (\S+),", refusal)]
+    release.run(f"{command} {' '.join(flags)}")
+    release.expect_voters(1)
+    after = release.stateful_set()["spec"]["template"]["spec"]
+    expect(all(after[field] == before[field] for field in ("nodeSelector", "tolerations")), after)
+    expect(after["containers"][0]["resources"]["limits"]["memory"] == "4Gi", after)
+    release.node.story.say("one member kept its node selector, its tolerations and its memory limit")
+    remove(release)
+
+
+def take_over_from_another_chart(etcd):
+    """Two members cannot start at first, and the third must not count as ready while it waits for them."""
+    start_etcd(etcd, "--set version=8,removeMemberOnContainerTermination=false")
+    etcd.run("\n".join(re.findall(r"Run: (.*)", etcd.attempt(documented(INSIDE)).stderr)))
+    etcd.run(documented(INSIDE) + "helm uninstall store")
+    volumes = etcd.node.kubectl("get pvc data-store-etcd-0 data-store-etcd-1 -o jsonpath={..volumeName}").split()
+    obstacles = " ".join(f"/opt/{volume}/log" for volume in volumes)
+    etcd.run(f"touch {obstacles}; " + documented(INSIDE, 1).replace("--wait", ""))
+    etcd.wait_for_log(2, "chart: joining")
+    expect(etcd.attempt("kubectl wait pod store-etcd-2 --for condition=Ready --timeout 20s").returncode != 0)
+    etcd.run(f"rm {obstacles}; kubectl delete pod store-etcd-0 store-etcd-1")
+    release = Release(etcd.node, "phalanx", "store-etcd", etcd.login)
+    release.resolve()
+    release.expect_voters(3)
+    release.node.story.say("the volumes of a stopped etcd were taken over")
+    remove(release)
 
 
 def take_over(release, lease):
@@ -58,14 +104,12 @@ def take_over(release, lease):
 
 
 def operate(release):
-    """The hooks and the new members log in as root."""
+    """The pods log in as root."""
     release.expect_refusal("--set image.tag=next", "with an empty one")
     with release.writing("3 to 4 and back, with authentication"):
         release.upgrade(f"{SMALL} --set replicas=4")
         release.expect_voters(4)
-        # The rollback must also remove a member that has no pod, and so no DNS name.
-        release.node.kubectl("scale statefulset store-etcd --replicas 3")
-        release.node.kubectl("wait --for delete pod/store-etcd-3 --timeout 10m")
+        release.lose_volume(3)  # the others have to remove this member
         release.run("helm rollback store --wait --timeout 15m")
         release.expect_voters(3)
 
@@ -122,6 +166,8 @@ def keep_the_certificates(node):
 def chart_takeover(story):
     release = Release(start_node(story), "store", "store-etcd")
     refuse_what_would_be_lost(release)
+    take_over_one_member(release)
+    take_over_from_another_chart(release)
     take_over(release, start_etcd(release))
     operate(release)
     replace_a_volume(release)

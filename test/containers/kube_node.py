@@ -2,12 +2,15 @@
 
 Killing its first process ends all the others. It leaves the machine's files, network and sysctls alone."""
 
+import contextlib
+import copy
 import json
 import os
 import pathlib
 import re
 import shutil
 import subprocess
+import threading
 import time
 
 import kube_images
@@ -22,7 +25,8 @@ from support.story import CLI, ROOT, wait_until
 ADDRESS = "10.77.0.1"
 API = "kubeadm.k8s.io/v1beta4"
 PATCHES = "/etc/kubernetes/patches"
-PACKAGES = ("kubernetes-node=1.34", "kubernetes-server=1.34", "kubernetes-client=1.34", "cni-plugins", "coredns")
+PACKAGES = ("kubernetes-node=1.34.3", "kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "cni-plugins=1.3.0",
+            "coredns=1.8.4")
 
 CONTAINERD = """version = 2
 [plugins."io.containerd.grpc.v1.cri"]
@@ -77,7 +81,9 @@ class Node:
         self.images = {re.search(r"([^/]+):", name)[1]: name for name in names}
         self._environment = {"PATH": f"{self.tools}:{os.path.dirname(CLI)}:/usr/sbin:/usr/bin:/sbin:/bin",
                              "HOME": str(self.folder), "KUBECONFIG": "/etc/kubernetes/admin.conf"}
+        self.namespace = "default"
         self._start()
+        self._keep_pod_logs()
         story.servers.append(self)
         self._load_images()
 
@@ -103,6 +109,21 @@ class Node:
         self._inside = ["nsenter", "--target", first, "--net", "--mount", "--pid", "--uts", "--ipc"]
         eventually(lambda: self.attempt("ctr version").returncode == 0, "containerd")
 
+    def _keep_pod_logs(self):
+        """The kubelet deletes a log with its pod. These links stay where the story looks for crashes."""
+        kept, has_ended = self.folder / "pods", threading.Event()
+        kept.mkdir()
+
+        def link():
+            while not has_ended.wait(1):
+                with contextlib.suppress(FileNotFoundError):
+                    for log in self.folder.glob("var/log/pods/*/*/*.log"):
+                        with contextlib.suppress(FileExistsError):
+                            os.link(log, kept / "-".join(log.parts[-3:]))
+
+        threading.Thread(target=link, daemon=True).start()
+        self.story.at_end(has_ended.set)
+
     def _load_images(self):
         programs = {name: self.tools / name for name in self.images if name not in ("kube-proxy", "etcd")}
         programs["pause"] = kube_images.make_pause(self.folder)
@@ -125,20 +146,29 @@ class Node:
         self.run(f"mkdir -p {PATCHES} && cat >{PATCHES}/etcd+json.yaml", patch.replace(image, image + suffix))
         return image + suffix
 
-    def init(self, is_patched=True):
+    def init(self, is_patched=True, **cluster):
         if is_patched:
             self.write_patch()
         self.run("cat >/etc/init.yaml", yaml.safe_dump_all([
             {"apiVersion": API, "kind": "InitConfiguration", "localAPIEndpoint": {"advertiseAddress": ADDRESS},
              "nodeRegistration": {"taints": []}, "skipPhases": ["preflight", "addon/kube-proxy"],
              **({"patches": {"directory": PATCHES}} if is_patched else {})},
-            {"apiVersion": API, "kind": "ClusterConfiguration", "kubernetesVersion": self.version}, KUBELET]))
+            {"apiVersion": API, "kind": "ClusterConfiguration", "kubernetesVersion": self.version, **cluster}, KUBELET]))
         self.run("kubeadm init --config /etc/init.yaml")
         self.kubectl("-n kube-system patch configmap coredns --patch-file /dev/stdin",
                      json.dumps({"data": {"Corefile": COREFILE}}))
         self.kubectl("-n kube-system scale deployment coredns --replicas 1")
         self.kubectl("-n kube-system delete pod -l k8s-app=kube-dns")
         self.kubectl("-n kube-system rollout status deployment coredns --timeout 10m")
+
+    def in_new_namespace(self, name):
+        """The same node, whose kubectl and helm use this namespace."""
+        view = copy.copy(self)
+        view.namespace = name
+        view._environment = {**self._environment, "KUBECONFIG": f"/etc/kubernetes/namespace-{name}.conf"}
+        view.run(f"cp /etc/kubernetes/admin.conf $KUBECONFIG; kubectl create namespace {name}; "
+                 f"kubectl config set-context --current --namespace {name}")
+        return view
 
     def attempt(self, line, stdin=""):
         return attempt(*self._inside, "bash", "-ec", f"cd {ROOT}; {line}", stdin=stdin, env=self._environment,
@@ -157,5 +187,6 @@ class Node:
         del everything
         kept = ARCHIVE.with_name(f"{self.story.name}-logs")
         shutil.rmtree(kept, ignore_errors=True)
-        shutil.copytree(self.folder / "var/log", kept, symlinks=True)
+        shutil.copytree(self.folder / "var/log", kept, symlinks=True, ignore=shutil.ignore_patterns("pods"))
+        shutil.copytree(self.folder / "pods", kept / "pods")
         return f"{self.attempt('kubectl get pods -A -o wide --request-timeout 10s').stdout}see {kept}"

@@ -21,15 +21,14 @@ WRITE = """i=0; until [ -e /tmp/stop ]; do
 done"""
 
 
-def add_volumes(node, numbers):
+def add_volumes(node, numbers, storage_class=""):
     here = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}
-    for number in numbers:
-        node.run(f"mkdir -p /opt/volume-{number}/lost+found")
-        node.kubectl("create -f -", json.dumps({
-            "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": f"volume-{number}"},
-            "spec": {"capacity": {"storage": "8Gi"}, "accessModes": ["ReadWriteOnce"],
-                     "local": {"path": f"/opt/volume-{number}"},
-                     "nodeAffinity": {"required": {"nodeSelectorTerms": [here]}}}}))
+    node.run("mkdir -p " + " ".join(f"/opt/volume-{number}/lost+found" for number in numbers))
+    node.kubectl("create -f -", yaml.safe_dump_all({
+        "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": f"volume-{number}"},
+        "spec": {"capacity": {"storage": "8Gi"}, "accessModes": ["ReadWriteOnce"], "storageClassName": storage_class,
+                 "local": {"path": f"/opt/volume-{number}"},
+                 "nodeAffinity": {"required": {"nodeSelectorTerms": [here]}}}} for number in numbers))
 
 
 def pods(node):

@@ -23,24 +23,30 @@ SMALL = "--set resources.requests.cpu=100m"
 
 
 def helm_folder():
-    return conda("kubernetes-helm")
+    return conda("kubernetes-helm=4.2.0")
 
 
 def etcd_folder():
     return pathlib.Path(run(ROOT / "test/foreign/tools.sh", "etcd", timeout=3600).strip())
 
 
-def documented(heading):
-    return manual.blocks(heading, "helm")[0]
+def documented(heading, index=0):
+    return manual.blocks(heading, "helm")[index]
 
 
 def start_node(story):
     node = Node(story)
     node.load_image("etcd", etcd_folder() / "etcd")
-    node.init()
+    # On a busy machine, these two would lose their leases and exit.
+    no_election = {"extraArgs": [{"name": "leader-elect", "value": "false"}]}
+    node.init(controllerManager=no_election, scheduler=no_election)
     for name in (f"{REPOSITORY}:{VERSION}", f"{REPOSITORY}:next", f"docker.io/library/phalanx:{VERSION}"):
         node.tag_phalanx(name)
-    add_volumes(node, range(12))
+    node.kubectl("create -f -", json.dumps({
+        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "kubernetes.io/no-provisioner",
+        "metadata": {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
+        "allowVolumeExpansion": True}))
+    add_volumes(node, range(24), "local")
     return node
 
 
@@ -50,6 +56,7 @@ class Release:
     def __init__(self, node, name, service=None, login=None):
         self.node, self.name, self.service, self.login = node, name, service or name, login
         self.certificates = None
+        self.values = {"resources": {"requests": {"cpu": "50m"}}}
         self._path = f"PATH=$PATH:{helm_folder()}:{etcd_folder()}"
 
     def attempt(self, line):
@@ -60,6 +67,32 @@ class Release:
 
     def upgrade(self, flags):
         self.run(f"helm upgrade {self.name} {CHART} --reset-then-reuse-values --wait --timeout 15m {flags}")
+
+    def deploy(self, **changes):
+        """Installs or upgrades with `values` and these changes to them, and does not wait."""
+        self.values.update(changes)
+        self.node.run(f"{self._path}; {self.deploy_command()}", json.dumps(self.values))
+
+    def deploy_command(self):
+        return f"helm upgrade --install {self.name} {CHART} -f -"
+
+    def install(self, **values):
+        """With the key that `expect_voters` reads."""
+        self.deploy(**values)
+        self.resolve()
+        self.run(f"kubectl rollout status statefulset {self.service} --timeout 10m; "
+                 f"kubectl exec {self.service}-0 -- phalanx put hello world -timeout 60s")
+
+    def issue_certificate(self):
+        folder = f"/opt/{self.node.namespace}"
+        self.run(f"mkdir {folder}; cd {folder}; " + documented("With the cluster key"))
+        self.certificates = f"{folder}/shop"
+
+    def lose_volume(self, ordinal):
+        """The pod's successor cannot mount it."""
+        pod = f"{self.service}-{ordinal}"
+        volume = self.node.kubectl(f"get pvc data-{pod} -o jsonpath={{.spec.volumeName}}")
+        self.run(f"mv /opt/{volume} /opt/lost-{volume}; kubectl delete pod {pod} --grace-period 20")
 
     def expect_refusal(self, flags, *reasons):
         """The upgrade fails, and the StatefulSet stays as it is."""
@@ -81,13 +114,15 @@ class Release:
 
     def resolve(self):
         """Gives the node the Service's names, as pods have them."""
-        names = " ".join(self.service + end for end in ("", ".default", ".default.svc", ".default.svc.cluster.local"))
-        self.node.run(f"sed -i '/ {self.service} /d' /etc/hosts; echo {self.address()} {names} >>/etc/hosts")
+        full = f"{self.service}.{self.node.namespace}"
+        self.node.run(f"sed -i -e '/ {full} /d' -e 's/ {self.service}$//' /etc/hosts; "
+                      f"echo {self.address()} {full} {full}.svc {full}.svc.cluster.local {self.service} >>/etc/hosts")
 
-    def url(self, suffix=""):
+    def url(self, suffix=None):
+        suffix = f".{self.node.namespace}.svc.cluster.local" if suffix is None else suffix
         return f"{'https' if self.certificates else 'http'}://{self.service}{suffix}:2379"
 
-    def etcdctl(self, words, suffix=""):
+    def etcdctl(self, words, suffix=None):
         flags = f"--endpoints {self.url(suffix)} --dial-timeout 60s --command-timeout 60s"
         if folder := self.certificates:
             flags += f" --cacert {folder}/ca.pem --cert {folder}/shop.pem --key {folder}/shop.key"
@@ -95,13 +130,20 @@ class Release:
             flags += f" --user {self.login}"
         return self.run(f"etcdctl {flags} {words}")
 
+    def wait_for_log(self, ordinal, text):
+        pod = f"{self.service}-{ordinal}"
+        eventually(lambda: text in self.attempt(f"kubectl logs {pod}").stdout, f"that {pod} logs {text}")
+
     def expect_voters(self, count):
         names = [f"{self.service}-{i}" for i in range(count)]
         eventually(lambda: sorted(self.pods()) == names, f"{count} pods")
         self.node.kubectl(f"rollout status statefulset {self.service} --timeout 10m")
-        members = json.loads(self.etcdctl("member list -w json"))["members"]
-        expect(sorted(member["name"] for member in members) == names, members)
-        expect(not any(member.get("isLearner") for member in members), members)
+
+        def members():
+            listed = json.loads(self.etcdctl("member list -w json"))["members"]
+            return sorted("a learner" if one.get("isLearner") else one["name"] for one in listed)
+
+        eventually(lambda: members() == names, f"that the voters are {names}")
         expect(self.etcdctl("get hello --print-value-only") == "world\n")
 
     @contextlib.contextmanager
@@ -136,3 +178,10 @@ class Release:
         expect(all(0 < after["revision"] - before["revision"] < 1000 for before, after in steps), "the revision jumped")
         pause = max(after["at"] - before["at"] for before, after in steps)
         self.node.story.say(f"{what}: {len(puts)} puts, none lost, {len(errors)} failed, longest pause {pause:.1f} s")
+
+
+class RenderedRelease(Release):
+    """Helm only renders it, as under GitOps."""
+
+    def deploy_command(self):
+        return documented("Argo CD and `helm template`").replace("values.yaml", "-")
