@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 
 import yaml
 from engine import attempt, run
@@ -14,8 +15,9 @@ def helm(*words):
     return attempt(helm_folder() / "helm", *words, cwd=ROOT)
 
 
-def render(*values, release="phalanx", namespace="default"):
-    done = helm("template", release, CHART, f"--namespace={namespace}", *(f"--set={value}" for value in values))
+def render(*values, release="phalanx", namespace="default", chart=CHART, flags=()):
+    done = helm("template", release, chart, f"--namespace={namespace}", *flags,
+                *(f"--set={value}" for value in values))
     expect(done.returncode == 0, done.stderr)
     return [item for item in yaml.safe_load_all(done.stdout) if item]
 
@@ -33,9 +35,55 @@ def refuses_wrong_values():
                           ("extraEnv[0].name=ETCD_DATA_DIR,extraEnv[0].value=/data", "without their data"),
                           ("extraEnv[0].name=ETCD_CERT_FILE,extraEnv[0].value=/own.pem", "connect in plaintext"),
                           ("backup.retention=2592000", "retention"), ("image.repository=null", "repository"),
-                          ("upgrade.requireSpareMember=null", "requireSpareMember")):
+                          ("requireClientCertificate=false", "leave the store open"),
+                          ("requireClientCertificate=false,rootPassword.existingSecret=a,image.tag=2.4.0", "open"),
+                          ("certManager.clients={shop}", "need certManager.enabled"),
+                          ("certManager.enabled=true,plaintext=true", "contradicts")):
         done = helm("template", CHART, f"--set={value}")
         expect(done.returncode != 0 and reason in done.stderr, value, done)
+
+
+def pod_of(objects):
+    return spec_of(objects, "StatefulSet")["template"]["spec"]
+
+
+def renders_only_what_kubectl_can_apply_again():
+    objects = render("certManager.enabled=true")
+    expect(not {"Job", "Pod"} & {item["kind"] for item in objects}, objects)
+    for value in ("true", "false"):
+        expect(render("certManager.enabled=true", f"upgrade.requireSpareMember={value}") == objects)
+
+
+def needs_no_value_that_an_earlier_release_lacks():
+    """--reuse-values gives the chart the defaults of that release."""
+    newer = ("maintenance", "certManager", "requireClientCertificate", "rbac", "adaptToOpenShift", "affinity",
+             "topologySpreadConstraints", "takeover.ignore", "takeover.selector", "service.loadBalancerSourceRanges")
+    common = "clusterKey.existingSecret=key,takeover.statefulSet=etcd"
+    expect(render(common, *(f"{name}=null" for name in newer)) == render(common))
+
+
+def lets_openshift_choose_the_user():
+    def ids(*values):
+        context = pod_of(render(*values, flags=["--api-versions=security.openshift.io/v1"]))["securityContext"]
+        return [context.get(name) for name in ("runAsUser", "runAsGroup", "fsGroup")]
+
+    expect(ids() == [None] * 3)
+    expect(ids("podSecurityContext.runAsUser=1000680000") == [1000680000, None, None])
+    expect(ids("adaptToOpenShift=false") == [1001] * 3)
+
+
+def keeps_etcds_endpoints_if_it_cannot_read_the_selector():
+    objects = render("takeover.statefulSet=store-etcd", release="store")
+    expect(spec_of(objects, "Service")["selector"] == {"app.kubernetes.io/name": "etcd",
+                                                       "app.kubernetes.io/instance": "store"})
+    expect(pod_of(objects)["serviceAccountName"] == "default")
+    objects = render("takeover.statefulSet=store-etcd", "takeover.selector.app=kv")
+    expect(spec_of(objects, "StatefulSet")["selector"]["matchLabels"] == {"app": "kv"})
+
+
+def works_as_a_copy(story):
+    copy = shutil.copytree(ROOT / CHART, story.directory / "copy", symlinks=True)
+    expect(spec_of(render("monitoring.rules=true,monitoring.podMonitor=true", chart=copy), "PrometheusRule")["groups"])
 
 
 def gives_each_release_valid_names_of_its_own():
@@ -52,9 +100,9 @@ def gives_each_release_valid_names_of_its_own():
 
 def sets_what_the_server_accepts(story):
     """With the longest names, and the most members."""
-    objects = render("replicas=9", "extraEnv[0].name=DEBUG_PAGES", "extraEnv[0].value=on", release="a" * 44,
-                     namespace="n" * 63)
-    variables = spec_of(objects, "StatefulSet")["template"]["spec"]["containers"][0]["env"]
+    objects = render("replicas=9", "extraEnv[0].name=DEBUG_PAGES,extraEnv[0].value=on",
+                     "extraEnv[1].name=TLS_NAME,extraEnv[1].value=example.com", release="a" * 44, namespace="n" * 63)
+    variables = pod_of(objects)["containers"][0]["env"]
     expect(len({variable["name"] for variable in variables}) == len(variables), variables)
     pod = "a" * 44 + "-phalanx-8"
     environment = {one["name"]: one["value"].replace("$(POD_NAME)", pod) for one in variables if "value" in one}
@@ -83,6 +131,11 @@ def chart_templates(story):
     expect(run(CLI, "version").split()[1] == VERSION)
     refuses_wrong_values()
     render("podLabels=null", "extraEnv=null", "monitoring.labels=null", "monitoring.podMonitor=true")
+    renders_only_what_kubectl_can_apply_again()
+    needs_no_value_that_an_earlier_release_lacks()
+    lets_openshift_choose_the_user()
+    keeps_etcds_endpoints_if_it_cannot_read_the_selector()
+    works_as_a_copy(story)
     gives_each_release_valid_names_of_its_own()
     sets_what_the_server_accepts(story)
     limits_the_alerts_to_the_release(story)

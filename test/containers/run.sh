@@ -4,7 +4,7 @@
 #   run.sh containers [STAGE...]   image classic docker-run compose etcd-image etcd-compose etcd-bitnami
 #                                  fly-one-region fly-by-hand fly-again fly-member-down fly-restore fly
 #   run.sh kubelet [STAGE...]      image statefulset kubeadm kubeadm-etcd chart-templates chart
-#                                  chart-takeover
+#                                  chart-takeover chart-repairs chart-gitops chart-recipes chart-credentials
 #
 # Without stages, all run. The others use what `image` and `etcd-image` last left in build/containers.
 #

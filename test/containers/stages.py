@@ -16,7 +16,8 @@ SUITES = {
                    "fly-member-down": "fly_losses", "fly-restore": "fly_losses", "fly": "fly_stages"},
     "kubelet": {"image": "image", "statefulset": "kubelet_stages", "kubeadm": "kubelet_stages",
                 "kubeadm-etcd": "kubelet_stages", "chart-templates": "chart_templates", "chart": "chart_stages",
-                "chart-takeover": "chart_takeover"},
+                "chart-takeover": "chart_takeover", "chart-repairs": "chart_repairs", "chart-gitops": "chart_repairs",
+                "chart-recipes": "chart_recipes", "chart-credentials": "chart_credentials"},
 }
 
 

@@ -135,7 +135,6 @@ TLS_NAME: {{ include "phalanx.headlessHost" . }}
 {{- if include "phalanx.keySecret" . -}}
 {{- /* The certificate names the advertised hosts and TLS_NAME, and so each form of the Service's name. */ -}}
 {{- $hosts = concat $hosts (include "phalanx.serviceHosts" . | fromJsonArray) | uniq -}}
-{{- if include "phalanx.setsAny" (list . "TLS_NAME") }}{{ $hosts = append $hosts $name }}{{ end -}}
 CLUSTER_KEY_FILE: /etc/phalanx/CLUSTER_KEY
 TLS_NAME: {{ quote $name }}
 {{- else if (.Values.certManager).enabled -}}
