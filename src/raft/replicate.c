@@ -85,7 +85,8 @@ static void send_append(struct raft *r, struct raft_progress *peer) {
 
 bool raft_append_is_due(struct raft *r, const struct raft_message *m) {
     const struct raft_progress *peer = raft__peer(r, m->to);
-    return !peer || m->append.prev_index < peer->next_index;
+    return !peer || m->append.prev_index < peer->next_index ||
+           (peer->is_checked && m->append.prev_index == raft__progress_last_sent(peer));
 }
 
 void raft_appended(struct raft *r, const struct raft_message *m, size_t count, size_t bytes) {

@@ -219,6 +219,8 @@ static void send(struct net *net, struct net_node *node, const struct raft_messa
     struct raft_message m = *out;
     net_check_promise(net, node, &m);
     if (m.kind == RAFT_APPEND) {
+        if (!raft_append_is_due(node->raft, &m))
+            return;
         raft_index first = m.append.prev_index + 1;
         m.append.count = m.append.last_index + 1 - first;
         m.append.entries = entries;
