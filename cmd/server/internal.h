@@ -132,9 +132,10 @@ struct server {
     char http_address[ADDRESS_BYTES_MAX];
     uint64_t leave_ms; /* until when a stop waits for gossip to say goodbye; 0: no stop */
     uint64_t started_ms;
-    char label[NAME_BYTES_MAX]; /* CLUSTER: as stored on joining a cluster, else the settings' */
-    uint64_t tend_ms;           /* when tend() is due next */
-    uint64_t silence_ms;        /* the largest election timeout ever declared before this start */
+    char label[NAME_BYTES_MAX];  /* CLUSTER: as stored on joining a cluster, else the settings' */
+    uint64_t tend_ms;            /* when tend() is due next */
+    uint64_t silence_ms;         /* the largest election timeout ever declared before this start */
+    bool has_stated_protections; /* in this leadership */
     bool has_stored_label;
     bool has_logged_ready;
     struct common_format format;

@@ -1,6 +1,10 @@
 /* Gives the lifecycle its events, and publishes what follows from its phase. */
+#include "base/wire.h"
+#include "node/restore_settings.h"
 #include "os/logger.h"
+#include "replica/writes.h"
 #include "server/internal.h"
+#include "store/protections.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -77,8 +81,34 @@ static void publish_lineage(struct server *s) {
     if (!is->is_sealed && s->lineage.is_sealed)
         log_info("the seal was withdrawn: this cluster accepts writes again");
     CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
+    const struct node_restore restore = s->lineage.restore;
     s->lineage = *is;
+    s->lineage.restore = restore;
     CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
+}
+
+static void publish_restore(struct server *s) {
+    struct kv_setting setting;
+    uint64_t age_ms;
+    if (replica_setting(s->replica, bytes_of_text(RESTORE_SETTING), &setting, &age_ms) != STATUS_OK)
+        return;
+    struct wire_reader r = wire_reader_of(setting.value);
+    CHECK(pthread_mutex_lock(&s->status_mutex) == 0);
+    s->lineage.restore.done_at_ms = wire_get_u64(&r);
+    s->lineage.restore.point_at_ms = wire_get_u64(&r);
+    s->lineage.restore.revision = (int64_t)wire_get_u64(&r);
+    CHECK(pthread_mutex_unlock(&s->status_mutex) == 0);
+}
+
+/* Each new leader records its protections in the state, where a restore finds them. */
+static void state_protections(struct server *s) {
+    bool leads = s->replica && replica_leads(s->replica);
+    s->has_stated_protections &= leads;
+    if (!leads || s->has_stated_protections)
+        return;
+    uint8_t summary = store_protections_summarize(s->settings->data_dir);
+    s->has_stated_protections = replica_keep_setting(s->replica, bytes_of_text(PROTECTIONS_SETTING),
+                                                     bytes_of(&summary, summary != 0));
 }
 
 void server__read_lifecycle(const struct server *s, struct node_status *status) {
@@ -168,6 +198,7 @@ void server__tick_lifecycle(struct server *s) {
         server__step(s, (struct lifecycle_event){.kind = LIFECYCLE_EVENT_TIMEOUT});
     publish_waiting(s);
     publish_lineage(s);
+    state_protections(s);
 }
 
 void server__tend_lifecycle(struct server *s) {
@@ -178,6 +209,7 @@ void server__tend_lifecycle(struct server *s) {
         event.tend.has_leader = replica_leader(s->replica) != 0;
         event.tend.last_index = replica_last_index(s->replica);
         event.tend.write_count = s->status.proposals_total;
+        publish_restore(s);
     }
     report_peers(s);
     server__step(s, event);
