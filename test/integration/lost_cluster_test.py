@@ -5,7 +5,7 @@ import shutil
 
 from support import expect, main, test
 from support.backup import Archive
-from support.cluster import STEADY
+from support.cluster import STEADY, reserve_port
 from support.keyed import Nodes, launch
 from support.restores import (
     auto,
@@ -80,6 +80,29 @@ def a_base_that_lacks_a_part_means_waiting(story):
     expect_restored([node], "saved")
 
 
+def members_of_an_existing_etcd_cluster_restore_too(story):
+    archive = new_archive(story)
+    nodes = [story.server(**auto(archive), NODE_ID=name, GRPC_ADDR=f"127.0.0.1:{reserve_port(story)}") for name in "ab"]
+    urls = {node: f"http://127.0.0.1:{reserve_port(story)}" for node in nodes}
+    members = ",".join(f"{node.settings['NODE_ID']}={url}" for node, url in urls.items())
+
+    def launch_all(state):
+        for node, url in urls.items():
+            client_url = f"http://{node.settings['GRPC_ADDR']}"
+            node.launch("--etcd", f"--name={node.settings['NODE_ID']}", f"--data-dir={node.data_dir}",
+                        f"--listen-peer-urls={url}", f"--initial-advertise-peer-urls={url}",
+                        f"--listen-client-urls={client_url}", f"--advertise-client-urls={client_url}",
+                        f"--initial-cluster={members}", f"--initial-cluster-state={state}")
+
+    launch_all("new")
+    yield
+    write(nodes[0].wait_until_ready(60), "saved")
+    lose(*nodes)
+    launch_all("existing")
+    yield
+    expect_restored(nodes, "saved")
+
+
 def the_archive_says_how_many_nodes_must_be_blank(story):
     """Each member lists only those before it, as under kubeadm."""
     archive = new_archive(story)
@@ -140,7 +163,7 @@ def nodes_that_may_not_be_admitted_name_the_command(story):
 
 @test
 def blank_nodes_restore_the_backup(story):
-    side_by_side(story, a_base_that_lacks_a_part_means_waiting,
+    side_by_side(story, members_of_an_existing_etcd_cluster_restore_too, a_base_that_lacks_a_part_means_waiting,
                  blank_nodes_restore_once_all_are_connected_and_the_archive_is_readable,
                  volumes_that_are_lost_one_after_another_lead_to_a_restore,
                  the_archive_says_how_many_nodes_must_be_blank, nodes_that_may_not_be_admitted_name_the_command)
