@@ -62,6 +62,15 @@ take_from_fly() {
     export NODE_ID NODE_REGION
 }
 
+# The server selects BBR for distant peers, which Linux lets only root do by default. A machine of
+# Fly.io has its own kernel, so nobody else is affected. `phalanx doctor` reports if this fails.
+allow_bbr_on_fly() {
+    allowed=/proc/sys/net/ipv4/tcp_allowed_congestion_control
+    if [ -d /.fly ] && [ -w $allowed ] && names=$(cat $allowed); then
+        { echo "$names bbr" >$allowed; } 2>/dev/null || true
+    fi
+}
+
 # What the ticks come to, for whoever reads the log later.
 say_timings() {
     for number in "$TICK_MS" "$HEARTBEAT" "$ELECTION"; do
@@ -163,6 +172,7 @@ say_if_unstoppable() {
 export DATA_DIR GRPC_ADDR TICK_MS HEARTBEAT ELECTION
 if [ -n "${FLY_APP_NAME:-}" ] && [ -n "${FLY_MACHINE_ID:-}" ]; then
     take_from_fly
+    allow_bbr_on_fly
 fi
 say "node ${NODE_ID:-(named by its directory, else by the host)}" \
     "in region ${NODE_REGION:-(none)}, data in $DATA_DIR"

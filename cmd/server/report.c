@@ -355,6 +355,7 @@ static void fill(struct server *s, const struct node_status *status, uint64_t no
     fill_cluster(s, members);
     fill_gossip(s, now_ms);
     rpc_connections_read(&report->connections);
+    report->connections.without_bbr = peers_links_without_bbr(s->peers);
     report->has_invalid_certificates = caretaker_has_invalid_certificates(s->caretaker);
     report->keys = keyring_read(s->credentials->keyring);
     report->client_certificates_end_s = rpc_client_certificates_end_s();

@@ -294,6 +294,7 @@ struct node_connections {
     uint64_t refused_total; /* no connection was idle, or no descriptor was free */
     uint64_t open;
     uint64_t limit;
+    uint64_t without_bbr; /* to distant peers, for which the kernel refused BBR */
 };
 
 /* What one class of work uses of MEMORY_MB. */

@@ -34,10 +34,10 @@ struct rpc_link *peers_link_for(const struct peers *peers, raft_id id,
     return is_bulk ? bulk->rpc : peers_link(peers, id);
 }
 
-bool peers_lack_bbr(const struct peers *peers) {
+size_t peers_links_without_bbr(const struct peers *peers) {
     const struct peers_link *link;
+    size_t count = 0;
     LIST_FOREACH (link, &peers->links, link)
-        if (link->is_seen && rpc_link_lacks_bbr(link->rpc))
-            return true;
-    return false;
+        count += link->is_seen && rpc_link_lacks_bbr(link->rpc);
+    return count;
 }

@@ -215,8 +215,8 @@ struct rpc_link *peers_link(const struct peers *peers, raft_id id);
 /* Likewise, the link over which to forward a client's request. */
 struct rpc_link *peers_link_for(const struct peers *peers, raft_id id,
                                 const struct kv_request *request, const struct rpc_call *call);
-/* Whether the kernel refused BBR for the connection to a distant peer. */
-bool peers_lack_bbr(const struct peers *peers);
+/* The number of connections to distant peers for which the kernel refused BBR. */
+size_t peers_links_without_bbr(const struct peers *peers);
 /* Connected nodes of this cluster that are not members; returns how many, up to `max`. */
 size_t peers_outsiders(const struct peers *peers, raft_id *ids, size_t max);
 uint64_t peers_refused_total(const struct peers *peers);

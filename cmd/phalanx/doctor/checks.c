@@ -85,6 +85,18 @@ static void check_link(struct doctor *d, const struct doctor_member *a,
     failure_print(&p->action, "check the network between them, and their certificates and keys");
 }
 
+static void check_bbr(struct doctor *d, const struct doctor_member *m) {
+    if (!m->lacks_bbr)
+        return;
+    struct doctor_problem *p = doctor_add(d, DOCTOR_NOTE, "bbr", m->name);
+    failure_print(&p->text,
+                  "%s cannot use BBR congestion control for its distant peers, so packet loss "
+                  "slows large writes and snapshots",
+                  m->name);
+    failure_print(&p->action, "on its host, run `modprobe tcp_bbr` and `sysctl -w "
+                              "net.ipv4.tcp_allowed_congestion_control='reno cubic bbr'` as root");
+}
+
 /* ---- Each member's state ------------------------------------------------------------------- */
 
 static bool has_quorum(const struct doctor_member *m) {
@@ -181,6 +193,7 @@ void doctor_check(struct doctor *d) {
         if (m->failure.code != RPC_OK)
             check_pages(d, m);
         check_state(d, m);
+        check_bbr(d, m);
         for (const struct doctor_member *other = m + 1; other < end; other++)
             if (other->report)
                 check_link(d, m, other);

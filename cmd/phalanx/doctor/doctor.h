@@ -29,6 +29,7 @@ struct doctor_member {
     struct node_status status;
     char version[VERSION_BYTES_MAX];
     char *pages[DOCTOR_PAGE_COUNT]; /* NULL: not read. Nodes before 2.3 serve none */
+    bool lacks_bbr;
     bool has_clock;
     int64_t clock_ms;        /* the member's wall clock minus this process's clock_ms() */
     uint64_t clock_error_ms; /* the uncertainty of `clock_ms` */

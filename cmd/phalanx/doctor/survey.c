@@ -98,6 +98,8 @@ static void read_status_page(struct doctor *d, struct doctor_member *m, struct r
     m->has_clock = reported_at_ms > 0;
     m->clock_error_ms = (REPORT_MS + stall_ms + now_ms - asked_at_ms) / 2;
     m->clock_ms = reported_at_ms - (int64_t)now_ms + (int64_t)m->clock_error_ms;
+    m->lacks_bbr =
+        json_object_get_int(field(field(page, "cluster"), "connections_without_bbr")) > 0;
     learn_peers(d, field(field(page, "raft"), "peers"));
     json_object_put(page);
 }
