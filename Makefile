@@ -190,9 +190,11 @@ noisy: programs ## run noisy neighbors through every way in, in 128 and 512 MB c
 	PHALANX_ROUNDS=1 /usr/bin/python3 test/stress/heap_test.py
 	$(UNDER) /usr/bin/python3 test/large/noisy_neighbor.py
 
-mesh: build ## ten rounds of chaos in five emulated regions; needs root
+mesh: build ## chaos in five emulated regions, also with loss, large values and the previous version; needs root
 	scripts/setup.sh test
 	scripts/chaos.sh --driver mesh --rounds 10
+	scripts/chaos.sh --driver lossy --rounds 5
+	test/upgrade/run.sh -- scripts/chaos.sh --driver mixed --rounds 5
 	PHALANX_ROUNDS=1 /usr/bin/python3 test/integration/mesh_test.py a_leader_that_follows_beats_one_that_stays
 
 accidents: build ## stage six incidents in five emulated regions, with dashboard screenshots; needs root
@@ -315,6 +317,10 @@ bench-dist: archive ## the same for the release archive
 bench-page: archive ## measure the release archive and update docs/benchmarks.md; needs root and Go
 	scripts/setup.sh test
 	test/bench/page.sh
+
+bench-wan: build ## measure lossy and broken links beside etcd, and update docs/benchmarks.md; needs root and Go
+	scripts/setup.sh test
+	etcd=$$(test/foreign/tools.sh etcd) && PATH=$$etcd:$$PATH BENCH_PAGE=docs/benchmarks.md test/bench/wan.py
 
 bench-convert: programs ## convert 2 GiB of etcd's data, compared with a new member's catch-up; needs Go
 	scripts/setup.sh test

@@ -3,6 +3,8 @@
 #
 #   scripts/chaos.sh APP ADDR [--rounds N] [--seed N]    machines of a Fly.io app
 #   scripts/chaos.sh --driver mesh [...]                 five regions on this machine
+#   scripts/chaos.sh --driver lossy [...]                with loss, limited bandwidth, large values
+#   scripts/chaos.sh --driver mixed [...]                lossy, and some run PHALANX_PREVIOUS
 #   scripts/chaos.sh --driver local [...]                five processes on this machine
 #
 # In each round clients write and read through all nodes while one machine, and

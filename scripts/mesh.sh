@@ -143,7 +143,20 @@ list_names() {
     done
 }
 
+nearest_to() { # region
+    local other
+    for other in "$1" $(sort -nk3 <<<"$round_trips" | awk -v to="$1" '$1 == to {print $2} $2 == to {print $1}'); do
+        ! is_running "$other" || { echo "${address[$other]} top1.nearest.of.$app.internal" && return; }
+    done
+}
+
+# The nearest machine depends on who asks, so that name is in each region's hosts file.
 publish_names() {
+    local region
+    for region in "${regions[@]}"; do
+        printf '::1 localhost\n127.0.0.1 localhost\n%s\n' "$(nearest_to "$region")" \
+            >"/etc/netns/$(namespace "$region")/hosts"
+    done
     list_names >"$directory/hosts.new"
     mv "$directory/hosts.new" "$directory/hosts"
     kill -HUP "$(cat "$directory/dns.pid")"

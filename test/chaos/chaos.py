@@ -67,7 +67,7 @@ class Chaos:
     # ---- A round: one machine away, then two, then everything is compared
 
     def round(self, number):
-        history = History(self.story)
+        history = History(self.story, self.driver.large_every)
         clients = Clients(history, self.group, count=self.client_count, keys=KEYS, timeout=5.0,
                           pause_s=0.01)
         clients.epoch = f"chaos-{self.story.random.getrandbits(32):08x}-{number}"

@@ -2,7 +2,7 @@
 
 A driver has `group` (group.py), `take_down(nodes)`, `bring_back(nodes)` and `place(node)`; and
 `stalls_s`, how long a write may wait at most, with the leader that there was and with a new one. None: no
-matter how long."""
+matter how long. One in `large_every` values is large; 0: none."""
 
 import os
 import pathlib
@@ -15,7 +15,7 @@ import time
 from support import membership
 from support.client import CallFailed, Client, insist
 from support.group import Group
-from support.mesh import Mesh, region_of
+from support.mesh import ADDRESSES, Mesh, region_of
 from support.remote import RemoteNode
 from support.proto import cluster
 from support.story import CLI, expect, wait_until
@@ -40,6 +40,7 @@ class Local:
     """Five processes on loopback, of our own, with short ticks."""
 
     stalls_s = None
+    large_every = 0
 
     def __init__(self, story, app, address):
         self.chance = story.random
@@ -74,10 +75,11 @@ class Emulated:
     # As docs/read-leases.md and docs/configuration.md say, the latter with a split vote; and two trips
     # around the world.
     stalls_s = (2.5 + 0.6, 13 + 9 + 0.6)
+    large_every = 0
 
-    def __init__(self, story, app, address):
+    def __init__(self, story, app, address, regional=None):
         self.chance = story.random
-        self.group = Mesh(story)
+        self.group = Mesh(story, regional)
         self.troubles = {}  # by region
 
     def take_down(self, nodes):
@@ -98,6 +100,31 @@ class Emulated:
         return f"{region_of(node)} {self.troubles[region_of(node)]}"
 
 
+class Lossy(Emulated):
+    """The same with packet loss, limited bandwidth and large values, which may delay any write."""
+
+    stalls_s = None
+    large_every = 25
+    losses = (0.05, 0.5, 2)
+
+    def take_down(self, nodes):
+        self.group.degrade(self.chance.choice(self.losses), mbit=self.chance.choice((10, 50)))
+        super().take_down(nodes)
+
+
+class Mixed(Lossy):
+    """Two or three regions run the server in PHALANX_PREVIOUS."""
+
+    losses = (0.05, 0.5)  # at 2 %, a leader before 2.5 commits no large value
+
+    def __init__(self, story, app, address):
+        expect("PHALANX_PREVIOUS" in os.environ, "set PHALANX_PREVIOUS to the previous version's server")
+        regions = story.random.sample(list(ADDRESSES), story.random.choice((2, 3)))
+        story.say("the previous version runs in", ", ".join(regions))
+        super().__init__(story, app, address,
+                         {region: {"PHALANX_SERVER": os.environ["PHALANX_PREVIOUS"]} for region in regions})
+
+
 def use_cluster_key():
     """With PHALANX_CLUSTER_KEY, all connections use a client certificate for root."""
     if not os.environ.get("PHALANX_CLUSTER_KEY"):
@@ -113,6 +140,7 @@ class Fly:
     each other's addresses, so ADDR is all that is needed, from inside the private network."""
 
     stalls_s = None
+    large_every = 0
 
     @staticmethod
     def problem(app, address):
@@ -208,4 +236,4 @@ class Fly:
         return node.name
 
 
-DRIVERS = {"fly": Fly, "local": Local, "mesh": Emulated}
+DRIVERS = {"fly": Fly, "local": Local, "mesh": Emulated, "lossy": Lossy, "mixed": Mixed}

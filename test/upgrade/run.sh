@@ -2,6 +2,7 @@
 # Builds the programs of the version before this one from the repository's history, and runs
 # the tests here with both. What is built stays in build/previous.
 # PHALANX_PREVIOUS names that server instead, with its other programs beside it; nothing is built then.
+# `run.sh -- COMMAND...` runs only that command, with PHALANX_PREVIOUS set.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=test/integration
@@ -39,6 +40,7 @@ use_version_before() { # version
 }
 
 use_version_before "$current"
+[ "${1:-}" != -- ] || exec "${@:2}"
 /usr/bin/python3 test/upgrade/upgrade_test.py "$@"
 [ $# -eq 0 ] || exit 0
 /usr/bin/python3 test/upgrade/members_test.py

@@ -37,8 +37,13 @@ class Operation:
     read: int = 0
 
 
+LARGE_VALUES_FROM = 10**9
+
+
 def encode(value):
-    """Up to some 2 KB, which the number alone decides."""
+    """Up to some 2 KB, or 1 MB for a large value. The number alone decides."""
+    if value >= LARGE_VALUES_FROM:
+        return b"%d:" % value + b"." * (50_000, 300_000, 1_000_000)[value % 3]
     return b"%d:" % value + b"." * (value * 7919 % 61) * (33 if value % 50 == 0 else 1)
 
 
@@ -49,15 +54,20 @@ def decode(text):
 
 
 class History:
-    """Any number of threads may record into it."""
+    """Any number of threads may record into it. With `large_every`, one in so many values is large."""
 
-    def __init__(self, story):
+    def __init__(self, story, large_every=0):
         self.story = story
         self.tick = itertools.count(1).__next__
-        self.next_value = itertools.count(1).__next__
+        self.next_number = itertools.count(1).__next__
+        self.large_every = large_every
         self.operations = []
         self.keys = {}  # name: number
         self.lock = threading.Lock()
+
+    def next_value(self):
+        number = self.next_number()
+        return number + LARGE_VALUES_FROM if self.large_every and number % self.large_every == 0 else number
 
     def key(self, name):
         with self.lock:
