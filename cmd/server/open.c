@@ -430,6 +430,8 @@ enum status server__make_replica(struct server *s) {
         status = make_readers(s);
     if (status == STATUS_OK) {
         struct replica_config config = replica_config(s, runs, count);
+        if (s->settings->root_password[0] != '\0')
+            auth_password_hash(s->auth, s->settings->root_password, config.root_hash);
         status = replica_new(&config, &s->replica);
     }
     if (status == STATUS_OK) {

@@ -206,6 +206,19 @@ static void steer(struct server *s, struct node_report *facts) {
         backup_uploader_report(s->backup, facts);
 }
 
+/* A leader that had the root password would have enabled authentication at once. */
+static void lead_to_enable_auth(struct server *s) {
+    raft_id leader = s->status.leader;
+    if (!s->replica || !replica_must_enable_auth(s->replica) || leader == 0)
+        return;
+    log_every(10000, LOG_LEVEL_WARN,
+              "a root password is set, so clients wait until authentication is enabled: a voter "
+              "with that setting must become the leader");
+    if (s->status.role == NODE_FOLLOWER)
+        forwarder_request_transfer(s->forwarder, s->rpc, s->status.identity,
+                                   peers_link(s->peers, leader), peers_address(s->peers, leader));
+}
+
 static void tend(struct server *s) {
     uint64_t now_ms = clock_ms();
     if (now_ms >= s->reporter.due_ms) {
@@ -222,6 +235,7 @@ static void tend(struct server *s) {
     discovery_tell(s->discovery, peers_label(s->peers));
     server__tend_lifecycle(s);
     look_for_damage(s);
+    lead_to_enable_auth(s);
 }
 
 static uint64_t next_deadline_ms(const struct server *s) {

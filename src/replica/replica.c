@@ -2,6 +2,7 @@
 
 #include "base/deadline.h"
 #include "replica/internal.h"
+#include "replica/root_user.h"
 #include "replica/writes.h"
 
 #include <stdio.h>
@@ -255,7 +256,7 @@ static void update_readiness(struct replica *r) {
     /* All members apply a large entry at the same time: none of them is better to turn to. */
     r->is_pacing = r->is_pacing && !is_caught_up(r);
     r->status.is_ready = r->writes == NODE_WRITES_OPEN && has_leader(r) && r->gate.is_current &&
-                         !is_leaving(r) &&
+                         !is_leaving(r) && !replica__awaits_auth(r) &&
                          (is_caught_up(r) || (r->status.is_ready && r->is_pacing));
 }
 
@@ -331,6 +332,7 @@ void replica_run(struct replica *r, uint64_t now_ms, struct replica_events *even
     replica__leases_keep(r);
     if (replica__gate_opens(r))
         step_all(r, &r->gate.events);
+    replica__require_auth(r);
     update_readiness(r);
     replica__waiting_answer(r);
     replica__flush(r);

@@ -371,6 +371,9 @@ struct replica_config {
     uint64_t history_revisions; /* or so many revisions are kept; 0: history_ms decides */
     bool is_history_fixed;      /* an operator chose history_ms: it holds on a full disk too */
     uint64_t state_bytes_max;   /* the quota; 0: none */
+    /* Requests wait until authentication is enabled. If it is not, this node as the leader enables
+     * it, with this password hash for the user root. Empty: none. */
+    char root_hash[128];
     /* A node that starts again first catches up with a leader, so that a stale read shows nothing
      * older than what this node has shown before. If there is no leader for so long, it answers
      * from what it has. */
@@ -477,7 +480,10 @@ bool replica_is_promoting(const struct replica *replica, raft_id id);
 const struct raft_status *replica_raft(const struct replica *replica);
 raft_id replica_leader(const struct replica *replica); /* 0: none known */
 /* This node leads, and has applied everything from before its term. */
-bool replica_leads(const struct replica *replica);
+bool replica_leads(const struct replica *r);
+
+/* Whether this node has a `root_hash`, and has found that authentication is disabled. */
+bool replica_must_enable_auth(const struct replica *r);
 raft_index replica_last_index(const struct replica *replica);
 bool replica_peer_status(const struct replica *replica, raft_id id,
                          struct raft_peer_status *ret_status);
