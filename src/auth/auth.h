@@ -57,6 +57,9 @@ struct auth_login {
     struct kv_caller caller;
     uint64_t key_id; /* names the signing key at the time of the check; 0: it does not matter */
     uint64_t expires_at_s; /* since 1970; 0: never */
+    /* Set by auth_token_read(), also if it fails: the token may come from a member that has applied
+     * a change of users or of the signing key which this member has not. */
+    bool may_be_newer;
     uint8_t user[KEY_BYTES_MAX];
 };
 

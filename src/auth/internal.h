@@ -64,6 +64,7 @@ void auth__hasher_stop(struct auth__hasher *hasher);
 
 struct auth {
     atomic_bool is_enabled;
+    _Atomic int64_t revision;      /* of users and roles */
     _Atomic uint64_t key_id;       /* of status.token_key */
     _Atomic uint64_t rotated_at_s; /* its stamp; 0: it has none */
     pthread_mutex_t lock;

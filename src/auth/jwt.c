@@ -270,6 +270,8 @@ static enum status take_user(struct bytes claims, struct auth_login *login) {
     login->caller = (struct kv_caller){.user = bytes_of(login->user, len),
                                        .login_revision = (int64_t)revision,
                                        .is_strict = has_revision};
+    uint64_t key_id; /* only members set it; other issuers may state any revision */
+    login->may_be_newer = auth__claims_number(claims, "key_id", &key_id);
     return STATUS_OK;
 }
 

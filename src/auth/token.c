@@ -207,44 +207,46 @@ static bool is_recent(const struct auth *auth, uint64_t login_s) {
     return is_fresh(login_s, auth->uses.token_s) && now_s() <= login_s + 2 * auth->uses.token_s;
 }
 
-/* Whether the token was made later than what this node knows of users: elsewhere, authentication is
- * enabled already. A login here waits until this node knows it too. */
-static bool is_ahead(struct auth *auth, struct bytes token) {
-    struct content content;
-    struct wire_reader r;
-    if (!parse(token, KIND_LOGIN, &content, &r))
-        return false;
-    int64_t revision = (int64_t)wire_get_u64(&r);
-    CHECK(pthread_mutex_lock(&auth->lock) == 0);
-    bool is_ahead = revision > auth->status.revision;
-    CHECK(pthread_mutex_unlock(&auth->lock) == 0);
-    return is_ahead;
+static enum status read_jwt(struct auth *auth, struct bytes token,
+                            const struct auth__rotation *rotation, struct auth_login *login) {
+    login->may_be_newer = true;
+    if (!auth_is_enabled(auth))
+        return STATUS_OK;
+    enum status status = auth__jwt_read(auth->jwt, rotation, token, now_s(), login);
+    if (status == STATUS_OK && login->caller.login_revision <= atomic_load(&auth->revision))
+        login->may_be_newer = false;
+    return status;
 }
 
 enum status auth_token_read(struct auth *auth, struct bytes token, struct auth_login *ret_login) {
     struct content content;
     struct wire_reader r;
     uint64_t name;
+    int64_t known_revision = atomic_load(&auth->revision); /* first, as auth_set() stores it last */
+    bool is_enabled = auth_is_enabled(auth);
     const struct auth__rotation rotation = rotation_of(auth);
+    ret_login->caller = (struct kv_caller){0};
     ret_login->key_id = rotation.key_id;
     ret_login->expires_at_s = 0;
-    if (!auth_is_enabled(auth) && !is_ahead(auth, token)) {
-        ret_login->caller = (struct kv_caller){0};
-        return STATUS_OK;
-    }
+    ret_login->may_be_newer = false;
     if (auth->jwt != NULL && auth__jwt_is(token))
-        return auth__jwt_read(auth->jwt, &rotation, token, now_s(), ret_login);
-    if (auth_is_enabled(auth) && !has_key(auth) && parse(token, KIND_LOGIN, &content, &r))
-        return STATUS_UNAVAILABLE;
-    if (!open(auth, token, KIND_LOGIN, &content, &r))
-        return STATUS_INVALID;
+        return read_jwt(auth, token, &rotation, ret_login);
+    if (!parse(token, KIND_LOGIN, &content, &r))
+        return is_enabled ? STATUS_INVALID : STATUS_OK;
     int64_t revision = (int64_t)wire_get_u64(&r);
+    bool is_ours = is_enabled && is_signed(auth, &content);
+    /* Enabling authentication and rotating the key leave the revision as it is. */
+    ret_login->may_be_newer = is_ours ? revision > known_revision : revision >= known_revision;
+    if (!is_enabled)
+        return revision > known_revision ? STATUS_INVALID : STATUS_OK;
+    if (!is_ours)
+        return has_key(auth) ? STATUS_INVALID : STATUS_UNAVAILABLE;
     uint64_t login_s = wire_get_u64(&r);
     (void)wire_get_u64(&r);
     memcpy(&name, content.data, sizeof name); /* of the signature, which is another each time */
     if (!auth__use(&auth->uses, name, is_recent(auth, login_s), clock_ms()))
         return STATUS_INVALID;
-    ret_login->caller = (struct kv_caller){.login_revision = revision};
+    ret_login->caller.login_revision = revision;
     take_user(&r, ret_login);
     return STATUS_OK;
 }
@@ -320,6 +322,7 @@ void auth_set(struct auth *auth, const struct kv_auth_status *status) {
     note_key(auth, status->token_key);
     CHECK(pthread_mutex_unlock(&auth->lock) == 0);
     atomic_store(&auth->is_enabled, status->is_enabled);
+    atomic_store(&auth->revision, status->revision);
 }
 
 bool auth_is_enabled(const struct auth *auth) {

@@ -88,8 +88,6 @@ def a_certificate_names_its_user_at_every_node(story):
         done = ask(story, servers[0], root, *step.split())
         expect(done.status == 0, step, done)
     for server in servers:  # two of them ask the third, with a certificate of their own
-        wait_until(lambda: "PERMISSION_DENIED" in ask(story, server, node, "get", "k").err, 20,
-                   "that it has enabled authentication")
         expect(ask(story, server, root, "put", "k", "v").status == 0)
         expect(ask(story, server, ann, "get", "k").out == "v")
         for certificate, words in ((ann, ("put", "k", "x")), (node, ("get", "k"))):

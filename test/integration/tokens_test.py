@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
-"""A token expires when no member sees it in use."""
+"""A token is valid at every member, even a lagging one, and expires when no member sees it in use."""
 
+import subprocess
 import time
 
 from support import expect, main, test
-from support.scene import ask
+from support.cluster import STEADY
+from support.scene import ask, enable, login
 from support.shell import OK, Shell, run
 from support.story import patient, wait_until
 
@@ -17,8 +19,6 @@ def a_token_in_use_at_one_member_is_valid_at_all_and_expires_at_all(story):
     sh = Shell(busy.address)
     for step in ("user add root:a -timeout 60s", "user grant root root", "auth enable"):
         sh.ok(*step.split())
-    wait_until(lambda: all("user name is empty" in ask(node.standing_client(), "Maintenance/Status")
-                           for node in cluster), 20, "that all members have enabled authentication")
     token = sh.ok("login", "root", stdin=b"a\n").decode().strip()
 
     def is_valid(node):
@@ -35,6 +35,47 @@ def a_token_in_use_at_one_member_is_valid_at_all_and_expires_at_all(story):
     wait_until(lambda: is_valid(busy) and restarted.is_serving() and is_valid(restarted), 20, "the restarted member")
     time.sleep(lifetime_s + patient(1))
     expect(not any(is_valid(node) for node in cluster))
+
+
+def expect_new_tokens_at_a_lagging_member(story, **settings):
+    """Without read leases, writes do not wait for the lagging member."""
+    cluster = story.cluster(3, BCRYPT_COST=4, LEASE_READS="off", **STEADY, **settings).start()
+    leader = cluster.wait_until_all_follow()
+    late = cluster.others(leader)[0]
+    first, lagging = leader.client(), late.client()
+    cluster.slow(200, [late])
+
+    def expect_ok(client, token, *steps):
+        for step in steps:
+            said = ask(client, step, token=token)
+            expect(said.startswith("header"), step, said)
+
+    enable(first)
+    old = login(first, "root", "r")
+    expect_ok(lagging, old, 'KV/Put key:"k"')
+    expect_ok(first, old, "Auth/AuthEnable")  # rotates the signing key
+    root = login(first, "root", "r")
+    expect_ok(lagging, root, 'KV/Range key:"k"')
+    expect("invalid auth token" in ask(lagging, 'KV/Range key:"k"', token=old))
+    expect_ok(first, root, 'Auth/UserAdd name:"ann" password:"a"')
+    ann = login(first, "ann", "a")
+    expect_ok(lagging, ann, "Maintenance/Status")
+    if not settings:  # a change of roles ends a JSON Web Token
+        expect("permission denied" in ask(lagging, "Maintenance/Snapshot", token=ann))
+        expect_ok(first, root, 'Auth/UserGrantRole user:"ann" role:"root"')
+        expect("blob" in ask(lagging, "Maintenance/Snapshot", token=ann))
+
+
+@test
+def a_lagging_member_accepts_new_tokens(story):
+    expect_new_tokens_at_a_lagging_member(story)
+
+
+@test
+def a_lagging_member_accepts_new_web_tokens(story):
+    key = story.directory / "jwt.key"
+    subprocess.run(["openssl", "genpkey", "-algorithm", "ed25519", "-out", key], check=True)
+    expect_new_tokens_at_a_lagging_member(story, JWT_KEY=key)
 
 
 if __name__ == "__main__":

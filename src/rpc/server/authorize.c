@@ -1,5 +1,6 @@
 #include "rpc/server/authorize.h"
 
+#include "rpc/server/denial.h"
 #include "rpc/server/endpoint.h"
 #include "rpc/server/permit.h"
 #include "rpc/server/send.h"
@@ -64,7 +65,9 @@ static enum status identify(struct rpc_call *call, const struct claims *claims,
                                                                           : STATUS_UNAVAILABLE;
     if (token.data != NULL && !claims->is_forwarded)
         return auth_token_read(auth, token, login);
-    if (auth_is_enabled(auth))
+    bool is_enabled = auth_is_enabled(auth);
+    call->has_unread_certificate = !is_enabled && !claims->is_forwarded && !claims->is_gateway;
+    if (is_enabled)
         take_certificate(call, claims, login);
     return STATUS_OK;
 }
@@ -80,13 +83,39 @@ static void set_login(struct rpc__caller *caller, const struct auth_login *login
     caller->login.caller.user = bytes_of(caller->login.user, len);
 }
 
-/* False: the call was refused. An etcd watch with an invalid token is not refused, as its client
- * would give up for good. The client logs in again if the first response reports the error. */
+/* This node may lag behind the member that made a token or changed the users. Without a leader it
+ * decides by the users that it knows, if it knows any, so that operators can still log in. */
+static bool may_catch_up(const struct rpc_call *call) {
+    struct rpc_server *server = call->queue->server;
+    return call->endpoint != NULL && !call->has_caught_up &&
+           !(rpc__is_leaderless(server) && rpc__has_auth(server));
+}
+
+static void begin_again(void *call, const struct rpc__answer *answer) {
+    (void)answer; /* if this node could not catch up, it decides by what it knows */
+    rpc__call_begin(call);
+}
+
+static void begin_if_caught_up(void *call, const struct rpc__answer *answer) {
+    if (answer->code == GRPC_STATUS_OK)
+        rpc__call_begin(call);
+    else
+        rpc__call_refuse(call, GRPC_STATUS_UNAVAILABLE, RPC__USERS_LAG_TEXT);
+}
+
+/* False: the call was refused, or begins again later. An etcd watch with an invalid token is not
+ * refused, as its client would give up for good. The client logs in again if the first response
+ * reports the error. */
 static bool find_caller(struct rpc_call *call, const struct claims *claims) {
     struct auth_login login;
     login.caller = (struct kv_caller){0};
     login.key_id = login.expires_at_s = 0;
+    login.may_be_newer = false;
     enum status status = identify(call, claims, &login);
+    if (login.may_be_newer && may_catch_up(call)) {
+        rpc__catch_up(call, login.caller.user.len > 0 ? begin_again : begin_if_caught_up);
+        return false;
+    }
     bool has_ended = status == STATUS_INVALID && (call->method->flags & RPC__REPORTS_ENDED_LOGIN);
     if (has_ended)
         login.caller = (struct kv_caller){0};
@@ -123,6 +152,8 @@ static void on_verdict(void *asker, const struct rpc__answer *answer) {
     else if (call->endpoint != NULL &&
              call->users_version != atomic_load(&call->queue->server->users_version))
         rpc__call_begin(call); /* retry: the users changed after the caller was identified */
+    else if (answer->code == GRPC_STATUS_PERMISSION_DENIED && may_catch_up(call))
+        rpc__catch_up(call, begin_again);
     else
         rpc__call_refuse(call, answer->code, answer->detail);
 }

@@ -108,13 +108,15 @@ struct rpc_call {
     bool is_forwarded;                /* an internal call that came over a peer link */
     bool is_pipelined;                /* an internal call that counts as a separate call */
 
-    bool is_write;             /* known once its answer is being sent */
-    bool is_for_leader;        /* it counts in the server's demand */
-    bool is_poll;              /* it only asks for the progress of an earlier, audited call */
-    bool has_request;          /* `request` is valid */
-    struct kv_request request; /* points into the body or `request_memory` */
-    void *request_memory;      /* malloc'd; or NULL */
-    max_align_t user[];        /* server->user_bytes */
+    bool has_caught_up;          /* it has waited for rpc__catch_up() */
+    bool has_unread_certificate; /* if it has any: authentication was disabled when it began */
+    bool is_write;               /* known once its answer is being sent */
+    bool is_for_leader;          /* it counts in the server's demand */
+    bool is_poll;                /* it only asks for the progress of an earlier, audited call */
+    bool has_request;            /* `request` is valid */
+    struct kv_request request;   /* points into the body or `request_memory` */
+    void *request_memory;        /* malloc'd; or NULL */
+    max_align_t user[];          /* server->user_bytes */
 };
 
 /* gRPC's own hand-over between threads would do; the phase also catches a call that is answered

@@ -38,3 +38,16 @@ void rpc__denial_add_trailer(grpc_op *op, const struct rpc__caller *caller) {
         (grpc_metadata){.key = grpc_slice_from_static_string(RPC__DENIED_USER),
                         .value = grpc_slice_from_copied_buffer(text, w.len)};
 }
+
+void rpc__denial_excuse_lag(struct rpc_call *call) {
+    uint8_t name[KEY_BYTES_MAX];
+    if (!call->has_unread_certificate || call->answer.detail == NULL)
+        return;
+    struct rpc__error no_login =
+        rpc__api(call)->error_of(call->method, STATUS_INVALID, KV_PROBLEM_NO_LOGIN, NULL);
+    if (strcmp(call->answer.detail, no_login.detail) == 0 &&
+        rpc__call_certificate_name(call, name, sizeof name) > 0)
+        call->answer = (struct rpc__answer){.code = GRPC_STATUS_UNAVAILABLE,
+                                            .detail = RPC__USERS_LAG_TEXT,
+                                            .is_not_applied = true};
+}

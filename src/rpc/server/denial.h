@@ -11,4 +11,10 @@ const char *rpc__denial_detail(struct rpc_call *call, struct rpc__error error);
 /* Adds the user to the trailers of an op from rpc__ending_init(). The CLI shows it. */
 void rpc__denial_add_trailer(grpc_op *op, const struct rpc__caller *caller);
 
+#define RPC__USERS_LAG_TEXT "this member has not caught up with a change of users: try again"
+
+/* A member that has not applied `auth enable` yet takes no user from a certificate. If the call
+ * then fails for lack of a user, this makes its response one that clients retry. Queue's thread. */
+void rpc__denial_excuse_lag(struct rpc_call *call);
+
 #endif

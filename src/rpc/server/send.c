@@ -192,6 +192,7 @@ static void on_returned(struct rpc__job *job) {
     struct rpc_call *call = CONTAINER_OF(job, struct rpc_call, returned);
     call->queue->unsettled += call->on_answer != NULL; /* its asker may make the next request */
     rpc__call_to_phase(call, RPC__PHASE_RETURNED, RPC__PHASE_ANSWERED);
+    rpc__denial_excuse_lag(call);
     if (!delay_timeout(call) && !hold(call))
         send_now(call);
 }
