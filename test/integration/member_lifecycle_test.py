@@ -35,9 +35,12 @@ def a_member_can_fail_once_the_third_is_listed_as_started(story):
 
 @test
 def a_member_can_fail_once_the_third_is_ready(story):
+    """Whichever probe passes first."""
     def is_ready(_, third):
         with contextlib.suppress(OSError):
-            return request(int(third.address.rpartition(":")[2]), "/readyz")[0] == 200
+            port = int(third.address.rpartition(":")[2])
+            return (any(request(port, path)[0] == 200 for path in ("/readyz", "/health")) or
+                    story.cli("health", "-addr", third.address).status == 0)
         return False
     lose_a_member_once_the_third(story, is_ready)
 
