@@ -113,6 +113,13 @@ bool raft_is_silent(const struct raft *r, uint64_t now_ms) {
     return now_ms < r->silent_until_ms;
 }
 
+/* The silence protects leases that this node may have forgotten. A transfer proves that none is
+ * left: leaders of all versions send TimeoutNow only after giving up their lease and recalling the
+ * read leases, and the leases of earlier terms ended before that leader was elected. */
+bool raft__may_elect(const struct raft *r, bool is_transfer) {
+    return (is_transfer && !PLANTED(silent_in_transfer)) || !raft_is_silent(r, r->now_ms);
+}
+
 /* "A server that is not part of its own latest configuration should still start new elections, as
  * it might still be needed until the Cnew entry is committed." (4.2.2) It does not count its own
  * vote. */
@@ -124,8 +131,8 @@ static bool is_needed(const struct raft *r) {
 
 /* A node whose log writes hang could not lead, nor could one whose log has no room for another
  * term. */
-bool raft__can_campaign(const struct raft *r) {
-    return r->log.run_count < RAFT_RUNS_MAX && is_needed(r) && r->now_ms >= r->silent_until_ms &&
+bool raft__can_campaign(const struct raft *r, bool is_transfer) {
+    return r->log.run_count < RAFT_RUNS_MAX && is_needed(r) && raft__may_elect(r, is_transfer) &&
            !raft__log_hangs(r);
 }
 
@@ -260,7 +267,7 @@ static enum raft_step_down_reason reason_to_step_down(const struct raft *r) {
  * members get no read leases. It has itself elected for a new term, which takes one round trip. */
 static bool needs_new_term(const struct raft *r) {
     return r->transferee == 0 && r->has_sent_timeout_now && raft__has_holders(r) &&
-           raft__can_campaign(r);
+           raft__can_campaign(r, true);
 }
 
 static void leader_timeout(struct raft *r) {
@@ -301,7 +308,7 @@ static void other_timeout(struct raft *r) {
     r->status.campaign_reason = r->has_lost_leader ? RAFT_CAMPAIGN_LOST : RAFT_CAMPAIGN_SILENCE;
     r->short_timeouts -= r->short_timeouts > 0;
     raft__election_timer_reset(r);
-    if (!raft__can_campaign(r) || stands_back(r)) {
+    if (!raft__can_campaign(r, false) || stands_back(r)) {
         r->status.leader = 0;
         return;
     }

@@ -141,7 +141,7 @@ struct raft {
 
     uint64_t election_deadline_ms;  /* follower, candidate: when to campaign */
     uint64_t heartbeat_deadline_ms; /* leader */
-    uint64_t silent_until_ms;       /* neither campaigns nor votes before it */
+    uint64_t silent_until_ms;       /* until then it takes part only in transfers */
     uint64_t sticky_until_ms;       /* grants no vote before it, as it heard a leader */
     uint64_t leased_until_ms;       /* the lease of the leader that it heard is surely over then */
     struct raft_vote_record votes[MEMBERS_MAX];
@@ -244,7 +244,8 @@ uint64_t raft__random(struct raft *r);
 void raft__timeout(struct raft *r);
 void raft__peer_found(struct raft *r);
 bool raft__is_sticky(const struct raft *r);
-bool raft__can_campaign(const struct raft *r);
+bool raft__may_elect(const struct raft *r, bool is_transfer);
+bool raft__can_campaign(const struct raft *r, bool is_transfer);
 
 /* ---- failover.c ------------------------------------------------------------------------------ */
 uint64_t raft__turn_at_ms(const struct raft *r);          /* of a follower that knows its leader */

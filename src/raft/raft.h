@@ -239,11 +239,11 @@ struct raft_config {
      * commit index in a message of its own. Only stale reads notice the delay: any other read at a
      * follower learns the commit index with its read index. */
     uint64_t commit_tell_ms;
-    /* For how long after its start this node neither campaigns nor votes: the largest election
-     * timeout that it ever declared to a leader. 0: it belonged to no cluster before this start.
-     * The durable term cannot shorten this, because heartbeats are answered before their term is
-     * durable. The engine does not wait if this node is the sole voter and was itself the last
-     * leader it knew. */
+    /* For how long after its start this node neither campaigns nor votes, except in a leadership
+     * transfer: the largest election timeout that it ever declared to a leader. 0: it belonged to
+     * no cluster before this start. The durable term cannot shorten this, because heartbeats are
+     * answered before their term is durable. The engine does not wait if this node is the sole
+     * voter and was itself the last leader it knew. */
     uint64_t silence_ms;
     bool has_lease_reads;
     uint64_t seed;   /* of the randomized timeouts */
@@ -490,8 +490,8 @@ const struct raft_configuration *raft_reported_configuration(const struct raft *
 bool raft_is_changing_voters(const struct raft *r);
 bool raft_is_promoting(const struct raft *r, raft_id id);
 bool raft_peer_status(const struct raft *r, raft_id id, struct raft_peer_status *ret_status);
-/* Whether this node may not vote yet: after its start, or while read leases that it granted
- * last. */
+/* Whether this node may vote only in a transfer: after its start, or while read leases that it
+ * granted last. */
 bool raft_is_silent(const struct raft *r, uint64_t now_ms);
 bool raft_has_lease(const struct raft *r, uint64_t now_ms);
 

@@ -46,7 +46,8 @@ static void answer_stale(struct raft *r, const struct raft_message *m) {
 /* "The target server starts a new election (as if its election timer elapsed)" (3.10), but without
  * a pre-vote. */
 static void recv_timeout_now(struct raft *r, const struct raft_message *m) {
-    if (m->from == r->status.leader && r->status.role == RAFT_FOLLOWER && raft__can_campaign(r))
+    if (m->from == r->status.leader && r->status.role == RAFT_FOLLOWER &&
+        raft__can_campaign(r, true))
         raft__campaign(r, true);
 }
 

@@ -14,7 +14,7 @@ static bool is_up_to_date(const struct raft *r, const struct raft_message *m) {
 /* "[A server] would be willing to grant the candidate its vote" (9.6): nothing is promised. */
 void raft__recv_pre_vote(struct raft *r, const struct raft_message *m) {
     raft__leader_resigns(r, m);
-    if (raft__is_sticky(r) || r->now_ms < r->silent_until_ms)
+    if (raft__is_sticky(r) || !raft__may_elect(r, false))
         return;
     struct raft_message answer = raft__message(r, RAFT_PRE_VOTE_ANSWER, m->from);
     answer.vote_answer.is_granted = m->term > r->hard.term && is_up_to_date(r, m);
@@ -47,7 +47,7 @@ void raft__recv_vote(struct raft *r, const struct raft_message *m) {
     if (m->vote.is_transfer)
         r->status.transfer_term = m->term;
     bool is_allowed = m->vote.is_transfer || !raft__is_sticky(r);
-    if (!is_allowed || r->now_ms < r->silent_until_ms)
+    if (!is_allowed || !raft__may_elect(r, m->vote.is_transfer))
         return;
     if (m->term > r->hard.term)
         raft__become_follower(r, m->term, 0);

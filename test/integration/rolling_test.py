@@ -5,9 +5,10 @@ import threading
 import time
 
 from support import expect, main, test
+from support.as_etcd import request
 from support.client import CallFailed, Client
 from support.cluster import STEADY
-from support.story import patient
+from support.story import wait_until
 
 
 class Writer(threading.Thread):
@@ -51,15 +52,8 @@ class Writer(threading.Thread):
 
 
 def wait_until_ready(cluster, node):
-    """As an operator would, before going on to the next. It votes after an election timeout only, and
-    the next one may be a leader who needs a successor."""
-    node.wait_for_log("msg=serving")
-    end = time.monotonic() + patient(60)
-    while node.http("/ready")[0] != 200:
-        expect(time.monotonic() < end, node.name, "is not ready:", node.http("/ready"))
-        time.sleep(0.05)
-    election_ms = node.settings["TICK_MS"] * node.settings["ELECTION"]
-    node.wait_for_status(lambda status: status.uptime_ms > election_ms, 20, "that it may vote")
+    """As an operator would, before going on to the next."""
+    wait_until(lambda: node.is_serving() and node.http("/ready")[0] == 200, 60, f"that {node.name} is ready")
     cluster.wait_until_all_follow()
 
 
@@ -98,6 +92,33 @@ def a_stopping_leader_hands_over(story):
     successor = cluster.leader()
     expect(successor.client().status().term == term + 1)
     successor.put("key", "value")
+
+
+def grpc_health_passes(node):
+    check = node.client().channel.unary_unary("/grpc.health.v1.Health/Check")
+    return check(b"", timeout=60, wait_for_ready=True) == b"\x08\x01"
+
+
+@test
+def the_leader_hands_over_after_any_probe_of_restarted_followers(story):
+    """They restart with an election timeout of ten minutes, so only a transfer can elect one of them."""
+    cluster = story.cluster(3, **STEADY).start()
+    probes = (lambda node: request(node.port.number, "/readyz")[0] == 200,
+              lambda node: request(node.port.number, "/health")[0] == 200,
+              lambda node: story.cli("health", "-addr", node.address).status == 0,
+              grpc_health_passes)
+    for node in cluster:
+        node.settings["ELECTION"] = 6000
+    for passes in probes:
+        leader = cluster.leader()
+        for node in cluster.others(leader):
+            expect(node.terminate() == 0)
+            node.launch()
+            wait_until(lambda node=node, passes=passes: node.is_serving() and passes(node), 60, "the probe")
+        expect(leader.terminate() == 0)
+        cluster.leader().put("key", "value")
+        leader.launch()
+        wait_until(lambda node=leader, passes=passes: node.is_serving() and passes(node), 60, "the probe")
 
 
 if __name__ == "__main__":

@@ -24,6 +24,7 @@ static const struct plant plants[] = {
     {"forget_vote", "who steps down within a term forgets its vote"},
     {"keep_vote", "a vote is kept over a higher term"},
     {"vote_for_shorter_log", "a vote for whoever asks, whatever its log"},
+    {"silent_in_transfer", "ignores a leadership transfer after a restart"},
     {"no_silence", "votes straight after a restart"},
     {"no_stickiness", "votes though it hears a leader"},
     {"commit_old_term", "entries of an older term are committed by counting"},
