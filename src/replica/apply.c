@@ -199,7 +199,8 @@ bool replica__has_more_to_apply(const struct replica *r) {
 uint64_t replica__flush_deadline_ms(const struct replica *r) {
     /* LMDB reuses the pages that a commit freed only after the next one. While the disk is full
      * there may be no other change that leads to it. */
-    bool needs_commit = r->has_freed_pages && replica__disk_is_tight(r);
+    bool needs_commit =
+        r->has_freed_pages && (replica__disk_is_tight(r) || r->headroom.step_index != 0);
     if (r->is_flushing || r->install || !(kv_machine_is_dirty(r->machine) || needs_commit))
         return UINT64_MAX;
     if (kv_machine_is_applying(r->machine)) /* a part of an entry is flushed only to free memory */

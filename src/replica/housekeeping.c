@@ -1,15 +1,11 @@
 /* The ready leader's own commands: it compacts the history that is not to be kept, and goes on with
  * the removal of what was compacted. */
+#include "replica/headroom.h"
 #include "replica/internal.h"
 
 /* Between two looks at the age of the history. */
 #define COMPACT_LOOK_MS 10000
 #define COMPACT_LOOK_TIGHT_MS 250 /* while disk space is short */
-
-/* One step against a lack of space frees this part of the state. With less, a store under load
- * would be full again at once. */
-#define STEP_DIVISOR 20
-#define STEP_BYTES_MIN (256 * KIB)
 
 /* Until the other members have flushed a step and reported their space. */
 #define QUORUM_REPORT_MS 2000
@@ -62,18 +58,17 @@ static bool is_shortage_confirmed(const struct replica *r) {
 }
 
 /* Deletes free disk space only once they are compacted. So the default retention gives way while
- * space is short: one step of the oldest history, and another only if that was not enough. A
- * retention that an operator chose never does. */
+ * space is short: one step of the oldest history, and another only if that was not enough.
+ * headroom.c begins such steps earlier, before the leader's own space runs out. */
 static enum status oldest_affordable(struct replica *r, int64_t *ret_revision) {
-    const struct replica_config *config = &r->config;
     const struct kv_meta *meta = kv_machine_meta(r->machine);
     struct replica_shortage *shortage = &r->shortage;
     *ret_revision = 0;
-    if (config->history_ms == 0 || config->history_revisions > 0 || config->is_history_fixed)
+    if (!replica__may_shorten_history(r))
         return STATUS_OK;
     if (shortage->owed_bytes == 0) {
         if (!replica__space_is_short(r) || meta->sweep_revision != 0 ||
-            meta->version_count == meta->key_count)
+            r->headroom.step_index != 0 || meta->version_count == meta->key_count)
             shortage->index = 0;
         else if (shortage->index == 0)
             *shortage = (struct replica_shortage){.index = raft_status(r->raft)->last_index,
@@ -81,9 +76,7 @@ static enum status oldest_affordable(struct replica *r, int64_t *ret_revision) {
                                                   .noticed_at_ms = r->now_ms};
         if (shortage->index == 0 || !is_shortage_confirmed(r))
             return STATUS_OK;
-        uint64_t quota = config->state_bytes_max > 0 ? config->state_bytes_max : UINT64_MAX;
-        shortage->owed_bytes =
-            STEP_BYTES_MIN + least(r->status.state_file_bytes, quota) / STEP_DIVISOR;
+        shortage->owed_bytes = replica__history_step_bytes(r);
         shortage->index = 0;
     }
     return kv_machine_plan_compaction(r->machine, shortage->revision, &shortage->owed_bytes,
@@ -126,7 +119,8 @@ static uint64_t sweep_ms(const struct replica *r) {
                         meta->applied_index < raft_status(r->raft)->last_index;
     if (meta->sweep_revision == 0 || is_under_way)
         return UINT64_MAX;
-    bool is_urgent = replica__space_is_short(r) || r->now_ms < r->sweep_hurry_ms;
+    bool is_urgent =
+        replica__space_is_short(r) || r->headroom.step_index != 0 || r->now_ms < r->sweep_hurry_ms;
     uint64_t longer_ms =
         least(writes * SWEEP_PAUSE_MS, SWEEP_PAUSE_FACTOR * r->swept_apply_us / 1000);
     if (r->swept_apply_us >= SLOW_SWEEP_US && writes > longer_ms)
@@ -151,9 +145,11 @@ static void sweep(struct replica *r) {
 void replica__housekeep(struct replica *r) {
     if (!replica_leads(r) || r->is_stopping) {
         r->shortage = (struct replica_shortage){0};
+        r->headroom = (struct replica_headroom){0};
         return;
     }
     replica__choose_token_key(r);
+    replica__headroom_watch(r);
     compact(r);
     sweep(r);
 }

@@ -49,6 +49,16 @@ struct replica_shortage {
     uint64_t owed_bytes; /* that the current step still has to free */
 };
 
+/* The disk counts as full when it has less space than two of the largest entries take. */
+#define ROOM_BYTES_MIN (2 * USUAL_ENTRY_BYTES_MAX)
+
+/* The leader's state for headroom.h. */
+struct replica_headroom {
+    bool is_measured;
+    uint64_t peak_bytes;   /* the largest headroom since it last fell below its threshold */
+    raft_index step_index; /* the step ends once this is flushed; 0: no step is in progress */
+};
+
 struct replica {
     struct replica_config config;
     const struct replica_ports *ports; /* config.ports */
@@ -88,6 +98,7 @@ struct replica {
     raft_index swept_index;     /* of that command */
     uint64_t swept_apply_us;    /* spent on applying it, and the entries that it waited for */
     struct replica_shortage shortage;
+    struct replica_headroom headroom;
     struct replica_histories histories; /* waiting for the next change */
     struct replica_catch_ups catch_ups; /* waiting until their write is applied here */
 

@@ -182,9 +182,6 @@ static void resubmit_stuck(struct replica *r) {
     }
 }
 
-/* The disk counts as full when it has less space than two of the largest entries take. */
-#define ROOM_BYTES_MIN (2 * USUAL_ENTRY_BYTES_MAX)
-
 static bool is_short(uint64_t room_bytes) {
     return room_bytes != 0 && room_bytes < ROOM_BYTES_MIN;
 }

@@ -1,4 +1,5 @@
 /* Clients' requests: accepted, waiting, answered. */
+#include "replica/headroom.h"
 #include "replica/internal.h"
 #include "replica/quota.h"
 
@@ -186,7 +187,8 @@ static bool leader_refuses(struct replica *r, struct replica_request *request) {
         refuse(
             r, request, STATUS_UNSUPPORTED,
             "a member runs an older version that does not support this: upgrade all members first");
-    else if (!replica__disk_takes(r, request->request))
+    else if (!replica__disk_takes(r, request->request) &&
+             !replica__headroom_delays(r, request->request))
         refuse(r, request, STATUS_DISK_FULL, replica__disk_refusal(r));
     else if (is_over_budget(r, request->request))
         reply(r, request,

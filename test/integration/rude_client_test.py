@@ -187,9 +187,7 @@ def check_emptied(story, value_bytes, rounds):
         wait_until(lambda: can_put(client), 60, "a put after everything was deleted")
     expect(server.terminate() == 0, server.log())
     server.start()
-    # The deleted values are history, which gives way one step at a time, so the disk stays nearly full.
-    client = server.client()
-    wait_until(lambda: can_put(client), 60, "a put after the restart")
+    server.client().put("and", "on")
 
 
 def can_put(client):
