@@ -4,7 +4,7 @@
 #   scripts/setup.sh build    what `make build` needs
 #   scripts/setup.sh test     what the tests need on top
 #   scripts/setup.sh lint     what `make lint` needs on top; `go` and `node` add those toolchains
-#   scripts/setup.sh suite    all that `make test` needs on top: test, lint, browser, model, package,
+#   scripts/setup.sh suite    all that `make test` needs on top: test, browser, model, package,
 #                             and Go and npm unless they are in PATH
 #   scripts/setup.sh fuzz     what the fuzz preset needs on top
 #   scripts/setup.sh browser  what the dashboard's test needs on top; it skips without
@@ -16,7 +16,12 @@
 #
 # Asks dpkg first and calls apt only for what is missing, so it is quick on a
 # machine that is ready and needs neither root nor a network there.
+# Of 'a|b' it takes the first that apt offers. It exits with 3, and installs
+# nothing, if apt lacks what the build needs.
 set -euo pipefail
+
+no_native_build=3
+grpc_version=1.51.1 # third_party/libraries.cmake accepts no other packaged release
 
 build_packages=(
     ca-certificates
@@ -36,6 +41,7 @@ build_packages=(
     libgrpc-dev
     libisal-dev
     libjson-c-dev
+    'libllhttp-dev|node-llhttp' # the second has llhttp's C files, and needs no Node.js
     liblmdb-dev
     libnghttp2-dev
     libprotobuf-dev
@@ -51,7 +57,7 @@ build_packages=(
     xz-utils
 )
 
-# prometheus brings promtool; its own server need not run.
+# prometheus brings promtool.
 test_packages=(
     busybox
     dnsmasq-base
@@ -69,15 +75,6 @@ test_packages=(
     python3-yaml
     strace
 )
-
-# clang-format is pinned: another version formats the same style differently. Debian 13 lacks it,
-# and skips the format test.
-if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
-    test_packages+=(clang-format-14)
-    build_packages+=(node-llhttp) # llhttp's C files; it needs no Node.js
-else
-    build_packages+=(libllhttp-dev)
-fi
 
 lint_packages=(
     clang-tidy
@@ -133,8 +130,8 @@ case "${1:-all}" in
     test) wanted=("${test_packages[@]}") ;;
     lint) wanted=("${lint_packages[@]}") ;;
     suite)
-        wanted=("${test_packages[@]}" "${lint_packages[@]}" "${browser_packages[@]}" spin dpkg-dev
-            fish lintian man-db zsh)
+        wanted=("${test_packages[@]}" "${browser_packages[@]}" spin dpkg-dev
+            fish git lintian man-db zsh)
         command -v go >/dev/null || wanted+=(golang-go)
         command -v npm >/dev/null || wanted+=(npm)
         ;;
@@ -152,7 +149,8 @@ case "${1:-all}" in
     patroni) wanted=("${patroni_packages[@]}") ;;
     python-clients) wanted=("${python_clients_packages[@]}") ;;
     arm64) wanted=(g++-aarch64-linux-gnu mmdebstrap qemu-user) ;;
-    libraries) printf '%s\n' "${build_packages[@]}" | grep '^lib' && exit ;;
+    libraries) printf '%s\n' "${build_packages[@]}" | grep '^lib' | cut -d'|' -f1 |
+        xargs apt-cache show 2>/dev/null | sed -n 's/^Package: //p' | sort -u && exit ;;
     all) wanted=("${build_packages[@]}" "${test_packages[@]}") ;;
     *) usage ;;
 esac
@@ -162,35 +160,99 @@ if ! command -v dpkg-query >/dev/null; then
     exit 0
 fi
 
-# Prints the wanted packages that are not installed. A virtual package counts
-# as installed when something provides it.
-missing_packages() {
-    local installed package
-    installed=$(dpkg-query -W -f='${db:Status-Status} ${Package}, ${Provides}\n' |
-        sed -n 's/^installed //p' | sed 's/([^)]*)//g' | tr -s ', ' '\n')
-    for package in "$@"; do
-        grep -qxF -- "$package" <<<"$installed" || echo "$package"
+# A virtual package counts as installed when something provides it.
+installed_packages() {
+    dpkg-query -W -f='${db:Status-Status} ${Package}, ${Provides}\n' |
+        sed -n 's/^installed //p' | sed 's/([^)]*)//g' | tr -s ', ' '\n' | sort -u
+}
+
+as_root() {
+    if [ "$(id -u)" -eq 0 ]; then
+        "$@"
+    elif command -v sudo >/dev/null; then
+        sudo "$@"
+    else
+        echo "setup: need root or sudo to install: ${missing[*]}" >&2
+        exit 1
+    fi
+}
+
+apt() {
+    as_root env DEBIAN_FRONTEND=noninteractive apt-get -q -o DPkg::Lock::Timeout=300 "$@"
+}
+
+# Prints the name and version of those of the packages that apt can install.
+offers_of() { # package...
+    LC_ALL=C apt-cache policy "$@" | awk '/^[^ ]/ { sub(/:$/, ""); name = $0 } /Candidate: [0-9]/ { print name, $2 }'
+}
+
+offered_version() { # package
+    awk -v name="$1" '$1 == name { print $2; exit }' <<<"$offers"
+}
+
+first_offered() { # a|b
+    local package
+    for package in ${1//|/ }; do
+        [ -z "$(offered_version "$package")" ] || { echo "$package" && return; }
+    done
+    return 1
+}
+
+cannot_build() { # reason
+    echo "setup: $1, so Phalanx cannot be built with this system's packages" >&2
+    exit $no_native_build
+}
+
+check_grpc() { # version
+    [[ $1 == "$grpc_version"* ]] || cannot_build "libgrpc-dev has version $1 instead of $grpc_version"
+}
+
+# Debian starts and enables the servers that it installs. The tests start their own. Packages that
+# the machine had before are left alone.
+stop_new_services() {
+    local unit
+    command -v systemctl >/dev/null || return 0
+    for unit in $(installed_packages | comm -13 <(echo "$installed") - | xargs -r dpkg-query -L 2>/dev/null |
+        sed -nE 's,.*/lib/systemd/system/([^/@]+\.(service|socket))$,\1,p'); do
+        [ "$(systemctl is-enabled "$unit" 2>/dev/null)" = enabled ] || continue
+        echo "setup: disabling $unit, which the tests do not need"
+        as_root systemctl --quiet disable "$unit"
+        [ ! -d /run/systemd/system ] || as_root systemctl stop "$unit"
     done
 }
 
-mapfile -t missing < <(missing_packages "${wanted[@]}")
+installed=$(installed_packages)
+missing=()
+for entry in "${wanted[@]}"; do
+    if ! grep -qxF -- "${entry//|/$'\n'}" <<<"$installed"; then
+        missing+=("$entry")
+    elif [ "$entry" = libgrpc-dev ]; then
+        check_grpc "$(dpkg-query -W -f='${Version}' libgrpc-dev)"
+    fi
+done
 [ ${#missing[@]} -gt 0 ] || exit 0
 
-as_root=()
-if [ "$(id -u)" -ne 0 ]; then
-    command -v sudo >/dev/null || {
-        echo "setup: need root or sudo to install: ${missing[*]}" >&2
-        exit 1
-    }
-    as_root=(sudo)
-fi
-
-apt() {
-    "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -q "$@"
-}
-
-echo "setup: installing ${missing[*]}"
 # A third-party source that does not answer makes the update fail although the
 # packages are there; whether they install is what counts.
 apt update || echo "setup: apt-get update reported errors; going on" >&2
-apt install -y --no-install-recommends "${missing[@]}"
+read -ra candidates <<<"${missing[*]//|/ }"
+offers=$(offers_of "${candidates[@]}")
+chosen=()
+for entry in "${missing[@]}"; do
+    if package=$(first_offered "$entry"); then
+        [ "$package" != libgrpc-dev ] || check_grpc "$(offered_version libgrpc-dev)"
+        chosen+=("$package")
+    elif [[ " ${browser_packages[*]} " == *" $entry "* ]]; then # Ubuntu has Chromium only as a snap
+        echo "setup: apt does not offer $entry, so the dashboard's tests will be skipped" >&2
+    elif [[ " ${build_packages[*]} " == *" $entry "* ]]; then
+        cannot_build "apt does not offer ${entry//|/ or }"
+    else
+        echo "setup: apt does not offer ${entry//|/ or }" >&2
+        exit 1
+    fi
+done
+[ ${#chosen[@]} -gt 0 ] || exit 0
+
+echo "setup: installing ${chosen[*]}"
+trap stop_new_services EXIT
+apt install -y --no-install-recommends "${chosen[@]}"
